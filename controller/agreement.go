@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -166,8 +168,12 @@ func (t *Term) agreementConditions() (all []status.Condition) {
 	}
 	c.Message = "compared with the leader " + t.deps.ID + ": " + strings.Join(details, "; ")
 	// A digest does not show which topics the other patterns select, so any topic that is not mirrored may be wanted.
-	if t.differs(control.KeyInclude) && len(t.Excluded()) > 0 {
-		all = append(all, status.PatternsDiffer.Of(status.ScopeTopic, control.KeyInclude, ""))
+	if t.differs(control.KeyInclude) {
+		for _, topic := range slices.Sorted(maps.Keys(t.Excluded())) {
+			if !selection.Reserved(topic) && !t.State().Excluded[topic] {
+				all = append(all, status.PatternsDiffer.Of(status.ScopeTopic, topic, strconv.Quote(topic)+" is not mirrored"))
+			}
+		}
 	}
 	return append(all, c)
 }

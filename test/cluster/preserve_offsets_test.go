@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"net/http"
+	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -17,7 +18,15 @@ import (
 func TestCompactedTopicIsPaddedByWorkersThatAreKilled(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
-	l, b, _ := startCluster(t, 0)
+	l := &lab{kafka: kafkatest.Shared(t, kafkatest.Kafka3), zookeeper: kafkatest.SharedZooKeeper(t), cluster: strings.ToLower(t.Name())}
+	preserving := func(file string) string {
+		return strings.Replace(file, "route:\n", "route:\n  preserve_offsets: true\n", 1)
+	}
+	b := newController(t, l, "boss", l.zookeeper.Addr())
+	file, err := os.ReadFile(b.args[1])
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(b.args[1], []byte(preserving(string(file))), 0o600))
+	b.start(t)
 	topic := kafkatest.Name(t, "t")
 	copied := topic + ".copy"
 	l.kafka.CreateTopic(t, topic, 2, map[string]string{"retention.ms": "7200000"})
@@ -34,7 +43,7 @@ func TestCompactedTopicIsPaddedByWorkersThatAreKilled(t *testing.T) {
 	l.kafka.CreateTopic(t, copied, 2, map[string]string{"cleanup.policy": "compact", "max.message.bytes": "150"})
 	var workers []*worker
 	for _, id := range []string{"one", "two", "three", "four"} {
-		workers = append(workers, newWorker(t, id, strings.Replace(workerConfig(l, id, l.zookeeper.Addr()), "route:\n", "route:\n  preserve_offsets: true\n", 1)))
+		workers = append(workers, newWorker(t, id, preserving(workerConfig(l, id, l.zookeeper.Addr()))))
 	}
 	for _, w := range workers[:2] {
 		w.start(t)
