@@ -36,7 +36,8 @@ type rollout struct {
 	t              *testing.T
 	source, target *kfake.Cluster
 	producer       *kgo.Client
-	public         map[string][]string // by topic: the keys that must reach the target
+	public         map[string][]string     // by topic: the keys that must reach the target
+	ends           map[string]route.Offset // by topic: the log end offset of each source partition
 	sequence       int
 }
 
@@ -55,7 +56,7 @@ func filtering(topic string) fileEdit {
 
 func newRollout(t *testing.T, topics ...string) *rollout {
 	t.Helper()
-	d := &rollout{t: t, public: map[string][]string{}}
+	d := &rollout{t: t, public: map[string][]string{}, ends: map[string]route.Offset{}}
 	for id, c := range map[string]**kfake.Cluster{"source": &d.source, "target": &d.target} {
 		var err error
 		*c, err = kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id), kfake.SeedTopics(rolloutPartitions, topics...))
@@ -133,6 +134,7 @@ func (p *mirrorProcess) copying(topic string) (n int) {
 // produce writes a record to each partition. Its key starts with kind, which is public or secret.
 func (d *rollout) produce(topic, kind string) {
 	d.t.Helper()
+	d.ends[topic]++
 	for partition := range int32(rolloutPartitions) {
 		d.sequence++
 		key := fmt.Sprintf("%s-%d", kind, d.sequence)
@@ -413,8 +415,7 @@ func (m *rolloutModel) update(i, version int, reload bool) {
 // load writes public records to all topics, and secret records to the topics that a leader has protected. A worker needs
 // a moment to learn about a new leader, so load first waits until the workers with older files have stopped those topics.
 func (m *rolloutModel) load() {
-	leader := -1
-	require.Eventually(m.t, func() bool { leader = slices.IndexFunc(m.processes, (*mirrorProcess).leads); return leader >= 0 }, rolloutTimeout, rolloutPoll)
+	leader := m.leader()
 	for ; m.enforced < m.version[leader]; m.enforced++ {
 		topic := m.steps[m.enforced].topic
 		for i, p := range m.processes {
@@ -435,6 +436,35 @@ func (m *rolloutModel) load() {
 	for _, topic := range []string{"orders", "orders-eu", "customers"} {
 		m.produce(topic, "public")
 	}
+	m.settle(m.processes[leader])
+}
+
+// leader waits for a leader, and returns its index.
+func (m *rolloutModel) leader() (i int) {
+	require.Eventually(m.t, func() bool { i = slices.IndexFunc(m.processes, (*mirrorProcess).leads); return i >= 0 }, rolloutTimeout, rolloutPoll)
+	return i
+}
+
+// settle waits until each assigned partition has been copied to its end, or waits with a reason. A worker that must not
+// copy a topic would otherwise get the new file before it has done any harm.
+func (m *rolloutModel) settle(leader *mirrorProcess) {
+	term, err := leader.route.Controller.Term()
+	require.NoError(m.t, err)
+	require.NoError(m.t, term.RefreshTopics(m.t.Context()))
+	if slices.ContainsFunc(m.steps[:m.enforced], func(step rolloutStep) bool { return step.topic == "customers" }) {
+		require.Contains(m.t, term.Topics(), "customers", "the leader has dropped a new topic")
+	}
+	require.EventuallyWithT(m.t, func(c *assert.CollectT) {
+		for _, id := range term.State().Partitions() {
+			require.True(c, slices.ContainsFunc(m.processes, func(p *mirrorProcess) bool {
+				if p.route.Worker == nil {
+					return false
+				}
+				s := p.route.Worker.Report().Find(id)
+				return s != nil && (s.Acked >= m.ends[id.Topic] || status.Has(s.Conditions, status.FingerprintMismatch))
+			}), "%s is neither copied nor waiting", id)
+		}
+	}, rolloutTimeout, rolloutPoll)
 }
 
 func TestRandomRollingChangesNeverLetAFilteredRecordPass(t *testing.T) {
@@ -460,18 +490,22 @@ func TestRandomRollingChangesNeverLetAFilteredRecordPass(t *testing.T) {
 				prog.ID, prog.Controller, prog.Worker = fmt.Sprint("p", i), seed%2 == 0 || i < 2, seed%2 == 0 || i >= 2
 				m.programs, m.version, m.processes = append(m.programs, prog), append(m.version, 0), append(m.processes, m.startAs(prog, m.edits(0)...))
 			}
-			for version := 0; version < len(m.steps); {
-				version = min(version+1+random.IntN(2), len(m.steps))
-				for _, i := range random.Perm(len(m.processes)) {
-					m.update(i, version, random.IntN(3) > 0)
+			for version := 1; version <= len(m.steps); version++ {
+				order := random.Perm(len(m.processes))
+				if first := slices.Index(order, m.leader()); random.IntN(3) > 0 { // the most dangerous order
+					order[0], order[first] = order[first], order[0]
+				}
+				for _, i := range order {
+					reload, restart := random.IntN(4) > 0, i == m.leader() && random.IntN(3) > 0
+					m.update(i, version, reload)
 					m.load()
-					if random.IntN(3) == 0 { // if the process leads, a process with an older file may take over
+					if reload && restart { // a process with the older file may take over
 						m.update(i, version, false)
 						m.load()
 					}
 				}
 			}
-			m.processes[slices.IndexFunc(m.processes, (*mirrorProcess).leads)].awaitHealthy(t)
+			m.processes[m.leader()].awaitHealthy(t)
 			for _, topic := range append(slices.Sorted(maps.Keys(m.public)), "orders-hr") {
 				m.requireCopy(topic)
 			}
