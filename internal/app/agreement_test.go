@@ -455,14 +455,19 @@ func (m *rolloutModel) settle(leader *mirrorProcess) {
 		require.Contains(m.t, term.Topics(), "customers", "the leader has dropped a new topic")
 	}
 	require.EventuallyWithT(m.t, func(c *assert.CollectT) {
+		var reports []*status.Report
+		for _, p := range m.processes {
+			if p.route.Worker != nil {
+				reports = append(reports, p.route.Worker.Report())
+			}
+		}
 		for _, id := range term.State().Partitions() {
-			require.True(c, slices.ContainsFunc(m.processes, func(p *mirrorProcess) bool {
-				if p.route.Worker == nil {
-					return false
-				}
-				s := p.route.Worker.Report().Find(id)
+			if !slices.ContainsFunc(reports, func(r *status.Report) bool {
+				s := r.Find(id)
 				return s != nil && (s.Acked >= m.ends[id.Topic] || status.Has(s.Conditions, status.FingerprintMismatch))
-			}), "%s is neither copied nor waiting", id)
+			}) {
+				require.Fail(c, id.String()+" is neither copied nor waiting", leader.route.Mirror().Status().Route.Conditions)
+			}
 		}
 	}, rolloutTimeout, rolloutPoll)
 }
