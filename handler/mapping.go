@@ -9,8 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/magiconair/properties"
+
+	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
 // maxTopicName is Kafka's limit on the length of a topic name.

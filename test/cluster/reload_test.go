@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
@@ -85,4 +86,18 @@ func TestDeselectedTopicsStopAndResumeAfterReloads(t *testing.T) {
 	awaitPartitions(2)
 	_, excluded := get(t, b.base+"/api/v1/excluded-topics?filter="+manual)
 	require.Contains(t, excluded, "exclude pattern")
+
+	// A leader with a new filter stops the running partition, until the worker has that filter too.
+	const filtered = next + ", overrides: {reload-kept: {filter: {key: {matches: '^public-'}}}}"
+	b.stop(t)
+	require.NoError(t, os.WriteFile(b.args[1], []byte(controllerFile(filtered)), 0o600))
+	b.start(t)
+	require.Eventually(t, func() bool {
+		_, partitions := get(t, w.api(t)+"/api/v1/partitions")
+		return strings.Contains(partitions, string(status.FingerprintMismatch))
+	}, startTimeout, poll)
+	load(20)
+	w.reload(t, workerFile(filtered), events.ConfigReloaded)
+	b.caughtUp(t, "")
+	require.EqualValues(t, 20, total(t, l.kafka, kept+".copy"))
 }
