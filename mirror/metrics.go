@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -32,6 +31,10 @@ type counts struct {
 	returned                       prometheus.Counter
 	avoided                        prometheus.Counter // shared by all topics
 	latency                        prometheus.Histogram
+
+	// metrics.mu guards these two fields.
+	lanes   map[*Lane]bool
+	reasons map[string]bool // the values of the label reason
 }
 
 func newMetrics(reg prometheus.Registerer, route string, lanes func() []*Lane) *metrics {
@@ -82,26 +85,35 @@ func (m *metrics) countsLocked(topic string) *counts {
 			raw: m.batches.WithLabelValues(topic, "raw"), rewritten: m.batches.WithLabelValues(topic, "rewrite"),
 			truncated: m.skipped.WithLabelValues(topic, string(events.SourceTruncated)), returned: m.returned.WithLabelValues(topic),
 			avoided: m.avoided, latency: m.latency,
+			lanes: map[*Lane]bool{}, reasons: map[string]bool{string(events.SourceTruncated): true},
 		}
 		m.topics[topic] = c
 	}
 	return c
 }
 
-// forget removes the series of a topic if the topic has no lane left.
-func (m *metrics) forget(topic string, lanes func() []*Lane) {
+// forget removes the series of a lane's topic if the topic has no other lane. It names each series, because
+// DeletePartialMatch reads the series of all topics, and stopping a route would then take quadratic time.
+func (m *metrics) forget(l *Lane) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if slices.ContainsFunc(lanes(), func(l *Lane) bool { return l.plan.Source.Topic == topic }) {
+	topic := l.plan.Source.Topic
+	c := m.topics[topic]
+	if c == nil {
+		return
+	}
+	if delete(c.lanes, l); len(c.lanes) > 0 {
 		return
 	}
 	delete(m.topics, topic)
-	match := prometheus.Labels{"topic": topic}
-	m.records.DeletePartialMatch(match)
-	m.bytes.DeletePartialMatch(match)
-	m.batches.DeletePartialMatch(match)
-	m.skipped.DeletePartialMatch(match)
-	m.returned.DeletePartialMatch(match)
+	m.records.DeleteLabelValues(topic)
+	m.bytes.DeleteLabelValues(topic)
+	m.batches.DeleteLabelValues(topic, "raw")
+	m.batches.DeleteLabelValues(topic, "rewrite")
+	m.returned.DeleteLabelValues(topic)
+	for reason := range c.reasons {
+		m.skipped.DeleteLabelValues(topic, reason)
+	}
 }
 
 func (c *counts) acked(now time.Time, e *entry) {

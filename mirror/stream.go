@@ -90,6 +90,7 @@ func (m *Mirror) Add(plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 	s := m.stream(plan.Source)
 	l := newLane(s, plan, at, wake)
 	m.metrics.register(plan.Source.Topic, func(c *counts) {
+		c.lanes[l] = true
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		l.counts = c
@@ -97,6 +98,7 @@ func (m *Mirror) Add(plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 		s.active[l] = struct{}{}
 		switch plan.Skipped.Cause {
 		case RecordSkipped:
+			c.reasons[plan.Skipped.Kind] = true
 			m.metrics.skipped.WithLabelValues(plan.Source.Topic, plan.Skipped.Kind).Inc()
 		case RecordsDeleted:
 			c.truncated.Add(float64(plan.Skipped.LostOffsets))
@@ -144,7 +146,7 @@ func (m *Mirror) Remove(l *Lane) {
 	}
 	delete(s.active, l)
 	s.mu.Unlock()
-	m.metrics.forget(l.plan.Source.Topic, m.Lanes)
+	m.metrics.forget(l)
 	l.discard()
 }
 

@@ -25,13 +25,19 @@ func TestRouteWithManyTopicsStartsAndFailsOver(t *testing.T) {
 	for i := range names {
 		names[i] = fmt.Sprintf("team.service.events.%05d.%016x.version", i, random.Uint64())
 	}
-	source, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, names...)) // CreateTopic would take quadratic time
-	require.NoError(t, err)
+	// CreateTopic would take quadratic time. The function embedded would scan each log for DescribeProducers.
+	source, sourceErr := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, names...))
+	require.NoError(t, sourceErr)
 	t.Cleanup(source.Close)
-	target, last := embedded(t), names[topics-1]
+	target, err := kfake.NewCluster(kfake.NumBrokers(1))
+	require.NoError(t, err)
+	t.Cleanup(target.Close)
+	last := names[topics-1]
 	fill(t, source, last, kgo.Record{Value: []byte("x")})
-	began := time.Now()
-	p := startNode(t, source, target, "--topics", "team.*", "--memory", "1GiB")
+	run := []string{
+		"run", "--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0], "--listen", "127.0.0.1:0", "--topics", "team.*", "--memory", "1GiB",
+	}
+	began, p := time.Now(), start(t, run...)
 	at := "--api=" + p.api(t)
 	do := func(line string) string {
 		out := exits(t, exitOK, line, at)
@@ -47,6 +53,6 @@ func TestRouteWithManyTopicsStartsAndFailsOver(t *testing.T) {
 	source.Close()
 	do("failover --yes --timeout 10m")
 	require.Equal(t, exitOK, p.end(t))
-	at = "--api=" + startNode(t, source, target, "--topics", "team.*", "--memory", "1GiB").api(t)
+	at = "--api=" + start(t, run...).api(t)
 	awaitOutput(t, last, "failover", "--yes", "-o", "json", at) // the stored report
 }

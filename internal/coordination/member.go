@@ -94,7 +94,7 @@ func (m *member) follow(ctx context.Context, h Handler, work *sync.WaitGroup) er
 		case <-elected:
 			elected = nil
 		case <-m.partitions.finished:
-			backoff.Sleep(ctx, settleDelay)
+			backoff.Sleep(ctx, m.settleTime())
 		case <-ctx.Done():
 		}
 	}
@@ -126,7 +126,7 @@ func (m *member) report(ctx context.Context) {
 		case <-m.partitions.unreported:
 		case <-ctx.Done():
 		}
-		backoff.Sleep(ctx, settleDelay)
+		backoff.Sleep(ctx, m.settleTime())
 	}
 }
 

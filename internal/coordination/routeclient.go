@@ -20,6 +20,13 @@ import (
 // transition, starting n partitions would take O(n²) time.
 const settleDelay = 10 * time.Millisecond
 
+// settleTime is settleDelay for a small route. A snapshot and a report visit every topic, so the pause grows with the
+// topics. Otherwise that work would use a whole core while a large route starts.
+func (r *RouteClient) settleTime() time.Duration {
+	s, _ := r.snapshot()
+	return settleDelay * time.Duration(1+max(len(s.Topics), len(s.views))/1000)
+}
+
 // retryDelay is the time until a failed write or a failed transition to Dropped is tried again.
 const retryDelay = 500 * time.Millisecond
 
@@ -79,7 +86,7 @@ func (r *RouteClient) follow(stopped <-chan struct{}) {
 			return
 		}
 		select {
-		case <-time.After(settleDelay):
+		case <-time.After(r.settleTime()):
 		case <-stopped:
 			return
 		}
