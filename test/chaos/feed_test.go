@@ -98,6 +98,8 @@ func (f *feed) run(ctx context.Context) error {
 		kgo.SeedBrokers(f.bootstrap...), kgo.DefaultProduceTopic(f.topic), kgo.AlwaysRetryEOF(), kgo.ProducerLinger(20 * time.Millisecond),
 		kgo.ProducerBatchCompression([]kgo.CompressionCodec{kgo.Lz4Compression(), kgo.NoCompression(), kgo.ZstdCompression()}[f.number()%3]),
 		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.UnknownTopicRetries(-1),
+		// A retry waits for new metadata. With the default of 5 s, a transaction on three brokers would often take that long.
+		kgo.MetadataMinAge(100 * time.Millisecond),
 	}
 	if f.tiny {
 		options = append(options, kgo.ProducerBatchMaxBytes(tinyBatchBytes), kgo.ProducerLinger(0))
