@@ -93,8 +93,8 @@ func (d liveDashboard) emptyPanels(t *testing.T, route string) (titles []string)
 	return titles
 }
 
-// startTwoProcesses starts a deployment with the routes a-b and b-a, and a Prometheus that scrapes it. Only the first
-// process knows the cluster c. The function returns a function that runs a command against that process.
+// startTwoProcesses starts a deployment with the routes a-b and b-a, and a Prometheus that scrapes it. The cluster c is
+// down. The function returns a function that runs a command against the first process.
 func startTwoProcesses(t *testing.T) (liveDashboard, func(line string)) {
 	t.Helper()
 	clusters := make([]string, 2)
@@ -110,10 +110,10 @@ func startTwoProcesses(t *testing.T) (liveDashboard, func(line string)) {
 	feed(t, clusters[:1])
 	ports, err := kafkad.FreePorts(3)
 	require.NoError(t, err)
-	for i, more := range [][2]string{{`c: {bootstrap: ["127.0.0.1:1"]}`, "{source: c, target: a}"}, {}} {
+	for i := range 2 {
 		start(t, "run"+strconv.Itoa(i), binary(t, "causeway"), "run", "--listen", kafkad.Loopback(ports[i]), "--config", write(t, t.TempDir(), "causeway.yaml", `
-clusters: {a: {bootstrap: ["`+clusters[0]+`"]}, b: {bootstrap: ["`+clusters[1]+`"]}, `+more[0]+`}
-runtime_routes: {allow: [{source: a, target: b}, `+more[1]+`]}
+clusters: {a: {bootstrap: ["`+clusters[0]+`"]}, b: {bootstrap: ["`+clusters[1]+`"]}, c: {bootstrap: ["127.0.0.1:1"]}}
+runtime_routes: {allow: [{source: a, target: b}, {source: c, target: a}]}
 routes:
   - {name: a-b, source: a, target: b, topics: {include: [orders]}}
   - {name: b-a, source: b, target: a, topics: {include: [replies]}}
@@ -143,7 +143,7 @@ scrape_configs: [{job_name: causeway, static_configs: [{targets: ["`+kafkad.Loop
 }
 
 // A real Prometheus scrapes two processes of `causeway run`. While all routes are healthy, no panel may be empty. The
-// first row must then show a halted, a paused and a failed route.
+// first row must then show a halted route, a paused route and a route whose source is down.
 func TestDashboardInPrometheus(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
