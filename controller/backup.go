@@ -166,7 +166,8 @@ func (t *Term) Restore(ctx context.Context, saved Saved) (result Restored, err e
 	if t.discovery.config.Load().First == 0 { // uReplicator's options can delay the first discovery
 		backoff.Wake(t.discovery.wake)
 	}
-	return result, t.resumeAfterTarget(ctx, outdated, &result)
+	err = t.resumeAfterTarget(ctx, outdated, &result)
+	return result, err
 }
 
 // check returns *control.InvalidError if the backup is invalid.

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -182,22 +181,27 @@ func (d *rollout) requireCopy(topic string) {
 // await waits until the status of a process has a condition whose message contains the given names.
 func (p *mirrorProcess) await(t *testing.T, code status.Code, names ...string) {
 	t.Helper()
-	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		verdict := p.route.Mirror().Status().Route
+	p.awaitVerdict(t, func(verdict status.Route) bool {
 		found, ok := status.Find(verdict.Conditions, code)
-		require.True(c, ok && !verdict.Healthy, "no %s in %v", code, verdict.Conditions)
-		for _, name := range names {
-			require.Contains(c, found.Message, name)
-		}
-	}, rolloutTimeout, rolloutPoll)
+		return ok && !verdict.Healthy && !slices.ContainsFunc(names, func(name string) bool { return !strings.Contains(found.Message, name) })
+	})
 }
 
 func (p *mirrorProcess) awaitHealthy(t *testing.T) {
 	t.Helper()
-	require.EventuallyWithT(t, func(c *assert.CollectT) {
+	p.awaitVerdict(t, func(verdict status.Route) bool { return verdict.Healthy })
+}
+
+// awaitVerdict shows the last conditions if done never returns true.
+func (p *mirrorProcess) awaitVerdict(t *testing.T, done func(status.Route) bool) {
+	t.Helper()
+	for deadline := time.Now().Add(rolloutTimeout); ; <-time.After(rolloutPoll) {
 		verdict := p.route.Mirror().Status().Route
-		require.True(c, verdict.Healthy, verdict.Conditions)
-	}, rolloutTimeout, rolloutPoll)
+		if done(verdict) {
+			return
+		}
+		require.True(t, time.Now().Before(deadline), verdict.Conditions)
+	}
 }
 
 func (d *rollout) awaitCopying(p *mirrorProcess, topic string) {
@@ -454,22 +458,20 @@ func (m *rolloutModel) settle(leader *mirrorProcess) {
 	if slices.ContainsFunc(m.steps[:m.enforced], func(step rolloutStep) bool { return step.topic == "customers" }) {
 		require.Contains(m.t, term.Topics(), "customers", "the leader has dropped a new topic")
 	}
-	require.EventuallyWithT(m.t, func(c *assert.CollectT) {
+	leader.awaitVerdict(m.t, func(status.Route) bool { // each partition is copied or is waiting
 		var reports []*status.Report
 		for _, p := range m.processes {
 			if p.route.Worker != nil {
 				reports = append(reports, p.route.Worker.Report())
 			}
 		}
-		for _, id := range term.State().Partitions() {
-			if !slices.ContainsFunc(reports, func(r *status.Report) bool {
+		return !slices.ContainsFunc(term.State().Partitions(), func(id route.Partition) bool {
+			return !slices.ContainsFunc(reports, func(r *status.Report) bool {
 				s := r.Find(id)
 				return s != nil && (s.Acked >= m.ends[id.Topic] || status.Has(s.Conditions, status.FingerprintMismatch))
-			}) {
-				require.Fail(c, id.String()+" is neither copied nor waiting", leader.route.Mirror().Status().Route.Conditions)
-			}
-		}
-	}, rolloutTimeout, rolloutPoll)
+			})
+		})
+	})
 }
 
 func TestRandomRollingChangesNeverLetAFilteredRecordPass(t *testing.T) {

@@ -82,7 +82,7 @@ func (p *Process) buildRoute(ctx context.Context, f *config.File) (_ *Route, err
 	r.check = p.routeCheck(r)
 
 	if p.program.Worker {
-		r.Worker, err = worker.New(f, worker.Deps{
+		r.Worker, err = worker.New(f, worker.Deps{ //nolint:contextcheck // a reload has no context
 			Log: r.Log, Registry: r.registry, Events: r.events.Log, ID: p.program.ID, Handler: r.handler, Source: r.source, Target: r.target,
 			Store: r.backend.Store, Member: r.backend.Member, Admit: p.routes.admit(r), Owners: r.check.Owners, Resources: p.resources,
 		})

@@ -99,7 +99,7 @@ func (r *registry) publish(s *status) *roster {
 	if !slices.Contains(*r.members, s.member) {
 		next.Leader = "" // the node was evicted, and does not know who has joined since then
 	}
-	if reflect.DeepEqual(next, s.roster) {
+	if reflect.DeepEqual(next, s.roster) { //nolint:govet // each call of newRoster creates new errors, so their contents count
 		return s.roster
 	}
 	if reason := next.Omitted[r.session]; (reason != nil || next.has(r.session)) && !r.decide(reason) {

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -62,8 +63,8 @@ func (m *membershipModel) step() {
 	}
 	switch n, action := g.members[member], m.random.IntN(9); {
 	case action < 2 || len(m.configs) == 0: // a process starts; its ID may be in use, and its clock may be wrong
-		cfg := NodeConfig{Process: NewProcess(), ID: fmt.Sprint(m.random.IntN(4)), Worker: true, Candidate: m.random.IntN(4) > 0}
-		cfg.Process.session, cfg.Process.started = fmt.Sprint(m.random.Int64()), time.Now().Add(-time.Duration(m.random.IntN(4))*time.Second)
+		cfg := NodeConfig{Process: NewProcess(), ID: strconv.Itoa(m.random.IntN(4)), Worker: true, Candidate: m.random.IntN(4) > 0}
+		cfg.Process.session, cfg.Process.started = strconv.FormatInt(m.random.Int64(), 10), time.Now().Add(-time.Duration(m.random.IntN(4))*time.Second)
 		m.configs = append(m.configs, cfg)
 		fallthrough
 	case action == 2: // a recent process joins a group, perhaps for the second time
@@ -154,7 +155,7 @@ func (m *membershipModel) check(g *scriptedGroup) {
 func TestRosterInvariantsHoldInRandomSequences(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(12) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				m := &membershipModel{t: t, random: rand.New(rand.NewPCG(seed, 0)), admitted: map[*Process]bool{}}

@@ -26,7 +26,7 @@ type monitored struct {
 	probes   int
 }
 
-func withMonitor(t *testing.T, test func(*testing.T, *monitored)) {
+func withMonitor(t *testing.T, test func(*monitored)) {
 	t.Helper()
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -34,7 +34,7 @@ func withMonitor(t *testing.T, test func(*testing.T, *monitored)) {
 		m.setLatency(func(time.Time) time.Duration { return time.Millisecond })
 		m.socket() // keeps the probe connection open
 		time.Sleep(time.Minute)
-		test(t, m)
+		test(m)
 	})
 }
 
@@ -87,7 +87,8 @@ func receive(s *Socket, d time.Duration) {
 }
 
 func TestLostConnectionsAreClosedUnlessTheyReceiveData(t *testing.T) {
-	withMonitor(t, func(t *testing.T, m *monitored) {
+	withMonitor(t, func(m *monitored) {
+		t := m.t
 		idle, longPoll, busy := m.socket(), m.socket(), m.socket()
 		time.Sleep(time.Second + 10*time.Millisecond)
 		m.delayOld(never)
@@ -103,7 +104,8 @@ func TestLostConnectionsAreClosedUnlessTheyReceiveData(t *testing.T) {
 }
 
 func TestLostConnectionsAreClosedAfterAnOutage(t *testing.T) {
-	withMonitor(t, func(t *testing.T, m *monitored) {
+	withMonitor(t, func(m *monitored) {
+		t := m.t
 		s := m.socket()
 		m.setLatency(func(time.Time) time.Duration { return never })
 		time.Sleep(2 * time.Second)
@@ -116,7 +118,8 @@ func TestLostConnectionsAreClosedAfterAnOutage(t *testing.T) {
 }
 
 func TestSlowServerOrNetworkClosesNoConnection(t *testing.T) {
-	withMonitor(t, func(t *testing.T, m *monitored) {
+	withMonitor(t, func(m *monitored) {
+		t := m.t
 		s := m.socket()
 		for _, pause := range []time.Duration{300 * time.Millisecond, time.Second, 5 * time.Second, time.Minute} {
 			end := time.Now().Add(pause)
@@ -135,7 +138,8 @@ func TestSlowServerOrNetworkClosesNoConnection(t *testing.T) {
 
 // A blocked network thread of a broker looks like lost connections, until its response arrives.
 func TestFalseAlarmIsNotRepeated(t *testing.T) {
-	withMonitor(t, func(t *testing.T, m *monitored) {
+	withMonitor(t, func(m *monitored) {
+		t := m.t
 		closed := 0
 		for range 10 {
 			s := m.socket()
@@ -159,7 +163,8 @@ func (w waiting) ResponseDue() time.Time { return w.due }
 func (waiting) KeepAlive()               {}
 
 func TestSlowRequestIsInterruptedOnlyOnce(t *testing.T) {
-	withMonitor(t, func(t *testing.T, m *monitored) {
+	withMonitor(t, func(m *monitored) {
+		t := m.t
 		unsafeToRepeat := m.socket()
 		unsafeToRepeat.SetOwner(waiting{})
 		for range 2 {

@@ -29,9 +29,9 @@ type Store interface {
 	// Update is like kv.Store.Update, but may call change concurrently.
 	Update(ctx context.Context, keys []string, change kv.Change) error
 	// Inspect returns what another route is doing. The result includes every write that completed before the call.
-	Inspect(ctx context.Context, route string) (Activity, error)
+	Inspect(ctx context.Context, routeName string) (Activity, error)
 	// Checkpoints opens the checkpoints of another route, which may have been removed. The caller must close them.
-	Checkpoints(ctx context.Context, route string) (offsets.Store, error)
+	Checkpoints(ctx context.Context, routeName string) (offsets.Store, error)
 }
 
 // Cluster returns the IDs of topics. A topic that does not exist is omitted.

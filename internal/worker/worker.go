@@ -178,7 +178,9 @@ func (w *Worker) Reconfigure(f *config.File) { w.reload(f) }
 func (w *Worker) reloadHooks() []config.Hook {
 	return []config.Hook{
 		{Keys: config.TopicKeys(), Apply: func(f *config.File) { w.data.Reconfigure(Selection(f)) }},
-		{Keys: config.TopicKeys(), Apply: func(f *config.File) { w.compare(context.Background(), func(c *comparison) { c.own = f }) }},
+		{Keys: config.TopicKeys(), Apply: func(f *config.File) {
+			w.compare(context.Background(), func(c *comparison) { c.own = f }) //nolint:forbidigo // a drain has its own deadline
+		}},
 		{Keys: []string{"route.topics.mapping_file"}, Apply: w.readMappingFile},
 		{Keys: []string{"route.transaction_stall_timeout"}, Apply: func(f *config.File) {
 			w.data.SetTransactionStallTimeout(f.Route.TransactionStallTimeout.Duration())

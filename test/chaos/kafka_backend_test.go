@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -118,7 +119,7 @@ func newDeployment(t *testing.T, brokers [3]int) *deployment {
 	for i := range d.clusters {
 		d.clusters[i] = kafkatest.Start(t, kafkatest.Options{
 			Version: kafkatest.Kafka4, Brokers: brokers[i], Proxy: true, Heap: "256m",
-			Config: map[string]string{"group.min.session.timeout.ms": "1000", "min.insync.replicas": fmt.Sprint(majority(brokers[i]))},
+			Config: map[string]string{"group.min.session.timeout.ms": "1000", "min.insync.replicas": strconv.Itoa(majority(brokers[i]))},
 		})
 	}
 	for _, r := range chaosRoutes() {

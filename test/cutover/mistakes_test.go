@@ -133,7 +133,7 @@ func TestFailbackIsRefusedAfterAWorkerHasMirroredPastTheCutover(t *testing.T) {
 	require.Zero(t, m.awaitStatus(status.StatePromoted, 1, status.MirroredAfterCutover, status.FailedOver).LagRecords)
 }
 
-func TestRoundTripsWithOtherSettings(t *testing.T) {
+func TestRoundTripsWithOtherSettings(t *testing.T) { //nolint:tparallel // newWorld calls t.Parallel
 	t.Parallel()
 	for _, setting := range []string{"delivery: at-least-once", "preserve_offsets: true"} {
 		t.Run(setting, func(t *testing.T) {

@@ -105,7 +105,8 @@ type deployment struct {
 func newDeployment(t *testing.T, kind siteKind) (d *deployment, a, b *mortalSite) {
 	t.Helper()
 	d = &deployment{world: world{t: t, dir: t.TempDir()}, kind: kind, commitInterval: 10 * time.Minute}
-	return d, d.addSite("a"), d.addSite("b")
+	a, b = d.addSite("a"), d.addSite("b")
+	return d, a, b
 }
 
 func (d *deployment) addSite(name string) *mortalSite {
@@ -540,7 +541,7 @@ func TestLossOfASite(t *testing.T) {
 	}
 }
 
-func TestLossOfASiteWhoseBrokerIsKilled(t *testing.T) {
+func TestLossOfASiteWhoseBrokerIsKilled(t *testing.T) { //nolint:tparallel // each scenario has its own brokers
 	testkit.Integration(t)
 	t.Parallel()
 	if !testkit.Long() { // one scenario, which does not wait for the broker to restart
@@ -550,7 +551,7 @@ func TestLossOfASiteWhoseBrokerIsKilled(t *testing.T) {
 		d.loseSite(back.from, true)
 		return
 	}
-	for _, scenario := range siteLosses { // one at a time, because each has its own brokers
+	for _, scenario := range siteLosses {
 		t.Run(scenario.name, func(t *testing.T) { scenario.run(t, killedSite) })
 	}
 }

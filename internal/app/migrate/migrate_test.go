@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -288,9 +289,11 @@ func TestEachRouteMovesToTheStoreOfItsTarget(t *testing.T) {
 	}
 	file := func(coordinationKeys string) *config.File {
 		text := "runtime_routes: {allow: [{source: a, target: c}]}\nroutes: [{name: ab, source: a, target: b}, {name: ba, source: b, target: a}]\n" + coordinationKeys + "\nclusters:\n"
+		lines := []string{text}
 		for name, c := range clusters {
-			text += fmt.Sprintf("  %s: {bootstrap: [%q]}\n", name, c.ListenAddrs()[0])
+			lines = append(lines, fmt.Sprintf("  %s: {bootstrap: [%q]}", name, c.ListenAddrs()[0]))
 		}
+		text = strings.Join(lines, "\n")
 		f := config.DefaultForRun()
 		require.NoError(t, conf.Decode([]byte(text), &f, nil))
 		f.SelectBackend()

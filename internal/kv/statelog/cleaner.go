@@ -65,7 +65,7 @@ func (r *reader) checkCleaner(ctx context.Context, conn *wire.Conn, fetch wire.S
 	found := false
 	b, _, err := batch.Next(p.RecordBatches)
 	if err != nil || eachRecord(&batch.Reader{}, b, func(k *batch.Record) { found = found || k.Offset == fetch.At }) != nil {
-		return nil //nolint:nilerr // the response is no evidence
+		return nil // the response is no evidence
 	}
 	var behind error
 	if c.overdue++; !found {
