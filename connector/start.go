@@ -123,9 +123,9 @@ func (a *startAttempt) exclude(name string, err error) {
 	delete(a.topics, name)
 }
 
-// concurrentTopics is how many topics start at the same time. Starting a topic takes several round trips to the store
-// and the brokers.
-const concurrentTopics = 16
+// concurrentTopics returns how many of n topics start at the same time. Starting a topic takes several round trips to the
+// store and the brokers. Concurrent topics share the round trips to the store, so a large route starts more at once.
+func concurrentTopics(n int) int { return min(max(n/32, 16), 512) }
 
 // run starts the partitions that can start. For the other partitions, it records the error as their status reason, and
 // also returns the errors.
@@ -147,7 +147,7 @@ func (a *startAttempt) run(ctx context.Context) error {
 	a.c.conflicts.CompareNew(ctx, a.pairs())
 	errs := make([]error, len(a.topics))
 	var group errgroup.Group
-	group.SetLimit(concurrentTopics)
+	group.SetLimit(concurrentTopics(len(a.topics)))
 	for i, name := range a.names() {
 		group.Go(func() error {
 			t := a.topics[name]

@@ -136,7 +136,8 @@ func (c *Controller) syncedTopics() (topics []metasync.Topic) {
 	if err != nil {
 		return nil
 	}
-	state, reports, excluded := term.State(), c.workers.current(), c.Excluded()
+	state, reports := term.State(), c.workers.current()
+	excluded := c.excluded(reports)
 	for _, name := range state.TopicNames() {
 		t := syncedTopic(c.deps.Handler, name, state.Topics[name].Partitions)
 		t.Target = cmp.Or(t.Target, reports.targetName(name))

@@ -260,9 +260,11 @@ func fromExternalView(expected *status.Partition, state string, stalled time.Dur
 
 // Excluded implements api.Mirror. It lists the topics that discovery skips, and the assigned topics that the workers do
 // not copy.
-func (c *Controller) Excluded() []status.Excluded {
+func (c *Controller) Excluded() []status.Excluded { return c.excluded(c.workers.current()) }
+
+func (c *Controller) excluded(all *reports) []status.Excluded {
 	reasons := map[string]string{}
-	for _, r := range c.workers.current().byWorker {
+	for _, r := range all.byWorker {
 		for _, e := range r.Excluded {
 			reasons[e.Topic] = e.Reason
 		}
