@@ -94,44 +94,61 @@ func (t *Term) publishLocked(ctx context.Context, s *coordination.State, creatin
 
 // fingerprints returns the fingerprints to publish. The result has an empty entry for each one that must be deleted.
 func (t *Term) fingerprints(s *coordination.State, stored control.Fingerprints, creating []coordination.Topic) control.Fingerprints {
-	d, next := t.discovery.config.Load(), control.Fingerprints{}
-	outdated := len(d.outdated(s)) > 0
-	// A process with other filters may have the newer file, so a filter is removed only when all processes agree.
-	disputed := t.differs(control.KeyOverrides)
-	set := func(topic, key, digest string) {
-		if next[topic] == nil {
-			next[topic] = control.Digests{}
-		}
-		next[topic][key] = digest
+	d := t.discovery.config.Load()
+	var next control.Fingerprints
+	if len(d.outdated(s)) > 0 {
+		next = withOwnFilters(stored, d.Fingerprints)
+	} else {
+		next = d.replace(stored, t.differs(control.KeyOverrides))
 	}
+	if next[control.AllTopics][control.KeyInclude] == "" { // the workers do not compare their patterns
+		return next
+	}
+	for _, topic := range slices.AppendSeq(slices.Clone(creating), maps.Values(s.Topics)) {
+		if topic.Origin != coordination.OriginDiscovered && d.unselected(topic.Name) != "" {
+			next.Set(topic.Name, control.MarkManual, "true")
+		}
+	}
+	return next
+}
+
+// replace returns the fingerprints of a leader that is not outdated. With keepFilters, it removes no stored filter,
+// because a process with other filters may have the newer file.
+func (d *Discovery) replace(stored control.Fingerprints, keepFilters bool) control.Fingerprints {
+	next := control.Fingerprints{}
 	for topic, digests := range stored {
-		if next[topic] = nil; outdated {
-			next[topic] = maps.Clone(digests)
-		} else if filter := digests[control.KeyOverrides]; filter != "" && disputed && topic != control.AllTopics {
-			set(topic, control.KeyOverrides, filter)
+		next[topic] = nil
+		if filter := digests[control.KeyOverrides]; filter != "" && keepFilters && topic != control.AllTopics {
+			next.Set(topic, control.KeyOverrides, filter)
 		}
 	}
 	for topic, digests := range d.Fingerprints {
 		for key, digest := range digests {
-			switch {
-			case !outdated:
-				set(topic, key, digest)
-			case topic != control.AllTopics && key == control.KeyOverrides && !strings.Contains(next[topic][key], digest):
-				set(topic, key, next[topic][key]+digest) // no worker has two filters for a topic, so the topic waits
-			}
+			next.Set(topic, key, digest)
 		}
 	}
 	if d.Fingerprints == nil {
 		return next
 	}
 	loaded := stored[control.AllTopics][control.MarkLoaded]
-	if loaded == "" || !outdated && len(d.decisiveDifferences(stored[control.AllTopics])) > 0 {
+	if loaded == "" || len(d.decisiveDifferences(stored[control.AllTopics])) > 0 {
 		loaded = d.loaded.UTC().Format(time.RFC3339Nano)
 	}
-	set(control.AllTopics, control.MarkLoaded, loaded)
-	for _, topic := range slices.AppendSeq(slices.Clone(creating), maps.Values(s.Topics)) {
-		if topic.Origin != coordination.OriginDiscovered && next[control.AllTopics][control.KeyInclude] != "" && d.unselected(topic.Name) != "" {
-			set(topic.Name, control.MarkManual, "true")
+	next.Set(control.AllTopics, control.MarkLoaded, loaded)
+	return next
+}
+
+// withOwnFilters returns the fingerprints of an outdated leader: the stored ones, and its own filters in addition. No
+// worker has two filters for one topic, so a topic waits if the two differ.
+func withOwnFilters(stored, own control.Fingerprints) control.Fingerprints {
+	next := control.Fingerprints{}
+	for topic, digests := range stored {
+		next[topic] = maps.Clone(digests)
+	}
+	for topic, digests := range own {
+		filter, had := digests[control.KeyOverrides], next[topic][control.KeyOverrides]
+		if topic != control.AllTopics && !strings.Contains(had, filter) {
+			next.Set(topic, control.KeyOverrides, had+filter)
 		}
 	}
 	return next

@@ -43,6 +43,14 @@ func (d Digests) Differences(other Digests) []string {
 // topic has an entry only if it has its own mapping, filter, transform or mark.
 type Fingerprints map[string]Digests
 
+// Set sets one entry of a topic's fingerprint.
+func (f Fingerprints) Set(topic, key, digest string) {
+	if f[topic] == nil {
+		f[topic] = Digests{}
+	}
+	f[topic][key] = digest
+}
+
 // fingerprintPrefix cannot be part of a topic name.
 const fingerprintPrefix = "fingerprint:"
 
