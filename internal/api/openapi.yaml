@@ -19,6 +19,9 @@ info:
 
     The paths under `/api/v1/worker` are for the leader, and are never forwarded. Every process that runs a worker serves them.
 
+    A request from one process to another names its recipient in the header `Causeway-Session`. Any other process returns 421 `misdirected`, and
+    changes nothing. Clients omit that header.
+
     With `server.auth.protect_reads`, reads need the token too and return 401 without it, except for `/`, `/ui/`, `/healthz`, `/readyz`, `/startupz`
     and this document. A request whose `Host` header is not allowed (`server.allowed_hosts`) returns 403 `host_not_allowed`. A controller that cannot verify
     the leader's address rejects writes with 503 `leader_unverified`.
