@@ -144,7 +144,7 @@ func (f *File) RouteDigests(location string) map[string]control.Digests {
 var ErrOtherDeployment = errors.New("the stored state belongs to a deployment that mirrors other topics")
 
 // CheckDeployment returns an error that wraps ErrOtherDeployment if the routes of a file have stored topics at a location,
-// and no route of f continues any of them. That is probably a second deployment that has forgotten to set its name. As the
+// and no route of f continues any of them. That is probably a second deployment without its own coordination.name. As the
 // leader, its process would stop all topics of the first deployment.
 func (f *File) CheckDeployment(location string, stored map[string]coordination.StoredSelection) error {
 	own := f.RouteDigests(location)
@@ -163,8 +163,8 @@ func (f *File) CheckDeployment(location string, stored map[string]coordination.S
 		if evidence && len(own) > 0 {
 			refusal = fmt.Errorf("%w: %s has the route %s with topics such as %s, and no route of this process has both that name and "+
 				"a pattern in %s for one of those topics. For a separate deployment, choose another coordination.name (--name). "+
-				"To replace all topics or routes on purpose, start with the old and the new ones, and then remove the old ones "+
-				"with a reload or a restart", ErrOtherDeployment, f.StateName(), name, slices.Min(s.Topics), IncludeKey)
+				"To replace all topics or to rename the route on purpose, start with the old file, and reload the new file "+
+				"with SIGHUP", ErrOtherDeployment, f.StateName(), name, slices.Min(s.Topics), IncludeKey)
 		}
 	}
 	return refusal

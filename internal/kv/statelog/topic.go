@@ -86,7 +86,7 @@ func (l *Log) lost(fault string) error {
 // old checkpoints create no duplicates. The process does not continue by itself, because that could undo a promotion.
 func (l *Log) truncated() error {
 	return fmt.Errorf("%w: %s has lost its latest records, for example in an unclean leader election; restart all processes, and "+
-		"repeat the commands that ran shortly before, such as promote, failover and pause (see %s)", kv.ErrDamaged, l, repairGuide)
+		"repeat the commands that ran shortly before, such as pause; after a recent promote or failover, read %s first", kv.ErrDamaged, l, repairGuide)
 }
 
 // prepare creates the state topic if it is missing, and checks that it can hold state safely.
@@ -114,7 +114,7 @@ func (l *Log) prepare(ctx context.Context) error {
 	return l.pinLogStart(ctx, client)
 }
 
-// settings holds what an inspection has found out about a usable topic.
+// settings is the result of an inspection of a usable topic.
 type settings struct {
 	segmentBytes, dirtyRatio float64 // 0 if the broker does not report the config
 	risk                     error   // why a broker failure can lose records, or nil
