@@ -16,8 +16,8 @@ func (a *startAttempt) checkTargetNames(ctx context.Context, target *wire.Metada
 	return a.askOwners(ctx, func(ctx context.Context) (map[string]error, error) { return a.c.deps.Owners.CheckTargets(ctx, missing) })
 }
 
-// claimTopics excludes the topics that another route owns. It must precede the loading of the checkpoints, because a
-// topic that is taken over gets the checkpoints of its previous owner.
+// claimTopics claims the topics, and excludes those that another route owns. It must precede the loading of the
+// checkpoints, because a topic that is taken over gets the checkpoints of its previous owner.
 func (a *startAttempt) claimTopics(ctx context.Context) error {
 	claims := make(map[string]ownership.Claim, len(a.topics))
 	for name, t := range a.topics {

@@ -22,8 +22,8 @@ type Routes interface {
 	Check(ctx context.Context, spec control.RouteSpec) error
 	Add(ctx context.Context, spec control.RouteSpec) error
 	Update(ctx context.Context, name string, change func(*control.RouteSpec)) error
-	// Controller returns the controller of a route that runs in this process. One process leads all routes, but the term
-	// of each route starts separately.
+	// Controller returns the controller of a route that runs in this process. One process normally leads all routes,
+	// but the term of each route starts separately.
 	Controller(name string) (*Controller, bool)
 }
 

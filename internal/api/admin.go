@@ -50,7 +50,7 @@ type Admin interface {
 type Leadership interface {
 	// Admin returns false unless this process is the leader.
 	Admin() (Admin, bool)
-	// Leader returns the leader's ID and the base URL of its API. Each is empty if it is unknown.
+	// Leader returns the leader. Each field is empty if it is unknown.
 	Leader(ctx context.Context) coordination.Leader
 }
 

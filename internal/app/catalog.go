@@ -26,7 +26,7 @@ var (
 	errNoCatalog = fmt.Errorf("%w: routes can be changed only in a process that has a YAML configuration file", control.ErrUnsupported)
 	errUnread    = errors.New("the routes that were added at run time have not been read yet")
 	// errNoTarget means that a catalog is not read, because the file allows no route to write to its cluster.
-	errNoTarget = errors.New("the cluster cannot be a target")
+	errNoTarget = errors.New("the configuration allows no route to write to the cluster")
 )
 
 // catalog is one catalog of the backend, with the result of its latest read. The catalogs are read independently, so the

@@ -29,7 +29,7 @@ func (rs *Routes) Add(ctx context.Context, spec control.RouteSpec) error {
 	return rs.change(ctx, c, spec.Name, rs.adding(&spec))
 }
 
-// Check returns the error that Add would return. It changes nothing.
+// Check is like Add, but changes nothing, and does not read the owner records.
 func (rs *Routes) Check(ctx context.Context, spec control.RouteSpec) error {
 	_, err := rs.catalogFor(ctx, &spec)
 	return err

@@ -144,9 +144,9 @@ func (f *File) restrict(one *File, spec *control.RouteSpec) error {
 	return nil
 }
 
-// inherit copies to the run-time route one what it must not bypass. It returns the excluded topics of the file's routes
-// between the same clusters, and whether one of them syncs ACLs. If several have a filter or a transform for a topic, the
-// route called like takes precedence, and then the first one.
+// inherit copies the filters, transforms and group excludes of the file's routes between the same clusters to the run-time
+// route one. It returns the excluded topics of those routes, and whether one of them syncs ACLs. If several have a filter or
+// a transform for a topic, the route called like takes precedence, and then the first one.
 func (f *File) inherit(one *File, like string) (excluded []string, syncsACLs bool) {
 	own := &one.Route
 	own.Topics.Overrides = map[string]handler.TopicConfig{}

@@ -31,7 +31,7 @@ type RouteSpec struct {
 	// OffsetsGroup is the consumer group name under which ZooKeeper stores the checkpoints.
 	OffsetsGroup string `json:"offsets_group,omitempty"`
 	// FoundOn is set only if the route was read from a cluster other than its target, and names that cluster. Such a route
-	// never runs: whoever can write to one cluster must not gain write access to another.
+	// never runs, because write access to one cluster must not give write access to another.
 	FoundOn string `json:"-"`
 }
 

@@ -83,7 +83,7 @@ func decodeRoutes(text []byte) (StoredRoutes, error) {
 	return stored, nil
 }
 
-// keyCatalog is the versioned key of the deployment's catalog.
+// keyCatalog is the versioned key of a store's catalog.
 const keyCatalog = "catalog"
 
 // storedCatalog implements Catalog with one key of a kv.Store.

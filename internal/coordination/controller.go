@@ -54,10 +54,9 @@ type Cluster interface {
 	// differs, it returns control.ErrConflict. Some topics may then have been written, and State shows the other
 	// writer's change.
 	Write(ctx context.Context, topics []Topic) error
-	// Drop removes each topic, with its pending commands and its partition pins. The
-	// workers stop the topic's partitions and discard their state. The topic's settings are kept, because they include
-	// the pause state. Without the settings, a paused partition would briefly be mirrored again before its worker
-	// stops.
+	// Drop removes each topic, with its pending commands and its partition pins. The workers stop the topic's partitions
+	// and discard their state. The topic's settings are kept, because they include the pause state. Without the settings,
+	// a paused partition would briefly be mirrored again before its worker stops.
 	Drop(ctx context.Context, topics ...string) error
 	// Drain sets Worker.Draining. It returns *control.NotFoundError if the worker has never joined.
 	Drain(ctx context.Context, worker string, on bool) error

@@ -19,7 +19,7 @@
 //
 // # The backend on a kv.Store
 //
-// Each process is one [Node]. The nodes of a deployment join one [Group], which only proves that they are live.
+// A process has one [Node] for each store. The nodes of a store join one [Group], which only proves that they are live.
 // Each node describes itself in the store, and computes the roster from both: the list of live nodes and the leader.
 // Everything else is in the store too, separately for each route ([RouteClient]). The leader
 // writes the assignment. Each worker derives its own transitions from the assignment and from the states that the other

@@ -44,7 +44,7 @@ type RouteClient struct {
 	stop    func()
 	running sync.WaitGroup
 	elected <-chan struct{}        // see HoldUntil; may be nil
-	drained atomic.Pointer[func()] // what Close has to do for a worker that has left; see member.leave
+	drained atomic.Pointer[func()] // deletes the partition states of a worker that has left; see member.leave
 
 	mu      sync.Mutex
 	current *snapshot

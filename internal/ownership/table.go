@@ -28,7 +28,7 @@ type Store interface {
 	Keys(ctx context.Context, prefix string) ([]string, error)
 	// Update is like kv.Store.Update, but may call change concurrently.
 	Update(ctx context.Context, keys []string, change kv.Change) error
-	// Inspect returns what another route is doing. The result includes every write that completed before the call.
+	// Inspect returns the activity of another route. The result includes every write that completed before the call.
 	Inspect(ctx context.Context, routeName string) (Activity, error)
 	// Checkpoints opens the checkpoints of another route, which may have been removed. The caller must close them.
 	Checkpoints(ctx context.Context, routeName string) (offsets.Store, error)

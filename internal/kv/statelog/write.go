@@ -59,7 +59,7 @@ func (l *Log) pass(ctx context.Context, b *barrier) {
 	l.mu.Unlock()
 	b.err = l.roundTrip(ctx, []record{{key: "sync", value: []byte("{}")}})
 	if errors.Is(b.err, kv.ErrRejected) { // no caller can use a topic that rejects this record
-		problem := fmt.Errorf("the topic accepts no record: %s", b.err.Error()) // not wrapped, because it is retriable
+		problem := fmt.Errorf("the state topic rejects even the smallest record: %s", b.err.Error()) // not wrapped, because it is retriable
 		l.update(func() { l.problem = problem })
 		b.err = l.unavailable(problem)
 	}
