@@ -166,7 +166,12 @@ func (s *state) running() *storedPlan {
 // readRows reads the table "cutovers", and the topics of its plans.
 func (t *term) readRows(ctx context.Context) (map[string]row, error) {
 	rows, err := cutovers(t.deps.Store).Load(ctx)
-	for _, p := range new(state).with(rows).plans {
+	for id, p := range new(state).with(rows).plans {
+		if p.ID != id || p.State == Running && (len(p.Steps) != len(stepsOf(p.Kind)) || p.current() < 0) { // it would crash every leader
+			t.deps.Log.Error("ignoring a stored cutover plan that is invalid", "plan", id)
+			delete(rows, keyPlan+id)
+			continue
+		}
 		err := t.loadReport(ctx, chunkKeys(p.ID, p.MappingPart, p.MappingChunks), &p.Mapping)
 		if err != nil && (p.State == Running || !errors.Is(err, offsets.ErrCorrupt)) { // an old report must not block a failover
 			return nil, err

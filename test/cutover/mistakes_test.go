@@ -13,6 +13,9 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -125,6 +128,9 @@ func TestFailbackIsRefusedAfterAWorkerHasMirroredPastTheCutover(t *testing.T) {
 	m = w.run()
 	m.do(failover.Failover)
 	w.a.down.Store(false)
+	// The loop marker would keep the outdated process from starting the topic. A worker that is only frozen has no such check.
+	_, err := w.b.admin.DeleteGroup(t.Context(), loops.Group(route.Route{Source: "a", Target: "b", ID: config.Default().Route.ID}.String()))
+	require.NoError(t, err)
 	w.extra = fmt.Sprintf("offsets: {dir: %q}", old)
 	w.run()
 	w.b.await("orders", written)
