@@ -42,6 +42,7 @@ type catalog struct {
 	stored   coordination.StoredRoutes // stays valid after an error
 	err      error
 	inUse    bool // a known route has its state here
+	named    bool // another catalog lists this one in StoredRoutes.OtherTargets
 	expected bool // while err is not nil, the list of routes may be incomplete
 }
 
@@ -75,7 +76,7 @@ func (rs *Routes) follow(ctx context.Context, c *catalog) {
 			rs.publishLocked()
 		}
 		// If no catalog is readable, none can report that this cluster has got a route.
-		absent := errors.Is(err, errNoTarget) || errors.Is(err, ErrNoState) && !c.expected && rs.anyReadLocked()
+		absent := !c.inUse && (errors.Is(err, errNoTarget) || errors.Is(err, ErrNoState) && !c.expected && rs.anyReadLocked())
 		rs.mu.Unlock()
 		if err == nil {
 			err = rs.nameOtherTargets(ctx, c)
@@ -106,12 +107,17 @@ func (rs *Routes) read(ctx context.Context, c *catalog) error {
 		return fmt.Errorf("read the stored routes: %w", ctx.Err())
 	}
 	rs.mu.Lock()
-	wanted := c.location == config.SharedLocation || c.inUse || slices.Contains(rs.file.RuntimeTargets(), c.location)
+	allowed := c.location == config.SharedLocation || c.inUse || slices.Contains(rs.file.RuntimeTargets(), c.location)
+	named := c.named
 	rs.mu.Unlock()
-	if !wanted {
+	if !allowed && !named {
 		return errNoTarget
 	}
+	// The routes into a cluster that is no longer allowed are read, so that the status shows that they have stopped.
 	stored, err := coordination.ReadRoutes(ctx, c)
+	if err != nil && !allowed {
+		return errNoTarget
+	}
 	if err != nil {
 		return err
 	}
@@ -187,13 +193,13 @@ func (rs *Routes) isStoredLocked(name string) bool {
 
 // updateExpectedLocked decides whether a catalog may hold routes. Only another catalog is evidence that it holds none.
 func (rs *Routes) updateExpectedLocked(c *catalog) {
-	named := slices.ContainsFunc(rs.catalogs, func(other *catalog) bool {
+	wasNamed, wasExpected := c.named, c.expected
+	c.named = slices.ContainsFunc(rs.catalogs, func(other *catalog) bool {
 		return other.inUse && slices.Contains(other.stored.OtherTargets, c.location)
 	})
-	was := c.expected
 	c.expected = !errors.Is(c.err, errNoTarget) &&
-		(named || len(c.stored.Routes) > 0 || !rs.anyReadLocked() && !errors.Is(c.err, ErrNoState))
-	if c.expected && !was && errors.Is(c.err, ErrNoState) {
+		(c.named || len(c.stored.Routes) > 0 || !rs.anyReadLocked() && !errors.Is(c.err, ErrNoState))
+	if c.err != nil && (c.named && !wasNamed || c.expected && !wasExpected) {
 		backoff.Wake(c.reread)
 	}
 }

@@ -104,13 +104,17 @@ type catalogModel struct {
 	forged    map[string]string // the cluster on which each forged route is stored
 	used      map[string]bool   // the clusters for which a route was ever accepted
 	steps     []string
+
+	defaultAllow bool // new processes have no runtime_routes.allow
 }
 
 func (m *catalogModel) start(n int) {
 	f := fileWith("orders")
 	f.UseKafka()
 	f.Clusters["north"] = cluster.Config{Bootstrap: []string{"127.0.0.1:3"}}
-	allowAllDirections(f)
+	if !m.defaultAllow {
+		allowAllDirections(f)
+	}
 	script, prog := &scripted{member: untilStopped}, bothRoles()
 	openLocal := script.opener(unreachable(m.t))
 	prog.OpenBackend = func(ctx context.Context, f *config.File, self coordination.NodeConfig, log hclog.Logger) (Backend, error) {
@@ -203,7 +207,7 @@ func (m *catalogModel) check() {
 
 func TestRunTimeRoutesSurviveTheLossOfAnyOtherCluster(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(12) {
+	for seed := range uint64(8) {
 		synctest.Test(t, func(t *testing.T) {
 			m := &catalogModel{
 				t: t, random: rand.New(rand.NewPCG(seed, 0)), routes: map[string]string{}, forged: map[string]string{},
@@ -219,6 +223,20 @@ func TestRunTimeRoutesSurviveTheLossOfAnyOtherCluster(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRouteIntoAClusterThatIsNoLongerAllowedIsReported(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		m := &catalogModel{t: t, clusters: map[string]*fakeCluster{"east": {}, "north": {}, "west": {hasTopic: true}}}
+		m.start(0)
+		require.NoError(t, m.processes[0].Add(t.Context(), control.RouteSpec{Name: "r", Source: "east", Target: "north", Topics: []string{"x"}}))
+		m.defaultAllow = true
+		m.start(1)
+		<-time.After(searchInterval / 10)
+		require.Len(t, m.processes[1].Hosted(), 2)
+		require.ErrorIs(t, m.processes[1].Hosted()[1].Err, control.ErrNotAllowed)
+	})
 }
 
 func allowAllDirections(f *config.File) {

@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // edit changes the stored routes. Its first argument has the routes of all catalogs, so that names stay unique.
@@ -43,7 +44,10 @@ func (rs *Routes) catalogFor(ctx context.Context, spec *control.RouteSpec) (*cat
 	location := rs.listed.Load().file.StateLocation(spec.Target)
 	c := rs.catalogs[max(0, slices.IndexFunc(rs.catalogs, func(c *catalog) bool { return c.location == location }))]
 	if c.location == location { // otherwise the target is unknown, and the edit reports that
-		if err := rs.readNow(ctx, c); err != nil && !errors.Is(err, ErrNoState) && !errors.Is(err, errNoTarget) {
+		switch err := rs.readNow(ctx, c); {
+		case errors.Is(err, kerr.TopicAuthorizationFailed):
+			return nil, fmt.Errorf("%w: a route keeps its state on its target; grant the ACLs in docs/run.md#prerequisites: %w", control.ErrInvalid, err)
+		case err != nil && !errors.Is(err, ErrNoState) && !errors.Is(err, errNoTarget):
 			return nil, err
 		}
 	}

@@ -35,9 +35,11 @@ func (p *Process) awaitStartup(ctx context.Context) {
 // startupObstacle returns why a route has not started yet, or "" if all have.
 func (rs *Routes) startupObstacle(ctx context.Context) string {
 	l := rs.listed.Load()
+	lost := l.lostClusters(ctx)
 	for i := range l.routes {
 		hosted := &l.routes[i]
-		if errors.Is(hosted.Err, control.ErrNotAllowed) { // otherwise one stored record could block every rollout
+		// Without the first exception, one stored record could block every rollout.
+		if errors.Is(hosted.Err, control.ErrNotAllowed) || lost[hosted.Target] {
 			continue
 		}
 		if r := l.built[hosted.Name]; r == nil {
@@ -46,10 +48,24 @@ func (rs *Routes) startupObstacle(ctx context.Context) string {
 			return "route " + hosted.Name + ": " + obstacle
 		}
 	}
-	if l.catalogErr != nil {
+	if l.catalogErr != nil && len(lost) == 0 {
 		return l.catalogErr.Error()
 	}
 	return ""
+}
+
+// lostClusters returns the unreachable clusters from which a route has failed over. They may be gone for good, so the routes
+// that write to them must not keep every new pod from becoming ready.
+func (l *listing) lostClusters(ctx context.Context) map[string]bool {
+	lost := map[string]bool{}
+	for _, r := range l.built {
+		if status.Has(r.source.Status().Conditions, status.SourceUnreachable) {
+			if verdict := r.server.Status(ctx).Route; verdict.Promoted && !status.Has(verdict.Conditions, status.FailedBack) {
+				lost[r.initial.Route.Source.Name] = true
+			}
+		}
+	}
+	return lost
 }
 
 func (r *Route) startupObstacle(ctx context.Context) string {

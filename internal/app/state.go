@@ -269,7 +269,7 @@ func (l *location) findTopic(ctx context.Context) error {
 		return err
 	}
 	if err = metadata.Topics[name].Err; errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.TopicAuthorizationFailed) {
-		return fmt.Errorf("%w %s on cluster %s: %w", ErrNoState, name, l.name, err)
+		return fmt.Errorf("%w %s on cluster %s that this process may see: %w", ErrNoState, name, l.name, err)
 	}
 	return err
 }

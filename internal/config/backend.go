@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
@@ -117,19 +116,6 @@ func (f *File) StateCluster() cluster.Config {
 		return *f.state
 	}
 	return f.StateClusterOf(f.Route.Target.Name)
-}
-
-// StateClusters returns the clusters that hold the state of the file's routes, each once.
-func (f *File) StateClusters() (all []cluster.Config) {
-	if f.Coordination.Kafka.Cluster != "" { // it holds the run-time routes even if the file has no route
-		return []cluster.Config{f.StateClusterOf("")}
-	}
-	for _, spec := range f.RouteSpecs() {
-		if !slices.ContainsFunc(all, func(c cluster.Config) bool { return c.Name == spec.Target }) {
-			all = append(all, f.StateClusterOf(spec.Target))
-		}
-	}
-	return all
 }
 
 // StateOnSource reports whether the bootstrap servers show that the state of the route in f.Route is lost together with

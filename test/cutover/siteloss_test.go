@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/netip"
 	"os/exec"
 	"path/filepath"
@@ -312,6 +313,8 @@ func (d *deployment) loseSite(lost *mortalSite, tail bool) {
 			return v.Route.Promoted && !v.Route.Healthy && status.Has(v.Route.Conditions, status.FailedOver)
 		})
 	}
+	// The pod must become ready, although its routes into the lost site cannot start.
+	await(d.t, func() error { return d.last().Send(d.t.Context(), http.MethodGet, "/startupz", nil, nil) })
 }
 
 // requireFinalFailover lets a lost site return. Its stranded tail must not follow the new records on the other site,
