@@ -146,25 +146,29 @@ var ErrOtherDeployment = errors.New("the stored state belongs to a deployment th
 // CheckDeployment returns an error that wraps ErrOtherDeployment if the routes of a file have stored topics at a location,
 // and no route of f continues any of them. That is probably a second deployment without its own coordination.name. As the
 // leader, its process would stop all topics of the first deployment.
+//
+// A renamed route continues the topics too. It has a new route record, so the route check does not compare its source.
 func (f *File) CheckDeployment(location string, stored map[string]coordination.StoredSelection) error {
 	own := f.RouteDigests(location)
 	var refusal error
 	for _, name := range sortedKeys(stored) {
 		s := stored[name]
 		evidence := s.Include != "" && len(s.Topics) > 0
-		if digests, has := own[name]; has {
-			one, _ := f.ForRoute(&control.RouteSpec{Name: name}) // the file has been validated
+		for ownName, digests := range own {
+			one, _ := f.ForRoute(&control.RouteSpec{Name: ownName}) // the file has been validated
 			filter, _ := one.Filter()
 			selected := func(topic string) bool { return filter.SkipReason(topic, false) == "" }
-			if !evidence || digests[control.KeyInclude] == s.Include || slices.ContainsFunc(s.Topics, selected) {
+			sameSource := slices.ContainsFunc(one.Route.Source.Bootstrap, func(address string) bool { return slices.Contains(s.Source, address) })
+			if ownName == name && (!evidence || digests[control.KeyInclude] == s.Include) ||
+				(ownName == name || sameSource) && slices.ContainsFunc(s.Topics, selected) {
 				return nil
 			}
 		}
 		if evidence && len(own) > 0 {
-			refusal = fmt.Errorf("%w: %s has the route %s with topics such as %s, and no route of this process has both that name and "+
-				"a pattern in %s for one of those topics. For a separate deployment, choose another coordination.name (--name). "+
-				"To replace all topics or to rename the route on purpose, start with the old file, and reload the new file "+
-				"with SIGHUP", ErrOtherDeployment, f.StateName(), name, slices.Min(s.Topics), IncludeKey)
+			refusal = fmt.Errorf("%w: %s has the route %s with topics such as %s, and no route of this process has both a pattern in %s "+
+				"for one of those topics and the same name or source address. For a separate deployment, choose another "+
+				"coordination.name (--name). To replace all topics on purpose, restart once with both the old and the new "+
+				"patterns, or reload the new file with SIGHUP", ErrOtherDeployment, f.StateName(), name, slices.Min(s.Topics), IncludeKey)
 		}
 	}
 	return refusal

@@ -85,6 +85,7 @@ func (r *RouteClient) State() *State {
 type StoredSelection struct {
 	Include string   // the digest of the last leader's include patterns; empty unless they came from its file
 	Topics  []string // the topics that are mirrored, or that an operator has removed or promoted
+	Source  []string // the bootstrap addresses of the source in the route record
 }
 
 // Selections returns the stored selection of each route that has had a leader, by route name. It writes no record.
@@ -101,6 +102,14 @@ func (n *Node) Selections(ctx context.Context) (map[string]StoredSelection, erro
 		switch kind, topic, _ := strings.Cut(rest, "/"); {
 		case kind+"/" == keyTopic, kind+"/" == keyExcluded:
 			stored.Topics = append(stored.Topics, topic)
+		case rest == keyRoute:
+			entries, err := n.state.Peek(ctx, prefix+key)
+			if err != nil {
+				return nil, err
+			}
+			var recorded Route
+			_ = json.Unmarshal(entries[prefix+key].Value, &recorded) // the route check reports an unreadable record
+			stored.Source = strings.Split(recorded.SourceBootstrap, ",")
 		case rest == keySettings+control.FingerprintKey(control.AllTopics):
 			entries, err := n.state.Peek(ctx, prefix+key)
 			if err != nil {
