@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,7 +24,12 @@ const ReasonPromoted = "it was promoted, so applications now write to the target
 
 // reasonMarked is the reason why a topic is not mirrored whose promotion only the loop markers show.
 const reasonMarked = "the route's loop marker on the target shows that it was promoted, but the state lacks that promotion; " +
-	"restore a later backup with `causeway restore`, or add the topic to route.topics.exclude"
+	"restore a later backup with `causeway restore`, or run `causeway failover --force --topics TOPIC` if the topic still has " +
+	"checkpoints; otherwise " + ExcludeRemedy
+
+// ExcludeRemedy is the last resort for a lost promotion. By default, a reverse route may copy only the promoted topics
+// that are not excluded.
+const ExcludeRemedy = "add the topic to route.topics.exclude, and if it was failed back, add the reverse route's clusters to runtime_routes.allow"
 
 // markerTimeout limits how long an unavailable group coordinator delays a term or a discovery.
 const markerTimeout = 2 * time.Second
@@ -39,6 +45,11 @@ type markerState struct {
 func (m *markerState) onlyMarked(topic string) bool {
 	unrecorded := m.unrecorded.Load()
 	return unrecorded != nil && (*unrecorded)[topic]
+}
+
+// OnlyMarked returns the topics whose promotion only the loop markers show. The caller must not change the result.
+func (t *Term) OnlyMarked() map[string]bool {
+	return *cmp.Or(t.markers.unrecorded.Load(), &map[string]bool{})
 }
 
 // checkMarkers stops and excludes the topics that are promoted according to the loop markers, but not according to the

@@ -242,3 +242,7 @@ func (c Checkpoint) validatePadding() error {
 	}
 	return nil
 }
+
+// SeedFingerprint is the Fingerprint of the checkpoint at which a failback starts the reverse route. It differs from the
+// fingerprint of every handler, so the worker starts a new producer epoch with the fingerprint of its own configuration.
+const SeedFingerprint = "failback"

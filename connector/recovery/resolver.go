@@ -209,6 +209,7 @@ func (a *attempt) resolve(ctx context.Context) error {
 	for _, at := range a.stored {
 		if at.ProducerID >= 0 {
 			a.result.ProducerIDs = append(a.result.ProducerIDs, at.ProducerID)
+			a.result.NewProducerID = a.result.NewProducerID || at.Fingerprint == offsets.SeedFingerprint // the leader allocated it
 		}
 	}
 	return nil

@@ -97,7 +97,9 @@ func (t *term) mirrorsBack(p *Promotion) bool {
 		return false
 	}
 	_, mirrored := (*reverse.watch.mirrored.Load())[p.TargetTopic]
-	return mirrored || reverse.state.Load().promoted[p.TargetTopic] != nil
+	// If the reverse route has failed the topic back too, its status relies on this route. A restore can cause that.
+	promoted := reverse.state.Load().promoted[p.TargetTopic]
+	return mirrored || promoted != nil && promoted.ReverseRoute != t.deps.Route.Key()
 }
 
 // statuses returns the status of the partitions of a promoted topic. Their lag is the stranded tail. That tail is a condition

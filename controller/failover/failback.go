@@ -66,11 +66,19 @@ func (d *draft) checkFailback(ctx context.Context) (*findings, error) {
 	return f, d.checkReverse(ctx, f, p)
 }
 
-// checkReverse checks that an existing reverse route does not mirror the topics already.
-func (t *term) checkReverse(ctx context.Context, f *findings, p *storedPlan) error {
-	m := t.deps.Routes.Manager(p.ReverseRoute)
+// checkReverse checks that an existing reverse route does not mirror the topics already, and that it syncs their groups.
+func (d *draft) checkReverse(ctx context.Context, f *findings, p *storedPlan) error {
+	m := d.deps.Routes.Manager(p.ReverseRoute)
 	if m == nil {
 		return nil
+	}
+	for _, pattern := range d.cfg.Groups {
+		if !slices.Contains(m.cfg.Groups, pattern) {
+			d.notes.add(rule{
+				code: status.GroupNotSynced, effect: warns, summary: "route " + p.ReverseRoute + " lacks group patterns of this route",
+				remedy: "Add them to `sync.groups.include` of that route, or pass `--reverse-route` with a new name.",
+			}, pattern)
+		}
 	}
 	reverse, err := m.leading(ctx)
 	if err != nil {
@@ -196,10 +204,6 @@ func (r *run) reverse(ctx context.Context, p *storedPlan) (*term, error) {
 	return t, nil
 }
 
-// seedFingerprint differs from the fingerprint of every handler. The worker therefore starts a new producer epoch at the
-// checkpoint, with the fingerprint of its own configuration.
-const seedFingerprint = "failback"
-
 // seedOf returns the first checkpoint of the reverse route, without its partition and its producer ID. forward is the
 // last checkpoint of this route.
 func seedOf(forward offsets.Checkpoint, c cutover, source, target wire.LogOffsets) offsets.Checkpoint {
@@ -208,7 +212,7 @@ func seedOf(forward offsets.Checkpoint, c cutover, source, target wire.LogOffset
 		from, to = source.End, min(to, max(0, forward.Translate(source.End).Offset))
 	}
 	b := forward.ReversedMap(from, to)
-	seed := offsets.Checkpoint{SourceOffset: max(to, target.Start), TargetOffset: source.End, LeaderEpoch: -1, Fingerprint: seedFingerprint, Clean: true}
+	seed := offsets.Checkpoint{SourceOffset: max(to, target.Start), TargetOffset: source.End, LeaderEpoch: -1, Fingerprint: offsets.SeedFingerprint, Clean: true}
 	b.Add(seed.SourceOffset, seed.TargetOffset, 0) // the stranded tail has no mirrored record
 	return seed.WithMap(&b)
 }

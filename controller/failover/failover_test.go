@@ -22,6 +22,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -94,6 +95,14 @@ func (*fakeRoute) Status(context.Context) (*status.Status, error) {
 	p := status.UnknownPartition(orders())
 	p.State = status.StateMirroring
 	return &status.Status{Partitions: []status.Partition{p}}, nil
+}
+
+func (*fakeRoute) OnlyMarked(context.Context) (map[string]Topic, error) {
+	return map[string]Topic{}, nil
+}
+
+func (*fakeRoute) Marks(context.Context) (map[string]loops.Promotion, error) {
+	return map[string]loops.Promotion{}, nil
 }
 
 func (*fakeRoute) Permit(string, string) error                              { return nil }

@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -37,6 +38,8 @@ type Config struct {
 	Spills bool
 	// ReadOnly is true if the API of this process cannot start a cutover. A stored plan is then not executed either.
 	ReadOnly bool
+	// Groups holds the include patterns of group sync.
+	Groups []string
 }
 
 // DefaultConfig returns the defaults.
@@ -59,6 +62,8 @@ type Mirror interface {
 	Discover(ctx context.Context)
 	// Topics returns the mirrored topics. While the source is down, that includes the topics that only have checkpoints.
 	Topics(ctx context.Context) (map[string]Topic, error)
+	// OnlyMarked returns the stopped topics that have checkpoints, and whose promotion only the loop markers show.
+	OnlyMarked(ctx context.Context) (map[string]Topic, error)
 	// Permit returns an error unless the configuration copies a source topic to a target topic, or would allow that.
 	Permit(topic, target string) error
 	// Status queries the workers, and returns the verdict.
@@ -73,6 +78,8 @@ type Mirror interface {
 	Resume(ctx context.Context, topics map[string]int32) error
 	// MarkPromoted lists all promoted topics in the route's loop markers on the target, which outlast the state.
 	MarkPromoted(ctx context.Context) error
+	// Marks returns the promotions that the loop markers list, by source topic.
+	Marks(ctx context.Context) (map[string]loops.Promotion, error)
 	// DeleteLoopMarkers deletes the route's loop markers of the given target topics.
 	DeleteLoopMarkers(ctx context.Context, targets []string) error
 }

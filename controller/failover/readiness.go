@@ -19,7 +19,7 @@ func (m *Manager) Readiness(ctx context.Context, patterns []string) (Readiness, 
 	if err != nil {
 		return Readiness{}, err
 	}
-	selected, err := t.selectBy(ctx, patterns, false)
+	selected, err := t.selectBy(ctx, patterns, Promote)
 	if err != nil {
 		return Readiness{}, err
 	}

@@ -1,23 +1,27 @@
 package failover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // Restore adds the documents, the checkpoints and the route state of a backup to the store. It never changes a record
 // that exists, so it cannot undo a later change. Documents are never deleted, so a row that was deleted after the backup,
-// such as a promotion that has ended, does not return either.
+// such as a promotion that has ended, does not return either. The loop markers outlast the state, so they decide about
+// the promotions that they list.
 //
 // outdated lists the partitions that still have no checkpoint, because that of the backup could cause a duplicate or a
 // gap. Restore is idempotent. It is a method of Manager, because a term keeps the cutovers in memory.
@@ -30,7 +34,11 @@ func (m *Manager) Restore(ctx context.Context, saved *offsets.Contents) (outdate
 	if err != nil {
 		return nil, err
 	}
-	if err = t.restoreDocuments(ctx, maps.Clone(saved.Documents)); err != nil {
+	marks, err := t.deps.Mirror.Marks(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("read the promoted topics from the loop markers on the target: %w", err)
+	}
+	if err = t.restoreDocuments(ctx, maps.Clone(saved.Documents), marks); err != nil {
 		return nil, fmt.Errorf("restore the promotions and the other tables: %w", err)
 	}
 	if outdated, err = t.restoreCheckpoints(ctx, saved.Checkpoints); err != nil {
@@ -67,16 +75,28 @@ func (t *term) checkClusters(ctx context.Context, saved offsets.Route) (offsets.
 
 // restoreDocuments stores the missing documents. It omits a plan that was running during the backup. That plan has
 // probably ended since, and a failback that ran again would move the checkpoints of the reverse route back.
-func (t *term) restoreDocuments(ctx context.Context, documents offsets.Documents) error {
+//
+// It also omits a promotion that has ended or was replaced, because a failback from its offsets would duplicate records.
+// A promotion that is still current is added even to an existing document, which a truncation may have left.
+func (t *term) restoreDocuments(ctx context.Context, documents offsets.Documents, marks map[string]loops.Promotion) error {
 	rows, err := cutovers(documents).Load(ctx)
 	if err != nil {
 		return err
 	}
-	for id, p := range new(state).with(rows).plans {
-		if p.State == Running { // the table was readable, and it only shrinks, so this cannot fail
-			_ = cutovers(documents).Update(ctx, []string{keyPlan + id}, func(string, row, bool) (row, bool) { return row{}, false })
+	var omitted, current []string
+	for key, r := range rows {
+		switch mark := marks[strings.TrimPrefix(key, keyPromoted)]; {
+		case r.Plan != nil && r.Plan.State == Running:
+			omitted = append(omitted, key)
+		case r.Promoted == nil || mark.Plan == "" || mark.Plan < r.Promoted.Plan:
+		case mark.Ended || mark.Plan > r.Promoted.Plan:
+			omitted = append(omitted, key)
+		default:
+			current = append(current, key)
 		}
 	}
+	// The table was readable, and it only shrinks, so this cannot fail.
+	_ = cutovers(documents).Update(ctx, omitted, func(string, row, bool) (row, bool) { return row{}, false })
 	t.writing.Lock()
 	defer t.writing.Unlock()
 	var writes errgroup.Group
@@ -89,6 +109,10 @@ func (t *term) restoreDocuments(ctx context.Context, documents offsets.Documents
 		})
 	}
 	if err = writes.Wait(); err != nil {
+		return err
+	}
+	err = cutovers(t.deps.Store).Update(ctx, current, func(key string, old row, _ bool) (row, bool) { return cmp.Or(old, rows[key]), true })
+	if err != nil {
 		return err
 	}
 	if rows, err = t.readRows(ctx); err != nil {

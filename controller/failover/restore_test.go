@@ -54,7 +54,7 @@ func TestRestoreDoesNotResumeAPlan(t *testing.T) {
 	leader := &term{Manager: &Manager{deps: Deps{Store: store}}}
 	leader.state.Store(&state{})
 
-	require.NoError(t, leader.restoreDocuments(t.Context(), saved))
+	require.NoError(t, leader.restoreDocuments(t.Context(), saved, nil))
 	s := leader.state.Load()
 	require.Nil(t, s.running())
 	require.Contains(t, s.plans, "1")

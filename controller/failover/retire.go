@@ -17,7 +17,7 @@ func (m *Manager) Retire(ctx context.Context, req RetireRequest) (Retirement, er
 	if err != nil {
 		return Retirement{}, err
 	}
-	selected, err := t.selectBy(ctx, req.Topics, true)
+	selected, err := t.selectBy(ctx, req.Topics, Failback)
 	if err != nil {
 		return Retirement{}, err
 	}

@@ -83,14 +83,22 @@ type selection struct {
 	state    *state
 }
 
-// selectBy matches patterns. Without patterns it selects all topics, or with onlyPromoted all promoted topics.
-func (t *term) selectBy(ctx context.Context, patterns []string, onlyPromoted bool) (s selection, err error) {
+// selectBy matches patterns. Without patterns it selects all topics, or for a failback all promoted topics.
+func (t *term) selectBy(ctx context.Context, patterns []string, kind Kind) (s selection, err error) {
 	if s.mirrored, err = t.topics(ctx); err != nil {
 		return s, err
 	}
+	if kind == Failover { // it can record a lost promotion again, because it needs only the checkpoints
+		all, err := t.deps.Mirror.OnlyMarked(ctx)
+		if err != nil {
+			return s, err
+		}
+		maps.Copy(all, s.mirrored)
+		s.mirrored = all
+	}
 	s.state = t.state.Load()
 	names := slices.Collect(maps.Keys(s.state.promoted))
-	if !onlyPromoted || len(patterns) > 0 {
+	if kind != Failback || len(patterns) > 0 {
 		names = slices.AppendSeq(names, maps.Keys(s.mirrored))
 	}
 	s.names, err = match(patterns, names)
@@ -166,7 +174,7 @@ func (d *draft) selectTopics(ctx context.Context) error {
 	if d.req.Kind == Promote {
 		d.discover(ctx)
 	}
-	selected, err := d.selectBy(ctx, d.req.Topics, d.req.Kind == Failback)
+	selected, err := d.selectBy(ctx, d.req.Topics, d.req.Kind)
 	if err != nil {
 		return err
 	}

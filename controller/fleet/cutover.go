@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -19,7 +20,7 @@ import (
 func (c *Controller) newCutovers() *failover.Manager {
 	cfg := failover.DefaultConfig()
 	cfg.AtLeastOnce, cfg.Spills = c.file.AtLeastOnce(), c.file.Worker.Spill.MaxBytes > 0
-	cfg.ReadOnly = c.file.Server.ReadOnly
+	cfg.ReadOnly, cfg.Groups = c.file.Server.ReadOnly, c.file.Route.Sync.Groups.Include
 	records := func(topic string) func(*batch.Record) (batch.Verdict, error) {
 		return mappingOf(c.deps.Handler, topic).Records
 	}
@@ -96,6 +97,26 @@ func (m *cutoverMirror) Topics(ctx context.Context) (map[string]failover.Topic, 
 	for name, n := range counts {
 		target := cmp.Or(reports.targetName(name), m.controller.targetName(name))
 		topics[name] = failover.Topic{Target: target, Partitions: n}
+	}
+	return topics, nil
+}
+
+// OnlyMarked implements failover.Mirror.
+func (m *cutoverMirror) OnlyMarked(ctx context.Context) (map[string]failover.Topic, error) {
+	topics := map[string]failover.Topic{}
+	term, err := m.controller.Term()
+	if err != nil || len(term.OnlyMarked()) == 0 {
+		return topics, err
+	}
+	stored, err := m.controller.deps.Store.Inventory(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list the checkpoints: %w", err)
+	}
+	// A failback would copy a partition without a checkpoint back in full. The count therefore ends before that partition.
+	for _, p := range slices.SortedFunc(slices.Values(stored.Partitions), route.Partition.Compare) {
+		if term.OnlyMarked()[p.Topic] && p.Partition == topics[p.Topic].Partitions {
+			topics[p.Topic] = failover.Topic{Target: m.controller.targetName(p.Topic), Partitions: p.Partition + 1}
+		}
 	}
 	return topics, nil
 }

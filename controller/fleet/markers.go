@@ -4,9 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
@@ -48,31 +51,49 @@ func ignoreDenial(err error) error {
 	return err
 }
 
+// sourceID returns the ID of the source cluster, or "" if the route has not stored it and the source is unreachable.
+func (c *Controller) sourceID(ctx context.Context) string {
+	if stored, err := c.deps.Store.Route(ctx); err == nil && stored.SourceCluster != "" {
+		return stored.SourceCluster
+	}
+	ctx, cancel := context.WithTimeout(ctx, coordination.ProbeTimeout)
+	defer cancel()
+	id, _ := c.deps.Source.Control.ClusterID(ctx)
+	return id
+}
+
 // MarkPromoted implements failover.Mirror.
 func (m *cutoverMirror) MarkPromoted(ctx context.Context) error {
 	if all, _ := m.controller.cutovers.Promotions(); len(all) == 0 {
 		return nil
 	}
+	source := m.controller.sourceID(ctx)
 	return m.controller.changeMarkers(ctx, func(stored map[string]string) map[string]string {
 		all, _ := m.controller.cutovers.Promotions() // again under the lock, because a failback may have ended a promotion
 		changed := map[string]string{}
 		for i := range all {
-			target := all[i].TargetTopic
-			stored[target] = loops.WithPromoted(stored[target], append(loops.Promoted(stored[target]), all[i].Topic))
+			target, own := all[i].TargetTopic, loops.Promotion{Cluster: source, Topic: all[i].Topic, Plan: all[i].Plan}
+			others := slices.DeleteFunc(loops.Promoted(stored[target]), func(p loops.Promotion) bool { return p.Topic == own.Topic && p.From(source) })
+			stored[target] = loops.WithPromoted(stored[target], append(others, own))
 			changed[target] = stored[target]
 		}
 		return changed
 	})
 }
 
-// unmarkPromoted removes topics from the loop markers, after a failback has ended their promotion.
+// unmarkPromoted records in the loop markers that a failback has ended the promotion of topics. The entries stay, so that
+// a restore can recognize an ended promotion.
 func (c *Controller) unmarkPromoted(ctx context.Context, topics map[string]int32) error {
+	source := c.sourceID(ctx)
 	return ignoreDenial(c.changeMarkers(ctx, func(stored map[string]string) map[string]string {
 		changed := map[string]string{}
 		for target, text := range stored {
-			before := loops.Promoted(text)
-			if left := slices.DeleteFunc(slices.Clone(before), func(name string) bool { return topics[name] > 0 }); len(left) < len(before) {
-				changed[target] = loops.WithPromoted(text, left)
+			all := loops.Promoted(text)
+			for i, p := range all {
+				if topics[p.Topic] > 0 && p.From(source) {
+					all[i].Ended = true
+					changed[target] = loops.WithPromoted(text, all)
+				}
 			}
 		}
 		return changed
@@ -96,21 +117,39 @@ func (m *cutoverMirror) DeleteLoopMarkers(ctx context.Context, targets []string)
 	return nil
 }
 
+// marks returns the route's own promotions in the loop markers, by source topic.
+func (c *Controller) marks(ctx context.Context) (map[string]loops.Promotion, error) {
+	stored, err := c.deps.Target.Groups.GroupMetadata(ctx, c.markerGroup())
+	own, source := map[string]loops.Promotion{}, sync.OnceValue(func() string { return c.sourceID(ctx) })
+	for target, text := range stored {
+		for _, p := range loops.Promoted(text) {
+			if now := c.targetName(p.Topic); (now == "" || now == target) && p.From(source()) && (own[p.Topic].Topic == "" || !p.Ended) {
+				own[p.Topic] = p
+			}
+		}
+	}
+	return own, err
+}
+
+// Marks implements failover.Mirror.
+func (m *cutoverMirror) Marks(ctx context.Context) (map[string]loops.Promotion, error) {
+	marks, err := m.controller.marks(ctx)
+	return marks, ignoreDenial(err)
+}
+
 // markedPromoted implements controller.Deps.MarkedPromoted.
 func (c *Controller) markedPromoted(ctx context.Context) (topics []string, err error) {
-	stored, err := c.deps.Target.Groups.GroupMetadata(ctx, c.markerGroup())
+	marks, err := c.marks(ctx)
 	if err != nil && ignoreDenial(err) == nil && c.file.Route.Start == connector.StartTarget {
 		c.deps.Events.Emit(events.Event{
 			Type: events.LoopsUnseen, Severity: events.Warning, Reason: err.Error(),
 			Message: "cannot read this route's loop markers on the target, so `--start target` also resumes topics that were " +
-				"promoted before the state was lost; add such topics to route.topics.exclude",
+				"promoted before the state was lost; " + controller.ExcludeRemedy,
 		})
 	}
-	for target, text := range stored {
-		for _, name := range loops.Promoted(text) {
-			if now := c.targetName(name); now == "" || now == target {
-				topics = append(topics, name)
-			}
+	for name, p := range marks {
+		if !p.Ended {
+			topics = append(topics, name)
 		}
 	}
 	return topics, ignoreDenial(err)

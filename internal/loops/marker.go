@@ -101,8 +101,22 @@ type Marker struct {
 	Version   int   `json:"v"`
 	Hops      []Hop `json:"hops"`          // one for each source topic; the order has no meaning
 	Truncated bool  `json:"cut,omitempty"` // upstream routes were omitted to fit the size limit
-	// Promoted lists the source topics that the route has promoted. Only the leader changes it; workers keep it.
-	Promoted []string `json:"promoted,omitempty"`
+	// Promoted lists the latest promotion of each source topic. Only the leader changes it; workers keep it.
+	Promoted []Promotion `json:"promoted,omitempty"`
+}
+
+// Promotion is an entry in a loop marker. It records that the route has promoted a source topic.
+type Promotion struct {
+	Cluster string `json:"cluster"` // the ID of the source cluster; empty if unknown
+	Topic   string `json:"topic"`
+	Plan    string `json:"plan"`            // the ID of the cutover; IDs sort by time
+	Ended   bool   `json:"ended,omitempty"` // a failback has let the route mirror the topic again
+}
+
+// From reports whether the topic may be on a source cluster. Deployments with different sources can have routes of the
+// same name, and then share their loop markers. An unknown ID matches, so that a promoted topic is never mirrored.
+func (p Promotion) From(cluster string) bool {
+	return p.Cluster == cluster || p.Cluster == "" || cluster == ""
 }
 
 // ErrMarker means that a text is not a loop marker, or has an unsupported version.
@@ -161,15 +175,15 @@ func Format(hops []Hop, maxBytes int) (text string, truncated bool) {
 }
 
 // Promoted returns Marker.Promoted of a loop marker. The result is empty if the text is not a loop marker.
-func Promoted(text string) []string {
+func Promoted(text string) []Promotion {
 	m, _ := Parse(text)
 	return m.Promoted
 }
 
 // WithPromoted returns a loop marker whose field Promoted is replaced. The text of the marker may be empty.
-func WithPromoted(text string, topics []string) string {
+func WithPromoted(text string, promoted []Promotion) string {
 	m, _ := Parse(text) // an invalid loop marker is replaced
-	m.Version, m.Promoted = version, slices.Compact(slices.Sorted(slices.Values(topics)))
+	m.Version, m.Promoted = version, promoted
 	if len(m.Hops)+len(m.Promoted) == 0 {
 		return ""
 	}

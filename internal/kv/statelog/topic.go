@@ -86,7 +86,8 @@ func (l *Log) lost(fault string) error {
 // old checkpoints create no duplicates. The process does not continue by itself, because that could undo a promotion.
 func (l *Log) truncated() error {
 	return fmt.Errorf("%w: %s has lost its latest records, for example in an unclean leader election; restart all processes, and "+
-		"repeat the commands that ran shortly before, such as pause; after a recent promote or failover, read %s first", kv.ErrDamaged, l, repairGuide)
+		"repeat the commands that ran shortly before, such as pause; repeat a promote or a failover with "+
+		"`causeway failover --force --topics TOPIC` (see %s)", kv.ErrDamaged, l, repairGuide)
 }
 
 // prepare creates the state topic if it is missing, and checks that it can hold state safely.
