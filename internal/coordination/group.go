@@ -68,7 +68,7 @@ func (g *LocalGroup) set(member string, n *Node) {
 // The protocol type is not "consumer", so consumer tools and group sync do not treat the group as a consumer group.
 const protocolType, protocolName = "causeway", "roster-v1"
 
-// KafkaGroup is a Kafka group whose member metadata and assignments are empty. The group coordinator stores them in one
+// KafkaGroup is a Kafka group whose member metadata and assignments carry no information. The group coordinator stores them in one
 // record of limited size, and any client with Read on the group can forge them. A rebalance pauses nothing.
 type KafkaGroup struct {
 	Cluster cluster.Config // the cluster that holds the state topic
@@ -166,13 +166,16 @@ func (m *groupMember) explain(err error) error {
 func (m *groupMember) rebalance(ctx context.Context) (int32, error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*m.group.SessionTimeout)
 	defer cancel()
-	generation, err := m.joinGroup(ctx)
+	joined, err := m.joinGroup(ctx)
 	if err != nil {
 		return 0, err
 	}
 	request := kmsg.NewPtrSyncGroupRequest()
-	request.Group, request.Generation, request.MemberID = m.group.Name, generation, m.memberID
+	request.Group, request.Generation, request.MemberID = m.group.Name, joined.Generation, m.memberID
 	request.ProtocolType, request.Protocol = new(protocolType), new(protocolName)
+	for _, member := range joined.Members { // the broker logs a warning for each empty assignment
+		request.GroupAssignment = append(request.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: member.MemberID, MemberAssignment: []byte{0}})
+	}
 	synced, err := request.RequestWith(ctx, m.client)
 	if err == nil {
 		err = kerr.ErrorForCode(synced.ErrorCode)
@@ -186,10 +189,10 @@ func (m *groupMember) rebalance(ctx context.Context) (int32, error) {
 	}
 	members := slices.Sorted(maps.Keys(described))
 	m.update(func(s *status) { s.members, s.expired, s.problem, s.foreign = &members, false, nil, nil })
-	return generation, nil
+	return joined.Generation, nil
 }
 
-func (m *groupMember) joinGroup(ctx context.Context) (generation int32, err error) {
+func (m *groupMember) joinGroup(ctx context.Context) (*kmsg.JoinGroupResponse, error) {
 	request := kmsg.NewPtrJoinGroupRequest()
 	request.Group, request.MemberID, request.ProtocolType = m.group.Name, m.memberID, protocolType
 	request.SessionTimeoutMillis = int32(m.group.SessionTimeout.Milliseconds())
@@ -197,14 +200,14 @@ func (m *groupMember) joinGroup(ctx context.Context) (generation int32, err erro
 	request.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: protocolName, Metadata: []byte{}}}
 	response, err := request.RequestWith(ctx, m.client)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	err = kerr.ErrorForCode(response.ErrorCode)
 	if (err == nil || errors.Is(err, kerr.MemberIDRequired)) && response.MemberID != m.memberID {
 		m.memberID = response.MemberID
 		m.register(ctx, m.memberID, m.group.SessionTimeout/3)
 	}
-	return response.Generation, err
+	return response, err
 }
 
 // describeGroup returns the members by member ID. Each node asks the group coordinator itself, because the member that

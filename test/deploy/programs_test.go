@@ -239,6 +239,7 @@ func TestComposeClusterMirrorsRecords(t *testing.T) {
 			require.True(t, found.has(name), name)
 		}
 	}
+	eventually(t, "the workers have reported", func() bool { code, _ := get(t, leader+"/readyz"); return code == http.StatusOK })
 	runRunbook(t, leader)
 }
 
