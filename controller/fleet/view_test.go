@@ -252,6 +252,8 @@ func TestLeaderIsLookedUpWhileAPollHangs(t *testing.T) {
 	resign := r.run(r.Run)
 	r.run(func(ctx context.Context) error { r.watch(ctx); return nil })
 	<-directory.asked
+	// A process that has never seen a leader reports that it is starting.
+	require.Eventually(t, func() bool { return r.leader.Load().seen }, 15*time.Second, 10*time.Millisecond)
 	resign()
 	require.Eventually(t, func() bool { return status.Has(r.Status().Route.Conditions, status.NoLeader) }, 15*time.Second, 10*time.Millisecond)
 }

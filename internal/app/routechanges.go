@@ -7,11 +7,12 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // edit changes the stored routes. Its first argument has the routes of all catalogs, so that names stay unique.
