@@ -1,7 +1,10 @@
 package cli
 
 import (
+	"bytes"
+	"compress/gzip"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"net/http"
@@ -157,8 +160,8 @@ func failbackRows(topic, target, reverse string, step int) map[string]string {
 	steps[step] = `{"state":"running"}`
 	return map[string]string{
 		"promoted/" + topic: fmt.Sprintf(`{"promoted":{"target":%q,"kind":"promote","recorded":true,"partitions":[{"p":0},{"p":1}]}}`, target),
-		"plan/x": fmt.Sprintf(`{"plan":{"id":"x","kind":"failback","state":"running","force":true,"reverse_route":%q,"topics":[%q],"steps":[%s],
-			"mapping":{%[2]q:{"target":%[4]q,"partitions":2}}}}`, reverse, topic, strings.Join(steps, ","), target),
+		"plan/x": fmt.Sprintf(`{"plan":{"id":"x","kind":"failback","state":"running","force":true,"reverse_route":%q,"steps":[%s],
+			"mapping_part":"topics","mapping_chunks":1}}`, reverse, strings.Join(steps, ",")),
 	}
 }
 
@@ -179,6 +182,7 @@ func TestForgedFailbackDoesNotWriteToTheSource(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			d := newForgery(t, "")
+			d.putPlanTopic(row.topic, row.target)
 			d.putCutovers(row.file, failbackRows(row.topic, row.target, row.reverse, row.step))
 			awaitOutput(t, row.want, "cutovers", "describe", "x", "--route", "default", "-o", "json", d.at)
 			require.Zero(t, count(d.source, "payouts"))
@@ -195,9 +199,11 @@ func TestForgedFailoverCreatesNoACLForAnotherTopic(t *testing.T) {
 	d := newForgery(t, "")
 	const acl = `2 false "evil" "User:eve" "*" 3 false`
 	d.put(fmt.Sprintf("offsets/default/documents/withheld-acls-%02d", crc32.ChecksumIEEE([]byte("evil"))%32), fmt.Sprintf(`{"v":1,"rows":{"evil":[%q]}}`, acl))
+	d.putPlanTopic("orders", "evil")
 	d.putCutovers("route: {sync: {acls: {enabled: true}}}", map[string]string{"plan/x": `{"plan":{"id":"x","kind":"failover","state":"running",
-		"topics":["orders"],"mapping":{"orders":{"target":"evil","partitions":2}},"steps":[{},{},{},{},{"state":"running"}]}}`})
+		"mapping_part":"topics","mapping_chunks":1,"steps":[{},{},{},{},{"state":"running"}]}}`})
 	awaitOutput(t, `"done"`, "cutovers", "describe", "x", "-o", "json", d.at)
+	awaitOutput(t, `"orders"`, "cutovers", "describe", "x", "-o", "json", d.at) // the forged plan was understood
 
 	client, err := kgo.NewClient(kgo.SeedBrokers(d.target.ListenAddrs()...))
 	require.NoError(t, err)
@@ -217,4 +223,16 @@ func TestMalformedPlanDoesNotEndTheProcess(t *testing.T) {
 	d.putCutovers("", map[string]string{"plan/x": `{"plan":{"id":"x","kind":"failover","state":"running"}}`})
 	exits(t, exitOK, "wait --timeout 2m", d.at)
 	exits(t, exitOK, "promote --yes", d.at)
+}
+
+// putPlanTopic stores the only topic of the plan x.
+func (d *forgery) putPlanTopic(topic, target string) {
+	const key = "x/topics/0"
+	var packed bytes.Buffer
+	w := gzip.NewWriter(&packed)
+	_, err := fmt.Fprintf(w, `{%q:{"target":%q,"partitions":2}}`, topic, target)
+	require.NoError(d.t, errors.Join(err, w.Close()))
+	text, err := json.Marshal(map[string]any{"v": 1, "rows": map[string][]byte{key: packed.Bytes()}})
+	require.NoError(d.t, err)
+	d.put(fmt.Sprintf("offsets/default/documents/cutover-reports-%02d", crc32.ChecksumIEEE([]byte(key))%32), string(text))
 }

@@ -462,7 +462,10 @@ func loseOneOfTwoTargets(t *testing.T, kind siteKind) {
 		other.produce()
 		p.succeed("wait", "--route", other.route)
 		require.Equal(t, other.written, c.values(other.topic))
-		p.succeed("status", "--route", other.route)
+		await(t, func() error { // a partition may still be moving to the new process
+			_, err := p.command("status", "--route", other.route)
+			return err
+		})
 		_, err := p.command("status")
 		exit, failed := errors.AsType[*exec.ExitError](err)
 		require.True(t, failed && exit.ExitCode() == 1, "the deployment as a whole is not healthy: %v", err)
