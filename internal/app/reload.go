@@ -120,11 +120,12 @@ func (rs *Routes) reload(next *config.File) error {
 		}
 	}
 
-	// The configuration has passed all checks, so nothing below can fail.
+	// The configuration has passed all checks, so nothing below can fail. The process comes first. Otherwise a controller
+	// could assign a new topic before it knows which workers have another file, and the partitions would wait there.
+	rs.applyLocked(next)
 	for _, apply := range changes {
 		apply()
 	}
-	rs.applyLocked(next)
 	return nil
 }
 
