@@ -188,7 +188,7 @@ func (rs *Routes) mergeLocked() {
 }
 
 func (rs *Routes) isStoredLocked(name string) bool {
-	return slices.ContainsFunc(rs.stored, func(spec control.RouteSpec) bool { return spec.Name == name })
+	return coordination.StoredRoutes{Routes: rs.stored}.Has(name)
 }
 
 // updateExpectedLocked decides whether a catalog may hold routes. Only another catalog is evidence that it holds none.

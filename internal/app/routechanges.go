@@ -63,7 +63,7 @@ func (rs *Routes) catalogFor(ctx context.Context, spec *control.RouteSpec) (*cat
 
 func (rs *Routes) adding(spec *control.RouteSpec) edit {
 	return func(c *coordination.StoredRoutes, f *config.File) error {
-		if f.HasRoute(spec.Name) || slices.ContainsFunc(c.Routes, func(s control.RouteSpec) bool { return s.Name == spec.Name }) {
+		if f.HasRoute(spec.Name) || c.Has(spec.Name) {
 			return fmt.Errorf("%w: there is already a route called %q", control.ErrExists, spec.Name)
 		}
 		if err := rs.checkCount(countRoutes(f, c.Routes) + 1); err != nil {
