@@ -313,7 +313,7 @@ func (t *term) loadReport(ctx context.Context, keys []string, into any) error {
 	return nil
 }
 
-// The limits for the plans that are kept. The chunks leave room for the report of a route with 20,000 topics.
+// The limits for the plans that are kept. The chunk limit leaves capacity for the report of a route with 20,000 topics.
 const (
 	maxPlans  = 20
 	maxChunks = 100

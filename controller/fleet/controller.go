@@ -77,7 +77,7 @@ type Store interface {
 type Backend interface {
 	// Problem returns the reason why the backend is unusable at the moment, or nil. It does no I/O.
 	Problem() error
-	// Conflict returns the reason why a live process is left out of the deployment, or nil. It does no I/O.
+	// Conflict returns the reason why a live process is excluded from the deployment, or nil. It does no I/O.
 	Conflict() error
 }
 

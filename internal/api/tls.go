@@ -136,7 +136,7 @@ func (d peerDialer) dial(ctx context.Context, protocol, address string) (net.Con
 }
 
 // probe returns the function with which the monitor connects to a process. The ping is "OPTIONS *", which carries no token,
-// and which package net/http answers without calling the handler.
+// and to which package net/http responds without calling the handler.
 func (d peerDialer) probe(address string) network.Connect {
 	d.monitor = nil
 	return func(ctx context.Context) (network.Ping, error) {
