@@ -45,6 +45,15 @@ func (l *testEnv) steady(ctx context.Context) (*report, error) {
 	return l.measureLatency(ctx, load, l.causeway("causeway", ""), l.causeway("linger-30ms", "", "--linger", "30ms"), l.mirrorMaker())
 }
 
+// quiet is like steady, but each partition receives fewer than two records per second.
+func (l *testEnv) quiet(ctx context.Context) (*report, error) {
+	load := steadyLoad{partitions: 3000, value: smallValue, linger: 5 * time.Millisecond, length: 20 * time.Second}
+	if l.opts.quick {
+		load.partitions = 200
+	}
+	return l.measureLatency(ctx, load, l.causeway("causeway", ""), l.causeway("linger-100ms", "", "--linger", "100ms"), l.mirrorMaker())
+}
+
 // tls measures the volume benchmark's main case with TLS and SASL to both clusters.
 func (l *testEnv) tls(ctx context.Context) (*report, error) {
 	records := l.records(2_000_000, 200_000)

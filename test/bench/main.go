@@ -39,6 +39,7 @@ func parts() []part {
 		{"tls", (*testEnv).tls},
 		{"tiny", (*testEnv).tiny},
 		{"steady", (*testEnv).steady},
+		{"quiet", (*testEnv).quiet},
 		{"wan", (*testEnv).wan},
 		{"replicas", (*testEnv).replicas},
 		{"hot", (*testEnv).hot},

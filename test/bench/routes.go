@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -19,11 +20,12 @@ const (
 	manyRoutes = 50
 	// routesPrefix starts the names of the deployment and of its topics.
 	routesPrefix = "many"
-	// routesMemory is above the default, which the state of this many partitions would nearly fill on the leader.
-	routesMemory = "320MiB"
 	// routesPollEvery is long, because the leader builds the status of every partition for each poll.
 	routesPollEvery = time.Second
 )
+
+// timedOut matches a warning or an error about a timeout.
+var timedOut = regexp.MustCompile(`\[(WARN|ERROR)\].*(timeout|timed out|deadline exceeded|no response)`)
 
 // routesTest is a deployment of `causeway run` processes with many routes. All routes copy the same source topics, each
 // under its own names.
@@ -61,7 +63,7 @@ func (l *testEnv) routes(ctx context.Context) (rep *report, err error) {
 		results.rows[i] = row[:len(results.head)]
 	}
 	return &report{results: results, about: fmt.Sprintf("%d routes with %s partitions in total, on three `causeway run` processes with default "+
-		"settings, except that `worker.memory` is "+routesMemory+". All routes copy the same %d source topics to one of two target brokers, where the topics already exist. Before each start, "+
+		"settings. All routes copy the same %d source topics to one of two target brokers, where the topics already exist. Before each start, "+
 		"every source partition gets one new record. The first start has empty state topics.",
 		manyRoutes, thousands(float64(t.partitions())), len(t.topics))}, err
 }
@@ -115,7 +117,6 @@ func (t *routesTest) measure(ctx context.Context) error {
 func (t *routesTest) config() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "coordination: {backend: kafka, name: %s}\nserver: {listen: \"127.0.0.1:0\"}\n", t.name)
-	fmt.Fprintf(&b, "worker: {memory: %s}\n", routesMemory)
 	fmt.Fprintf(&b, "clusters:\n  src: {bootstrap: [%s]}\n", strings.Join(t.l.source.Bootstrap(), ", "))
 	for i, target := range t.targets {
 		fmt.Fprintf(&b, "  t%d: {bootstrap: [%s]}\n", i, strings.Join(target.Bootstrap(), ", "))
@@ -172,7 +173,7 @@ func (t *routesTest) coldStart(ctx context.Context, event string) error {
 		}
 		took := time.Since(startTime).Seconds()
 		t.l.logf("%s: %s: %.1f", event, step.name, took)
-		t.metrics.note(metric{event, step.name, 1, 60, ""}, took)
+		t.metrics.note(metric{event, step.name, 1, 45, ""}, took)
 	}
 	for _, m := range t.running(kindController) {
 		use, err := usageOf(m.program.Pid())
@@ -180,6 +181,7 @@ func (t *routesTest) coldStart(ctx context.Context, event string) error {
 			return err
 		}
 		t.metrics.note(metric{event, "CPU s of a process", 1, none, ""}, use.cpu)
+		t.metrics.note(metric{event, "log lines of a process about timeouts", 0, 0, ""}, float64(len(timedOut.FindAllString(m.program.Log(), -1))))
 	}
 	return nil
 }
