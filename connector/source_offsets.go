@@ -94,8 +94,7 @@ func (c *Connector) sourceLogOffsets(ctx context.Context) map[route.Partition]ro
 	c.mu.Unlock()
 	extents := make(map[route.Partition]route.LogOffsets, len(lanes))
 	for p, lane := range lanes {
-		s := lane.Status()
-		extents[p] = logOffsets(&s)
+		extents[p] = lane.SourceOffsets()
 	}
 	// List the log end offsets before the last stable offsets. Otherwise, records produced between the two requests
 	// would appear to be blocked by an open transaction.

@@ -118,7 +118,8 @@ func New(cfg Config, deps Deps) (*Controller, error) {
 	if deps.Differences == nil {
 		deps.Differences = func() map[string][]string { return nil }
 	}
-	c := &Controller{cfg: cfg, deps: deps, metrics: newMetrics(deps.Registerer, deps.Route.Key()), elected: make(chan struct{})}
+	c := &Controller{cfg: cfg, deps: deps, elected: make(chan struct{})}
+	c.metrics = newMetrics(deps.Registerer, deps.Route.Key(), &c.term)
 	c.SetDiscovery(cfg.Discovery)
 	return c, nil
 }
@@ -201,7 +202,7 @@ func newTerm(c *Controller, cluster coordination.Cluster) *Term {
 		writing: make(chan struct{}, 1), kick: make(chan struct{}, 1),
 		discovery: discoveryState{config: &c.discovery, running: make(chan struct{}, 1), wake: make(chan struct{}, 1)},
 		schedule:  &schedule{cfg: c.cfg.Rebalance}, loads: newLoadTable(c.cfg),
-		lag: lag.NewTable(c.cfg.Lag, c.cfg.Stuck, c.metrics.lagRecords, c.deps.Log),
+		lag: lag.NewTable(c.cfg.Lag, c.cfg.Stuck, c.deps.Log),
 	}
 	t.loads.distort(now.Add(warmUpTime)) // The previous leader may just have moved partitions.
 	t.discovery.report.Store(&discoveryReport{})

@@ -597,7 +597,7 @@ func TestLagIsEndOffsetMinusCommittedOffset(t *testing.T) {
 		lag, _ = term.Lags().Latest(p)
 		require.EqualValues(t, 15, lag.Records)
 		require.InDelta(t, 50, lag.Time.Seconds(), 11)
-		require.InDelta(t, 15, testutil.ToFloat64(r.metrics.lagRecords.WithLabelValues("orders", "0")), 0)
+		require.InDelta(t, 15, testutil.ToFloat64(r.metrics.lagRecords), 0)
 
 		require.NoError(t, term.Delete(t.Context(), "orders"))
 		pass(10 * time.Second)

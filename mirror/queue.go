@@ -127,7 +127,7 @@ func (r *ring[T]) pop() T {
 }
 
 func (r *ring[T]) grow() {
-	bigger := make([]T, max(8, 2*len(r.items)))
+	bigger := make([]T, max(2, 2*len(r.items)))
 	for i := r.head; i < r.tail; i++ {
 		bigger[i&uint64(len(bigger)-1)] = *r.at(i)
 	}

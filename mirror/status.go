@@ -264,3 +264,10 @@ func (l *Lane) Flow() Flow {
 	f.Stalled = l.in.stalledSince
 	return f
 }
+
+// SourceOffsets returns only the source log offsets of the status.
+func (l *Lane) SourceOffsets() route.LogOffsets {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.in.reportedOffsets()
+}

@@ -164,6 +164,10 @@ func (c Checkpoint) Equal(d Checkpoint) bool {
 // decodeStrict decodes one JSON object into a struct. The object's keys must match the fields of the struct exactly,
 // except that fields with the option omitzero may be absent.
 func decodeStrict[T any](text []byte, into *T) error {
+	if known, ok := decodeCanonical[T](text); ok {
+		*into = known
+		return nil
+	}
 	present, err := CheckVersion(text) // an unknown version explains any other error, so it is reported first
 	if err != nil {
 		return err
@@ -186,6 +190,18 @@ func CheckVersion(text []byte) (fields map[string]*json.RawMessage, err error) {
 		err = &VersionError{Got: version, Known: FormatVersion}
 	}
 	return fields, err
+}
+
+// decodeCanonical decodes a text that is exactly what this version writes, and reports false for any other text. Such a
+// text has no unknown or missing field. This test takes less than half the time of the search for those fields, and a
+// leader reads every checkpoint several times a minute.
+func decodeCanonical[T any](text []byte) (value T, ok bool) {
+	current := bytes.HasPrefix(text, fmt.Appendf(nil, `{"v":%d,`, FormatVersion))
+	if !current || bytes.Contains(text, []byte("null")) || json.Unmarshal(text, &value) != nil {
+		return value, false
+	}
+	again, err := json.Marshal(&value)
+	return value, err == nil && bytes.Equal(again, text)
 }
 
 // missing returns an error that lists the required fields of a struct that are absent or null in the JSON.

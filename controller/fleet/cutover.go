@@ -93,7 +93,7 @@ func (m *cutoverMirror) Topics(ctx context.Context) (map[string]failover.Topic, 
 			}
 		}
 	}
-	reports, topics := m.controller.workers.current(), make(map[string]failover.Topic, len(counts))
+	reports, topics := m.controller.workers.last.Load(), make(map[string]failover.Topic, len(counts))
 	for name, n := range counts {
 		target := cmp.Or(reports.targetName(name), m.controller.targetName(name))
 		topics[name] = failover.Topic{Target: target, Partitions: n}

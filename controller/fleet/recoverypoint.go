@@ -45,15 +45,12 @@ func (c *Controller) recoveryPointSeconds(p lag.Progress) float64 {
 }
 
 // PartitionCount implements lag.Route.
-func (c *Controller) PartitionCount() (n int) {
+func (c *Controller) PartitionCount() int {
 	t, err := c.Term()
 	if err != nil {
 		return len(c.ownProgress())
 	}
-	for _, topic := range t.State().Topics {
-		n += int(topic.Partitions)
-	}
-	return n
+	return t.State().PartitionCount()
 }
 
 // Progress implements lag.Route.

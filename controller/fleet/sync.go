@@ -136,11 +136,12 @@ func (c *Controller) syncedTopics() (topics []metasync.Topic) {
 	if err != nil {
 		return nil
 	}
-	state, reports := term.State(), c.workers.current()
-	excluded := c.excluded(reports)
+	state, reports, excluded := term.State(), c.workers.last.Load(), c.Excluded()
 	for _, name := range state.TopicNames() {
 		t := syncedTopic(c.deps.Handler, name, state.Topics[name].Partitions)
-		t.Target = cmp.Or(t.Target, reports.targetName(name))
+		if t.Target == "" {
+			t.Target = reports.targetName(name)
+		}
 		_, skipped := slices.BinarySearchFunc(excluded, name, func(e status.Excluded, name string) int { return cmp.Compare(e.Topic, name) })
 		if t.Target != "" && !skipped && c.Permit(name, t.Target) == nil {
 			topics = append(topics, t)

@@ -35,14 +35,18 @@ const (
 
 // The methods in this file collect the facts about the whole route, and leave the verdict to status.Evaluate.
 
-// completeVerdict is a verdict on all partitions, with the time at which this process got it.
+// completeVerdict is a verdict on all partitions, with a time at which it was true, or an earlier time.
 type completeVerdict struct {
 	route *status.Route
 	at    time.Time
 }
 
-// remember keeps a complete verdict for the time without a leader.
-func (c *Controller) remember(r status.Route) { c.lastVerdict.Store(&completeVerdict{&r, time.Now()}) }
+// remember keeps a complete verdict for the time without a leader, unless a later one is known.
+func (c *Controller) remember(r status.Route, at time.Time) {
+	if last := c.lastVerdict.Load(); last == nil || !at.Before(last.at) {
+		c.lastVerdict.Store(&completeVerdict{&r, at})
+	}
+}
 
 // leaderLookup is the result of looking up the leader.
 type leaderLookup struct {
@@ -94,7 +98,7 @@ func (c *Controller) Status() *status.Status {
 	f.Process.Conditions, f.Topics.Conditions = stamped[:n], stamped[n:]
 	s := status.Evaluate(&f, now)
 	if !s.Route.Partial {
-		c.remember(s.Route)
+		c.remember(s.Route, now)
 	}
 	if slices.ContainsFunc(s.Route.Conditions, func(one status.Condition) bool {
 		return one.Code == status.PartitionUnknown || one.Code == status.PartitionDraining || one.Code.Entry().State == status.StateStarting
@@ -186,7 +190,7 @@ func (c *Controller) addLeaderFacts(f *status.Facts, t *controller.Term, known *
 	if s.Paused(control.AllTopics) {
 		f.Process.Conditions = append(f.Process.Conditions, status.RoutePaused.OfRoute(""))
 	}
-	f.Expected = make([]status.Partition, 0, len(s.Partitions()))
+	f.Expected = make([]status.Partition, 0, s.PartitionCount())
 	for _, name := range s.TopicNames() {
 		topic, target := s.Topics[name], cmp.Or(c.targetName(name), known.targetName(name))
 		for n := range topic.Partitions {
@@ -260,15 +264,8 @@ func fromExternalView(expected *status.Partition, state string, stalled time.Dur
 
 // Excluded implements api.Mirror. It lists the topics that discovery skips, and the assigned topics that the workers do
 // not copy.
-func (c *Controller) Excluded() []status.Excluded { return c.excluded(c.workers.current()) }
-
-func (c *Controller) excluded(all *reports) []status.Excluded {
-	reasons := map[string]string{}
-	for _, r := range all.byWorker {
-		for _, e := range r.Excluded {
-			reasons[e.Topic] = e.Reason
-		}
-	}
+func (c *Controller) Excluded() []status.Excluded {
+	reasons := c.workers.excluded()
 	if t, err := c.Term(); err == nil {
 		maps.Copy(reasons, t.Excluded())
 	}

@@ -157,6 +157,25 @@ func (p *workerPool) current() *reports {
 	return &now
 }
 
+// excluded returns the reasons why the workers do not copy some assigned topics, by topic. It does no I/O. Unlike
+// current, it does not read every partition of the local worker.
+func (p *workerPool) excluded() map[string]string {
+	var all []status.Excluded
+	for id, r := range p.last.Load().byWorker {
+		if id != p.localID {
+			all = append(all, r.Excluded...)
+		}
+	}
+	if p.local != nil {
+		all = append(all, p.local.Excluded()...)
+	}
+	reasons := make(map[string]string, len(all))
+	for _, e := range all {
+		reasons[e.Topic] = e.Reason
+	}
+	return reasons
+}
+
 // poll queries all workers and stores the result. It fails if the workers cannot be listed, or if none responds.
 func (p *workerPool) poll(ctx context.Context) error {
 	select {
@@ -315,6 +334,9 @@ type ackedCheckpoints struct {
 // Load implements controller.Checkpoints.
 func (a ackedCheckpoints) Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
 	stored, err := a.Checkpoints.Load(ctx, parts)
+	if len(stored) == 0 { // the usual case for idle partitions, for which the report would be the only work
+		return stored, err
+	}
 	live := a.worker.Report()
 	for p, c := range stored {
 		if one := live.Find(p); one != nil && one.Acked > max(c.SourceOffset, 0) && one.SourceTopicID == c.SourceTopicID {

@@ -71,8 +71,9 @@ func workerWith(r status.Report) *fakeWorker {
 	return w
 }
 
-func (w *fakeWorker) Report() *status.Report { return new(*w.report.Load()) }
-func (*fakeWorker) Session() string          { return "session-w1" }
+func (w *fakeWorker) Report() *status.Report      { return new(*w.report.Load()) }
+func (w *fakeWorker) Excluded() []status.Excluded { return w.report.Load().Excluded }
+func (*fakeWorker) Session() string               { return "session-w1" }
 
 // checkpoints is a store with fixed content.
 type checkpoints struct {

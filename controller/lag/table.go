@@ -4,12 +4,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -62,6 +60,7 @@ const maxEndSamples = 64
 type lagHistory struct {
 	last         Sample
 	known        time.Time   // when the lag in records was last measured successfully
+	knownRecords int64       // the result of that measurement; -1 if there was none, or if it has expired
 	endSamples   []endSample // distinct end offsets after the committed offset, oldest first
 	stalledSince time.Time   // start of the current stall; zero if the partition is not stalled
 	rate         float64     // smoothed rate at which the source partition grows, in records per second
@@ -85,7 +84,6 @@ type Checkpoints interface {
 type Table struct {
 	cfg      Config
 	stuckCfg StuckConfig
-	gauge    *prometheus.GaugeVec // the lag in records, by topic and partition
 	log      hclog.Logger
 
 	mu        sync.Mutex
@@ -94,9 +92,9 @@ type Table struct {
 	outage    time.Time // the last time when no worker could reach Kafka
 }
 
-// NewTable returns an empty Table. It publishes the lag in records to gauge, whose labels are the topic and the partition.
-func NewTable(cfg Config, stuck StuckConfig, gauge *prometheus.GaugeVec, log hclog.Logger) *Table {
-	return &Table{cfg: cfg, stuckCfg: stuck, gauge: gauge, log: log, histories: map[route.Partition]*lagHistory{}}
+// NewTable returns an empty Table.
+func NewTable(cfg Config, stuck StuckConfig, log hclog.Logger) *Table {
+	return &Table{cfg: cfg, stuckCfg: stuck, log: log, histories: map[route.Partition]*lagHistory{}}
 }
 
 // Measure measures the lag of the given partitions, and forgets all other partitions.
@@ -166,7 +164,7 @@ func (l *Table) checkpointsToRead(parts []route.Partition, ends map[route.Partit
 	return toLoad, committed
 }
 
-// record stores one measurement of all partitions and updates the metrics.
+// record stores one measurement of all partitions.
 func (l *Table) record(parts []route.Partition, ends, stored map[route.Partition]route.Offset, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -180,8 +178,7 @@ func (l *Table) record(parts []route.Partition, ends, stored map[route.Partition
 			committed = route.NoOffset
 		}
 		if s := l.addSampleLocked(p, end, committed, now); s.Records >= 0 {
-			l.histories[p].known = now
-			l.gauge.WithLabelValues(p.Topic, strconv.Itoa(int(p.Partition))).Set(float64(s.Records))
+			l.histories[p].known, l.histories[p].knownRecords = now, s.Records
 		}
 	}
 	l.pruneLocked(parts)
@@ -192,7 +189,7 @@ func (l *Table) record(parts []route.Partition, ends, stored map[route.Partition
 func (l *Table) addSampleLocked(p route.Partition, end, committed route.Offset, now time.Time) Sample {
 	tr := l.histories[p]
 	if tr == nil {
-		tr = &lagHistory{last: Sample{End: route.NoOffset, Committed: route.NoOffset, Records: -1}}
+		tr = &lagHistory{last: Sample{End: route.NoOffset, Committed: route.NoOffset, Records: -1}, knownRecords: -1}
 		l.histories[p] = tr
 	}
 	was := tr.last
@@ -255,10 +252,9 @@ func (l *Table) expire() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
-	for p, tr := range l.histories {
+	for _, tr := range l.histories {
 		if now.Sub(tr.known) > max(minLagRetention, 3*l.cfg.Interval) {
-			l.gauge.DeleteLabelValues(p.Topic, strconv.Itoa(int(p.Partition)))
-			tr.last.Records, tr.last.Time = -1, 0
+			tr.last.Records, tr.last.Time, tr.knownRecords = -1, 0, -1
 		}
 	}
 }
@@ -275,9 +271,21 @@ func (l *Table) pruneLocked(parts []route.Partition) {
 	for p := range l.histories {
 		if !keep[p] {
 			delete(l.histories, p)
-			l.gauge.DeleteLabelValues(p.Topic, strconv.Itoa(int(p.Partition)))
 		}
 	}
+}
+
+// Known returns the last successfully measured lag in records of each partition, unless it has expired.
+func (l *Table) Known() map[route.Partition]int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	known := make(map[route.Partition]int64, len(l.histories))
+	for p, tr := range l.histories {
+		if tr.knownRecords >= 0 {
+			known[p] = tr.knownRecords
+		}
+	}
+	return known
 }
 
 // Latest returns the latest sample of a partition, or false if there is none.

@@ -29,11 +29,18 @@ const (
 
 // Status returns the verdict on the server's route. A process that is not the leader returns the leader's verdict, or its
 // own partial one if no leader responds. Every endpoint and metric that shows a verdict gets it here.
-func (s *Server) Status(ctx context.Context) Status {
+func (s *Server) Status(ctx context.Context) Status { return s.status(ctx, false) }
+
+// status is Status. For a sample, the leader's verdict may be up to historyInterval old.
+func (s *Server) status(ctx context.Context, forSample bool) Status {
 	if !s.leads() {
-		if leaders, err := s.statusOfLeader(ctx); err == nil && !leaders.Route.Partial {
+		at := time.Now()
+		if forSample {
+			at = at.Add(-historyInterval)
+		}
+		if leaders, err := s.statusOfLeader(ctx, forSample); err == nil && !leaders.Route.Partial {
 			if s.deps.OnLeaderVerdict != nil {
-				s.deps.OnLeaderVerdict(leaders.Route)
+				s.deps.OnLeaderVerdict(leaders.Route, at)
 			}
 			return s.withIdentity(leaders)
 		}
@@ -62,7 +69,7 @@ func (s *Server) withIdentity(out Status) Status {
 	return out
 }
 
-func (s *Server) statusOfLeader(ctx context.Context) (out Status, err error) {
+func (s *Server) statusOfLeader(ctx context.Context, forSample bool) (out Status, err error) {
 	ctx, cancel := context.WithTimeout(ctx, leaderStatusTimeout)
 	defer cancel()
 	leader, session, ok := s.leaderURL(ctx)
@@ -75,6 +82,9 @@ func (s *Server) statusOfLeader(ctx context.Context) (out Status, err error) {
 		return out, err
 	}
 	r.Header.Set(forwardedHeader, s.deps.Identity.Worker)
+	if forSample {
+		r.Header.Set("Cache-Control", acceptsSample)
+	}
 	resp, err := addressed{s.toLeader, session}.RoundTrip(r)
 	if err != nil {
 		return out, err
@@ -88,10 +98,13 @@ func (s *Server) statusOfLeader(ctx context.Context) (out Status, err error) {
 }
 
 func (s *Server) getStatus(w http.ResponseWriter, r *http.Request) {
-	if r.Header.Get(forwardedHeader) != "" { // another process considers this one the leader
-		respond(w, http.StatusOK, s.ownStatus())
-	} else {
+	switch sampled := s.sampled.Load(); {
+	case r.Header.Get(forwardedHeader) == "":
 		respond(w, http.StatusOK, s.Status(r.Context()))
+	case r.Header.Get("Cache-Control") == acceptsSample && sampled != nil && time.Since(sampled.at) < historyInterval && s.leads():
+		respond(w, http.StatusOK, sampled.status)
+	default: // another process considers this one the leader
+		respond(w, http.StatusOK, s.ownStatus())
 	}
 }
 

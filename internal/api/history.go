@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -14,8 +15,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// Limits of the metric history. Each topic has a ring buffer of historySamples × 5 float64 values, so the maximum
-// number of topics (historyTopics) uses less than 17 MB. The routes of a process divide that number equally. Ring
+// Limits of the metric history. Each topic has a ring buffer of historySamples × 5 float32 values, so the maximum
+// number of topics (historyTopics) uses less than 8 MB. The routes of a process divide that number equally. Ring
 // buffers are allocated on demand.
 const (
 	historyInterval = 10 * time.Second
@@ -31,7 +32,14 @@ func historyMetrics() []string {
 }
 
 // sampleValues holds one value per metric. An unknown value is negative.
-type sampleValues [5]float64
+type sampleValues [5]float32
+
+func sampleOf(values ...float64) (sample sampleValues) {
+	for i, value := range values {
+		sample[i] = float32(value)
+	}
+	return sample
+}
 
 func unknownSample() sampleValues { return sampleValues{-1, -1, -1, -1, -1} }
 
@@ -53,7 +61,9 @@ func (r *ring) put(tick int, m sampleValues) {
 // value returns a metric at a tick, or nil if it is unknown.
 func (r *ring) value(tick, metric int) *float64 {
 	if value := r.samples[tick%historySamples][metric]; tick >= r.first && tick <= r.last && value >= 0 {
-		return &value
+		// The shortest decimal form, so that 0.1 is not shown as 0.10000000149.
+		rounded, _ := strconv.ParseFloat(strconv.FormatFloat(float64(value), 'g', -1, 32), 64)
+		return &rounded
 	}
 	return nil
 }
@@ -111,10 +121,10 @@ func (h *history) add(at time.Time, total *status.Route, topics []Topic) {
 			h.topics[t.Topic] = &ring{first: h.tick}
 		}
 		if r := h.topics[t.Topic]; r != nil {
-			r.put(h.tick, sampleValues{t.RecordsPerSecond, t.BytesPerSecond, float64(t.LagRecords), t.LagSeconds, t.RecoveryPointSeconds})
+			r.put(h.tick, sampleOf(t.RecordsPerSecond, t.BytesPerSecond, float64(t.LagRecords), t.LagSeconds, t.RecoveryPointSeconds))
 		}
 	}
-	h.total.put(h.tick, sampleValues{total.RecordsPerSecond, total.BytesPerSecond, float64(total.LagRecords), total.LagSeconds, total.RecoveryPointSeconds})
+	h.total.put(h.tick, sampleOf(total.RecordsPerSecond, total.BytesPerSecond, float64(total.LagRecords), total.LagSeconds, total.RecoveryPointSeconds))
 }
 
 // read returns the samples of a topic ("" means the whole route) taken at or after since, oldest first. It returns
@@ -162,6 +172,16 @@ func metricIndex(key, name string) (int, error) {
 	return metric, nil
 }
 
+// sampledStatus is the leader's status at its latest sample. The other processes record it as their own sample. Otherwise the
+// leader would evaluate all partitions once more for each process.
+type sampledStatus struct {
+	status Status
+	at     time.Time
+}
+
+// acceptsSample is the Cache-Control header of a status request that a sampledStatus can answer.
+const acceptsSample = "max-age=10"
+
 // Sample records samples until ctx is canceled. A standby records the totals of the leader, so that the history of the
 // route survives a change of leader. It has no samples of topics.
 func (s *Server) Sample(ctx context.Context) {
@@ -172,7 +192,10 @@ func (s *Server) Sample(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case now := <-ticker.C:
-			current := s.Status(ctx)
+			current := s.status(ctx, true)
+			if current.partitions != nil && !current.Route.Partial {
+				s.sampled.Store(&sampledStatus{s.withIdentity(Status{Route: current.Route, Leader: current.Leader, Workers: current.Workers}), now})
+			}
 			if status.Has(current.Route.Conditions, status.PartialView) { // the sums of one process would look like a drop
 				current.Route.RecordsPerSecond, current.Route.BytesPerSecond, current.partitions = -1, -1, nil
 			}

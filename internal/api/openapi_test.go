@@ -143,6 +143,8 @@ type fakeWorker struct {
 	commits *int
 }
 
+func (fakeWorker) Excluded() []status.Excluded { return nil }
+
 func (w fakeWorker) Report() *status.Report {
 	return &status.Report{Partitions: w.mirror.partitions, Excluded: w.mirror.excluded}
 }

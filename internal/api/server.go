@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -67,8 +68,9 @@ type Deps struct {
 	// Leadership is set if the process has a controller.
 	Leadership Leadership
 	Peers      http.RoundTripper // transport to the leader (see NewPeerTransport); nil means http.DefaultTransport
-	// OnLeaderVerdict, if set, gets each complete verdict that this process reads from the leader.
-	OnLeaderVerdict func(status.Route)
+	// OnLeaderVerdict, if set, gets each complete verdict that this process reads from the leader. The verdict is not
+	// older than the time.
+	OnLeaderVerdict func(status.Route, time.Time)
 	// DeadLetters is required if Leadership is set.
 	DeadLetters DeadLetterStore
 	// Groups is nil if consumer group sync is off.
@@ -109,7 +111,8 @@ type Server struct {
 	audit     *audit
 	cert      *certificate // nil if TLS is disabled
 	history   *history
-	toLeader  http.RoundTripper // sends the process's own token, because a probe or a scrape has none
+	sampled   atomic.Pointer[sampledStatus] // nil until this process has sampled as the leader
+	toLeader  http.RoundTripper             // sends the process's own token, because a probe or a scrape has none
 
 	verifier *PeerVerifier
 }

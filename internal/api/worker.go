@@ -29,6 +29,8 @@ type LocalWorker interface {
 	Translator
 	// Report returns the current status. It does no I/O, and the caller owns the result.
 	Report() *status.Report
+	// Excluded returns only that field of the report. Its cost does not depend on the number of partitions.
+	Excluded() []status.Excluded
 	// ConfirmTarget is Mirror.ConfirmTarget for the partitions of this worker.
 	ConfirmTarget(ctx context.Context, topic string) error
 	// CommitCheckpoints commits the changed checkpoints now.

@@ -54,7 +54,8 @@ type location struct {
 	cluster cluster.Config // unused for a directory
 	log     hclog.Logger
 
-	admitted atomic.Bool // the process has passed the check of admit
+	admitted  atomic.Bool // the process has passed the check of admit
+	admitting sync.Mutex  // all routes start at once, and one check of the whole file is enough
 
 	mu     sync.Mutex    // held while the location is being opened
 	opened chan struct{} // closed when the remaining fields are set
@@ -220,15 +221,24 @@ func (l *location) openStore(ctx context.Context) (kv.Store, coordination.Group,
 func (l *location) admit(ctx context.Context) error {
 	for f := l.state.file.Load(); f.OnKafka() && l.state.node.Candidate && !l.admitted.Load() && !l.state.reloaded.Load(); {
 		if stored, err := l.node.Selections(ctx); err == nil { // Node.Problem reports the problem of the store
-			if err = f.CheckDeployment(l.name, stored); err != nil && !l.admitted.Load() {
-				return err
-			}
-			l.admitted.Store(true)
-		} else if !backoff.Sleep(ctx, admitRetryDelay) {
+			return l.admitOnce(f, stored)
+		}
+		if !backoff.Sleep(ctx, admitRetryDelay) {
 			break
 		}
 	}
 	return nil
+}
+
+func (l *location) admitOnce(f *config.File, stored map[string]coordination.StoredSelection) error {
+	l.admitting.Lock()
+	defer l.admitting.Unlock()
+	if l.admitted.Load() {
+		return nil
+	}
+	err := f.CheckDeployment(l.name, stored)
+	l.admitted.Store(err == nil)
+	return err
 }
 
 // Read implements coordination.Catalog. It never creates the state topic: the error then wraps ErrNoState.

@@ -153,6 +153,8 @@ func (a *logWriter) Write(text []byte) (int, error) {
 const (
 	progressTerminal = 500 * time.Millisecond
 	progressPlain    = 5 * time.Second
+	// progressPerPartition lengthens the interval for thousands of partitions, because each update evaluates all of them.
+	progressPerPartition = time.Millisecond
 )
 
 // progress formats the verdicts on the routes as a one-line summary.
@@ -227,8 +229,13 @@ func showProgress(ctx context.Context, s *screen, routes func() []status.Route) 
 		every = progressTerminal
 	}
 	var p progress
-	for backoff.Sleep(ctx, every) {
-		s.show(p.line(routes(), time.Now()))
+	for pause := every; backoff.Sleep(ctx, pause); {
+		all, partitions := routes(), 0
+		s.show(p.line(all, time.Now()))
+		for i := range all {
+			partitions += partitionCount(&all[i])
+		}
+		pause = max(every, time.Duration(partitions)*progressPerPartition)
 	}
 	s.finish()
 }

@@ -113,7 +113,7 @@ func (s *State) TopicNames() []string { return slices.Sorted(maps.Keys(s.Topics)
 
 // Partitions returns every partition of every topic, in sorted order.
 func (s *State) Partitions() []route.Partition {
-	var all []route.Partition
+	all := make([]route.Partition, 0, s.PartitionCount())
 	for _, name := range s.TopicNames() {
 		for p := range s.Topics[name].Partitions {
 			all = append(all, route.Partition{Topic: name, Partition: p})
@@ -149,4 +149,12 @@ func (s *State) CheckPartition(p route.Partition) error {
 		return &control.NotFoundError{What: "partition", Name: p.String()}
 	}
 	return nil
+}
+
+// PartitionCount returns the number of partitions of all topics.
+func (s *State) PartitionCount() (n int) {
+	for _, topic := range s.Topics {
+		n += int(topic.Partitions)
+	}
+	return n
 }

@@ -745,6 +745,15 @@
   details: >-
     The topic grows until then, and a starting process must read all of it. The condition begins two to three minutes
     after a replaced record has outlasted more than twice `segment.bytes` of later records.
+- code: memory_exhausted
+  severity: warning
+  summary: the process is at its memory limit and spends its CPU time on garbage collection
+  remedy: >-
+    Raise `worker.memory` and the memory limit of the container, or add processes.
+  details: >-
+    For a minute, the garbage collector could free less than a tenth of the heap. Requests and group heartbeats may then
+    time out. Memory use grows with the routes and the partitions, and is highest on the leader. See
+    [performance](performance.md#many-routes).
 - code: certificate_expiring
   severity: warning
   summary: a client certificate has expired or expires soon

@@ -127,6 +127,7 @@ const (
 const (
 	GroupSyncFailed     Code = "group_sync_failed"
 	SyncFailed          Code = "sync_failed"
+	MemoryExhausted     Code = "memory_exhausted"
 	CertificateExpiring Code = "certificate_expiring"
 	StateOnSource       Code = "state_on_source"
 	FailoverBlocked     Code = "failover_blocked"

@@ -43,7 +43,7 @@ const storeFailingAfter = 7 * time.Second
 func (w *Worker) conditions(now time.Time) []status.Condition {
 	source, target := w.deps.Source.Status(), w.deps.Target.Status()
 	all := slices.Concat(source.Current(now, status.SourceUnknown), target.Current(now, status.TargetUnknown),
-		w.data.BrokerConditions(), w.mappings.Conditions(), w.expiry.conditions(), offsets.Conditions(w.deps.Store))
+		w.data.BrokerConditions(), w.mappings.Conditions(), w.expiry.conditions(), memoryConditions(), offsets.Conditions(w.deps.Store))
 	membership := w.deps.Member.Status()
 	switch since, suspended := w.model.Suspended(); {
 	case w.draining.Load():
@@ -58,7 +58,8 @@ func (w *Worker) conditions(now time.Time) []status.Condition {
 	}
 	w.ownSince.Stamp(now, all, nil)
 	return slices.DeleteFunc(all, func(c status.Condition) bool {
-		return c.Code == status.StateUnavailable && now.Sub(c.Since) < storeFailingAfter
+		lasted := now.Sub(c.Since)
+		return c.Code == status.StateUnavailable && lasted < storeFailingAfter || c.Code == status.MemoryExhausted && lasted < exhaustedAfter
 	})
 }
 

@@ -5,9 +5,9 @@ import (
 )
 
 const (
-	readBufferBytes = 16 << 10 // larger reads bypass this buffer and go directly into the response buffer
-	keepBufferBytes = 1 << 20  // a larger request buffer is not reused
-	readChunkBytes  = 1 << 20  // the read deadline is extended after each chunk of this size
+	readBufferBytes = 4 << 10 // larger reads bypass this buffer and go directly into the response buffer
+	keepBufferBytes = 1 << 20 // a larger request buffer is not reused
+	readChunkBytes  = 1 << 20 // the read deadline is extended after each chunk of this size
 )
 
 // Config holds the timeouts and limits of a client and its connections. Tests use shorter timeouts than the defaults.

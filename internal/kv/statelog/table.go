@@ -80,11 +80,11 @@ func decode(k *batch.Record) (record, error) {
 type table struct {
 	current map[string]record
 	// obsolete holds, for each key, the slots that lost a compare-and-set or were replaced, and have no tombstone yet.
-	obsolete map[string]map[string]bool
+	obsolete map[string][]string
 }
 
 func newTable() *table {
-	return &table{current: map[string]record{}, obsolete: map[string]map[string]bool{}}
+	return &table{current: map[string]record{}, obsolete: map[string][]string{}}
 }
 
 // apply processes the next record of the topic, and reports whether the record changed its key.
@@ -115,16 +115,13 @@ func (t *table) apply(r record) (accepted bool) {
 }
 
 func (t *table) setObsolete(key, slot string, obsolete bool) {
-	if !obsolete {
-		if delete(t.obsolete[key], slot); len(t.obsolete[key]) == 0 {
-			delete(t.obsolete, key)
-		}
-		return
+	slots := slices.DeleteFunc(t.obsolete[key], func(other string) bool { return other == slot })
+	if obsolete {
+		slots = append(slots, slot)
 	}
-	if t.obsolete[key] == nil {
-		t.obsolete[key] = map[string]bool{}
+	if t.obsolete[key] = slots; len(slots) == 0 {
+		delete(t.obsolete, key)
 	}
-	t.obsolete[key][slot] = true
 }
 
 // value returns the value of a key, or nil if the key is absent or deleted.
@@ -158,7 +155,7 @@ func (w *writer) propose(t *table, key string, value []byte) []record {
 	// change the order of the competing writes after compaction.
 	delete(w.owned, key)
 	records := []record{next}
-	for slot := range t.obsolete[key] {
+	for _, slot := range t.obsolete[key] {
 		records = append(records, record{key: key, slot: slot})
 	}
 	return records
