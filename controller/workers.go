@@ -110,3 +110,13 @@ func (t *Term) Loads() []Load {
 
 // StartTime returns the time at which this controller became the leader.
 func (t *Term) StartTime() time.Time { return t.start }
+
+// LiveWorkers returns the IDs of the live workers, in no particular order.
+func (t *Term) LiveWorkers() (ids []string) {
+	for id, w := range t.State().Workers {
+		if w.Live {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}

@@ -250,15 +250,11 @@ func (c *Controller) AwaitLeader(ctx context.Context) {
 	}
 }
 
-func (c *Controller) liveWorkers() (ids []string) {
+func (c *Controller) liveWorkers() []string {
 	if term, err := c.Term(); err == nil {
-		for id, w := range term.State().Workers {
-			if w.Live {
-				ids = append(ids, id)
-			}
-		}
+		return term.LiveWorkers()
 	}
-	return ids
+	return nil
 }
 
 // Joined reports whether this controller has seen a leader. It does no I/O.

@@ -37,6 +37,7 @@ type Admin interface {
 	Reset(ctx context.Context, p route.Partition, to control.OffsetSpec) error
 	Retry(ctx context.Context, p route.Partition) error
 
+	LiveWorkers() []string
 	Loads() []controller.Load
 	Drain(ctx context.Context, worker string, on bool) error
 	Move(ctx context.Context, p route.Partition, worker string) error

@@ -14,9 +14,12 @@ type admission struct {
 	requests, waits *network.Pool
 	// The leader holds a slot of scans while it waits for a worker's scan, so one semaphore for both could deadlock.
 	scans, workerScans scans
+	// verdicts limits the evaluations for other processes. An overloaded leader would otherwise hold the partitions of
+	// hundreds of requests in memory, and would evaluate them for clients that have stopped waiting.
+	verdicts scans
 }
 
-// scans is a semaphore for requests that read Kafka logs.
+// scans is a semaphore for expensive requests, such as those that read Kafka logs.
 type scans chan struct{}
 
 func newAdmission(cfg Config, deps Deps) *admission {
@@ -24,7 +27,7 @@ func newAdmission(cfg Config, deps Deps) *admission {
 	return &admission{
 		requests: network.NewPool(cfg.MaxRequests, "requests", name, deps.Registry),
 		waits:    network.NewPool(cfg.MaxWaits, "waits", name, deps.Registry),
-		scans:    make(scans, maxScans), workerScans: make(scans, maxScans),
+		scans:    make(scans, maxScans), workerScans: make(scans, maxScans), verdicts: make(scans, maxScans),
 	}
 }
 
@@ -45,12 +48,12 @@ func scanPage[T any](w http.ResponseWriter, r *http.Request, limit scans, l list
 	return pageOf(w, r, l, items)
 }
 
-// scan runs a request that reads Kafka logs. It first waits until fewer than maxScans such requests are running.
+// scan runs an expensive request. It first waits until fewer than maxScans such requests are running.
 func scan[T any](ctx context.Context, limit scans, read func() (T, error)) (none T, _ error) {
 	select {
 	case limit <- struct{}{}:
 	case <-ctx.Done():
-		return none, fmt.Errorf("timed out waiting for other requests that read Kafka logs; retry later: %w", ctx.Err())
+		return none, fmt.Errorf("timed out waiting for other expensive requests, such as scans of Kafka logs; retry later: %w", ctx.Err())
 	}
 	defer func() { <-limit }()
 	return read()

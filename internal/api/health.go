@@ -15,7 +15,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -55,7 +54,7 @@ func (s *Server) ownStatus() Status {
 	if s.deps.Leadership == nil {
 		out.Leader, out.Workers = s.deps.Identity.Worker, 1
 	} else if admin, ok := s.deps.Leadership.Admin(); ok {
-		out.Leader, out.Workers = s.deps.Identity.Worker, len(slices.DeleteFunc(admin.Loads(), func(l controller.Load) bool { return !l.Live }))
+		out.Leader, out.Workers = s.deps.Identity.Worker, len(admin.LiveWorkers())
 	} else {
 		out.Workers = -1
 	}
@@ -98,13 +97,14 @@ func (s *Server) statusOfLeader(ctx context.Context, forSample bool) (out Status
 }
 
 func (s *Server) getStatus(w http.ResponseWriter, r *http.Request) {
-	switch sampled := s.sampled.Load(); {
+	switch sampled := s.history.sampled.Load(); {
 	case r.Header.Get(forwardedHeader) == "":
 		respond(w, http.StatusOK, s.Status(r.Context()))
 	case r.Header.Get("Cache-Control") == acceptsSample && sampled != nil && time.Since(sampled.at) < historyInterval && s.leads():
 		respond(w, http.StatusOK, sampled.status)
 	default: // another process considers this one the leader
-		respond(w, http.StatusOK, s.ownStatus())
+		own, err := scan(r.Context(), s.admission.verdicts, func() (Status, error) { return s.ownStatus(), nil })
+		writeResult(w, http.StatusOK, own, err)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -85,6 +86,8 @@ type Sample struct {
 
 // history stores the samples of the last hour in memory.
 type history struct {
+	sampled atomic.Pointer[sampledStatus] // nil until this process has sampled as the leader
+
 	// mu guards all fields below.
 	mu     sync.Mutex
 	tick   int // number of the sampling interval of the newest sample
@@ -194,7 +197,9 @@ func (s *Server) Sample(ctx context.Context) {
 		case now := <-ticker.C:
 			current := s.status(ctx, true)
 			if current.partitions != nil && !current.Route.Partial {
-				s.sampled.Store(&sampledStatus{s.withIdentity(Status{Route: current.Route, Leader: current.Leader, Workers: current.Workers}), now})
+				totals := current
+				totals.partitions = nil
+				s.history.sampled.Store(&sampledStatus{totals, now})
 			}
 			if status.Has(current.Route.Conditions, status.PartialView) { // the sums of one process would look like a drop
 				current.Route.RecordsPerSecond, current.Route.BytesPerSecond, current.partitions = -1, -1, nil

@@ -471,3 +471,12 @@ func TestOpenAPIIsServed(t *testing.T) {
 	require.Equal(t, "application/yaml", header.Get("Content-Type"))
 	require.Contains(t, body, "openapi: 3.0.3")
 }
+
+func (f fakeAdmin) LiveWorkers() (ids []string) {
+	for _, l := range f.Loads() {
+		if l.Live {
+			ids = append(ids, l.ID)
+		}
+	}
+	return ids
+}

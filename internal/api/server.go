@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -111,8 +110,7 @@ type Server struct {
 	audit     *audit
 	cert      *certificate // nil if TLS is disabled
 	history   *history
-	sampled   atomic.Pointer[sampledStatus] // nil until this process has sampled as the leader
-	toLeader  http.RoundTripper             // sends the process's own token, because a probe or a scrape has none
+	toLeader  http.RoundTripper // sends the process's own token, because a probe or a scrape has none
 
 	verifier *PeerVerifier
 }

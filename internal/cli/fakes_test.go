@@ -351,3 +351,14 @@ func caFileOf(t *testing.T, s *httptest.Server) string {
 	t.Helper()
 	return writeFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})))
 }
+
+func (f *fakeCluster) LiveWorkers() (ids []string) {
+	for _, l := range f.Loads() {
+		if l.Live {
+			ids = append(ids, l.ID)
+		}
+	}
+	return ids
+}
+
+func (operatorOnly) LiveWorkers() []string { return nil }

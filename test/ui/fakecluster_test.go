@@ -315,3 +315,12 @@ func awaitReady(t testing.TB, url string) {
 		return r.StatusCode == http.StatusOK
 	}, time.Minute, 100*time.Millisecond)
 }
+
+func (c *fakeCluster) LiveWorkers() (ids []string) {
+	for _, l := range c.Loads() {
+		if l.Live {
+			ids = append(ids, l.ID)
+		}
+	}
+	return ids
+}
