@@ -244,7 +244,7 @@ func (l *location) admitOnce(f *config.File, stored map[string]coordination.Stor
 // Read implements coordination.Catalog. It never creates the state topic: the error then wraps ErrNoState.
 func (l *location) Read(ctx context.Context) ([]byte, error) {
 	if !l.isOpen() {
-		if err := l.findTopic(ctx); err != nil {
+		if err := FindStateTopic(ctx, l.cluster, l.state.file.Load().StateName(), l.log); err != nil {
 			return nil, err
 		}
 		if err := l.open(ctx); err != nil {
@@ -265,21 +265,21 @@ func (l *location) RoutesWithCheckpoints(ctx context.Context) ([]string, error) 
 	return kvstore.Routes(ctx, l.store)
 }
 
-// findTopic returns nil if the state topic exists. A missing ACL counts as a missing topic, because it is normal on a
-// source, and because a process that cannot read the state cannot run its routes either.
-func (l *location) findTopic(ctx context.Context) error {
-	client, err := wire.NewClient(l.cluster, l.log)
+// FindStateTopic returns nil if a cluster has the state topic, and an error that wraps ErrNoState if it does not. A missing
+// ACL counts as a missing topic, because it is normal on a source, and because a process that cannot read the state cannot
+// run its routes either.
+func FindStateTopic(ctx context.Context, on cluster.Config, name string, log hclog.Logger) error {
+	client, err := wire.NewClient(on, log)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	name := l.state.file.Load().StateName()
 	metadata, err := client.Metadata(ctx, name)
 	if err != nil {
 		return err
 	}
 	if err = metadata.Topics[name].Err; errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.TopicAuthorizationFailed) {
-		return fmt.Errorf("%w %s on cluster %s that this process may see: %w", ErrNoState, name, l.name, err)
+		return fmt.Errorf("%w %s on cluster %s that this process may see: %w", ErrNoState, name, on.Name, err)
 	}
 	return err
 }

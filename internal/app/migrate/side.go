@@ -20,7 +20,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/human"
-	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
@@ -112,26 +111,15 @@ func requireStore(ctx context.Context, f *config.File, target string, log hclog.
 	if !f.OnKafka() {
 		return nil
 	}
-	client, err := wire.NewClient(f.StateClusterOf(target), log)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
-	metadata, err := client.Metadata(ctx, f.StateName())
-	if err != nil {
-		return err
-	}
-	switch err = metadata.Topics[f.StateName()].Err; {
-	case errors.Is(err, kerr.UnknownTopicOrPartition):
+	err := app.FindStateTopic(ctx, f.StateClusterOf(target), f.StateName(), log)
+	// A source normally denies access to the topic, and the mirror then has no state there.
+	onlySource := f.StateLocation(target) == target && !slices.Contains(fileTargets(f), target)
+	if errors.Is(err, app.ErrNoState) && (onlySource || !errors.Is(err, kerr.TopicAuthorizationFailed)) {
 		return ErrNoState
-	case errors.Is(err, kerr.TopicAuthorizationFailed) && f.StateLocation(target) == target && !slices.Contains(fileTargets(f), target):
-		return ErrNoState // a source normally denies it, and the mirror then has no state there
-	case errors.Is(err, kerr.TopicAuthorizationFailed):
-		return err
 	}
-	return nil
+	return err
 }
 
 // connect connects to the store of the routes into a target. The caller must close the result.
