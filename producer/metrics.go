@@ -25,24 +25,14 @@ func newMetrics(reg prometheus.Registerer, route string) *metrics {
 	}
 }
 
-// inFlight collects the number of in-flight requests at scrape time. It omits brokers without a connection, because
-// they may have left the cluster.
-type inFlight struct {
-	p    *Producer
-	desc *prometheus.Desc
-}
-
-func newInFlight(p *Producer, route string) *inFlight {
-	return &inFlight{p: p, desc: prometheus.NewDesc("causeway_in_flight_requests", "Produce requests in flight, by target broker.", []string{"broker"},
-		prometheus.Labels{"route": route})}
-}
-
-// Describe implements prometheus.Collector.
-func (f *inFlight) Describe(ch chan<- *prometheus.Desc) { ch <- f.desc }
-
-// Collect implements prometheus.Collector. It sums the in-flight requests over all connections to each broker.
-func (f *inFlight) Collect(ch chan<- prometheus.Metric) {
-	for broker, n := range f.p.inFlightRequests() {
-		ch <- prometheus.MustNewConstMetric(f.desc, prometheus.GaugeValue, float64(n), strconv.Itoa(int(broker)))
+// newInFlight returns a collector that sums the in-flight requests over all connections to each broker at scrape time. It
+// omits brokers without a connection, because they may have left the cluster.
+func newInFlight(p *Producer, route string) prometheus.CollectorFunc {
+	desc := prometheus.NewDesc("causeway_in_flight_requests", "Produce requests in flight, by target broker.", []string{"broker"},
+		prometheus.Labels{"route": route})
+	return func(ch chan<- prometheus.Metric) {
+		for broker, n := range p.inFlightRequests() {
+			ch <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(n), strconv.Itoa(int(broker)))
+		}
 	}
 }

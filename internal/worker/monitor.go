@@ -71,28 +71,17 @@ func (w *Worker) readMappingFile(f *config.File) {
 	w.mapped.Store(&selection.Lists{Settings: selection.Entries("mapping file "+topics.MappingFile, topics.MappingFileTopics()...)})
 }
 
-// certificates is a Prometheus collector for the expiry of the client certificates. It reads the files at each scrape,
-// because they may be replaced while the process runs.
-type certificates struct {
-	clusters []cluster.Config
-	expiry   *prometheus.Desc
-}
-
-// newCertificates returns a collector for the client certificates of the given clusters.
-func newCertificates(routeName string, clusters ...cluster.Config) *certificates {
-	return &certificates{clusters: clusters, expiry: prometheus.NewDesc("causeway_certificate_expiry_seconds",
-		"Seconds until the client certificate for a cluster expires. Negative if it has expired.", []string{"cluster"}, prometheus.Labels{"route": routeName})}
-}
-
-// Describe implements prometheus.Collector.
-func (c *certificates) Describe(ch chan<- *prometheus.Desc) { ch <- c.expiry }
-
-// Collect implements prometheus.Collector. It omits clusters whose client certificate is not configured or is
+// newCertificates returns a collector for the expiry of the client certificates. It reads the files at each scrape,
+// because they may be replaced while the process runs. It omits clusters whose client certificate is not configured or is
 // unreadable.
-func (c *certificates) Collect(ch chan<- prometheus.Metric) {
-	for i := range c.clusters {
-		if end, err := c.clusters[i].CertificateExpiry(); err == nil && !end.IsZero() {
-			ch <- prometheus.MustNewConstMetric(c.expiry, prometheus.GaugeValue, time.Until(end).Seconds(), c.clusters[i].Name)
+func newCertificates(routeName string, clusters ...cluster.Config) prometheus.CollectorFunc {
+	expiry := prometheus.NewDesc("causeway_certificate_expiry_seconds",
+		"Seconds until the client certificate for a cluster expires. Negative if it has expired.", []string{"cluster"}, prometheus.Labels{"route": routeName})
+	return func(ch chan<- prometheus.Metric) {
+		for i := range clusters {
+			if end, err := clusters[i].CertificateExpiry(); err == nil && !end.IsZero() {
+				ch <- prometheus.MustNewConstMetric(expiry, prometheus.GaugeValue, time.Until(end).Seconds(), clusters[i].Name)
+			}
 		}
 	}
 }
@@ -144,24 +133,14 @@ func (m *expiryMonitor) conditions() []status.Condition {
 	return nil
 }
 
-// disk is a Prometheus collector for the free space in the state directory. It measures the space at each scrape.
-type disk struct {
-	dir  string
-	free *prometheus.Desc
-}
-
-// newDisk returns a collector for the file system that contains dir.
-func newDisk(routeName, dir string) *disk {
-	return &disk{dir: dir, free: prometheus.NewDesc("causeway_state_free_bytes",
-		"Free bytes on the file system of the state directory, which holds the checkpoints.", nil, prometheus.Labels{"route": routeName})}
-}
-
-// Describe implements prometheus.Collector.
-func (d *disk) Describe(ch chan<- *prometheus.Desc) { ch <- d.free }
-
-// Collect implements prometheus.Collector. It omits the metric if the free space cannot be determined.
-func (d *disk) Collect(ch chan<- prometheus.Metric) {
-	if free, err := FreeBytes(d.dir); err == nil {
-		ch <- prometheus.MustNewConstMetric(d.free, prometheus.GaugeValue, free)
+// newDisk returns a collector for the free space on the file system that contains dir. It measures the space at each
+// scrape, and omits the metric if the space cannot be determined.
+func newDisk(routeName, dir string) prometheus.CollectorFunc {
+	desc := prometheus.NewDesc("causeway_state_free_bytes",
+		"Free bytes on the file system of the state directory, which holds the checkpoints.", nil, prometheus.Labels{"route": routeName})
+	return func(ch chan<- prometheus.Metric) {
+		if free, err := FreeBytes(dir); err == nil {
+			ch <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, free)
+		}
 	}
 }
