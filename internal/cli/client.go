@@ -243,29 +243,17 @@ func requireAnyFlag(args cobra.PositionalArgs, flags ...string) cobra.Positional
 	}
 }
 
-// number is an integer flag with a minimum value.
-type number struct {
-	value   *int32
-	minimum int32
-}
-
-var _ pflag.Value = number{}
-
-// String implements pflag.Value.
-func (n number) String() string { return strconv.Itoa(int(*n.value)) }
-
-// Type names the value in help texts.
-func (number) Type() string { return "number" }
-
-// Set implements pflag.Value.
-func (n number) Set(text string) error {
-	v, err := strconv.ParseInt(text, 10, 32)
-	if errors.Is(err, strconv.ErrRange) {
-		return err // flagError rewrites this error, as for other numeric flags
+// number returns the parser of an integer flag with a minimum value.
+func number(value *int32, minimum int64) func(string) error {
+	return func(text string) error {
+		v, err := strconv.ParseInt(text, 10, 32)
+		if errors.Is(err, strconv.ErrRange) {
+			return err // flagError rewrites this error, as for other numeric flags
+		}
+		if err != nil || v < minimum {
+			return fmt.Errorf("must be an integer of at least %d", minimum)
+		}
+		*value = int32(v)
+		return nil
 	}
-	if err != nil || v < int64(n.minimum) {
-		return fmt.Errorf("must be an integer of at least %d", n.minimum)
-	}
-	*n.value = int32(v)
-	return nil
 }

@@ -47,25 +47,14 @@ func (o *output) Set(text string) error {
 // "-o yaml", as for other commands, does not expect a file named "yaml".
 type outputFile string
 
-// String implements pflag.Value.
-func (f *outputFile) String() string { return string(*f) }
-
-// Type names the value in help texts.
-func (*outputFile) Type() string { return "FILE" }
-
-// Set implements pflag.Value.
-func (f *outputFile) Set(text string) error {
-	switch text {
-	case "table", "json", "yaml":
-		return fmt.Errorf("this command always writes JSON, so this flag takes a file name, not a format; if you mean a file, write ./%s", text)
-	default:
+func (f *outputFile) flag(cmd *cobra.Command) {
+	cmd.Flags().FuncP("output", "o", "write to this `FILE` instead of standard output", func(text string) error {
+		if new(output).Set(text) == nil {
+			return fmt.Errorf("this command always writes JSON, so this flag takes a file name, not a format; if you mean a file, write ./%s", text)
+		}
 		*f = outputFile(text)
 		return nil
-	}
-}
-
-func (f *outputFile) flag(cmd *cobra.Command) {
-	cmd.Flags().VarP(f, "output", "o", "write to this `FILE` instead of standard output")
+	})
 }
 
 // write saves the output to the file, and returns a summary to print. If no file was given, it returns the output
@@ -74,10 +63,10 @@ func (f *outputFile) write(content []byte, summary string) (string, error) {
 	if *f == "" {
 		return string(content), nil
 	}
-	if err := program.ReplaceFile(f.String(), append(content, '\n')); err != nil {
-		return "", writeError("--output", f.String(), err)
+	if err := program.ReplaceFile(string(*f), append(content, '\n')); err != nil {
+		return "", writeError("--output", string(*f), err)
 	}
-	return f.String() + ": " + summary, nil
+	return string(*f) + ": " + summary, nil
 }
 
 func (o *output) flag(cmd *cobra.Command) {

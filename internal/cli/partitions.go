@@ -92,7 +92,7 @@ func (v partitionMutation) command(stdout io.Writer) *cobra.Command {
 		use: v.use, short: v.short, args: requireFlags(v.args, "topic", "partition"),
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().StringVar(&p.Topic, "topic", "", "`NAME` of the topic")
-			cmd.Flags().Var(number{&p.Partition, 0}, "partition", "`NUMBER` of the partition")
+			cmd.Flags().Func("partition", "`NUMBER` of the partition", number(&p.Partition, 0))
 			if v.flags != nil {
 				v.flags(cmd)
 			}
@@ -166,8 +166,8 @@ func newPartitionsReset(stdout io.Writer) *cobra.Command {
 		},
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().StringVar(&p.Topic, "topic", "", "`NAME` of the topic")
-			cmd.Flags().Var(number{&p.Partition, 0}, "partition", "`NUMBER` of the partition; with --to target, omit it to reset all partitions of the topic")
-			cmd.Flags().Var(&to, "to", "new `POSITION`: earliest, latest, target (after the last record of the target partition), a source offset or a time (RFC 3339)")
+			cmd.Flags().Func("partition", "`NUMBER` of the partition; with --to target, omit it to reset all partitions of the topic", number(&p.Partition, 0))
+			cmd.Flags().Func("to", "new `POSITION`: earliest, latest, target (after the last record of the target partition), a source offset or a time (RFC 3339)", to.set)
 			choices(cmd, "to", "earliest", "latest", "target")
 		},
 		do: func(ctx context.Context, c *client.Client, _ []string) (string, error) {
@@ -240,18 +240,11 @@ func reset(ctx context.Context, c *client.Client, p route.Partition, to resetTar
 	return done + strings.Join(warnings, ""), nil
 }
 
-// resetTarget is the value of --to: earliest, latest, target, an offset or a time. It implements pflag.Value, so an
-// invalid value is a usage error.
+// resetTarget is the value of --to: earliest, latest, target, an offset or a time.
 type resetTarget string
 
-// String implements pflag.Value.
-func (p *resetTarget) String() string { return string(*p) }
-
-// Type names the value in help texts.
-func (*resetTarget) Type() string { return "position" }
-
-// Set accepts the same values as the API.
-func (p *resetTarget) Set(text string) error {
+// set parses the flag, so that an invalid value is a usage error. It accepts the same values as the API.
+func (p *resetTarget) set(text string) error {
 	_, err := control.ParseOffsetSpec(text)
 	if invalid, ok := errors.AsType[*control.InvalidError](err); ok {
 		return errors.New(invalid.Reason)
@@ -270,7 +263,7 @@ func limitFlags() []string { return []string{"records-per-second", "bytes-per-se
 
 func (l *limits) flag(cmd *cobra.Command) {
 	names := limitFlags()
-	cmd.Flags().Var(number{&l.Records, 0}, names[0], "limit of `N` records per second; 0 or unset means no limit")
+	cmd.Flags().Func(names[0], "limit of `N` records per second; 0 or unset means no limit", number(&l.Records, 0))
 	cmd.Flags().Var((*conf.Bytes)(&l.Bytes), names[1], "limit of `SIZE` bytes per second, such as 10MiB; 0 or unset means no limit")
 }
 

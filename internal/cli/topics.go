@@ -127,7 +127,7 @@ func newTopicsAdd(stdout io.Writer) *cobra.Command {
 	return mutation{
 		use: "add TOPIC", short: "Start mirroring a topic, including one that was removed",
 		flags: func(cmd *cobra.Command) {
-			cmd.Flags().Var(number{&partitions, 1}, "partitions", "mirror `N` partitions (default: all partitions of the source topic)")
+			cmd.Flags().Func("partitions", "mirror `N` partitions (default: all partitions of the source topic)", number(&partitions, 1))
 		},
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			var added topicPartitions
@@ -142,7 +142,7 @@ func newTopicsExpand(stdout io.Writer) *cobra.Command {
 	return mutation{
 		use: "expand TOPIC", short: "Increase the number of mirrored partitions of a topic", args: requireFlags(argsFromUsage, "partitions"),
 		flags: func(cmd *cobra.Command) {
-			cmd.Flags().Var(number{&partitions, 1}, "partitions", "new total of `N` partitions; cannot be less than the current number")
+			cmd.Flags().Func("partitions", "new total of `N` partitions; cannot be less than the current number", number(&partitions, 1))
 		},
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			err := c.Send(ctx, http.MethodPost, topicPath(args[0])+"/expand", topicPartitions{Partitions: partitions}, nil)
