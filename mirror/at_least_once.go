@@ -3,6 +3,7 @@ package mirror
 import (
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -66,8 +67,5 @@ func (l *Lane) leaseCommittedLocked(overtaken bool) {
 
 // renewLeases starts a commit without waiting for the commit interval. It does not block.
 func (s *Stream) renewLeases() {
-	select {
-	case s.leaseDue <- struct{}{}:
-	default:
-	}
+	backoff.Wake(s.leaseDue)
 }

@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
@@ -244,10 +246,7 @@ func (s *Stream) notify(l *Lane) {
 	s.mu.Lock()
 	s.pending = append(s.pending, l)
 	s.mu.Unlock()
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	backoff.Wake(s.wake)
 }
 
 func (s *Stream) run(ctx context.Context) error {
@@ -286,10 +285,7 @@ const tickInterval = 50 * time.Millisecond
 
 // startTicking makes the periodic work run within tickInterval. Call it after changing a condition of needsTicks.
 func (s *Stream) startTicking() {
-	select {
-	case s.tickDue <- struct{}{}:
-	default:
-	}
+	backoff.Wake(s.tickDue)
 }
 
 // needsTicks reports whether the stream has periodic work besides commits and retries. Without such work the stream
@@ -369,11 +365,7 @@ func each(lanes []*Lane, f func(*Lane)) {
 func (s *Stream) list() []*Lane {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	all := make([]*Lane, 0, len(s.lanes))
-	for _, l := range s.lanes {
-		all = append(all, l)
-	}
-	return all
+	return slices.AppendSeq(make([]*Lane, 0, len(s.lanes)), maps.Values(s.lanes))
 }
 
 // addActive adds a lane to the active set. It returns false if the lane has been removed from the stream.
@@ -396,11 +388,7 @@ func (s *Stream) removeActive(l *Lane) {
 func (s *Stream) listActive() []*Lane {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	all := make([]*Lane, 0, len(s.active))
-	for l := range s.active {
-		all = append(all, l)
-	}
-	return all
+	return slices.AppendSeq(make([]*Lane, 0, len(s.active)), maps.Keys(s.active))
 }
 
 // commitLane returns when the lane's checkpoint is stored. Lanes that stop at the same time share commits: while one

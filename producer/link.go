@@ -52,14 +52,7 @@ func (l *link) push(s *Slot) {
 	l.mu.Lock()
 	l.queue = append(l.queue, s)
 	l.mu.Unlock()
-	l.signal()
-}
-
-func (l *link) signal() {
-	select {
-	case l.kick <- struct{}{}:
-	default:
-	}
+	backoff.Wake(l.kick)
 }
 
 func (l *link) pop() *Slot {
@@ -368,7 +361,7 @@ func (l *link) complete(r *request, now time.Time, trip time.Duration, resp *kms
 		l.sizes.lost = max(l.sizes.lost, r.size+r.overhead)
 	}
 	l.mu.Unlock()
-	l.signal()
+	backoff.Wake(l.kick)
 }
 
 // findSlow checks whether an overdue request is blocking other partitions. If so, it marks the partitions in that

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -213,15 +216,8 @@ func (p *Producer) dedicatedLink(broker int32, target route.Partition) *link {
 func (p *Producer) startLocked(broker int32) *link {
 	l := newLink(p, broker)
 	p.newLinks = append(p.newLinks, l)
-	p.signal()
+	backoff.Wake(p.kick)
 	return l
-}
-
-func (p *Producer) signal() {
-	select {
-	case p.kick <- struct{}{}:
-	default:
-	}
 }
 
 // enqueueQuery passes a lane to the control loop, which runs its producer state query. The caller must have set
@@ -230,7 +226,7 @@ func (p *Producer) enqueueQuery(s *Slot) {
 	p.mu.Lock()
 	p.querySlots = append(p.querySlots, s)
 	p.mu.Unlock()
-	p.signal()
+	backoff.Wake(p.kick)
 }
 
 func (p *Producer) request(l *link) *request {
@@ -366,10 +362,7 @@ func (p *Producer) startDueQueries(ctx context.Context, waiting []*Slot) (later 
 
 func (p *Producer) watch() {
 	p.mu.Lock()
-	links := make([]*link, 0, len(p.byBroker))
-	for _, l := range p.byBroker {
-		links = append(links, l)
-	}
+	links := slices.Collect(maps.Values(p.byBroker))
 	p.mu.Unlock()
 	p.checkBrokers(links)
 	for _, l := range links {

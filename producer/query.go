@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -28,12 +30,8 @@ func (p *Producer) runQueries(ctx context.Context, queries []query) {
 	for _, q := range queries {
 		topics[q.slot.target.Topic] = true
 	}
-	names := make([]string, 0, len(topics))
-	for t := range topics {
-		names = append(names, t)
-	}
 	queryCtx, cancel := context.WithTimeout(ctx, p.cfg.RequestTimeout)
-	m, err := p.client.Metadata(queryCtx, names...)
+	m, err := p.client.Metadata(queryCtx, slices.Collect(maps.Keys(topics))...)
 	cancel()
 	p.recordMetadataResult(err)
 	if err != nil {
