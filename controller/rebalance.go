@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -140,7 +141,7 @@ func (t *Term) rebalance(ctx context.Context, cause trigger) (int, error) {
 			return nil
 		}
 		t.deps.Events.Emit(events.Event{
-			Type: events.RebalanceStarted, Severity: events.Info, Message: "reassigning " + formatPartitionCount(len(plan.Moves)),
+			Type: events.RebalanceStarted, Severity: events.Info, Message: "reassigning " + human.Plural(len(plan.Moves), "partition"),
 			Reason: summary(plan.Moves),
 		})
 		if err := t.cluster.Write(ctx, applied(s, plan.Moves)); err != nil {
@@ -155,16 +156,9 @@ func (t *Term) rebalance(ctx context.Context, cause trigger) (int, error) {
 	}
 	if moved > 0 {
 		t.metrics.rebalanceSeconds.Observe(time.Since(start).Seconds())
-		t.deps.Events.Emit(events.Event{Type: events.RebalanceFinished, Severity: events.Info, Message: formatPartitionCount(moved) + " reassigned"})
+		t.deps.Events.Emit(events.Event{Type: events.RebalanceFinished, Severity: events.Info, Message: human.Plural(moved, "partition") + " reassigned"})
 	}
 	return moved, nil
-}
-
-func formatPartitionCount(n int) string {
-	if n == 1 {
-		return "1 partition"
-	}
-	return strconv.Itoa(n) + " partitions"
 }
 
 // maxSummaryGroups limits how many groups of partition moves a summary lists.

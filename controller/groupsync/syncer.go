@@ -98,7 +98,7 @@ type Syncer struct {
 
 // term is what the syncer remembers during one term of leadership.
 type term struct {
-	done    <-chan struct{} // closed when the term ends
+	atEnd   func(do func()) (stop func() bool) // calls do when the term ends
 	groups  map[string]*memory
 	listed  time.Time // when the source groups were last listed completely
 	refiner *refiner
@@ -154,8 +154,9 @@ func (s *Syncer) begin(ctx context.Context) *term {
 	defer func() { <-s.turn }()
 	now := time.Now()
 	s.term = &term{
-		done: ctx.Done(), groups: map[string]*memory{}, listed: now, listing: reported{},
+		groups: map[string]*memory{}, listed: now, listing: reported{},
 		refiner: newRefiner(s.deps.Mirror, s.cfg.RefineTimeout),
+		atEnd:   func(do func()) func() bool { return context.AfterFunc(ctx, do) },
 	}
 	s.status.Store(&Status{Interval: s.cfg.Interval, Current: now})
 	return s.term
@@ -199,13 +200,7 @@ func (s *Syncer) SyncNow(ctx context.Context, req Request) (*Status, error) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go func(termDone <-chan struct{}) { // a former leader must stop committing; the goroutine ends with the round
-		select {
-		case <-termDone:
-			cancel()
-		case <-ctx.Done():
-		}
-	}(s.term.done)
+	defer s.term.atEnd(cancel)() // a former leader must stop committing
 	r := &round{Syncer: s, req: req, start: time.Now()}
 	r.run(ctx)
 	if err := ctx.Err(); err != nil {
