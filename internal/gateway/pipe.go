@@ -20,6 +20,8 @@ import (
 var (
 	errIdle  = errors.New("idle timeout")
 	errMoved = errors.New("the broker's address has changed")
+	// errResponse marks a response that could not be matched to its request or rewritten.
+	errResponse = errors.New("invalid response")
 )
 
 // pipe is a client connection and its broker connection. One goroutine forwards requests and another forwards
@@ -67,7 +69,6 @@ func (p *pipe) fail(err error) {
 func (p *pipe) logClose(err error) {
 	rejected, isRejected := errors.AsType[*RequestError](err)
 	_, isFrame := errors.AsType[*network.FrameError](err)
-	_, isResponse := errors.AsType[*responseError](err)
 	switch {
 	case isRejected:
 		p.gateway.metrics.rejected.Inc()
@@ -75,7 +76,7 @@ func (p *pipe) logClose(err error) {
 	case isFrame:
 		p.gateway.metrics.rejected.Inc()
 		p.log.Debug("invalid frame size; closing connection", "error", err)
-	case isResponse:
+	case errors.Is(err, errResponse):
 		p.log.Error("failed to forward response; closing connection", "error", err)
 	case err != nil:
 		p.log.Debug("connection closed", "error", err)
@@ -223,15 +224,6 @@ func (p *pipe) readProduceHead(a pendingRequest, head []byte, left int) (prefix 
 	return prefix, wantsResponse, nil
 }
 
-// responseError reports a response that could not be matched to its request or rewritten.
-type responseError struct{ err error }
-
-// Error returns the message of the cause.
-func (e *responseError) Error() string { return e.err.Error() }
-
-// Unwrap returns the cause.
-func (e *responseError) Unwrap() error { return e.err }
-
 // forwardResponses forwards responses until either connection fails or closes.
 func (p *pipe) forwardResponses(ctx context.Context, broker *network.Frames) error {
 	var head [headSize]byte
@@ -244,7 +236,7 @@ func (p *pipe) forwardResponses(ctx context.Context, broker *network.Frames) err
 		a, ok := p.window.First()
 		switch {
 		case !ok || a.correlation != correlation:
-			return &responseError{fmt.Errorf("response has correlation ID %d, expected %d", correlation, a.correlation)}
+			return fmt.Errorf("%w: it has correlation ID %d, expected %d", errResponse, correlation, a.correlation)
 		case a.needsRewrite():
 			err = p.forwardRewritten(ctx, broker, a, head[:], left)
 		default:
@@ -264,8 +256,8 @@ func (p *pipe) forwardRewritten(ctx context.Context, broker *network.Frames, a p
 	g := p.gateway
 	size := int64(len(head) + left)
 	if size > g.cfg.MaxResponseBytes {
-		return &responseError{fmt.Errorf("%s response of %d bytes exceeds the limit of %d bytes",
-			kmsg.NameForKey(a.key), size, g.cfg.MaxResponseBytes)}
+		return fmt.Errorf("%w: %s response of %d bytes exceeds the limit of %d bytes",
+			errResponse, kmsg.NameForKey(a.key), size, g.cfg.MaxResponseBytes)
 	}
 	if err := g.bufferBudget.Acquire(ctx, size); err != nil {
 		return err
@@ -276,7 +268,7 @@ func (p *pipe) forwardRewritten(ctx context.Context, broker *network.Frames, a p
 		return err
 	}
 	if frame, err = a.rewrite(frame, g.dir.translate, g.allowed); err != nil {
-		return &responseError{err}
+		return fmt.Errorf("%w: %w", errResponse, err)
 	}
 	g.metrics.out.Add(float64(len(frame)))
 	return p.client.Send(frame, g.cfg.FrameTimeout)
