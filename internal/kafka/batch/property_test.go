@@ -152,8 +152,7 @@ func TestRewriteProperty(t *testing.T) {
 		requireCovers(t, want, next, pieces)
 		for _, p := range pieces {
 			require.NoError(rt, p.Batch.CheckCRC())
-			require.Equal(rt, p.Oversized, o.MaxBytes > 0 && len(p.Batch) > o.MaxBytes)
-			require.True(rt, !p.Oversized || p.Batch.Records() == 1)
+			require.True(rt, o.MaxBytes <= 0 || len(p.Batch) <= o.MaxBytes || p.Batch.Records() == 1)
 		}
 	})
 }

@@ -29,7 +29,7 @@ type Options struct {
 	// Codec is the output codec. If it is nil, the codec of the first compressed input batch is used. Some producers
 	// leave a tiny batch uncompressed if compression does not shrink it, so the first batch alone does not decide.
 	Codec *Codec
-	// MaxBytes limits the encoded size of each output batch. If it is 0, the output is a single batch.
+	// MaxBytes limits the encoded size of each output batch that has several records. If it is 0, the output is a single batch.
 	MaxBytes int
 	// MaxOutput ends the rewrite early once the output batches use this many bytes (see Piece.Size). 0 means no limit.
 	MaxOutput int
@@ -42,11 +42,10 @@ type Options struct {
 
 // Piece is one output batch of a rewrite.
 type Piece struct {
-	Batch     Batch
-	First     route.Offset // source offset of the first record
-	Next      route.Offset // source offset at which mirroring continues after this batch and any dropped records
-	Oversized bool         // the batch has a single record and exceeds MaxBytes
-	Runs      []Run        // source offsets of the records; nil if they are consecutive from First
+	Batch Batch
+	First route.Offset // source offset of the first record
+	Next  route.Offset // source offset at which mirroring continues after this batch and any dropped records
+	Runs  []Run        // source offsets of the records; nil if they are consecutive from First
 }
 
 // PieceOverhead estimates the bytes that are needed to keep track of one batch. It matters for very small batches.
@@ -234,10 +233,8 @@ func (w *workspace) flush(pieces []Piece, o *Options) ([]Piece, error) {
 	if err != nil {
 		return nil, err
 	}
-	if size := HeaderSize + len(payload); size <= maxBytes || len(w.marks) == 1 {
-		if pieces, err = w.finish(pieces, w.marks, codec, payload); err == nil {
-			pieces[len(pieces)-1].Oversized = size > maxBytes
-		}
+	if HeaderSize+len(payload) <= maxBytes || len(w.marks) == 1 {
+		pieces, err = w.finish(pieces, w.marks, codec, payload)
 	} else {
 		pieces, err = w.split(pieces, codec, maxBytes, len(payload))
 	}
@@ -265,7 +262,6 @@ func (w *workspace) split(pieces []Piece, codec Codec, maxBytes, compressed int)
 		if pieces, err = w.finish(pieces, rest[:taken], codec, payload); err != nil {
 			return nil, err
 		}
-		pieces[len(pieces)-1].Oversized = HeaderSize+len(payload) > maxBytes
 		ratio = float64(len(w.part)) / float64(max(len(payload), 1))
 		rest = rest[taken:]
 	}

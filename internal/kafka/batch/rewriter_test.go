@@ -32,7 +32,6 @@ func TestRewriteFields(t *testing.T) {
 			require.Len(t, pieces, 1)
 			require.Equal(t, route.Offset(1000), pieces[0].First)
 			require.Equal(t, route.Offset(1010), pieces[0].Next)
-			require.False(t, pieces[0].Oversized)
 			b := pieces[0].Batch
 			require.NoError(t, b.Check())
 			require.NoError(t, b.CheckCRC())
@@ -176,7 +175,6 @@ func TestRewriteSplit(t *testing.T) {
 				requireCovers(t, d.records, in.NextOffset(), pieces)
 				for _, p := range pieces {
 					require.LessOrEqual(t, len(p.Batch), maxBytes)
-					require.False(t, p.Oversized)
 				}
 				if maxBytes == len(in) && codec == None {
 					require.Len(t, pieces, 1)
@@ -221,8 +219,7 @@ func TestRewriteOversized(t *testing.T) {
 	require.NoError(t, err)
 	requireCovers(t, d.records, 105, pieces)
 	for _, p := range pieces {
-		require.Equal(t, p.First == 102, p.Oversized)
-		require.Equal(t, p.Oversized, len(p.Batch) > 1000)
+		require.Equal(t, p.First == 102, len(p.Batch) > 1000)
 	}
 	require.Len(t, pieces, 3)
 }
