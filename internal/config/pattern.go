@@ -149,25 +149,9 @@ func (f Filter) Exclusion(topic string) string {
 // SplitPatterns splits a comma-separated list of regular expressions. A comma inside (), [] or {}, or after a
 // backslash, is part of an expression.
 func SplitPatterns(list string) []string {
-	var (
-		parts []string
-		start int
-		depth int
-	)
-	for i := 0; i < len(list); i++ {
-		switch list[i] {
-		case '\\':
-			i++
-		case '(', '[', '{':
-			depth++
-		case ')', ']', '}':
-			depth--
-		case ',':
-			if depth == 0 {
-				parts = append(parts, strings.TrimSpace(list[start:i]))
-				start = i + 1
-			}
-		}
+	parts := selection.Split(list, ',')
+	for i := range parts {
+		parts[i] = strings.TrimSpace(parts[i])
 	}
-	return append(parts, strings.TrimSpace(list[start:]))
+	return parts
 }

@@ -72,23 +72,28 @@ func alternatives(pattern string) []string {
 	if group := groupOfAlternatives.FindStringSubmatch(pattern); group != nil {
 		pattern = group[1]
 	}
-	var parts []string
+	return slices.DeleteFunc(Split(pattern, '|'), func(part string) bool { return part == "" })
+}
+
+// Split splits the text of regular expressions at each separator that is neither inside (), [] or {}, nor after a
+// backslash.
+func Split(text string, separator byte) (parts []string) {
 	start, depth := 0, 0
-	for i := 0; i < len(pattern); i++ {
-		switch pattern[i] {
+	for i := 0; i < len(text); i++ {
+		switch text[i] {
 		case '\\':
 			i++
-		case '(', '[':
+		case '(', '[', '{':
 			depth++
-		case ')', ']':
+		case ')', ']', '}':
 			depth--
-		case '|':
+		case separator:
 			if depth == 0 {
-				parts, start = append(parts, pattern[start:i]), i+1
+				parts, start = append(parts, text[start:i]), i+1
 			}
 		}
 	}
-	return slices.DeleteFunc(append(parts, pattern[start:]), func(part string) bool { return part == "" })
+	return append(parts, text[start:])
 }
 
 // Matching returns the topics whose whole name matches a pattern. An invalid pattern matches nothing.
