@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 
@@ -19,50 +20,76 @@ var errNoLocalPartition = errors.New("none of its partitions is assigned to this
 // WaitCaughtUp waits until a topic has caught up, or until ctx ends. It first lists the log end offsets of the source
 // topic, once. The lag is the number of unacknowledged records before those offsets. The topic has caught up when its
 // lag is at most the lag argument. remainingLag is the lag on return. Only this worker's partitions count.
+//
+// If topic is empty, it waits for all topics, with the same number of requests. The lag argument then applies to each
+// topic separately, and remainingLag is the sum.
 func (c *Connector) WaitCaughtUp(ctx context.Context, topic string, lag int64) (remainingLag int64, ok bool, err error) {
-	meta, err := c.source.Metadata(ctx, topic)
-	if err != nil {
-		return 0, false, fmt.Errorf("source: %w", err)
-	}
-	source := meta.Topics[topic]
-	if len(source.Partitions) == 0 {
-		return 0, false, fmt.Errorf("source topic %s: %w", topic, cmp.Or(source.Err, topics.ErrUnknown))
-	}
-	// The acknowledged offsets are read first. Otherwise a new record could make the source look truncated.
-	leaders, acked := map[route.Partition]int32{}, map[route.Partition]route.Offset{}
-	c.mu.Lock()
-	for _, p := range source.Partitions {
-		if key := (route.Partition{Topic: topic, Partition: p.Partition}); c.parts[key] != nil {
-			leaders[key], acked[key] = p.Leader, c.ackedOffsetLocked(key, source.ID)
+	names := []string{topic}
+	if topic == "" {
+		if names = slices.Sorted(maps.Keys(c.SourceTopics())); len(names) == 0 {
+			return 0, true, nil
 		}
 	}
-	c.mu.Unlock()
-	if len(leaders) == 0 {
-		return 0, false, fmt.Errorf("source topic %s: %w", topic, errNoLocalPartition)
+	backlogs, err := c.listBacklogs(ctx, names)
+	if err != nil {
+		return 0, false, err
+	}
+	ok = true
+	for name, b := range backlogs {
+		c.waits.Wait(ctx, 0, func() bool { return b.count(lag) <= lag }, name)
+		remaining := b.count(math.MaxInt64)
+		remainingLag, ok = remainingLag+remaining, ok && remaining <= lag
+	}
+	if !ok {
+		return remainingLag, false, nil
+	}
+	// Check the target for data loss now, so that lost records are not reported as copied. For an idle partition, the
+	// loss would otherwise be found only at the next periodic check.
+	err = c.confirmTarget(ctx, backlogs)
+	return remainingLag, err == nil, err
+}
+
+// listBacklogs lists the log end offsets of this worker's partitions of the named source topics.
+func (c *Connector) listBacklogs(ctx context.Context, names []string) (map[string]*backlog, error) {
+	meta, err := c.source.Metadata(ctx, names...)
+	if err != nil {
+		return nil, fmt.Errorf("source: %w", err)
+	}
+	// The acknowledged offsets are read first. Otherwise a new record could make the source look truncated.
+	leaders, acked, backlogs := map[route.Partition]int32{}, map[route.Partition]route.Offset{}, map[string]*backlog{}
+	for _, topic := range names {
+		source, before := meta.Topics[topic], len(leaders)
+		if len(source.Partitions) == 0 {
+			return nil, fmt.Errorf("source topic %s: %w", topic, cmp.Or(source.Err, topics.ErrUnknown))
+		}
+		c.mu.Lock()
+		for _, p := range source.Partitions {
+			if key := (route.Partition{Topic: topic, Partition: p.Partition}); c.parts[key] != nil {
+				leaders[key], acked[key] = p.Leader, c.ackedOffsetLocked(key, source.ID)
+			}
+		}
+		c.mu.Unlock()
+		if len(leaders) == before {
+			return nil, fmt.Errorf("source topic %s: %w", topic, errNoLocalPartition)
+		}
+		backlogs[topic] = &backlog{c: c, id: source.ID, ends: map[route.Partition]wire.ListedOffset{}}
 	}
 	// Wait for the log end offset, not the last stable offset, because an open transaction also blocks the committed
 	// records after it.
 	ends, err := c.source.ListOffsets(ctx, leaders, wire.AtEnd, false)
 	if err != nil {
-		return 0, false, fmt.Errorf("source: %w", err)
+		return nil, fmt.Errorf("source: %w", err)
 	}
 	for p, end := range ends {
 		if end.Err != nil { // an unknown end offset must not count as reached
-			return 0, false, fmt.Errorf("source: list the log end offset of %s: %w", p, end.Err)
+			return nil, fmt.Errorf("source: list the log end offset of %s: %w", p, end.Err)
 		}
 		if acked[p] > end.Offset {
-			return 0, false, &route.TruncatedError{Partition: p, Checkpoint: acked[p], End: end.Offset}
+			return nil, &route.TruncatedError{Partition: p, Checkpoint: acked[p], End: end.Offset}
 		}
+		backlogs[p.Topic].ends[p] = end
 	}
-	b := &backlog{c: c, id: source.ID, ends: ends}
-	c.waits.Wait(ctx, 0, func() bool { return b.count(lag) <= lag }, topic)
-	if remainingLag = b.count(math.MaxInt64); remainingLag > lag {
-		return remainingLag, false, nil
-	}
-	// Check the target for data loss now, so that lost records are not reported as copied. For an idle partition, the
-	// loss would otherwise be found only at the next periodic check.
-	err = c.confirmTarget(ctx, leaders)
-	return remainingLag, err == nil, err
+	return backlogs, nil
 }
 
 // ackedOffsetLocked returns the acknowledged source offset of a partition. It returns 0 if the partition is not running
@@ -76,22 +103,27 @@ func (c *Connector) ackedOffsetLocked(source route.Partition, id route.TopicID) 
 	return 0
 }
 
-// confirmTarget runs the periodic check for data loss now, for partitions of one topic, and returns the first error. It
-// omits partitions whose target partition is empty.
-func (c *Connector) confirmTarget(ctx context.Context, sources map[route.Partition]int32) error {
+// confirmTarget runs the periodic check for data loss now, for the partitions of the backlogs, and returns the first
+// error. It omits partitions whose target partition is empty.
+func (c *Connector) confirmTarget(ctx context.Context, backlogs map[string]*backlog) error {
 	var positions []recovery.AckedPosition
-	checked := map[route.Partition]*partition{}
+	checked, targets := map[route.Partition]*partition{}, map[string]bool{}
 	c.mu.Lock()
-	for source := range sources {
-		if p := c.parts[source]; p != nil && p.lane != nil {
-			checked[source], positions = p, append(positions, p.position())
+	for _, b := range backlogs {
+		for source := range b.ends {
+			if p := c.parts[source]; p != nil && p.lane != nil {
+				checked[source], positions = p, append(positions, p.position())
+			}
 		}
 	}
 	c.mu.Unlock()
 	if positions = slices.DeleteFunc(positions, func(p recovery.AckedPosition) bool { return p.TargetEnd <= 0 }); len(positions) == 0 {
 		return nil
 	}
-	target, err := c.target.Metadata(ctx, positions[0].Target.Topic)
+	for i := range positions {
+		targets[positions[i].Target.Topic] = true
+	}
+	target, err := c.target.Metadata(ctx, slices.Collect(maps.Keys(targets))...)
 	if err != nil {
 		return fmt.Errorf("target: %w", err)
 	}

@@ -110,7 +110,7 @@ func (c *Controller) newInventory() *inventory.Job {
 		discovered := err == nil && term.Discovered() // call this first, so that the topics include the discovered ones
 		return c.syncedTopics(), discovered
 	}
-	deps.TopicsGrew = c.DiscoverSoon
+	deps.TopicsGrew = func() { c.DiscoverSoon() } // a method value would bind the embedded controller, which is still nil
 	if c.configs != nil {
 		deps.ACLsCreatedAtFailover = c.configs.Withheld
 	}

@@ -24,6 +24,9 @@ import (
 const (
 	// watchInterval is the time between two lookups of the leader, and between two polls while partitions are starting.
 	watchInterval = time.Second
+	// earlyPollFactor is the minimum ratio of the pause before such a poll to the duration of the last poll. When thousands of
+	// partitions start, their reports would otherwise take the CPU time that the start needs.
+	earlyPollFactor = 10
 	// leaderLookupTimeout is the timeout for looking up the current leader.
 	leaderLookupTimeout = 2 * time.Second
 	// joinGrace is how long a starting process may take to find a leader, before the cause is reported as a problem.
@@ -61,9 +64,12 @@ func (c *Controller) watch(ctx context.Context) {
 	defer polls.Wait()
 	// A poll blocks while the backend hangs. It must not delay the lookup, whose error names that outage.
 	polls.Go(func() {
+		var took time.Duration
 		backoff.Every(ctx, watchInterval, func() {
-			if _, err := c.Term(); err == nil && (c.pollSoon.Swap(false) || time.Since(c.workers.last.Load().at) >= pollInterval-watchInterval/2) {
+			start, age := time.Now(), time.Since(c.workers.last.Load().at)
+			if _, err := c.Term(); err == nil && (age >= earlyPollFactor*took && c.pollSoon.Swap(false) || age >= pollInterval-watchInterval/2) {
 				_ = c.workers.poll(ctx) // the reports show which workers do not respond
+				took = time.Since(start)
 			}
 		})
 	})

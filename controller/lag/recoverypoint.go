@@ -82,7 +82,7 @@ func (m *Monitor) Age(p Progress) time.Duration {
 // Run measures the route at the given interval, which must not exceed MaxInterval, until ctx ends.
 func (m *Monitor) Run(ctx context.Context, interval time.Duration, r Route, source Source, log hclog.Logger) {
 	var due time.Time
-	measured, warned := 0, false
+	measured, failures := 0, 0
 	backoff.Every(ctx, min(interval, minInterval), func() {
 		start, count := time.Now(), r.PartitionCount()
 		if count == measured && start.Before(due) {
@@ -95,11 +95,11 @@ func (m *Monitor) Run(ctx context.Context, interval time.Duration, r Route, sour
 		} else {
 			measured, due = count, start.Add(interval-minInterval/2) // without the margin, jitter would skip a tick
 		}
-		err = m.readRecords(ctx, ranges, source)
-		if err != nil && !warned && ctx.Err() == nil {
+		if err = m.readRecords(ctx, ranges, source); err == nil {
+			failures = 0
+		} else if failures++; failures == 2 && ctx.Err() == nil { // the first failure may be only a dead connection
 			log.Warn("failed to read record timestamps from the source; the recovery point may be unknown or too high", "error", err)
 		}
-		warned = err != nil
 	})
 }
 

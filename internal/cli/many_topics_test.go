@@ -3,10 +3,13 @@ package cli
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -55,4 +58,26 @@ func TestRouteWithManyTopicsStartsAndFailsOver(t *testing.T) {
 	require.Equal(t, exitOK, p.end(t))
 	at = "--api=" + start(t, run...).api(t)
 	awaitOutput(t, last, "failover", "--yes", "-o", "json", at) // the stored report
+}
+
+// Regression test: the leader crashed when it noticed an added partition before the next topic discovery.
+func TestAddedPartitionIsMirroredBeforeTheNextDiscovery(t *testing.T) {
+	t.Parallel()
+	skipDeployment(t)
+	source, target := embedded(t, "orders"), embedded(t)
+	config := filepath.Join(t.TempDir(), "causeway.yaml")
+	require.NoError(t, os.WriteFile(config, []byte("route: {topics: {include: [orders], discover_interval: 1h}}"), 0o600))
+	at := "--api=" + start(t, "run", "--config", config, "--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0], "--listen", "127.0.0.1:0").api(t)
+	exits(t, exitOK, "wait", at)
+
+	client, err := kgo.NewClient(kgo.SeedBrokers(source.ListenAddrs()...))
+	require.NoError(t, err)
+	defer client.Close()
+	_, err = kadm.NewClient(client).CreatePartitions(t.Context(), 1, "orders")
+	require.NoError(t, err)
+	fill(t, source, "orders", kgo.Record{Partition: 2, Value: []byte("x")})
+	require.True(t, eventually(func() bool {
+		added := target.PartitionInfo("orders", 2)
+		return added != nil && added.HighWatermark == 1
+	}, deploymentTimeout))
 }

@@ -6,10 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/api"
@@ -79,29 +76,12 @@ func (w *Worker) ConfirmTarget(ctx context.Context, topic string) error {
 	return err
 }
 
-// WaitCaughtUp implements api.Mirror. If topic is empty, it waits for all topics concurrently. The maximum lag then
-// applies to each topic separately, and the returned lag is the sum over all topics.
+// WaitCaughtUp implements api.Mirror; see connector.Connector.WaitCaughtUp.
 func (w *Worker) WaitCaughtUp(ctx context.Context, topic string, lag int64) (present int64, ok bool, err error) {
-	names := map[string]bool{topic: true}
-	if topic == "" {
-		names = w.data.SourceTopics()
-	}
-	var total atomic.Int64
-	var behind atomic.Bool
-	group, waiting := errgroup.WithContext(ctx)
-	for name := range names {
-		group.Go(func() error {
-			remaining, caughtUp, err := w.data.WaitCaughtUp(waiting, name, lag)
-			if total.Add(remaining); !caughtUp {
-				behind.Store(true)
-			}
-			return err
-		})
-	}
-	if err = group.Wait(); err != nil {
+	if present, ok, err = w.data.WaitCaughtUp(ctx, topic, lag); err != nil {
 		return 0, false, fmt.Errorf("check the offsets: %w", err)
 	}
-	return total.Load(), !behind.Load(), nil
+	return present, ok, nil
 }
 
 // Translate implements api.Translator.
