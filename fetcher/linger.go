@@ -26,22 +26,35 @@ func (p *progress) delay(elapsed, interval time.Duration) time.Duration {
 	return interval - elapsed%interval
 }
 
-// linger delays the next Fetch request of active partitions that have caught up. Without the delay, the broker would
-// respond to a Fetch request for every batch that a producer writes. The delay is on the client, because a broker
-// checks a request that waits for fetch.min.bytes again after every write.
+const (
+	// partitionsPerLinger is the number of partitions of a broker for which the delay grows by Config.Linger. A broker reads
+	// every partition of a fetch session for each request, whether or not it has new records.
+	partitionsPerLinger = 500
+	// maxLinger limits that growth. It is below Config.ColdAfter, so that the delay does not make a partition look idle.
+	maxLinger = 500 * time.Millisecond
+)
+
+// linger delays the next Fetch request of partitions that have caught up. Without the delay, the broker would respond to
+// a Fetch request for every batch that a producer writes. The delay is on the client, because a broker checks a request
+// that waits for fetch.min.bytes again after every write.
 //
-// A message ends the delay, because it can announce a partition with a backlog.
+// An urgent message ends the delay, because it can announce a partition with a backlog.
 func (l *loop) linger(ctx context.Context) {
-	delay := l.progress.delay(time.Since(l.f.created), l.f.cfg.Linger)
-	if l.progress = (progress{}); delay == 0 || !l.hot {
+	interval := min(l.f.cfg.Linger*time.Duration(1+l.active*l.f.cfg.Fetchers/partitionsPerLinger), maxLinger)
+	delay := l.progress.delay(time.Since(l.f.created), interval)
+	if l.progress = (progress{}); delay == 0 {
 		return
 	}
 	timer := time.NewTimer(delay)
 	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-l.box.signal:
-	case <-ctx.Done():
+	for !l.box.urgent() {
+		select {
+		case <-l.box.signal:
+		case <-timer.C:
+			return
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 

@@ -42,6 +42,7 @@ type mailbox struct {
 	mu       sync.Mutex
 	messages []message
 	spare    []message
+	pressing bool // see urgent
 }
 
 type messageKind int8
@@ -60,8 +61,17 @@ type message struct {
 func (b *mailbox) put(kind messageKind, m *member) {
 	b.mu.Lock()
 	b.messages = append(b.messages, message{kind, m})
+	b.pressing = b.pressing || kind == msgWoke || kind == msgOffer && m.owner.Load() == nil
 	b.mu.Unlock()
 	notify(b.signal)
+}
+
+// urgent reports whether a queued message concerns a partition that no loop may be fetching. A partition that moves between
+// two loops is fetched all the time, and thousands of quiet partitions move constantly.
+func (b *mailbox) urgent() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.pressing
 }
 
 // take returns the queued messages in order. The slice is valid until the next call.
@@ -70,7 +80,7 @@ func (b *mailbox) take() []message {
 	defer b.mu.Unlock()
 	messages := b.messages
 	clear(b.spare)
-	b.messages, b.spare = b.spare[:0], messages
+	b.messages, b.spare, b.pressing = b.spare[:0], messages, false
 	return messages
 }
 
