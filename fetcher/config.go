@@ -15,7 +15,8 @@ type Config struct {
 	// HotIdleWait is the max wait of a Fetch request that includes all active partitions. A partition that becomes
 	// active waits at most this long to be included in the next request.
 	HotIdleWait time.Duration
-	// Linger is the interval between the Fetch requests of active partitions that have caught up. 0 means no delay.
+	// Linger is the interval between the Fetch requests of partitions that have caught up. 0 means no delay. See
+	// lingerInterval for thousands of partitions.
 	Linger         time.Duration
 	ColdWait       time.Duration // max wait of a Fetch request for idle partitions
 	ColdAfter      time.Duration // a partition counts as idle after this time without data

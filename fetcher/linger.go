@@ -34,14 +34,18 @@ const (
 	maxLinger = 500 * time.Millisecond
 )
 
+// lingerInterval returns the time between two Fetch requests for the given number of partitions on one broker.
+func lingerInterval(configured time.Duration, partitions int) time.Duration {
+	return max(configured, min(configured*time.Duration(1+partitions/partitionsPerLinger), maxLinger))
+}
+
 // linger delays the next Fetch request of partitions that have caught up. Without the delay, the broker would respond to
 // a Fetch request for every batch that a producer writes. The delay is on the client, because a broker checks a request
 // that waits for fetch.min.bytes again after every write.
 //
 // An urgent message ends the delay, because it can announce a partition with a backlog.
 func (l *loop) linger(ctx context.Context) {
-	interval := min(l.f.cfg.Linger*time.Duration(1+l.active*l.f.cfg.Fetchers/partitionsPerLinger), maxLinger)
-	delay := l.progress.delay(time.Since(l.f.created), interval)
+	delay := l.progress.delay(time.Since(l.f.created), lingerInterval(l.f.cfg.Linger, l.active*l.f.cfg.Fetchers))
 	if l.progress = (progress{}); delay == 0 {
 		return
 	}

@@ -25,6 +25,32 @@ func TestOnlyFetchersThatHaveCaughtUpLinger(t *testing.T) {
 	}
 }
 
+func TestLingerGrowsWithThePartitionsOfABroker(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	for partitions, want := range map[int]time.Duration{1: 20 * ms, 499: 20 * ms, 3000: 140 * ms, 100_000: maxLinger} {
+		require.Equal(t, want, lingerInterval(20*ms, partitions), partitions)
+		require.Zero(t, lingerInterval(0, partitions))
+	}
+	require.Less(t, maxLinger, DefaultConfig().ColdAfter)
+}
+
+// Regression test: with many quiet partitions, each move between the two fetch loops ended the linger.
+func TestOnlyPartitionsThatNoLoopFetchesEndTheLinger(t *testing.T) {
+	t.Parallel()
+	box, moving := mailbox{signal: make(chan struct{}, 1)}, &member{}
+	moving.owner.Store(&loop{})
+	box.put(msgOffer, moving)
+	box.put(msgLeft, moving)
+	require.False(t, box.urgent())
+	for kind, m := range map[messageKind]*member{msgOffer: {}, msgWoke: moving} {
+		box.put(kind, m)
+		require.True(t, box.urgent())
+		box.take()
+		require.False(t, box.urgent())
+	}
+}
+
 func TestLingerDoesNotDelayABacklog(t *testing.T) {
 	t.Parallel()
 	cfg := fast()

@@ -47,11 +47,12 @@ func (l *testEnv) steady(ctx context.Context) (*report, error) {
 
 // quiet is like steady, but each partition receives fewer than two records per second.
 func (l *testEnv) quiet(ctx context.Context) (*report, error) {
-	load := steadyLoad{partitions: 3000, value: smallValue, linger: 5 * time.Millisecond, length: 20 * time.Second}
+	load := steadyLoad{partitions: 3000, value: smallValue, linger: 5 * time.Millisecond, length: 20 * time.Second, warmUp: jvmWarmUp}
 	if l.opts.quick {
+		load.warmUp = 0
 		load.partitions = 200
 	}
-	return l.measureLatency(ctx, load, l.causeway("causeway", ""), l.causeway("linger-100ms", "", "--linger", "100ms"), l.mirrorMaker())
+	return l.measureLatency(ctx, load, l.causeway("causeway", ""), l.causeway("linger-70ms", "", "--linger", "70ms"), l.mirrorMaker())
 }
 
 // tls measures the volume benchmark's main case with TLS and SASL to both clusters.

@@ -28,6 +28,8 @@ const (
 
 // steadyLoad describes a producer that writes latencyRate records per second, round-robin over the partitions.
 type steadyLoad struct {
+	// warmUp, if set, is for all mirrors. A broker is slow for a while after it has created thousands of partitions.
+	warmUp     time.Duration
 	partitions int
 	value      int           // size of a record's value, in bytes
 	linger     time.Duration // the producer's linger.ms
@@ -53,7 +55,7 @@ func (l *testEnv) measureLatency(ctx context.Context, load steadyLoad, candidate
 	rep := &report{
 		about: fmt.Sprintf("%d records/s of %d bytes in %d partitions, lz4, a producer linger of %v, one replica. Each run lasts %v, after a warm-up of %v (%v for `mm2`). "+
 			"Latency is measured from the produce call until a consumer receives the record. CPU use is in percent of one core; that of the brokers includes the work for this producer and consumer. Each value is the median over all runs.",
-			latencyRate, load.value, load.partitions, load.linger, load.length, latencyWarmUp, jvmWarmUp),
+			latencyRate, load.value, load.partitions, load.linger, load.length, max(load.warmUp, latencyWarmUp), jvmWarmUp),
 		results: table{head: []string{"case", "mirror", "p50 ms", "p99 ms", "p99.9 ms", "max ms", "mirror CPU", "source broker CPU", "target broker CPU", "resident MB", "runs", "remarks"}},
 		ratios:  table{head: []string{"case", "ratio", "p99", "mirror CPU", "source broker CPU", "target broker CPU"}},
 	}
@@ -144,7 +146,7 @@ func (l *testEnv) delayed(ctx context.Context, t jobRun, e candidate, load stead
 	if err := l.source.createTopic(ctx, t.topic, t.partitions, 1); err != nil {
 		return noDelays(err)
 	}
-	s := stopwatch{from: t.from, at: t.from, topic: t.topic, read: t.topic, load: load, warmUp: latencyWarmUp}
+	s := stopwatch{from: t.from, at: t.from, topic: t.topic, read: t.topic, load: load, warmUp: max(load.warmUp, latencyWarmUp)}
 	if e.jvm && !l.opts.quick {
 		s.warmUp = jvmWarmUp
 	}
