@@ -52,12 +52,28 @@ func TestRouteWithManyTopicsStartsAndFailsOver(t *testing.T) {
 	require.Contains(t, do("topics list"), last)
 	p.awaitReady(t)
 	do("status")
+	require.Less(t, largestStateRecord(t, target), topics*len(last)/2, "no record lists all topics")
 
 	source.Close()
 	do("failover --yes --timeout 10m")
 	require.Equal(t, exitOK, p.end(t))
 	at = "--api=" + start(t, run...).api(t)
 	awaitOutput(t, last, "failover", "--yes", "-o", "json", at) // the stored report
+}
+
+// largestStateRecord returns the size of the largest value in the state topic of a cluster.
+func largestStateRecord(t *testing.T, c *kfake.Cluster) (largest int) {
+	t.Helper()
+	const topic = "__causeway-state-causeway"
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...), kgo.ConsumeTopics(topic))
+	require.NoError(t, err)
+	defer client.Close()
+	for next, end := int64(0), c.PartitionInfo(topic, 0).HighWatermark; next < end; {
+		fetches := client.PollFetches(t.Context())
+		require.NoError(t, fetches.Err())
+		fetches.EachRecord(func(r *kgo.Record) { largest, next = max(largest, len(r.Value)), r.Offset+1 })
+	}
+	return largest
 }
 
 // Regression test: the leader crashed when it noticed an added partition before the next topic discovery.
