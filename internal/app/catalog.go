@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
@@ -27,6 +29,9 @@ var (
 	errUnread    = errors.New("the routes that were added at run time have not been read yet")
 	// errNoTarget means that a catalog is not read, because the file allows no route to write to its cluster.
 	errNoTarget = errors.New("the configuration allows no route to write to the cluster")
+	// errLost means that a cluster has had run-time routes, and that its state topic does not exist.
+	errLost = errors.New("the routes that were stored there are lost; run `causeway restore FILE`, or add them again with " +
+		"`causeway routes add`; if none is needed, add a route without topics to that cluster, and remove it again")
 )
 
 // catalog is one catalog of the backend, with the result of its latest read. The catalogs are read independently, so the
@@ -177,7 +182,9 @@ func (rs *Routes) mergeLocked() {
 		}
 	}
 	for _, c := range rs.catalogs {
-		if rs.updateExpectedLocked(c); c.expected && c.err != nil {
+		if rs.updateExpectedLocked(c); c.expected && hasNoTopic(c.err) {
+			problems = append(problems, fmt.Errorf("%w: %w", c.err, errLost))
+		} else if c.expected && c.err != nil {
 			problems = append(problems, c.err)
 		}
 		if len(rs.unnamedTargetsLocked(c)) > 0 {
@@ -185,6 +192,11 @@ func (rs *Routes) mergeLocked() {
 		}
 	}
 	rs.catalogErr = errors.Join(problems...)
+}
+
+// hasNoTopic reports whether the error of a read proves that a cluster holds no routes.
+func hasNoTopic(err error) bool {
+	return errors.Is(err, ErrNoState) && errors.Is(err, kerr.UnknownTopicOrPartition)
 }
 
 func (rs *Routes) isStoredLocked(name string) bool {
@@ -240,7 +252,7 @@ func (rs *Routes) Refresh(ctx context.Context) error {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	for i, c := range rs.catalogs {
-		if !c.expected || errors.Is(errs[i], errNoTarget) {
+		if !c.expected || errors.Is(errs[i], errNoTarget) || hasNoTopic(errs[i]) {
 			errs[i] = nil
 		}
 	}

@@ -48,7 +48,7 @@ func (rs *Routes) startupObstacle(ctx context.Context) string {
 			return "route " + hosted.Name + ": " + obstacle
 		}
 	}
-	if l.catalogErr != nil && len(lost) == 0 {
+	if l.catalogErr != nil && len(lost) == 0 && !errors.Is(l.catalogErr, errLost) { // a restore needs a pod that is ready
 		return l.catalogErr.Error()
 	}
 	return ""
