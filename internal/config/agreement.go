@@ -147,28 +147,33 @@ var ErrOtherDeployment = errors.New("the stored state belongs to a deployment th
 // and no route of f continues any of them. That is probably a second deployment without its own coordination.name. As the
 // leader, its process would stop all topics of the first deployment.
 //
-// A renamed route continues the topics too. It has a new route record, so the route check does not compare its source.
+// Routes with other names must continue all topics, because two teams may share some. They have new route records, so the
+// route check does not compare their source.
 func (f *File) CheckDeployment(location string, stored map[string]coordination.StoredSelection) error {
 	own := f.RouteDigests(location)
 	var refusal error
 	for _, name := range sortedKeys(stored) {
 		s := stored[name]
-		evidence := s.Include != "" && len(s.Topics) > 0
+		evidence, stopped := s.Include != "" && len(s.Topics) > 0, slices.Clone(s.Topics)
 		for ownName, digests := range own {
 			one, _ := f.ForRoute(&control.RouteSpec{Name: ownName}) // the file has been validated
 			filter, _ := one.Filter()
 			selected := func(topic string) bool { return filter.SkipReason(topic, false) == "" }
 			sameSource := slices.ContainsFunc(one.Route.Source.Bootstrap, func(address string) bool { return slices.Contains(s.Source, address) })
-			if ownName == name && (!evidence || digests[control.KeyInclude] == s.Include) ||
-				(ownName == name || sameSource) && slices.ContainsFunc(s.Topics, selected) {
+			samePatterns := digests[control.KeyInclude] == s.Include
+			if sameSource {
+				stopped = slices.DeleteFunc(stopped, func(topic string) bool { return samePatterns || selected(topic) })
+			}
+			if ownName == name && (!evidence || samePatterns || slices.ContainsFunc(s.Topics, selected)) || len(stopped) == 0 && len(s.Topics) > 0 {
 				return nil
 			}
 		}
 		if evidence && len(own) > 0 {
-			refusal = fmt.Errorf("%w: %s has the route %s with topics such as %s, and no route of this process has both a pattern in %s "+
-				"for one of those topics and the same name or source address. For a separate deployment, choose another "+
-				"coordination.name (--name). To replace all topics on purpose, restart once with both the old and the new "+
-				"patterns, or reload the new file with SIGHUP", ErrOtherDeployment, f.StateName(), name, slices.Min(s.Topics), IncludeKey)
+			refusal = fmt.Errorf("%w: %s has the route %s with topics such as %s. This process has neither a route of that name whose "+
+				"%s selects one of those topics, nor routes from the same source address that select all of them. For a separate "+
+				"deployment, choose another coordination.name (--name). To change the topics on purpose, reload the new file with SIGHUP, or "+
+				"restart once with the old route name and both the old and the new patterns",
+				ErrOtherDeployment, f.StateName(), name, slices.Min(stopped), IncludeKey)
 		}
 	}
 	return refusal
