@@ -49,6 +49,11 @@ func (d *Discovery) outdated(s *coordination.State) []string {
 	return d.decisiveDifferences(published)
 }
 
+// Outdated reports whether the configuration of this process is older than the one that a state of the route shows.
+func (c *Controller) Outdated(s *coordination.State) bool {
+	return len(c.discovery.Load().outdated(s)) > 0
+}
+
 // reportChange emits an event if the previous leader had another configuration. Without the event, a leader change
 // could turn off group sync or ACL sync unnoticed, after the last process that had the feature has stopped.
 func (t *Term) reportChange(d *Discovery) {

@@ -101,7 +101,7 @@ func (t *Term) save() Saved {
 	}
 	maps.DeleteFunc(out.Settings, func(name string, set control.Topic) bool {
 		_, mirrored := s.Topics[name]
-		return mirrored || set.IsZero() || name != control.AllTopics && checkTopic(name, 0) != nil
+		return mirrored || notAnOperatorSetting(name, set)
 	})
 	for _, name := range s.TopicNames() {
 		topic := s.Topics[name]
@@ -134,6 +134,11 @@ func (t *Term) save() Saved {
 	return out
 }
 
+// notAnOperatorSetting reports whether an entry of the topic settings is empty, or is a fingerprint.
+func notAnOperatorSetting(name string, set control.Topic) bool {
+	return set.IsZero() || name != control.AllTopics && checkTopic(name, 0) != nil
+}
+
 // errAwaitRestore is the result of a topic discovery with Config.AwaitRestore.
 var errAwaitRestore = errors.New("the route has no stored state and waits for `causeway restore FILE`; " +
 	"to start it without a backup, restart the processes without --await-restore (controller.await_restore)")
@@ -145,6 +150,9 @@ var errAwaitRestore = errors.New("the route has no stored state and waits for `c
 // The order of the steps keeps a partition from running before its pause, its exclusion or its promotion is stored.
 func (t *Term) Restore(ctx context.Context, saved Saved) (result Restored, err error) {
 	if err = saved.check(); err != nil {
+		return result, err
+	}
+	if err = t.rejectRenamed(ctx, &saved); err != nil {
 		return result, err
 	}
 	if err = t.checkMarkers(ctx); err != nil && saved.Store != nil {
@@ -168,6 +176,20 @@ func (t *Term) Restore(ctx context.Context, saved Saved) (result Restored, err e
 	}
 	err = t.resumeAfterTarget(ctx, outdated, &result)
 	return result, err
+}
+
+// rejectRenamed returns *control.InvalidError for the checkpoints of another route between the same clusters. The loop
+// markers that show which of its promotions are still current are stored under the name of that route.
+func (t *Term) rejectRenamed(ctx context.Context, saved *Saved) error {
+	if saved.Store == nil || t.deps.RestoreContents == nil || t.deps.Owners == nil || saved.Name == t.deps.Route.Key() {
+		return nil
+	}
+	own, err := t.deps.Owners.Scope(ctx)
+	if was := saved.Store.Route; err != nil || was.SourceCluster != own.Source || was.TargetCluster != own.Target {
+		return err
+	}
+	return &control.InvalidError{Key: "name", Value: saved.Name, Reason: "only a route with this name can use the checkpoints and " +
+		"promotions of the backup; give route " + t.deps.Route.Key() + " that name, restore the backup, and rename the route afterwards"}
 }
 
 // check returns *control.InvalidError if the backup is invalid.

@@ -65,7 +65,7 @@ type Discovery struct {
 	Expand bool
 	// Fingerprints describes the configuration of this process. It is nil if only the workers know how topics are copied.
 	Fingerprints control.Fingerprints
-	// Decisive lists the config keys that decide which topics and records are copied, and how.
+	// Decisive lists the config keys that decide which topics and records may be copied, and how.
 	Decisive []string
 
 	loaded time.Time // when the controller received this configuration

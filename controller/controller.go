@@ -54,6 +54,8 @@ type Deps struct {
 	RestoreContents func(ctx context.Context, saved *offsets.Contents) (outdated []route.Partition, err error)
 	// Definition returns the definition of the route if it was added at run time, or else nil. It may be nil.
 	Definition func() *control.RouteSpec
+	// CheckAuthority returns an error while the route must not get new topics. It does no I/O, and may be nil.
+	CheckAuthority func() error
 	// Retired reports whether all topics of the route are retired. Discovery then adds no topic. It may be nil.
 	Retired func(ctx context.Context) bool
 	// Pool is shared by the controllers of all routes in the process. If it is nil, the route is balanced alone.

@@ -407,9 +407,15 @@ func (t *Term) saveFirstDiscovery(ctx context.Context, s *coordination.State, so
 		if _, err = listTopics(ctx, t.deps.Target); err != nil {
 			return err
 		}
-		first, err := t.firstTopics(ctx, s, source, found)
+		renamed, err := t.inherit(ctx, found)
 		if err != nil {
 			return err
+		}
+		var first map[string]int32 // a renamed route has had its first start
+		if !renamed {
+			if first, err = t.firstTopics(ctx, s, source, found); err != nil {
+				return err
+			}
 		}
 		if err := offsets.SaveFirstDiscovery(ctx, t.deps.Checkpoints, r, first); err != nil {
 			return fmt.Errorf("save the result of the first topic discovery to the offset store (required before topics are added): %w", err)
@@ -445,8 +451,8 @@ func (t *Term) firstTopics(ctx context.Context, s *coordination.State, source ma
 	return first, nil
 }
 
-// startedTopics returns the topics in counts that have a checkpoint. If a checkpoint is corrupt or lost, it returns all
-// topics, so that route.start cannot cause any record to be skipped.
+// startedTopics returns the topics in counts that have a checkpoint, or that another route has copied. If a checkpoint is
+// corrupt or lost, it returns all topics, so that route.start cannot cause any record to be skipped.
 func (t *Term) startedTopics(ctx context.Context, counts map[string]int32) (map[string]bool, error) {
 	var parts []route.Partition
 	for name, n := range counts {
@@ -459,9 +465,13 @@ func (t *Term) startedTopics(ctx context.Context, counts map[string]int32) (map[
 	if err != nil && !corrupt {
 		return nil, fmt.Errorf("load checkpoints: %w", err)
 	}
+	others, err := t.otherOwners(ctx)
+	if err != nil {
+		return nil, err
+	}
 	started := map[string]bool{}
 	for _, p := range parts {
-		if _, ok := stored[p]; ok || corrupt {
+		if _, ok := stored[p]; ok || corrupt || others[p.Topic].Route != "" {
 			started[p.Topic] = true
 		}
 	}

@@ -24,8 +24,8 @@ const ReasonPromoted = "it was promoted, so applications now write to the target
 
 // reasonMarked is the reason why a topic is not mirrored whose promotion only the loop markers show.
 const reasonMarked = "the route's loop marker on the target shows that it was promoted, but the state lacks that promotion; " +
-	"restore a later backup with `causeway restore`, or run `causeway failover --force --topics TOPIC` if the topic still has " +
-	"checkpoints; otherwise " + ExcludeRemedy
+	"undo a rename of the route, restore a later backup with `causeway restore`, or run `causeway failover --force --topics TOPIC` " +
+	"if the topic still has checkpoints; otherwise " + ExcludeRemedy
 
 // ExcludeRemedy is the last resort for a lost promotion. By default, a reverse route may copy only the promoted topics
 // that are not excluded.

@@ -132,6 +132,11 @@ func (t *Term) InSource(ctx context.Context, name string) (int32, error) {
 
 // create assigns and creates new topics. The caller must hold the write lock.
 func (t *Term) create(ctx context.Context, s *coordination.State, topics ...coordination.Topic) error {
+	if t.deps.CheckAuthority != nil {
+		if err := t.deps.CheckAuthority(); err != nil {
+			return err
+		}
+	}
 	for _, topic := range topics {
 		if _, ok := s.Topics[topic.Name]; ok {
 			return &control.ExistsError{Topic: topic.Name}

@@ -51,6 +51,8 @@ type Deps struct {
 	Backend Backend
 	// Differences is controller.Deps.Differences.
 	Differences func() map[string][]string
+	// State returns the latest snapshot of the route, also before a term has started. It may be nil.
+	State func() *coordination.State
 
 	// Transport sends the requests to the workers' APIs.
 	Transport http.RoundTripper
@@ -125,7 +127,7 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 		Log: deps.Log.Named("controller"), Registerer: deps.Registry, Route: f.RouteName(), ID: deps.ID, Events: deps.Events,
 		Coordinator: deps.Coordinator, Workload: c.workers, Liveness: c.workers,
 		Source: controller.NewKafka(deps.Source, c.readCommitted()), Target: controller.NewKafka(deps.Target, c.readCommitted()),
-		Differences: deps.Differences, Pool: deps.Pool, Owners: deps.Owners, Definition: c.definition,
+		Differences: deps.Differences, Pool: deps.Pool, Owners: deps.Owners, Definition: c.definition, CheckAuthority: c.checkAuthority,
 	}
 	if deps.Store != nil {
 		inputs.Checkpoints = c.workers.withAcked(deps.Store)
@@ -168,8 +170,7 @@ func (c *Controller) startFeatures(ctx context.Context, t *controller.Term, jobs
 	runCutovers := c.cutovers.Lead(ctx)      // first, because the other jobs need its term
 	jobs.Go(func() { _ = runCutovers(ctx) }) // it returns only the error of ctx
 	jobs.Go(func() { c.inventory.Run(ctx) })
-	mark := func(ctx context.Context) error { return ignoreDenial((&cutoverMirror{c}).MarkPromoted(ctx)) }
-	jobs.Go(func() { t.Every(ctx, "markers", pollInterval, markInterval, mark) })
+	jobs.Go(func() { t.Every(ctx, "markers", pollInterval, markInterval, c.renewMarkers) })
 	if c.groups != nil {
 		jobs.Go(func() { c.groups.Run(ctx) })
 	}

@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -9,11 +10,13 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -64,13 +67,34 @@ func (c *Controller) sourceID(ctx context.Context) string {
 
 // MarkPromoted implements failover.Mirror.
 func (m *cutoverMirror) MarkPromoted(ctx context.Context) error {
-	if all, _ := m.controller.cutovers.Promotions(); len(all) == 0 {
+	return m.controller.mark(ctx, nil)
+}
+
+// renewMarkers also marks the topics that the route selects and that a route which no longer exists has promoted. Without
+// those markers, a renamed route would mirror the topics again after the loss of the state.
+func (c *Controller) renewMarkers(ctx context.Context) (err error) {
+	var inherited []failover.Promotion
+	if c.deps.Owners != nil {
+		var others map[string]ownership.Other
+		others, err = c.deps.Owners.Others(ctx, c.targetName)
+		for topic, o := range others {
+			if o.Gone && o.Promoted && c.Selects(topic) {
+				inherited = append(inherited, failover.Promotion{Topic: topic, TargetTopic: c.targetName(topic)})
+			}
+		}
+	}
+	return errors.Join(err, ignoreDenial(c.mark(ctx, inherited)))
+}
+
+// mark adds the route's own promotions and the inherited ones to the loop markers.
+func (c *Controller) mark(ctx context.Context, inherited []failover.Promotion) error {
+	if all, _ := c.cutovers.Promotions(); len(all)+len(inherited) == 0 {
 		return nil
 	}
-	source := m.controller.sourceID(ctx)
-	return m.controller.changeMarkers(ctx, func(stored map[string]string) map[string]string {
-		all, _ := m.controller.cutovers.Promotions() // again under the lock, because a failback may have ended a promotion
-		changed := map[string]string{}
+	source := c.sourceID(ctx)
+	return c.changeMarkers(ctx, func(stored map[string]string) map[string]string {
+		current, _ := c.cutovers.Promotions() // again under the lock, because a failback may have ended a promotion
+		all, changed := slices.Concat(inherited, current), map[string]string{}
 		for i := range all {
 			target, own := all[i].TargetTopic, loops.Promotion{Cluster: source, Topic: all[i].Topic, Plan: all[i].Plan}
 			others := slices.DeleteFunc(loops.Promoted(stored[target]), func(p loops.Promotion) bool { return p.Topic == own.Topic && p.From(source) })

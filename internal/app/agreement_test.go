@@ -286,6 +286,36 @@ func TestReloadOfAnOutdatedLeaderReturnsToItsFile(t *testing.T) {
 	require.Zero(t, second.copying("customers"))
 }
 
+func TestOutdatedLeaderAddsNoTopicToARunTimeRoute(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]fileEdit{
+		"filter": filtering("customers"),
+		"allow": func(f *config.File) {
+			f.RuntimeRoutes.Allow = []config.AllowedRoute{{Source: "source", Target: "target", Exclude: []string{"customers"}}}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := newRollout(t, "orders", "customers")
+			first, second := d.start("p0", including("orders")), d.start("p1", including("orders"))
+			require.NoError(t, first.routes.reload(d.file(including("orders"), change)))
+			term, err := first.route.Controller.Term()
+			require.NoError(t, err)
+			require.NoError(t, term.RefreshTopics(t.Context()))
+			first.end(t)
+			second.await(t, status.LeaderOutdated)
+			d.produce("customers", "secret")
+
+			spec := control.RouteSpec{Name: "extra", Source: "source", Target: "target", Topics: []string{"customers"}}
+			require.NoError(t, second.routes.Add(t.Context(), spec))
+			extra := mirrorProcess{running: second.running}
+			extra.route, _ = second.routes.Route("extra")
+			extra.await(t, status.DiscoveryFailed)
+			require.Empty(t, d.read("customers"))
+		})
+	}
+}
+
 func TestFilterStaysWhileALiveProcessHasIt(t *testing.T) {
 	t.Parallel()
 	d, filtered := newRollout(t, "orders"), []fileEdit{including("orders"), filtering("orders")}
@@ -346,8 +376,8 @@ func TestLeaderChangeDoesNotSilentlyTurnOffAFeature(t *testing.T) {
 
 func TestSecondTeamCannotTakeOverTheNameDuringARestart(t *testing.T) {
 	t.Parallel()
-	d := newRollout(t, "one", "two")
-	first := d.start("p0", including("one"))
+	d := newRollout(t, "one", "two", "shared")
+	first := d.start("p0", including("one", "shared"))
 	d.awaitCopying(first, "one")
 	first.end(t)
 	state := func() map[string]string {
@@ -364,7 +394,7 @@ func TestSecondTeamCannotTakeOverTheNameDuringARestart(t *testing.T) {
 		f.Clusters, f.Routes = f.NamedClusters(), []config.NamedRoute{{Name: "theirs", Source: "source", Target: "target", RouteSettings: f.Route.RouteSettings}}
 		f.Route = config.Default().Route
 	}
-	for _, f := range []*config.File{d.file(including("two")), d.file(including("two"), otherRoute)} {
+	for _, f := range []*config.File{d.file(including("two")), d.file(including("two"), otherRoute), d.file(including("two", "shared"), otherRoute)} {
 		ctx, cancel := context.WithTimeout(t.Context(), rolloutTimeout/4)
 		require.ErrorIs(t, Run(ctx, f, bothRoles()), config.ErrOtherDeployment)
 		cancel()

@@ -155,6 +155,7 @@ func (p *Process) buildController(r *Route) (*fleet.Controller, error) {
 	deps := fleet.Deps{
 		Log: r.Log, Registry: r.registry, Events: r.events.Log, ID: p.program.ID, Handler: r.handler, Source: r.source, Target: r.target,
 		Coordinator: r.backend.Coordinator, Store: r.backend.Store, Backend: r.backend.Health, Differences: r.backend.Differences,
+		State:     r.backend.State,
 		Transport: p.toWorkers, Routes: p.routes, Pool: &p.pool, ResetError: p.program.ResetError, Owners: r.check.Owners,
 	}
 	if r.Worker != nil { // a nil pointer in an interface would not compare equal to nil

@@ -49,7 +49,7 @@ func (f *File) Discovery(h *handler.Handler) controller.Discovery {
 		}
 	}
 	d.Fingerprints = f.Fingerprints(h)
-	d.Decisive = append(recordKeys(), control.KeyInclude, control.KeyExclude, control.KeyMapping, control.KeyOverrides)
+	d.Decisive = append(recordKeys(), control.KeyInclude, control.KeyExclude, control.KeyMapping, control.KeyOverrides, allowKey)
 	if h != nil {
 		d.TargetName = h.TargetName
 	}

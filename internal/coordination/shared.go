@@ -37,8 +37,11 @@ func (s shared) Inspect(ctx context.Context, name string) (ownership.Activity, e
 		return a, err
 	}
 	a.Stored = catalog.Has(name)
-	for topic := range now.Topics {
-		a.Assigned[topic] = true
+	a.Manual, a.Excluded, a.Settings = map[string]int32{}, now.Excluded, now.Settings
+	for topic, assigned := range now.Topics {
+		if a.Assigned[topic] = true; assigned.Origin == OriginManual {
+			a.Manual[topic] = assigned.Partitions
+		}
 	}
 	for topic, views := range now.views { // State.Views omits a worker that has left the route and is still draining
 		for _, view := range views {

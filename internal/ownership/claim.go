@@ -195,6 +195,47 @@ func (t *Table) Conflict(ctx context.Context, targets map[string]string) (string
 	return "", err
 }
 
+// Other is another route that owns a topic.
+type Other struct {
+	*Activity
+
+	Route    string
+	Promoted bool // the route has promoted the topic
+	Gone     bool // the route was removed or renamed
+}
+
+// Others returns the owners of the source topics that another route has copied to the target topic that targetOf returns.
+func (t *Table) Others(ctx context.Context, targetOf func(topic string) string) (map[string]Other, error) {
+	targets, err := t.Targets(ctx, targetOf)
+	if err != nil {
+		return nil, err
+	}
+	claims := map[string]Claim{}
+	for topic, target := range targets {
+		claims[topic] = Claim{Pair: Pair{Target: target}}
+	}
+	sameNames, err := t.Lost(ctx, claims) // usually empty, and then the clusters get no request
+	if err != nil {
+		return nil, err
+	}
+	maps.DeleteFunc(targets, func(topic, _ string) bool { return !sameNames[topic] })
+	if claims, err = t.describe(ctx, targets); err != nil {
+		return nil, err
+	}
+	contested, err := t.rivals(ctx, claims)
+	others := map[string]Other{}
+	for name, topics := range contested {
+		a, err := t.Store.Inspect(ctx, name)
+		if err != nil {
+			return nil, fmt.Errorf("read the state of route %s: %w", name, err)
+		}
+		for topic, r := range topics {
+			others[topic] = Other{Activity: &a, Route: name, Promoted: r.Promoted, Gone: !a.Stored && !t.InFile(name)}
+		}
+	}
+	return others, err
+}
+
 // Lost returns those of the topics that another route owns.
 func (t *Table) Lost(ctx context.Context, claims map[string]Claim) (map[string]bool, error) {
 	contested, err := t.rivals(ctx, claims)
@@ -248,8 +289,9 @@ func (h *handover) run(ctx context.Context) error {
 		case h.holds(a, topic, r), running && time.Since(r.Wanted) > handoverWait:
 			h.reject(topic, h.conflict(topic, h.claims[topic].Target, h.from))
 		case r.Promoted && !h.claims[topic].failback:
-			h.reject(topic, status.RouteConflict.Haltf("route %s has promoted topic %s, so applications write to target topic %s; run %s, "+
-				"or delete the target topic to copy it again", h.from, topic, r.Target, route.RemoveTopicCommand(h.Route, topic)))
+			h.reject(topic, status.RouteConflict.Haltf("route %s has promoted topic %s, so applications write to target topic %s; only "+
+				"a route called %[1]s can run `causeway failback`, so undo a rename; otherwise add the topic to route.topics.exclude of "+
+				"route %[4]s, or delete the target topic to copy it again", h.from, topic, r.Target, h.Route))
 		case running:
 			h.reject(topic, fmt.Errorf("waiting for the workers of route %s to stop topic %s", h.from, topic))
 		}

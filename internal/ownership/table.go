@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -42,6 +43,10 @@ type Activity struct {
 	Stored   bool            // the route is in the list of the routes that were added at run time
 	Assigned map[string]bool // a removed route keeps its assignment
 	Running  map[string]bool // a live worker has a partition of the topic, and may still be draining it
+	// The remaining fields hold the changes that operators have made. They are nil on ZooKeeper.
+	Manual   map[string]int32 // the partition counts of the topics that were added by hand
+	Excluded map[string]bool
+	Settings map[string]control.Topic
 }
 
 // Pair identifies the two topics of an owner record. Cluster IDs are not enough, because clusters that were set up from

@@ -20,7 +20,7 @@
   summary: the configuration does not allow this stored route
   remedy: >-
     If you want the route, add its clusters and topics to `runtime_routes.allow` in the file of every process, and send
-    SIGHUP. Otherwise remove it with `causeway routes remove NAME`.
+    SIGHUP. Otherwise remove it with `causeway routes remove NAME`; until then, a process whose file allows it continues to copy.
   details: >-
     The route does not run in this process, and keeps its checkpoints. If the audit log does not show who added it, find
     out who else can write to the state. A process with `server.read_only` allows no stored route.
