@@ -152,8 +152,10 @@ func (t *Term) Restore(ctx context.Context, saved Saved) (result Restored, err e
 	if err = saved.check(); err != nil {
 		return result, err
 	}
-	if err = t.rejectRenamed(ctx, &saved); err != nil {
-		return result, err
+	// The loop markers that show which promotions of the backup are still current are stored under its route name.
+	if saved.Store != nil && t.deps.RestoreContents != nil && saved.Name != t.deps.Route.Key() {
+		return result, &control.InvalidError{Key: "name", Value: saved.Name, Reason: "only a route with this name can use the checkpoints " +
+			"and promotions of the backup; give the route that name, restore the backup, and rename the route afterwards"}
 	}
 	if err = t.checkMarkers(ctx); err != nil && saved.Store != nil {
 		return result, err
@@ -176,20 +178,6 @@ func (t *Term) Restore(ctx context.Context, saved Saved) (result Restored, err e
 	}
 	err = t.resumeAfterTarget(ctx, outdated, &result)
 	return result, err
-}
-
-// rejectRenamed returns *control.InvalidError for the checkpoints of another route between the same clusters. The loop
-// markers that show which of its promotions are still current are stored under the name of that route.
-func (t *Term) rejectRenamed(ctx context.Context, saved *Saved) error {
-	if saved.Store == nil || t.deps.RestoreContents == nil || t.deps.Owners == nil || saved.Name == t.deps.Route.Key() {
-		return nil
-	}
-	own, err := t.deps.Owners.Scope(ctx)
-	if was := saved.Store.Route; err != nil || was.SourceCluster != own.Source || was.TargetCluster != own.Target {
-		return err
-	}
-	return &control.InvalidError{Key: "name", Value: saved.Name, Reason: "only a route with this name can use the checkpoints and " +
-		"promotions of the backup; give route " + t.deps.Route.Key() + " that name, restore the backup, and rename the route afterwards"}
 }
 
 // check returns *control.InvalidError if the backup is invalid.
@@ -266,7 +254,7 @@ func (t *Term) restoreStore(ctx context.Context, saved *Saved) (outdated []route
 	if saved.Store == nil {
 		return nil, nil
 	}
-	if t.deps.RestoreContents == nil || saved.Name != t.deps.Route.Key() {
+	if t.deps.RestoreContents == nil {
 		return nil, fmt.Errorf("%w: they belong to route %s with its state in Kafka or in a directory", control.ErrUnsupported, saved.Name)
 	}
 	if outdated, err = t.deps.RestoreContents(ctx, saved.Store); err != nil {

@@ -407,15 +407,13 @@ func (t *Term) saveFirstDiscovery(ctx context.Context, s *coordination.State, so
 		if _, err = listTopics(ctx, t.deps.Target); err != nil {
 			return err
 		}
+		var first map[string]int32 // stays empty for a renamed route, which has had its first start
 		renamed, err := t.inherit(ctx, found)
+		if err == nil && !renamed {
+			first, err = t.firstTopics(ctx, s, source, found)
+		}
 		if err != nil {
 			return err
-		}
-		var first map[string]int32 // a renamed route has had its first start
-		if !renamed {
-			if first, err = t.firstTopics(ctx, s, source, found); err != nil {
-				return err
-			}
 		}
 		if err := offsets.SaveFirstDiscovery(ctx, t.deps.Checkpoints, r, first); err != nil {
 			return fmt.Errorf("save the result of the first topic discovery to the offset store (required before topics are added): %w", err)

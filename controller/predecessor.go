@@ -12,9 +12,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/ownership"
 )
 
-// A renamed route is a new route whose topics have the old route as their owner. The workers take the checkpoints over.
-// The leader takes the changes of operators over, before its first discovery adds a topic.
-
 // otherOwners returns the other routes that have copied source topics to the target topics of this route, by topic.
 func (t *Term) otherOwners(ctx context.Context) (map[string]ownership.Other, error) {
 	targetName := t.discovery.config.Load().TargetName
@@ -24,8 +21,8 @@ func (t *Term) otherOwners(ctx context.Context) (map[string]ownership.Other, err
 	return t.deps.Owners.Others(ctx, targetName)
 }
 
-// inherit takes over the changes that operators have made to the predecessors of a new route. A predecessor no longer
-// exists, and it mirrored one of the found topics until its end. inherit reports whether there is one. It is idempotent.
+// inherit takes over the changes that operators have made to the predecessors of a new route. A predecessor was renamed or
+// removed while it mirrored one of the found topics. inherit reports whether there is one. It is idempotent.
 func (t *Term) inherit(ctx context.Context, found []coordination.Topic) (bool, error) {
 	owners, err := t.otherOwners(ctx)
 	if err != nil {

@@ -51,7 +51,7 @@ type Deps struct {
 	Backend Backend
 	// Differences is controller.Deps.Differences.
 	Differences func() map[string][]string
-	// State returns the latest snapshot of the route, also before a term has started. It may be nil.
+	// State returns the latest snapshot of the route, also before a term has started. It is nil on ZooKeeper.
 	State func() *coordination.State
 
 	// Transport sends the requests to the workers' APIs.

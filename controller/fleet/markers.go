@@ -66,9 +66,7 @@ func (c *Controller) sourceID(ctx context.Context) string {
 }
 
 // MarkPromoted implements failover.Mirror.
-func (m *cutoverMirror) MarkPromoted(ctx context.Context) error {
-	return m.controller.mark(ctx, nil)
-}
+func (m *cutoverMirror) MarkPromoted(ctx context.Context) error { return m.controller.mark(ctx, nil) }
 
 // renewMarkers also marks the topics that the route selects and that a route which no longer exists has promoted. Without
 // those markers, a renamed route would mirror the topics again after the loss of the state.

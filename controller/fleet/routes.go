@@ -41,25 +41,17 @@ func (c *Controller) definition() *control.RouteSpec {
 // checkAuthority implements controller.Deps.CheckAuthority. A run-time route gets its permissions and filters from the
 // file. It may have no fingerprint of the newer file, so the other routes show whether the file is outdated.
 func (c *Controller) checkAuthority() error {
-	if c.definition() == nil {
+	if c.definition() == nil || c.deps.State == nil {
 		return nil
 	}
 	entries := c.deps.Routes.Entries()
 	for i := range entries {
-		if other, running := c.deps.Routes.Controller(entries[i].Name); running && other.outdated() {
+		if other, running := c.deps.Routes.Controller(entries[i].Name); running && other.Outdated(other.deps.State()) {
 			return fmt.Errorf("%w: the leader %s has an older configuration than route %s, so it adds no topic to a run-time route; "+
 				"give that process the new file, and reload or restart it", control.ErrInvalid, c.deps.ID, entries[i].Name)
 		}
 	}
 	return nil
-}
-
-func (c *Controller) outdated() bool {
-	if c.deps.State != nil {
-		return c.Outdated(c.deps.State())
-	}
-	term, err := c.Term()
-	return err == nil && c.Outdated(term.State())
 }
 
 // reverseRoutes implements failover.Routes.

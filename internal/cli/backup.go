@@ -134,7 +134,7 @@ func newRestore(stdout io.Writer) (cmd *cobra.Command) {
 			if err != nil {
 				return "", config.InvalidValue("FILE", args[0], "is not a valid backup: "+err.Error())
 			}
-			if c.Route != "" && len(all) > 1 { // the backup of a single route may be restored to a route with another name
+			if c.Route != "" && len(all) > 1 { // a backup of one route without checkpoints may be restored to another route
 				if all = slices.DeleteFunc(all, func(one routeBackup) bool { return one.Name != c.Route }); len(all) == 0 {
 					return "", config.InvalidValue("--route", c.Route, "is not in the backup")
 				}

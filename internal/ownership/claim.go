@@ -206,20 +206,17 @@ type Other struct {
 
 // Others returns the owners of the source topics that another route has copied to the target topic that targetOf returns.
 func (t *Table) Others(ctx context.Context, targetOf func(topic string) string) (map[string]Other, error) {
-	targets, err := t.Targets(ctx, targetOf)
-	if err != nil {
-		return nil, err
+	targets, claims := map[string]string{}, map[string]Claim{}
+	topics, err := t.topics(ctx, func(string) bool { return true })
+	for _, topic := range topics {
+		claims[topic] = Claim{Pair: Pair{Target: targetOf(topic)}}
 	}
-	claims := map[string]Claim{}
-	for topic, target := range targets {
-		claims[topic] = Claim{Pair: Pair{Target: target}}
+	sameNames, lostErr := t.Lost(ctx, claims) // usually empty, and then the clusters get no request
+	for topic := range sameNames {
+		targets[topic] = targetOf(topic)
 	}
-	sameNames, err := t.Lost(ctx, claims) // usually empty, and then the clusters get no request
-	if err != nil {
-		return nil, err
-	}
-	maps.DeleteFunc(targets, func(topic, _ string) bool { return !sameNames[topic] })
-	if claims, err = t.describe(ctx, targets); err != nil {
+	claims, describeErr := t.describe(ctx, targets)
+	if err = cmp.Or(err, lostErr, describeErr); err != nil {
 		return nil, err
 	}
 	contested, err := t.rivals(ctx, claims)
