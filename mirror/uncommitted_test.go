@@ -1,11 +1,14 @@
 package mirror
 
 import (
+	"context"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -78,4 +81,33 @@ func TestRejectedCommitDoesNotCountAsStored(t *testing.T) {
 	r.ok(4)
 	require.Equal(t, 2*time.Minute, r.lane.uncommittedFor())
 	require.Equal(t, before, r.lane.Status().Committed)
+}
+
+// hangingEventStore signals each call, and never responds.
+type hangingEventStore chan struct{}
+
+func (s hangingEventStore) SaveEvent(ctx context.Context, _ []byte) error {
+	s <- struct{}{}
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+// Regression test: during an outage of the store, a drain waited for the periodic commits of all streams, whatever its own
+// deadline was. The process then exceeded its shutdown timeout and exited with an internal error.
+func TestDrainDoesNotWaitForAHangingCommitAfterItsDeadline(t *testing.T) {
+	t.Parallel()
+	r, store := newRig(t, firstAt(0), Plan{}), make(hangingEventStore, 1)
+	r.confirmFirst()
+	log := r.lane.stream.deps.Events
+	log.SetStore(store, 10)
+	log.Emit(events.Event{Type: events.RouteDegraded, Severity: events.Error})
+	var periodic sync.WaitGroup
+	t.Cleanup(periodic.Wait)
+	periodic.Go(func() { _ = r.mirror.Commit(t.Context()) })
+	<-store
+	expired, cancel := context.WithCancel(t.Context())
+	cancel()
+	require.ErrorIs(t, r.mirror.Drain(expired, expired, r.lane), context.Canceled)
+	require.ErrorIs(t, r.mirror.Commit(expired), context.Canceled)
+	require.ErrorIs(t, log.Flush(expired), context.Canceled, "the commit of another stream")
 }
