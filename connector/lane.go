@@ -194,10 +194,7 @@ func (c *Connector) release(drain, commit context.Context, p *partition) error {
 	at := p.lane.Status().Acked
 	c.deps.Events.Emit(events.Of(p.source, events.DrainIncomplete, events.Warning,
 		"the partition stopped with batches in flight or before its checkpoint was committed").Range(at, at).Because(err.Error()))
-	if storeFailure, ok := errors.AsType[*offsets.StorageError](err); ok {
-		return storeFailure
-	}
-	return nil
+	return storeFailureOf(err)
 }
 
 // drainAll drains and commits all running partitions within one shutdown timeout.
@@ -220,5 +217,14 @@ func (c *Connector) drainAll(work context.Context) error {
 		err = errors.Join(err, c.release(drain, commit, p))
 		close(p.removed)
 	}
-	return errors.Join(err, c.mirror.Commit(commit))
+	return errors.Join(err, storeFailureOf(c.mirror.Commit(commit)))
+}
+
+// storeFailureOf returns the *offsets.StorageError in err, or nil. An outage of the store is no reason to stop with an
+// error, because the next owner checks the target.
+func storeFailureOf(err error) error {
+	if storeFailure, ok := errors.AsType[*offsets.StorageError](err); ok {
+		return storeFailure
+	}
+	return nil
 }

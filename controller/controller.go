@@ -186,7 +186,7 @@ type Term struct {
 	metrics *metrics
 	cluster coordination.Cluster
 	start   time.Time
-	writing chan struct{} // a lock on the ideal states
+	writing backoff.Mutex // a lock on the ideal states
 	kick    chan struct{} // wakes the watch goroutine
 	lag     *lag.Table
 	loads   *loadTable
@@ -201,8 +201,8 @@ func newTerm(c *Controller, cluster coordination.Cluster) *Term {
 	now := time.Now()
 	t := &Term{
 		cfg: c.cfg, deps: c.deps, metrics: c.metrics, cluster: cluster, start: now,
-		writing: make(chan struct{}, 1), kick: make(chan struct{}, 1),
-		discovery: discoveryState{config: &c.discovery, running: make(chan struct{}, 1), wake: make(chan struct{}, 1)},
+		kick:      make(chan struct{}, 1),
+		discovery: discoveryState{config: &c.discovery, wake: make(chan struct{}, 1)},
 		schedule:  &schedule{cfg: c.cfg.Rebalance}, loads: newLoadTable(c.cfg),
 		lag: lag.NewTable(c.cfg.Lag, c.cfg.Stuck, c.deps.Log),
 	}
@@ -255,12 +255,10 @@ const maxConflictAttempts = 5
 // change calls do with exclusive access to the ideal states. If do returns control.ErrConflict, change calls it again
 // with the new state, which by then includes the other writer's change.
 func (t *Term) change(ctx context.Context, do func(s *coordination.State) error) (err error) {
-	select {
-	case t.writing <- struct{}{}:
-		defer func() { <-t.writing }()
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := t.writing.Lock(ctx); err != nil {
+		return err
 	}
+	defer t.writing.Unlock()
 	defer t.deps.Pool.written(t)
 	for range maxConflictAttempts {
 		if err = do(t.cluster.State()); !errors.Is(err, control.ErrConflict) {

@@ -32,7 +32,7 @@ const (
 // discoveryState is the state of topic discovery during one term of leadership.
 type discoveryState struct {
 	config   *atomic.Pointer[Discovery] // owned by the Controller; a configuration reload replaces the value
-	running  chan struct{}              // allows one discovery at a time, so that an older topic list never replaces a newer list
+	running  backoff.Mutex              // allows one discovery at a time, so that an older topic list never replaces a newer list
 	wake     chan struct{}
 	problems selection.Reporter
 
@@ -117,12 +117,10 @@ func (t *Term) runDiscovery(ctx context.Context) {
 
 // discover waits for any running topic discovery to finish, runs discovery once, and records the result.
 func (t *Term) discover(ctx context.Context) error {
-	select {
-	case t.discovery.running <- struct{}{}:
-		defer func() { <-t.discovery.running }()
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := t.discovery.running.Lock(ctx); err != nil {
+		return err
 	}
+	defer t.discovery.running.Unlock()
 	start, d := time.Now(), t.discovery.config.Load()
 	err := t.reconcileTopics(ctx, d)
 	switch {

@@ -236,7 +236,7 @@ type Stream struct {
 	pending []*Lane
 	spare   []*Lane
 
-	saving sync.Mutex // serializes commits
+	saving backoff.Mutex // serializes commits
 }
 
 func (s *Stream) budget() *slab.Budget { return s.preparer.output.rewritten }
@@ -394,7 +394,9 @@ func (s *Stream) listActive() []*Lane {
 // commitLane returns when the lane's checkpoint is stored. Lanes that stop at the same time share commits: while one
 // commit is in progress the other callers wait, and the next commit stores the checkpoints of all waiting lanes.
 func (s *Stream) commitLane(ctx context.Context, l *Lane) error {
-	s.saving.Lock()
+	if err := s.saving.Lock(ctx); err != nil {
+		return err
+	}
 	defer s.saving.Unlock()
 	l.mu.Lock()
 	changed := l.pos.dirty
@@ -407,7 +409,9 @@ func (s *Stream) commitLane(ctx context.Context, l *Lane) error {
 
 // commit stores the checkpoints that changed.
 func (s *Stream) commit(ctx context.Context) error {
-	s.saving.Lock()
+	if err := s.saving.Lock(ctx); err != nil {
+		return err
+	}
 	defer s.saving.Unlock()
 	return s.commitLocked(ctx)
 }

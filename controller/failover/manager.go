@@ -156,7 +156,7 @@ type term struct {
 	done     <-chan struct{}
 	loaded   chan struct{} // closed when state is set
 	wake     chan struct{} // signals a new plan
-	starting chan struct{} // a lock that allows one call of Start at a time
+	starting backoff.Mutex // a lock that allows one call of Start at a time
 	writing  sync.Mutex    // serializes the changes of state
 	state    atomic.Pointer[state]
 	watch    watch
@@ -172,7 +172,7 @@ func New(cfg Config, deps Deps) *Manager {
 // Lead starts a term of leadership, which ends with ctx. The returned function does the work of the term, and returns
 // when ctx has ended.
 func (m *Manager) Lead(ctx context.Context) func(context.Context) error {
-	t := &term{Manager: m, done: ctx.Done(), loaded: make(chan struct{}), wake: make(chan struct{}, 1), starting: make(chan struct{}, 1)}
+	t := &term{Manager: m, done: ctx.Done(), loaded: make(chan struct{}), wake: make(chan struct{}, 1)}
 	t.watch.wake = make(chan struct{}, 1)
 	m.term.Store(t)
 	return t.run

@@ -116,12 +116,10 @@ func (m *Manager) Start(ctx context.Context, req Request) (Plan, error) {
 		return Plan{}, err
 	}
 	if !req.DryRun {
-		select {
-		case t.starting <- struct{}{}:
-			defer func() { <-t.starting }()
-		case <-ctx.Done():
-			return Plan{}, ctx.Err()
+		if err := t.starting.Lock(ctx); err != nil {
+			return Plan{}, err
 		}
+		defer t.starting.Unlock()
 	}
 	d := &draft{term: t, req: req}
 	if err := d.selectTopics(ctx); err != nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -37,7 +38,7 @@ type workerPool struct {
 	localID   string
 	local     api.LocalWorker // nil if the process has no worker
 	log       hclog.Logger
-	polling   chan struct{}           // a lock that allows one poll at a time
+	polling   backoff.Mutex           // a lock that allows one poll at a time
 	last      atomic.Pointer[reports] // never nil
 
 	mu     sync.Mutex
@@ -45,7 +46,7 @@ type workerPool struct {
 }
 
 func newWorkerPool(workers directory, client *http.Client, routeName string, live func() []string, log hclog.Logger) *workerPool {
-	p := &workerPool{directory: workers, client: client, route: routeName, live: live, log: log, polling: make(chan struct{}, 1)}
+	p := &workerPool{directory: workers, client: client, route: routeName, live: live, log: log}
 	p.last.Store(&reports{})
 	return p
 }
@@ -178,12 +179,10 @@ func (p *workerPool) excluded() map[string]string {
 
 // poll queries all workers and stores the result. It fails if the workers cannot be listed, or if none responds.
 func (p *workerPool) poll(ctx context.Context) error {
-	select {
-	case p.polling <- struct{}{}:
-		defer func() { <-p.polling }()
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := p.polling.Lock(ctx); err != nil {
+		return err
 	}
+	defer p.polling.Unlock()
 	live := p.live() // read first, because a worker that joins during the poll would seem to have no address
 	clients, err := p.clients(ctx)
 	if err != nil {

@@ -54,7 +54,7 @@ type Job struct {
 	cfg     Config
 	deps    Deps
 	tracker status.Tracker
-	runLock chan struct{} // allows one run at a time
+	runLock backoff.Mutex // allows one run at a time
 
 	mu                           sync.Mutex // guards the fields below
 	latest                       status.Observation
@@ -65,7 +65,7 @@ type Job struct {
 
 // New returns a job. It does no I/O.
 func New(cfg Config, deps Deps) *Job {
-	return &Job{cfg: cfg, deps: deps, runLock: make(chan struct{}, 1)}
+	return &Job{cfg: cfg, deps: deps}
 }
 
 // Observation returns the result of the latest run, which is incomplete if a topic is newer. It does no I/O.
@@ -149,12 +149,10 @@ func (j *Job) Refresh(ctx context.Context) error {
 func (j *Job) run(ctx context.Context, topics []metasync.Topic) ([]status.Condition, error) {
 	ctx, cancel := context.WithTimeout(ctx, interval)
 	defer cancel()
-	select {
-	case j.runLock <- struct{}{}:
-		defer func() { <-j.runLock }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if err := j.runLock.Lock(ctx); err != nil {
+		return nil, err
 	}
+	defer j.runLock.Unlock()
 	f, err := read(ctx, j.cfg, j.deps, topics)
 	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return nil, err

@@ -40,7 +40,7 @@ type catalog struct {
 	coordination.Catalog
 
 	location string        // see config.File.StateLocation
-	reading  chan struct{} // a lock that keeps an older content from replacing a newer one; full while the lock is held
+	reading  backoff.Mutex // a lock that keeps an older content from replacing a newer one
 	reread   chan struct{} // makes follow read
 
 	// Routes.mu guards the remaining fields.
@@ -52,7 +52,7 @@ type catalog struct {
 }
 
 func newCatalog(location string, of coordination.Catalog) *catalog {
-	return &catalog{Catalog: of, location: location, reading: make(chan struct{}, 1), reread: make(chan struct{}, 1), err: errUnread}
+	return &catalog{Catalog: of, location: location, reread: make(chan struct{}, 1), err: errUnread}
 }
 
 func (rs *Routes) catalogFollowers() (jobs []func(context.Context)) {
@@ -105,12 +105,10 @@ func (rs *Routes) follow(ctx context.Context, c *catalog) {
 
 // read reads a catalog, and starts and stops routes accordingly.
 func (rs *Routes) read(ctx context.Context, c *catalog) error {
-	select {
-	case c.reading <- struct{}{}:
-		defer func() { <-c.reading }()
-	case <-ctx.Done():
-		return fmt.Errorf("read the stored routes: %w", ctx.Err())
+	if err := c.reading.Lock(ctx); err != nil {
+		return fmt.Errorf("read the stored routes: %w", err)
 	}
+	defer c.reading.Unlock()
 	rs.mu.Lock()
 	allowed := c.location == config.SharedLocation || c.inUse || slices.Contains(rs.file.RuntimeTargets(), c.location)
 	named := c.named

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/purgatory"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -165,7 +166,7 @@ type Log struct {
 
 	quotas map[Type]*warningQuota // limits how many warnings of each type are stored; guarded by mu
 
-	storing sync.Mutex // allows one Flush at a time; lock it before mu
+	storing backoff.Mutex // allows one Flush at a time; lock it before mu
 }
 
 // NewLog returns the event log of a route on one worker. The parameter keep is the number of recent events that stay in
@@ -216,7 +217,9 @@ func (l *Log) SetStore(store Store, maxStored int) {
 // checkpoint. Otherwise a crash could leave a checkpoint that skips records, without the event that explains why. After
 // an error, the next Flush retries the remaining events.
 func (l *Log) Flush(ctx context.Context) error {
-	l.storing.Lock()
+	if err := l.storing.Lock(ctx); err != nil {
+		return err
+	}
 	defer l.storing.Unlock()
 	l.mu.Lock()
 	waiting := slices.Clone(l.unstored)
