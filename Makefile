@@ -93,8 +93,10 @@ fmt: $(LINT) ## format all Go files
 $(LINT): test/tools/go.mod test/tools/go.sum
 	cd test/tools && $(GO) build -trimpath -o ../../$(LINT) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
+# In Go 1.26, the timers of a synctest bubble share one context of the race detector, which crashes if two threads fire
+# timers at the same time. -cpu 1 prevents that. The detector needs no parallel execution to find a race.
 race: ## run the quick tests with the race detector
-	GORACE=atexit_sleep_ms=50 CGO_ENABLED=1 $(GO) test -race -short -count=1 -timeout 15m $(RACED)
+	GORACE=atexit_sleep_ms=50 CGO_ENABLED=1 $(GO) test -race -cpu 1 -short -count=1 -timeout 15m $(RACED)
 
 fuzz: ## run every fuzz test for FUZZTIME (30s)
 	@set -e; for pkg in $$($(GO) list $(PKG)); do \
