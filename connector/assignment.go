@@ -224,34 +224,31 @@ func (c *claims) write(ctx context.Context, parts []route.Partition) error {
 			own = append(own, at)
 		}
 	}
-	return c.save(ctx, own)
-}
-
-// markInUse clears the Clean flag of the checkpoints and stores this worker as their Writer. It must be called before
-// the first batch is sent, so that after a crash the next owner knows that batches may have been in flight. Only the
-// worker named in Writer can set Clean again.
-func (c *claims) markInUse(ctx context.Context, checkpoints map[route.Partition]offsets.Checkpoint) error {
-	var changed []offsets.Checkpoint
-	for _, at := range checkpoints {
-		if at.Clean || at.Writer != c.worker {
-			at.Clean, at.Writer = false, c.worker
-			changed = append(changed, at)
-		}
-	}
-	if err := c.save(ctx, changed); err != nil {
-		return offsets.WrapError("store checkpoints", err)
-	}
-	return nil
-}
-
-// save stores checkpoints and ignores write conflicts. A conflict means that another owner has stored a newer
-// checkpoint, which the running partition detects later.
-func (c *claims) save(ctx context.Context, checkpoints []offsets.Checkpoint) error {
-	if len(checkpoints) == 0 {
+	if len(own) == 0 {
 		return nil
 	}
-	if err := c.store.Save(ctx, checkpoints); !errors.Is(err, offsets.ErrConflict) {
+	// A conflict means that another owner has stored a newer checkpoint, which the partition loads when it starts.
+	if err := c.store.Save(ctx, own); !errors.Is(err, offsets.ErrConflict) {
 		return err
 	}
 	return nil
+}
+
+// markInUse clears the Clean flag of the checkpoints, and stores this worker as their Writer and as one of their Owners.
+// It must succeed before the first batch is sent, so that after a crash the next owner knows that batches may have been
+// in flight, and so that a cutover fences this worker. A conflict is an error, because the checkpoint may be sealed.
+func (c *claims) markInUse(ctx context.Context, checkpoints map[route.Partition]offsets.Checkpoint) error {
+	var changed []offsets.Checkpoint
+	for _, at := range checkpoints {
+		at.Clean, at.Writer = false, c.worker
+		changed = append(changed, at)
+	}
+	if len(changed) == 0 {
+		return nil
+	}
+	err := c.store.Save(ctx, changed)
+	if err != nil && !errors.Is(err, offsets.ErrConflict) {
+		return offsets.WrapError("store checkpoints", err)
+	}
+	return err
 }

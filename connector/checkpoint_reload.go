@@ -73,9 +73,9 @@ func (c *Connector) reloadCheckpoints(ctx context.Context, r *checkpointReloads,
 	clear(r.due)
 }
 
-// reload restarts a partition if its stored checkpoint has a newer producer epoch or was written by another program. It
-// also restarts a partition if the checkpoint is missing or corrupt, or if another route owns its topic. That partition
-// then halts.
+// reload restarts a partition if its stored checkpoint has a newer producer epoch, is sealed, or was written by another
+// program. It also restarts a partition if the checkpoint is missing or corrupt, or if another route owns its topic.
+// That partition then halts.
 func (c *Connector) reload(ctx context.Context, due map[route.Partition]laneCheckpoint) error {
 	stored, err := c.deps.Store.Load(ctx, slices.Collect(maps.Keys(due)))
 	_, storeFailed := errors.AsType[*offsets.StorageError](err)
@@ -99,7 +99,7 @@ func (c *Connector) reload(ctx context.Context, due map[route.Partition]laneChec
 		case lost[source.Topic]:
 			c.drainLocked(ctx, was.part)
 		case !found && err != nil && !corrupt: // the checkpoint may still exist
-		case !found || now.Foreign || now.ProducerID != was.at.ProducerID || now.ProducerEpoch > was.at.ProducerEpoch:
+		case !found || now.Foreign || now.Sealed || now.ProducerID != was.at.ProducerID || now.ProducerEpoch > was.at.ProducerEpoch:
 			c.drainLocked(ctx, was.part)
 		}
 	}

@@ -60,7 +60,9 @@ func (c *Connector) startLane(ctx context.Context, pair *topics.Pair, p *partiti
 	if c.parts[p.source] != p || len(c.mismatchLocked(pair.Mapping)) > 0 {
 		c.mu.Unlock()
 		slot.Detach()
-		c.mirror.Close(lane)
+		drain, commit, cancel := c.drainDeadlines(ctx)
+		defer cancel()
+		_ = c.mirror.Drain(drain, commit, lane) // confirms the stop; after an error, a cutover writes a needless marker
 		c.closeSpill(p)
 		c.mirror.Remove(lane)
 		return

@@ -1,6 +1,7 @@
 package connector
 
 import (
+	"crypto/rand"
 	"time"
 
 	"github.com/causeway-mirror/causeway/connector/recovery"
@@ -43,6 +44,7 @@ type partition struct {
 	source, target route.Partition // the target topic is empty until a start attempt has found it
 	sourceID       route.TopicID   // ID of the source topic at the latest start attempt
 	state          state
+	run            string        // identifies this value among the Owners of the checkpoint
 	unassigned     bool          // Offline was called, so the partition is removed after its drain
 	removed        chan struct{} // closed when the partition has left this worker
 
@@ -70,9 +72,12 @@ type partition struct {
 	identity *fetcher.LogIdentity // nil if the source topic has an ID
 }
 
+// runLength is the number of random characters in partition.run. Each has five bits.
+const runLength = 10
+
 func newPartition(source route.Partition, removed chan struct{}) *partition {
 	return &partition{
-		source: source, target: route.Partition{Partition: source.Partition}, removed: removed,
+		source: source, target: route.Partition{Partition: source.Partition}, removed: removed, run: rand.Text()[:runLength],
 		resume: recovery.Partition{Source: source, Removed: removed}, since: time.Now(), reason: reasonStarting,
 	}
 }

@@ -22,12 +22,12 @@ func (c *Connector) held(source route.Partition) bool {
 	return c.suspended || c.pausedLocked(source)
 }
 
-// markPadding records that a partition waits for its padding.
-func (c *Connector) markPadding(parts []*partition, reason error) {
+// markWaiting records that partitions wait for a reason that is not a failure.
+func (c *Connector) markWaiting(parts []*partition, next state, reason error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, p := range parts {
-		p.state, p.reason, p.halt = awaitingPadding, reason.Error(), nil
+		p.state, p.reason, p.halt = next, reason.Error(), nil
 		c.updateSpillHoldLocked(p)
 	}
 }

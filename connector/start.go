@@ -342,15 +342,22 @@ func (c *Connector) startTopic(ctx context.Context, t *topicStart) error {
 			parts = append(parts, bySource[source])
 			delete(bySource, source)
 		}
-		if errors.Is(failure.Err, recovery.ErrPadding) {
-			c.markPadding(parts, failure.Err)
-		} else {
+		switch {
+		case errors.Is(failure.Err, recovery.ErrPadding):
+			c.markWaiting(parts, awaitingPadding, failure.Err)
+		case errors.Is(failure.Err, offsets.ErrSealed): // the leader is about to unassign the partitions
+			c.markWaiting(parts, starting, failure.Err)
+		default:
 			c.markFailed(parts, failure.Err)
 		}
 	}
 	t.parts = slices.SortedFunc(maps.Values(bySource), compareSources)
 	if err != nil {
 		return err
+	}
+	for source, at := range result.Checkpoints {
+		at.Run = bySource[source].run
+		result.Checkpoints[source] = at
 	}
 	// Clear the Clean flag only after Resolve. Resolve reads the flag to find out whether the previous owner stopped
 	// cleanly, and emits events accordingly.

@@ -125,6 +125,7 @@ func (l *Lane) takeCheckpoint() (offsets.Checkpoint, bool) {
 		c.SourceMarks = l.plan.SourceMarks()
 	}
 	c.Clean = l.closingLocked() && l.out.clean(c.Sequence)
+	c.Stopped = l.closingLocked() && l.out.settled(c.Sequence)
 	return c, true
 }
 

@@ -40,6 +40,7 @@ type sendSide struct {
 
 	queue    ring[entry]
 	ready    int32        // the sequence of the next entry to be queued
+	sentEnd  int32        // the sequence after the highest one that this lane has ever sent
 	sent     uint64       // index of the next entry to send
 	confirm  uint64       // index of the batch that is sent alone in the state Confirming
 	inFlight ring[uint64] // indexes of the entries that await a response, oldest first
@@ -52,7 +53,7 @@ type sendSide struct {
 }
 
 func newSendSide(mem *laneMemory, s *Stream, plan *Plan, at *offsets.Checkpoint) sendSide {
-	o := sendSide{mem: mem, now: s.now, ready: at.Sequence}
+	o := sendSide{mem: mem, now: s.now, ready: at.Sequence, sentEnd: at.Sequence}
 	cfg := takeover.Config{
 		Route: s.deps.Route, Target: plan.Target, CreateTime: plan.KeepAppendTime, IDExpiration: plan.IDExpiration, RecheckAfter: plan.RecheckAfter,
 		HoldFor: s.cfg.HoldFor, RetryInterval: s.cfg.RetryInterval, DataLossGracePeriod: s.cfg.DataLossGracePeriod,
@@ -93,6 +94,12 @@ func (o *sendSide) inSync(checkpoint int32) bool {
 // clean reports whether the target has none of this route's records after the checkpoint with the given sequence.
 func (o *sendSide) clean(checkpoint int32) bool {
 	return o.inSync(checkpoint) && !o.busy() && o.sent == o.queue.head
+}
+
+// settled reports whether no request of this lane can append a record after the checkpoint with the given sequence. A
+// request that has lost its connection may still reach the broker, but its records are then duplicates.
+func (o *sendSide) settled(checkpoint int32) bool {
+	return !o.busy() && offsets.Ahead(o.sentEnd, checkpoint) >= 0
 }
 
 // surplus returns how many records the target has after the last queued record. It is negative if the target lacks
@@ -138,6 +145,9 @@ func (o *sendSide) nextWithRecords(i uint64) uint64 {
 
 // send records that entry i is in flight, and returns its batch.
 func (o *sendSide) send(i uint64) batch.Batch {
+	if end := o.queue.at(i).end(); offsets.Ahead(o.sentEnd, end) > 0 {
+		o.sentEnd = end
+	}
 	o.inFlight.push(i)
 	o.sent = i + 1
 	e := o.queue.at(i)

@@ -63,10 +63,19 @@ type Checkpoint struct {
 	Map Map `json:"offset_map,omitzero"`
 	// Padding is set while the target partition is being padded. SourceOffset and TargetOffset are then -1.
 	Padding Padding `json:"padding,omitzero"`
+	// Owners lists the runs of the partition that have not confirmed their stop. A cutover must fence them on the target.
+	// Save ignores this field, and changes the stored list according to Run and Stopped.
+	Owners Owners `json:"owners,omitzero"`
+	// Run adds the Writer to the stored Owners when the checkpoint is saved. With Stopped, it removes the Writer instead,
+	// which confirms that none of its requests can append a record any more. Neither field is stored.
+	Run     string `json:"-"`
+	Stopped bool   `json:"-"`
+	// Sealed is true after a promotion. No worker starts from the checkpoint, and only a seed can replace it.
+	Sealed bool `json:"sealed,omitzero"`
 	// Foreign is true if SourceOffset was written by another program, such as uReplicator or an operator's ZooKeeper
-	// client. Only ProducerID, ProducerEpoch, the topic IDs, the map and the padding are kept from the previous
-	// checkpoint (-1 and zero if there was none). The next write must use a newer epoch or a different producer ID.
-	// Foreign is set by Load and is never stored.
+	// client. Only ProducerID, ProducerEpoch, the topic IDs, the map, the padding, Owners and Sealed are
+	// kept from the previous checkpoint (-1 and zero if there was none). The next write must use a newer epoch or a
+	// different producer ID. Foreign is set by Load and is never stored.
 	Foreign bool `json:"-"`
 }
 
@@ -259,6 +268,26 @@ func (c Checkpoint) validatePadding() error {
 	return nil
 }
 
-// SeedFingerprint is the Fingerprint of the checkpoint at which a failback starts the reverse route. It differs from the
+// SeedFingerprint is the Fingerprint of the checkpoint at which a route starts after a cutover. It differs from the
 // fingerprint of every handler, so the worker starts a new producer epoch with the fingerprint of its own configuration.
 const SeedFingerprint = "failback"
+
+// IsSeed reports whether the leader has stored the checkpoint at a cutover, and no worker has started from it yet.
+func (c Checkpoint) IsSeed() bool { return strings.HasPrefix(c.Fingerprint, SeedFingerprint) }
+
+// NotStarted returns a checkpoint without offsets and without a producer ID.
+func NotStarted(p route.Partition) Checkpoint {
+	return Checkpoint{
+		Partition: p, SourceOffset: route.NoOffset, TargetOffset: route.NoOffset, ProducerID: -1, ProducerEpoch: -1,
+		LeaderEpoch: -1, Clean: true,
+	}
+}
+
+// Seal returns the sealed form of the checkpoint.
+func (c Checkpoint) Seal() Checkpoint {
+	if c.Foreign { // the producer ID and the padding do not belong to the offset that the other program has stored
+		c.Foreign, c.ProducerID, c.Padding, c.Clean = false, -1, Padding{}, true
+	}
+	c.Sealed = true
+	return c
+}

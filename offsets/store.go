@@ -70,6 +70,9 @@ const MaxEvents = 1000
 // ErrConflict means that another writer has changed the stored state. The caller must load it again before retrying.
 var ErrConflict = errors.New("stored state was changed by another writer")
 
+// ErrSealed means that a cutover has sealed the partition's checkpoint.
+var ErrSealed = errors.New("the topic is promoted, so its checkpoint is sealed; `causeway cutovers undo` or `causeway failback` ends the promotion")
+
 // ErrCorrupt means that the stored state cannot be read. Callers must never treat it as "nothing stored".
 var ErrCorrupt = errors.New("stored state is corrupt")
 
@@ -156,6 +159,8 @@ func (e *VersionError) Error() string {
 //
 // While a partition moves between workers, both workers may save checkpoints. These rules keep the result correct:
 //   - The producer ID, the epoch and the padding must not change, and the source offset must not decrease.
+//   - A sealed checkpoint does not change.
+//   - An owner stays listed until it confirms its own stop, or until the target has stored a newer producer epoch.
 //   - The Opened flag stays true once it is set.
 //   - AckedAt keeps the later of the two times.
 //   - The Clean flag changes from false to true only if the same worker wrote both checkpoints.
@@ -163,6 +168,8 @@ func Advance(old *Checkpoint, next Checkpoint) (Checkpoint, error) {
 	switch {
 	case old == nil:
 		return Checkpoint{}, errors.New("the partition has no stored checkpoint")
+	case old.Sealed || next.Sealed:
+		return Checkpoint{}, ErrSealed
 	case old.Foreign:
 		return Checkpoint{}, fmt.Errorf("source offset %d was stored by another program", old.SourceOffset)
 	case old.ProducerID != next.ProducerID || old.ProducerEpoch != next.ProducerEpoch:
@@ -174,6 +181,7 @@ func Advance(old *Checkpoint, next Checkpoint) (Checkpoint, error) {
 		return Checkpoint{}, fmt.Errorf("stored source offset %d (writer %q) is greater than the new offset %d", old.SourceOffset, old.Writer, next.SourceOffset)
 	}
 	next.Opened = next.Opened || old.Opened
+	next.Owners, next.Run, next.Stopped = ownersAfter(old, &next), "", false
 	// Only the worker that wrote the previous checkpoint knows whether it still has records in flight.
 	next.Clean = next.Clean && (old.Clean || old.Writer == next.Writer)
 	if next.AckedAt.Before(old.AckedAt) {
@@ -185,13 +193,14 @@ func Advance(old *Checkpoint, next Checkpoint) (Checkpoint, error) {
 // Replace returns nil if Begin may store the new checkpoint (next), and ErrConflict otherwise. The write is allowed if
 // the stored checkpoint (now) equals the checkpoint that the caller expects (old). It is also allowed if the stored
 // checkpoint already equals the new checkpoint, which happens when the caller retries a write whose response was lost.
+// Only a seed can remove a seal.
 func Replace(now, old *Checkpoint, next Checkpoint) error {
 	switch {
 	case now != nil && now.Equal(next):
 		return nil
 	case now == nil && old == nil:
 		return nil
-	case now == nil || old == nil || !now.Equal(*old):
+	case now == nil || old == nil || !now.Equal(*old), now.Sealed && !next.Sealed && !next.IsSeed():
 		return ErrConflict
 	}
 	return nil

@@ -198,7 +198,9 @@ func (r *logReader) scan(records []byte, at route.Offset) (route.Offset, error) 
 			return at, err
 		}
 		records, at = rest, b.NextOffset()
-		if of := &r.state.key; b.Magic() >= 2 && !b.Control() && b.ProducerID() == of.ProducerID && b.ProducerEpoch() >= of.ProducerEpoch {
+		// A marker counts only in a higher epoch. It is the fence of a cutover, which outlasts the broker's producer state.
+		of := &r.state.key
+		if b.Magic() >= 2 && b.ProducerID() == of.ProducerID && (b.ProducerEpoch() > of.ProducerEpoch || b.ProducerEpoch() == of.ProducerEpoch && !b.Control()) {
 			r.note(b)
 		} else if b.BaseOffset() <= of.From && of.From < b.NextOffset() {
 			r.state.replaced = true

@@ -21,10 +21,7 @@ import (
 // route's last batch on the target or a new ID. It never guesses a sequence number for an ID that the broker may remember.
 func (a *attempt) markMissing(p route.Partition, evidence error) {
 	a.missing[p] = evidence
-	a.stored[p] = offsets.Checkpoint{
-		Partition: p, SourceOffset: route.NoOffset, TargetOffset: route.NoOffset, ProducerID: -1, ProducerEpoch: -1,
-		LeaderEpoch: -1, Clean: true,
-	}
+	a.stored[p] = offsets.NotStarted(p)
 }
 
 // targetHasCopyError is the reason why a partition without a checkpoint is not new. It matches offsets.ErrMissing.
@@ -93,12 +90,18 @@ func (d *decision) resumeMissing(ctx context.Context, evidence error) error {
 			"the target's last record, or run %s",
 			evidence, route.ResetCommand(d.cfg.Route, d.source, "target|earliest|latest|OFFSET"))
 	}
-	_, err := d.seekAfterTarget(ctx)
+	found, err := d.seekAfterTarget(ctx)
 	if unmatched, ok := errors.AsType[*NoMatchError](err); ok {
 		return status.CheckpointMissing.Haltf("%w, and `--start target` failed: %w", evidence, unmatched)
 	}
 	if err != nil {
 		return err
+	}
+	// The seal of a promoted topic is lost with its checkpoint. Resuming would append the stranded tail after newer records.
+	if found.followedBy != "" {
+		return status.CheckpointMissing.Haltf("%w, and `--start target` does not resume it, because target partition %s has %s after the "+
+			"last mirrored record. If the topic was promoted, restore the state, or add the topic to route.topics.exclude. "+
+			"To append the source's records anyway, run %s", evidence, d.target, found.followedBy, route.ResetCommand(d.cfg.Route, d.source, "target"))
 	}
 	d.emitWhenStored(d.event(events.CheckpointOverridden, events.Info, "resumed after the last record of the target partition",
 		"the partition had no checkpoint and route.start is target").Range(d.next.SourceOffset, d.next.SourceOffset))
@@ -114,7 +117,11 @@ func (d *decision) seekAfterTarget(ctx context.Context) (searchResult, error) {
 	if err != nil {
 		return result, err
 	}
-	d.part.searches[searchResume] = nil // the target may change, so a search result is used only once
+	// The target may change, so a search result is used only once. A result that halts the partition is kept, because each
+	// finished search causes another attempt.
+	if result.followedBy == "" || d.part.Reset.Load() != nil {
+		d.part.searches[searchResume] = nil
+	}
 	d.reposition(result.resume)
 	d.next.TargetOffset = result.targetEnd
 	if d.at.ProducerID >= 0 || !result.ours || d.pair.SharesTarget(d.source) {
@@ -125,6 +132,9 @@ func (d *decision) seekAfterTarget(ctx context.Context) (searchResult, error) {
 	d.next.ProducerID = result.tail.ProducerID
 	seen, _, err := d.newestEpoch(ctx, d.next)
 	d.next.ProducerEpoch = max(result.tail.ProducerEpoch, seen)
+	d.next.Owners = d.next.Owners.With(offsets.Owner{
+		Worker: "the owner of a lost checkpoint", ProducerID: d.next.ProducerID, ProducerEpoch: d.next.ProducerEpoch, Partition: d.target.Partition,
+	})
 	return result, err
 }
 

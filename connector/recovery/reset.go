@@ -43,11 +43,12 @@ func (e *RangeError) Error() string {
 	return fmt.Sprintf("field \"to\": offset %d must be from %d to %d, the offset range of the source partition", e.To, e.Start, e.End)
 }
 
-// ResetRejected reports whether err means that the offset of a reset is invalid. Such a reset must not be retried.
+// ResetRejected reports whether err means that the offset of a reset is invalid, or that the topic is promoted. Such a
+// reset must not be retried.
 func ResetRejected(err error) bool {
 	_, outside := errors.AsType[*RangeError](err)
 	_, unmatched := errors.AsType[*NoMatchError](err)
-	return outside || unmatched
+	return outside || unmatched || errors.Is(err, offsets.ErrSealed)
 }
 
 // decide computes the checkpoint from which the partition starts (d.next). A pending reset has priority. If the reset

@@ -174,6 +174,7 @@ func (a *attempt) resolve(ctx context.Context) error {
 	if err := a.load(ctx); err != nil {
 		return err
 	}
+	a.excludeFailed(a.checkSeal)
 	if err := a.confirmTopicIDs(ctx); err != nil {
 		return err
 	}
@@ -209,10 +210,23 @@ func (a *attempt) resolve(ctx context.Context) error {
 	for _, at := range a.stored {
 		if at.ProducerID >= 0 {
 			a.result.ProducerIDs = append(a.result.ProducerIDs, at.ProducerID)
-			a.result.NewProducerID = a.result.NewProducerID || at.Fingerprint == offsets.SeedFingerprint // the leader allocated it
+			a.result.NewProducerID = a.result.NewProducerID || at.IsSeed() // the leader allocated it
 		}
 	}
 	return nil
+}
+
+// checkSeal returns offsets.ErrSealed for a partition of a promoted topic. It also rejects a pending reset, which would
+// otherwise be applied when the promotion ends.
+func (a *attempt) checkSeal(p *Partition) error {
+	if !a.stored[p.Source].Sealed {
+		return nil
+	}
+	a.deps.Padder.Stop(p.Source)
+	if request := p.Reset.Swap(nil); request != nil {
+		request.Result <- offsets.ErrSealed
+	}
+	return offsets.ErrSealed
 }
 
 // excludeFailed calls try for each partition. If try returns an error, the partition is removed from a.parts and

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -112,7 +113,7 @@ func (a *attempt) startSearch(ctx context.Context, p *Partition, kind searchKind
 // halts reports whether the result of a finished log search requires the partition to stay halted.
 func (s *search) halts() bool {
 	_, unmatched := errors.AsType[*NoMatchError](s.err)
-	return unmatched || s.result.evidence != ""
+	return unmatched || s.result.evidence != "" || s.result.followedBy != ""
 }
 
 // awaitSearch returns the result of a search, or errSearching if there is none yet.
@@ -174,6 +175,8 @@ type searchResult struct {
 	evidence  string // the evidence that the source partition was copied before; empty if there is none
 	resume    route.Offset
 	targetEnd route.Offset
+	// followedBy describes what else was written after the tail, unless the route is two-way. It is empty if nothing was.
+	followedBy string
 }
 
 // newSearcher opens both logs and collects the route's producer IDs. It runs concurrently with Resolve, so it uses only
@@ -321,5 +324,23 @@ func (s *targetSearcher) resumePosition(ctx context.Context) (searchResult, erro
 			match.After-1, result.tail.Offset)
 	}
 	result.resume = match.After
-	return result, nil
+	result.followedBy, err = s.followers(ctx, result.tail.Offset+1)
+	return result, wrap("target", err)
+}
+
+// followers describes the first sign of a promotion from a target offset on: a fence marker, or another producer's record.
+func (s *targetSearcher) followers(ctx context.Context, from route.Offset) (found string, err error) {
+	log := s.committed
+	log.Skipped = func(b batch.Batch) {
+		if logscan.IsFence(b) && found == "" {
+			found = fmt.Sprintf("the fence marker of a cutover at offset %d", b.BaseOffset())
+		}
+	}
+	err = log.Each(ctx, from, log.End, func(b batch.Batch) (bool, error) {
+		if found == "" && !s.twoWay && !s.others[b.ProducerID()] {
+			found = fmt.Sprintf("a record of another producer at offset %d", b.BaseOffset())
+		}
+		return found == "", nil
+	})
+	return found, err
 }

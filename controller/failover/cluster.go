@@ -142,7 +142,8 @@ const (
 	pageRecords = 10_000
 )
 
-// read returns the first page of the committed records between two offsets.
+// read returns the first page of the committed records between two offsets. The page also counts the offsets whose
+// records the source no longer has, so that an incomplete export can fail.
 func (c *Cluster) read(ctx context.Context, p route.Partition, id route.TopicID, from, to route.Offset) (StrandedPage, error) {
 	page := StrandedPage{Records: []StrandedRecord{}, Next: route.NoOffset}
 	log, err := c.open(ctx, p, c.ReadCommitted)
@@ -152,23 +153,30 @@ func (c *Cluster) read(ctx context.Context, p route.Partition, id route.TopicID,
 		return page, err
 	}
 	if to > log.End {
-		return page, refusal(rule{code: status.OpenTransaction},
-			fmt.Sprintf("%s is readable only up to offset %d, and its stranded tail ends at offset %d", p, log.End, to))
+		all, err := c.open(ctx, p, false)
+		if err != nil {
+			return page, err
+		} else if all.End > log.End {
+			return page, refusal(rule{code: status.OpenTransaction},
+				fmt.Sprintf("%s is readable only up to offset %d, and its stranded tail ends at offset %d", p, log.End, to))
+		}
 	}
-	page.Deleted, from = int64(max(0, min(log.Start, to)-from)), max(from, log.Start)
-	size := 0
+	// Every offset that is neither read nor skipped was removed, by retention, by compaction or with the end of the log.
+	size, end, seen := 0, to, int64(0)
+	log.Skipped = func(b batch.Batch) { seen += int64(min(to, b.NextOffset()) - max(from, log.Start, b.BaseOffset())) }
 	err = log.Each(ctx, from, to, func(b batch.Batch) (bool, error) {
 		if size >= pageBytes || len(page.Records) >= pageRecords {
-			page.Next = b.BaseOffset()
+			page.Next, end = b.BaseOffset(), b.BaseOffset()
 			return false, nil
 		}
 		return true, batch.Each(b, func(r *batch.Record) error {
-			if r.Offset >= from && r.Offset < to {
+			if r.Offset >= max(from, log.Start) && r.Offset < to {
 				size += page.add(p, b, r)
 			}
 			return nil
 		})
 	})
+	page.Deleted = max(0, int64(end-from)-seen-int64(len(page.Records)))
 	return page, err
 }
 

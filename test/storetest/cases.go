@@ -290,3 +290,54 @@ func testMaps(t *testing.T, open Open) {
 	withoutMap.Map = offsets.Map{}
 	require.ErrorIs(t, s.Begin(t.Context(), &withoutMap, withEpoch(withoutMap, 9)), offsets.ErrConflict, "Begin must compare the maps")
 }
+
+func testSeal(t *testing.T, open Open) {
+	t.Helper()
+	s := opened(t, open)
+	c := Checkpoint("a", 0, 10)
+	sealed, unstarted := c.Seal(), offsets.NotStarted(route.Partition{Topic: "a", Partition: 1}).Seal()
+	require.NoError(t, s.Begin(t.Context(), nil, c))
+	require.NoError(t, s.BeginAll(t.Context(), []offsets.BeginRequest{{Old: &c, Next: sealed}, {Next: unstarted, ReplacesMissing: true}}))
+	require.ErrorIs(t, s.Save(t.Context(), []offsets.Checkpoint{Checkpoint("a", 0, 11)}), offsets.ErrConflict)
+	require.ErrorIs(t, s.Begin(t.Context(), &sealed, withEpoch(c, 4)), offsets.ErrConflict)
+	require.ErrorIs(t, s.Begin(t.Context(), nil, Checkpoint("a", 1, 0)), offsets.ErrConflict)
+	requireStored(t, s, sealed)
+	requireStored(t, s, unstarted)
+	require.Equal(t, c.Translate(10), load(t, s, c.Partition).Translate(10))
+
+	c.Fingerprint = offsets.SeedFingerprint
+	require.NoError(t, s.Begin(t.Context(), &sealed, c))
+	requireStored(t, s, c)
+}
+
+func testOwners(t *testing.T, open Open) {
+	t.Helper()
+	s := opened(t, open)
+	c := Checkpoint("a", 0, 10)
+	require.NoError(t, s.Begin(t.Context(), nil, c))
+	save := func(run string, stopped bool) (runs []string) {
+		next := c
+		next.Run, next.Stopped = run, stopped
+		require.NoError(t, s.Save(t.Context(), []offsets.Checkpoint{next}))
+		for _, owner := range load(t, s, c.Partition).Owners.List() {
+			runs = append(runs, owner.Run)
+		}
+		return runs
+	}
+	save("frozen", false)
+	require.Equal(t, []string{"frozen", "next"}, save("next", false))
+	require.Equal(t, []string{"frozen"}, save("next", true), "a later run of the same worker confirms only its own stop")
+	for i := range 20 {
+		require.Less(t, len(save(strconv.Itoa(i), false)), 10)
+	}
+	for i := range 20 {
+		require.NotEmpty(t, save(strconv.Itoa(i), true), "the limit must not hide the frozen owner")
+	}
+
+	old := load(t, s, c.Partition)
+	c.ProducerEpoch, c.Opened, c.Owners = old.ProducerEpoch+1, false, old.Owners
+	require.NoError(t, s.Begin(t.Context(), old, c))
+	require.Len(t, save("new", false), 2, "the target has not seen the new epoch")
+	c.Opened = true
+	require.Equal(t, []string{"new"}, save("new", false))
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/kafka/embedded"
 )
 
 // errSharedEpoch is the reason why the demo rejects offset resets on embedded clusters. A reset bumps the producer
@@ -88,4 +89,9 @@ func (c embeddedClusters) applyRetention(ctx context.Context) {
 		c.source.ApplyRetention()
 		c.target.ApplyRetention()
 	}
+}
+
+// NewCluster starts an embedded cluster; see embedded.NewCluster.
+func NewCluster(ctx context.Context, opts ...kfake.Opt) (*kfake.Cluster, error) {
+	return embedded.NewCluster(ctx, opts...)
 }

@@ -17,6 +17,7 @@ const fetchBytes = 1 << 20
 // Log reads one partition from its leader. It is a snapshot: the leader and the offsets are those at the time of Open.
 type Log struct {
 	client    *wire.Client
+	set       *Set // nil unless the log is from a Set
 	partition route.Partition
 	broker    int32
 	committed bool
@@ -25,7 +26,12 @@ type Log struct {
 	Start, End route.Offset
 	// TopicID is zero if the brokers have no topic IDs.
 	TopicID route.TopicID
+	// Skipped, if set, is called for each marker and each aborted batch that a scan skips.
+	Skipped func(batch.Batch)
 }
+
+// IsFence reports whether a batch is the marker with which a cutover has fenced a producer ID.
+func IsFence(b batch.Batch) bool { return b.Control() && b.ProducerEpoch() == wire.FenceEpoch }
 
 // Open looks up the leader and the offsets of a partition. If committed is true, reads skip aborted and open
 // transactions.
@@ -70,14 +76,20 @@ func (l Log) walk(ctx context.Context, from, to route.Offset, visit func(batch.B
 	if at >= to {
 		return from >= l.Start, nil
 	}
-	conn, err := l.client.Dial(ctx, l.broker)
-	if err != nil {
-		return false, err
+	conn := l.set.take(l.broker)
+	if conn == nil {
+		if conn, err = l.client.Dial(ctx, l.broker); err != nil {
+			return false, err
+		}
 	}
-	defer conn.Close()
+	defer l.set.release(l.broker, conn)
 	r := &scanner{log: l, conn: conn, pool: slab.NewPool(slab.NewBudget(fetchBytes), fetchBytes), to: to, visit: visit, hasGaps: from < l.Start}
-	for at < to && !r.stopped {
-		next, err := r.fetch(ctx, at)
+	size := int32(fetchBytes)
+	if l.set != nil {
+		size = firstFetchBytes
+	}
+	for ; at < to && !r.stopped; size = min(16*size, fetchBytes) {
+		next, err := r.fetch(ctx, at, size)
 		if err != nil {
 			return false, fmt.Errorf("cannot read %s at offset %d: %w", l.partition, at, err)
 		}
@@ -103,8 +115,8 @@ type scanner struct {
 
 // fetch sends one Fetch request for the given offset, visits the returned batches, and returns the next offset to
 // fetch.
-func (r *scanner) fetch(ctx context.Context, at route.Offset) (route.Offset, error) {
-	a, s, err := r.conn.FetchOne(ctx, wire.SingleFetch{Partition: r.log.partition, At: at, ReadCommitted: r.log.committed, Pool: r.pool, Bytes: fetchBytes})
+func (r *scanner) fetch(ctx context.Context, at route.Offset, size int32) (route.Offset, error) {
+	a, s, err := r.conn.FetchOne(ctx, wire.SingleFetch{Partition: r.log.partition, At: at, ReadCommitted: r.log.committed, Pool: r.pool, Bytes: size})
 	if err != nil {
 		return at, err
 	}
@@ -135,6 +147,9 @@ func (r *scanner) scan(records []byte, at route.Offset) (route.Offset, error) {
 			continue
 		}
 		r.hasGaps = r.hasGaps || b.BaseOffset() > at || !b.Control() && !b.Dense()
+		if !keep && r.log.Skipped != nil && b.BaseOffset() < r.to {
+			r.log.Skipped(b)
+		}
 		if keep && b.Records() > 0 && b.BaseOffset() < r.to {
 			more, err := r.visit(b)
 			if err != nil {

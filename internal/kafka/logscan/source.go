@@ -71,6 +71,23 @@ func (s *Source) decode(b batch.Batch, visit func(*batch.Record)) error {
 	})
 }
 
+// EachRecord calls visit for each mirrored record in the offset range [from, to), until visit returns false. A record has
+// the timestamp that a consumer sees. whole is false if compaction or retention has removed records from the scanned range.
+func (s *Source) EachRecord(ctx context.Context, from, to route.Offset, visit func(*batch.Record) (more bool)) (whole bool, err error) {
+	more := true
+	return s.walk(ctx, from, to, func(b batch.Batch) (bool, error) {
+		err := s.decode(b, func(r *batch.Record) {
+			if b.AppendTime() {
+				r.Timestamp = b.MaxTimestamp()
+			}
+			if more && r.Offset >= max(from, s.Start) && r.Offset < to {
+				more = visit(r)
+			}
+		})
+		return more, err
+	})
+}
+
 // Count returns the number of records in the offset range [from, to) that are mirrored to the target.
 func (s *Source) Count(ctx context.Context, from, to route.Offset) (n int64, err error) {
 	err = s.forwarded(ctx, from, to, func(_ batch.Batch, some int64) (bool, error) {

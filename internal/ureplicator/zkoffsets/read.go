@@ -161,6 +161,7 @@ func (s *Store) parseEntry(p route.Partition, offsetNode, checkpointNode node) e
 		Partition: p, SourceOffset: e.offset, TargetOffset: route.NoOffset, LeaderEpoch: -1, Foreign: true,
 		ProducerID: stored.ProducerID, ProducerEpoch: stored.ProducerEpoch,
 		SourceTopicID: stored.SourceTopicID, TargetTopicID: stored.TargetTopicID, Map: stored.CurrentMap(), Padding: stored.Padding,
+		Owners: stored.Owners, Sealed: stored.Sealed,
 	}
 	return e
 }

@@ -1,4 +1,6 @@
-package demo
+// Package embedded runs a Kafka cluster inside the process, for the demo and for tests. It adds the broker behaviour that
+// the mirror relies on and that kfake lacks.
+package embedded
 
 import (
 	"cmp"
@@ -26,7 +28,8 @@ const embeddedTimeout = 10 * time.Second
 
 // NewCluster starts an in-process cluster that handles DescribeProducers (KIP-664) like a Kafka broker. kfake's own
 // handler omits non-transactional producers, so a restarted mirror would conclude that the target had lost all its
-// data. ctx limits the handling of those requests only. The cluster runs until Close is called.
+// data. The cluster also honours the fence of a cutover.
+// ctx limits the handling of those requests only. The cluster runs until Close is called.
 func NewCluster(ctx context.Context, opts ...kfake.Opt) (*kfake.Cluster, error) {
 	c, err := kfake.NewCluster(opts...)
 	if err != nil {
@@ -43,7 +46,73 @@ func NewCluster(ctx context.Context, opts ...kfake.Opt) (*kfake.Cluster, error) 
 		c.SleepControl(func() { resp = logs.describe(ctx, request) }) // lets the cluster serve the fetches of the log scan
 		return resp, nil, true
 	})
+	logs.enforceMarkers(ctx)
 	return c, nil
+}
+
+// enforceMarkers rejects the batches of a producer epoch that a WriteTxnMarkers request has fenced. kfake appends such a
+// marker, but keeps the producer's epoch. The log decides, because the cluster may have rejected the request.
+func (s *scannedLogs) enforceMarkers(ctx context.Context) {
+	type producer struct {
+		partition route.Partition
+		id        int64
+	}
+	var marked sync.Map // its keys are producers
+	checkProduce := func(req kmsg.Request) (kmsg.Response, error, bool) {
+		var suspects []wire.Marker
+		for _, t := range req.(*kmsg.ProduceRequest).Topics { //nolint:errcheck,forcetypeassert // the key determines the type
+			if info := s.cluster.TopicIDInfo(t.TopicID); info != nil {
+				t.Topic = info.Topic
+			}
+			for _, part := range t.Partitions {
+				p := route.Partition{Topic: t.Topic, Partition: part.Partition}
+				if b, _, err := batch.Next(part.Records); err == nil {
+					if _, found := marked.Load(producer{p, b.ProducerID()}); found {
+						suspects = append(suspects, wire.Marker{Partition: p, ProducerID: b.ProducerID(), ProducerEpoch: b.ProducerEpoch()})
+					}
+				}
+			}
+		}
+		if len(suspects) > 0 {
+			s.cluster.SleepControl(func() { s.rejectFenced(ctx, req, suspects) })
+		}
+		return nil, nil, false
+	}
+	var first sync.Once // a cluster without markers does not pay for the check
+	s.cluster.ControlKey(int16(kmsg.WriteTxnMarkers), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		for _, m := range req.(*kmsg.WriteTxnMarkersRequest).Markers { //nolint:errcheck,forcetypeassert // the key determines the type
+			for _, t := range m.Topics {
+				for _, n := range t.Partitions {
+					if m.ProducerEpoch > 0 {
+						marked.Store(producer{route.Partition{Topic: t.Topic, Partition: n}, m.ProducerID}, true)
+						first.Do(func() { s.cluster.ControlKey(int16(kmsg.Produce), checkProduce) })
+					}
+				}
+			}
+		}
+		return nil, nil, false
+	})
+}
+
+// rejectFenced makes one Produce request fail for each partition whose log has a higher epoch of the batch's producer ID.
+func (s *scannedLogs) rejectFenced(ctx context.Context, req kmsg.Request, batches []wire.Marker) {
+	query := kmsg.NewPtrDescribeProducersRequest()
+	for _, b := range batches {
+		query.Topics = append(query.Topics, kmsg.DescribeProducersRequestTopic{Topic: b.Partition.Topic, Partitions: []int32{b.Partition.Partition}})
+	}
+	// A frozen worker can outlive the context, and its batches must still be rejected.
+	for i, t := range s.describe(context.WithoutCancel(ctx), query).Topics {
+		b := batches[i]
+		fences := func(p activeProducer) bool {
+			return p.ProducerID == b.ProducerID && p.ProducerEpoch > int32(b.ProducerEpoch)
+		}
+		if slices.ContainsFunc(t.Partitions[0].ActiveProducers, fences) {
+			s.cluster.Fault(kfake.Fault{
+				Keys: []kmsg.Key{kmsg.Produce}, Topic: t.Topic, Partitions: []int32{b.Partition.Partition},
+				Err: kerr.InvalidProducerEpoch, When: func(r kmsg.Request) bool { return r == req },
+			})
+		}
+	}
 }
 
 // scannedLogs remembers how far each partition has been scanned, so that each request reads only new batches.
@@ -108,6 +177,14 @@ func (s *scannedLogs) producersLocked(ctx context.Context, client *wire.Client, 
 	if scanned == nil || scanned.topicID != log.TopicID {
 		scanned = &scannedLog{topicID: log.TopicID, last: map[int64]activeProducer{}}
 		s.logs[p] = scanned
+	}
+	log.Skipped = func(marker batch.Batch) {
+		scanned.next = marker.NextOffset()
+		if id, epoch := marker.ProducerID(), int32(marker.ProducerEpoch()); epoch > scanned.last[id].ProducerEpoch {
+			scanned.last[id] = activeProducer{
+				ProducerID: id, ProducerEpoch: epoch, LastSequence: -1, LastTimestamp: marker.MaxTimestamp(), CurrentTxnStartOffset: -1,
+			}
+		}
 	}
 	err = log.Each(ctx, max(scanned.next, log.Start), log.End, func(b batch.Batch) (bool, error) {
 		if scanned.next = b.NextOffset(); b.ProducerID() >= 0 {

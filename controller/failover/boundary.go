@@ -1,0 +1,533 @@
+package failover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// ending describes where the mirrored records of a fenced partition end on the target. It is stored with the promotion.
+//
+//	records before the checkpoint │ copies, and Foreign ranges │ markers │ records of applications
+//	                              ▲ Checkpoint                 ▲ End     ▲ Next
+type ending struct {
+	// Checkpoint is the target offset that corresponds to the checkpoint's source offset. The checkpoint's own target
+	// offset can be stale after a takeover.
+	Checkpoint route.Offset `json:"checkpoint"`
+	End        route.Offset `json:"end"`  // after the last mirrored record
+	Next       route.Offset `json:"next"` // after the markers that directly follow End
+	// Copies is the number of mirrored records after the checkpoint. With at-least-once delivery it is an upper bound,
+	// because every record without a producer ID counts.
+	Copies int64 `json:"copies,omitempty"`
+	// Foreign holds the records of other producers between Checkpoint and End. The last range may also have copies.
+	Foreign []offsetRange `json:"foreign,omitempty"`
+	// Last identifies the record before End, so that it can be compared after compaction or retention has removed it. It
+	// is zero if there is no such record.
+	Last recordID `json:"last,omitzero"`
+}
+
+// offsetRange is the offsets from From up to, but not including, To.
+type offsetRange struct {
+	From route.Offset `json:"from"`
+	To   route.Offset `json:"to"`
+}
+
+// maxForeignRanges limits the size of a stored ending.
+const maxForeignRanges = 16
+
+// recordID identifies a record by its content.
+type recordID struct {
+	Offset    route.Offset `json:"offset"`
+	Digest    uint64       `json:"digest,string"`
+	Timestamp int64        `json:"timestamp"` // in milliseconds; -1 if the target broker has replaced it
+}
+
+func targetRecord(b batch.Batch, r *batch.Record) recordID {
+	if b.AppendTime() {
+		return recordID{r.Offset, r.Digest(), -1}
+	}
+	return recordID{r.Offset, r.Digest(), r.Timestamp}
+}
+
+// cutPartition is a fenced partition.
+type cutPartition struct {
+	Checkpoint offsets.Checkpoint // the sealed checkpoint
+	Target     route.Partition
+	Ending     ending // the result of findEndings; only findBoundaries reads it
+}
+
+// eachPartition calls find concurrently. Each source partition gets either a result or an error.
+func eachPartition[R any](parts []cutPartition, find func(*cutPartition) (R, error)) (map[route.Partition]R, map[route.Partition]error) {
+	var mu sync.Mutex
+	found, failed := map[route.Partition]R{}, map[route.Partition]error{}
+	concurrently(parts, func(p cutPartition) {
+		result, err := find(&p)
+		mu.Lock()
+		defer mu.Unlock()
+		if err != nil {
+			failed[p.Checkpoint.Partition] = err
+		} else {
+			found[p.Checkpoint.Partition] = result
+		}
+	})
+	return found, failed
+}
+
+func sidesOf(parts []cutPartition) (sources, targets []route.Partition) {
+	for i := range parts {
+		sources, targets = append(sources, parts[i].Checkpoint.Partition), append(targets, parts[i].Target)
+	}
+	return sources, targets
+}
+
+// findEndings reads the end of the mirrored records from the target. Call it directly after fence. Both results are by
+// source partition. The zero ending means that the target has none of the mirrored records.
+func findEndings(ctx context.Context, target *Cluster, parts []cutPartition) (map[route.Partition]ending, map[route.Partition]error) {
+	_, targets := sidesOf(parts)
+	logs := logscan.OpenAll(ctx, target.Client, targets)
+	defer logs.Close()
+	return eachPartition(parts, func(p *cutPartition) (ending, error) {
+		log, err := logs.Log(p.Target, false)
+		if logscan.IsMissing(err) || err == nil && p.Checkpoint.TargetTopicID.Differs(log.TopicID) {
+			return ending{}, nil
+		}
+		var e ending
+		if err == nil {
+			e, err = readEnding(ctx, log, &p.Checkpoint)
+		}
+		if err != nil && (p.Checkpoint.Idempotent() || !readDenied(err) || log.End == 0) { // at-least-once delivery needs no Read ACL
+			return e, fmt.Errorf("read target partition %s: %w", p.Target, err)
+		}
+		return e, nil
+	})
+}
+
+func readDenied(err error) bool { return cluster.Classify(err) == cluster.Authorization }
+
+// mayBeCopy reports whether a target batch after a checkpoint can hold the source records that follow the checkpoint.
+func mayBeCopy(c *offsets.Checkpoint, b batch.Batch) bool {
+	return b.ProducerID() == c.ProducerID && (c.Idempotent() || !c.Clean && c.SourceOffset >= 0)
+}
+
+func readEnding(ctx context.Context, log logscan.Log, c *offsets.Checkpoint) (e ending, err error) {
+	known := c.MapBuilder()
+	_, from := known.End()
+	switch {
+	case c.Padding.Active():
+		from = c.Padding.From
+	case c.SourceOffset >= 0 && c.TargetOffset < 0 && !c.Idempotent(): // nothing else relates the two logs
+		from = log.End
+	}
+	from = min(from, log.End)
+	e = ending{Checkpoint: from, End: from, Next: from}
+	var foreign []offsetRange
+	log.Skipped = func(marker batch.Batch) {
+		if marker.BaseOffset() == e.Next {
+			e.Next++
+		}
+	}
+	// The scan continues after the records of other producers, because a late worker may have written after them.
+	err = log.Each(ctx, from, log.End, func(b batch.Batch) (bool, error) {
+		filler := c.Padding.Active() && b.ProducerID() == c.Padding.ProducerID
+		if n := len(foreign); !filler && !mayBeCopy(c, b) {
+			if n > 0 && (foreign[n-1].From >= e.End || n == maxForeignRanges) {
+				foreign[n-1].To = b.NextOffset()
+			} else {
+				foreign = append(foreign, offsetRange{max(from, b.BaseOffset()), b.NextOffset()})
+			}
+			return true, nil
+		}
+		e.End, e.Next, e.Foreign = b.NextOffset(), b.NextOffset(), slices.Clone(foreign)
+		switch after := offsets.Ahead(c.Sequence, offsets.Plus(b.BaseSequence(), b.LastOffsetDelta()+1)); {
+		case filler:
+			e.Checkpoint = e.End
+		case !c.Idempotent() || b.ProducerEpoch() != c.ProducerEpoch:
+			e.Copies += int64(b.NextOffset() - max(from, b.BaseOffset()))
+		case after <= int64(b.LastOffsetDelta()): // the checkpoint has passed at least a part of this batch
+			e.Copies = max(0, after)
+			e.Checkpoint = e.End - route.Offset(e.Copies)
+		default:
+			e.Copies = max(after, e.Copies+int64(b.Records()))
+		}
+		return true, nil
+	})
+	if log.Skipped = nil; err != nil || c.SourceOffset < 0 {
+		return e, err
+	}
+	err = log.Each(ctx, e.End-1, e.End, func(b batch.Batch) (bool, error) {
+		return false, batch.Each(b, func(r *batch.Record) error {
+			if r.Offset == e.End-1 {
+				e.Last = targetRecord(b, r)
+			}
+			return nil
+		})
+	})
+	return e, err
+}
+
+// boundary is the pair of offsets up to which both logs hold the same records.
+type boundary struct {
+	// Checkpoint is the sealed checkpoint, advanced or rewound to the boundary, with its offset map. The source's records
+	// from SourceOffset on are stranded. The target's records from TargetOffset on are missing on the source.
+	Checkpoint offsets.Checkpoint
+	// Inexact means that the other cluster may have some of those records.
+	Inexact bool
+	// Reason says why the boundary is inexact, or why it lies before the end of the mirrored records. It is empty otherwise.
+	Reason string
+}
+
+// errSourceReplaced is an error of findBoundaries that a retry cannot fix.
+var errSourceReplaced = errors.New("the source topic was deleted or recreated after the cutover")
+
+// findBoundaries compares the logs of both clusters. Both results are by source partition. A partition without copies
+// and without lost records costs one small fetch from the source, and none from the target.
+//
+// Equal offsets prove nothing, because a source that has lost its newest records can grow again. The leader epoch shows
+// such a loss after an unclean election (KIP-320), but not after a restored disk, so the records are compared too. A log
+// only changes at its end, so one record that is equal on both sides proves the source records before it.
+func findBoundaries(ctx context.Context, source, target *Cluster, parts []cutPartition) (map[route.Partition]boundary, map[route.Partition]error) {
+	sources, targets := sidesOf(parts)
+	sourceLogs, targetLogs := logscan.OpenAll(ctx, source.Client, sources), logscan.OpenAll(ctx, target.Client, targets)
+	defer sourceLogs.Close()
+	defer targetLogs.Close()
+	epochs := source.epochEnds(ctx, sourceLogs, parts)
+	return eachPartition(parts, func(p *cutPartition) (b boundary, err error) {
+		c := &p.Checkpoint
+		s := &comparison{cutPartition: p}
+		s.source.Log, err = sourceLogs.Log(c.Partition, source.ReadCommitted)
+		all, _ := sourceLogs.Log(c.Partition, false)
+		switch epoch := epochs[c.Partition]; {
+		case logscan.IsMissing(err), err == nil && c.SourceTopicID.Differs(s.source.TopicID):
+			err = errSourceReplaced
+		case err != nil:
+		case epoch.Err != nil:
+			err = fmt.Errorf("find the end of leader epoch %d: %w", c.LeaderEpoch, epoch.Err)
+		case s.source.End < min(all.End, c.SourceOffset):
+			err = fmt.Errorf("a transaction is open at offset %d, before the mirrored position", s.source.End)
+		}
+		if err != nil {
+			return b, fmt.Errorf("source partition %s: %w", c.Partition, err)
+		}
+		if s.target, err = targetLogs.Log(p.Target, false); err != nil && !logscan.IsMissing(err) {
+			return b, fmt.Errorf("target partition %s: %w", p.Target, err)
+		}
+		if err != nil || c.TargetTopicID.Differs(s.target.TopicID) {
+			s.Ending = ending{}
+			return s.at(s.source.Start, 0, offsets.MapBuilder{}, "the target topic was deleted or recreated", false), nil
+		}
+		if source.Records != nil {
+			s.source.Records = source.Records(c.Partition.Topic)
+		}
+		limit := min(c.SourceOffset, s.source.End)
+		if epoch, known := epochs[c.Partition]; known && epoch.End >= 0 {
+			limit = min(limit, epoch.End)
+		}
+		if b, err = s.find(ctx, limit); err != nil {
+			return b, fmt.Errorf("compare %s with target partition %s: %w", c.Partition, p.Target, err)
+		}
+		return b, nil
+	})
+}
+
+// epochEnds returns the end offsets of the checkpoints' leader epochs, where the brokers support leader epochs.
+func (c *Cluster) epochEnds(ctx context.Context, logs *logscan.Set, parts []cutPartition) map[route.Partition]wire.EpochEnd {
+	byLeader, ends := map[int32][]wire.EpochQuery{}, map[route.Partition]wire.EpochEnd{}
+	for i := range parts {
+		at := &parts[i].Checkpoint
+		if log, err := logs.Log(at.Partition, false); err == nil && at.LeaderEpoch >= 0 {
+			query := wire.EpochQuery{Partition: at.Partition, CurrentLeaderEpoch: -1, LeaderEpoch: at.LeaderEpoch}
+			byLeader[log.Leader()] = append(byLeader[log.Leader()], query)
+		}
+	}
+	var mu sync.Mutex
+	concurrently(slices.Collect(maps.Keys(byLeader)), func(leader int32) {
+		found, err := c.Client.OffsetsForLeaderEpoch(ctx, leader, byLeader[leader])
+		mu.Lock()
+		defer mu.Unlock()
+		maps.Copy(ends, found)
+		for _, query := range byLeader[leader] {
+			if err != nil && !errors.Is(err, wire.ErrUnsupported) {
+				ends[query.Partition] = wire.EpochEnd{Err: err}
+			}
+		}
+	})
+	return ends
+}
+
+// comparison finds the boundary of one partition.
+type comparison struct {
+	*cutPartition
+
+	source logscan.Source
+	target logscan.Log
+}
+
+const (
+	reasonLost      = "the source has lost mirrored records"
+	reasonRemoved   = "compaction or retention has removed the records that would show where the copy ends"
+	reasonNoHistory = "the partition had no checkpoint"
+	// maxCompared limits the source records that one comparison holds in memory.
+	maxCompared = 1 << 20
+)
+
+// find returns the boundary. The source may have lost the records from the offset limit on.
+func (s *comparison) find(ctx context.Context, limit route.Offset) (boundary, error) {
+	c, e := &s.Checkpoint, &s.Ending
+	if c.SourceOffset < 0 { // nothing was mirrored, unless the checkpoint was lost
+		b := s.at(min(max(s.source.Start, c.Padding.To), s.source.End), e.Next, offsets.MapBuilder{}, "", false)
+		if b.Inexact = !c.Padding.Active() && s.target.End > e.Next && s.source.End > s.source.Start; b.Inexact {
+			b.Reason = reasonNoHistory
+		}
+		return b, nil
+	}
+	copies := pairing{source: c.SourceOffset, target: e.Checkpoint}
+	if limit == c.SourceOffset && e.Copies > 0 {
+		if err := s.compare(ctx, &copies, s.source.End, e.End, min(e.Copies+1, maxCompared)); err != nil {
+			return boundary{}, err
+		}
+	}
+	// A checkpoint that has passed no record, such as that of route.start, has nothing that the source could have lost.
+	unused := c.Map == offsets.Map{} && c.Sequence == 0 && !c.Opened && limit == c.SourceOffset
+	if len(copies.runs) == 0 && !unused {
+		if b, rewound, err := s.rewind(ctx, limit); rewound || err != nil {
+			return b, err
+		}
+	}
+	built := c.MapBuilder()
+	built.MoveTo(c.SourceOffset, e.Checkpoint)
+	for _, r := range copies.runs {
+		built.Add(r.source, r.target, r.records)
+	}
+	switch unpaired := route.Offset(copies.unpaired); {
+	case copies.target >= e.End:
+		return s.at(copies.source, e.Next, built, "", false), nil
+	case copies.doubtful && copies.next < s.source.End:
+		return s.at(copies.source, copies.target, built, reasonRemoved, true), nil
+	case copies.sourceRemoved && copies.next-copies.source >= unpaired && !copies.stuck: // the source has removed the originals
+		built.MoveTo(copies.next, e.End)
+		return s.at(copies.next, e.Next, built, "", false), nil
+	case !c.Idempotent():
+		return s.at(copies.source, copies.target, built, "records without a producer ID follow the copy, and the source lacks them", true), nil
+	}
+	return s.at(copies.source, copies.target, built, reasonLost, false), nil
+}
+
+// rewind compares the records before the checkpoint, in ranges that move backward and grow, until one record is equal.
+// It reports false if the source has no record before the checkpoint that the target may lack.
+func (s *comparison) rewind(ctx context.Context, limit route.Offset) (b boundary, rewound bool, err error) {
+	c := &s.Checkpoint
+	translate := func(offset route.Offset) route.Offset {
+		return min(max(0, c.Translate(offset).Offset), s.Ending.Checkpoint)
+	}
+	m := pairing{source: limit, target: translate(limit)}
+	unproven, doubtful := false, false
+	for to, size := limit, route.Offset(1); to > s.source.Start && len(m.runs) == 0; size = min(8*size, maxCompared) {
+		from, end := max(s.source.Start, to-size), s.Ending.Checkpoint
+		if to < c.SourceOffset && c.Translate(to).Precision == offsets.Exact {
+			end = translate(to)
+		}
+		m = pairing{source: from, target: translate(from), before: true, loose: c.Translate(from).Precision != offsets.Exact}
+		if err = s.compare(ctx, &m, to, end, maxCompared); readDenied(err) && !c.Idempotent() {
+			return s.at(limit, translate(limit), c.MapBuilder(), "the records cannot be compared: "+err.Error(), true), true, nil
+		} else if err != nil {
+			return b, false, err
+		}
+		if m.next < to {
+			unproven, doubtful = true, doubtful || m.doubtful
+		}
+		to = from
+	}
+	switch {
+	case !unproven && limit == c.SourceOffset:
+		return b, false, nil
+	case !unproven && len(m.runs) == 0:
+		m.source, m.target = limit, translate(limit)
+	}
+	if doubtful {
+		return s.at(m.source, m.target, c.MapBuilder(), reasonRemoved, true), true, nil
+	}
+	if s.Ending.End < c.TargetOffset {
+		return s.at(m.source, m.target, c.MapBuilder(), "the target has lost mirrored records", false), true, nil
+	}
+	return s.at(m.source, m.target, c.MapBuilder(), reasonLost, false), true, nil
+}
+
+// at returns the boundary at a pair of offsets. No mirrored record may lie between the end of the map and the pair.
+func (s *comparison) at(source, target route.Offset, built offsets.MapBuilder, reason string, inexact bool) boundary {
+	c := s.Checkpoint
+	built.Add(source, target, 0)
+	built.Thin(offsets.MaxMapBytes)
+	if source != c.SourceOffset {
+		c.LeaderEpoch = -1
+	}
+	if source < c.SourceOffset {
+		c.SourceMarks = route.LogMarks{}
+	}
+	c.SourceOffset, c.TargetOffset, c.Sequence, c.Padding = source, target, 0, offsets.Padding{}
+	c.SourceTopicID, c.TargetTopicID = s.source.TopicID, s.target.TopicID
+	return boundary{Checkpoint: c.WithMap(&built), Inexact: inexact, Reason: reason}
+}
+
+// pairing is the state of matching the records of two offset ranges, in order.
+type pairing struct {
+	source, target route.Offset // the offsets after the last pair; at first the starts of the ranges
+	before         bool         // the ranges precede the checkpoint
+	loose          bool         // the target range may start before the copy of the first source record
+
+	runs          []pairedRun
+	next          route.Offset // the first source record after the last pair, or the end of the range
+	unpaired      int64        // copies after the last pair that have no source record
+	removed       int64        // offsets after the last pair that the target has removed
+	stuck         bool         // a copy equals the next source record, but the source has lost a record before it
+	sourceRemoved bool         // compaction or retention has removed records from the source range
+	doubtful      bool         // the source record at next may have been mirrored
+
+	records  []recordID       // of the source
+	paired   int              // the number of records up to the last pair
+	byDigest map[uint64][]int // indexes of records; built when the first record differs
+}
+
+// pairedRun is a series of pairs that have consecutive offsets in both logs.
+type pairedRun struct {
+	source, target route.Offset
+	records        int64
+}
+
+// compare pairs at most limit source records with the target's records, up to the given end offsets.
+func (s *comparison) compare(ctx context.Context, m *pairing, sourceEnd, targetEnd route.Offset, limit int64) (err error) {
+	c, last := &s.Checkpoint, s.Ending.Last
+	var skipped []offsets.Span // by a policy or a reset
+	if m.before {
+		skipped = slices.DeleteFunc(slices.Collect(c.Unmapped()), func(span offsets.Span) bool { return span.Target != span.TargetEnd })
+	}
+	vary := false // the timestamps help to identify a record
+	whole, err := s.source.EachRecord(ctx, m.source, sourceEnd, func(r *batch.Record) bool {
+		looped := m.before && c.TwoWay() && c.Translate(r.Offset) == c.Translate(r.Offset+1)
+		if !looped && !slices.ContainsFunc(skipped, func(span offsets.Span) bool { return span.Source <= r.Offset && r.Offset < span.SourceEnd }) {
+			m.records = append(m.records, recordID{r.Offset, r.Digest(), r.Timestamp})
+			vary = vary || r.Timestamp != m.records[0].Timestamp || r.Timestamp != last.Timestamp
+		}
+		return int64(len(m.records)) < limit
+	})
+	if m.next, m.sourceRemoved = sourceEnd, !whole; err != nil || m.before && len(m.records) == 0 {
+		return err
+	}
+	// If the source has removed an original, a later record with the same content could be paired with its copy.
+	if !m.before && !whole && len(m.records) > 0 && (!vary || last.Timestamp < 0) {
+		m.next, m.doubtful = m.records[0].Offset, true
+		return nil
+	}
+	if err = s.readTarget(ctx, m, targetEnd); m.paired < len(m.records) {
+		m.next = m.records[m.paired].Offset
+	}
+	m.doubtful = m.removed > 0 || m.paired == maxCompared || c.TwoWay()
+	return err
+}
+
+// readTarget offers the target's records to a pairing, and counts the offsets that the target has removed.
+func (s *comparison) readTarget(ctx context.Context, m *pairing, end route.Offset) error {
+	c, last, log, next := &s.Checkpoint, s.Ending.Last, s.target, m.target
+	reach := func(offset, after route.Offset) {
+		m.removed, next = m.removed+int64(max(0, offset-next)), max(next, after)
+	}
+	log.Skipped = func(marker batch.Batch) { reach(marker.BaseOffset(), marker.NextOffset()) }
+	saved, readEnd := last.Digest != 0 && last.Offset >= next && last.Offset < end, end
+	if saved {
+		readEnd = last.Offset
+	}
+	err := log.Each(ctx, next, readEnd, func(b batch.Batch) (bool, error) {
+		return true, batch.Each(b, func(r *batch.Record) error {
+			if r.Offset < next || r.Offset >= readEnd {
+				return nil
+			}
+			// Before the checkpoint, copies can also have an earlier producer ID.
+			if reach(r.Offset, r.Offset+1); m.before || mayBeCopy(c, b) {
+				m.offer(targetRecord(b, r), b.ProducerID() == c.ProducerID)
+			}
+			return nil
+		})
+	})
+	if saved {
+		reach(last.Offset, last.Offset+1)
+		m.offer(last, true)
+	}
+	reach(min(end, max(next, log.End)), end)
+	return err
+}
+
+// offer pairs a target record with the next equal source record. Records in between that only one log has must fit into
+// the offsets that the other log has removed. Otherwise a record that a producer sent again after the source had lost
+// it would prove the records before it.
+func (m *pairing) offer(copied recordID, own bool) {
+	equal := func(i int) bool {
+		return m.records[i].Digest == copied.Digest && (copied.Timestamp < 0 || m.records[i].Timestamp == copied.Timestamp)
+	}
+	i := m.paired
+	if i == len(m.records) || !equal(i) {
+		if m.byDigest == nil {
+			m.byDigest = map[uint64][]int{}
+			for n := range m.records {
+				m.byDigest[m.records[n].Digest] = append(m.byDigest[m.records[n].Digest], n)
+			}
+		}
+		same := m.byDigest[copied.Digest]
+		split, _ := slices.BinarySearch(same, m.paired)
+		reachable, _ := slices.BinarySearch(same, m.paired+int(m.removed)+1)
+		n := slices.IndexFunc(same[split:reachable], equal)
+		if n < 0 {
+			if duplicate := split > 0 && equal(same[split-1]); own && !duplicate && !m.loose {
+				m.unpaired++
+			}
+			return
+		}
+		i = same[split+n]
+	}
+	original := m.records[i].Offset
+	if m.stuck = m.stuck || int64(original-m.source) < m.unpaired+int64(i-m.paired); m.stuck {
+		return
+	}
+	// Compaction may have removed pairs from both logs, but no consumer can read them, so the map may omit them.
+	if n := len(m.runs) - 1; n >= 0 && original == m.source && copied.Offset == m.target {
+		m.runs[n].records++
+	} else {
+		m.runs = append(m.runs, pairedRun{original, copied.Offset, 1})
+	}
+	m.source, m.target, m.paired, m.unpaired, m.removed, m.loose = original+1, copied.Offset+1, i+1, 0, 0, false
+}
+
+// reverseSeed returns the first checkpoint of the opposite direction, for the target partition. targetStart is the log
+// start offset of that partition, and sourceEnd is the log end offset of the old source. The caller sets the producer ID.
+func (b *boundary) reverseSeed(target route.Partition, targetStart, sourceEnd route.Offset) offsets.Checkpoint {
+	c := &b.Checkpoint
+	built := c.ReversedMap(c.SourceOffset, c.TargetOffset)
+	seed := offsets.Checkpoint{
+		Partition: target, SourceOffset: max(c.TargetOffset, targetStart), TargetOffset: sourceEnd, ProducerID: -1, LeaderEpoch: -1,
+		SourceTopicID: c.TargetTopicID, TargetTopicID: c.SourceTopicID, Fingerprint: offsets.SeedFingerprint, Clean: true,
+	}
+	built.Add(seed.SourceOffset, seed.TargetOffset, 0) // the stranded tail has no mirrored record
+	return seed.WithMap(&built)
+}
+
+// undoSeed returns the checkpoint at which the same direction resumes. targetEnd is the log end offset of the target
+// partition. The caller sets a new producer ID, because the old one may be fenced.
+func (b *boundary) undoSeed(targetEnd route.Offset) offsets.Checkpoint {
+	seed, built := b.Checkpoint, b.Checkpoint.MapBuilder()
+	built.Add(seed.SourceOffset, targetEnd, 0)
+	seed.TargetOffset, seed.ProducerID, seed.ProducerEpoch, seed.Fingerprint = targetEnd, -1, 0, offsets.SeedFingerprint
+	seed.Sealed, seed.Opened, seed.Clean = false, false, true
+	if n := b.Checkpoint.TargetPartition(); n != seed.Partition.Partition {
+		seed.Fingerprint += offsets.TargetMark + strconv.Itoa(int(n))
+	}
+	return seed.WithMap(&built)
+}

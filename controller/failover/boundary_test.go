@@ -1,0 +1,235 @@
+package failover
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+var noProducer = batch.Producer{ID: -1, Epoch: -1, Sequence: -1}
+
+// numbers returns the offset of each record of a partition, by the record's number.
+func (l *testLogs) numbers(p route.Partition) map[int]route.Offset {
+	log, err := l.open(l.t.Context(), p, true)
+	require.NoError(l.t, err)
+	found := map[int]route.Offset{}
+	_, err = (&logscan.Source{Log: log}).EachRecord(l.t.Context(), log.Start, log.End, func(r *batch.Record) bool {
+		n, _ := strconv.Atoi(string(r.Value))
+		found[n] = r.Offset
+		return true
+	})
+	require.NoError(l.t, err)
+	return found
+}
+
+func filtered(number int) bool { return number%7 == 0 }
+
+func testFilter(string) func(*batch.Record) (batch.Verdict, error) {
+	return func(r *batch.Record) (batch.Verdict, error) {
+		if n, _ := strconv.Atoi(string(r.Value)); filtered(n) {
+			return batch.Drop, nil
+		}
+		return batch.Keep, nil
+	}
+}
+
+// outage is the generated history of one partition. The source is written in its final state, so a record that the
+// source has lost exists only on the target, under the same leader epoch as after a restored disk.
+type outage struct {
+	cutPartition
+
+	random     *rand.Rand
+	written    int
+	mirrored   map[int]bool
+	lost       map[int]bool
+	compactsTo int // the target's applications use keys below this one; 0 if they use unique keys
+	intact     bool
+}
+
+func (o *outage) record(keys int) testRecord {
+	if o.written++; keys == 0 {
+		return testRecord{1000 + o.written, o.written}
+	}
+	return testRecord{o.random.IntN(keys), o.written}
+}
+
+func newOutage(seed int, source, target *testLogs) *outage {
+	t, p, random := source.t, numbered(seed), rand.New(rand.NewPCG(uint64(seed), 1))
+	o := &outage{random: random, mirrored: map[int]bool{}, lost: map[int]bool{}, cutPartition: cutPartition{Target: p}}
+	keys := []int{0, 0, 5, 30}[random.IntN(4)]
+	committed := 1 + random.IntN(20)
+	copied := committed + random.IntN(2)*random.IntN(20)
+	kept := []int{copied, copied, random.IntN(copied)}[random.IntN(3)]
+	producer := batch.Producer{ID: int64(seed)}
+	if random.IntN(4) == 0 {
+		producer = noProducer
+	}
+	o.intact, o.compactsTo = keys == 0, keys*random.IntN(2)
+	c := offsets.Checkpoint{Partition: p, ProducerID: producer.ID, Opened: true, Sealed: true}
+	var built offsets.MapBuilder
+	var targetEnd route.Offset
+	for i := range copied {
+		if r := o.record(keys); random.IntN(8) == 0 {
+			if i < kept {
+				require.NoError(t, source.fillWithMarkers(t.Context(), p, route.Offset(i+1)))
+			}
+		} else {
+			if o.lost[r.number] = i >= kept; i < kept {
+				require.NoError(t, source.send(p, noProducer, r))
+			}
+			if !filtered(r.number) {
+				require.NoError(t, target.send(p, producer, r))
+				if o.mirrored[r.number] = true; producer.ID >= 0 {
+					producer.Sequence++
+				}
+				if targetEnd++; i < committed {
+					built.Add(route.Offset(i), targetEnd-1, 1)
+					c.Sequence, c.TargetOffset = c.Sequence+1, targetEnd
+				}
+			}
+		}
+		if i >= committed && random.IntN(10) == 0 { // an application has moved early
+			require.NoError(t, target.send(p, batch.Producer{ID: int64(1000*seed + 1000 + i)}, o.record(0)))
+			targetEnd++
+		}
+	}
+	c.SourceOffset = route.Offset(committed)
+	built.Add(c.SourceOffset, c.TargetOffset, 0)
+	o.Checkpoint = c.WithMap(&built)
+	for range random.IntN(2) * random.IntN(40) {
+		require.NoError(t, source.send(p, noProducer, o.record(keys)))
+	}
+	return o
+}
+
+func TestBoundaryNeverOmitsARecord(t *testing.T) {
+	t.Parallel()
+	const seeds = 150
+	source, target := embeddedLogs(t, seeds), embeddedLogs(t, seeds)
+	source.Records = testFilter
+	var outages []*outage
+	var parts []cutPartition
+	for seed := range seeds {
+		outages = append(outages, newOutage(seed, source, target))
+		parts = append(parts, outages[seed].cutPartition)
+	}
+	endings, failed := findEndings(t.Context(), target.Cluster, parts)
+	require.Empty(t, failed)
+	for seed, o := range outages {
+		p := numbered(seed)
+		parts[seed].Ending = endings[p]
+		for range o.random.IntN(20) {
+			require.NoError(t, target.send(p, noProducer, o.record(o.compactsTo)))
+		}
+		if l := []*testLogs{source, target}[o.random.IntN(2)]; o.random.IntN(5) == 0 {
+			o.intact = false
+			require.NoError(t, l.fake.DeleteRecords("t", p.Partition, o.random.Int64N(int64(l.end(p))+1)))
+		}
+	}
+	source.fake.Compact()
+	target.fake.Compact()
+	boundaries, failed := findBoundaries(t.Context(), source.Cluster, target.Cluster, parts)
+	require.Empty(t, failed)
+	inexact := 0
+	for seed, o := range outages {
+		p := numbered(seed)
+		b, onSource, onTarget := boundaries[p], source.numbers(p), target.numbers(p)
+		c, about := b.Checkpoint, []any{"seed %d: %+v, %+v\n%v\n%v", seed, b, endings[p], onSource, onTarget}
+		if b.Inexact {
+			inexact++
+		}
+		require.False(t, b.Inexact && o.intact && c.Idempotent(), about...)
+		for n, offset := range onSource {
+			if stranded := offset >= c.SourceOffset; !filtered(n) && (!b.Inexact || !stranded) {
+				require.Equal(t, !o.mirrored[n], stranded, about...)
+			}
+			if copied, found := onTarget[n]; found && offset < c.SourceOffset {
+				require.LessOrEqual(t, c.Translate(offset).Offset, copied, about...)
+				require.True(t, !o.intact || c.Translate(offset+1).Offset > copied, about...)
+			}
+		}
+		for n, offset := range onTarget {
+			foreign := slices.ContainsFunc(endings[p].Foreign, func(r offsetRange) bool { return r.From <= offset && offset < r.To })
+			if _, found := onSource[n]; found && !b.Inexact {
+				require.Less(t, offset, c.TargetOffset, about...)
+			} else if !o.mirrored[n] && !foreign || o.lost[n] && o.intact {
+				require.GreaterOrEqual(t, offset, c.TargetOffset, about...)
+			}
+		}
+		require.NoError(t, b.undoSeed(target.end(p)).Validate())
+		reverse := b.reverseSeed(p, 0, source.end(p))
+		require.Equal(t, source.end(p), reverse.Translate(c.TargetOffset).Offset, about...)
+	}
+	require.Less(t, inexact, seeds/5)
+}
+
+// mirroredLogs returns two clusters that have the same 10 records, and their checkpoint.
+func mirroredLogs(t *testing.T) (source, target *testLogs, parts []cutPartition) {
+	t.Helper()
+	source, target = embeddedLogs(t, 1), embeddedLogs(t, 1)
+	for i := range 10 {
+		require.NoError(t, source.send(numbered(0), noProducer, testRecord{i, i}))
+		require.NoError(t, target.send(numbered(0), batch.Producer{ID: 7, Sequence: int32(i)}, testRecord{i, i}))
+	}
+	c := offsets.Checkpoint{Partition: numbered(0), SourceOffset: 10, TargetOffset: 10, Sequence: 10, ProducerID: 7, Opened: true}
+	parts = []cutPartition{{Checkpoint: c, Target: numbered(0)}}
+	endings, failed := findEndings(t.Context(), target.Cluster, parts)
+	require.Empty(t, failed)
+	parts[0].Ending = endings[numbered(0)]
+	return source, target, parts
+}
+
+func TestCleanBoundaryCostsOneFetch(t *testing.T) {
+	t.Parallel()
+	source, target, parts := mirroredLogs(t)
+	fetches := kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Observe: true, Count: -1}
+	fromSource, fromTarget := source.fake.Fault(fetches), target.fake.Fault(fetches)
+	found, failed := findBoundaries(t.Context(), source.Cluster, target.Cluster, parts)
+	require.Empty(t, failed)
+	require.True(t, found[numbered(0)].Checkpoint.Identical())
+	require.EqualValues(t, 10, found[numbered(0)].Checkpoint.SourceOffset)
+	require.Equal(t, []int{1, 0}, []int{fromSource.Hits(), fromTarget.Hits()})
+}
+
+func TestLeaderEpochOverridesEqualRecords(t *testing.T) {
+	t.Parallel()
+	source, target, parts := mirroredLogs(t)
+	source.fake.ControlKey(int16(kmsg.OffsetForLeaderEpoch), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		return &kmsg.OffsetForLeaderEpochResponse{Version: req.GetVersion(), Topics: []kmsg.OffsetForLeaderEpochResponseTopic{{
+			Topic: "t", Partitions: []kmsg.OffsetForLeaderEpochResponseTopicPartition{{EndOffset: 6}},
+		}}}, nil, true
+	})
+	found, failed := findBoundaries(t.Context(), source.Cluster, target.Cluster, parts)
+	require.Empty(t, failed)
+	c := found[numbered(0)].Checkpoint
+	require.Equal(t, []route.Offset{6, 6}, []route.Offset{c.SourceOffset, c.TargetOffset})
+
+	parts[0].Checkpoint.SourceTopicID = route.TopicID{1}
+	_, failed = findBoundaries(t.Context(), source.Cluster, target.Cluster, parts)
+	require.ErrorIs(t, failed[numbered(0)], errSourceReplaced)
+}
+
+func TestExportCountsEveryRemovedRecord(t *testing.T) {
+	t.Parallel()
+	l, p := embeddedLogs(t, 1), numbered(0)
+	for i, key := range []int{0, 1, 2, 2, 3} {
+		require.NoError(t, l.send(p, noProducer, testRecord{key, i}))
+	}
+	require.NoError(t, l.fillWithMarkers(t.Context(), p, 6))
+	require.NoError(t, l.fake.DeleteRecords("t", 0, 1))
+	l.fake.Compact()
+	page, err := l.read(t.Context(), p, route.TopicID{}, 0, 8)
+	require.NoError(t, err)
+	require.Len(t, page.Records, 3)
+	require.EqualValues(t, 4, page.Deleted, "one deleted, one compacted and two truncated records")
+}
