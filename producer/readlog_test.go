@@ -73,6 +73,22 @@ func TestLogScanFindsLastOwnRecord(t *testing.T) {
 	}
 }
 
+// A worker that wakes up after the broker has expired its producer state must still find the fence of a cutover.
+func TestLogScanFindsAFenceMarker(t *testing.T) {
+	t.Parallel()
+	const attributesAt, control = 22, 0x30
+	marker := logged(11, -1, 0, []int32{0}, "")
+	marker.Patch(batch.Producer{ID: 7, Epoch: 1, Sequence: -1})
+	marker[attributesAt] = control
+	r := &logReader{state: &scanState{key: scanKey{Query: offsets.Query{ProducerID: 7}}}}
+	_, err := r.scan(append(logged(10, 0, 0, []int32{0}, "a"), marker...), 0)
+	require.NoError(t, err)
+	result := offsets.QueryResult{FromLogOnly: true, First: -1}
+	r.state.fill(&result)
+	require.True(t, result.Known)
+	require.EqualValues(t, 1, result.Epoch)
+}
+
 // dueQueries creates lanes whose producer state queries are due. Each lane has a target log with the given number of
 // batches.
 func (r *rig) dueQueries(queryKind offsets.QueryKind, parts []int32, batches int) (lanes []*fakeLane, queries []query) {

@@ -354,13 +354,16 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (b boundary
 	case !unproven && len(m.runs) == 0:
 		m.source, m.target = limit, translate(limit)
 	}
-	if doubtful {
-		return s.at(m.source, m.target, c.MapBuilder(), reasonRemoved, true), true, nil
+	reason := reasonLost
+	switch {
+	case s.Ending.End < c.TargetOffset:
+		reason = "the target has lost mirrored records"
+	case doubtful:
+		reason = reasonRemoved
+	case unproven && len(m.runs) == 0: // a changed transform has the same effect as the loss of all records
+		reason, doubtful = "no source record equals its copy on the target", true
 	}
-	if s.Ending.End < c.TargetOffset {
-		return s.at(m.source, m.target, c.MapBuilder(), "the target has lost mirrored records", false), true, nil
-	}
-	return s.at(m.source, m.target, c.MapBuilder(), reasonLost, false), true, nil
+	return s.at(m.source, m.target, c.MapBuilder(), reason, doubtful), true, nil
 }
 
 // at returns the boundary at a pair of offsets. No mirrored record may lie between the end of the map and the pair.

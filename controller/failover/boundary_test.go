@@ -148,7 +148,7 @@ func TestBoundaryNeverOmitsARecord(t *testing.T) {
 		if b.Inexact {
 			inexact++
 		}
-		require.False(t, b.Inexact && o.intact && c.Idempotent(), about...)
+		require.False(t, b.Inexact && o.intact && c.Idempotent() && c.SourceOffset > 0, about...)
 		for n, offset := range onSource {
 			if stranded := offset >= c.SourceOffset; !filtered(n) && (!b.Inexact || !stranded) {
 				require.Equal(t, !o.mirrored[n], stranded, about...)
@@ -170,7 +170,7 @@ func TestBoundaryNeverOmitsARecord(t *testing.T) {
 		reverse := b.reverseSeed(p, 0, source.end(p))
 		require.Equal(t, source.end(p), reverse.Translate(c.TargetOffset).Offset, about...)
 	}
-	require.Less(t, inexact, seeds/5)
+	require.Less(t, inexact, seeds/4)
 }
 
 // mirroredLogs returns two clusters that have the same 10 records, and their checkpoint.

@@ -114,7 +114,9 @@ func (c *Controller) newInventory() *inventory.Job {
 	if c.configs != nil {
 		deps.ACLsCreatedAtFailover = c.configs.Withheld
 	}
-	return inventory.New(inventory.Config{Groups: c.file.Route.Sync.Groups.Selection(), Configs: c.file.Route.Sync.Configs}, deps)
+	return inventory.New(inventory.Config{
+		Groups: c.file.Route.Sync.Groups.Selection(), Configs: c.file.Route.Sync.Configs, AtLeastOnce: c.file.AtLeastOnce(),
+	}, deps)
 }
 
 // observeInventory returns status.Facts.Inventory.

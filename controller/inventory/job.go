@@ -33,8 +33,9 @@ const (
 
 // Config holds the settings of the route that decide what is covered.
 type Config struct {
-	Groups  selection.Groups
-	Configs topicconfig.Policy
+	Groups      selection.Groups
+	Configs     topicconfig.Policy
+	AtLeastOnce bool
 }
 
 // Deps are the dependencies of a Job. The caller closes them.

@@ -9,8 +9,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
@@ -92,6 +94,18 @@ func TestRunRetriesSoonAndAnOutageKeepsTheItems(t *testing.T) {
 	require.Error(t, j.Refresh(t.Context()))
 	require.WithinRange(t, j.ReadAt(), time.Now().Add(-validity), time.Now())
 	await(t, j, false, unselected)
+}
+
+func TestDeniedMarkersAreAnItem(t *testing.T) {
+	t.Parallel()
+	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+	require.NoError(t, err)
+	t.Cleanup(fake.Close)
+	j := newJob(t, fake.ListenAddrs(), fake.ListenAddrs(), "orders")
+	denial := fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.WriteTxnMarkers}, Err: kerr.ClusterAuthorizationFailed, Count: -1})
+	await(t, j, true, item(status.FenceUnavailable, partFence))
+	denial.Remove()
+	await(t, j, true)
 }
 
 func TestActiveGroupsWithoutACommitAreItems(t *testing.T) {

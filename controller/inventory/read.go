@@ -28,6 +28,7 @@ const (
 	partACLs    = "acls"
 	partUsers   = "users"
 	partQuotas  = "quotas"
+	partFence   = "fence"
 )
 
 var errTopicsUnknown = errors.New("the topics of the source have not been listed yet")
@@ -43,6 +44,7 @@ type facts struct {
 	// principal and clientID identify the mirror on the source. The target needs other ACLs and quotas for the mirror.
 	principal, clientID string
 	unread              map[string]error // by part
+	noFence             string           // why a cutover cannot fence a worker; empty if it can
 }
 
 type group struct {
@@ -74,7 +76,8 @@ func read(ctx context.Context, cfg Config, deps Deps, topics []metasync.Topic) (
 		principal: deps.Source.Config.Identity().Principal, clientID: deps.Source.Config.EffectiveClientID(),
 	}}
 	readGroups := func(ctx context.Context) { r.readGroups(ctx, cfg.Groups) }
-	for _, part := range []func(context.Context){readGroups, r.readConfigs, r.readACLs, r.readUsers} {
+	readFence := func(ctx context.Context) { r.readFence(ctx, cfg.AtLeastOnce) }
+	for _, part := range []func(context.Context){readGroups, readFence, r.readConfigs, r.readACLs, r.readUsers} {
 		if len(topics) > 0 && r.err == nil {
 			part(ctx)
 		}
@@ -238,4 +241,14 @@ func namesOf(topics []metasync.Topic, name func(metasync.Topic) string) []string
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+func (r *reader) readFence(ctx context.Context, atLeastOnce bool) {
+	if atLeastOnce {
+		r.noFence = "the target cannot reject the records of at-least-once delivery"
+	} else if err := r.Target.Control.CheckMarkers(ctx); wire.MarkersRefused(err) {
+		r.noFence = err.Error()
+	} else {
+		r.recordError(partFence, err)
+	}
 }

@@ -23,6 +23,9 @@ func uncoveredItems(cfg Config, f *facts) []status.Condition {
 	isClient := f.mayUseMirroredTopics(acls)
 	found := slices.Concat(f.uncoveredGroups(cfg.Groups), f.uncoveredConfigs(cfg.Configs),
 		f.uncoveredACLs(acls, isClient), f.deniedOnTarget(acls, isClient), f.uncoveredUsers(isClient))
+	if f.noFence != "" {
+		found = append(found, status.FenceUnavailable.Of(status.ScopeResource, partFence, f.noFence))
+	}
 	for part, err := range f.unread {
 		found = append(found, status.InventoryIncomplete.Of(status.ScopeResource, part, err.Error()))
 	}

@@ -877,6 +877,17 @@
     Mirror these topics too, or add the groups to `route.readiness.ignore`.
   failover: ready with limits
   ignorable: true
+- code: fence_unavailable
+  severity: info
+  summary: a cutover cannot fence a frozen worker
+  remedy: >-
+    Grant the mirror `ClusterAction` on the target cluster; newer brokers also accept `Alter`. Otherwise stop the workers
+    that a cutover names before applications write to the target, and add the condition to `route.readiness.ignore`.
+  details: >-
+    A worker that is frozen or cut off during a cutover can later append old records to a promoted topic. The cutover
+    prevents that with an abort marker (WriteTxnMarkers). A marker has no effect with at-least-once delivery.
+  failover: ready with limits
+  ignorable: true
 - code: config_differs
   severity: info
   summary: topic configs differ

@@ -146,6 +146,7 @@ const (
 	GroupNotSynced        Code = "group_not_synced"
 	GroupRepeatsRecords   Code = "group_repeats_records"
 	OffsetsDiffer         Code = "offsets_differ"
+	FenceUnavailable      Code = "fence_unavailable"
 	ConfigDiffers         Code = "config_differs"
 	GroupReadsOtherTopics Code = "group_reads_other_topics"
 	AccessNotRestricted   Code = "access_not_restricted"

@@ -1,0 +1,58 @@
+package recovery
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/storetest"
+)
+
+// Regression test: after the state of a promoted topic was lost, the stranded tail followed the applications' records.
+func TestStartAtTargetHaltsAfterAPromotion(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct{ marker, application, twoWay, halts bool }{
+		"only mirrored records": {},
+		"application":           {application: true, halts: true},
+		"fence marker":          {marker: true, halts: true},
+		"two-way route":         {application: true, twoWay: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f, p := newFixture(t), route.Partition{Topic: "t"}
+			id, _, err := f.produce(3).ProducerID(t.Context())
+			require.NoError(t, err)
+			if row.marker {
+				require.Empty(t, f.deps.Target.WriteMarkers(t.Context(), 0, []wire.Marker{{Partition: p, ProducerID: id, ProducerEpoch: wire.FenceEpoch}}))
+			}
+			if row.application {
+				require.NoError(t, f.produce(0).ProduceSync(t.Context(), kgo.StringRecord("new")).FirstErr())
+			}
+			empty, err := storetest.OpenDir(t.TempDir())
+			require.NoError(t, err)
+			t.Cleanup(func() { f.Wait(); require.NoError(t, empty.Close()) })
+			f.cfg.StartAtTarget, f.cfg.DropLoops = true, row.twoWay
+			f.deps.Store, f.deps.MarkedProducers = empty, func(string) []int64 { return []int64{id} }
+
+			parts := []*Partition{{Source: p}}
+			var result Result
+			require.Eventually(t, func() bool {
+				result, err = f.Resolve(t.Context(), f.pair, parts)
+				return len(result.Failures) == 0 || !errors.Is(result.Failures[0].Err, errSearching)
+			}, time.Minute, time.Millisecond)
+			require.NoError(t, err)
+			if row.halts {
+				require.Empty(t, result.Checkpoints)
+				require.True(t, status.IsHalt(result.Failures[0].Err))
+			} else {
+				require.EqualValues(t, 3, result.Checkpoints[p].SourceOffset)
+			}
+		})
+	}
+}

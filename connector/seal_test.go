@@ -1,0 +1,77 @@
+package connector_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/embedded"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/storetest"
+)
+
+// The worker is never told that it has lost the partition, like a worker that was frozen during a failover.
+func TestFencedWorkerWritesNothingAndResumesFromASeed(t *testing.T) {
+	t.Parallel()
+	kc, err := embedded.NewCluster(t.Context(), kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+	require.NoError(t, err)
+	t.Cleanup(kc.Close)
+	cl, err := kgo.NewClient(kgo.SeedBrokers(kc.ListenAddrs()...), kgo.DefaultProduceTopic("orders"))
+	require.NoError(t, err)
+	t.Cleanup(cl.Close)
+	store, err := storetest.OpenDir(t.TempDir())
+	require.NoError(t, err)
+	p, target := route.Partition{Topic: "orders"}, route.Partition{Topic: "orders-copy"}
+	load := func() offsets.Checkpoint {
+		stored, err := store.Load(t.Context(), []route.Partition{p})
+		require.NoError(t, err)
+		return stored[p]
+	}
+	produce(t, cl, kgo.StringRecord("mirrored"))
+	c, _ := startOn(t, kc.ListenAddrs(), kc.ListenAddrs(), store, func(cfg *connector.Config) {
+		cfg.Spill.Dir, cfg.Spill.MaxBytes = t.TempDir(), 1<<30
+	})
+	c.Add(p)
+	caughtUp(t, c, "orders")
+	require.NoError(t, c.Offline(t.Context(), p))
+	require.Empty(t, load().Owners.List(), "a clean stop needs no fence")
+
+	c.Add(p)
+	caughtUp(t, c, "orders")
+	var sealed offsets.Checkpoint
+	require.Eventually(t, func() bool {
+		running := load()
+		sealed = running.Seal()
+		return store.Begin(t.Context(), &running, sealed) == nil
+	}, time.Minute, time.Millisecond)
+	require.Len(t, sealed.Owners.List(), 1)
+	client, err := wire.NewClient(cluster.Config{Name: "c", Bootstrap: kc.ListenAddrs()}, hclog.NewNullLogger())
+	require.NoError(t, err)
+	t.Cleanup(client.Close)
+	require.Empty(t, client.WriteMarkers(t.Context(), 0, []wire.Marker{{Partition: target, ProducerID: sealed.ProducerID, ProducerEpoch: wire.FenceEpoch}}))
+
+	produce(t, cl, kgo.StringRecord("stranded"))
+	require.Eventually(t, func() bool {
+		s := c.Partitions()[0]
+		return s.LastError == offsets.ErrSealed.Error() && status.Has(s.Conditions, status.PartitionNotStarted)
+	}, time.Minute, 5*time.Millisecond)
+	require.EqualValues(t, 2, kc.PartitionInfo(target.Topic, 0).HighWatermark, "one record and the marker")
+	require.True(t, sealed.Equal(load()))
+
+	seed := sealed
+	seed.Sealed, seed.Clean, seed.Opened, seed.Sequence, seed.TargetOffset, seed.Fingerprint = false, true, false, 0, 2, offsets.SeedFingerprint
+	seed.ProducerID, _, err = client.InitProducerID(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, store.Begin(t.Context(), &sealed, seed))
+	caughtUp(t, c, "orders")
+	require.EqualValues(t, 3, kc.PartitionInfo(target.Topic, 0).HighWatermark)
+}
