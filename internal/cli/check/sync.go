@@ -114,6 +114,13 @@ func (p *checker) checkInventoryACLs(ctx context.Context, source, target *cluste
 		if operations.Denies(kmsg.ACLOperationDescribeConfigs) {
 			denied(c, cluster.ACLOnCluster("DescribeConfigs"))
 		}
+		if c == target && !p.file.AtLeastOnce() && operations.Denies(kmsg.ACLOperationClusterAction) && operations.Denies(kmsg.ACLOperationAlter) {
+			p.add(result{
+				Warning, targetACLKey, "no ClusterAction",
+				p.denial(c.role, cluster.ACLOnCluster("ClusterAction")) + ": records are mirrored, but a cutover cannot fence a frozen worker",
+				"grant this ACL, or add fence_unavailable to route.readiness.ignore",
+			})
+		}
 	}
 	// No group has this name, so only an ACL for all groups allows the request.
 	if _, err := source.Groups.Groups(ctx, "(any group)"); cluster.Classify(err) == cluster.Authorization {
