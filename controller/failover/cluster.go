@@ -10,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -122,18 +121,18 @@ func (c *Cluster) skip(ctx context.Context, p route.Partition, from route.Offset
 
 // tail returns the range from the first to the last record that a consumer can read between two offsets. The range is
 // empty if there are only transaction markers and aborted records.
-func (c *Cluster) tail(ctx context.Context, p route.Partition, from, to route.Offset) (groupsync.Tail, error) {
+func (c *Cluster) tail(ctx context.Context, p route.Partition, from, to route.Offset) (tailRange, error) {
 	log, err := c.open(ctx, p, c.ReadCommitted)
 	if err != nil || log.End < to { // an open transaction may still commit
-		return groupsync.Tail{From: from, To: to}, err
+		return tailRange{From: from, To: to}, err
 	}
 	source := logscan.Source{Log: log}
 	first, _, err := source.First(ctx, max(from, log.Start), to)
 	if err != nil || first < 0 {
-		return groupsync.Tail{}, err
+		return tailRange{}, err
 	}
 	last, err := source.Back(ctx, to, 1)
-	return groupsync.Tail{From: first, To: last.First + 1}, err
+	return tailRange{From: first, To: last.First + 1}, err
 }
 
 // The size of a page of the stranded tail, after which no further batch is added.

@@ -11,7 +11,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -271,7 +270,7 @@ func (r *run) findTails(ctx context.Context, parts []Partition) (map[string]row,
 	for _, one := range parts {
 		key := keyReturned + one.TargetTopic
 		if rows[key].Returned == nil {
-			rows[key] = row{Returned: &returned{Tails: map[int32]groupsync.Tail{}, Starts: map[int32]route.Offset{}}}
+			rows[key] = row{Returned: &returned{Tails: map[int32]tailRange{}, Starts: map[int32]route.Offset{}}}
 		}
 		rows[key].Returned.Starts[one.Partition] = one.SourceEnd
 		if one.Missing <= 0 {

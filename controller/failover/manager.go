@@ -254,12 +254,15 @@ func (m *Manager) GroupRules(ctx context.Context) (groupsync.Cutovers, error) {
 		return groupsync.Cutovers{}, err
 	}
 	s := t.state.Load()
-	rules := groupsync.Cutovers{Retired: t.retired(s), Promoted: map[string]bool{}, FailedBack: map[string]map[int32]groupsync.Tail{}}
+	rules := groupsync.Cutovers{Ended: t.retired(s), Promoted: map[string]bool{}, FailedBack: map[string]bool{}, Gaps: map[string][]offsets.Gap{}}
 	for name := range s.promoted {
 		rules.Promoted[name] = true
 	}
 	for name, r := range s.returned {
-		rules.FailedBack[name] = r.Tails
+		rules.FailedBack[name] = true
+		for n, tail := range r.Tails {
+			rules.Gaps[name] = append(rules.Gaps[name], offsets.Gap{Kind: offsets.GapStranded, OnTarget: true, Partition: n, From: tail.From, To: tail.To})
+		}
 	}
 	return rules, nil
 }

@@ -14,7 +14,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -117,9 +116,15 @@ func (c *cutover) measure(log wire.LogOffsets) {
 	}
 }
 
+// tailRange is a range of offsets, without To, whose records were never mirrored.
+type tailRange struct {
+	From route.Offset `json:"from"`
+	To   route.Offset `json:"to"`
+}
+
 // returned marks a topic that this route mirrors because of a failback.
 type returned struct {
-	Tails map[int32]groupsync.Tail `json:"tails"` // the stranded tails on this route's target
+	Tails map[int32]tailRange `json:"tails"` // the stranded tails on this route's target
 	// Starts holds the target offsets at which this route began to write, by partition.
 	Starts map[int32]route.Offset `json:"starts,omitempty"`
 }

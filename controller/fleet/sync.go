@@ -42,7 +42,7 @@ type mirroredRoute struct {
 }
 
 // Topics implements groupsync.Mirror.
-func (m mirroredRoute) Topics(names []string) map[string]groupsync.Topic {
+func (m mirroredRoute) Topics(names []string, promoted map[string]bool) map[string]groupsync.Topic {
 	term, err := m.controller.Term()
 	if err != nil {
 		return nil
@@ -53,7 +53,7 @@ func (m mirroredRoute) Topics(names []string) map[string]groupsync.Topic {
 	for _, name := range names {
 		// Until the source has responded, the assignment may lack topics whose checkpoints are still valid.
 		assigned, mirrored := state.Topics[name]
-		if !mirrored && (discovered || state.Excluded[name]) {
+		if !mirrored && !promoted[name] && (discovered || state.Excluded[name]) {
 			continue
 		}
 		topic := groupsync.Topic{
@@ -70,6 +70,12 @@ func (m mirroredRoute) Topics(names []string) map[string]groupsync.Topic {
 		topics[name] = topic
 	}
 	return topics
+}
+
+// Started implements groupsync.Mirror.
+func (m mirroredRoute) Started(ctx context.Context) []route.Partition {
+	stored, _ := m.controller.deps.Store.Inventory(ctx) // Load reports a store that cannot be read
+	return stored.Partitions
 }
 
 // CommitCheckpoints implements groupsync.Mirror.
@@ -111,6 +117,7 @@ func (c *Controller) newInventory() *inventory.Job {
 		return c.syncedTopics(), discovered
 	}
 	deps.TopicsGrew = func() { c.DiscoverSoon() } // a method value would bind the embedded controller, which is still nil
+	deps.Ignored = func() []status.Ignore { return *c.ignored.Load() }
 	if c.configs != nil {
 		deps.ACLsCreatedAtFailover = c.configs.Withheld
 	}

@@ -1,12 +1,14 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/control"
@@ -22,15 +24,40 @@ func (c *Controller) Translate(ctx context.Context, p route.Partition, offset ro
 		return api.Translation{}, err
 	}
 	undiscovered, missing := c.undiscovered(), state.CheckPartition(p)
-	if missing != nil && undiscovered == nil {
+	if missing != nil && undiscovered == nil && !c.promoted(ctx)[p.Topic] {
 		return api.Translation{}, missing
 	}
 	// Until the source has responded, the assignment may lack topics that have checkpoints.
 	one, err := translateAt(ctx, workers, chooseWorker(state, workers, p), p, offset)
 	if missing != nil && errors.Is(err, control.ErrNotFound) {
-		return one, undiscovered
+		return one, cmp.Or(undiscovered, missing)
 	}
 	return one, err
+}
+
+// promoted returns the promoted topics, whose offsets any worker can translate with the final checkpoints.
+func (c *Controller) promoted(ctx context.Context) map[string]bool {
+	if c.cutovers == nil {
+		return nil
+	}
+	rules, _ := c.cutovers.GroupRules(ctx) // it fails only if the request or the term has ended
+	return rules.Promoted
+}
+
+// groupReadTimeout limits reading a group on the source, so that the request has time left for the last known offsets.
+const groupReadTimeout = 10 * time.Second
+
+// sourceOffsets returns the offsets of a group on the source. If the source cannot be read or no longer has the group, it
+// returns the last known offsets of group sync, and stale is true.
+func (c *Controller) sourceOffsets(ctx context.Context, group string) (committed groups.Offsets, stale bool, err error) {
+	reading, cancel := context.WithTimeout(ctx, groupReadTimeout)
+	defer cancel()
+	if committed, err = c.deps.Source.Groups.GroupOffsets(reading, group); len(committed) == 0 && c.groups != nil {
+		if known, _ := c.groups.LastKnown(ctx, group); len(known) > 0 {
+			return known, true, nil
+		}
+	}
+	return committed, false, err
 }
 
 // undiscovered returns an error until the topics have been discovered. Without it, the error for an unknown topic would
@@ -52,7 +79,7 @@ func (c *Controller) TranslateGroup(ctx context.Context, group string) ([]api.Tr
 	if c.deps.Source == nil {
 		return nil, control.ErrNoSource
 	}
-	committed, err := c.deps.Source.Groups.GroupOffsets(ctx, group)
+	committed, stale, err := c.sourceOffsets(ctx, group)
 	if err != nil {
 		return nil, fmt.Errorf("read the committed offsets of group %s on the source (a single offset can be translated without the source): %w", group, err)
 	}
@@ -60,10 +87,17 @@ func (c *Controller) TranslateGroup(ctx context.Context, group string) ([]api.Tr
 	if err != nil {
 		return nil, err
 	}
-	if err := c.undiscovered(); err != nil && len(state.Topics) == 0 {
+	promoted := c.promoted(ctx)
+	if err := c.undiscovered(); err != nil && len(state.Topics)+len(promoted) == 0 {
 		return nil, err
 	}
-	return c.translateAll(ctx, state, workers, committed), nil
+	all := c.translateAll(ctx, state, workers, committed, promoted)
+	for i := range all {
+		if stale && all[i].Exact {
+			all[i].Exact, all[i].Reason = false, "the source offset is the last known one, and the group may have read further since then"
+		}
+	}
+	return all, nil
 }
 
 func (c *Controller) owners(ctx context.Context) (*coordination.State, map[string]workerClient, error) {
@@ -75,13 +109,13 @@ func (c *Controller) owners(ctx context.Context) (*coordination.State, map[strin
 	return term.State(), workers, err
 }
 
-// translateAll returns one result for each offset in a mirrored topic. If an offset cannot be translated, its result
-// contains the reason.
+// translateAll returns one result for each offset in a mirrored or promoted topic. If an offset cannot be translated,
+// its result contains the reason.
 func (c *Controller) translateAll(ctx context.Context, s *coordination.State, workers map[string]workerClient,
-	committed groups.Offsets,
+	committed groups.Offsets, promoted map[string]bool,
 ) []api.Translation {
 	parts := slices.DeleteFunc(slices.SortedFunc(maps.Keys(committed), route.Partition.Compare), func(p route.Partition) bool {
-		return errors.Is(s.CheckTopic(p.Topic), control.ErrNotFound)
+		return errors.Is(s.CheckTopic(p.Topic), control.ErrNotFound) && !promoted[p.Topic]
 	})
 	all := make([]api.Translation, len(parts))
 	fail := func(i int, err error) {
@@ -93,7 +127,7 @@ func (c *Controller) translateAll(ctx context.Context, s *coordination.State, wo
 	}
 	byWorker := map[string][]int{}
 	for i, p := range parts {
-		if err := s.CheckPartition(p); err != nil {
+		if err := s.CheckPartition(p); err != nil && !promoted[p.Topic] {
 			fail(i, err)
 			continue
 		}

@@ -47,7 +47,7 @@ func TestEveryPartitionOfAGroupIsTranslatedOrHasAReason(t *testing.T) {
 	}
 
 	state := &coordination.State{Topics: map[string]coordination.Topic{"orders": topic}}
-	all := (&Controller{workers: pool}).translateAll(t.Context(), state, clients, committed)
+	all := (&Controller{workers: pool}).translateAll(t.Context(), state, clients, committed, nil)
 	require.Len(t, all, 7)
 	for p, one := range all {
 		require.EqualValues(t, p, one.Partition)
@@ -55,4 +55,9 @@ func TestEveryPartitionOfAGroupIsTranslatedOrHasAReason(t *testing.T) {
 		require.Equal(t, !translated, one.TargetOffset < 0 && one.Reason != "", one)
 	}
 	require.EqualValues(t, 1, requests.Load())
+
+	one := groups.Offsets{{Topic: "orders", Partition: 1}: {Offset: 7}}
+	all = (&Controller{workers: pool}).translateAll(t.Context(), &coordination.State{}, clients, one, map[string]bool{"orders": true})
+	require.Len(t, all, 1)
+	require.EqualValues(t, 7, all[0].TargetOffset, "a promoted topic is not in the assignment")
 }

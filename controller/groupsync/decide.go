@@ -12,8 +12,9 @@ import (
 // situation is everything that the decision for one group and one target partition depends on.
 type situation struct {
 	// want holds the source offsets and their translation, which is inside the target's log.
-	want   marker
-	logEnd route.Offset // of the target partition
+	want       marker
+	logEnd     route.Offset // of the target partition
+	incomplete bool         // the target lacks records that the group has not read
 
 	current route.Offset // the group's offset on the target; route.NoOffset if it has none
 	written *marker      // the marker of current; nil if group sync did not commit it
@@ -33,6 +34,8 @@ type decision struct {
 
 // decide applies the rules of group sync.
 func decide(s *situation) decision {
+	keeps := s.keepsCurrent()
+	s.want.exact = s.want.exact && !s.incomplete
 	switch {
 	case s.force || s.current < 0:
 		return decision{result: s.want, commit: true}
@@ -44,13 +47,19 @@ func decide(s *situation) decision {
 	}
 	result := s.want
 	unchanged := slices.Equal(s.written.sources, s.want.sources) || len(s.written.sources) == 0
-	// A translation can get worse although the group has not moved back: the offset map is thinned over time, and a
-	// refined result is not in the map. The offset on the target is then still safe, and better.
-	if !result.exact && s.current >= result.offset && s.current <= s.logEnd && !rewound(s.written, &s.want) {
-		result.offset, result.exact = s.current, unchanged && s.written.exact
+	if keeps {
+		result.offset, result.exact = s.current, unchanged && s.written.exact && !s.incomplete
 	}
 	unchanged = unchanged && result.offset == s.current && result.exact == s.written.exact
 	return decision{result: result, commit: !unchanged || s.want.at.Sub(s.written.at) >= s.refresh}
+}
+
+// keepsCurrent reports whether the offset that group sync wrote earlier is still safe, and at least as good as the
+// translation. A translation can get worse although the group has not moved back: the offset map is thinned over time,
+// and a refined result is not in the map.
+func (s *situation) keepsCurrent() bool {
+	return !s.force && !s.want.exact && s.written != nil && s.current >= s.want.offset && s.current <= s.logEnd &&
+		sameRoute(s.written, &s.want) && !rewound(s.written, &s.want)
 }
 
 // decideAfterConsumer decides about an offset that a consumer, an operator or another tool has committed.

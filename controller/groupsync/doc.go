@@ -3,6 +3,9 @@
 //
 // It guarantees the following:
 //   - A committed offset never skips a mirrored record that the group has not read, and is inside the target's log.
+//   - An offset never passes a known gap on the target that the group has not read, unless the gap is accepted (gaps.go).
+//   - Each partition of a topic that a group reads has a row, which says how many offsets the group would skip or repeat
+//     on the target (effect.go).
 //   - A group with members on the target is not changed. The coordinator enforces this, so there is no race.
 //   - An offset that a consumer or an operator committed on the target is never moved backwards, unless it is forced.
 //   - A group that is ahead of the mirror is corrected when the mirror catches up. That needs neither the source nor

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -26,10 +27,12 @@ var errDown = errors.New("connection refused")
 
 // fakeCluster is a cluster whose topics have logs from offset 0 to 1000, unless a test changes them.
 type fakeCluster struct {
-	id      string
-	offsets map[string]groups.Offsets
-	listed  map[string]groups.Listed
-	topics  map[string]groups.Topic
+	id       string
+	offsets  map[string]groups.Offsets
+	listed   map[string]groups.Listed
+	topics   map[string]groups.Topic
+	assigned map[string][]string
+	hangs    bool // List waits until its context ends
 
 	err       error            // fails all requests
 	groupErrs map[string]error // fails the requests of a group, which is then not listed
@@ -69,7 +72,15 @@ func (c *fakeCluster) offset(group string) route.Offset {
 	return route.NoOffset
 }
 
-func (c *fakeCluster) List(context.Context) (groups.Listing, error) {
+func (c *fakeCluster) Assigned(context.Context, groups.Listing) (map[string][]string, error) {
+	return c.assigned, nil
+}
+
+func (c *fakeCluster) List(ctx context.Context) (groups.Listing, error) {
+	if c.hangs {
+		<-ctx.Done()
+		return groups.Listing{}, ctx.Err()
+	}
 	if c.err != nil {
 		return groups.Listing{}, c.err
 	}
@@ -172,7 +183,13 @@ func (r *rig) mirrored(partition int32, source, target route.Offset, n int64) {
 	}.WithMap(&b)
 }
 
-func (r *rig) Topics([]string) map[string]Topic { return map[string]Topic{"orders": r.topic} }
+func (r *rig) Topics([]string, map[string]bool) map[string]Topic {
+	return map[string]Topic{"orders": r.topic}
+}
+
+func (r *rig) Started(context.Context) []route.Partition {
+	return slices.Collect(maps.Keys(r.checkpoints))
+}
 
 func (r *rig) Load(context.Context, []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
 	return maps.Clone(r.checkpoints), nil

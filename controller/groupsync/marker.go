@@ -19,18 +19,18 @@ import (
 // docs/formats.md describes the encoding.
 type marker struct {
 	offset  route.Offset // the committed target offset
-	exact   bool
-	at      time.Time // when the offset was committed
-	cluster string    // digest of the source cluster's ID
-	origin  string    // digest of the topic on which a consumer committed the offset; see originOf
+	exact   bool         // the offset was the exact translation, and the target had all records that the group had not read
+	at      time.Time    // when the offset was committed
+	cluster string       // digest of the source cluster's ID
+	origin  string       // digest of the topic on which a consumer committed the offset; see originOf
 	sources []sourceOffset
 }
 
 // sourceOffset is a committed source offset from which a target offset was translated.
 type sourceOffset struct {
 	partition route.Partition
-	offset    route.Offset
-	topicID   string // digest of the source topic's ID; empty if the cluster has no topic IDs
+	offset    route.Offset // route.NoOffset if the group has no commit in the partition
+	topicID   string       // digest of the source topic's ID; empty if the cluster has no topic IDs
 }
 
 const (
@@ -84,7 +84,11 @@ func markerOf(c groups.Committed) *marker {
 	}
 	for f := range slices.Chunk(fields[markerFields:], sourceFields) {
 		p := route.Partition{Topic: f[0], Partition: int32(number(f[2], 32))}
-		m.sources = append(m.sources, sourceOffset{partition: p, topicID: f[1], offset: route.Offset(number(f[3], 64))})
+		offset := route.NoOffset
+		if f[3] != "-1" {
+			offset = route.Offset(number(f[3], 64))
+		}
+		m.sources = append(m.sources, sourceOffset{partition: p, topicID: f[1], offset: offset})
 	}
 	if !valid || m.offset != c.Offset {
 		return nil

@@ -2,6 +2,7 @@ package groupsync
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -24,6 +25,11 @@ func (s *Syncer) Observation() status.Observation {
 // observe sets the observation of a round's result. A transient failure keeps the previous observation at first.
 func (r *round) observe(result *Status) {
 	t, now := r.term, time.Now()
+	validUntil := now.Add(r.cfg.Interval + r.cfg.Grace)
+	if r.cutovers.Ended {
+		result.observation = status.Observed(validUntil)
+		return
+	}
 	var conditions []status.Condition
 	if result.Error != "" {
 		conditions = append(conditions, status.GroupSyncFailed.OfRoute(result.Error))
@@ -31,7 +37,7 @@ func (r *round) observe(result *Status) {
 	failing := result.Error != ""
 	for i := range result.Groups {
 		g := &result.Groups[i]
-		conditions = append(conditions, g.conditions()...)
+		conditions = append(conditions, g.conditions(r.cutovers.Promoted)...)
 		failing = failing || g.State == Failed && g.Problem.transient()
 		result.unsettled = result.unsettled || g.Problem == NotMirroring
 	}
@@ -48,43 +54,33 @@ func (r *round) observe(result *Status) {
 		return
 	}
 	t.tracker.Stamp(now, conditions, nil)
-	result.observation = status.Observed(now.Add(r.cfg.Interval+r.cfg.Grace), conditions...)
+	result.observation = status.Observed(validUntil, conditions...)
 }
 
-// conditions returns at most one condition for each code.
-func (g *Group) conditions() (conditions []status.Condition) {
-	add := func(code status.Code, message string) {
-		if code != "" && !status.Has(conditions, code) {
-			conditions = append(conditions, code.Of(status.ScopeGroup, g.Group, message))
-		}
-	}
+// conditions returns at most one condition for each code. It omits the promoted topics, which a round has only on request.
+func (g *Group) conditions(promoted map[string]bool) (conditions []status.Condition) {
 	if g.Stale {
-		add(status.GroupSyncFailed, g.Reason)
+		conditions = append(conditions, status.GroupSyncFailed.Of(status.ScopeGroup, g.Group, g.Reason))
 		if len(g.Partitions) == 0 {
-			add(status.GroupNotSynced, "the offsets of the group have never been read")
+			conditions = append(conditions, status.GroupNotSynced.Of(status.ScopeGroup, g.Group, "the offsets of the group have never been read"))
 		}
 	}
 	if !slices.ContainsFunc(g.Partitions, func(row Partition) bool { return row.Problem != TopicNotMirrored }) {
 		return conditions // the group does not concern this route
 	}
 	for i := range g.Partitions {
-		if row := &g.Partitions[i]; row.State != Exact {
-			add(g.codeOf(row), row.source().String()+": "+row.Reason)
+		row := &g.Partitions[i]
+		if code := g.codeOf(row); code != "" && !promoted[row.Topic] && !status.Has(conditions, code) {
+			message := fmt.Sprintf("group %s %s in %s: %s", g.Group, cmp.Or(row.Describe(), "is not synced"), row.source(), row.Reason)
+			conditions = append(conditions, code.Of(status.ScopeGroup, g.Group, message))
 		}
 	}
 	return conditions
 }
 
-// codeOf returns what a partition that is not exact means for a failover, or "" if it has no effect.
+// codeOf returns what a partition means for a failover, or "" if it has no effect.
 func (g *Group) codeOf(row *Partition) status.Code {
 	switch row.Problem {
-	case "":
-		if row.ahead { // the recovery point covers the records that the group has read and the target lacks
-			return ""
-		}
-		return status.GroupRepeatsRecords
-	case CameFromTarget:
-		return ""
 	case ActiveOnTarget:
 		if !g.ActiveOnSource { // the group has moved already
 			return ""
@@ -96,7 +92,16 @@ func (g *Group) codeOf(row *Partition) status.Code {
 		if !g.Stale {
 			return status.GroupSyncFailed
 		}
+		return status.GroupNotSynced
+	case NotMirroring, LogChanged, BeyondSourceEnd:
+		return status.GroupNotSynced
 	default:
 	}
-	return status.GroupNotSynced
+	switch {
+	case row.Skips != 0:
+		return status.GroupSkipsRecords
+	case row.Repeats != 0 && !row.ahead: // the recovery point covers the records that the group has read and the target lacks
+		return status.GroupRepeatsRecords
+	}
+	return ""
 }

@@ -35,12 +35,12 @@ func TestObservationListsWhatAFailoverWouldNotCover(t *testing.T) {
 		"only other topics":       {func(r *rig) { r.source.commit("audit", other, 1) }, nil},
 		"also other topics":       {func(r *rig) { r.source.commit("billing", other, 1) }, []status.Code{status.GroupReadsOtherTopics}},
 		"unmatched pattern":       {func(r *rig) { r.restart("billing", "typo.*") }, []status.Code{status.GroupPatternUnmatched}},
-		"target offset wins":      {func(r *rig) { r.target.commit("billing", orders(0), 90) }, []status.Code{status.GroupNotSynced}},
+		"target offset wins":      {func(r *rig) { r.target.commit("billing", orders(0), 90) }, []status.Code{status.GroupSkipsRecords}},
 		"commit denied":           {func(r *rig) { r.target.commitErr = kerr.GroupAuthorizationFailed }, []status.Code{status.GroupSyncFailed}},
 		"active on both": {func(r *rig) {
 			r.target.commit("billing", orders(0), 7)
 			r.source.listed["billing"], r.target.listed["billing"] = active, active
-		}, []status.Code{status.GroupNotSynced}},
+		}, []status.Code{status.GroupRepeatsRecords}},
 		"shared target partition": {func(r *rig) {
 			r.source.topics["orders"], r.topic.Partitions = newFakeCluster("a", 2).topics["orders"], 2
 			r.mirrored(1, 0, 100, 100)

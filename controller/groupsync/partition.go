@@ -23,8 +23,9 @@ type sourcePartition struct {
 	unmapped   []offsets.Span // of the checkpoint
 	topicID    string         // digest of the checkpoint's source topic ID
 	// failedBack is true if the opposite route has stopped syncing the topic, so a synced offset cannot be synced back.
-	failedBack bool
-	stranded   Tail
+	failedBack  bool
+	gaps        knownGaps
+	notMirrored ranges // see findNotMirrored
 	// obstacle is why no offset of the partition can be translated. Its state is empty if there is no such reason.
 	obstacle Result
 	// translations caches the results of the offset map, because many groups have the same offset in an idle partition.
@@ -44,12 +45,15 @@ func (r *round) partition(p route.Partition) *sourcePartition {
 		target:   route.Partition{Topic: r.topics[p.Topic].Target, Partition: -1},
 
 		checkpoint: checkpoint, topicID: topicDigest(checkpoint.SourceTopicID), translations: map[route.Offset]offsets.Translation{},
-		unmapped: slices.Collect(checkpoint.Unmapped()),
+		unmapped: slices.Collect(checkpoint.Unmapped()), failedBack: r.cutovers.FailedBack[p.Topic],
 	}
-	tails, failedBack := r.cutovers.FailedBack[p.Topic]
-	s.failedBack, s.stranded = failedBack, tails[p.Partition]
 	if s.obstacle = r.findTarget(p, s); s.obstacle.State == "" {
 		s.obstacle = r.checkLogs(p, s)
+	}
+	s.gaps = r.findGaps(p, s)
+	s.notMirrored = s.findNotMirrored()
+	if log, known := r.source.log(p); known {
+		r.term.sourceStarts[p] = log.Start
 	}
 	r.partitions[p] = s
 	return s
@@ -126,7 +130,7 @@ func (s *sourcePartition) translate(c commit) (offsets.Translation, Result) {
 	}
 	t, cached := s.translations[c.offset]
 	if !cached {
-		t = s.checkpoint.Translate(c.offset)
+		t = s.checkpoint.Translate(max(0, c.offset)) // a group without a commit has read nothing
 		s.translations[c.offset] = t
 	}
 	if t.Precision == offsets.Unknown {

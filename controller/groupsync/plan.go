@@ -14,7 +14,8 @@ import (
 const (
 	reasonActive     = "the group has members on the target"
 	reasonTargetWins = "a consumer or an operator has committed this offset on the target; " +
-		"it is kept until the group moves past it on the source"
+		"it is kept until the group moves past it on the source, or until you run `causeway groups sync GROUP --force --topic TOPIC`"
+	reasonStale      = "the source offset is the last known one, and the group may have read further since then"
 	reasonOtherRoute = "another route syncs this group to the same target partition; exclude the group from one of the routes, " +
 		"or run `causeway groups sync GROUP --force` if the other route no longer exists"
 )
@@ -27,6 +28,8 @@ type plan struct {
 	memory   *memory
 	onTarget groups.Offsets
 	obstacle Result // applies to all partitions; its state is empty if there is none
+
+	stale bool // the source offsets are the last known ones
 
 	rows    []Partition
 	commits groups.Offsets
@@ -42,49 +45,36 @@ func (r *round) plan(name string) *plan {
 	} else if r.target.listing.Groups[name].Active() {
 		p.obstacle = resultOf(ActiveOnTarget, reasonActive)
 	}
-	p.rows = make([]Partition, 0, len(p.memory.commits))
+	_, err = r.source.group(name)
+	p.stale, p.rows = err != nil, make([]Partition, 0, len(p.memory.commits))
 	for target, sources := range p.byTarget() {
-		offset, result := p.planTarget(target, sources)
-		for _, source := range sources {
-			if c, committed := p.memory.commits[source]; committed {
-				p.addRow(source, c, offset, result)
-			}
-		}
+		p.planTarget(target, sources)
 	}
 	return p
 }
 
-func (p *plan) addRow(source route.Partition, c commit, offset route.Offset, result Result) {
+func (p *plan) addRow(source route.Partition, offset route.Offset, result Result, effect Effect) *Partition {
 	target := p.partition(source).target
 	p.rows = append(p.rows, Partition{
-		Topic: source.Topic, Partition: source.Partition, SourceOffset: c.offset,
-		TargetTopic: target.Topic, TargetPartition: target.Partition, TargetOffset: offset, Result: result,
+		Topic: source.Topic, Partition: source.Partition, SourceOffset: p.memory.commits[source].offset,
+		TargetTopic: target.Topic, TargetPartition: target.Partition, TargetOffset: offset, Result: result, Effect: effect, before: effect,
 	})
+	return &p.rows[len(p.rows)-1]
 }
 
-// byTarget returns the sorted source partitions of each target partition in which the group needs an offset. It includes
-// the partitions of the same topics in which the group has no offset, because the group has not read their records. It
-// adds the rows of partitions without a target partition.
+// byTarget returns the sorted source partitions of each target partition in which the group needs an offset. It adds the
+// rows of partitions without a target partition.
 func (p *plan) byTarget() map[route.Partition][]route.Partition {
 	out := make(map[route.Partition][]route.Partition, len(p.memory.commits))
-	topics := map[string]bool{}
 	for source, c := range p.memory.commits {
+		if p.ignores(p.name, source.Topic) {
+			continue
+		}
 		switch s := p.partition(source); {
 		case s.target.Partition >= 0:
-			out[s.target], topics[source.Topic] = append(out[s.target], source), true
+			out[s.target] = append(out[s.target], source)
 		case !c.synced || s.obstacle.Problem != TopicNotMirrored && s.obstacle.Problem != CopyOfTarget: // otherwise the topic is another route's copy
-			p.addRow(source, c, route.NoOffset, s.obstacle)
-		}
-	}
-	for topic := range topics {
-		for n := range p.topics[topic].Partitions {
-			source := route.Partition{Topic: topic, Partition: n}
-			if _, committed := p.memory.commits[source]; committed {
-				continue
-			}
-			if target := p.partition(source).target; out[target] != nil {
-				out[target] = append(out[target], source)
-			}
+			p.addRow(source, route.NoOffset, s.obstacle, unknownEffect())
 		}
 	}
 	for _, sources := range out {
@@ -93,73 +83,109 @@ func (p *plan) byTarget() map[route.Partition][]route.Partition {
 	return out
 }
 
-// planTarget decides about one target partition. It returns the group's offset there after the round.
-func (p *plan) planTarget(target route.Partition, sources []route.Partition) (route.Offset, Result) {
-	s := situation{current: route.NoOffset, refresh: p.term.refresh, force: p.name == p.req.Force}
+// planTarget decides about one target partition, and adds the rows of its source partitions.
+func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
+	s := situation{current: route.NoOffset, refresh: p.term.refresh, force: p.req.forces(p.name, sources[0].Topic)}
 	if current, exists := p.onTarget[target]; exists {
 		if s.current, s.written = current.Offset, markerOf(current); s.written != nil {
 			p.memory.written[target] = s.written
 		}
 	}
-	if p.obstacle.State != "" {
-		return s.current, p.obstacle
-	}
-	t, problem := p.translate(sources, &s)
+	all, problem := p.translate(sources, &s)
 	if problem.State != "" {
-		return s.current, problem
+		p.addUntranslated(sources, s.current, problem)
+		return
 	}
-	t = stopAtOppositeRecords(p.holdForFormerSources(t, &s), p.partition(sources[0]), &s)
-	t = stopAtStrandedRecords(t, p.partition(sources[0]), &s)
-	log := p.partition(sources[0]).targetLog
+	partition := p.partition(sources[0])
+	position := stopAtOppositeRecords(p.holdForFormerSources(lowest(all), &s), partition, &s)
+	t, log := stopAtTargetGap(position, partition, &s), partition.targetLog
 	s.want.offset, s.want.exact = min(max(t.Offset, log.Start), log.End), t.Precision == offsets.Exact
 	s.logEnd, s.lastWritten = log.End, p.memory.written[target]
-	d := decide(&s)
-	if d.problem != "" {
-		reasons := map[Problem]string{TargetOffsetWins: reasonTargetWins, OtherRoute: reasonOtherRoute}
-		return s.current, resultOf(d.problem, reasons[d.problem])
+
+	wasExact := s.written != nil && s.written.exact && s.current >= log.Start && slices.Equal(s.written.sources, s.want.sources)
+	if s.keepsCurrent() && s.current >= position.Offset && (s.current > log.Start || wasExact) {
+		if position.Offset = s.current; wasExact {
+			position = offsets.Translation{Offset: s.current, Precision: offsets.Exact}
+		}
+		if len(all) == 1 {
+			all[0] = position
+		}
 	}
-	if d.commit {
-		p.commits[target], p.markers[target] = groups.Committed{Offset: d.result.offset, Metadata: d.result.String()}, new(d.result)
+	rows := len(p.rows)
+	for i, source := range sources {
+		skips, missing := p.missingRecords(source, all[i], wasExact)
+		p.addRow(source, s.current, missing, Effect{Skips: skips})
+		s.incomplete = s.incomplete || skips != 0
 	}
-	if missing := p.missingRecords(sources, t); missing.State != "" {
-		return d.result.offset, missing
+
+	d, offset, result := decide(&s), s.current, p.obstacle
+	switch {
+	case result.State != "":
+	case d.problem != "":
+		result = resultOf(d.problem, map[Problem]string{TargetOffsetWins: reasonTargetWins, OtherRoute: reasonOtherRoute}[d.problem])
+	case d.commit:
+		offset = d.result.offset
+		p.commits[target], p.markers[target] = groups.Committed{Offset: offset, Metadata: d.result.String()}, new(d.result)
 	}
-	if d.result.exact {
-		return d.result.offset, Result{State: Exact}
+	// The group may have committed later offsets on the source. It cannot repeat anything at the end of the target's log.
+	if p.stale && position.Precision == offsets.Exact && position.Offset < log.End {
+		position.Precision, position.Reason = offsets.Earlier, reasonStale
 	}
-	return d.result.offset, Result{State: Earlier, Reason: t.Reason, ahead: t.Precision == offsets.Clamped}
+	before, after := partition.effectAt(s.current, position), partition.effectAt(offset, position)
+	if result.State == "" && after == (Effect{}) {
+		result.State = Exact
+	} else if result.State == "" {
+		result = Result{State: Earlier, Reason: cmp.Or(t.Reason, position.Reason), ahead: t.Precision == offsets.Clamped}
+	}
+	for i := range p.rows[rows:] {
+		row := &p.rows[rows+i]
+		row.TargetOffset, row.before, row.Effect = offset, row.Plus(before), row.Plus(after)
+		if row.State == "" || p.obstacle.State != "" {
+			row.Result = result
+		}
+	}
+}
+
+// addUntranslated adds the rows of a target partition for which the group's position is not known.
+func (p *plan) addUntranslated(sources []route.Partition, offset route.Offset, problem Result) {
+	effect := unknownEffect()
+	if problem.Problem == CameFromTarget && len(p.onTarget) > 0 { // the group has made its last commit on the target
+		effect = Effect{}
+	}
+	for _, source := range sources {
+		// An empty partition that has not started must not make the group look unsynced.
+		if log := p.partition(source).targetLog; p.memory.commits[source].offset >= 0 || log.Err != nil || log.Start < log.End {
+			p.addRow(source, offset, cmp.Or(p.obstacle, problem), effect)
+		}
+	}
 }
 
 // translate translates the offsets of the source partitions of one target partition, and describes them in s.want.
-func (p *plan) translate(sources []route.Partition, s *situation) (offsets.Translation, Result) {
+func (p *plan) translate(sources []route.Partition, s *situation) ([]offsets.Translation, Result) {
 	s.want.at = p.start
 	all := make([]offsets.Translation, len(sources))
 	for i, source := range sources {
-		partition := p.partition(source)
-		c, committed := p.memory.commits[source]
-		if committed {
+		c := p.memory.commits[source]
+		if i == 0 || c.offset >= 0 {
 			s.want.cluster, s.want.origin = c.cluster, c.origin
-		} else {
-			c.topicID = partition.topicID // the group has read nothing, which is the same as offset 0
 		}
 		s.want.sources = append(s.want.sources, sourceOffset{partition: source, offset: c.offset, topicID: c.topicID})
 		var problem Result
-		if all[i], problem = partition.translate(c); problem.State != "" {
-			return all[i], problem
+		if all[i], problem = p.partition(source).translate(c); problem.State != "" {
+			return nil, problem
 		}
 	}
-	t := lowest(all)
 	if alreadyExact := s.written != nil && s.written.exact && slices.Equal(s.written.sources, s.want.sources); alreadyExact ||
-		len(sources) > 1 || t.Precision != offsets.Earlier {
-		return t, Result{}
+		len(sources) > 1 || all[0].Precision != offsets.Earlier || s.want.sources[0].offset < 0 {
+		return all, Result{}
 	}
 	c := &p.partition(sources[0]).checkpoint
 	key := refinement{s.want.sources[0], c.TargetTopicID, c.ProducerID, c.ProducerEpoch}
 	p.inexact[key] = true
 	if offset, found := p.term.refiner.result(key); found {
-		t = offsets.Translation{Offset: offset, Precision: offsets.Exact}
+		all[0] = offsets.Translation{Offset: offset, Precision: offsets.Exact}
 	}
-	return t, Result{}
+	return all, Result{}
 }
 
 // finish applies the result of the commits to the rows, and stores the rows in the group's memory.
@@ -167,18 +193,18 @@ func (p *plan) finish(failures groups.Failures) {
 	m := p.memory
 	maps.DeleteFunc(p.markers, func(target route.Partition, _ *marker) bool { return failures[target] != nil })
 	maps.Copy(m.written, p.markers)
-	_, sourceErr := p.source.group(p.name)
 	slices.SortFunc(p.rows, func(a, b Partition) int { return a.source().Compare(b.source()) })
 	for i := range p.rows {
 		row := &p.rows[i]
 		target := route.Partition{Topic: row.TargetTopic, Partition: row.TargetPartition}
 		if err := failures[target]; err != nil {
 			row.Result, row.TargetOffset = failure(TargetUnavailable, fmt.Errorf("commit the offset: %w", err)), route.NoOffset
+			row.Effect = row.before
 			if before, exists := p.onTarget[target]; exists {
 				row.TargetOffset = before.Offset
 			}
 		}
-		if row.Problem == "" && sourceErr == nil {
+		if row.Problem == "" && !p.stale {
 			row.LastSync = p.start
 		} else if j, found := slices.BinarySearchFunc(m.rows, row.source(), compareSource); found {
 			row.LastSync = m.rows[j].LastSync

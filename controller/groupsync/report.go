@@ -16,7 +16,9 @@ import (
 func (r *round) publish() *Status {
 	t := r.term
 	status := &Status{Interval: r.cfg.Interval, Round: r.start, Groups: make([]Group, 0, len(r.names))}
-	if r.source.err == nil && r.source.listing.Err == nil {
+	if r.cutovers.Ended {
+		t.listed, t.unmatched = r.start, nil
+	} else if r.source.err == nil && r.source.listing.Err == nil {
 		t.listed = r.start
 		r.checkPatterns()
 	}
@@ -56,27 +58,15 @@ func (r *round) publish() *Status {
 // summarize returns the status of a group, and one example for each of its problems.
 func (r *round) summarize(name string) (Group, map[Problem]Result) {
 	rows := r.term.groups[name].rows
-	g := Group{Group: name, Topics: []string{}, PartitionCount: len(rows), Partitions: rows}
-	g.ActiveOnSource = r.source.listing.Groups[name].Active()
+	g := Group{Group: name, Partitions: rows, ActiveOnSource: r.source.listing.Groups[name].Active()}
 	problems := map[Problem]Result{}
 	if _, err := r.source.group(name); err != nil {
 		g.Result, g.Stale = failure(SourceUnavailable, err), true
 		problems[g.Problem] = g.Result
 	}
+	g.summarize()
 	for i := range rows {
 		row := &rows[i]
-		if len(g.Topics) == 0 || g.Topics[len(g.Topics)-1] != row.Topic {
-			g.Topics = append(g.Topics, row.Topic)
-		}
-		if row.State == Exact {
-			g.ExactCount++
-		}
-		if row.LastSync.After(g.LastSync) {
-			g.LastSync = row.LastSync
-		}
-		if row.worse(g.Result) {
-			g.Result = row.Result
-		}
 		if _, seen := problems[row.Problem]; !seen && row.Problem != "" {
 			problems[row.Problem] = resultOf(row.Problem, row.source().String()+": "+row.Reason)
 		}

@@ -24,18 +24,19 @@ type memory struct {
 	commits  map[route.Partition]commit  // the last known source offsets; nil if they have never been read
 	written  map[route.Partition]*marker // the latest marker that was seen, by target partition
 	current  time.Time                   // when the group was last handled without a failure, or first seen
+	assigned []string                    // the topics of its members, when the group last had members on the source
 	rows     []Partition                 // the latest result
 	reported reported
 }
 
 // commit is a committed offset on the source.
 type commit struct {
-	offset  route.Offset
-	cluster string // digest of the source cluster's ID
-	topicID string // digest of the topic's ID
-	origin  string // see originOf
-	synced  bool   // another route's group sync committed the offset
-	beyond  bool   // the offset was beyond the log end offset when that was last known
+	offset  route.Offset // route.NoOffset if the group reads the topic, but has no commit in the partition
+	cluster string       // digest of the source cluster's ID
+	topicID string       // digest of the topic's ID
+	origin  string       // see originOf
+	synced  bool         // another route's group sync committed the offset
+	beyond  bool         // the offset was beyond the log end offset when that was last known
 }
 
 // side is what one round has read from one cluster.
@@ -45,6 +46,12 @@ type side struct {
 	offsets   map[string]groups.Fetched
 	topics    map[string]groups.Topic
 	topicsErr error
+}
+
+func (s *side) list(ctx context.Context, c Cluster) {
+	if s.err = context.Cause(ctx); s.err == nil {
+		s.listing, s.err = c.List(ctx)
+	}
 }
 
 func (s *side) fetch(ctx context.Context, c Cluster, names []string) {
@@ -79,7 +86,8 @@ type round struct {
 	req   Request
 	start time.Time
 
-	names           []string // the groups of this round, sorted
+	assigned        map[string][]string // by group: the topics of its members on the source
+	names           []string            // the groups of this round, sorted
 	source, target  side
 	topics          map[string]Topic // the mirrored topics on which the groups have offsets
 	checkpoints     map[route.Partition]offsets.Checkpoint
@@ -96,16 +104,19 @@ type round struct {
 //
 // The order of the reads matters. Each log end offset is read after the committed offsets and the checkpoints, so a
 // committed offset or a checkpoint beyond the log end offset is never the result of a race.
-func (r *round) run(ctx context.Context) {
+// The requests to the source use sourceCtx, which may end before ctx.
+func (r *round) run(ctx, sourceCtx context.Context) {
 	source, target := r.deps.Source, r.deps.Target
-	both(func() { r.source.listing, r.source.err = source.List(ctx) }, func() { r.target.listing, r.target.err = target.List(ctx) })
-	r.readCutovers(ctx)
+	if r.readCutovers(ctx); r.cutovers.Ended && r.req.Force == "" && len(r.req.Topics) == 0 {
+		return
+	}
+	both(func() { r.source.list(sourceCtx, source) }, func() { r.target.list(ctx, target) })
 	r.names = r.candidates()
-	both(func() { r.source.fetch(ctx, source, r.names) }, func() { r.target.fetch(ctx, target, r.names); r.readRetention(ctx) })
+	both(func() { r.readAssignments(sourceCtx); r.source.fetch(sourceCtx, source, r.names) }, func() { r.target.fetch(ctx, target, r.names); r.readRetention(ctx) })
 	r.names = slices.DeleteFunc(r.names, func(name string) bool { return !r.track(name) })
 
-	furthest := r.furthestOffsets()
-	r.findCopies(ctx)
+	furthest := r.furthestOffsets(ctx)
+	r.findCopies(sourceCtx)
 	r.loadCheckpoints(ctx, furthest)
 	var sourceTopics, targetTopics []string
 	for name, topic := range r.topics {
@@ -114,7 +125,7 @@ func (r *round) run(ctx context.Context) {
 		}
 	}
 	targetTopics = slices.Compact(slices.Sorted(slices.Values(targetTopics)))
-	both(func() { r.source.describe(ctx, source, sourceTopics) }, func() { r.target.describe(ctx, target, targetTopics) })
+	both(func() { r.source.describe(sourceCtx, source, sourceTopics) }, func() { r.target.describe(ctx, target, targetTopics) })
 	if ctx.Err() != nil {
 		return
 	}
@@ -124,6 +135,7 @@ func (r *round) run(ctx context.Context) {
 	commits := map[string]groups.Offsets{}
 	for _, name := range r.names {
 		r.remember(name)
+		r.addUncommitted(r.term.groups[name])
 		if plans[name] = r.plan(name); len(plans[name].commits) > 0 {
 			commits[name] = plans[name].commits
 		}
@@ -137,6 +149,37 @@ func (r *round) run(ctx context.Context) {
 		p.finish(failures[name])
 	}
 	r.term.refiner.request(r.inexact, r.source.err == nil)
+}
+
+// readCutovers sets r.cutovers. After an error, the round translates no offset.
+func (r *round) readCutovers(ctx context.Context) {
+	if r.deps.Cutovers != nil {
+		r.cutovers, r.cutoversErr = r.deps.Cutovers(ctx)
+	}
+}
+
+// ignores reports whether the round leaves a topic of a group alone, because the topic is promoted.
+func (r *round) ignores(group, topic string) bool {
+	requested := r.req.forces(group, topic) || r.req.Force == "" && slices.Contains(r.req.Topics, topic)
+	return (r.cutovers.Ended || r.cutovers.Promoted[topic]) && !requested
+}
+
+// readAssignments sets r.assigned. The inventory reports the errors that a retry does not fix.
+func (r *round) readAssignments(ctx context.Context) {
+	selected := groups.Listing{Groups: map[string]groups.Listed{}}
+	for _, name := range r.names {
+		if listed, exists := r.source.listing.Groups[name]; exists {
+			selected.Groups[name] = listed
+		}
+	}
+	if len(selected.Groups) == 0 {
+		return
+	}
+	var err error
+	r.assigned, err = r.deps.Source.Assigned(ctx, selected)
+	if cluster.Classify(err) != cluster.Authorization && !errors.Is(err, cluster.ErrUnsupported) {
+		r.source.listing.Err = cmp.Or(r.source.listing.Err, err)
+	}
 }
 
 // both runs two functions concurrently.
@@ -170,27 +213,36 @@ func (r *round) track(name string) bool {
 	}
 	read, err := r.source.group(name)
 	maps.DeleteFunc(read, func(_ route.Partition, c groups.Committed) bool { return lag.IsTag(c.Metadata) })
-	dropPromoted(r.cutovers, read)
+	maps.DeleteFunc(read, func(p route.Partition, _ groups.Committed) bool { return r.ignores(name, p.Topic) })
 	listed, exists := r.source.listing.Groups[name]
-	tracked := len(read) > 0
-	if err != nil {
-		if m.commits == nil {
-			r.restore(name, m)
-		}
-		dropPromoted(r.cutovers, m.commits)
-		denied := r.source.err == nil && cluster.Classify(err) == cluster.Authorization
-		tracked = len(m.commits) > 0 || exists || denied
+	if topics := r.assigned[name]; len(topics) > 0 || err == nil && !exists {
+		m.assigned = slices.Compact(slices.Sorted(slices.Values(topics)))
 	}
-	if !tracked || exists && !listed.Consumes() {
+	if err != nil || name == r.req.Force {
+		r.restore(name, m, err != nil && m.commits == nil)
+	}
+	// The offsets in promoted topics stay in memory, because a repair may need them after the source is gone.
+	var promoted, remembered bool
+	for p := range m.commits {
+		promoted = promoted || r.cutovers.Promoted[p.Topic]
+		remembered = remembered || !r.ignores(name, p.Topic) && (err != nil || r.cutovers.Promoted[p.Topic])
+	}
+	denied := r.source.err == nil && cluster.Classify(err) == cluster.Authorization
+	tracked := len(read) > 0 || remembered || len(m.assigned) > 0 && err == nil || err != nil && (exists || denied)
+	if !tracked && !promoted || exists && !listed.Consumes() {
 		delete(r.term.groups, name)
 		return false
 	}
 	r.term.groups[name] = m
-	return true
+	return tracked
 }
 
-// restore recovers a group's last known source offsets from the markers on the target.
-func (r *round) restore(name string, m *memory) {
+// restore recovers the source offsets that the memory of a group lacks from the markers on the target. Unless all is set,
+// it recovers only those of promoted topics.
+func (r *round) restore(name string, m *memory, all bool) {
+	if !all && len(r.cutovers.Promoted) == 0 {
+		return
+	}
 	onTarget, _ := r.target.group(name)
 	for _, committed := range onTarget {
 		written := markerOf(committed)
@@ -198,6 +250,9 @@ func (r *round) restore(name string, m *memory) {
 			continue
 		}
 		for _, s := range written.sources {
+			if _, known := m.commits[s.partition]; known || !all && !r.cutovers.Promoted[s.partition.Topic] {
+				continue
+			}
 			if m.commits == nil {
 				m.commits = map[route.Partition]commit{}
 			}
@@ -209,33 +264,58 @@ func (r *round) restore(name string, m *memory) {
 }
 
 // furthestOffsets sets r.topics, and returns the highest committed offset in each partition of these topics.
-func (r *round) furthestOffsets() map[route.Partition]route.Offset {
+func (r *round) furthestOffsets(ctx context.Context) map[route.Partition]route.Offset {
 	furthest := map[route.Partition]route.Offset{}
 	for _, name := range r.names {
+		add := func(p route.Partition, offset route.Offset) {
+			if !r.ignores(name, p.Topic) {
+				furthest[p] = max(furthest[p], offset)
+			}
+		}
 		read, err := r.source.group(name)
 		for p, c := range read {
-			furthest[p] = max(furthest[p], c.Offset)
+			add(p, c.Offset)
 		}
-		if err != nil {
-			for p, c := range r.term.groups[name].commits {
-				furthest[p] = max(furthest[p], c.offset)
+		for p, c := range r.term.groups[name].commits {
+			if err != nil || r.cutovers.Promoted[p.Topic] {
+				add(p, c.offset)
 			}
+		}
+		for _, topic := range r.term.groups[name].assigned {
+			add(route.Partition{Topic: topic}, 0)
 		}
 	}
 	names := map[string]bool{}
 	for p := range furthest {
 		names[p.Topic] = true
 	}
-	r.topics = r.deps.Mirror.Topics(slices.Collect(maps.Keys(names)))
+	r.topics = r.deps.Mirror.Topics(slices.Collect(maps.Keys(names)), r.cutovers.Promoted)
 	r.readsUnmirrored = len(r.topics) < len(names)
 	maps.DeleteFunc(furthest, func(p route.Partition, _ route.Offset) bool { _, mirrored := r.topics[p.Topic]; return !mirrored })
-	for name, topic := range r.topics { // a partition without a commit may share its target partition with one that has
+	r.countPartitions(ctx)
+	for name, topic := range r.topics {
 		for n := range topic.Partitions {
 			p := route.Partition{Topic: name, Partition: n}
 			furthest[p] = max(furthest[p], 0)
 		}
 	}
 	return furthest
+}
+
+// countPartitions takes the partition counts that are unknown from the stored checkpoints. After an error, the round
+// covers the partitions in which the groups have a known offset.
+func (r *round) countPartitions(ctx context.Context) {
+	if !slices.ContainsFunc(slices.Collect(maps.Values(r.topics)), func(t Topic) bool { return t.Partitions == 0 }) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.LoadTimeout)
+	defer cancel()
+	for _, p := range r.deps.Mirror.Started(ctx) {
+		if topic, wanted := r.topics[p.Topic]; wanted {
+			topic.Partitions = max(topic.Partitions, p.Partition+1)
+			r.topics[p.Topic] = topic
+		}
+	}
 }
 
 // loadCheckpoints reads the checkpoints. Workers store them only every few seconds, so a consumer at the end of a
@@ -286,6 +366,11 @@ func (r *round) remember(name string) {
 	}
 	m := r.term.groups[name]
 	commits := make(map[route.Partition]commit, len(read))
+	for p, c := range m.commits {
+		if r.cutovers.Promoted[p.Topic] {
+			commits[p] = c
+		}
+	}
 	for p, committed := range read {
 		c := r.partition(p).template
 		c.offset = committed.Offset

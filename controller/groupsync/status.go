@@ -14,7 +14,7 @@ type State string
 
 // The states, from best to worst.
 const (
-	// Exact means that the group continues on the target with the first record that it has not read.
+	// Exact means that the group continues on the target with the first record that it has not read. Its Effect is zero.
 	Exact State = "exact"
 	// Earlier means that the group may read some records again.
 	Earlier State = "earlier"
@@ -92,12 +92,15 @@ func (r Result) worse(other Result) bool {
 type Partition struct {
 	Topic           string       `json:"topic"`
 	Partition       int32        `json:"partition"`
-	SourceOffset    route.Offset `json:"source_offset"` // the last known committed offset on the source
+	SourceOffset    route.Offset `json:"source_offset"` // the last known committed offset on the source; -1 if it has none
 	TargetTopic     string       `json:"target_topic"`
 	TargetPartition int32        `json:"target_partition"`
 	TargetOffset    route.Offset `json:"target_offset"` // the committed offset on the target, from any client
 
 	Result
+	Effect
+
+	before Effect // the effect of the offset that the group had on the target before the round
 
 	// LastSync is when the target offset was last known to correspond to the source offset. It is zero if unknown.
 	LastSync time.Time `json:"last_sync,omitzero"`
@@ -112,6 +115,7 @@ type Group struct {
 	Group string `json:"group"`
 
 	Result
+	Effect // the total of all partitions
 
 	Topics         []string  `json:"topics"` // the source topics, sorted
 	PartitionCount int       `json:"partition_count"`
@@ -122,6 +126,48 @@ type Group struct {
 
 	ActiveOnSource bool `json:"-"` // the group has members on the source
 	Stale          bool `json:"-"` // the source offsets are those of an earlier round
+}
+
+// summarize sets the fields that follow from the partitions. It keeps a result that is worse than theirs.
+func (g *Group) summarize() {
+	g.Topics, g.PartitionCount = []string{}, len(g.Partitions)
+	if g.Stale && len(g.Partitions) == 0 {
+		g.Effect = unknownEffect()
+	}
+	for i := range g.Partitions {
+		row := &g.Partitions[i]
+		if len(g.Topics) == 0 || g.Topics[len(g.Topics)-1] != row.Topic {
+			g.Topics = append(g.Topics, row.Topic)
+		}
+		if row.State == Exact {
+			g.ExactCount++
+		}
+		if row.LastSync.After(g.LastSync) {
+			g.LastSync = row.LastSync
+		}
+		if row.worse(g.Result) {
+			g.Result = row.Result
+		}
+		g.Effect = g.Plus(row.Effect)
+	}
+}
+
+// In returns the status of the group in the selected source topics, and false if the group does not read them. The result
+// also has the partitions with the problem CopyOfTarget, because they move with the group and no cutover can select
+// them. Its state is that of the worst partition, even if the group is Stale. A group whose offsets have never been read
+// is returned unchanged, because it may read any topic.
+func (g *Group) In(selected func(topic string) bool) (Group, bool) {
+	if len(g.Partitions) == 0 {
+		return *g, true
+	}
+	part := Group{Group: g.Group, ActiveOnSource: g.ActiveOnSource, Stale: g.Stale}
+	for i := range g.Partitions {
+		if row := &g.Partitions[i]; selected(row.Topic) || row.Problem == CopyOfTarget {
+			part.Partitions = append(part.Partitions, *row)
+		}
+	}
+	part.summarize()
+	return part, len(part.Partitions) > 0
 }
 
 // Status is the result of the latest round. It must not be changed.

@@ -2,6 +2,9 @@ package groupsync
 
 import (
 	"context"
+	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -46,6 +49,7 @@ func DefaultConfig() Config {
 // Cluster accesses the consumer groups of a Kafka cluster. *groups.Client implements it and documents the methods.
 type Cluster interface {
 	List(ctx context.Context) (groups.Listing, error)
+	Assigned(ctx context.Context, listing groups.Listing) (map[string][]string, error)
 	Fetch(ctx context.Context, names []string) map[string]groups.Fetched
 	Commit(ctx context.Context, commits map[string]groups.Offsets) map[string]groups.Failures
 	Topics(ctx context.Context, names []string) (map[string]groups.Topic, error)
@@ -54,9 +58,11 @@ type Cluster interface {
 
 // Mirror describes what the route has copied.
 type Mirror interface {
-	// Topics returns the mirrored topics among the named source topics. It does no I/O. Group sync does not change
-	// the offsets of a topic that is omitted.
-	Topics(names []string) map[string]Topic
+	// Topics returns the mirrored and the promoted topics among the named source topics. It does no I/O. Group sync does
+	// not change the offsets of a topic that is omitted.
+	Topics(names []string, promoted map[string]bool) map[string]Topic
+	// Started lists the partitions that have a checkpoint. It returns nil after an error.
+	Started(ctx context.Context) []route.Partition
 	// Load reads the stored checkpoints. It may return some checkpoints together with an error.
 	Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error)
 	// CommitCheckpoints asks the workers to store their checkpoints now, and waits until they have or ctx ends.
@@ -68,9 +74,23 @@ type Mirror interface {
 // Topic describes a mirrored source topic.
 type Topic struct {
 	Target     string // the name on the target; empty if it is not known yet
-	Partitions int32  // 0 if unknown, which happens if the process has started while the source is down
+	Partitions int32  // 0 if the topic is promoted, or if the process has started while the source is down
 	// Suspended holds the partitions whose offsets must not be synced now, with the reasons.
 	Suspended map[int32]string
+}
+
+// Cutovers describes how cutovers and known gaps change the sync. The keys are source topics.
+type Cutovers struct {
+	// Promoted holds the topics whose consumers have moved to the target. Only a Request can change their offsets.
+	Promoted map[string]bool
+	// Ended is true if the whole route was cut over, so the source may be gone. A round then contacts no cluster, unless
+	// its Request names a group or topics, and there are no conditions. Promoted must still hold the topics.
+	Ended bool
+	// FailedBack holds the topics that the route mirrors because of a failback.
+	FailedBack map[string]bool
+	// Gaps holds the known gaps, including the accepted ones. A gap on the target must be listed before the route's
+	// checkpoint passes it.
+	Gaps map[string][]offsets.Gap
 }
 
 // Deps are the dependencies of a Syncer. It never calls Source.Commit.
@@ -94,6 +114,10 @@ type Syncer struct {
 
 	turn chan struct{} // a lock that allows one round at a time; it guards term
 	term *term         // nil while Run is not running
+
+	mu        sync.Mutex              // guards the fields below
+	urgent    int                     // the number of calls with Request.WithoutSource
+	interrupt context.CancelCauseFunc // ends the requests of the latest round to the source; nil before the first round
 }
 
 // term is what the syncer remembers during one term of leadership.
@@ -102,6 +126,8 @@ type term struct {
 	groups  map[string]*memory
 	listed  time.Time // when the source groups were last listed completely
 	refiner *refiner
+	// sourceStarts holds the last known log start offsets of the source.
+	sourceStarts map[route.Partition]route.Offset
 
 	refresh      time.Duration
 	refreshKnown time.Time // when the target's retention was last requested
@@ -128,9 +154,6 @@ func (s *Syncer) Run(ctx context.Context) {
 	defer refining.Wait()
 	refining.Go(func() { t.refiner.run(ctx) })
 	for retry := firstRetry; ; {
-		if s.retired(ctx) && backoff.Sleep(ctx, s.cfg.Interval) {
-			continue
-		}
 		result, err := s.SyncNow(ctx, Request{})
 		if err != nil { // ctx has ended
 			return
@@ -154,7 +177,7 @@ func (s *Syncer) begin(ctx context.Context) *term {
 	defer func() { <-s.turn }()
 	now := time.Now()
 	s.term = &term{
-		groups: map[string]*memory{}, listed: now, listing: reported{},
+		groups: map[string]*memory{}, listed: now, listing: reported{}, sourceStarts: map[route.Partition]route.Offset{},
 		refiner: newRefiner(s.deps.Mirror, s.cfg.RefineTimeout),
 		atEnd:   func(do func()) func() bool { return context.AfterFunc(ctx, do) },
 	}
@@ -179,35 +202,89 @@ func (s *Syncer) Status() (*Status, error) {
 
 // Request holds the options of one round.
 type Request struct {
-	// Force names a group whose target offsets are replaced even if a consumer or another route has committed them. A
-	// group with members on the target is still not changed.
+	// Force names a group whose target offsets are replaced even if a consumer or another route has committed them, and
+	// even in promoted topics. A group with members on the target is still not changed.
 	Force string
+	// Topics limits Force to these source topics. Without Force, these topics are synced even if they are promoted,
+	// which the last round of a cutover may need.
+	Topics []string
+	// WithoutSource makes the round use the last known source offsets instead of contacting the source. It also ends the
+	// requests of earlier rounds to the source, so a source that hangs causes no delay. All groups are then Stale.
+	WithoutSource bool
 }
+
+func (req Request) forces(group, topic string) bool {
+	return group == req.Force && (len(req.Topics) == 0 || slices.Contains(req.Topics, topic))
+}
+
+var errWithoutSource = errors.New("a failover does not contact the source")
 
 // SyncNow runs a round that starts after the call, and returns its result. Any earlier round has finished by then. To
 // stop syncing a topic, omit it from Mirror.Topics and call SyncNow.
 //
 // The error is control.ErrNotLeader or the error of ctx. All other failures are part of the result.
-func (s *Syncer) SyncNow(ctx context.Context, req Request) (*Status, error) {
+func (s *Syncer) SyncNow(ctx context.Context, req Request) (result *Status, err error) {
+	if req.WithoutSource {
+		s.changeUrgent(func() { s.urgent++ })
+		defer s.changeUrgent(func() { s.urgent-- })
+	}
+	err = s.inTurn(ctx, func(ctx context.Context) {
+		sourceCtx, interrupt := context.WithCancelCause(ctx)
+		defer interrupt(nil)
+		s.changeUrgent(func() { s.interrupt = interrupt })
+		r := &round{Syncer: s, req: req, start: time.Now()}
+		if r.run(ctx, sourceCtx); ctx.Err() == nil {
+			result = r.publish()
+			s.status.Store(result)
+			s.metrics.roundSeconds.Observe(time.Since(r.start).Seconds())
+		}
+	})
+	return result, err
+}
+
+// changeUrgent calls change with the lock held. It then interrupts the running round if a failover is waiting.
+func (s *Syncer) changeUrgent(change func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if change(); s.urgent > 0 && s.interrupt != nil {
+		s.interrupt(errWithoutSource)
+	}
+}
+
+// inTurn calls do while no round is running. The context of do also ends with the term, because a former leader must stop
+// committing.
+func (s *Syncer) inTurn(ctx context.Context, do func(context.Context)) error {
 	select {
 	case s.turn <- struct{}{}:
 		defer func() { <-s.turn }()
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return ctx.Err()
 	}
 	if s.term == nil {
-		return nil, control.ErrNotLeader
+		return control.ErrNotLeader
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer s.term.atEnd(cancel)() // a former leader must stop committing
-	r := &round{Syncer: s, req: req, start: time.Now()}
-	r.run(ctx)
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
-	result := r.publish()
-	s.status.Store(result)
-	s.metrics.roundSeconds.Observe(time.Since(r.start).Seconds())
-	return result, nil
+	defer s.term.atEnd(cancel)()
+	do(ctx)
+	return ctx.Err()
+}
+
+// LastKnown returns the last known source offsets of a group, also in promoted topics. It reads only the target. The
+// result is empty if this leader has never read the group, and consumers have replaced its synced offsets.
+func (s *Syncer) LastKnown(ctx context.Context, group string) (groups.Offsets, error) {
+	known := groups.Offsets{}
+	return known, s.inTurn(ctx, func(ctx context.Context) {
+		r, m := &round{Syncer: s, source: side{err: errWithoutSource}}, &memory{}
+		if remembered := s.term.groups[group]; remembered != nil {
+			m.commits = maps.Clone(remembered.commits)
+		}
+		r.target.fetch(ctx, s.deps.Target, []string{group})
+		r.restore(group, m, true)
+		for p, c := range m.commits {
+			if c.offset >= 0 {
+				known[p] = groups.Committed{Offset: c.offset}
+			}
+		}
+	})
 }

@@ -97,7 +97,7 @@ func TestClampedGroupIsCorrectedAfterRestartWithoutSource(t *testing.T) {
 	r.mirrored(0, 100, 0, 200)
 	r.expect(170, SourceUnavailable)
 	g, _ := r.round().Group("billing")
-	require.Equal(t, Exact, g.Partitions[0].State)
+	require.Equal(t, Effect{Repeats: Unknown}, g.Effect, "the group may have read further on the source")
 }
 
 func TestStaleCheckpointDoesNotDelayExactOffset(t *testing.T) {

@@ -1,9 +1,7 @@
 package groupsync
 
 import (
-	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -64,85 +62,96 @@ func stopAtOppositeRecords(t offsets.Translation, partition *sourcePartition, s 
 	return t
 }
 
-// missingRecords returns a failure if the source has records that the group has not read and that the target partition
-// lacks. No target offset is correct then. The result is empty if there are none, or if the source is unreachable. t
-// is the translation of all sources.
-func (p *plan) missingRecords(sources []route.Partition, t offsets.Translation) Result {
-	for _, source := range sources {
-		log, known := p.source.log(source)
-		c, committed := p.memory.commits[source]
-		if !known || !committed {
-			continue
+// missingRecords returns the number of source offsets that the group has not read and that the target partition lacks,
+// and a failure if there are any. No target offset is correct then. t is the translation of the group's offset.
+//
+// While the source is unreachable, it may still have every record after its last known log start offset. If no such offset
+// is known, wasExact says that an earlier leader has found the group's offset exact.
+func (p *plan) missingRecords(source route.Partition, t offsets.Translation, wasExact bool) (int64, Result) {
+	partition, offset := p.partition(source), max(0, p.memory.commits[source].offset)
+	start, known := p.term.sourceStarts[source]
+	next, end := max(offset, start, partition.gaps.sourceStart), unknownEnd
+	if log, current := p.source.log(source); current {
+		end = log.End
+	}
+	skips, result := int64(0), Result{}
+	if trusted := wasExact && !known; !trusted {
+		skips, result = partition.deletedRecords(offset, next, t)
+	} else if spans := partition.unmapped; len(spans) > 0 && spans[0].Source == 0 {
+		next = max(next, spans[0].SourceEnd) // the source had deleted these records before the route started
+	}
+	if first, n := partition.notMirrored.within(next, end); n != 0 {
+		skips, result = sum(skips, n), resultOf(RecordsNotMirrored, fmt.Sprintf("the group has not read source partition %s from offset %d on, "+
+			"and target partition %s lacks some of these records, because of route.start, a reset or added target partitions; "+
+			"let the group read them on the source before it fails over", source, first, partition.target))
+	}
+	if first, n := partition.gaps.onSource.within(max(offset, start), end); n != 0 {
+		skips, result = sum(skips, n), describeSourceGap(source, first)
+	}
+	return skips, result
+}
+
+// deletedRecords is the part of missingRecords for the records that the target has deleted. next is the first source
+// offset that the group can still read, and t is the translation of offset.
+func (s *sourcePartition) deletedRecords(offset, next route.Offset, t offsets.Translation) (int64, Result) {
+	start := s.targetLog.Start
+	if t.Offset >= start || next >= s.checkpoint.SourceOffset {
+		return 0, Result{}
+	}
+	for _, span := range s.unmapped {
+		if span.Source <= next && next < span.SourceEnd && span.TargetEnd <= start { // findNotMirrored has counted the span
+			next = span.SourceEnd
 		}
-		partition, next := p.partition(source), max(c.offset, log.Start)
-		start := partition.targetLog.Start
-		for _, span := range partition.unmapped {
-			if next < span.SourceEnd && span.TargetEnd <= max(span.Target, start) {
-				return resultOf(RecordsNotMirrored, fmt.Sprintf("the group has not read offsets %d to %d of source partition %s, and "+
-					"target partition %s does not have them, because of route.start, a reset or added target partitions; "+
-					"let the group read them on the source before it fails over", max(next, span.Source), span.SourceEnd-1, source, partition.target))
+	}
+	if next > offset {
+		t = s.checkpoint.Translate(next)
+	}
+	if t.Offset >= start {
+		return 0, Result{}
+	}
+	verb, n := "may have", int64(Unknown)
+	if _, others := s.gaps.notCopies.within(t.Offset, start); t.Precision == offsets.Exact {
+		verb, n = "has", int64(start-t.Offset)-others
+	}
+	return n, resultOf(RecordsDeleted, fmt.Sprintf("the target %s deleted records that the group has not read (target offsets %d to %d), "+
+		"and the source still has them; compare the retention of the topics", verb, t.Offset, start-1))
+}
+
+// findNotMirrored returns the source offsets that the offset map shows to be missing on the target, without the known gaps.
+func (s *sourcePartition) findNotMirrored() (missing ranges) {
+	for _, span := range s.unmapped {
+		if span.TargetEnd <= max(span.Target, s.targetLog.Start) {
+			missing = append(missing, offsetRange{span.Source, span.SourceEnd})
+		}
+	}
+	for _, known := range slices.Concat(s.gaps.onSource, s.gaps.accepted) {
+		missing = missing.without(known)
+	}
+	return missing
+}
+
+// addUncommitted adds the partitions without a commit to the offsets of a group, for each topic that the group reads.
+// Without an offset on the target, auto.offset.reset would apply there, and its default skips all records.
+func (r *round) addUncommitted(m *memory) {
+	templates := map[string]commit{}
+	for p, c := range m.commits {
+		// If another route has synced all offsets of the topic, the missing ones have the same origin.
+		if known, seen := templates[p.Topic]; !seen || known.synced {
+			templates[p.Topic] = c
+		}
+	}
+	for _, topic := range m.assigned {
+		if _, seen := templates[topic]; !seen && m.commits != nil && r.topics[topic].Partitions > 0 && r.source.err == nil {
+			templates[topic] = r.partition(route.Partition{Topic: topic}).template
+		}
+	}
+	for topic, c := range templates {
+		c.offset, c.beyond = route.NoOffset, false
+		for n := range r.topics[topic].Partitions {
+			p := route.Partition{Topic: topic, Partition: n}
+			if _, committed := m.commits[p]; !committed {
+				m.commits[p] = c
 			}
 		}
-		first := t
-		if next > c.offset || len(sources) > 1 {
-			first = partition.checkpoint.Translate(next)
-		}
-		if first.Precision == offsets.Exact && first.Offset < start {
-			return resultOf(RecordsDeleted, fmt.Sprintf("the target has deleted records that the group has not read "+
-				"(target offsets %d to %d), and the source still has them; compare the retention of the topics", first.Offset, start-1))
-		}
 	}
-	return Result{}
-}
-
-// Cutovers describes how promotions and failbacks change the sync of source topics.
-type Cutovers struct {
-	// Promoted holds the topics whose offsets are ignored, because their consumers have moved to the target.
-	Promoted map[string]bool
-	// Retired is true if the move of all topics is final. The source may then be gone, so no round is run.
-	Retired bool
-	// FailedBack holds the topics that the route mirrors because of a failback, with the stranded tails by partition.
-	FailedBack map[string]map[int32]Tail
-}
-
-// Tail is a range of target offsets, without To, whose records were never mirrored to the source.
-type Tail struct {
-	From route.Offset `json:"from"`
-	To   route.Offset `json:"to"`
-}
-
-const reasonStranded = "the target has stranded records that the group has not read, so the group starts there and repeats the " +
-	"records after them; `causeway groups sync GROUP --force` skips the stranded records"
-
-// readCutovers sets r.cutovers. After an error, the round translates no offset.
-func (r *round) readCutovers(ctx context.Context) {
-	if r.deps.Cutovers != nil {
-		r.cutovers, r.cutoversErr = r.deps.Cutovers(ctx)
-	}
-}
-
-// retired returns Cutovers.Retired. After an error it returns false, and the round reports the error.
-func (s *Syncer) retired(ctx context.Context) bool {
-	if s.deps.Cutovers == nil {
-		return false
-	}
-	c, err := s.deps.Cutovers(ctx)
-	return err == nil && c.Retired
-}
-
-// dropPromoted removes the offsets of promoted topics.
-func dropPromoted[V any](c Cutovers, all map[route.Partition]V) {
-	if len(c.Promoted) > 0 {
-		maps.DeleteFunc(all, func(p route.Partition, _ V) bool { return c.Promoted[p.Topic] })
-	}
-}
-
-// stopAtStrandedRecords lowers a translation to the first stranded record that the group has not read. The group's
-// offset on the target shows how far it has read, because the source does not have these records.
-func stopAtStrandedRecords(t offsets.Translation, partition *sourcePartition, s *situation) offsets.Translation {
-	next := max(partition.stranded.From, partition.targetLog.Start, s.current)
-	if s.force || next >= partition.stranded.To || t.Offset <= next {
-		return t
-	}
-	return offsets.Translation{Offset: next, Precision: offsets.Earlier, Reason: reasonStranded}
 }

@@ -125,6 +125,10 @@ func (r *rig) withCutovers(c Cutovers, err error) {
 	r.deps.Cutovers = func(context.Context) (Cutovers, error) { return c, err }
 }
 
+func (r *rig) withGaps(gaps ...offsets.Gap) {
+	r.withCutovers(Cutovers{FailedBack: map[string]bool{"orders": true}, Gaps: map[string][]offsets.Gap{"orders": gaps}}, nil)
+}
+
 func TestPromotedTopicIsNeitherSyncedNorReported(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
@@ -144,13 +148,13 @@ func TestGroupThatMovesBackDoesNotPassUnreadStrandedRecords(t *testing.T) {
 	r := newRig(t) // the group's offset translates to 50
 	r.withCutovers(Cutovers{}, errDown)
 	r.expect(route.NoOffset, CheckpointsUnavailable)
-	r.withCutovers(Cutovers{FailedBack: map[string]map[int32]Tail{"orders": {0: {From: 20, To: 30}}}}, nil)
+	r.withGaps(offsets.Gap{OnTarget: true, From: 20, To: 30})
 	r.expect(20, Earlier)
 	r.target.commit("billing", orders(0), 25)
 	r.expect(25, Earlier)
 	r.target.commit("billing", orders(0), 30)
 	r.restart()
-	r.withCutovers(Cutovers{FailedBack: map[string]map[int32]Tail{"orders": {0: {From: 20, To: 30}}}}, nil)
+	r.withGaps(offsets.Gap{OnTarget: true, From: 20, To: 30})
 	r.expect(50, Exact)
 }
 

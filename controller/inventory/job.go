@@ -46,6 +46,8 @@ type Deps struct {
 	Topics func() (topics []metasync.Topic, known bool)
 	// TopicsGrew is called when the source has more partitions than Topics lists. It must not block, and it may be nil.
 	TopicsGrew func()
+	// Ignored returns the entries of route.readiness.ignore. It may be nil.
+	Ignored func() []status.Ignore
 	// ACLsCreatedAtFailover returns the ACLs that a failover would create on the given target topics. It may be nil.
 	ACLsCreatedAtFailover func(ctx context.Context, targets []string) ([]cluster.Binding, error)
 }
@@ -60,6 +62,7 @@ type Job struct {
 	mu                           sync.Mutex // guards the fields below
 	latest                       status.Observation
 	topics                       []metasync.Topic // those of latest
+	groups                       map[string]group // those of latest
 	sourceOffline, targetOffline []status.Condition
 	unmirrored                   int // the number of source partitions that Topics lacked at the latest check
 }
@@ -80,6 +83,32 @@ func (j *Job) Observation() status.Observation {
 		conditions = append(conditions, status.InventoryIncomplete.Of(status.ScopeResource, partTopics, "topic "+topics[i].Source+" has not been read yet"))
 	}
 	return status.Observed(j.latest.ValidUntil, conditions...)
+}
+
+// Uncovered returns what the latest run has found about the groups of the given source topics, without the items of
+// route.readiness.ignore. It does no I/O. The codes are:
+//   - group_not_selected and share_group_not_synced, once for each group that group sync does not cover;
+//   - inventory_incomplete, if the mirror may not list all groups, or if the run did not include one of the topics;
+//   - inventory_unknown, if no run of this term has succeeded within the last three minutes.
+func (j *Job) Uncovered(topics []string) []status.Condition {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.latest.ValidUntil.IsZero() {
+		return []status.Condition{status.InventoryUnknown.OfRoute("the groups of the source have not been listed yet")}
+	}
+	found := uncoveredGroups(j.groups, j.cfg.Groups, func(t metasync.Topic) bool { return slices.Contains(topics, t.Source) })
+	for _, c := range j.latest.Conditions {
+		if c.Code == status.InventoryIncomplete && c.Subjects[0] == partGroups {
+			found = append(found, c)
+		}
+	}
+	if i := slices.IndexFunc(topics, func(name string) bool { _, known := find(j.topics, name); return !known }); i >= 0 {
+		found = append(found, status.InventoryIncomplete.Of(status.ScopeResource, partTopics, "topic "+topics[i]+" has not been read yet"))
+	}
+	if time.Now().After(j.latest.ValidUntil) {
+		found = append(found, status.InventoryUnknown.OfRoute("the groups of the source have not been listed recently"))
+	}
+	return slices.DeleteFunc(found, func(c status.Condition) bool { return j.deps.Ignored != nil && status.Ignored(j.deps.Ignored(), c) })
 }
 
 // ReadAt returns when the latest successful run has ended, or the zero time if there was none. It does no I/O.
@@ -162,7 +191,7 @@ func (j *Job) run(ctx context.Context, topics []metasync.Topic) ([]status.Condit
 	j.tracker.Stamp(now, found, nil)
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.latest, j.topics = status.Observed(now.Add(validity), found...), topics
+	j.latest, j.topics, j.groups = status.Observed(now.Add(validity), found...), topics, f.groups
 	return found, nil
 }
 

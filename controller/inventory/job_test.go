@@ -18,7 +18,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
-	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -170,7 +169,6 @@ func TestInventoryOfRealBrokers(t *testing.T) {
 	require.NoError(t, toSecured.Refresh(ctx))
 	require.Contains(t, items(toSecured.Observation().Conditions), item(status.ACLNotOnTarget, topic))
 
-	j.cfg.Groups = selection.NewGroups([]string{"classic", "kip848"}, nil)
 	require.NoError(t, source.Client(t).ProduceSync(ctx, &kgo.Record{Topic: topic}).FirstErr())
 	source.Client(t, kgo.ConsumerGroup("classic"), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit())
 	source.Client(t, kgo.ConsumerGroup("kip848"), kgo.ConsumeTopics(topic), kgo.ConsumeRegex(), kgo.DisableAutoCommit(), kgo.ServerSideBalancer())
@@ -187,7 +185,7 @@ func TestInventoryOfRealBrokers(t *testing.T) {
 	require.NoError(t, err)
 	readable := []string{
 		item(status.ConfigDiffers, topic), item(status.GroupNotSelected, "audit"), item(status.ShareGroupNotSynced, "queue"),
-		item(status.GroupLacksCommit, "classic"), item(status.GroupLacksCommit, "kip848"),
+		item(status.GroupNotSelected, "classic"), item(status.GroupNotSelected, "kip848"),
 	}
 	await(t, j, true, slices.Concat(readable, []string{
 		item(status.AccessNotRestricted, partACLs), item(status.ScramUserMissing, "app"), item(status.QuotaMissing, "user=app"),

@@ -16,7 +16,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
-	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
@@ -36,8 +35,7 @@ var errTopicsUnknown = errors.New("the topics of the source have not been listed
 // facts is what one run has read.
 type facts struct {
 	topics []metasync.Topic
-	groups map[string]group        // the groups that read a mirrored topic
-	logs   map[string]groups.Topic // the source topics in which a synced group lacks a commit
+	groups map[string]group // the groups that read a mirrored topic
 	// source and target hold the other items. Apart from the ACLs, the target is read only if the source has such items.
 	source, target side
 	withheld       []cluster.Binding // the ACLs that a failover creates on the target
@@ -48,9 +46,8 @@ type facts struct {
 }
 
 type group struct {
-	share   bool
-	topics  []metasync.Topic // the mirrored topics that the group reads
-	offsets groups.Offsets
+	share  bool
+	topics []metasync.Topic // the mirrored topics that the group reads
 }
 
 type side struct {
@@ -75,9 +72,8 @@ func read(ctx context.Context, cfg Config, deps Deps, topics []metasync.Topic) (
 		topics: topics, groups: map[string]group{}, unread: map[string]error{},
 		principal: deps.Source.Config.Identity().Principal, clientID: deps.Source.Config.EffectiveClientID(),
 	}}
-	readGroups := func(ctx context.Context) { r.readGroups(ctx, cfg.Groups) }
 	readFence := func(ctx context.Context) { r.readFence(ctx, cfg.AtLeastOnce) }
-	for _, part := range []func(context.Context){readGroups, readFence, r.readConfigs, r.readACLs, r.readUsers} {
+	for _, part := range []func(context.Context){r.readGroups, readFence, r.readConfigs, r.readACLs, r.readUsers} {
 		if len(topics) > 0 && r.err == nil {
 			part(ctx)
 		}
@@ -105,7 +101,7 @@ func (r *reader) recordErrorUnlessUnsupported(part string, err error) bool {
 	return !errors.Is(err, cluster.ErrUnsupported) && r.recordError(part, err)
 }
 
-func (r *reader) readGroups(ctx context.Context, selected selection.Groups) {
+func (r *reader) readGroups(ctx context.Context) {
 	listing, err := r.Source.Groups.List(ctx)
 	if !r.recordErrorUnlessUnsupported(partGroups, cmp.Or(err, listing.Err)) {
 		return
@@ -123,7 +119,6 @@ func (r *reader) readGroups(ctx context.Context, selected selection.Groups) {
 	}
 	assigned, err := r.Source.Groups.Assigned(ctx, listing) // a group may read a topic without a commit
 	r.recordErrorUnlessUnsupported(partGroups, err)
-	incomplete := map[string]bool{}
 	for name, fetched := range r.Source.Groups.Fetch(ctx, consumers) {
 		names := assigned[name]
 		for p, committed := range fetched.Offsets {
@@ -131,20 +126,14 @@ func (r *reader) readGroups(ctx context.Context, selected selection.Groups) {
 				names = append(names, p.Topic)
 			}
 		}
-		if r.recordError(partGroups, fetched.Err) && r.addGroup(name, group{offsets: fetched.Offsets}, names) && selected.Selects(name) {
-			for _, p := range r.groups[name].uncommitted() {
-				incomplete[p.Topic] = true
-			}
+		if r.recordError(partGroups, fetched.Err) {
+			r.addGroup(name, group{}, names)
 		}
-	}
-	if len(incomplete) > 0 {
-		r.logs, err = r.Source.Groups.Topics(ctx, slices.Collect(maps.Keys(incomplete)))
-		r.recordError(partGroups, err)
 	}
 }
 
-// addGroup adds a group if one of the named topics is mirrored, and reports whether it did.
-func (r *reader) addGroup(name string, g group, topics []string) bool {
+// addGroup adds a group if one of the named topics is mirrored.
+func (r *reader) addGroup(name string, g group, topics []string) {
 	slices.Sort(topics)
 	for _, topic := range slices.Compact(topics) {
 		if i, mirrored := find(r.topics, topic); mirrored {
@@ -152,20 +141,6 @@ func (r *reader) addGroup(name string, g group, topics []string) bool {
 			r.groups[name] = g
 		}
 	}
-	return len(g.topics) > 0
-}
-
-// uncommitted returns the partitions of the group's topics in which it has no offset.
-func (g group) uncommitted() (parts []route.Partition) {
-	for _, t := range g.topics {
-		for n := range t.Partitions {
-			p := route.Partition{Topic: t.Source, Partition: n}
-			if _, committed := g.offsets[p]; !committed {
-				parts = append(parts, p)
-			}
-		}
-	}
-	return parts
 }
 
 func (r *reader) readConfigs(ctx context.Context) {

@@ -3,6 +3,7 @@ package inventory
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -21,7 +22,7 @@ import (
 func uncoveredItems(cfg Config, f *facts) []status.Condition {
 	acls := indexACLs(f.source.acls)
 	isClient := f.mayUseMirroredTopics(acls)
-	found := slices.Concat(f.uncoveredGroups(cfg.Groups), f.uncoveredConfigs(cfg.Configs),
+	found := slices.Concat(uncoveredGroups(f.groups, cfg.Groups, func(metasync.Topic) bool { return true }), f.uncoveredConfigs(cfg.Configs),
 		f.uncoveredACLs(acls, isClient), f.deniedOnTarget(acls, isClient), f.uncoveredUsers(isClient))
 	if f.noFence != "" {
 		found = append(found, status.FenceUnavailable.Of(status.ScopeResource, partFence, f.noFence))
@@ -35,27 +36,18 @@ func uncoveredItems(cfg Config, f *facts) []status.Condition {
 	return slices.CompactFunc(found, func(a, b status.Condition) bool { return a.Code == b.Code && a.Subjects[0] == b.Subjects[0] })
 }
 
-func (f *facts) uncoveredGroups(selected selection.Groups) (found []status.Condition) {
-	for name, g := range f.groups {
-		code, message := status.GroupNotSelected, fmt.Sprintf("group %s reads topic %s", name, g.topics[0].Source)
+// uncoveredGroups returns a condition for each group that group sync does not cover, if it reads a topic that matters.
+func uncoveredGroups(all map[string]group, selected selection.Groups, matters func(metasync.Topic) bool) (found []status.Condition) {
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		g, code := all[name], status.GroupNotSelected
 		if g.share {
 			code = status.ShareGroupNotSynced
-		} else if selected.Selects(name) {
-			parts := g.uncommitted()
-			i := slices.IndexFunc(parts, f.mayHaveRecords)
-			if i < 0 {
-				continue
-			}
-			code, message = status.GroupLacksCommit, fmt.Sprintf("group %s has no committed offset in partition %s", name, parts[i])
 		}
-		found = append(found, code.Of(status.ScopeGroup, name, message))
+		if i := slices.IndexFunc(g.topics, matters); i >= 0 && (g.share || !selected.Selects(name)) {
+			found = append(found, code.Of(status.ScopeGroup, name, fmt.Sprintf("group %s reads topic %s", name, g.topics[i].Source)))
+		}
 	}
 	return found
-}
-
-func (f *facts) mayHaveRecords(p route.Partition) bool {
-	logs := f.logs[p.Topic].Logs
-	return int(p.Partition) >= len(logs) || logs[p.Partition].Err != nil || logs[p.Partition].End > logs[p.Partition].Start
 }
 
 func (f *facts) uncoveredConfigs(policy topicconfig.Policy) (found []status.Condition) {

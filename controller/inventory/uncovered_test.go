@@ -4,15 +4,14 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
-	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -46,10 +45,9 @@ func item(code status.Code, subject string) string { return string(code) + ":" +
 func TestUncoveredItems(t *testing.T) {
 	t.Parallel()
 	topics := []metasync.Topic{{Source: "orders", Target: "copy", Partitions: 2}}
-	reads := func(name string, share bool, end route.Offset) func(*facts) {
+	reads := func(name string, share bool) func(*facts) {
 		return func(f *facts) {
-			f.groups = map[string]group{name: {share: share, topics: topics, offsets: groups.Offsets{{Topic: "orders"}: {}}}}
-			f.logs = map[string]groups.Topic{"orders": {Logs: []wire.LogOffsets{{}, {LogOffsets: route.LogOffsets{Start: 5, End: end}}}}}
+			f.groups = map[string]group{name: {share: share, topics: topics}}
 		}
 	}
 	sets := func(key, source, target string) func(*facts) {
@@ -87,14 +85,13 @@ func TestUncoveredItems(t *testing.T) {
 		}
 		return tc
 	}
-	billing := reads("billing", false, 5)
+	billing := reads("billing", false)
 	differs := []string{item(status.ConfigDiffers, "orders")}
 	for name, tc := range map[string]testCase{
-		"nothing":                               {},
-		"unselected group":                      {change: reads("audit", false, 5), want: []string{item(status.GroupNotSelected, "audit")}},
-		"share group that a pattern selects":    {change: reads("billing", true, 5), want: []string{item(status.ShareGroupNotSynced, "billing")}},
-		"no commit in an empty partition":       {change: reads("billing", false, 5)},
-		"no commit in a partition with records": {change: reads("billing", false, 6), want: []string{item(status.GroupLacksCommit, "billing")}},
+		"nothing":                            {},
+		"unselected group":                   {change: reads("audit", false), want: []string{item(status.GroupNotSelected, "audit")}},
+		"share group that a pattern selects": {change: reads("billing", true), want: []string{item(status.ShareGroupNotSynced, "billing")}},
+		"selected group":                     {change: reads("billing", false)},
 
 		"config that is not copied":          {change: sets("min.insync.replicas", "2", "1"), want: differs},
 		"config that is copied":              {change: sets("retention.ms", "5", "9"), want: differs},
@@ -185,4 +182,26 @@ func TestOfflineTargetPartitionNamesItsSourcePartitions(t *testing.T) {
 	m := &wire.Metadata{Topics: map[string]wire.TopicMetadata{"copy": {Partitions: []wire.PartitionMetadata{{Leader: 1}, {Partition: 1, Leader: -1}}}}}
 	found := offline([]metasync.Topic{{Source: "orders", Target: "copy", Partitions: 4}}, targetName, m, status.TargetPartitionOffline)
 	require.Equal(t, []string{"target_partition_offline:orders-1", "target_partition_offline:orders-3"}, items(found))
+}
+
+func TestUncoveredListsTheGroupsOfSomeTopics(t *testing.T) {
+	t.Parallel()
+	ignore, err := status.ParseIgnore("group_not_selected:ignored")
+	require.NoError(t, err)
+	j := New(Config{Groups: selection.NewGroups([]string{"billing.*"}, nil)}, Deps{Ignored: func() []status.Ignore { return []status.Ignore{ignore} }})
+	require.True(t, status.Has(j.Uncovered([]string{"orders"}), status.InventoryUnknown))
+
+	j.topics = []metasync.Topic{{Source: "audit"}, {Source: "orders"}}
+	j.groups = map[string]group{
+		"billing": {topics: j.topics}, "billing-queue": {share: true, topics: j.topics},
+		"both": {topics: j.topics}, "ignored": {topics: j.topics}, "other": {topics: j.topics[:1]},
+	}
+	j.latest = status.Observed(time.Now().Add(validity))
+	want := []string{item(status.ShareGroupNotSynced, "billing-queue"), item(status.GroupNotSelected, "both")}
+	require.Equal(t, want, items(j.Uncovered([]string{"orders"})))
+
+	j.latest = status.Observed(time.Now().Add(-time.Second), status.InventoryIncomplete.Of(status.ScopeResource, partGroups, "denied"))
+	require.Equal(t, []string{
+		item(status.InventoryIncomplete, partGroups), item(status.InventoryIncomplete, partTopics), item(status.InventoryUnknown, ""),
+	}, items(j.Uncovered([]string{"new"})))
 }

@@ -97,6 +97,9 @@ func (s *Server) syncGroup(w http.ResponseWriter, r *http.Request, _ Admin) {
 	var req groupsync.Request
 	if force {
 		req.Force = r.PathValue("group")
+		if topic := r.URL.Query().Get("topic"); topic != "" {
+			req.Topics = []string{topic}
+		}
 	}
 	s.extendDeadline(w, s.cfg.MaxWait)
 	s.respondGroup(w, r, func(syncer GroupSyncer) (*groupsync.Status, error) { return syncer.SyncNow(r.Context(), req) })
@@ -123,7 +126,7 @@ func (s *Server) respondGroup(w http.ResponseWriter, r *http.Request, read func(
 		err = fmt.Errorf("%w: consumer group %q is not known: failed to list the consumer groups: %s", control.ErrNotFound, name, status.Error)
 	default:
 		err = fmt.Errorf("%w: consumer group %q is not synced: route.sync.groups does not select it, it has no committed offsets "+
-			"on the source, or the principal may not describe it", control.ErrNotFound, name)
+			"on the source, the principal may not describe it, or its topics are promoted (`causeway groups sync GROUP --force` syncs those)", control.ErrNotFound, name)
 	}
 	writeResult(w, http.StatusOK, group, err)
 }

@@ -726,8 +726,9 @@ paths:
       parameters:
         - name: force
           in: query
-          description: Replace the offsets that a consumer or another route has committed on the target. A group with members is never changed.
+          description: Replace the offsets that a consumer or another route has committed on the target, also in promoted topics. A group with members is never changed.
           schema: {type: boolean, default: false}
+        - {name: topic, in: query, description: Limit force to this source topic., schema: {type: string}}
       responses:
         '200': {description: The consumer group after the round., content: {application/json: {schema: {$ref: '#/components/schemas/Group'}}}}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -1384,12 +1385,14 @@ components:
     Group:
       type: object
       description: The state, problem and reason are those of the worst partition, or describe the failure to read the group from the source.
-      required: [group, state, problem, reason, topics, partition_count, exact_count]
+      required: [group, state, problem, reason, skips, repeats, topics, partition_count, exact_count]
       properties:
         group: {type: string}
         state: {$ref: '#/components/schemas/GroupState'}
         problem: {$ref: '#/components/schemas/GroupProblem'}
         reason: {type: string}
+        skips: {type: integer, description: 'The total of the partitions, or -1 if one of them is unknown.'}
+        repeats: {type: integer, description: 'The total of the partitions, or -1 if one of them is unknown.'}
         topics: {type: array, items: {type: string}}
         partition_count: {type: integer}
         exact_count: {type: integer, description: The number of partitions whose state is exact.}
@@ -1397,7 +1400,7 @@ components:
         partitions: {type: array, description: Absent in lists., items: {$ref: '#/components/schemas/GroupPartition'}}
     GroupPartition:
       type: object
-      required: [topic, partition, source_offset, target_topic, target_partition, target_offset, state, problem, reason]
+      required: [topic, partition, source_offset, target_topic, target_partition, target_offset, state, problem, reason, skips, repeats]
       properties:
         topic: {type: string}
         partition: {type: integer}
@@ -1408,6 +1411,8 @@ components:
         state: {$ref: '#/components/schemas/GroupState'}
         problem: {$ref: '#/components/schemas/GroupProblem'}
         reason: {type: string, description: Empty if the state is exact.}
+        skips: {type: integer, description: 'The offsets that the group would skip if it moved to the target now, or -1 if unknown. Lag does not count.'}
+        repeats: {type: integer, description: 'The offsets that the group would read again if it moved to the target now, or -1 if unknown.'}
         last_sync: {type: string, format: date-time, description: When the target offset was last known to correspond to the source offset. Absent if unknown.}
     GroupState:
       type: string

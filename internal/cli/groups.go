@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,11 +50,11 @@ func newGroupsList(stdout, stderr io.Writer) *cobra.Command {
 			return client.All[groupsync.Group](ctx, c, "/api/v1/groups", url.Values{"filter": {filter}})
 		},
 		table: func(t *table, groups []routed[groupsync.Group]) {
-			t.row("ROUTE", "GROUP", t.colorize("STATE"), "TOPICS", "PARTITIONS", "EXACT", "LAST-SYNC", "REASON")
+			t.row("ROUTE", "GROUP", t.colorize("STATE"), "TOPICS", "PARTITIONS", "EXACT", "EFFECT", "LAST-SYNC", "REASON")
 			for i := range groups {
 				g := &groups[i].item
 				t.row(groups[i].route, g.Group, t.colorize(string(g.State)), strings.Join(g.Topics, ","), human.Count(g.PartitionCount), human.Count(g.ExactCount),
-					sinceSync(g.LastSync), g.Reason)
+					g.Describe(), sinceSync(g.LastSync), g.Reason)
 			}
 		},
 	}.command(stdout)
@@ -74,8 +75,9 @@ func newGroupsDescribe(stdout io.Writer) *cobra.Command {
 func groupRows(t *table, g *groupsync.Group) {
 	t.row("Group:", g.Group)
 	t.row("State:", withDetail(string(g.State), g.Reason))
+	t.row("Effect:", cmp.Or(g.Describe(), "skips 0, repeats 0"))
 	t.row("")
-	t.row("SOURCE", "SOURCE-OFFSET", "TARGET", "TARGET-OFFSET", t.colorize("STATE"), "LAST-SYNC", "REASON")
+	t.row("SOURCE", "SOURCE-OFFSET", "TARGET", "TARGET-OFFSET", t.colorize("STATE"), "EFFECT", "LAST-SYNC", "REASON")
 	for i := range g.Partitions {
 		p := &g.Partitions[i]
 		target := "-"
@@ -83,24 +85,26 @@ func groupRows(t *table, g *groupsync.Group) {
 			target = fmt.Sprintf("%s-%d", p.TargetTopic, p.TargetPartition)
 		}
 		t.row(fmt.Sprintf("%s-%d", p.Topic, p.Partition), human.Count(p.SourceOffset), target, human.Count(p.TargetOffset),
-			t.colorize(string(p.State)), sinceSync(p.LastSync), p.Reason)
+			t.colorize(string(p.State)), p.Describe(), sinceSync(p.LastSync), p.Reason)
 	}
 }
 
 func newGroupsSync(stdout io.Writer) *cobra.Command {
 	var force bool
+	var topic string
 	return mutation{
 		use: "sync GROUP", short: "Sync a consumer group now (exits with 1 if a partition is skipped or fails)",
 		flags: func(cmd *cobra.Command) {
-			cmd.Flags().BoolVar(&force, "force", false, "replace offsets that a consumer or another route has committed on the target")
+			cmd.Flags().BoolVar(&force, "force", false, "replace offsets that a consumer or another route has committed on the target, also in promoted topics")
+			cmd.Flags().StringVar(&topic, "topic", "", "limit --force to this source topic")
 		},
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			var g groupsync.Group
-			path := fmt.Sprintf("%s/sync?force=%t", groupPath(args[0]), force)
+			path := fmt.Sprintf("%s/sync?force=%t&topic=%s", groupPath(args[0]), force, url.QueryEscape(topic))
 			if err := c.Waiting(time.Minute).Send(ctx, http.MethodPost, path, nil, &g); err != nil {
 				return "", err
 			}
-			result := fmt.Sprintf("%s: %s", g.Group, withDetail(string(g.State), g.Reason))
+			result := fmt.Sprintf("%s: %s", g.Group, withDetail(strings.TrimSuffix(string(g.State)+", "+g.Describe(), ", "), g.Reason))
 			if g.Problem != "" && !g.Problem.Expected() {
 				return "", errors.New(result)
 			}

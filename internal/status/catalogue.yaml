@@ -804,21 +804,24 @@
   ignorable: true
 - code: group_not_synced
   severity: info
-  summary: consumer groups would not resume at their position
+  summary: the offsets of consumer groups cannot be translated, so the groups may skip records
   remedy: >-
     `causeway groups describe GROUP` shows the reason for each partition.
   details: >-
-    With `target_offset_wins`, another client has committed an offset on the target. If the group still runs on the
-    source, run `causeway groups sync GROUP --force`. If it has moved, promote its topics, or add it to
-    `route.sync.groups.exclude` and add `group_not_selected:GROUP` to `route.readiness.ignore`.
+    The [list of problems](consumer-groups.md#states) has the remedy for each reason.
   failover: not ready
   ignorable: true
-- code: group_lacks_commit
+- code: group_skips_records
   severity: info
-  summary: consumer groups have no committed offset in partitions that have records
+  summary: consumer groups would skip records on the target
   remedy: >-
-    On the target, `auto.offset.reset` would decide where they start, and `latest` skips records. Let the groups commit
-    an offset in each partition, or add them to `route.readiness.ignore`.
+    `causeway groups describe GROUP` shows the cause. Replace an offset that another client has committed on the target
+    with `causeway groups sync GROUP --force --topic TOPIC`. Let the group read a known gap, or run `causeway gaps accept`.
+  details: >-
+    If the group has moved to the target, promote its topics, or add it to `route.sync.groups.exclude` and add
+    `group_not_selected:GROUP` to `route.readiness.ignore`. With `copy_of_target`,
+    [set the offsets yourself](operations.md#offsets-that-are-not-synced) at a failover, and add the group to
+    `route.readiness.ignore`.
   failover: not ready
   ignorable: true
 - code: share_group_not_synced

@@ -138,7 +138,7 @@ const (
 const (
 	InventoryIncomplete   Code = "inventory_incomplete"
 	ShareGroupNotSynced   Code = "share_group_not_synced"
-	GroupLacksCommit      Code = "group_lacks_commit"
+	GroupSkipsRecords     Code = "group_skips_records"
 	AccessDeniedOnTarget  Code = "access_denied_on_target"
 	ACLNotOnTarget        Code = "acl_not_on_target"
 	ScramUserMissing      Code = "scram_user_missing"

@@ -46,9 +46,9 @@ func ParseIgnore(text string) (Ignore, error) {
 	return ignore, nil
 }
 
-// ignores reports whether the entries cover all subjects of a condition.
-func (f *Facts) ignores(c Condition) bool {
-	return slices.ContainsFunc(f.Ignore, func(i Ignore) bool {
+// Ignored reports whether one of the entries covers all subjects of a condition.
+func Ignored(entries []Ignore, c Condition) bool {
+	return slices.ContainsFunc(entries, func(i Ignore) bool {
 		if i.code != c.Code || i.subjects == nil {
 			return i.code == c.Code
 		}

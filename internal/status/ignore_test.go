@@ -35,7 +35,7 @@ func TestIgnoredItemsDoNotLimitTheReadiness(t *testing.T) {
 func TestASpaceAfterTheColonIsNotPartOfThePattern(t *testing.T) {
 	t.Parallel()
 	entry, err := ParseIgnore("group_not_selected: a")
-	if f := (&Facts{Ignore: []Ignore{entry}}); err != nil || !f.ignores(GroupNotSelected.Of(ScopeGroup, "a", "")) {
+	if f := (&Facts{Ignore: []Ignore{entry}}); err != nil || !Ignored(f.Ignore, GroupNotSelected.Of(ScopeGroup, "a", "")) {
 		t.Errorf("the group is not ignored: %v", err)
 	}
 }

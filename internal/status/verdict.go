@@ -102,7 +102,7 @@ func Evaluate(f *Facts, now time.Time) *Status {
 	if len(f.Expected) == 0 {
 		all = append(all, NothingMirrored.OfRoute(""))
 	}
-	all = slices.DeleteFunc(all, f.ignores)
+	all = slices.DeleteFunc(all, func(c Condition) bool { return Ignored(f.Ignore, c) })
 	r := &s.Route
 	r.Conditions, r.Totals = Group(withoutConsequences(all, ofWholeRoute(all)), now), Sum(s.Partitions)
 	s.setVerdict()

@@ -1,0 +1,71 @@
+package groupsync
+
+import (
+	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Unknown is the value of Effect.Skips or Effect.Repeats if the amount is not known. It may be 0.
+const Unknown = -1
+
+// Effect is what would happen if a group moved to the target now, compared with its committed offset on the source. The
+// unit is offsets, which include transaction markers and compacted records. Records that the mirror has not copied yet
+// do not count, because the recovery point covers them.
+type Effect struct {
+	Skips   int64 `json:"skips"`   // the group has not read them, and would not read them on the target
+	Repeats int64 `json:"repeats"` // the group has read them, and would read them again
+}
+
+func unknownEffect() Effect { return Effect{Unknown, Unknown} }
+
+func sum(a, b int64) int64 {
+	if a == Unknown || b == Unknown {
+		return Unknown
+	}
+	return a + b
+}
+
+// Plus returns the total of two effects. A total is Unknown if one of its parts is.
+func (e Effect) Plus(other Effect) Effect {
+	return Effect{sum(e.Skips, other.Skips), sum(e.Repeats, other.Repeats)}
+}
+
+// Describe returns a text such as "skips 90" or "may skip, repeats 3". It is empty if both amounts are 0.
+func (e Effect) Describe() string {
+	var parts []string
+	add := func(verb string, n int64) {
+		if n == Unknown {
+			parts = append(parts, "may "+verb)
+		} else if n > 0 {
+			parts = append(parts, verb+"s "+human.Count(n))
+		}
+	}
+	add("skip", e.Skips)
+	add("repeat", e.Repeats)
+	return strings.Join(parts, ", ")
+}
+
+// effectAt is the one rule for all states and problems. It compares the offset that a group has on the target with the
+// position of its next mirrored record. Unless position is exact, that record is at position or after it.
+func (s *sourcePartition) effectAt(offset route.Offset, position offsets.Translation) Effect {
+	log, exact := s.targetLog, position.Precision == offsets.Exact
+	next := max(position.Offset, log.Start)
+	copies := func(from, to route.Offset) int64 {
+		_, others := s.gaps.notCopies.within(from, to)
+		return int64(max(0, to-from)) - others
+	}
+	switch {
+	case log.Start == log.End && offset < 0 && exact: // every value of auto.offset.reset has the same result
+		return Effect{}
+	case offset < log.Start || offset > log.End: // auto.offset.reset decides
+		return unknownEffect()
+	case exact:
+		return Effect{Skips: copies(next, offset), Repeats: copies(offset, next)}
+	case copies(next, offset) > 0:
+		return unknownEffect()
+	}
+	return Effect{Repeats: Unknown}
+}

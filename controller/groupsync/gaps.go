@@ -1,0 +1,110 @@
+package groupsync
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// The offset map cannot show a known gap: after a failback, a stranded tail looks like a transaction marker. This file
+// applies the list of known gaps. It relies on one property: group sync never moves an offset past a gap that the group
+// has not read. A group's offset on the cluster that has a gap therefore shows how much of the gap it has read.
+
+// unknownEnd is the end of a range that extends to a log end offset that is not known.
+const unknownEnd route.Offset = math.MaxInt64
+
+// offsetRange is a range of offsets, without to.
+type offsetRange struct{ from, to route.Offset }
+
+// ranges are sorted, and do not overlap.
+type ranges []offsetRange
+
+func (all ranges) without(removed offsetRange) (rest ranges) {
+	for _, r := range all {
+		rest = append(rest, offsetRange{r.from, min(r.to, removed.from)}, offsetRange{max(r.from, removed.to), r.to})
+	}
+	return slices.DeleteFunc(rest, func(r offsetRange) bool { return r.from >= r.to })
+}
+
+func (all ranges) with(added offsetRange) ranges {
+	if added.from >= added.to {
+		return all
+	}
+	all = append(all.without(added), added)
+	slices.SortFunc(all, func(a, b offsetRange) int { return cmp.Compare(a.from, b.from) })
+	return all
+}
+
+// within returns the first of the offsets between from and to, and their number, which may be Unknown.
+func (all ranges) within(from, to route.Offset) (first route.Offset, n int64) {
+	for _, r := range slices.Backward(all) {
+		switch start, end := max(r.from, from), min(r.to, to); {
+		case start >= end:
+		case end == unknownEnd:
+			first, n = start, Unknown
+		default:
+			first, n = start, sum(n, int64(end-start))
+		}
+	}
+	return first, n
+}
+
+// knownGaps are the known gaps of a source partition and its target partition.
+type knownGaps struct {
+	onSource, onTarget ranges       // the gaps that are not accepted
+	accepted           ranges       // the accepted gaps on the source
+	notCopies          ranges       // the target offsets that hold no mirrored record, whether accepted or not
+	sourceStart        route.Offset // the source has deleted the records before this offset
+}
+
+// findGaps is the only place that reads the list of known gaps.
+func (r *round) findGaps(p route.Partition, s *sourcePartition) (found knownGaps) {
+	for _, g := range r.cutovers.Gaps[p.Topic] {
+		offsetsOf, accepted := offsetRange{g.From, g.To}, !g.Accepted.IsZero()
+		if g.To < 0 {
+			offsetsOf.to = unknownEnd
+		}
+		switch {
+		case g.OnTarget && g.Partition == s.target.Partition && !g.TopicID.Differs(r.target.topics[s.target.Topic].ID):
+			if !accepted {
+				found.onTarget = found.onTarget.with(offsetsOf)
+			}
+			if !g.Inexact && g.To >= 0 {
+				found.notCopies = found.notCopies.with(offsetsOf)
+			}
+		case g.OnTarget || g.Partition != p.Partition || g.TopicID.Differs(s.checkpoint.SourceTopicID):
+		case g.Kind == offsets.GapTruncated:
+			found.sourceStart = max(found.sourceStart, g.To)
+		case accepted:
+			found.accepted = found.accepted.with(offsetsOf)
+		default:
+			found.onSource = found.onSource.with(offsetsOf)
+		}
+	}
+	return found
+}
+
+const reasonTargetGap = "the target has records in a known gap that the group has not read, so the group starts there and repeats " +
+	"the records after them; if no group needs those records, run `causeway gaps accept`"
+
+// stopAtTargetGap lowers a translation to the first record of a gap on the target that the group has not read.
+func stopAtTargetGap(t offsets.Translation, partition *sourcePartition, s *situation) offsets.Translation {
+	read := max(partition.targetLog.Start, s.current)
+	if s.force && s.written == nil && s.current > t.Offset { // the operator has declared that this offset is wrong
+		read = partition.targetLog.Start
+	}
+	if first, n := partition.gaps.onTarget.within(read, t.Offset); n != 0 {
+		return offsets.Translation{Offset: first, Precision: offsets.Earlier, Reason: reasonTargetGap}
+	}
+	return t
+}
+
+// describeSourceGap returns the result for a group that has not read the gaps on the source from the offset first on.
+func describeSourceGap(source route.Partition, first route.Offset) Result {
+	return resultOf(RecordsNotMirrored, fmt.Sprintf("source partition %s has a known gap at offset %d that the group has not read; "+
+		"let the group read it on the source, or run `causeway gaps accept` if no group needs those records", source, first))
+}
