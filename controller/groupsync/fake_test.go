@@ -130,7 +130,7 @@ func (c *fakeCluster) Retention(context.Context) (time.Duration, error) { return
 type rig struct {
 	*Syncer
 
-	t              *testing.T
+	t              testing.TB
 	source, target *fakeCluster
 	topic          Topic
 	checkpoints    map[route.Partition]offsets.Checkpoint
@@ -149,7 +149,7 @@ func newRig(t *testing.T) *rig {
 	return r
 }
 
-func rigBetween(t *testing.T, source, target *fakeCluster) *rig {
+func rigBetween(t testing.TB, source, target *fakeCluster) *rig {
 	t.Helper()
 	r := &rig{
 		t: t, source: source, target: target, checkpoints: map[route.Partition]offsets.Checkpoint{},
