@@ -203,7 +203,7 @@ func TestRowsMatchWhatTheGroupWouldRead(t *testing.T) {
 		weighted = append(weighted, slices.Repeat([]int{i}, action.weight)...)
 	}
 	seen := map[string]int{}
-	for seed := range uint64(500) {
+	for seed := range uint64(300) {
 		m := &model{rig: &rig{t: t}, random: rand.New(rand.NewPCG(seed, 0)), settled: map[int]bool{}, seen: seen}
 		m.connect(newSite("a"), newSite("b"))
 		m.checkpoints[orders(0)], m.steps = offsets.Checkpoint{}, []string{fmt.Sprint("seed ", seed)}

@@ -146,13 +146,13 @@ func TestFailoverAfterACrashAndFailbackWithAStrandedTail(t *testing.T) {
 	m.awaitStatus(status.StatePromoted, 1)
 	require.Equal(t, stranded, m.stranded("orders"), "the records of the reverse route are not stranded")
 
-	// The group has not read the stranded tail, so it moves back to there, unless the operator skips the tail.
+	// The group has not read the stranded tail, so it moves back to there. Even a forced sync does not skip the tail.
 	back, onA := m.on(plan.ReverseRoute), w.a.records("orders")
 	awaitSync(w.a, "orders", onA[len(mirrored)].Offset)
 	back.caughtUp()
 	require.NoError(t, back.post("groups/"+group+"/sync?force=true", nil))
-	require.Equal(t, 1, back.do(failover.Promote).Totals.ExactGroups)
-	require.Empty(t, w.a.consume("orders", all))
+	require.Zero(t, back.do(failover.Promote).Totals.ExactGroups)
+	require.Equal(t, slices.Concat(stranded, fresh), w.a.consume("orders", all))
 }
 
 func TestNextLeaderFinishesThePlan(t *testing.T) {
