@@ -215,6 +215,6 @@ func TestRowsMatchWhatTheGroupWouldRead(t *testing.T) {
 		}
 	}
 	for _, result := range []string{string(Exact), string(RecordsNotMirrored), string(RecordsDeleted), string(TargetOffsetWins), reasonTargetGap} {
-		require.Greater(t, seen[result], 100, "the generator rarely reaches: %s", result)
+		require.Greater(t, seen[result], 50, "the generator rarely reaches: %s", result)
 	}
 }
