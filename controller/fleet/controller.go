@@ -64,6 +64,8 @@ type Deps struct {
 	Routes Routes
 	// Owners may be nil if no other route can write to the target.
 	Owners *ownership.Table
+	// Binding is needed only for Controller.Rebind.
+	Binding *coordination.Binding
 	// Pool is shared by the controllers of all routes in the process. If it is nil, the route is balanced alone.
 	Pool *controller.Pool
 }

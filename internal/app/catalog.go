@@ -44,7 +44,7 @@ type catalog struct {
 	reread   chan struct{} // makes follow read
 
 	// Routes.mu guards the remaining fields.
-	stored   coordination.StoredRoutes // stays valid after an error
+	stored   coordination.StoredRoutes // stays valid after an error, unless the state topic is gone
 	err      error
 	inUse    bool // a known route has its state here
 	named    bool // another catalog lists this one in StoredRoutes.OtherTargets
@@ -118,19 +118,36 @@ func (rs *Routes) read(ctx context.Context, c *catalog) error {
 	}
 	// The routes into a cluster that is no longer allowed are read, so that the status shows that they have stopped.
 	stored, err := coordination.ReadRoutes(ctx, c)
-	if err != nil && !allowed {
-		return errNoTarget
-	}
-	if err != nil {
-		return err
-	}
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
+	lost := hasNoTopic(err) && len(c.stored.Routes)+len(c.stored.Removed) > 0 // the cluster was replaced
+	if err != nil && !allowed {
+		err = errNoTarget
+	}
+	if err != nil && !lost {
+		return err
+	}
+	for _, s := range rs.slots {
+		if err == nil && errors.Is(s.err, errReplaced) && rs.holdsLocked(c, &s.entry.RouteSpec) {
+			s.retryAt = time.Time{}
+		}
+	}
 	rs.logNewRoutes(c.stored.Routes, stored.Routes)
-	c.stored, c.err = stored, nil
+	c.stored, c.err = stored, err
 	rs.mergeLocked()
 	rs.reconcileLocked(ctx)
-	return nil
+	return err
+}
+
+// CreateState creates the state topic for the routes into a target if it is missing, and returns when this process has built
+// those routes. After that target was replaced, the routes of the file then start with an empty state. Add does this too.
+func (rs *Routes) CreateState(ctx context.Context, target string) error {
+	location := rs.listed.Load().file.StateLocation(target)
+	i := slices.IndexFunc(rs.catalogs, func(c *catalog) bool { return c.location == location })
+	if i < 0 {
+		return errNoCatalog
+	}
+	return rs.change(ctx, rs.catalogs[i], "", func(*coordination.StoredRoutes, *config.File) error { return nil })
 }
 
 // readNow is like read, for a caller other than follow.

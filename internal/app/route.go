@@ -51,8 +51,11 @@ type Route struct {
 	server         *api.Server
 	checked        chan struct{} // closed when the route check has passed and the spill directory is open
 	ready          chan struct{} // if not nil, the API holds its requests until it is closed
-	selfCopyErr    error         // the result of selfCopy at selfCopyAt; only awaitStartup uses these two fields
-	selfCopyAt     time.Time
+
+	// Only awaitStartup uses the remaining fields. They hold the results of selfCopy and of promoted, with their times.
+	selfCopyErr            error
+	onlyPromoted           bool
+	selfCopyAt, promotedAt time.Time
 }
 
 // buildRoute builds the route that f.Route describes, for any roles and any backend. It does no network I/O, because a
@@ -129,13 +132,14 @@ func (p *Process) routeCheck(r *Route) *coordination.RouteCheck {
 	c.Log, c.Store = r.Log, r.backend.Coordinator
 	c.Owners = p.owners(r, c.Scope)
 	if !p.program.Controller { // a worker cannot become the leader, and Admit keeps it from copying for the wrong route
-		c.Store, c.SourceBootstrap, c.TargetBootstrap = r.backend.Member, nil, nil
+		c.Store, c.WorkerOnly = r.backend.Member, true
 	}
+	c.Binding = &coordination.Binding{Store: c.Store, Owners: c.Owners, Source: r.source, Target: r.target}
 	if r.source != nil {
-		c.Source = r.source.Control.ClusterID
+		c.Source = r.source.ClusterID
 	}
 	if r.target != nil {
-		c.Target = r.target.Control.ClusterID
+		c.Target = r.target.ClusterID
 	}
 	return c
 }
@@ -155,7 +159,7 @@ func (p *Process) buildController(r *Route) (*fleet.Controller, error) {
 	deps := fleet.Deps{
 		Log: r.Log, Registry: r.registry, Events: r.events.Log, ID: p.program.ID, Handler: r.handler, Source: r.source, Target: r.target,
 		Coordinator: r.backend.Coordinator, Store: r.backend.Store, Backend: r.backend.Health, Differences: r.backend.Differences,
-		State:     r.backend.State,
+		State: r.backend.State, Binding: r.check.Binding,
 		Transport: p.toWorkers, Routes: p.routes, Pool: &p.pool, ResetError: p.program.ResetError, Owners: r.check.Owners,
 	}
 	if r.Worker != nil { // a nil pointer in an interface would not compare equal to nil
@@ -187,7 +191,7 @@ func (p *Process) buildRouteServer(r *Route) {
 
 // jobs returns the background jobs of the route.
 func (r *Route) jobs() []func(context.Context) {
-	jobs, store := []func(context.Context){r.source.Watch, r.target.Watch, r.server.Sample}, r.backend.Store
+	jobs, store := []func(context.Context){r.source.Watch, r.target.Watch, r.server.Sample, r.check.Binding.Follow}, r.backend.Store
 	if r.backend.Monitor != nil {
 		jobs = append(jobs, r.backend.Monitor)
 	}

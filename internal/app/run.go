@@ -97,7 +97,29 @@ func (p *Process) run(ctx context.Context) error {
 
 // run starts the route, waits for a reason to stop, and stops the route. The caller closes it afterwards. While the
 // process stops, the function drained returns only after the workers of all routes have drained.
-func (r *Route) run(ctx context.Context, drained func()) error {
+//
+// If the cluster that holds the state is replaced, the route stops without an error, because the process and the other
+// routes must continue. The next attempt to build the route reports the loss.
+func (r *Route) run(ctx context.Context, drained func()) (err error) {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	defer background(ctx, func(ctx context.Context) {
+		select {
+		case <-r.backend.Lost:
+			stop()
+		case <-ctx.Done():
+		}
+	})()
+	defer func() {
+		select {
+		case <-r.backend.Lost:
+			if !errors.Is(err, program.ErrInternal) { // the last checkpoints cannot be stored
+				err = nil
+			}
+		default:
+		}
+	}()
+
 	// Start 1: the jobs that observe the route, and that store and read its events. They stop last, so that the events
 	// of the shutdown are stored too.
 	defer background(ctx, r.jobs()...)()
@@ -113,8 +135,6 @@ func (r *Route) run(ctx context.Context, drained func()) error {
 		}
 	}
 	close(r.checked)
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
 	check := start(ctx, r.check.Watch, stop)
 
 	// Start 3: the controller takes part in the leader election.

@@ -16,8 +16,8 @@ import (
 const (
 	// startupInterval is the time between two checks of a process that has not finished starting.
 	startupInterval = 200 * time.Millisecond
-	// selfCopyInterval is how long a result of selfCopy is reused, because that check may list all topics.
-	selfCopyInterval = 5 * time.Second
+	// reuseInterval is how long the results of selfCopy and promoted are reused, because they may list all topics.
+	reuseInterval = 5 * time.Second
 )
 
 // awaitStartup runs until all routes have reached their clusters and joined the deployment, or until ctx ends. The result
@@ -59,13 +59,27 @@ func (rs *Routes) startupObstacle(ctx context.Context) string {
 func (l *listing) lostClusters(ctx context.Context) map[string]bool {
 	lost := map[string]bool{}
 	for _, r := range l.built {
-		if status.Has(r.source.Status().Conditions, status.SourceUnreachable) {
-			if verdict := r.server.Status(ctx).Route; verdict.Promoted && !status.Has(verdict.Conditions, status.FailedBack) {
-				lost[r.initial.Route.Source.Name] = true
-			}
+		if status.Has(r.source.Status().Conditions, status.SourceUnreachable) && r.promoted(ctx) &&
+			!status.Has(r.server.Status(ctx).Route.Conditions, status.FailedBack) {
+			lost[r.initial.Route.Source.Name] = true
 		}
 	}
 	return lost
+}
+
+// promoted reports whether all topics of the route are promoted. A process without a controller never sees the leader's
+// verdict, so it reads the owner records.
+func (r *Route) promoted(ctx context.Context) bool {
+	if r.Controller != nil {
+		return r.server.Status(ctx).Route.Promoted
+	}
+	if time.Since(r.promotedAt) > reuseInterval && r.Worker.Session() != "" {
+		ctx, cancel := context.WithTimeout(ctx, reuseInterval)
+		defer cancel()
+		r.onlyPromoted, _ = r.check.Owners.OnlyPromoted(ctx) // false after an error
+		r.promotedAt = time.Now()
+	}
+	return r.onlyPromoted
 }
 
 func (r *Route) startupObstacle(ctx context.Context) string {
@@ -78,7 +92,7 @@ func (r *Route) startupObstacle(ctx context.Context) string {
 	}
 	// After a failover of all topics, the old source may be gone for good.
 	sourceObstacle := unreached(r.source, status.SourceUnknown)
-	if sourceObstacle != "" && !r.server.Status(ctx).Route.Promoted {
+	if sourceObstacle != "" && !r.promoted(ctx) {
 		return sourceObstacle
 	}
 	if !joined {
@@ -87,7 +101,7 @@ func (r *Route) startupObstacle(ctx context.Context) string {
 	if sourceObstacle != "" {
 		return ""
 	}
-	if time.Since(r.selfCopyAt) > selfCopyInterval {
+	if time.Since(r.selfCopyAt) > reuseInterval {
 		r.selfCopyErr, r.selfCopyAt = r.selfCopy(ctx), time.Now()
 	}
 	if r.selfCopyErr != nil {

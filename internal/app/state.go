@@ -37,6 +37,10 @@ const admitRetryDelay = 500 * time.Millisecond
 // ErrNoState means that a cluster has no state topic that the process may see.
 var ErrNoState = errors.New("there is no state topic")
 
+// errReplaced means that the state of a route was on a cluster that has been replaced while the process was running.
+var errReplaced = errors.New("the cluster was replaced by one with another cluster ID, so the state of the route is lost; " +
+	"correct the address, or see docs/operations.md#replace-a-cluster")
+
 // state is the Backend whose state is in key-value stores: a Kafka topic on each target, a Kafka topic on one cluster, or
 // a local directory (docs/adr/037-state-on-the-target.md). Only location.openStore depends on which of them it is.
 type state struct {
@@ -57,11 +61,25 @@ type location struct {
 	admitted  atomic.Bool // the process has passed the check of admit
 	admitting sync.Mutex  // all routes start at once, and one check of the whole file is enough
 
-	mu     sync.Mutex    // held while the location is being opened
-	opened chan struct{} // closed when the remaining fields are set
+	opened, changed chan struct{} // wake monitor, and the caller of Changed
+
+	mu       sync.Mutex                 // held while current changes
+	current  atomic.Pointer[connection] // nil while the location is not open
+	replaced bool                       // the cluster was replaced, so a route must not create an empty state by itself
+}
+
+// connection is an open location.
+type connection struct {
 	store  kv.Store
 	node   *coordination.Node
 	routes coordination.Catalog
+	// The store closes replaced if another cluster is at its address. location.monitor then closes lost, which stops the routes.
+	replaced, lost chan struct{}
+}
+
+func (c *connection) close() error {
+	c.node.Close()
+	return c.store.Close()
 }
 
 // OpenState returns the state that a validated configuration names. It does not wait for Kafka. node holds the identity
@@ -75,13 +93,14 @@ func OpenState(ctx context.Context, f *config.File, node coordination.NodeConfig
 	s := &state{node: node, locations: map[string]*location{}}
 	s.file.Store(f)
 	for target := range f.NamedClusters() {
-		l := &location{state: s, name: f.StateLocation(target), cluster: f.StateClusterOf(target), log: log, opened: make(chan struct{})}
+		l := &location{state: s, name: f.StateLocation(target), cluster: f.StateClusterOf(target), log: log}
+		l.opened, l.changed = make(chan struct{}, 1), make(chan struct{}, 1)
 		if s.locations[l.name] = l; l.name != config.SharedLocation {
 			l.log = log.With("cluster", l.name)
 		}
 	}
 	if shared := s.locations[config.SharedLocation]; shared != nil {
-		if err := shared.open(ctx); err != nil {
+		if _, err := shared.open(ctx, true); err != nil {
 			return nil, err
 		}
 	}
@@ -105,15 +124,16 @@ func (s *state) Catalogs() map[string]coordination.Catalog {
 // OpenRoute implements Backend. The key of the route's state is its name, so a renamed cluster keeps its checkpoints.
 func (s *state) OpenRoute(ctx context.Context, f *config.File, _ prometheus.Registerer, _ hclog.Logger) (*RouteBackend, error) {
 	l := s.locations[s.file.Load().StateLocation(f.Route.Target.Name)]
-	if err := l.open(ctx); err != nil {
+	c, err := l.open(ctx, false)
+	if err != nil {
 		return nil, err
 	}
 	name := f.RouteName().Key()
-	client := l.node.Route(name)
+	client := c.node.Route(name)
 	return &RouteBackend{
-		Store: kvstore.New(l.store, name), Member: client.Member(), Coordinator: client, Close: func() error { client.Close(); return nil },
-		Health: l.node, HoldUntil: client.HoldUntil, Differences: client.Differences, State: client.State, Admit: l.admit,
-		Shared: client.Shared(),
+		Store: kvstore.New(c.store, name), Member: client.Member(), Coordinator: client, Close: func() error { client.Close(); return nil },
+		Health: c.node, HoldUntil: client.HoldUntil, Differences: client.Differences, State: client.State,
+		Admit: func(ctx context.Context) error { return l.admit(ctx, c.node) }, Shared: client.Shared(), Lost: c.lost,
 	}, nil
 }
 
@@ -122,11 +142,15 @@ func (s *state) Run(ctx context.Context) error {
 	monitors, ctx := errgroup.WithContext(ctx)
 	for _, l := range s.locations {
 		monitors.Go(func() error {
-			select {
-			case <-l.opened:
-				return l.node.Monitor(ctx)
-			case <-ctx.Done():
-				return nil
+			for {
+				select {
+				case <-l.opened:
+					if err := l.monitor(ctx, l.current.Load()); err != nil {
+						return err
+					}
+				case <-ctx.Done():
+					return nil
+				}
 			}
 		})
 	}
@@ -142,8 +166,8 @@ func (s *state) Reconfigure(f *config.File) {
 	s.reloaded.Store(true)
 	for _, l := range s.locations {
 		l.mu.Lock()
-		if l.isOpen() {
-			l.node.Describe(f.RouteDigests(l.name))
+		if c := l.current.Load(); c != nil {
+			c.node.Describe(f.RouteDigests(l.name))
 		}
 		l.mu.Unlock()
 	}
@@ -152,8 +176,8 @@ func (s *state) Reconfigure(f *config.File) {
 // RoutesOfOthers implements Backend.
 func (s *state) RoutesOfOthers() (names []string) {
 	for _, l := range s.locations {
-		if l.isOpen() {
-			names = append(names, l.node.RoutesOfOthers()...)
+		if c := l.current.Load(); c != nil {
+			names = append(names, c.node.RoutesOfOthers()...)
 		}
 	}
 	return slices.Compact(slices.Sorted(slices.Values(names)))
@@ -164,40 +188,66 @@ func (s *state) RoutesOfOthers() (names []string) {
 func (s *state) Close() error {
 	var closing errgroup.Group
 	for _, l := range s.locations {
-		if l.isOpen() {
-			closing.Go(func() error { l.node.Close(); return l.store.Close() })
+		if c := l.current.Load(); c != nil {
+			closing.Go(c.close)
 		}
 	}
 	return closing.Wait()
 }
 
-func (l *location) isOpen() bool {
-	select {
-	case <-l.opened:
-		return true
-	default:
-		return false
-	}
-}
-
-// open opens the store unless it is open. It does not wait for Kafka.
-func (l *location) open(ctx context.Context) error {
+// open opens the store unless it is open. It does not wait for Kafka. Without acceptNew, it returns errReplaced instead of
+// opening the store on a cluster that has replaced the previous one.
+func (l *location) open(ctx context.Context, acceptNew bool) (*connection, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.isOpen() {
-		return nil
+	if c := l.current.Load(); c != nil {
+		return c, nil
 	}
-	store, group, err := l.openStore(ctx)
+	if l.replaced && !acceptNew {
+		return nil, fmt.Errorf("cluster %s: %w", l.name, errReplaced)
+	}
+	replaced := make(chan struct{})
+	store, group, err := l.openStore(ctx, sync.OnceFunc(func() { close(replaced) }))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	l.store, l.node, l.routes = store, coordination.NewNode(ctx, l.state.node, store, group, l.log), coordination.NewCatalog(store)
-	l.node.Describe(l.state.file.Load().RouteDigests(l.name))
-	close(l.opened)
-	return nil
+	c := &connection{
+		store: store, node: coordination.NewNode(ctx, l.state.node, store, group, l.log), routes: coordination.NewCatalog(store),
+		replaced: replaced, lost: make(chan struct{}),
+	}
+	c.node.Describe(l.state.file.Load().RouteDigests(l.name))
+	l.current.Store(c)
+	backoff.Wake(l.opened)
+	backoff.Wake(l.changed)
+	return c, nil
 }
 
-func (l *location) openStore(ctx context.Context) (kv.Store, coordination.Group, error) {
+// monitor watches an open location until ctx ends or the store fails. If the cluster is replaced, it closes the location,
+// which is then like that of a cluster without state.
+func (l *location) monitor(ctx context.Context, c *connection) error {
+	node := start(ctx, c.node.Monitor, func() {})
+	for {
+		select {
+		case <-c.routes.Changed():
+			backoff.Wake(l.changed)
+		case <-c.replaced:
+			l.log.Error("the cluster that held the state was replaced; stopping the routes that write to it", "error", c.store.Problem())
+			l.mu.Lock()
+			l.replaced = true
+			l.current.Store(nil)
+			l.mu.Unlock()
+			close(c.lost)
+			backoff.Wake(l.changed)
+			return errors.Join(node.stop(), c.close())
+		case <-node.done:
+			return node.stop()
+		case <-ctx.Done():
+			return node.stop()
+		}
+	}
+}
+
+func (l *location) openStore(ctx context.Context, onReplaced func()) (kv.Store, coordination.Group, error) {
 	f := l.state.file.Load()
 	if f.OnDisk() {
 		store, err := bolt.Open(f.Offsets.Dir)
@@ -211,6 +261,9 @@ func (l *location) openStore(ctx context.Context) (kv.Store, coordination.Group,
 	topic.Cluster.Monitor = network.NewMonitor(network.DefaultMonitorConfig(), l.log)
 	group.Cluster, group.Name, group.SessionTimeout = topic.Cluster, f.StateName(), f.Coordination.SessionTimeout.Duration()
 	topic.Timeout = max(group.SessionTimeout, minStateTimeout)
+	if l.name != config.SharedLocation { // the targets of a shared location still work, so running partitions continue
+		topic.OnReplaced = onReplaced
+	}
 	store, err := statelog.Open(ctx, topic, l.log)
 	return store, group, err
 }
@@ -218,9 +271,9 @@ func (l *location) openStore(ctx context.Context) (kv.Store, coordination.Group,
 // admit waits until the store is readable, and compares the file with the stored state (see config.File.CheckDeployment).
 // Each route calls it before its first write. The first success is final, so the check never ends a running route. A
 // state directory has no default name that two deployments could share, and only a leader could do harm.
-func (l *location) admit(ctx context.Context) error {
+func (l *location) admit(ctx context.Context, node *coordination.Node) error {
 	for f := l.state.file.Load(); f.OnKafka() && l.state.node.Candidate && !l.admitted.Load() && !l.state.reloaded.Load(); {
-		if stored, err := l.node.Selections(ctx); err == nil { // Node.Problem reports the problem of the store
+		if stored, err := node.Selections(ctx); err == nil { // Node.Problem reports the problem of the store
 			return l.admitOnce(f, stored)
 		}
 		if !backoff.Sleep(ctx, admitRetryDelay) {
@@ -243,15 +296,17 @@ func (l *location) admitOnce(f *config.File, stored map[string]coordination.Stor
 
 // Read implements coordination.Catalog. It never creates the state topic: the error then wraps ErrNoState.
 func (l *location) Read(ctx context.Context) ([]byte, error) {
-	if !l.isOpen() {
-		if err := FindStateTopic(ctx, l.cluster, l.state.file.Load().StateName(), l.log); err != nil {
-			return nil, err
+	c := l.current.Load()
+	if c == nil {
+		err := FindStateTopic(ctx, l.cluster, l.state.file.Load().StateName(), l.log)
+		if err == nil {
+			c, err = l.open(ctx, true)
 		}
-		if err := l.open(ctx); err != nil {
+		if err != nil {
 			return nil, err
 		}
 	}
-	return l.routes.Read(ctx)
+	return c.routes.Read(ctx)
 }
 
 // RouteLister is implemented by the catalogs of OpenState.
@@ -262,7 +317,7 @@ type RouteLister interface {
 
 // RoutesWithCheckpoints implements RouteLister.
 func (l *location) RoutesWithCheckpoints(ctx context.Context) ([]string, error) {
-	return kvstore.Routes(ctx, l.store)
+	return kvstore.Routes(ctx, l.current.Load().store)
 }
 
 // FindStateTopic returns nil if a cluster has the state topic, and an error that wraps ErrNoState if it does not. A missing
@@ -284,18 +339,14 @@ func FindStateTopic(ctx context.Context, on cluster.Config, name string, log hcl
 	return err
 }
 
-// Update implements coordination.Catalog. It creates a missing state topic.
+// Update implements coordination.Catalog. It creates a missing state topic, also on a replaced cluster.
 func (l *location) Update(ctx context.Context, change func([]byte) ([]byte, error)) error {
-	if err := l.open(ctx); err != nil {
+	c, err := l.open(ctx, true)
+	if err != nil {
 		return err
 	}
-	return l.routes.Update(ctx, change)
+	return c.routes.Update(ctx, change)
 }
 
 // Changed implements coordination.Catalog.
-func (l *location) Changed() <-chan struct{} {
-	if l.isOpen() {
-		return l.routes.Changed()
-	}
-	return l.opened
-}
+func (l *location) Changed() <-chan struct{} { return l.changed }

@@ -39,6 +39,9 @@ type Probe func(ctx context.Context) (string, error)
 //   - Admit, before a worker creates a target topic or writes to it. Both cluster IDs are known at that point, so this
 //     check guarantees that no records are copied for the wrong route.
 //
+// A cluster with another ID does not stop the process if it has replaced the route's cluster at the recorded address, or if
+// all topics of the route are promoted. The route then runs, and its Binding makes that cluster count as unreachable.
+//
 // Each value of the record is stored by the first process that knows the value. A ZooKeeper tree that uReplicator
 // created has no record yet.
 type RouteCheck struct {
@@ -51,9 +54,13 @@ type RouteCheck struct {
 	// Source and Target read the IDs of the two Kafka clusters. Each is nil if the process has no configuration for
 	// that cluster.
 	Source, Target Probe
-	// SourceBootstrap and TargetBootstrap are the configured bootstrap addresses. They are set only for a
-	// controller, which compares them with the recorded addresses while it cannot read a cluster ID.
+	// SourceBootstrap and TargetBootstrap are the configured bootstrap addresses. A controller records them, and compares
+	// them with the recorded addresses while it cannot read a cluster ID.
 	SourceBootstrap, TargetBootstrap []string
+	// WorkerOnly is set if the process cannot become the leader. It then neither records addresses nor waits for an ID.
+	WorkerOnly bool
+	// Binding is refreshed after each successful comparison. It may be nil.
+	Binding *Binding
 	// Owners holds the target topics that TargetTopic is compared with. It may be nil.
 	Owners *ownership.Table
 	// Hint is RouteMismatchError.Hint.
@@ -111,19 +118,19 @@ func (c *RouteCheck) probe(ctx context.Context, timeout time.Duration) bool {
 // ends. The only error that it returns is *RouteMismatchError.
 func (c *RouteCheck) check(ctx context.Context) error {
 	for {
-		err := c.Store.UpdateRoute(ctx, func(recorded *Route) error {
-			own := c.Route
-			own.SourceID, own.TargetID, own.Token = c.sourceID, c.targetID, rand.Text()
-			if err := c.mismatch(recorded.Merge(own)); err != nil {
-				return err
+		err := c.compare(ctx, false)
+		if err != nil && c.Owners != nil {
+			if promoted, readErr := c.Owners.OnlyPromoted(ctx); readErr != nil {
+				err = readErr
+			} else if promoted {
+				err = c.compare(ctx, true)
 			}
-			return errors.Join(
-				confirm("route.source.bootstrap", c.SourceBootstrap, c.Source == nil, &recorded.SourceBootstrap),
-				confirm("route.target.bootstrap", c.TargetBootstrap, c.Target == nil, &recorded.TargetBootstrap),
-			)
-		})
+		}
 		if err == nil {
 			err = c.checkMapping(ctx)
+		}
+		if err == nil && c.Binding != nil {
+			_, _, err = c.Binding.Refresh(ctx)
 		}
 		if _, mismatch := errors.AsType[*RouteMismatchError](err); mismatch {
 			return err
@@ -135,6 +142,32 @@ func (c *RouteCheck) check(ctx context.Context) error {
 		backoff.Sleep(ctx, checkRetryInterval)
 		c.probe(ctx, checkTimeout)
 	}
+}
+
+// compare makes one attempt of check. With anyClusters, it accepts every address and every cluster ID.
+func (c *RouteCheck) compare(ctx context.Context, anyClusters bool) error {
+	return c.Store.UpdateRoute(ctx, func(recorded *Route) error {
+		own := c.Route
+		own.Token = rand.Text()
+		var sourceErr, targetErr error
+		own.SourceID, sourceErr = c.identify(end{
+			"route.source.bootstrap", c.SourceBootstrap, c.sourceID, c.Source == nil, recorded.SourceID, &recorded.SourceBootstrap,
+		}, anyClusters)
+		own.TargetID, targetErr = c.identify(end{
+			"route.target.bootstrap", c.TargetBootstrap, c.targetID, c.Target == nil, recorded.TargetID, &recorded.TargetBootstrap,
+		}, anyClusters)
+		return cmp.Or(c.mismatch(recorded.Merge(own)), errors.Join(sourceErr, targetErr))
+	})
+}
+
+// end is the source or the target, as this process and the route record know it.
+type end struct {
+	key               string
+	addresses         []string
+	id                string
+	read              bool // the cluster has responded
+	recordedID        string
+	recordedAddresses *string
 }
 
 // checkMapping compares the target topic of each selected topic that the route mirrors.
@@ -166,22 +199,27 @@ func (c *RouteCheck) Scope(ctx context.Context) (s ownership.Scope, err error) {
 	return s, err
 }
 
-// confirm checks and updates the bootstrap addresses in the route record. If the Kafka cluster ID was read, confirm
-// stores the configured addresses. Otherwise at least one configured address must already be in the record.
+// identify returns the cluster ID that must match the route record, or "" for a replaced cluster. If the ID of the route's
+// cluster was read, identify stores the configured addresses. Otherwise at least one configured address must already be in
+// the record.
 //
 // Controllers need this check, because Admit runs only on workers. Without the check, a controller of another route
 // could become the leader. That controller would stop this route's topics and assign its own topics to the workers.
-func confirm(key string, own []string, hasID bool, recorded *string) error {
-	isOwn := func(address string) bool { return slices.Contains(own, address) }
+func (c *RouteCheck) identify(e end, anyCluster bool) (string, error) {
+	isOwn := func(address string) bool { return slices.Contains(e.addresses, address) }
+	accepted := anyCluster || slices.ContainsFunc(strings.Split(*e.recordedAddresses, ","), isOwn)
 	switch {
-	case len(own) == 0:
-	case hasID:
-		*recorded = strings.Join(own, ",")
-	case *recorded != "" && !slices.ContainsFunc(strings.Split(*recorded, ","), isOwn):
-		return fmt.Errorf("%s: cannot read the cluster ID from %s, and the recorded route uses other addresses (%s); "+
-			"the controller waits until it can read the cluster ID, which must match the ID in the recorded route", key, strings.Join(own, ","), *recorded)
+	case accepted && IsReplaced(e.recordedID, e.id):
+		return "", nil
+	case c.WorkerOnly || len(e.addresses) == 0:
+	case e.read:
+		*e.recordedAddresses = strings.Join(e.addresses, ",")
+	case *e.recordedAddresses != "" && !accepted:
+		return "", fmt.Errorf("%s: cannot read the cluster ID from %s, and the recorded route uses other addresses (%s); "+
+			"the controller waits until it can read the cluster ID, which must match the ID in the recorded route",
+			e.key, strings.Join(e.addresses, ","), *e.recordedAddresses)
 	}
-	return nil
+	return e.id, nil
 }
 
 // Admit is a connector.AdmitFunc. It stores the cluster IDs, and rejects all topics if the record is for another route.

@@ -213,3 +213,33 @@ func TestControllerThatCannotReadAClusterIDJoinsOnlyWithAKnownAddress(t *testing
 		})
 	}
 }
+
+func TestAnotherClusterIDIsAcceptedOnlyAtTheRecordedAddressOrAfterAPromotion(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct {
+		address         string
+		source          coordination.Probe
+		promoted, joins bool
+	}{
+		"replaced cluster":            {address: "a:1", source: id("new"), joins: true},
+		"foreign cluster":             {address: "x:1", source: id("new")},
+		"promoted, foreign cluster":   {address: "x:1", source: id("new"), promoted: true, joins: true},
+		"promoted, nothing reachable": {address: "x:1", source: unreachable, promoted: true, joins: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				c := recorded(t)
+				c.SourceBootstrap = []string{"a:1"}
+				require.NoError(t, run(t.Context(), c, func(context.Context) error { return nil }))
+				if row.promoted {
+					require.NoError(t, c.Owners.Release(t.Context(), []string{"orders"}, true))
+				}
+				before := c.Store.(*record).route
+				c.SourceBootstrap, c.Source = []string{row.address}, row.source
+				require.Equal(t, row.joins, differences(t, c.Verify(t.Context())) == nil)
+				require.Equal(t, before, c.Store.(*record).route)
+			})
+		})
+	}
+}

@@ -87,6 +87,9 @@ func NewChecker(cfg CheckerConfig, deps CheckerDeps) *Checker {
 func (c *Checker) Request(step Step, ends Identity, topics map[string]string) (waiting []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if !c.ends.sameClusters(ends) { // a cluster was replaced, so every topic needs a new check and a new loop marker
+		clear(c.topics)
+	}
 	c.ends = ends
 	now, shortest := time.Now(), c.cfg.Wait
 	for topic, target := range topics {

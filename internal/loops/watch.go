@@ -79,6 +79,8 @@ type Identity struct {
 	Producer       int64  // the route's producer ID on the target; -1 if not known yet
 }
 
+func (i Identity) sameClusters(o Identity) bool { return i.Source == o.Source && i.Target == o.Target }
+
 // Watch maintains the loop markers of one route, and rejects topics that would be copied in a loop. It is safe for
 // concurrent use. Methods that take a context do I/O and run one at a time.
 type Watch struct {
@@ -149,6 +151,10 @@ func (w *Watch) Admit(ctx context.Context, ends Identity, topics map[string]stri
 	defer w.ioMu.Unlock()
 	if ends.Source == "" || ends.Target == "" {
 		return nil
+	}
+	if !w.ends.sameClusters(ends) { // producer IDs are valid only on the cluster that has allocated them
+		clear(w.topics)
+		clear(w.filters)
 	}
 	w.ends = ends
 	fresh := false
@@ -314,6 +320,11 @@ func (w *Watch) Preview(ctx context.Context, ends Identity, topics map[string]st
 	if err = w.readOwnMarkersIfAny(ctx); err != nil {
 		return nil, fmt.Errorf("read this route's loop markers on the target: %w", err)
 	}
+	// The route does not copy a promoted topic, so the reverse route of a failback forms no loop with it. The cluster ID is
+	// not compared, because the source may have been replaced since the promotion.
+	maps.DeleteFunc(w.topics, func(topic string, c *watchedTopic) bool {
+		return slices.ContainsFunc(w.stored[c.target].Promoted, func(p Promotion) bool { return p.Topic == topic && !p.Ended })
+	})
 	w.evaluate()
 	return w.Rejected(), nil
 }

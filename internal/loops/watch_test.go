@@ -300,3 +300,20 @@ func TestMirroringContinuesWithoutMarkerAccess(t *testing.T) {
 		})
 	}
 }
+
+func TestPreviewFindsNoLoopForATopicThatWasFailedBack(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := clusters{}
+		require.Empty(t, w.mirror("B", "A", "t").start(t.Context()))
+		time.Sleep(time.Second)
+		forward := w.mirror("A", "B", "t")
+		for _, ended := range []bool{false, true} {
+			marker := WithPromoted("", []Promotion{{Cluster: "A", Topic: "t", Ended: ended}})
+			require.NoError(t, w["B"].SaveGroupMetadata(t.Context(), Group(forward.cfg.Route), map[string]string{"t": marker}))
+			seen, err := NewWatch(forward.cfg, w["A"], w["B"], hclog.NewNullLogger(), nil).Preview(t.Context(), forward.ends, forward.topics)
+			require.NoError(t, err)
+			require.Equal(t, ended, seen["t"] != nil)
+		}
+	})
+}

@@ -75,7 +75,7 @@ type Table struct {
 	// InFile reports whether the configuration file of this process has a route.
 	InFile func(route string) bool
 
-	scope atomic.Pointer[Scope] // set once it is complete
+	scope atomic.Pointer[Scope] // valid if it is confirmed; see ResetScope
 }
 
 // record holds the owners of one source topic: at most one for each route and target topic. It is stored under the source
@@ -121,15 +121,19 @@ func (s Scope) prefix() string {
 }
 
 func (t *Table) readScope(ctx context.Context) (Scope, error) {
-	if known := t.scope.Load(); known != nil {
+	known := t.scope.Load()
+	if known != nil && known.Confirmed {
 		return *known, nil
 	}
 	s, err := t.Scope(ctx)
 	if err == nil && s.Confirmed && s.Record != "" {
-		t.scope.Store(&s)
+		t.scope.CompareAndSwap(known, &s) // after a concurrent ResetScope, s may be outdated
 	}
 	return s, err
 }
+
+// ResetScope makes the next call read the scope again, because a cluster ID in the route record may have changed.
+func (t *Table) ResetScope() { t.scope.Store(&Scope{}) }
 
 // update changes the records of source topics with compare-and-set, and returns the errors of change by topic. An
 // unreadable record is an error of its topic only. The calls of change do not overlap.

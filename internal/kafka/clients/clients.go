@@ -16,6 +16,7 @@ package clients
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"sync"
@@ -47,6 +48,9 @@ type Set struct {
 	// Groups serves the calls for one group, such as the loop markers, which must work on every link on which the data
 	// path works. GroupSync has a shorter timeout, so that one unresponsive coordinator does not delay all groups.
 	Groups, GroupSync *groups.Client
+	// Unbound reaches the cluster that is at the address now, even if it has replaced the route's cluster (see Bind). It
+	// is reserved for cutovers, which must compare wire.Metadata.ClusterID before they use an offset.
+	Unbound *wire.Client
 
 	probe       *wire.Client // reserved for Watch
 	unreachable status.Code  // the code of an outage, which depends on the role
@@ -64,7 +68,8 @@ func New(role string, cfg cluster.Config, log hclog.Logger) (*Set, error) {
 	}
 	data := wire.DefaultConfig()
 	data.RequestTimeout = DataTimeout
-	probe := data
+	probe, unbound := data, wire.DefaultConfig()
+	unbound.AnyCluster, unbound.RedialLimit = true, probeRetry
 	probe.ProbeTimeout, probe.RedialLimit = probeTimeout, probeInterval
 	var err error
 	if s.Data, err = wire.New(cfg, data, log); err == nil {
@@ -72,6 +77,9 @@ func New(role string, cfg cluster.Config, log hclog.Logger) (*Set, error) {
 	}
 	if err == nil {
 		s.probe, err = wire.New(cfg, probe, log)
+	}
+	if err == nil {
+		s.Unbound, err = wire.New(cfg, unbound, log)
 	}
 	if err == nil {
 		s.Groups, err = groups.NewClient(cfg, DataTimeout, log)
@@ -85,6 +93,26 @@ func New(role string, cfg cluster.Config, log hclog.Logger) (*Set, error) {
 	return s, nil
 }
 
+// Bind makes the clients treat every cluster with another ID as unreachable, so that no component mixes the offsets of two
+// clusters. Unbound and the admin clients check no ID. Bind does nothing with an empty ID, and on a nil Set.
+func (s *Set) Bind(id string) {
+	if s == nil {
+		return
+	}
+	for _, client := range []interface{ Bind(id string) }{s.Data, s.Control, s.Groups, s.GroupSync, s.probe} {
+		client.Bind(id)
+	}
+}
+
+// ClusterID returns the ID of the cluster that is at the address now, even if the Set is bound to another one.
+func (s *Set) ClusterID(ctx context.Context) (string, error) {
+	id, err := s.Control.ClusterID(ctx)
+	if other, replaced := errors.AsType[*wire.ClusterError](err); replaced {
+		return other.Got, nil
+	}
+	return id, err
+}
+
 // Close closes all shared connections, and fails the requests that are in flight on them. It may be called more than
 // once, and on a nil Set.
 func (s *Set) Close() {
@@ -94,6 +122,7 @@ func (s *Set) Close() {
 	s.Data.Close()
 	s.Control.Close()
 	s.probe.Close()
+	s.Unbound.Close()
 	s.Groups.Close()
 	s.GroupSync.Close()
 	_ = s.DataAdmin.Close() // Close never fails

@@ -62,6 +62,18 @@ func namesCause(err error) bool {
 	return !ok || link.Addr != ""
 }
 
+// Replaced reports whether the latest probe has found another cluster at the address. It does no I/O, and returns false on
+// a nil Set.
+func (s *Set) Replaced() bool {
+	if s == nil {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, replaced := errors.AsType[*wire.ClusterError](s.state.err)
+	return replaced
+}
+
 // Status reports whether the cluster responds to Watch. The result is unknown until a broker has responded or the cluster
 // counts as unreachable, and on a nil Set. It does no I/O.
 func (s *Set) Status() status.Observation {

@@ -50,6 +50,9 @@ func NewClient(cfg cluster.Config, timeout time.Duration, log hclog.Logger) (*Cl
 	}, nil
 }
 
+// Bind is wire.Client.Bind.
+func (c *Client) Bind(id string) { c.wire.Bind(id) }
+
 // Close closes the idle connections. A connection that is in use is closed when its call returns.
 func (c *Client) Close() {
 	c.wire.Close()

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,7 +37,7 @@ type Client struct {
 
 	mu        sync.Mutex
 	closed    bool
-	id        string   // cluster ID from the first Metadata response; never changes
+	id        string   // the cluster ID from Bind, or else from the first Metadata response
 	bootstrap []string // the configured addresses, or the result of the latest broker lookup
 	brokers   map[int32]Broker
 	order     []int32 // keys of brokers, in Metadata order
@@ -272,7 +273,7 @@ func (c *Client) candidates() []Broker {
 // checkClusterID stores the first cluster ID that it sees and returns a *ClusterError for any other ID. A broker's
 // address may be reassigned to a broker of another cluster, and records must not be produced there.
 func (c *Client) checkClusterID(id *string) error {
-	if id == nil {
+	if id == nil || c.cfg.AnyCluster {
 		return nil
 	}
 	c.mu.Lock()
@@ -282,6 +283,21 @@ func (c *Client) checkClusterID(id *string) error {
 	}
 	c.id = *id
 	return nil
+}
+
+// Bind makes the client accept only the cluster with the given ID. If the client has used another cluster, it forgets
+// those brokers and closes its shared connections. An empty ID changes nothing.
+func (c *Client) Bind(id string) {
+	var stale map[string]*control
+	c.mu.Lock()
+	if id != "" && c.id != "" && id != c.id {
+		stale, c.controls, c.brokers, c.order = c.controls, map[string]*control{}, nil, nil
+	}
+	c.id = cmp.Or(id, c.id)
+	c.mu.Unlock()
+	for _, ctl := range stale {
+		ctl.close()
+	}
 }
 
 // setBrokers stores the brokers from a Metadata response and closes the shared connections to addresses that are no

@@ -35,6 +35,8 @@ type Config struct {
 	RedialLimit   time.Duration
 	// MaxFrameBytes is the maximum size of a response.
 	MaxFrameBytes int
+	// AnyCluster turns off the check of the cluster ID. The caller must compare Metadata.ClusterID itself.
+	AnyCluster bool
 }
 
 // DefaultConfig returns the production values.

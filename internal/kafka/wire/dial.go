@@ -43,7 +43,7 @@ func (c *Client) dial(ctx context.Context, broker int32, addr string, timeout ti
 	return nil, link(opConnect, err)
 }
 
-// verifyCluster checks that the broker has the cluster ID from the client's first Metadata response. An address can be
+// verifyCluster checks that the broker has the cluster ID that the client expects. An address can be
 // reassigned to another cluster, which would accept batches for a topic with the same name. The check is skipped for
 // brokers before Kafka 2.8, which do not support DescribeCluster.
 func (c *Client) verifyCluster(ctx context.Context, conn *Conn) error {

@@ -125,7 +125,8 @@ type ClusterError struct {
 
 // Error names both cluster IDs.
 func (e *ClusterError) Error() string {
-	return fmt.Sprintf("the broker has cluster ID %s, expected %s (check the bootstrap address and DNS)", e.Got, e.Want)
+	return fmt.Sprintf("the broker has cluster ID %s, expected %s (the cluster was replaced, or the bootstrap address or DNS is wrong)",
+		e.Got, e.Want)
 }
 
 // FrameError reports an invalid response frame. The peer is not a Kafka broker, expects TLS, or is out of sync with the

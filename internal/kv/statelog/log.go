@@ -39,6 +39,8 @@ type Config struct {
 	InspectInterval time.Duration
 	// CleanerInterval is how often the progress of the log cleaner is checked.
 	CleanerInterval time.Duration
+	// OnReplaced is called after each inspection that finds another cluster at the address. It may be nil, and must not block.
+	OnReplaced func()
 }
 
 // DefaultConfig returns a configuration without a cluster and a topic.
@@ -104,8 +106,11 @@ func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Log, error) {
 		writer:  writer{owned: map[string]record{}, newSlot: func() string { return rand.Text()[:slotLength] }},
 		pending: map[proposal]bool{}, watches: map[*watch]bool{}, foreign: map[string]error{}, unreadable: map[string]error{},
 	}
+	// Only the wire client notices a replaced cluster, and it must do so before the producer finds a new state topic there.
+	limits := wire.DefaultConfig()
+	limits.RedialLimit = time.Second
 	var err error
-	if l.wire, err = wire.NewClient(cfg.Cluster, log); err == nil { // it has no connection yet, so it needs no Close
+	if l.wire, err = wire.New(cfg.Cluster, limits, log); err == nil { // it has no connection yet, so it needs no Close
 		l.client, err = clients.NewFranz(cfg.Cluster, "state",
 			kgo.DefaultProduceTopic(cfg.Topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
 			kgo.ProducerBatchCompression(kgo.SnappyCompression()), // each LZ4 writer would keep 8 MiB of buffers

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -160,6 +161,12 @@ func (l *Log) inspect(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, l.cfg.Timeout)
 	defer cancel()
 	metadata, err := l.wire.Metadata(ctx, l.cfg.Topic)
+	if _, replaced := errors.AsType[*wire.ClusterError](err); replaced {
+		l.update(func() { l.unusable = l.unavailable(err) }) // this also stops the writes, because franz-go checks no cluster ID
+		if l.cfg.OnReplaced != nil {
+			l.cfg.OnReplaced()
+		}
+	}
 	if err != nil {
 		return
 	}

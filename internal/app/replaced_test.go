@@ -1,0 +1,224 @@
+package app
+
+import (
+	"context"
+	"net/netip"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/ownership"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// replace puts a cluster with another ID at the address of an embedded cluster. Its topic orders is empty.
+func replace(t *testing.T, c **kfake.Cluster, id string) {
+	t.Helper()
+	port := int(netip.MustParseAddrPort((*c).ListenAddrs()[0]).Port())
+	(*c).Close()
+	next, err := kfake.NewCluster(kfake.Ports(port), kfake.ClusterID(id), kfake.SeedTopics(rolloutPartitions, "orders"))
+	require.NoError(t, err)
+	t.Cleanup(next.Close)
+	*c = next
+}
+
+// writeOrders writes n records to partition 0 of orders.
+func writeOrders(t *testing.T, c *kfake.Cluster, n int) {
+	t.Helper()
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	require.NoError(t, err)
+	defer client.Close()
+	for range n {
+		require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("v")}).FirstErr())
+	}
+}
+
+func ordersOn(c *kfake.Cluster) int64 { return c.PartitionInfo("orders", 0).HighWatermark }
+
+func eventually(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	require.Eventually(t, holds, rolloutTimeout, rolloutPoll, what)
+}
+
+func termOf(t *testing.T, r *Route) (term *controller.Term) {
+	t.Helper()
+	eventually(t, "the route has a leader", func() bool { term, _ = r.Controller.Term(); return term != nil })
+	return term
+}
+
+func awaitCondition(t *testing.T, r *Route, code status.Code) {
+	t.Helper()
+	eventually(t, string(code), func() bool { return status.Has(r.Mirror().Status().Route.Conditions, code) })
+}
+
+// resumeOrders does what a failback does after Rebind: it seeds checkpoints at offset 0 of the source, and resumes the topic.
+func resumeOrders(t *testing.T, r *Route) {
+	t.Helper()
+	ctx, store := t.Context(), r.backend.Store
+	require.NoError(t, r.Controller.Rebind(ctx))
+	var source, target *wire.Metadata
+	eventually(t, "the leader reaches both clusters", func() bool {
+		source, _ = r.source.Control.Metadata(ctx, "orders")
+		target, _ = r.target.Control.Metadata(ctx, "orders")
+		return source != nil && target != nil
+	})
+	id, _, err := r.target.Control.InitProducerID(ctx)
+	require.NoError(t, err)
+	for p, log := range r.target.Control.LogOffsets(ctx, target.Leaders([]string{"orders"})) {
+		stored, err := store.Load(ctx, []route.Partition{p})
+		require.NoError(t, err)
+		require.NoError(t, store.Begin(ctx, new(stored[p]), offsets.Checkpoint{
+			Partition: p, TargetOffset: log.End, LeaderEpoch: -1, Fingerprint: offsets.SeedFingerprint, Clean: true, ProducerID: id,
+			SourceTopicID: source.Topics["orders"].ID, TargetTopicID: target.Topics["orders"].ID,
+		}))
+	}
+	require.NoError(t, termOf(t, r).ResumeTopics(ctx, map[string]int32{"orders": rolloutPartitions}))
+}
+
+func withRoles(id string, worker, controller bool) Program {
+	prog := bothRoles()
+	prog.ID, prog.Worker, prog.Controller = id, worker, controller
+	return prog
+}
+
+// The worker runs throughout, and the controller starts when the source has already been replaced.
+func TestReplacedSourceIsALostSourceUntilTheRouteIsRebound(t *testing.T) {
+	t.Parallel()
+	ctx, d, orders := t.Context(), newRollout(t, "orders"), including("orders")
+	first, worker := d.startAs(withRoles("c1", false, true), orders), d.startAs(withRoles("w1", true, false), orders)
+	writeOrders(t, d.source, 3)
+	eventually(t, "the records are mirrored", func() bool { return ordersOn(d.target) == 3 })
+	first.end(t)
+	replace(t, &d.source, "rebuilt")
+	writeOrders(t, d.source, 5)
+
+	leader, err := launch(t, d.file(orders), withRoles("c2", false, true))
+	require.NoError(t, err)
+	r, _ := leader.routes.Route(route.DefaultName)
+	termOf(t, r)
+	awaitCondition(t, r, status.SourceUnreachable)
+	awaitCondition(t, worker.route, status.SourceUnreachable)
+	require.NotEmpty(t, *leader.starting.Load(), "a rollout must stop")
+	id, err := r.source.Unbound.ClusterID(ctx)
+	require.NoError(t, err)
+	require.Equal(t, "rebuilt", id)
+	require.ErrorIs(t, r.Controller.Rebind(ctx), control.ErrInvalid)
+
+	eventually(t, "the failover starts", func() bool {
+		_, err := r.Controller.API().Cutovers.Start(ctx, failover.Request{Kind: failover.Failover})
+		return err == nil
+	})
+	marks := func() []loops.Promotion {
+		stored, _ := r.target.Groups.GroupMetadata(ctx, loops.Group(r.initial.RouteName().String()))
+		return loops.Promoted(stored["orders"])
+	}
+	eventually(t, "the failover ends", func() bool {
+		verdict := r.Mirror().Status().Route
+		return verdict.Promoted && !status.Has(verdict.Conditions, status.CutoverInProgress) && len(marks()) > 0 && *leader.starting.Load() == ""
+	})
+	require.False(t, status.Has(r.Mirror().Status().Route.Conditions, status.SourceUnreachable))
+	d.startAs(withRoles("w2", true, false), orders, func(f *config.File) { f.Route.Source.Bootstrap = []string{"127.0.0.1:1"} }).end(t)
+	require.EqualValues(t, 3, ordersOn(d.target), "nothing was copied from the new cluster")
+
+	require.NoError(t, r.Controller.Rebind(ctx))
+	require.True(t, marks()[0].From("rebuilt"))
+	rival := &ownership.Table{
+		Route: "rival", Store: r.backend.Shared, Scope: r.check.Scope, Source: topicIDs(r.source), Target: topicIDs(r.target),
+		InFile: func(string) bool { return true },
+	}
+	others, err := rival.Others(ctx, func(topic string) string { return topic })
+	require.NoError(t, err)
+	require.True(t, others["orders"].Promoted, "another route must not write to the promoted topic")
+
+	resumeOrders(t, r)
+	eventually(t, "the old worker mirrors from the new cluster", func() bool { return ordersOn(d.target) == 8 })
+	require.NoError(t, r.Controller.Rebind(ctx), "nothing has changed")
+	worker.end(t)
+}
+
+func TestRouteWithStateElsewhereIsReboundToAReplacedTarget(t *testing.T) {
+	t.Parallel()
+	ctx, d, dir := t.Context(), newRollout(t, "orders"), t.TempDir()
+	edits := []fileEdit{including("orders"), func(f *config.File) { f.Offsets.Dir = dir }}
+	first := d.start("p1", edits...)
+	writeOrders(t, d.source, 3)
+	eventually(t, "the records are mirrored", func() bool { return ordersOn(d.target) == 3 })
+	first.end(t)
+	replace(t, &d.target, "rebuilt")
+
+	p, err := launch(t, d.file(edits...), bothRoles())
+	require.NoError(t, err)
+	r, _ := p.routes.Route(route.DefaultName)
+	awaitCondition(t, r, status.TargetUnreachable)
+	require.Zero(t, ordersOn(d.target))
+	require.NoError(t, termOf(t, r).StopTopics(ctx, []string{"orders"}))
+	require.NoError(t, r.Controller.Rebind(ctx))
+	stored, err := r.backend.Store.Route(ctx)
+	require.NoError(t, err)
+	require.Equal(t, "rebuilt", stored.TargetCluster)
+	require.EqualValues(t, -1, stored.ProducerID)
+	eventually(t, "the worker has stopped the topic", func() bool { return len(r.Worker.Report().Partitions) == 0 })
+	resumeOrders(t, r)
+	eventually(t, "the new target has all records", func() bool { return ordersOn(d.target) == 3 })
+}
+
+func TestRouteCanBeAddedAgainAfterTheClusterWithItsStateWasReplaced(t *testing.T) {
+	t.Parallel()
+	ctx, d := t.Context(), newRollout(t, "orders")
+	edits := []fileEdit{including("orders"), allowAllDirections}
+	processes := []*mirrorProcess{d.start("p1", edits...), d.start("p2", edits...)}
+	own := processes[0].route.initial.Route
+	back := control.RouteSpec{Name: "back", Source: own.Target.Name, Target: own.Source.Name}
+	onAll := func(what string, holds func(*mirrorProcess) bool) {
+		t.Helper()
+		eventually(t, what, func() bool { return holds(processes[0]) && holds(processes[1]) })
+	}
+	addBack := func() {
+		t.Helper()
+		require.NoError(t, processes[0].routes.Add(ctx, back))
+		onAll("the route runs, and the list is complete", func(p *mirrorProcess) bool {
+			r, running := p.routes.Route(back.Name)
+			return running && r.Worker.Session() != "" && r.Controller.Joined() && p.routes.Problem() == nil
+		})
+	}
+	addBack()
+	replace(t, &d.source, "rebuilt")
+	onAll("the route has ended", func(p *mirrorProcess) bool { return len(p.routes.Hosted()) == 1 })
+	require.ErrorIs(t, processes[0].routes.Problem(), errLost)
+	require.Nil(t, d.source.TopicInfo(processes[0].initial.StateName()))
+	addBack()
+	for _, p := range processes {
+		r, _ := p.routes.Route(route.DefaultName)
+		require.Same(t, p.route, r, "the route to the other cluster was not restarted")
+		p.end(t)
+	}
+}
+
+func TestRouteOfTheFileWaitsAfterTheClusterWithItsStateWasReplaced(t *testing.T) {
+	t.Parallel()
+	d := newRollout(t, "orders")
+	p := d.start("p1", including("orders"))
+	writeOrders(t, d.source, 3)
+	eventually(t, "the records are mirrored", func() bool { return ordersOn(d.target) == 3 })
+	replace(t, &d.target, "rebuilt")
+	eventually(t, "the route has failed", func() bool { return p.routes.Hosted()[0].Err != nil })
+	require.ErrorIs(t, p.routes.Hosted()[0].Err, errReplaced)
+	require.Nil(t, d.target.TopicInfo(p.initial.StateName()))
+	require.Zero(t, ordersOn(d.target))
+
+	ctx, cancel := context.WithTimeout(t.Context(), rolloutTimeout)
+	defer cancel()
+	require.NoError(t, p.routes.CreateState(ctx, p.route.initial.Route.Target.Name))
+	eventually(t, "the new target has all records", func() bool { return ordersOn(d.target) == 3 })
+	p.end(t)
+}
