@@ -60,7 +60,8 @@
   summary: source unreachable
   remedy: >-
     Restore the source cluster or the connection to it, or correct its address and credentials. Mirroring resumes by
-    itself. If the source is lost, run `causeway failover --dry-run` and then `causeway failover`.
+    itself. If the source is lost, or was replaced by a cluster with another ID, run `causeway failover --dry-run` and
+    then `causeway failover`.
   details: >-
     Consumer groups keep their last synced offsets on the target. The recovery point shows how much a
     [failover](disaster-recovery.md#fail-over) could lose. Credential files are read again for each connection. If the
