@@ -158,6 +158,11 @@ func TestPaddingFollowsTheLogStartOffset(t *testing.T) {
 	r.restart(t, preserve)
 	r.requireIdentical(t, 10)
 	require.True(t, r.emitted(events.SourceTruncated))
+	stored, err := offsets.Gaps(r.store).Load(t.Context())
+	require.NoError(t, err)
+	require.Len(t, stored[r.topic], 1)
+	g := stored[r.topic][0]
+	require.Equal(t, []any{offsets.GapTruncated, route.Offset(paddedStart), route.Offset(paddedStart + 4)}, []any{g.Kind, g.From, g.To})
 }
 
 func TestPaddingSwitchedOffLeavesNoFiller(t *testing.T) {

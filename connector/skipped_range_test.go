@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -36,6 +37,14 @@ func (s *orderedStore) SaveEvent(ctx context.Context, text []byte) error {
 	return err
 }
 
+func (s *orderedStore) SwapDocument(ctx context.Context, name string, old, next []byte) error {
+	err := s.Store.SwapDocument(ctx, name, old, next)
+	if strings.HasPrefix(name, "gaps-") && err == nil {
+		s.record("gap")
+	}
+	return err
+}
+
 func (s *orderedStore) Save(ctx context.Context, checkpoints []offsets.Checkpoint) error {
 	err := s.Store.Save(ctx, checkpoints)
 	for _, c := range checkpoints {
@@ -64,7 +73,7 @@ func (s *orderedStore) recorded() []string {
 	return append([]string(nil), s.order...)
 }
 
-// The event must be stored before the offset. Otherwise a crash between the two would skip records without reporting
+// The event and the known gap must be stored before the offset. Otherwise a crash between the two would skip records without reporting
 // it.
 func TestSkippedRangeEventIsStoredBeforeTheCheckpoint(t *testing.T) {
 	t.Parallel()
@@ -100,5 +109,5 @@ func TestSkippedRangeEventIsStoredBeforeTheCheckpoint(t *testing.T) {
 		return len(saved) > 0 && saved[len(saved)-1] == "offset 5"
 	}, 20*time.Second, 5*time.Millisecond)
 	stop()
-	require.Equal(t, []string{"offset 2", "source_truncated", "range_skipped", "offset 2", "offset 5"}, ordered.recorded())
+	require.Equal(t, []string{"offset 2", "source_truncated", "range_skipped", "gap", "offset 2", "offset 5"}, ordered.recorded())
 }

@@ -60,7 +60,7 @@ func (l *Lane) skipGapLocked() {
 		l.countOverGapLocked(lost)
 		return
 	case o.allStored(): // the target has every record that the lane has read
-		l.report.gapSkipped(span{l.in.position, l.in.gap}, stored)
+		l.report.gapSkipped(c.SourceTopicID, span{l.in.position, l.in.gap}, stored)
 		gap = EpochBump{To: l.in.gap, LostOffsets: lost - stored, End: l.out.takeover.LastBatchEnd()}
 		l.counts.stored(l.out.takeover.StoredFrom(c.Sequence))
 		c.SourceOffset, c.LeaderEpoch, c.Sequence, l.check.shifted = l.in.position, l.in.epoch, o.ready, true
@@ -69,7 +69,7 @@ func (l *Lane) skipGapLocked() {
 		l.in.gap = gap.To // fetch nothing until the partition is restarted
 	case l.out.takeover.Producing() && !o.incomplete && o.queue.len() == 0 && c.SourceOffset == l.in.position:
 		// The target has acknowledged every record before the gap, and has no record of the gap.
-		l.report.gapSkipped(span{l.in.position, l.in.gap}, 0)
+		l.report.gapSkipped(c.SourceTopicID, span{l.in.position, l.in.gap}, 0)
 		gap = EpochBump{To: l.in.gap, LostOffsets: lost}
 	default: // earlier records are not acknowledged yet, or the target's last sequence is unknown
 		return
@@ -93,7 +93,7 @@ func gapNote(from, to route.Offset) string {
 // has. That can cause duplicates, but no loss.
 func (l *Lane) countOverGapLocked(lost int64) {
 	o, c := &l.out, &l.pos.checkpoint
-	l.report.gapSkipped(span{l.in.position, l.in.gap}, lost)
+	l.report.gapSkipped(c.SourceTopicID, span{l.in.position, l.in.gap}, lost)
 	next := offsets.Plus(o.ready, int32(lost))
 	l.counts.stored(offsets.Ahead(c.Sequence, next))
 	c.Sequence, l.check.shifted = next, true

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -212,4 +213,59 @@ func TestRangeSkippedWaitsForEarlierRecords(t *testing.T) {
 	require.Zero(t, r.countEvents(events.RangeSkipped))
 	r.ok(0)
 	require.Equal(t, 1, r.countEvents(events.RangeSkipped))
+}
+
+// gapStore holds the known gaps, and discards events.
+type gapStore struct {
+	offsets.Documents
+
+	err error
+}
+
+func (*gapStore) SaveEvent(context.Context, []byte) error { return nil }
+
+func (s *gapStore) SwapDocument(ctx context.Context, name string, old, next []byte) error {
+	if s.err != nil {
+		return s.err
+	}
+	return s.Documents.SwapDocument(ctx, name, old, next)
+}
+
+// The source deletes the offsets before start, after a previous owner has copied the given number of records.
+func TestDeletedRecordsAreAKnownGapBeforeTheCommit(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		copied      int32
+		start, from route.Offset
+	}{{0, 6, 0}, {10, 20, 10}, {10, 10, 10}, {10, 6, 6}} {
+		at := firstAt(0)
+		at.Opened, at.AckedAt, at.SourceTopicID = true, time.Unix(1_700_000_000, 0), route.TopicID{7}
+		r, store := newRig(t, at, Plan{IDExpiration: 24 * time.Hour}), &gapStore{Documents: offsets.Documents{}, err: offsets.ErrTableFull}
+		r.events.SetStore(store, 10)
+		r.lane.Fail(0, truncatedTo(row.start))
+		if row.copied == 0 {
+			r.respond(offsets.QueryResult{Known: true, Last: 1<<31 - 1, First: -1, Timestamp: -1})
+		} else {
+			r.respond(lastSequence(row.copied - 1))
+			r.respond(logShows(row.copied-1, int(row.copied-1)))
+		}
+		require.Equal(t, 1, r.countEvents(events.RangeSkipped), row)
+		if row.from < row.start {
+			require.ErrorIs(t, r.events.Flush(t.Context()), offsets.ErrTableFull, row)
+			store.err = nil
+		}
+		require.NoError(t, r.events.Flush(t.Context()), row)
+		stored, err := offsets.Gaps(store).Load(t.Context())
+		require.NoError(t, err)
+		if row.from == row.start {
+			require.Empty(t, stored, "the target has all deleted records")
+			continue
+		}
+		gaps := stored[r.lane.plan.Source.Topic]
+		require.Len(t, gaps, 1, row)
+		require.Equal(t, offsets.Gap{
+			Kind: offsets.GapTruncated, TopicID: at.SourceTopicID, Partition: r.lane.plan.Source.Partition, From: row.from, To: row.start,
+			Inexact: row.copied > 0, At: gaps[0].At,
+		}, gaps[0])
+	}
 }

@@ -109,7 +109,8 @@ type EpochBump struct {
 	At route.Offset
 	To route.Offset // RecordsDeleted: the source's log start offset
 	// End is used for the cause RecordsDeleted. It is the target offset after the last copied record. If it is 0, the
-	// checkpoint's target offset is used.
+	// checkpoint's target offset is used. For Lost, it is the offset at which the target has stored a batch after the
+	// loss, or route.NoOffset.
 	End         route.Offset
 	LostOffsets int64  // RecordsDeleted: how many of the deleted offsets are not on the target
 	Kind        string // RecordSkipped: "oversized" or "refused"

@@ -127,14 +127,16 @@ func (r *reporter) truncated(gap span) {
 		"the source deleted records before they were copied").Range(gap.from, gap.to-1))
 }
 
-// gapSkipped emits the events for skipping a range of deleted source records. The argument stored is the number of
-// records that were already copied to the target, counted from the start of the range.
+// gapSkipped adds the known gap and emits the events for skipping a range of deleted source records. The argument stored
+// is the number of records that were already copied to the target, counted from the start of the range. Those records
+// take at least as many offsets, so the known gap starts after them.
 //
 // Call gapSkipped only when the target has all records before the deleted range. Two workers can report different
 // ranges with the same end offset, and the latest event is then the valid one. For example, worker A may have fetched
 // some records just before the source deleted them, so it reports a smaller range. If worker B skips the whole range
 // before A has produced those records, they are lost too.
-func (r *reporter) gapSkipped(gap span, stored int64) {
+func (r *reporter) gapSkipped(topic route.TopicID, gap span, stored int64) {
+	r.log.AddGap(r.source, offsets.Gap{Kind: offsets.GapTruncated, TopicID: topic, From: gap.from + route.Offset(stored), To: gap.to, Inexact: stored > 0})
 	r.log.Emit(events.Of(r.source, events.RangeSkipped, events.Error, "skipped deleted records and resumed at the source's log start offset").
 		Range(gap.from, gap.to-1).Because(string(events.SourceTruncated)))
 	if stored > 0 {

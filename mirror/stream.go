@@ -428,7 +428,7 @@ func (s *Stream) commitLocked(ctx context.Context) error {
 	if len(checkpoints) == 0 {
 		return nil
 	}
-	err := s.deps.Events.Flush(ctx) // store events first, so that a skipped offset is never committed without its event
+	err := s.deps.Events.Flush(ctx) // first, so that a skipped offset is never committed without its event and its known gap
 	if err == nil {
 		err = s.deps.Saver.Save(ctx, checkpoints)
 	}

@@ -92,7 +92,7 @@ func (l *Lane) targetLostLocked(d takeover.Decision) {
 	if d.Err.Code == takeover.CodeFenced {
 		message = "another worker started a newer producer epoch on the target, and that epoch is not in the checkpoint store"
 	} else {
-		err = l.applyTargetLostPolicyLocked(*d.Err, d.Reason)
+		err = l.applyTargetLostPolicyLocked(*d.Err, d.Reason, route.NoOffset)
 	}
 	if at := l.pos.checkpoint.SourceOffset; l.report.begin(condTargetLost) {
 		l.report.targetChanged(at, at, message, d.Reason)
@@ -100,10 +100,11 @@ func (l *Lane) targetLostLocked(d takeover.Decision) {
 	l.haltLocked(err)
 }
 
-// applyTargetLostPolicyLocked applies the route.on.target_lost policy, and returns the error to report.
-func (l *Lane) applyTargetLostPolicyLocked(err route.PartitionError, reason string) *route.PartitionError {
+// applyTargetLostPolicyLocked applies the route.on.target_lost policy, and returns the error to report. end is
+// the value of EpochBump.End.
+func (l *Lane) applyTargetLostPolicyLocked(err route.PartitionError, reason string, end route.Offset) *route.PartitionError {
 	if l.plan.On.TargetLost == Continue {
-		l.pos.requestBump(EpochBump{Cause: Lost, Reason: reason})
+		l.pos.requestBump(EpochBump{Cause: Lost, Reason: reason, End: end})
 	} else {
 		err.Err = fmt.Errorf("%w; %s", err.Err, route.CopyAgainHint(l.stream.deps.Route, l.plan.Source.Topic))
 	}
@@ -155,7 +156,7 @@ func (l *Lane) targetChangedLocked(base route.Offset) *route.PartitionError {
 	err := fmt.Errorf( //nolint:err113 // only displayed
 		"the target may have lost records: it stored a new batch at offset %d, although it had already acknowledged all records before offset %d", base, c.TargetOffset)
 	l.report.targetChanged(c.SourceOffset, c.SourceOffset, messageTargetLost, err.Error())
-	return l.applyTargetLostPolicyLocked(route.PartitionError{Class: route.Rejected, Code: codeTargetChanged, Err: err}, err.Error())
+	return l.applyTargetLostPolicyLocked(route.PartitionError{Class: route.Rejected, Code: codeTargetChanged, Err: err}, err.Error(), base)
 }
 
 // After a restart or a failure, the target may already have some of the queued source records. The following

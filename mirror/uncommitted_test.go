@@ -84,10 +84,14 @@ func TestRejectedCommitDoesNotCountAsStored(t *testing.T) {
 }
 
 // hangingEventStore signals each call, and never responds.
-type hangingEventStore chan struct{}
+type hangingEventStore struct {
+	offsets.DocumentStore
+
+	called chan struct{}
+}
 
 func (s hangingEventStore) SaveEvent(ctx context.Context, _ []byte) error {
-	s <- struct{}{}
+	s.called <- struct{}{}
 	<-ctx.Done()
 	return ctx.Err()
 }
@@ -96,7 +100,7 @@ func (s hangingEventStore) SaveEvent(ctx context.Context, _ []byte) error {
 // deadline was. The process then exceeded its shutdown timeout and exited with an internal error.
 func TestDrainDoesNotWaitForAHangingCommitAfterItsDeadline(t *testing.T) {
 	t.Parallel()
-	r, store := newRig(t, firstAt(0), Plan{}), make(hangingEventStore, 1)
+	r, store := newRig(t, firstAt(0), Plan{}), hangingEventStore{called: make(chan struct{}, 1)}
 	r.confirmFirst()
 	log := r.lane.stream.deps.Events
 	log.SetStore(store, 10)
@@ -104,7 +108,7 @@ func TestDrainDoesNotWaitForAHangingCommitAfterItsDeadline(t *testing.T) {
 	var periodic sync.WaitGroup
 	t.Cleanup(periodic.Wait)
 	periodic.Go(func() { _ = r.mirror.Commit(t.Context()) })
-	<-store
+	<-store.called
 	expired, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.ErrorIs(t, r.mirror.Drain(expired, expired, r.lane), context.Canceled)

@@ -1,6 +1,7 @@
 package offsets
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -58,16 +59,123 @@ func AddGaps(ctx context.Context, s DocumentStore, found map[string][]Gap) error
 	return nil
 }
 
-// WithGaps returns the sorted gaps of a topic after an addition. The end of each added gap must be known.
+// A topic keeps maxGaps gaps, and gapsPerPartition more for each partition that has a gap. A gap takes up to 250 bytes.
+const (
+	maxGaps          = 200
+	gapsPerPartition = 2
+)
+
+// WithGaps returns the gaps of a topic after an addition, sorted by partition and offset. It does not change its arguments.
+//
+// Only the offsets that no known gap covers are added, so an accepted gap never accepts the range next to it. Adjacent
+// gaps become one if they are not accepted, and agree in Kind and Inexact. If the topic has too many gaps, the nearest
+// ones are joined into Inexact gaps. A gap whose end is unknown is never changed, and covers no other gap.
 func WithGaps(known []Gap, added ...Gap) []Gap {
-	all := slices.Clone(known)
-	for _, g := range added {
-		if !slices.ContainsFunc(all, func(k Gap) bool { return k.sameLog(g) && k.From <= g.From && g.To <= k.To }) {
-			all = append(all, g)
+	var open, closed []Gap
+	for i, g := range slices.Concat(known, added) {
+		switch {
+		case g.To == route.NoOffset:
+			if !slices.ContainsFunc(open, func(k Gap) bool { return k.sameLog(g) && k.From == g.From }) {
+				open = append(open, g)
+			}
+		case i < len(known):
+			closed = append(closed, g)
+		default:
+			closed = append(closed, g.without(closed)...)
 		}
 	}
+	all := append(joinGaps(closed), open...)
 	slices.SortStableFunc(all, func(a, b Gap) int { return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.From, b.From)) })
 	return all
+}
+
+// without returns the parts of the gap that none of the others covers.
+func (g Gap) without(others []Gap) (parts []Gap) {
+	if g.From >= g.To {
+		return nil
+	}
+	for i, k := range others {
+		if k.sameLog(g) && k.From < g.To && g.From < k.To {
+			before, after := g, g
+			before.To, after.From = k.From, k.To
+			return append(before.without(others[i+1:]), after.without(others[i+1:])...)
+		}
+	}
+	return []Gap{g}
+}
+
+// joinGaps joins adjacent gaps, and then the nearest gaps until the limit is kept. It works in place.
+func joinGaps(all []Gap) []Gap {
+	slices.SortStableFunc(all, func(a, b Gap) int { return cmp.Or(compareLogs(a, b), cmp.Compare(a.From, b.From)) })
+	joined, partitions := all[:0], map[int32]bool{}
+	for _, g := range all {
+		partitions[g.Partition] = true
+		if n := len(joined) - 1; n >= 0 && joined[n].continuedBy(g) {
+			joined[n] = joined[n].join(g)
+		} else {
+			joined = append(joined, g)
+		}
+	}
+	for len(joined) > maxGaps+gapsPerPartition*len(partitions) {
+		best, lowest := -1, [3]int64{}
+		for i := range len(joined) - 1 {
+			if cost := joinCost(joined[i], joined[i+1]); compareLogs(joined[i], joined[i+1]) == 0 && (best < 0 || slices.Compare(cost[:], lowest[:]) < 0) {
+				best, lowest = i, cost
+			}
+		}
+		if best < 0 {
+			break
+		}
+		joined = slices.Replace(joined, best, best+2, joined[best].join(joined[best+1]))
+	}
+	return joined
+}
+
+func (g Gap) continuedBy(next Gap) bool {
+	return compareLogs(g, next) == 0 && next.From <= g.To && g.Kind == next.Kind && g.Inexact == next.Inexact &&
+		g.Accepted.IsZero() && next.Accepted.IsZero()
+}
+
+// joinCost ranks two neighbouring gaps. Gaps that differ in kind or acceptance are joined last. Otherwise the distance
+// decides, because nothing is known about the offsets in between afterwards. Accepted gaps count as nearer, and of two
+// equally near pairs the older one is joined.
+func joinCost(a, b Gap) [3]int64 {
+	const acceptedDiscount = 16
+	mixed, distance := int64(0), int64(b.From-a.To)
+	if a.Kind != b.Kind || a.Accepted.IsZero() != b.Accepted.IsZero() {
+		mixed = 1
+	} else if !a.Accepted.IsZero() {
+		distance /= acceptedDiscount
+	}
+	return [3]int64{mixed, distance, b.At.Unix()}
+}
+
+// join returns a gap that covers g and a later gap. It is accepted only if both are. Of two kinds, it has the one that
+// suggests more strongly that the records can still be read.
+func (g Gap) join(next Gap) Gap {
+	kinds := []GapKind{GapTruncated, GapSkipped, GapForeign, GapStranded}
+	if slices.Index(kinds, next.Kind) > slices.Index(kinds, g.Kind) {
+		g.Kind = next.Kind
+	}
+	if next.At.Before(g.At) {
+		g.At = next.At
+	}
+	if next.Accepted.IsZero() {
+		g.Accepted = time.Time{}
+	}
+	g.Inexact, g.To = g.Inexact || next.Inexact || g.To < next.From, max(g.To, next.To)
+	return g
+}
+
+// compareLogs orders gaps by their log. Unlike sameLog, it tells an unknown topic ID from a known one.
+func compareLogs(a, b Gap) int {
+	switch {
+	case a.OnTarget == b.OnTarget:
+		return cmp.Or(cmp.Compare(a.Partition, b.Partition), bytes.Compare(a.TopicID[:], b.TopicID[:]))
+	case a.OnTarget:
+		return 1
+	}
+	return -1
 }
 
 func (g Gap) sameLog(other Gap) bool {

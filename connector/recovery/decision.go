@@ -99,7 +99,8 @@ func (d *decision) emitOnce(key string, all ...events.Event) {
 	}
 }
 
-// flushEvents stores the emitted events. It must be called before storing a checkpoint that skips or repeats records.
+// flushEvents stores the emitted events and the added gaps. It must be called before storing a checkpoint that skips or
+// repeats records.
 func (d *decision) flushEvents(ctx context.Context) error {
 	if err := d.deps.Events.Flush(ctx); err != nil {
 		return offsets.WrapError("store events", err)

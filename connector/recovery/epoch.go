@@ -120,6 +120,9 @@ func (d *decision) newestEpoch(ctx context.Context, of offsets.Checkpoint) (epoc
 // same sequence numbers, and the broker would drop one worker's records as duplicates. The worker whose write fails
 // loads the other worker's checkpoint and decides again.
 func (d *decision) storeEpoch(ctx context.Context) (err error) {
+	if err = d.loosenGaps(ctx); err != nil {
+		return err
+	}
 	d.next.Sequence, d.next.Opened, d.next.Clean, d.next.Writer, d.next.Foreign = 0, false, false, d.cfg.Worker, false
 	if d.next.Map = (offsets.Map{}); !d.sourceReplaced {
 		d.next = d.next.Continuing(d.at)

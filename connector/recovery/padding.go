@@ -149,7 +149,7 @@ func (d *decision) followLogStart(ctx context.Context, next *offsets.Checkpoint)
 		d.event(events.SourceTruncated, events.Error, "the source deleted records before they were copied", "the target partition was being padded").Range(from, start-1),
 		d.event(events.RangeSkipped, events.Error, "skipped deleted records and resumed at the source's log start offset", string(events.SourceTruncated)).Range(from, start-1))
 	next.SourceOffset, next.LeaderEpoch = start, -1
-	return true, d.flushEvents(ctx)
+	return true, d.storeGap(ctx, offsets.Gap{Kind: offsets.GapTruncated, From: from, To: start})
 }
 
 // storePadding replaces the stored checkpoint without starting a new producer epoch, which is safe because fillers have

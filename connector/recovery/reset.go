@@ -223,6 +223,11 @@ func (d *decision) storeReset(ctx context.Context, to control.OffsetSpec) error 
 	if err := d.flushEvents(ctx); err != nil {
 		return err
 	}
+	if !to.IsTarget() {
+		if err := d.storeResetGaps(ctx, was); err != nil {
+			return err
+		}
+	}
 	const discardReason = "the partition was reset, and the spilled batches may be from a deleted topic of the same name (the source has no topic IDs)"
 	if err := d.discardSourceWithoutID(discardReason); err != nil {
 		return err

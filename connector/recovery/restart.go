@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // errKeepCheckpoint means that a restart needs no new producer epoch. If the problem persists, the restarted partition
@@ -51,6 +52,13 @@ func (d *decision) applyRestart(ctx context.Context, restart mirror.EpochBump) e
 	// The policy is to continue without the lost records. The loss has already been reported.
 	case mirror.Lost:
 		if err := d.moveToTargetEnd(ctx); err != nil {
+			return err
+		}
+		kept := d.next.TargetOffset
+		if restart.End >= 0 {
+			kept = min(kept, restart.End)
+		}
+		if err := d.storeGap(ctx, d.lostGap(kept)); err != nil {
 			return err
 		}
 	case mirror.RecreatedWithoutID:
@@ -117,7 +125,7 @@ func (d *decision) writeDeadLetter(ctx context.Context, restart mirror.EpochBump
 	return nil
 }
 
-// skipRecord moves d.next past a record that the target rejects. The dead letter and the event are stored first.
+// skipRecord moves d.next past a record that the target rejects. The dead letter, the event and the gap are stored first.
 //
 // The order decides what a crash can cause. After a crash before the checkpoint is stored, the target rejects the record
 // again, and the next owner writes a second dead letter. In the opposite order, the record would be in neither topic, and
@@ -133,5 +141,5 @@ func (d *decision) skipRecord(ctx context.Context, restart mirror.EpochBump) err
 	}
 	d.emitOnce(key, d.event(events.RangeSkipped, events.Error, "skipped a record that the target rejects", reason))
 	d.next.SourceOffset, d.next.LeaderEpoch = restart.At+1, restart.LeaderEpoch
-	return d.flushEvents(ctx)
+	return d.storeGap(ctx, offsets.Gap{Kind: offsets.GapSkipped, From: restart.At, To: restart.At + 1})
 }

@@ -124,7 +124,7 @@ func (d *decision) targetRecreated(ctx context.Context) error {
 	d.emitWhenStored(d.event(events.TargetChanged, events.Error,
 		"continued in the recreated target topic, which lacks the records that were copied before", reason))
 	d.warnIfUnclean(reason)
-	return nil
+	return d.storeGap(ctx, d.lostGap(0))
 }
 
 // sourceRecreated applies the route.on.recreated policy to a source topic whose ID differs from the ID in the
@@ -154,11 +154,14 @@ func (d *decision) restartSource(ctx context.Context, key, reason string) error 
 				d.source.Topic, mirror.Halt, route.ResetCommand(d.cfg.Route, d.source, "earliest"), reason))
 	}
 	first, err := d.sourceOffset(ctx, wire.AtStart)
+	if err != nil {
+		return err
+	}
 	d.seek(first)
 	d.next.SourceTopicID, d.sourceReplaced = d.pair.Source.ID, true
 	d.emitWhenStored(d.event(events.TopicRecreated, events.Warning,
 		"the source topic was recreated; copying it from its first record", reason).Range(first, d.at.SourceOffset))
-	return err
+	return d.storeGap(ctx, offsets.Gap{Kind: offsets.GapTruncated, To: first})
 }
 
 // discardSourceWithoutID discards the spill files of a source topic that has no topic ID. It must be called before

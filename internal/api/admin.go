@@ -169,6 +169,7 @@ func (s *Server) adminRoutes(all endpoints) {
 		"GET /api/v1/cutovers/{id}":               s.cutover(s.getCutover),
 		"POST /api/v1/cutovers/{id}/cancel":       s.cutover(s.cancelCutover),
 		"GET /api/v1/readiness":                   s.cutover(s.failoverReadiness),
+		"GET /api/v1/gaps":                        s.cutover(s.listGaps),
 		"GET /api/v1/promotions":                  s.cutover(s.listPromotions),
 		"POST " + promoted + "/stranded":          s.cutover(s.strandedRecords),
 		"GET /api/v1/backup":                      backup,

@@ -21,6 +21,7 @@ type Cutovers interface {
 	Plan(ctx context.Context, id string) (failover.Plan, error)
 	Plans(ctx context.Context) ([]failover.Plan, error)
 	Promotions() ([]failover.Promotion, bool)
+	Gaps(ctx context.Context) ([]failover.Gap, error)
 	Readiness(ctx context.Context, patterns []string) (failover.Readiness, error)
 	Stranded(ctx context.Context, p route.Partition, from route.Offset) (failover.StrandedPage, error)
 }
@@ -89,6 +90,19 @@ func (s *Server) listPromotions(ctx context.Context, w http.ResponseWriter, r *h
 		respondList(w, r, lister[failover.Promotion]{
 			key:  func(p *failover.Promotion) string { return p.Topic },
 			text: func(p *failover.Promotion) []string { return []string{p.Topic, p.TargetTopic, p.ReverseRoute} },
+		}, all)
+	}
+	return nil, err
+}
+
+func (s *Server) listGaps(ctx context.Context, w http.ResponseWriter, r *http.Request) (any, error) {
+	all, err := s.deps.Cutovers.Gaps(ctx)
+	if err == nil {
+		respondList(w, r, lister[failover.Gap]{
+			key: func(g *failover.Gap) string {
+				return fmt.Sprintf("%s/%010d/%019d/%s/%s/%s", g.Topic, g.Partition, g.From, g.Cluster, g.Kind, g.TopicID)
+			},
+			text: func(g *failover.Gap) []string { return []string{g.Topic, g.ClusterTopic, g.Cluster, string(g.Kind)} },
 		}, all)
 	}
 	return nil, err

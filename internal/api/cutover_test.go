@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // fakeCutovers returns err from every method, and otherwise values in which every field is set.
@@ -51,6 +52,11 @@ func (f fakeCutovers) Plans(context.Context) ([]failover.Plan, error) {
 
 func (fakeCutovers) Promotions() ([]failover.Promotion, bool) {
 	return []failover.Promotion{{Kind: failover.Promote, Retired: time.Now(), Partitions: samplePlan().Partitions}}, true
+}
+
+func (f fakeCutovers) Gaps(context.Context) ([]failover.Gap, error) {
+	g := offsets.Gap{Kind: offsets.GapStranded, OnTarget: true, TopicID: route.TopicID{1}, From: 5, To: 9, Inexact: true, At: time.Now(), Accepted: time.Now()}
+	return []failover.Gap{{Gap: g, Route: "default", Topic: "orders", Cluster: "b", ClusterTopic: "orders"}}, f.err
 }
 
 func (f fakeCutovers) Readiness(context.Context, []string) (failover.Readiness, error) {

@@ -819,6 +819,21 @@ paths:
         '409': {$ref: '#/components/responses/CutoverRefused'}
         '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/gaps:
+    get:
+      operationId: listGaps
+      summary: List the known gaps, which are ranges of offsets that one cluster has or had and the other cluster lacks.
+      tags: [read]
+      x-roles: [controller]
+      parameters:
+        - {$ref: '#/components/parameters/limit'}
+        - {$ref: '#/components/parameters/after'}
+        - {$ref: '#/components/parameters/filter'}
+      responses:
+        '200': {description: A page of known gaps., content: {application/json: {schema: {$ref: '#/components/schemas/GapList'}}}}
+        '409': {$ref: '#/components/responses/CutoverRefused'}
+        '422': {$ref: '#/components/responses/Invalid'}
+        '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/promotions:
     get:
       operationId: listPromotions
@@ -1541,6 +1556,29 @@ components:
         target_offset: {$ref: '#/components/schemas/Offset'}
         state: {$ref: '#/components/schemas/GroupState'}
         reason: {type: string}
+    GapList:
+      type: object
+      required: [items, next]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/Gap'}}
+        next: {$ref: '#/components/schemas/Next'}
+    Gap:
+      type: object
+      required: [route, topic, cluster, cluster_topic, kind, partition, from, to, at]
+      properties:
+        route: {type: string}
+        topic: {type: string, description: 'The source topic of the present direction of the route.'}
+        cluster: {type: string, description: 'The cluster that has or had the records. The partition and the offsets refer to it.'}
+        cluster_topic: {type: string, description: 'The name of the topic on that cluster.'}
+        kind: {type: string, enum: [stranded, truncated, skipped, foreign]}
+        on_target: {type: boolean, description: 'True if that cluster is now the target. Absent otherwise.'}
+        topic_id: {type: string, description: 'Absent if it is unknown.'}
+        partition: {type: integer}
+        from: {type: integer, format: int64}
+        to: {type: integer, format: int64, description: 'The offset after the gap, or -1 while the end of a stranded tail cannot be read.'}
+        inexact: {type: boolean, description: 'True if the other cluster may have some records of the range. Absent otherwise.'}
+        at: {type: string, format: date-time, description: 'When the gap was found.'}
+        accepted: {type: string, format: date-time, description: 'When an operator accepted the gap. Absent before that.'}
     PromotionList:
       type: object
       required: [items, next]

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/purgatory"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // Type identifies the kind of an event. The values are stable, because scripts and alert rules match on them.
@@ -141,8 +143,9 @@ func (e Event) Because(reason string) Event {
 	return e
 }
 
-// Store persists events. Every offsets.Store implements it.
+// Store persists events and known gaps. Every offsets.Store implements it.
 type Store interface {
+	offsets.DocumentStore
 	// SaveEvent appends an event, one JSON object. It is durable on return.
 	SaveEvent(ctx context.Context, event []byte) error
 }
@@ -163,6 +166,8 @@ type Log struct {
 	store     Store   // nil if events are not persisted
 	maxStored int     // how many events the store retains
 	unstored  []Event // events that Flush has not stored yet; at most maxStored
+	// gaps holds the known gaps that Flush has not stored yet, by source topic. Unlike events, they are never discarded.
+	gaps map[string][]offsets.Gap
 
 	quotas map[Type]*warningQuota // limits how many warnings of each type are stored; guarded by mu
 
@@ -182,6 +187,7 @@ func NewLog(r route.Route, worker string, keep int, log hclog.Logger, reg promet
 		}, []string{"type"}),
 		waits:  purgatory.New[Type]("events", r.Key(), reg),
 		nextID: time.Now().UnixMicro(),
+		gaps:   map[string][]offsets.Gap{},
 	}
 	for _, t := range Types() {
 		l.total.WithLabelValues(string(t)) // create the counter at 0, so that the Prometheus function increase() detects the first event
@@ -213,16 +219,27 @@ func (l *Log) SetStore(store Store, maxStored int) {
 	l.store, l.maxStored = store, maxStored
 }
 
-// Flush persists the pending events that were emitted before the call, oldest first. Call Flush before committing a
-// checkpoint. Otherwise a crash could leave a checkpoint that skips records, without the event that explains why. After
-// an error, the next Flush retries the remaining events.
+// AddGap makes the next Flush store a known gap of a source partition. It sets the gap's partition and time. Call it
+// before the checkpoint passes the gap. An empty range is ignored.
+func (l *Log) AddGap(p route.Partition, g offsets.Gap) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.store != nil && g.From < g.To {
+		g.Partition, g.At = p.Partition, time.Now().UTC().Truncate(time.Second)
+		l.gaps[p.Topic] = offsets.WithGaps(l.gaps[p.Topic], g)
+	}
+}
+
+// Flush persists the gaps and the events that were added before the call, oldest first. Call Flush before committing a
+// checkpoint. Otherwise a crash could leave a checkpoint that skips records, without the gap and the event that explain
+// why. After an error, the next Flush retries the remaining ones.
 func (l *Log) Flush(ctx context.Context) error {
 	if err := l.storing.Lock(ctx); err != nil {
 		return err
 	}
 	defer l.storing.Unlock()
 	l.mu.Lock()
-	waiting := slices.Clone(l.unstored)
+	waiting, gaps := slices.Clone(l.unstored), maps.Clone(l.gaps)
 	l.mu.Unlock()
 	for i := range waiting {
 		text, err := json.Marshal(&waiting[i])
@@ -236,6 +253,13 @@ func (l *Log) Flush(ctx context.Context) error {
 		l.unstored = slices.DeleteFunc(l.unstored, func(e Event) bool { return e.ID <= waiting[i].ID })
 		l.mu.Unlock()
 	}
+	if err := offsets.AddGaps(ctx, l.store, gaps); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	// A topic that has got another gap in the meantime is stored again by the next Flush.
+	maps.DeleteFunc(l.gaps, func(topic string, now []offsets.Gap) bool { return slices.Equal(now, gaps[topic]) })
 	return nil
 }
 

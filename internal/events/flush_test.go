@@ -12,10 +12,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // fakeStore records the IDs of stored events, or returns fail if it is set.
 type fakeStore struct {
+	offsets.DocumentStore
+
 	mu   sync.Mutex
 	ids  []int64
 	fail error

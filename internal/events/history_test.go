@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 func TestErrorsSurviveARestart(t *testing.T) {
@@ -89,6 +90,8 @@ func TestAnUnreadableEventHidesNoOther(t *testing.T) {
 
 // fakeFeed is an in-memory event store. Its read cursor is the number of events that have been read.
 type fakeFeed struct {
+	offsets.DocumentStore
+
 	mu    sync.Mutex
 	texts [][]byte
 	err   error

@@ -311,6 +311,14 @@ func (h *handover) run(ctx context.Context) error {
 		return err
 	}
 	copies = slices.DeleteFunc(copies, func(c offsets.BeginRequest) bool { return h.rejected[c.Next.Partition.Topic] != nil })
+	// The known gaps explain the records that the checkpoints have passed without a copy, so they are stored first.
+	gaps, err := offsets.Gaps(previous).Get(ctx, slices.Collect(maps.Keys(h.topics)))
+	if err != nil {
+		return err
+	}
+	if err = offsets.AddGaps(ctx, h.Checkpoints, gaps); err != nil {
+		return err
+	}
 	if err = h.Checkpoints.BeginAll(ctx, copies); err != nil {
 		return err
 	}

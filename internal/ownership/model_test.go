@@ -373,3 +373,18 @@ func TestUnreadableRecordHaltsOnlyItsTopic(t *testing.T) {
 	require.Len(t, rejected, 1)
 	require.True(t, status.IsHalt(rejected[topic]))
 }
+
+func TestKnownGapsPassWithTheCheckpoints(t *testing.T) {
+	t.Parallel()
+	w, ctx := newWorld(), t.Context()
+	k, err := w.start(ctx, "a", 0)
+	require.NoError(t, err)
+	w.stop(k)
+	gaps := map[string][]offsets.Gap{topic: {{Kind: offsets.GapSkipped, From: 1, To: 2}}}
+	require.NoError(t, offsets.AddGaps(ctx, w.table("a").Checkpoints, gaps))
+	_, err = w.start(ctx, "b", 0)
+	require.NoError(t, err)
+	inherited, err := offsets.Gaps(w.table("b").Checkpoints).Load(ctx)
+	require.NoError(t, err)
+	require.Equal(t, gaps, inherited)
+}

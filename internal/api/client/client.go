@@ -204,6 +204,11 @@ func (c *Client) Promotions(ctx context.Context) ([]failover.Promotion, error) {
 	return All[failover.Promotion](ctx, c, "/api/v1/promotions", nil)
 }
 
+// Gaps lists the known gaps.
+func (c *Client) Gaps(ctx context.Context) ([]failover.Gap, error) {
+	return All[failover.Gap](ctx, c, "/api/v1/gaps", nil)
+}
+
 // Readiness describes what a failover would leave behind. topics holds patterns; none means the whole route.
 func (c *Client) Readiness(ctx context.Context, topics []string) (r failover.Readiness, err error) {
 	err = c.Get(ctx, "/api/v1/readiness", url.Values{"topics": topics}, &r)

@@ -1,0 +1,79 @@
+package recovery
+
+import (
+	"context"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// storeGap stores a known gap in the source topic of d.next, together with the emitted events. It must be called before
+// storing a checkpoint that passes the gap. The gap may be empty.
+func (d *decision) storeGap(ctx context.Context, g offsets.Gap) error {
+	g.TopicID = d.next.SourceTopicID
+	d.deps.Events.AddGap(d.source, g)
+	return d.flushEvents(ctx)
+}
+
+// lostGap returns the source offsets before d.next whose copies the target has lost. kept is the target offset at which
+// the loss starts. The gap starts early if the offset map has no exact entry for that offset.
+func (d *decision) lostGap(kept route.Offset) offsets.Gap {
+	reversed := d.at.ReversedMap(d.at.SourceOffset, d.at.TargetOffset)
+	from := offsets.Checkpoint{SourceOffset: d.at.TargetOffset, TargetOffset: d.at.SourceOffset}.WithMap(&reversed).Translate(kept).Offset
+	if kept <= 0 || kept >= d.at.TargetOffset { // a log that has grown again does not show where the loss starts
+		from = 0
+	}
+	return offsets.Gap{Kind: offsets.GapSkipped, From: max(0, from), To: min(d.at.SourceOffset, d.next.SourceOffset), Inexact: d.next.TargetOffset != 0}
+}
+
+// storeResetGaps stores the ranges that a reset leaves without a copy. was is the source offset that copying had reached.
+func (d *decision) storeResetGaps(ctx context.Context, was route.Offset) error {
+	// Records that were in flight after the checkpoint may be on the target.
+	skipped := offsets.Gap{Kind: offsets.GapSkipped, From: was, To: d.next.SourceOffset, Inexact: !d.at.Clean || d.at.TargetOffset < d.next.TargetOffset}
+	var lost offsets.Gap
+	switch {
+	case d.missing[d.source] != nil: // nothing shows how far the partition was copied
+		lost = offsets.Gap{Kind: offsets.GapSkipped, To: d.next.SourceOffset, Inexact: d.next.TargetOffset != 0}
+	case d.at.SourceTopicID.Differs(d.next.SourceTopicID):
+		skipped.From, skipped.Inexact = 0, false
+	case d.at.TargetTopicID.Differs(d.next.TargetTopicID):
+		lost = d.lostGap(0)
+	case d.next.TargetOffset < d.at.TargetOffset && d.at.TargetPartition() == d.target.Partition:
+		lost = d.lostGap(d.next.TargetOffset)
+	}
+	if lost.From < lost.To { // a reset to the log start offset copies everything that can be copied, so it leaves no gap
+		start, err := d.sourceOffset(ctx, wire.AtStart)
+		if err != nil {
+			return err
+		}
+		lost.From = max(lost.From, start)
+		if err = d.storeGap(ctx, lost); err != nil {
+			return err
+		}
+	}
+	if skipped.From < 0 {
+		return nil
+	}
+	return d.storeGap(ctx, skipped)
+}
+
+// loosenGaps marks the known gaps after d.next as inexact if the checkpoint moves back, because their offsets are about to
+// be read again. The gaps stay in the list: the second copy can be interrupted, and does not restore the order.
+func (d *decision) loosenGaps(ctx context.Context) error {
+	if d.next.SourceOffset >= d.at.SourceOffset && d.missing[d.source] == nil {
+		return nil
+	}
+	err := offsets.Gaps(d.deps.Store).Update(ctx, []string{d.source.Topic}, func(_ string, all []offsets.Gap, found bool) ([]offsets.Gap, bool) {
+		for i, g := range all {
+			if !g.OnTarget && g.Partition == d.source.Partition && !g.TopicID.Differs(d.next.SourceTopicID) && g.To > d.next.SourceOffset {
+				all[i].Inexact = true
+			}
+		}
+		return all, found
+	})
+	if err != nil {
+		return offsets.WrapError("update the known gaps", err)
+	}
+	return nil
+}

@@ -1,0 +1,115 @@
+package recovery
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// fullTables is a store that accepts no document.
+type fullTables struct{ offsets.Store }
+
+func (fullTables) SwapDocument(context.Context, string, []byte, []byte) error {
+	return offsets.ErrTableFull
+}
+
+// Both logs have the offsets 0 to 9. The checkpoint is at source offset 5 and target offset 10, unless a row changes it.
+func TestEveryRangeWithoutACopyIsAKnownGapBeforeTheCheckpoint(t *testing.T) {
+	t.Parallel()
+	other := route.TopicID{9}
+	skipped := func(from, to route.Offset, inexact bool) []offsets.Gap {
+		return []offsets.Gap{{Kind: offsets.GapSkipped, From: from, To: to, Inexact: inexact}}
+	}
+	aligned := func(c *offsets.Checkpoint) { c.SourceOffset, c.TargetOffset, c.Sequence = 14, 14, 14 }
+	for name, row := range map[string]struct {
+		change      func(*offsets.Checkpoint)
+		restart     mirror.EpochBump
+		reset       string
+		missing     bool
+		logStart    int64
+		known, want []offsets.Gap
+	}{
+		"rejected record":         {restart: mirror.EpochBump{Cause: mirror.RecordSkipped, At: 5}, want: skipped(5, 6, false)},
+		"reset forward":           {reset: "8", want: skipped(5, 8, false)},
+		"reset after a crash":     {reset: "latest", change: func(c *offsets.Checkpoint) { c.Clean = false }, want: skipped(5, 10, true)},
+		"reset in place":          {reset: "5"},
+		"reset back":              {reset: "1", known: skipped(2, 4, false), want: skipped(2, 4, true)},
+		"reset back after a gap":  {reset: "4", known: skipped(2, 4, false), want: skipped(2, 4, false)},
+		"reset, checkpoint lost":  {reset: "8", missing: true, logStart: 2, want: skipped(2, 8, true)},
+		"reset, source recreated": {reset: "3", change: func(c *offsets.Checkpoint) { c.SourceTopicID = other }, want: skipped(0, 3, false)},
+		"reset, target recreated": {reset: "3", change: func(c *offsets.Checkpoint) { c.TargetTopicID = other }, want: skipped(0, 3, true)},
+		"all is copied again":     {reset: "earliest", logStart: 2, change: func(c *offsets.Checkpoint) { c.TargetTopicID = other }},
+		"target recreated":        {change: func(c *offsets.Checkpoint) { c.TargetTopicID = other }, want: skipped(0, 5, true)},
+		"target truncated":        {change: aligned, restart: mirror.EpochBump{Cause: mirror.Lost, End: route.NoOffset}, want: skipped(10, 14, true)},
+		"a batch after the loss":  {change: aligned, restart: mirror.EpochBump{Cause: mirror.Lost, End: 7}, want: skipped(7, 14, true)},
+		"source recreated": {
+			change: func(c *offsets.Checkpoint) { c.SourceTopicID = other }, logStart: 2, want: []offsets.Gap{{Kind: offsets.GapTruncated, To: 2}},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t)
+			f.cfg.On.TargetLost, f.cfg.On.Recreated = mirror.Continue, mirror.Continue
+			f.produce(10)
+			require.NoError(t, f.broker.DeleteRecords("t", 0, row.logStart))
+			at := f.store(func(c *offsets.Checkpoint) {
+				c.TargetOffset, c.Clean, c.SourceTopicID, c.TargetTopicID = 10, true, f.pair.Source.ID, f.pair.Target.ID
+				if row.change != nil {
+					row.change(c)
+				}
+			})
+			store := f.deps.Store
+			require.NoError(t, offsets.AddGaps(t.Context(), store, map[string][]offsets.Gap{"t": row.known}))
+			row.restart.ProducerID, row.restart.ProducerEpoch = at.ProducerID, at.ProducerEpoch
+			decide := func(s offsets.Store) error {
+				f.deps.Store = s
+				f.deps.Events.SetStore(s, 10)
+				d := f.decision(at, row.restart)
+				if row.missing {
+					d.missing, d.at = map[route.Partition]error{at.Partition: offsets.ErrMissing}, offsets.NotStarted(at.Partition)
+					d.next, f.deps.Store = d.at, replacing{s, at}
+				}
+				if row.reset != "" {
+					to, err := control.ParseOffsetSpec(row.reset)
+					require.NoError(t, err)
+					d.part.Reset.Store(&ResetRequest{Reset: Reset{To: to}, Result: make(chan error, 1)})
+				}
+				return d.decide(t.Context())
+			}
+			if len(row.want) > 0 && (row.known == nil || row.want[0] != row.known[0]) {
+				require.ErrorIs(t, decide(fullTables{store}), offsets.ErrTableFull)
+				require.Equal(t, at, f.load())
+			}
+			require.NoError(t, decide(store))
+			require.NotEqual(t, at, f.load())
+			stored, err := offsets.Gaps(store).Load(t.Context())
+			require.NoError(t, err)
+			for i := range stored["t"] {
+				g := &stored["t"][i]
+				if row.known == nil {
+					require.Equal(t, f.pair.Source.ID, g.TopicID)
+				}
+				g.TopicID, g.At = route.TopicID{}, time.Time{}
+			}
+			require.Equal(t, row.want, stored["t"])
+		})
+	}
+}
+
+// replacing is a store that treats a stored checkpoint as a missing one.
+type replacing struct {
+	offsets.Store
+
+	old offsets.Checkpoint
+}
+
+func (s replacing) BeginAll(ctx context.Context, all []offsets.BeginRequest) error {
+	return s.Begin(ctx, &s.old, all[0].Next)
+}
