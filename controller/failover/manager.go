@@ -101,7 +101,7 @@ type GroupSyncer interface {
 // ConfigSyncer is the route's config sync and ACL sync. *metasync.Syncer implements it and documents the methods.
 type ConfigSyncer interface {
 	Plan(ctx context.Context) metasync.Plan
-	Release(ctx context.Context, topics []metasync.Topic, withSource bool) ([]metasync.Change, error)
+	Release(ctx context.Context, req metasync.Request) (metasync.Released, error)
 }
 
 // Inventory is the route's inventory of the source. The verdict includes its result.

@@ -314,7 +314,8 @@ func (r *run) release(ctx context.Context, p *storedPlan) (*findings, error) {
 		}
 		// The last attempt does not read the source, which may have been lost since the plan started.
 		last := r.attempts >= releaseAttempts-1
-		blocked, err := r.deps.Configs.Release(ctx, topics, p.WithSource && !last)
+		released, err := r.deps.Configs.Release(ctx, metasync.Request{Cutover: p.ID, Topics: topics, WithSource: p.WithSource && !last})
+		blocked := released.Unapplied
 		switch {
 		case err != nil && !last:
 			return nil, err

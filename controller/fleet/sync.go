@@ -119,7 +119,7 @@ func (c *Controller) newInventory() *inventory.Job {
 	deps.TopicsGrew = func() { c.DiscoverSoon() } // a method value would bind the embedded controller, which is still nil
 	deps.Ignored = func() []status.Ignore { return *c.ignored.Load() }
 	if c.configs != nil {
-		deps.ACLsCreatedAtFailover = c.configs.Withheld
+		deps.ACLsAfterFailover = c.configs.AfterFailover
 	}
 	return inventory.New(inventory.Config{
 		Groups: c.file.Route.Sync.Groups.Selection(), Configs: c.file.Route.Sync.Configs, AtLeastOnce: c.file.AtLeastOnce(),

@@ -48,8 +48,8 @@ type Deps struct {
 	TopicsGrew func()
 	// Ignored returns the entries of route.readiness.ignore. It may be nil.
 	Ignored func() []status.Ignore
-	// ACLsCreatedAtFailover returns the ACLs that a failover would create on the given target topics. It may be nil.
-	ACLsCreatedAtFailover func(ctx context.Context, targets []string) ([]cluster.Binding, error)
+	// ACLsAfterFailover returns the ACLs that the target need not have before a failover of the topics. It may be nil.
+	ACLsAfterFailover func(ctx context.Context, topics []metasync.Topic) ([]cluster.Binding, error)
 }
 
 // Job keeps the inventory of one route. Its methods are safe for concurrent use.

@@ -38,7 +38,7 @@ type facts struct {
 	groups map[string]group // the groups that read a mirrored topic
 	// source and target hold the other items. Apart from the ACLs, the target is read only if the source has such items.
 	source, target side
-	withheld       []cluster.Binding // the ACLs that a failover creates on the target
+	withheld       []cluster.Binding // see Deps.ACLsAfterFailover
 	// principal and clientID identify the mirror on the source. The target needs other ACLs and quotas for the mirror.
 	principal, clientID string
 	unread              map[string]error // by part
@@ -170,8 +170,8 @@ func (r *reader) readACLs(ctx context.Context) {
 	if !r.source.noAuthorizer && !r.recordError(partACLs, err) {
 		return
 	}
-	if r.ACLsCreatedAtFailover != nil && len(source.All) > 0 {
-		r.withheld, err = r.ACLsCreatedAtFailover(ctx, namesOf(r.topics, targetName))
+	if r.ACLsAfterFailover != nil && len(source.All) > 0 {
+		r.withheld, err = r.ACLsAfterFailover(ctx, r.topics)
 		r.recordError(partACLs, err)
 	}
 	target, err := r.Target.Admin.Bindings(ctx)

@@ -20,7 +20,7 @@ import (
 
 // uncoveredItems returns one condition for each item that a failover would not cover.
 func uncoveredItems(cfg Config, f *facts) []status.Condition {
-	acls := indexACLs(f.source.acls)
+	acls := cluster.NewIndex(f.source.acls)
 	isClient := f.mayUseMirroredTopics(acls)
 	found := slices.Concat(uncoveredGroups(f.groups, cfg.Groups, func(metasync.Topic) bool { return true }), f.uncoveredConfigs(cfg.Configs),
 		f.uncoveredACLs(acls, isClient), f.deniedOnTarget(acls, isClient), f.uncoveredUsers(isClient))
@@ -67,49 +67,9 @@ func (f *facts) uncoveredConfigs(policy topicconfig.Policy) (found []status.Cond
 	return found
 }
 
-// aclIndex finds the ACLs of a resource without a scan of all literal ACLs.
-type aclIndex map[resource][]cluster.Binding
-
-// resource has an empty name for the prefixed and wildcard ACLs.
-type resource struct {
-	kind kmsg.ACLResourceType
-	name string
-}
-
-func indexACLs(acls []cluster.Binding) aclIndex {
-	index := aclIndex{}
-	for _, b := range acls {
-		key := resource{b.Resource, b.Name}
-		if _, isPattern := b.Prefix(); isPattern {
-			key.name = ""
-		}
-		index[key] = append(index[key], b)
-	}
-	return index
-}
-
-func (x aclIndex) on(kind kmsg.ACLResourceType, name string) []cluster.Binding {
-	all := slices.Clone(x[resource{kind, name}])
-	for _, b := range x[resource{kind, ""}] {
-		if b.Matches(name) {
-			all = append(all, b)
-		}
-	}
-	return all
-}
-
-// covers reports whether one ACL of the index has the whole effect of b.
-func (x aclIndex) covers(b cluster.Binding) bool {
-	_, needsPattern := b.Prefix()
-	return slices.ContainsFunc(x.on(b.Resource, b.Name), func(have cluster.Binding) bool {
-		_, isPattern := have.Prefix()
-		return have.Includes(b) && (isPattern || !needsPattern)
-	})
-}
-
 // mayUseMirroredTopics returns a predicate on principals. Only ACLs that allow other topics make it false: a principal
 // without topic ACLs may be a super user, or the topics may be open to all.
-func (f *facts) mayUseMirroredTopics(source aclIndex) func(principal string) bool {
+func (f *facts) mayUseMirroredTopics(source cluster.Index) func(principal string) bool {
 	uses := map[string]bool{}
 	for _, b := range f.source.acls {
 		if b.Resource == kmsg.ACLResourceTypeTopic && !b.Deny && b.Principal != cluster.AnyPrincipal {
@@ -117,7 +77,7 @@ func (f *facts) mayUseMirroredTopics(source aclIndex) func(principal string) boo
 		}
 	}
 	for _, t := range f.topics {
-		for _, b := range source.on(kmsg.ACLResourceTypeTopic, t.Source) {
+		for _, b := range source.On(kmsg.ACLResourceTypeTopic, t.Source) {
 			uses[b.Principal] = uses[b.Principal] || !b.Deny
 		}
 	}
@@ -127,16 +87,16 @@ func (f *facts) mayUseMirroredTopics(source aclIndex) func(principal string) boo
 	}
 }
 
-func (f *facts) uncoveredACLs(source aclIndex, isClient func(string) bool) (found []status.Condition) {
+func (f *facts) uncoveredACLs(source cluster.Index, isClient func(string) bool) (found []status.Condition) {
 	if f.unread[partACLs] != nil {
 		return nil
 	}
-	target := indexACLs(slices.Concat(f.target.acls, f.withheld))
+	target := cluster.NewIndex(slices.Concat(f.target.acls, f.withheld))
 	check := func(b, needed cluster.Binding) {
 		switch {
 		case f.target.noAuthorizer:
 			found = append(found, status.AccessNotRestricted.Of(status.ScopeResource, partACLs, "the source has ACLs, and the target has no authorizer"))
-		case target.covers(needed):
+		case target.Covers(needed):
 		case b.Deny:
 			found = append(found, status.AccessNotRestricted.Of(status.ScopeResource, b.String(), ""))
 		default:
@@ -144,7 +104,7 @@ func (f *facts) uncoveredACLs(source aclIndex, isClient func(string) bool) (foun
 		}
 	}
 	for _, t := range f.topics {
-		ofTopic := source.on(kmsg.ACLResourceTypeTopic, t.Source)
+		ofTopic := source.On(kmsg.ACLResourceTypeTopic, t.Source)
 		if len(ofTopic) == 0 && f.restrictsOpenTopic(target, t.Target) {
 			found = append(found, status.ACLNotOnTarget.Of(status.ScopeTopic, t.Source,
 				"topic "+t.Source+" has no ACL on the source, so it is unknown which applications need ACLs on the target"))
@@ -171,26 +131,26 @@ func (f *facts) uncoveredACLs(source aclIndex, isClient func(string) bool) (foun
 
 // restrictsOpenTopic reports whether the target may reject the clients of a topic that has no ACL on the source. Two
 // authorizers without an ACL for the topic are assumed to have the same settings.
-func (f *facts) restrictsOpenTopic(target aclIndex, topic string) bool {
-	if f.target.noAuthorizer || !f.source.noAuthorizer && len(target.on(kmsg.ACLResourceTypeTopic, topic)) == 0 {
+func (f *facts) restrictsOpenTopic(target cluster.Index, topic string) bool {
+	if f.target.noAuthorizer || !f.source.noAuthorizer && len(target.On(kmsg.ACLResourceTypeTopic, topic)) == 0 {
 		return false
 	}
 	allowsAll := func(op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) bool {
-		return target.covers(cluster.Binding{Resource: kind, Name: name, Principal: cluster.AnyPrincipal, Host: cluster.AnyHost, Operation: op})
+		return target.Covers(cluster.Binding{Resource: kind, Name: name, Principal: cluster.AnyPrincipal, Host: cluster.AnyHost, Operation: op})
 	}
 	return !allowsAll(kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, topic) || !allowsAll(kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic, topic) ||
 		f.source.noAuthorizer && !allowsAll(kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, "*")
 }
 
 // deniedOnTarget returns the DENY ACLs of the target that override access which the source allows.
-func (f *facts) deniedOnTarget(source aclIndex, isClient func(string) bool) (found []status.Condition) {
+func (f *facts) deniedOnTarget(source cluster.Index, isClient func(string) bool) (found []status.Condition) {
 	if f.unread[partACLs] != nil {
 		return nil
 	}
 	check := func(deny, renamed cluster.Binding, allowed []cluster.Binding, matters func(principal string) bool) {
 		if slices.ContainsFunc(allowed, func(allow cluster.Binding) bool {
 			lost, overlaps := overridden(allow, renamed)
-			return overlaps && lost.Principal != f.principal && matters(lost.Principal) && !source.covers(lost)
+			return overlaps && lost.Principal != f.principal && matters(lost.Principal) && !source.Covers(lost)
 		}) {
 			found = append(found, status.AccessDeniedOnTarget.Of(status.ScopeResource, deny.String(), ""))
 		}
@@ -198,10 +158,10 @@ func (f *facts) deniedOnTarget(source aclIndex, isClient func(string) bool) (fou
 	denies := slices.DeleteFunc(slices.Clone(f.target.acls), func(b cluster.Binding) bool {
 		return !b.Deny || b.Operation == kmsg.ACLOperationClusterAction || b.Resource == kmsg.ACLResourceTypeGroup && selection.OwnGroup(b.Name)
 	})
-	target := indexACLs(denies)
+	target := cluster.NewIndex(denies)
 	checkUsed := func(kind kmsg.ACLResourceType, name, targetName string) {
-		for _, deny := range target.on(kind, targetName) {
-			renamed, allowed := deny, source.on(kind, name)
+		for _, deny := range target.On(kind, targetName) {
+			renamed, allowed := deny, source.On(kind, name)
 			if renamed.Name, renamed.Prefixed = name, false; len(allowed) == 0 { // it is in use without an ACL, so it is open
 				allowed = allowAll(kind)
 			}
@@ -216,7 +176,7 @@ func (f *facts) deniedOnTarget(source aclIndex, isClient func(string) bool) (fou
 	}
 	for _, deny := range denies {
 		switch {
-		case deny.Resource == kmsg.ACLResourceTypeTopic, source.covers(deny):
+		case deny.Resource == kmsg.ACLResourceTypeTopic, source.Covers(deny):
 		case f.source.noAuthorizer && deny.Resource != kmsg.ACLResourceTypeGroup: // it is unknown which of these resources are in use
 			check(deny, deny, allowAll(deny.Resource), isClient)
 		default:

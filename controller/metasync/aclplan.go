@@ -1,6 +1,7 @@
 package metasync
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -24,6 +25,8 @@ func marker(clusterID string) cluster.Binding {
 	}
 }
 
+func isMarker(b cluster.Binding) bool { return strings.HasPrefix(b.Name, markerPrefix) }
+
 // aclInput is the input for planning ACLs.
 type aclInput struct {
 	source, target     []cluster.Binding
@@ -39,6 +42,13 @@ type aclInput struct {
 	principal   string // the mirror's principal on the target
 	dropLoops   bool
 	literalOnly bool // the target does not support prefixed ACLs
+	// released has the target topics that a Release has handed to the applications, and that are not mirrored again.
+	released map[string]bool
+	reverse  bool // see Deps.Forward
+	// sourceHasACLs is true if the source lists ACLs, although source may be empty because it is only a selection.
+	sourceHasACLs bool
+	// clients is nil in a round. In a Release, it has the principals that use the topics. Only their group ACLs change.
+	clients principals
 }
 
 // aclPlanner collects the ACLs that the target should have.
@@ -47,26 +57,49 @@ type aclPlanner struct {
 
 	present  map[cluster.Binding]bool
 	wanted   map[cluster.Binding]Change
-	literal  map[string][]cluster.Binding // the source's topic ACLs for one topic, by name
-	patterns []cluster.Binding            // the source's prefixed and wildcard topic ACLs
-	denies   []cluster.Binding            // the source's DENY ACLs
-	prefixed map[cluster.Binding]bool     // the patterns that are copied as one prefixed ACL
+	bySource cluster.Index            // the source's ACLs
+	denies   []cluster.Binding        // the source's DENY ACLs
+	prefixed map[cluster.Binding]bool // the patterns that are copied as one prefixed ACL
+	planned  map[string]bool          // the names of topics
+	// former has the other target topics that the route has mirrored. Their clients may have moved to the target, so the
+	// plan must not change who has access to them.
+	former []string
+	moved  principals // the clients of those topics
+}
+
+// principals is a set of principals, which may include cluster.AnyPrincipal.
+type principals map[string]bool
+
+// add adds the principals of the ALLOW ACLs, except for the mirror's own principal.
+func (set principals) add(acls []cluster.Binding, mirror string) {
+	for _, b := range acls {
+		if !b.Deny && b.Principal != mirror {
+			set[b.Principal] = true
+		}
+	}
+}
+
+// overlaps reports whether an ACL for a principal applies to a principal of the set.
+func (set principals) overlaps(principal string) bool {
+	return set[principal] || set[cluster.AnyPrincipal] || principal == cluster.AnyPrincipal && len(set) > 0
 }
 
 // planACLs returns the ACLs to create and to delete, and those that are skipped.
 func planACLs(in *aclInput) []Change {
 	p := &aclPlanner{
-		aclInput: in, present: map[cluster.Binding]bool{}, wanted: map[cluster.Binding]Change{},
-		literal: map[string][]cluster.Binding{}, prefixed: map[cluster.Binding]bool{},
+		aclInput: in, present: map[cluster.Binding]bool{}, wanted: map[cluster.Binding]Change{}, bySource: cluster.NewIndex(in.source),
+		prefixed: map[cluster.Binding]bool{}, planned: map[string]bool{}, moved: principals{},
 	}
 	p.index()
 	var changes []Change
-	reversed := p.reversed()
+	reversed := !p.reverse && p.reversed()
 	if reversed {
 		changes = append(changes, p.reversedNotice())
 	} else {
-		for _, b := range p.patterns {
-			p.prefixed[b] = p.staysPrefixed(b)
+		for _, b := range p.source {
+			if _, isPattern := b.Prefix(); isPattern && b.Resource == kmsg.ACLResourceTypeTopic {
+				p.prefixed[b] = p.staysPrefixed(b)
+			}
 		}
 		p.planGroups()
 	}
@@ -74,13 +107,16 @@ func planACLs(in *aclInput) []Change {
 		for _, m := range p.topics {
 			p.planTopic(m)
 		}
-		p.planFormerTopics()
 	}
-	if !reversed && len(p.wanted) > 0 && p.sourceID != "" && p.sourceID != p.targetID {
+	if !reversed && !p.reverse && !p.releasing() && len(p.wanted)+len(p.moved) > 0 && p.sourceID != "" && p.sourceID != p.targetID {
 		p.want(marker(p.sourceID), Pending, "")
 	}
+	kept := p.planOwnedPrefixes()
+	// A copy beside an ACL of the target's owner would still grant the access after the owner has revoked that ACL.
+	foreign := p.foreign()
+	maps.DeleteFunc(p.wanted, func(b cluster.Binding, _ Change) bool { return foreign.Covers(b) })
 	for b, c := range p.wanted {
-		if !p.present[b] {
+		if !p.present[b] && !kept.Covers(b) {
 			changes = append(changes, c)
 		}
 	}
@@ -89,20 +125,42 @@ func planACLs(in *aclInput) []Change {
 	return changes
 }
 
+func (in *aclInput) releasing() bool { return in.clients != nil }
+
+// foreign returns the target's ACLs that the route has not created.
+func (in *aclInput) foreign() cluster.Index {
+	return cluster.NewIndex(slices.DeleteFunc(slices.Clone(in.target), func(b cluster.Binding) bool { return in.owned[b] }))
+}
+
 func (p *aclPlanner) index() {
 	for _, b := range p.target {
 		p.present[b] = true
 	}
-	for _, b := range p.source {
-		if b.Deny {
-			p.denies = append(p.denies, b)
+	p.denies = slices.DeleteFunc(slices.Clone(p.source), func(b cluster.Binding) bool { return !b.Deny })
+	for _, m := range p.topics {
+		p.planned[m.name] = true
+	}
+	target := cluster.NewIndex(p.target)
+	for name, sources := range p.origins {
+		if p.planned[name] || sources == nil && !p.released[name] {
+			continue
 		}
-		if _, isPattern := b.Prefix(); b.Resource == kmsg.ACLResourceTypeTopic && isPattern {
-			p.patterns = append(p.patterns, b)
-		} else if b.Resource == kmsg.ACLResourceTypeTopic {
-			p.literal[b.Name] = append(p.literal[b.Name], b)
+		p.former = append(p.former, name)
+		// For a Release, the other topics may still be mirrored, or may belong to the same cutover. A round cannot tell
+		// whether a topic is about to be released.
+		if p.released[name] || !p.releasing() {
+			p.moved.add(target.On(kmsg.ACLResourceTypeTopic, name), p.principal)
 		}
 	}
+}
+
+// frozen reports whether the source no longer decides on a group ACL, because its principal has moved to the target. The
+// principal identifies the moved groups: a group's name may be unknown, and one prefixed ACL can serve many groups.
+func (p *aclPlanner) frozen(b cluster.Binding) bool {
+	if isMarker(b) {
+		return p.releasing()
+	}
+	return p.moved.overlaps(b.Principal) || p.releasing() && !p.clients.overlaps(b.Principal)
 }
 
 // reversed reports whether the source has ACLs that were copied from the target. Copying them back would restore every
@@ -127,7 +185,7 @@ func (p *aclPlanner) reversedNotice() Change {
 func (p *aclPlanner) want(b cluster.Binding, status Status, reason string) {
 	p.wanted[b] = Change{
 		Kind: ACLs, Action: Create, Name: b.String(), Status: status, Reason: reason, binding: b,
-		warn: status == Skipped || status == Blocked, Marker: strings.HasPrefix(b.Name, markerPrefix),
+		warn: status == Skipped || status == Blocked, Marker: isMarker(b),
 	}
 }
 
@@ -135,8 +193,12 @@ func (p *aclPlanner) want(b cluster.Binding, status Status, reason string) {
 // DENY that is skipped, because it would then grant more than on the source. denies are the source's DENY ACLs for
 // the same resource.
 func (p *aclPlanner) wantUnlessUnsafe(b cluster.Binding, denies []cluster.Binding, waiting string) {
-	missing := slices.IndexFunc(denies, func(d cluster.Binding) bool { return (p.locksOut(d) || p.unsupported(d)) && restricts(d, b) })
+	missing := slices.IndexFunc(denies, func(d cluster.Binding) bool {
+		return (p.locksOut(d) || p.unsupported(d) || p.locksOutMoved(d)) && restricts(d, b)
+	})
 	switch {
+	case p.locksOutMoved(b):
+		p.want(b, Skipped, "the principal uses a promoted topic on the target")
 	case p.unsupported(b):
 		p.want(b, Skipped, "a target before Kafka 2.0 does not support prefixed ACLs")
 	case p.locksOut(b):
@@ -159,6 +221,10 @@ func (p *aclPlanner) locksOut(b cluster.Binding) bool {
 	return b.Deny && samePrincipal(b.Principal, p.principal)
 }
 
+func (p *aclPlanner) locksOutMoved(b cluster.Binding) bool {
+	return b.Deny && b.Resource == kmsg.ACLResourceTypeGroup && !isMarker(b) && p.frozen(b) && !p.present[b]
+}
+
 // unsupported reports whether the target cannot store a group ACL. A prefixed topic ACL becomes literal ACLs instead.
 func (p *aclPlanner) unsupported(b cluster.Binding) bool {
 	return p.literalOnly && b.Prefixed && b.Resource == kmsg.ACLResourceTypeGroup
@@ -168,28 +234,37 @@ func (p *aclPlanner) unsupported(b cluster.Binding) bool {
 // are copied too, so that a ring of three clusters is also detected.
 func (p *aclPlanner) planGroups() {
 	for _, b := range p.source {
-		internal := strings.HasPrefix(b.Name, internalGroups) && !strings.HasPrefix(b.Name, markerPrefix)
-		if b.Resource != kmsg.ACLResourceTypeGroup || internal || b == marker(p.targetID) {
-			continue
+		internal := strings.HasPrefix(b.Name, internalGroups) && !isMarker(b)
+		switch {
+		case b.Resource != kmsg.ACLResourceTypeGroup, internal, b == marker(p.targetID):
+		case isMarker(b) && (p.releasing() || p.reverse):
+		case !p.releasing() && !p.present[b] && (p.reverse || p.frozen(b)):
+			p.want(b, Withheld, "the principal may be using the target already; a promote or a failover of one of its topics creates this ACL")
+		default:
+			p.wantUnlessUnsafe(b, p.overlappingDenies(b), "")
 		}
-		p.wantUnlessUnsafe(b, p.overlappingDenies(b), "")
 	}
 }
 
 func (p *aclPlanner) overlappingDenies(b cluster.Binding) (denies []cluster.Binding) {
 	for _, d := range p.denies {
-		if d.Resource == b.Resource && (d.Matches(b.Name) || b.Matches(d.Name)) {
+		if overlap(d, b) {
 			denies = append(denies, d)
 		}
 	}
 	return denies
 }
 
+// overlap reports whether two ACLs apply to a common resource.
+func overlap(a, b cluster.Binding) bool {
+	return a.Resource == b.Resource && (a.Matches(b.Name) || b.Matches(a.Name))
+}
+
 // planTopic translates the ACLs of a target topic's source topics.
 func (p *aclPlanner) planTopic(m *mirrored) {
 	bySource := make([][]cluster.Binding, len(m.sources))
 	for i, t := range m.sources {
-		bySource[i] = p.topicACLs(t.Source)
+		bySource[i] = p.bySource.On(kmsg.ACLResourceTypeTopic, t.Source)
 	}
 	all := slices.Concat(bySource...)
 	denies := slices.DeleteFunc(slices.Clone(all), func(b cluster.Binding) bool { return !b.Deny })
@@ -204,6 +279,8 @@ func (p *aclPlanner) planTopic(m *mirrored) {
 				p.want(literal, Skipped, "the target topic also holds records of a source topic on which the principal lacks this ACL")
 			case readOnly(op) && renamed.Prefixed:
 				p.wantUnlessUnsafe(renamed, nil, "") // staysPrefixed has checked the DENY ACLs and the waiting topics
+			case readOnly(op) && p.reverse && !m.promoted() && !p.present[literal]:
+				p.want(literal, Withheld, "the ACL may have been revoked on the target; a promote or a failover creates it")
 			case readOnly(op) || m.promoted():
 				p.wantUnlessUnsafe(literal, denies, m.waiting)
 			default: // listed with the prefix, so that the plan has one line for it
@@ -213,51 +290,44 @@ func (p *aclPlanner) planTopic(m *mirrored) {
 	}
 }
 
-// planFormerTopics keeps the ACLs of the topics that are no longer mirrored, when a prefixed ACL that covers them is
-// replaced by literal ACLs. Their consumers would otherwise lose an ALLOW, or gain access because a DENY is gone.
-func (p *aclPlanner) planFormerTopics() {
-	for owned := range p.owned {
-		if _, kept := p.wanted[owned]; kept || owned.Resource != kmsg.ACLResourceTypeTopic || !owned.Prefixed || !p.coversMirrored(owned) {
+// planOwnedPrefixes decides on the route's prefixed topic ACLs that are not wanted as such. A Release plans only literal
+// ACLs, and keeps a prefixed ACL if it wants the same for each of its topics. planOwnedPrefixes returns those. Any other
+// prefixed ACL is deleted, so the former topics get a literal copy. Their clients would otherwise lose an ALLOW, or gain
+// access because a DENY is gone.
+func (p *aclPlanner) planOwnedPrefixes() cluster.Index {
+	var kept, replaced []cluster.Binding
+	for b := range p.owned {
+		if b.Resource != kmsg.ACLResourceTypeTopic || !b.Prefixed || !p.present[b] || p.stays(b) || !p.coversMirrored(b) {
 			continue
 		}
-		for name, sources := range p.origins {
-			former := owned.Matches(name) && sources != nil && !slices.ContainsFunc(p.topics, func(m *mirrored) bool { return m.name == name })
-			if former && p.stillApplies(owned, sources) {
-				literal := owned
-				literal.Name, literal.Prefixed = name, false
-				p.want(literal, Pending, "")
+		if p.releasing() && !slices.ContainsFunc(p.topics, func(m *mirrored) bool { return b.Matches(m.name) && !p.stays(literalOn(b, m.name)) }) {
+			kept = append(kept, b)
+		} else {
+			replaced = append(replaced, b)
+		}
+	}
+	for _, b := range kept {
+		p.want(b, Pending, "")
+	}
+	for _, b := range replaced {
+		for _, name := range p.former {
+			if b.Matches(name) {
+				p.want(literalOn(b, name), Pending, "")
 			}
 		}
 	}
+	return cluster.NewIndex(kept)
 }
 
-// stillApplies reports whether the source still has the equivalent of a target ACL for the given source topics.
-func (p *aclPlanner) stillApplies(b cluster.Binding, sources []string) bool {
-	bySource := make([][]cluster.Binding, len(sources))
-	for i, source := range sources {
-		bySource[i] = p.topicACLs(source)
-	}
-	denied := slices.ContainsFunc(slices.Concat(bySource...), func(d cluster.Binding) bool {
-		if b.Deny {
-			return d.Deny && d.Principal == b.Principal && d.Host == b.Host && d.Operation == b.Operation
-		}
-		return d.Deny && restricts(d, b)
-	})
-	if b.Deny {
-		return denied
-	}
-	return !denied && grantedByAll(bySource, b)
+// stays reports whether the target should keep an ACL that it has.
+func (p *aclPlanner) stays(b cluster.Binding) bool {
+	status := p.wanted[b].Status
+	return status == Pending || status == Waiting
 }
 
-// topicACLs returns the source's ACLs that apply to a source topic.
-func (p *aclPlanner) topicACLs(topic string) []cluster.Binding {
-	all := slices.Clone(p.literal[topic])
-	for _, b := range p.patterns {
-		if b.Matches(topic) {
-			all = append(all, b)
-		}
-	}
-	return all
+func literalOn(b cluster.Binding, name string) cluster.Binding {
+	b.Name, b.Prefixed = name, false
+	return b
 }
 
 // coversMirrored reports whether a prefixed ACL applies to a target topic that is still mirrored.
@@ -267,8 +337,7 @@ func (p *aclPlanner) coversMirrored(b cluster.Binding) bool {
 
 // rename returns a source ACL as it is copied for a target topic, and as a literal ACL for that topic.
 func (p *aclPlanner) rename(b cluster.Binding, target string) (renamed, literal cluster.Binding) {
-	literal = b
-	literal.Name, literal.Prefixed = target, false
+	literal = literalOn(b, target)
 	if renamed = p.withTargetPrefix(b); p.prefixed[b] && renamed.Matches(target) {
 		return renamed, literal
 	}
@@ -293,8 +362,9 @@ func (p *aclPlanner) staysPrefixed(b cluster.Binding) bool {
 			return false // the prefix also matches a topic with other data
 		}
 	}
+	changesFormer := slices.ContainsFunc(p.former, renamed.Matches)
 	if b.Deny {
-		return true
+		return !changesFormer || p.present[renamed]
 	}
 	// A prefixed ALLOW applies to a new target topic immediately, but a DENY for that topic would be copied later.
 	denies := p.overlappingDenies(b)
@@ -302,24 +372,23 @@ func (p *aclPlanner) staysPrefixed(b cluster.Binding) bool {
 	return !slices.ContainsFunc(operationsOf(b), func(op kmsg.ACLOperation) bool {
 		renamed.Operation = op
 		restricted := slices.ContainsFunc(denies, func(d cluster.Binding) bool { return restricts(d, renamed) })
-		return readOnly(op) && (restricted || waits && !p.present[renamed])
+		return readOnly(op) && (restricted || (waits || changesFormer) && !p.present[renamed])
 	})
 }
 
-// deletions returns the ACLs that the route has created and that the target should no longer have. The ACLs of a topic
-// that is no longer mirrored are kept, because its consumers may have moved to the target.
+// deletions returns the ACLs that the route has created and that the target should no longer have. The ACLs of former
+// topics and of their clients' groups are kept.
 func (p *aclPlanner) deletions() (changes []Change) {
-	names := map[string]bool{}
-	for _, m := range p.topics {
-		names[m.name] = true
-	}
 	for b := range p.owned {
-		mirrored := names[b.Name] || b.Prefixed && p.coversMirrored(b)
-		if status := p.wanted[b].Status; status == Pending || status == Waiting || b.Resource == kmsg.ACLResourceTypeTopic && !mirrored {
+		synced := p.planned[b.Name] || b.Prefixed && p.coversMirrored(b)
+		if b.Resource == kmsg.ACLResourceTypeGroup {
+			synced = !p.frozen(b)
+		}
+		if !synced || p.stays(b) {
 			continue
 		}
 		c := Change{Kind: ACLs, Action: Delete, Name: b.String(), Status: Pending, binding: b}
-		if len(p.source) == 0 && p.present[b] {
+		if len(p.source) == 0 && !p.sourceHasACLs && p.present[b] {
 			c.block("the source lists no ACL at all, which may be a fault of its authorizer; if that is intended, " +
 				"delete the ACL on the target manually")
 		}

@@ -90,7 +90,7 @@ func TestACLPlan(t *testing.T) {
 			source: "allow u read topic ord+; deny u read topic orders3", want: literals,
 		},
 		"a DENY follows a topic that is mapped out of the prefix": {
-			source: "deny u read topic ord+", change: func(in *aclInput) { in.topics[1].name = "mapped" },
+			source: "deny u read topic ord+", change: func(in *aclInput) { in.topics[1].name, in.origins = "mapped", nil },
 			want: "pending create deny u read topic a.ord+; pending create deny u read topic mapped",
 		},
 		"a merged topic needs the ALLOW on every source": {
@@ -125,10 +125,19 @@ func TestACLPlan(t *testing.T) {
 			want: literals + `; pending create deny v read topic a.orders; pending create deny v read topic a.orders2;
 				pending delete allow u read topic a.ord+; pending delete deny v read topic a.ord+`,
 		},
-		"a topic that is no longer mirrored gets no ALLOW that the source has restricted or revoked": {
+		"a revocation on the source reaches only the topics that are still mirrored": {
 			source: "allow u read topic ord+; deny u read topic orders", owned: "allow u read topic a.ord+; allow v read topic a.ord+",
 			change: func(in *aclInput) { in.topics = in.topics[1:] },
-			want:   "pending create allow u read topic a.orders2; pending delete allow u read topic a.ord+; pending delete allow v read topic a.ord+",
+			want: literals + `; pending create allow v read topic a.orders;
+				pending delete allow u read topic a.ord+; pending delete allow v read topic a.ord+`,
+		},
+		"a new prefixed ACL does not reach a topic that is no longer mirrored": {
+			source: "allow u read topic ord+; deny v read topic *", change: func(in *aclInput) { in.topics = in.topics[1:] },
+			want: "pending create allow u read topic a.orders2; pending create deny v read topic a.orders2",
+		},
+		"an ACL of the target's owner makes a copy unnecessary": {
+			source: "allow u all topic orders", foreign: "allow u all topic a.+", owned: "allow u read topic a.orders",
+			want: "pending delete allow u read topic a.orders",
 		},
 		"an empty source deletes nothing": {owned: "allow u read topic a.orders", want: "blocked delete allow u read topic a.orders"},
 	} {

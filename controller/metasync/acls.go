@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -73,43 +74,67 @@ func (s *Syncer) setOwned(ctx context.Context, bindings []cluster.Binding, owned
 type aclRound struct {
 	*Syncer
 
-	now      *snapshot
-	changes  []Change
-	failed   map[string]bool     // the principals for which a change has failed
-	withheld map[string][]string // see planRelease
+	now     *snapshot
+	in      *aclInput
+	source  *sourceACLs
+	history history
+	changes []Change
+	failed  map[string]bool // the principals for which a change has failed
 }
 
 // errNoACLs means that the source has never had ACLs. The plan shows this error, but a round has nothing to do and
 // succeeds. MirrorMaker 2 does the same, and its files enable ACL sync by default.
 var errNoACLs = errors.New("there are no ACLs to copy")
 
-// planAllACLs reads the ACLs of both clusters and plans the changes.
-func (s *Syncer) planAllACLs(ctx context.Context, now *snapshot) (round, error) {
+// newACLRound reads the target's ACLs and the route's state. source is nil if the source is not read. The input of the
+// result has no ACLs of the source yet.
+func (s *Syncer) newACLRound(ctx context.Context, now *snapshot, source *sourceACLs) (*aclRound, error) {
+	r := &aclRound{Syncer: s, now: now, source: source, failed: map[string]bool{}}
 	owned, err := s.readOwned(ctx)
 	if err != nil {
 		return nil, err
 	}
-	source, err := s.deps.Source.Admin.Bindings(ctx)
-	if errors.Is(err, cluster.ErrNoAuthorizer) && len(owned) == 0 {
-		return nil, fmt.Errorf("%w: %w", errNoACLs, err)
-	} else if err != nil {
+	if source != nil && source.err != nil {
+		if errors.Is(source.err, cluster.ErrNoAuthorizer) && len(owned) == 0 {
+			return nil, fmt.Errorf("%w: %w", errNoACLs, source.err)
+		}
+		return nil, source.err
+	}
+	if r.history, err = s.readHistory(ctx, now, source); err != nil {
 		return nil, err
 	}
 	target, err := s.deps.Target.Admin.Bindings(ctx)
+	if source == nil && len(r.history.spans) == 0 && len(target.All) == 0 && (err == nil || needsOperator(err)) {
+		return nil, errNoACLs
+	} else if err != nil {
+		return nil, err
+	}
+	r.in = &aclInput{
+		target: target.All, sourceID: now.sourceID, targetID: now.target.ClusterID, owned: owned, literalOnly: target.LiteralOnly,
+		topics: now.topics, origins: now.origins(s.deps.TargetName), released: map[string]bool{}, reverse: s.deps.Forward != nil,
+		principal: s.deps.Target.Config.Identity().Principal, dropLoops: s.cfg.DropLoops, sourceHasACLs: r.history.hasACLs(),
+	}
+	for name := range r.history.releases {
+		r.in.released[name] = true
+	}
+	return r, nil
+}
+
+// planAllACLs reads the ACLs of both clusters and plans the changes.
+func (s *Syncer) planAllACLs(ctx context.Context, now *snapshot) (round, error) {
+	r, err := s.newACLRound(ctx, now, s.readSource(ctx, now.sourceNames()))
 	if err != nil {
 		return nil, err
 	}
-	in := &aclInput{
-		source: source.All, target: target.All, sourceID: now.source.ClusterID, targetID: now.target.ClusterID,
-		topics: now.topics, origins: now.origins(s.deps.TargetName), principal: s.deps.Target.Config.Identity().Principal, dropLoops: s.cfg.DropLoops,
-		literalOnly: target.LiteralOnly, owned: owned,
-	}
-	if !target.LiteralOnly {
-		if in.prefixes, err = s.targetPrefixes(ctx, source.All); err != nil {
+	if r.in.source = r.source.all; r.in.reverse {
+		r.in.source = r.choose(func(string) time.Time { return r.history.now }).acls
+	} else if !r.in.literalOnly {
+		if r.in.prefixes, err = s.targetPrefixes(ctx, r.source.all); err != nil {
 			return nil, err
 		}
 	}
-	return &aclRound{Syncer: s, now: now, changes: planACLs(in), failed: map[string]bool{}, withheld: planRelease(*in)}, nil
+	r.changes = planACLs(r.in)
+	return r, nil
 }
 
 // origins returns aclInput.origins. A stored source topic counts only if the configuration maps it to the target topic.
@@ -179,7 +204,8 @@ func (r *aclRound) apply(ctx context.Context) (err error) {
 	if !r.cfg.Configs.Enabled {
 		err = r.storeRecords(ctx, r.now, r.now.recordsWithSources())
 	}
-	return cmp.Or(err, r.storeWithheld(ctx), r.applyChanges(ctx))
+	mirroredAgain := slices.DeleteFunc(slices.Clone(r.now.topics), func(m *mirrored) bool { return !r.in.released[m.name] })
+	return cmp.Or(err, r.storeHistory(ctx), r.storeReleases(ctx, mirroredAgain, nil), r.applyChanges(ctx))
 }
 
 // applyChanges changes the ACLs in an order in which no principal has more access than it has before or afterwards, and in

@@ -11,7 +11,9 @@
 //   - A target topic does not delete data earlier because its source topic was recreated, or because the target
 //     rejected one of several changes.
 //   - A principal gets no access to a target topic that it lacks on the topic's source, and no write access before the
-//     topic is promoted.
+//     topic is promoted. The one exception is access that was revoked just before a cutover, which Release reports.
+//   - After Release, the source has no influence on the topic's configs and ACLs, or on the group ACLs of its clients.
+//   - A round trip without other changes leaves the ACLs of both clusters as they were.
 //
 // docs/adr/023-config-and-acl-sync.md explains the design.
 package metasync

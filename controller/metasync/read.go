@@ -35,11 +35,12 @@ func (m *mirrored) promoted() bool {
 type snapshot struct {
 	topics         []*mirrored // sorted
 	records        map[string]topicconfig.Record
-	source, target *wire.Metadata // see Metadata
+	source, target *wire.Metadata // see Metadata; source is nil if the source is not read
+	sourceID       string         // the source's cluster ID; empty if unknown
 }
 
-// read returns the state of the route and the metadata of both clusters. promoted is added to the mirrored topics.
-func (s *Syncer) read(ctx context.Context, promoted []Topic) (*snapshot, error) {
+// read returns the state of the route and the metadata of the clusters.
+func (s *Syncer) read(ctx context.Context, topics func() []Topic, withSource bool) (*snapshot, error) {
 	var err error
 	now := &snapshot{}
 	// The records are read before the topics are listed. A record that a worker has just stored then always belongs to
@@ -49,9 +50,12 @@ func (s *Syncer) read(ctx context.Context, promoted []Topic) (*snapshot, error) 
 			return nil, fmt.Errorf("read which topics the route created: %w", err)
 		}
 	}
-	now.topics = groupByTarget(slices.Concat(s.deps.Topics(), promoted))
-	if now.source, err = Metadata(ctx, s.deps.Source, now.sourceNames()); err != nil {
-		return nil, err
+	now.topics = groupByTarget(topics())
+	if withSource {
+		if now.source, err = Metadata(ctx, s.deps.Source, now.sourceNames()); err != nil {
+			return nil, err
+		}
+		now.sourceID = now.source.ClusterID
 	}
 	targets := now.targetNames()
 	if s.cfg.ACLs { // a prefixed ACL also applies to the topics of others
@@ -120,7 +124,10 @@ func (s *Syncer) readCheckpoints(ctx context.Context, now *snapshot) error {
 	if err != nil {
 		return err
 	}
-	for _, id := range [][2]string{{stored.SourceCluster, now.source.ClusterID}, {stored.TargetCluster, now.target.ClusterID}} {
+	if now.source == nil {
+		now.sourceID = stored.SourceCluster
+	}
+	for _, id := range [][2]string{{stored.SourceCluster, now.sourceID}, {stored.TargetCluster, now.target.ClusterID}} {
 		if id[0] != "" && id[0] != id[1] {
 			return fmt.Errorf("the checkpoints are for the cluster with the ID %s, but its address now leads to the cluster %s", id[0], id[1])
 		}

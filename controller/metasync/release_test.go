@@ -1,11 +1,18 @@
 package metasync
 
 import (
+	"fmt"
+	"slices"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
@@ -28,9 +35,10 @@ func TestReleaseGrantsTheWithheldACLsEvenWithoutTheSource(t *testing.T) {
 				f.source.Close()
 			}
 			for range 2 {
-				blocked, err := f.Release(t.Context(), promoted, withSource)
+				released, err := f.Release(t.Context(), Request{Cutover: "1", Topics: promoted, WithSource: withSource})
 				require.NoError(t, err)
-				require.Empty(t, blocked)
+				require.Empty(t, released.Unapplied)
+				require.Equal(t, []status.Code{status.AccessRevoked}, codes(released))
 			}
 			if withSource {
 				require.NoError(t, f.sync(), "a later round must not delete the ACLs")
@@ -40,17 +48,137 @@ func TestReleaseGrantsTheWithheldACLsEvenWithoutTheSource(t *testing.T) {
 	}
 }
 
-func TestForgedWithheldACLsGrantNothingOnOtherResources(t *testing.T) {
+func codes(released Released) (all []status.Code) {
+	for i := range released.Warnings {
+		all = append(all, released.Warnings[i].Code)
+	}
+	return slices.Compact(all)
+}
+
+// promote ends the mirroring of all topics and releases them.
+func (f *fixture) promote(withSource bool) Released {
+	f.t.Helper()
+	topics := f.deps.Topics()
+	f.deps.Topics = func() []Topic { return nil }
+	released, err := f.Release(f.t.Context(), Request{Cutover: "1", Topics: topics, WithSource: withSource})
+	require.NoError(f.t, err)
+	return released
+}
+
+func TestStoppingTheClientsOnTheSourceDoesNotLockThemOutOfTheTarget(t *testing.T) {
+	t.Parallel()
+	const (
+		consumer = "allow app read topic orders; allow app read group billing"
+		clients  = consumer + "; allow app write topic orders; allow bob write topic orders"
+	)
+	restored := []status.Code{status.AccessRestored}
+	for name, tc := range map[string]struct {
+		revoke, grant, want string
+		wait                time.Duration
+		warnings            []status.Code
+	}{
+		"nothing changes":        {want: clients},
+		"Write is revoked":       {revoke: "allow app write topic orders; allow bob write topic orders", want: clients, warnings: restored},
+		"everything is revoked":  {revoke: clients, want: clients, warnings: restored},
+		"a DENY for each client": {grant: "deny app all topic ord+; deny bob write topic *; deny app read group *", want: clients, warnings: restored},
+		"a DENY for all":         {grant: "deny * write topic orders", want: clients, warnings: restored},
+		"an administrator writes": {
+			revoke: clients, grant: "allow ops all topic *", warnings: restored,
+			want: clients + "; allow ops all topic orders; allow ops read topic orders; allow ops describeconfigs topic orders",
+		},
+		"another writer is left": {
+			revoke: "allow bob write topic orders", want: consumer + "; allow app write topic orders", warnings: []status.Code{status.AccessRevoked},
+		},
+		"Write was revoked long ago": {
+			revoke: "allow app write topic orders; allow bob write topic orders", wait: recent, want: consumer, warnings: []status.Code{status.NoWriter},
+		},
+	} {
+		for _, withSource := range []bool{true, false} {
+			t.Run(fmt.Sprint(name, "/source=", withSource), func(t *testing.T) {
+				t.Parallel()
+				f, now := newFixture(t, Config{ACLs: true}, nil, nil), time.Now()
+				f.clock = func() time.Time { return now }
+				f.grant(f.deps.Source, clients+"; allow admin alter cluster kafka-cluster")
+				require.NoError(t, f.sync())
+				for _, b := range acls(tc.revoke) { // one at a time
+					require.Empty(t, f.deps.Source.Admin.DeleteBindings(t.Context(), []cluster.Binding{b}))
+					require.NoError(t, f.sync())
+				}
+				f.grant(f.deps.Source, tc.grant)
+				require.NoError(t, f.sync())
+				now = now.Add(tc.wait + time.Minute)
+				require.Equal(t, tc.warnings, codes(f.promote(withSource)))
+				f.requireTargetACLs(tc.want)
+			})
+		}
+	}
+}
+
+func TestOldSourceHasNoInfluenceOnTheGroupsOfMovedClients(t *testing.T) {
+	t.Parallel()
+	const moved = "allow app read topic orders; allow app read group billing"
+	f := newFixture(t, Config{ACLs: true}, nil, nil)
+	f.grant(f.deps.Source, moved+"; allow other read group reports")
+	require.NoError(t, f.sync())
+	topics := f.deps.Topics()
+	f.promote(true)
+	f.revoke(moved + "; allow other read group reports")
+	f.grant(f.deps.Source, "deny app all group *; deny app all topic ord+; allow eve write topic orders")
+	require.NoError(t, f.sync())
+	f.requireTargetACLs(moved)
+	_, err := f.Release(t.Context(), Request{Cutover: "1", Topics: topics, WithSource: true}) // after a leader change
+	require.NoError(t, err)
+	f.requireTargetACLs(moved)
+}
+
+func TestFailoverDoesNotWaitForARoundThatHangsAndIsNotUndoneByIt(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, Config{ACLs: true}, nil, nil)
+	var mu sync.Mutex
+	var topics []Topic
+	for i := range 100 {
+		topics = append(topics, Topic{Source: fmt.Sprint("t", i), Target: fmt.Sprint("t", i), Partitions: 1})
+		require.NoError(t, f.target.CreateTopic(topics[i].Target, 1, nil))
+	}
+	request := Request{Cutover: "1", Topics: topics}
+	f.deps.Topics = func() []Topic { mu.Lock(); defer mu.Unlock(); return topics }
+	f.grant(f.deps.Source, "allow app write topic t+")
+	require.NoError(t, f.sync())
+
+	hanging, resume, done := make(chan struct{}), make(chan struct{}), make(chan error)
+	f.source.ControlKey(int16(kmsg.DescribeACLs), func(kmsg.Request) (kmsg.Response, error, bool) {
+		f.source.DropControl()
+		close(hanging)
+		<-resume // the source answers no request at all
+		return nil, nil, false
+	})
+	go func() { done <- f.sync() }()
+	<-hanging
+	mu.Lock()
+	topics = nil
+	mu.Unlock()
+	started := time.Now()
+	released, err := f.Release(t.Context(), request)
+	t.Log("released 100 topics in", time.Since(started))
+	close(resume)
+	require.NoError(t, err)
+	require.Len(t, released.Changes, 100)
+	require.NoError(t, <-done)
+	found, err := f.deps.Target.Admin.Bindings(t.Context())
+	require.NoError(t, err)
+	require.Len(t, found.All, 100+1, "with the marker")
+}
+
+func TestForgedSourceACLsGrantNothingOnOtherResources(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, Config{ACLs: true}, nil, nil)
 	var keys []string
-	for _, b := range acls("allow bob write topic orders; allow eve all cluster kafka-cluster; allow eve read topic salaries; " +
-		"allow eve read topic *; allow eve read topic o+; deny bob read topic *; allow eve read group orders") {
+	for _, b := range acls("allow bob write topic *; allow bob all cluster kafka-cluster; allow bob read topic salaries; " +
+		"allow bob write transactionalid orders; allow bob read group __causeway.route; allow eve read group orders") {
 		keys = append(keys, ownedKey(b))
 	}
-	require.NoError(t, f.withheldTable().Update(t.Context(), []string{"orders"}, func(string, []string, bool) ([]string, bool) { return keys, true }))
-	_, err := f.Release(t.Context(), f.deps.Topics(), false)
-	require.NoError(t, err)
+	require.NoError(t, spanTable(f.store).Update(t.Context(), keys, func(string, span, bool) (span, bool) { return span{}, true }))
+	f.promote(false)
 	f.requireTargetACLs("allow bob write topic orders")
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -36,7 +37,7 @@ type Topic struct {
 	Source, Target string
 	Partitions     int32 // the number of mirrored partitions
 	Rewritten      bool  // a filter or a transform re-encodes the records
-	// Promoted is true if applications have moved to the target topic. It releases the changes that are Withheld.
+	// Promoted is true if applications move to the target topic. Only Release sets it.
 	Promoted bool
 }
 
@@ -56,6 +57,9 @@ type Deps struct {
 	Route          route.Route
 	Source, Target *clients.Set
 	Store          Store
+	// Forward is set only if this Syncer mirrors topics back to the cluster that they came from. It is the Store of the
+	// Syncer that has released them, and it is read only together with the source.
+	Forward offsets.DocumentStore
 	// Topics lists the mirrored topics, sorted by source topic. It does no I/O.
 	Topics func() []Topic
 	// TargetName returns the name that a source topic would have on the target, or "" if it is unknown.
@@ -68,7 +72,12 @@ type Syncer struct {
 	deps    Deps
 	metrics *metrics
 
-	syncing sync.Mutex // allows one round at a time; lock it before mu
+	clock func() time.Time
+
+	syncing sync.Mutex // allows one round at a time; lock it before applying and mu
+	// applying is held while the target is changed. It is never held during a request to the source, which may hang.
+	applying sync.Mutex
+	releases atomic.Int64 // counts the calls of Release that have ended; it changes only while applying is held
 
 	mu      sync.Mutex
 	results map[Kind]result // by enabled kind
@@ -96,7 +105,7 @@ type result struct {
 
 // New returns a Syncer. It does no I/O.
 func New(cfg Config, deps Deps) *Syncer {
-	s := &Syncer{cfg: cfg, deps: deps, results: map[Kind]result{}}
+	s := &Syncer{cfg: cfg, deps: deps, clock: time.Now, results: map[Kind]result{}}
 	s.metrics = newMetrics(s)
 	return s
 }
@@ -106,8 +115,8 @@ func (s *Syncer) enabled(kind Kind) bool {
 }
 
 // planKind plans one kind. The two kinds read the clusters separately, so that they fail separately.
-func (s *Syncer) planKind(ctx context.Context, kind Kind, promoted ...Topic) (round, error) {
-	now, err := s.read(ctx, promoted)
+func (s *Syncer) planKind(ctx context.Context, kind Kind) (round, error) {
+	now, err := s.read(ctx, s.deps.Topics, true)
 	switch {
 	case err != nil:
 		return nil, err
@@ -168,15 +177,14 @@ func (s *Syncer) Sync(ctx context.Context) (ready bool, err error) {
 	return ready, err
 }
 
-func (s *Syncer) syncKind(ctx context.Context, kind Kind, promoted ...Topic) (changes []Change, err error) {
+func (s *Syncer) syncKind(ctx context.Context, kind Kind) (changes []Change, err error) {
 	limited, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
 	next := s.result(kind)
-	r, err := s.planKind(limited, kind, promoted...)
+	r, err := s.planAndApply(limited, kind)
 	if errors.Is(err, errNoACLs) {
 		err = nil
-	} else if err == nil {
-		err = r.apply(limited)
+	} else if r != nil {
 		changes = r.plan()
 		next.counts, next.warnings = s.reportChanges(kind, changes, next.warnings)
 	}
@@ -191,6 +199,27 @@ func (s *Syncer) syncKind(ctx context.Context, kind Kind, promoted ...Topic) (ch
 	defer s.mu.Unlock()
 	s.results[kind] = next
 	return changes, err
+}
+
+// planAndApply runs a round, and returns it unless the planning has failed. It plans again if a Release has ended in the
+// meantime, because the old plan may treat the released topics as mirrored, and withdraw their ACLs.
+func (s *Syncer) planAndApply(ctx context.Context, kind Kind) (round, error) {
+	for {
+		releases := s.releases.Load()
+		r, err := s.planKind(ctx, kind)
+		if err != nil {
+			return nil, err
+		}
+		s.applying.Lock()
+		current := releases == s.releases.Load()
+		if current {
+			err = r.apply(ctx)
+		}
+		s.applying.Unlock()
+		if current {
+			return r, err
+		}
+	}
 }
 
 // CheckInterval returns how often the function that Lead returns must be called.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -23,7 +24,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // fixture is a Syncer for the topic "orders", between two in-memory clusters.
@@ -37,9 +37,17 @@ type fixture struct {
 
 // faultyStore has a checkpoint for every partition. Its writes can be made to fail.
 type faultyStore struct {
-	*storetest.Dir
-
+	documents        sync.Map
 	padding, failing atomic.Bool
+}
+
+func (*faultyStore) Route(context.Context) (offsets.Route, error) { return offsets.Route{}, nil }
+
+func (s *faultyStore) Document(_ context.Context, name string) ([]byte, error) {
+	if text, found := s.documents.Load(name); found {
+		return []byte(text.(string)), nil
+	}
+	return nil, nil
 }
 
 func (s *faultyStore) Load(_ context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
@@ -52,38 +60,46 @@ func (s *faultyStore) Load(_ context.Context, parts []route.Partition) (map[rout
 	return found, nil
 }
 
-func (s *faultyStore) SwapDocument(ctx context.Context, name string, old, next []byte) error {
+func (s *faultyStore) SwapDocument(_ context.Context, name string, old, next []byte) error {
 	if s.failing.Load() {
 		return offsets.ErrUnavailable
 	}
-	return s.Store.SwapDocument(ctx, name, old, next)
+	if _, found := s.documents.LoadOrStore(name, string(next)); found && !s.documents.CompareAndSwap(name, string(old), string(next)) {
+		return offsets.ErrConflict
+	}
+	return nil
+}
+
+// connect starts an in-memory cluster that has the given topics.
+func connect(t *testing.T, role, id string, configs map[string]string, topics ...string) (*kfake.Cluster, *clients.Set) {
+	t.Helper()
+	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id))
+	require.NoError(t, err)
+	t.Cleanup(fake.Close)
+	for _, name := range topics {
+		require.NoError(t, fake.CreateTopic(name, 1, configs))
+	}
+	set, err := clients.New(role, cluster.Config{Name: id, Bootstrap: fake.ListenAddrs()}, hclog.NewNullLogger())
+	require.NoError(t, err)
+	t.Cleanup(set.Close)
+	return fake, set
+}
+
+func newDeps(store Store) Deps {
+	return Deps{
+		Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry(), Store: store,
+		Events: events.NewLog(route.Route{}, "", 1000, hclog.NewNullLogger(), prometheus.NewRegistry()),
+	}
 }
 
 func newFixture(t *testing.T, cfg Config, source, target map[string]string) *fixture {
 	t.Helper()
-	connect := func(role, id string, configs map[string]string) (*kfake.Cluster, *clients.Set) {
-		fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id))
-		require.NoError(t, err)
-		t.Cleanup(fake.Close)
-		require.NoError(t, fake.CreateTopic("orders", 1, configs))
-		at := cluster.Config{Name: id, Bootstrap: fake.ListenAddrs()}
-		set, err := clients.New(role, at, hclog.NewNullLogger())
-		require.NoError(t, err)
-		t.Cleanup(set.Close)
-		return fake, set
-	}
-	store, err := storetest.OpenDir(t.TempDir())
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, store.Close()) })
-	f := &fixture{t: t, store: &faultyStore{Dir: store}}
-	deps := Deps{
-		Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry(), Store: f.store,
-		Events:     events.NewLog(route.Route{}, "", 1000, hclog.NewNullLogger(), prometheus.NewRegistry()),
-		Topics:     func() []Topic { return []Topic{{Source: "orders", Target: "orders", Partitions: 1}} },
-		TargetName: func(name string) string { return name },
-	}
-	f.source, deps.Source = connect(cluster.RoleSource, "a", source)
-	f.target, deps.Target = connect(cluster.RoleTarget, "b", target)
+	f := &fixture{t: t, store: &faultyStore{}}
+	deps := newDeps(f.store)
+	deps.Topics = func() []Topic { return []Topic{{Source: "orders", Target: "orders", Partitions: 1}} }
+	deps.TargetName = func(name string) string { return name }
+	f.source, deps.Source = connect(t, cluster.RoleSource, "a", source, "orders")
+	f.target, deps.Target = connect(t, cluster.RoleTarget, "b", target, "orders")
 	cfg.Interval, cfg.Timeout = time.Hour, time.Minute
 	f.Syncer = New(cfg, deps)
 	return f

@@ -198,7 +198,7 @@ func TestForgedFailoverCreatesNoACLForAnotherTopic(t *testing.T) {
 	t.Parallel()
 	d := newForgery(t, "")
 	const acl = `2 false "evil" "User:eve" "*" 3 false`
-	d.put(fmt.Sprintf("offsets/default/documents/withheld-acls-%02d", crc32.ChecksumIEEE([]byte("evil"))%32), fmt.Sprintf(`{"v":1,"rows":{"evil":[%q]}}`, acl))
+	d.put(fmt.Sprintf("offsets/default/documents/source-acls-%02d", crc32.ChecksumIEEE([]byte(acl))%32), fmt.Sprintf(`{"v":1,"rows":{%q:{}}}`, acl))
 	d.putPlanTopic("orders", "evil")
 	d.putCutovers("route: {sync: {acls: {enabled: true}}}", map[string]string{"plan/x": `{"plan":{"id":"x","kind":"failover","state":"running",
 		"mapping_part":"topics","mapping_chunks":1,"steps":[{},{},{},{},{"state":"running"}]}}`})

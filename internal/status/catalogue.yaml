@@ -980,6 +980,31 @@
   summary: consumer group sync is off, so no group gets offsets on the target
   remedy: >-
     Set `route.sync.groups.include` (`--groups`).
+- code: no_writer
+  severity: warning
+  summary: no ACL on the target allows an application to write
+  remedy: >-
+    Grant `Write` to the producers on the target, and delete the DENY ACLs that override it there. Producers that are
+    super users need no ACL.
+- code: access_restored
+  severity: warning
+  summary: the cutover grants access that was revoked on the source in the last 24 hours
+  remedy: >-
+    If the access was revoked to stop the clients for the cutover, do nothing. Otherwise revoke it on the target after
+    the cutover.
+  details: >-
+    A cutover does this only if no application is left that may write to the topic, read the topic, or use the group.
+- code: access_revoked
+  severity: warning
+  summary: the cutover does not grant access that was revoked on the source in the last 24 hours
+  remedy: >-
+    If the access was revoked only to stop these clients for the cutover, grant it on the target. Otherwise do nothing.
+- code: extra_writer
+  severity: warning
+  summary: the target's own ACLs allow a principal to write that may not write on the source
+  remedy: >-
+    If the principal's access was revoked on the source, revoke it on the target too. Causeway deletes only the ACLs
+    that it has created.
 - code: promotion_not_marked
   severity: warning
   summary: only the mirror's state records this promotion, so the topics could be mirrored again if that state is lost

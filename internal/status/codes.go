@@ -57,6 +57,10 @@ const (
 	TargetWritten      Code = "target_written_before_cutover"
 	PromotionNotMarked Code = "promotion_not_marked"
 	RecordsMissing     Code = "records_missing"
+	NoWriter           Code = "no_writer"
+	AccessRestored     Code = "access_restored"
+	AccessRevoked      Code = "access_revoked"
+	ExtraWriter        Code = "extra_writer"
 )
 
 // Halted partitions.

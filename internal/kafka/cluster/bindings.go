@@ -66,6 +66,51 @@ func (b Binding) Includes(other Binding) bool {
 		(b.Host == other.Host || b.Host == AnyHost) && (b.Operation == other.Operation || b.Operation == kmsg.ACLOperationAll)
 }
 
+// Index finds the ACLs of a resource without a scan of all literal ACLs.
+type Index map[indexKey][]Binding
+
+// indexKey has an empty name for the prefixed and wildcard ACLs.
+type indexKey struct {
+	kind kmsg.ACLResourceType
+	name string
+}
+
+// NewIndex returns an index of the given ACLs.
+func NewIndex(acls []Binding) Index {
+	index := Index{}
+	for _, b := range acls {
+		key := indexKey{b.Resource, b.Name}
+		if _, isPattern := b.Prefix(); isPattern {
+			key.name = ""
+		}
+		index[key] = append(index[key], b)
+	}
+	return index
+}
+
+// On returns the ACLs that apply to a resource, in a new slice.
+func (x Index) On(kind kmsg.ACLResourceType, name string) []Binding {
+	all := slices.Clone(x[indexKey{kind, name}])
+	for _, b := range x[indexKey{kind, ""}] {
+		if b.Matches(name) {
+			all = append(all, b)
+		}
+	}
+	return all
+}
+
+// Covers reports whether one ACL of the index has the whole effect of b.
+func (x Index) Covers(b Binding) bool {
+	return slices.ContainsFunc(x.On(b.Resource, b.Name), func(have Binding) bool { return have.Covers(b) })
+}
+
+// Covers reports whether the ACL has the whole effect of another one, on all resources of the other one.
+func (b Binding) Covers(other Binding) bool {
+	_, isPattern := b.Prefix()
+	_, needsPattern := other.Prefix()
+	return b.Resource == other.Resource && b.Matches(other.Name) && b.Includes(other) && (isPattern || !needsPattern)
+}
+
 func (b Binding) creation() *sarama.AclCreation {
 	c := &sarama.AclCreation{
 		Resource: sarama.Resource{

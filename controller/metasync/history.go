@@ -1,0 +1,306 @@
+package metasync
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// recent is how long before a cutover a revocation may have been made only to stop the clients.
+const recent = 24 * time.Hour
+
+// span is the time during which the source has had an ACL, as far as the rounds have seen it.
+type span struct {
+	Since time.Time `json:"since,omitzero"` // zero if the first round has seen the ACL
+	Until time.Time `json:"until,omitzero"` // zero if the source still has the ACL
+}
+
+func (s span) at(t time.Time) bool {
+	return !s.Since.After(t) && (s.Until.IsZero() || s.Until.After(t))
+}
+
+// complete is the key of a row in spanTable that is stored after all ACLs of the first round. Without it, the ACLs that
+// an interrupted first round has not stored would look new.
+const complete = "complete"
+
+// ownACLs maps each ACL that the target's owner had created before a topic was released to the ACLs of the source that
+// it made unnecessary. All are in the format of ownedKey. When the topic is mirrored back, such an ACL stands only for
+// those: anything more was never granted on the topic's first cluster.
+type ownACLs map[string][]string
+
+// release is what the route stores about a released topic.
+type release struct {
+	Cutover string    `json:"cutover"`
+	At      time.Time `json:"at"` // a repeated Release uses the source's ACLs of this time
+	Own     ownACLs   `json:"own,omitempty"`
+}
+
+// The tables. docs/formats.md describes them.
+func spanTable(store offsets.DocumentStore) offsets.Table[span] {
+	return offsets.Table[span]{Store: store, Name: "source-acls"}
+}
+
+func releaseTable(store offsets.DocumentStore) offsets.Table[release] {
+	return offsets.Table[release]{Store: store, Name: "released-topics"}
+}
+
+// forwardTable is a copy of the releaseTable of Deps.Forward, which is stored on the source.
+func forwardTable(store offsets.DocumentStore) offsets.Table[release] {
+	return offsets.Table[release]{Store: store, Name: "forward-releases"}
+}
+
+// sourceACLs is what a round or a Release has read from the source.
+type sourceACLs struct {
+	all     []cluster.Binding
+	forward map[string]release // by source topic
+	err     error
+}
+
+func (s *Syncer) readSource(ctx context.Context, topics []string) *sourceACLs {
+	found, err := s.deps.Source.Admin.Bindings(ctx)
+	source := &sourceACLs{all: found.All, err: err}
+	if err == nil && s.deps.Forward != nil {
+		if source.forward, err = releaseTable(s.deps.Forward).Get(ctx, topics); err != nil {
+			source.err = fmt.Errorf("read which ACLs the source had before its topics were promoted: %w", err)
+		}
+	}
+	return source
+}
+
+// history has the source's current and recently deleted ACLs, so that a Release needs no source.
+type history struct {
+	now      time.Time // not before any time in spans, even if the clock of an earlier leader was ahead
+	spans    map[cluster.Binding]span
+	changed  map[string]cluster.Binding // the spans that differ from the stored ones, by key
+	complete bool
+	releases map[string]release // by target topic
+	forward  map[string]release // by source topic
+}
+
+// readHistory returns the stored history. If source is not nil, the result includes the changes since the last round.
+func (s *Syncer) readHistory(ctx context.Context, now *snapshot, source *sourceACLs) (h history, err error) {
+	h = history{now: s.clock().UTC(), spans: map[cluster.Binding]span{}, changed: map[string]cluster.Binding{}}
+	if s.deps.Store != nil {
+		if err = h.load(ctx, s.deps.Store); err == nil && source == nil && s.deps.Forward != nil {
+			h.forward, err = forwardTable(s.deps.Store).Get(ctx, now.sourceNames())
+		}
+		if err != nil {
+			return h, fmt.Errorf("read the stored ACLs of the source: %w", err)
+		}
+	}
+	if source != nil {
+		h.forward = source.forward
+		h.observe(source.all)
+	}
+	return h, nil
+}
+
+func (h *history) load(ctx context.Context, store Store) error {
+	rows, err := spanTable(store).Load(ctx)
+	if err != nil {
+		return err
+	}
+	_, h.complete = rows[complete]
+	delete(rows, complete)
+	for key, s := range rows {
+		b, err := parseKey(key)
+		if err != nil {
+			return err
+		}
+		h.spans[b], h.now = s, slices.MaxFunc([]time.Time{h.now, s.Since.Add(1), s.Until.Add(1)}, time.Time.Compare)
+	}
+	h.releases, err = releaseTable(store).Load(ctx)
+	return err
+}
+
+// observe compares the history with the source's current ACLs.
+func (h *history) observe(current []cluster.Binding) {
+	listed, added := make(map[cluster.Binding]bool, len(current)), span{}
+	if h.complete {
+		added.Since = h.now
+	}
+	for _, b := range current {
+		listed[b] = true
+		if s, known := h.spans[b]; !known || !s.Until.IsZero() {
+			h.spans[b], h.changed[ownedKey(b)] = added, b
+		}
+	}
+	for b, s := range h.spans {
+		switch {
+		case listed[b]:
+		case s.Until.IsZero():
+			h.spans[b], h.changed[ownedKey(b)] = span{s.Since, h.now}, b
+		case h.now.Sub(s.Until) > 2*recent: // a repeated Release looks back from an earlier time
+			h.changed[ownedKey(b)] = b
+			delete(h.spans, b)
+		}
+	}
+}
+
+func (h *history) hasACLs() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(h.spans)), func(s span) bool { return s.Until.IsZero() })
+}
+
+// storeHistory stores what the round has read from the source.
+func (r *aclRound) storeHistory(ctx context.Context) error {
+	if r.source == nil {
+		return nil
+	}
+	h, table := &r.history, spanTable(r.deps.Store)
+	err := table.Update(ctx, slices.Collect(maps.Keys(h.changed)), func(key string, _ span, _ bool) (span, bool) {
+		s, keep := h.spans[h.changed[key]]
+		return s, keep
+	})
+	if err == nil && !h.complete {
+		err = table.Update(ctx, []string{complete}, func(string, span, bool) (span, bool) { return span{}, true })
+	}
+	if err == nil && r.in.reverse {
+		err = setRows(ctx, forwardTable(r.deps.Store), r.now.sourceNames(), h.forward)
+	}
+	if err != nil {
+		return fmt.Errorf("store the ACLs of the source: %w", err)
+	}
+	return nil
+}
+
+// storeReleases stores the rows of the given topics, and deletes the rows that are missing.
+func (r *aclRound) storeReleases(ctx context.Context, topics []*mirrored, rows map[string]release) error {
+	names := make([]string, len(topics))
+	for i, m := range topics {
+		names[i] = m.name
+	}
+	if err := setRows(ctx, releaseTable(r.deps.Store), names, rows); err != nil {
+		return fmt.Errorf("store which topics are released: %w", err)
+	}
+	return nil
+}
+
+func setRows(ctx context.Context, table offsets.Table[release], keys []string, rows map[string]release) error {
+	return table.Update(ctx, keys, func(key string, _ release, _ bool) (release, bool) {
+		row, keep := rows[key]
+		return row, keep
+	})
+}
+
+// timed is an ACL of the source with its span.
+type timed struct {
+	cluster.Binding
+	span
+}
+
+// writes and reads are the two kinds of access that an operator revokes to stop clients.
+const (
+	writes = kmsg.ACLOperationWrite
+	reads  = kmsg.ACLOperationRead
+)
+
+// concerns reports whether an ACL allows or prevents an operation. Clients need Describe for every operation.
+func concerns(b cluster.Binding, op kmsg.ACLOperation) bool {
+	return b.Operation == op || b.Operation == kmsg.ACLOperationAll || b.Deny && b.Operation == kmsg.ACLOperationDescribe
+}
+
+// isAdmin reports whether an ACL allows everything on all resources of its type. It says nothing about who uses a resource.
+func isAdmin(b cluster.Binding) bool {
+	return !b.Deny && b.Name == "*" && !b.Prefixed && b.Operation == kmsg.ACLOperationAll
+}
+
+// allowed returns the principals that the ACLs of one resource allow an operation from some host, except for the mirror's
+// own principal. It considers the principals that the ACLs name, and the given others.
+func allowed(acls []cluster.Binding, op kmsg.ACLOperation, mirror string, others ...string) principals {
+	byPrincipal, found := map[string][]cluster.Binding{}, principals{}
+	for _, principal := range others {
+		byPrincipal[principal] = nil
+	}
+	for _, b := range acls {
+		if concerns(b, op) {
+			byPrincipal[b.Principal] = append(byPrincipal[b.Principal], b)
+		}
+	}
+	delete(byPrincipal, mirror)
+	for principal, own := range byPrincipal {
+		all := slices.Concat(own, byPrincipal[cluster.AnyPrincipal])
+		for _, allow := range all {
+			overrides := func(d cluster.Binding) bool { return d.Deny && (d.Host == cluster.AnyHost || d.Host == allow.Host) }
+			if !allow.Deny && !slices.ContainsFunc(all, overrides) {
+				found[principal] = true
+			}
+		}
+	}
+	return found
+}
+
+// without returns the principals of the set that the other set lacks, sorted.
+func (set principals) without(other principals) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(set)), func(principal string) bool { return other[principal] })
+}
+
+func existing(acls []timed, t time.Time) (found []cluster.Binding) {
+	for _, a := range acls {
+		if a.at(t) {
+			found = append(found, a.Binding)
+		}
+	}
+	return found
+}
+
+// recentChanges returns the times at which the ACLs have changed in the period before at, latest first.
+func recentChanges(acls []timed, at time.Time) (times []time.Time) {
+	for _, a := range acls {
+		for _, t := range []time.Time{a.Since, a.Until} {
+			if !t.After(at) && at.Sub(t) < recent {
+				times = append(times, t)
+			}
+		}
+	}
+	slices.SortFunc(times, func(a, b time.Time) int { return b.Compare(a) })
+	return slices.CompactFunc(times, time.Time.Equal)
+}
+
+// undoStop finds the principals that have recently lost an operation on one resource. If no application has the
+// operation any more, the operator has stopped the clients for the cutover. undoStop then goes back in time while that
+// only adds principals, and changes the spans, so that these principals have the ACLs of that moment at the time at. It
+// returns these principals as restored, and the others as revoked.
+func undoStop(acls []timed, name string, op kmsg.ACLOperation, at time.Time, mirror string) (restored, revoked []string) {
+	other := func(a timed) bool { return !a.Matches(name) || !concerns(a.Binding, op) }
+	on := slices.DeleteFunc(slices.Clone(acls), other)
+	changes := recentChanges(on, at)
+	if len(changes) == 0 {
+		return nil, nil
+	}
+	named := make([]string, len(on))
+	for i, a := range on {
+		named[i] = a.Principal
+	}
+	current, ever := allowed(existing(on, at), op, mirror, named...), principals{}
+	best, from := principals{}, at
+	stopped := len(allowed(slices.DeleteFunc(existing(on, at), isAdmin), op, mirror)) == 0
+	for _, t := range changes {
+		before := allowed(existing(on, t.Add(-1)), op, mirror, named...)
+		maps.DeleteFunc(before, func(principal string, _ bool) bool { return current[principal] })
+		maps.Copy(ever, before)
+		if stopped = stopped && len(best.without(before)) == 0; stopped && len(before) > len(best) {
+			best, from = before, t.Add(-1)
+		}
+	}
+	restored = best.without(nil)
+	for i := range acls {
+		a := &acls[i]
+		// A restored ALLOW for all principals needs all of its exceptions.
+		undone := slices.Contains(restored, a.Principal) || a.Principal == cluster.AnyPrincipal || best[cluster.AnyPrincipal] && a.Deny && a.at(from)
+		switch {
+		case len(restored) == 0, other(*a), !undone:
+		case a.at(from):
+			a.span = span{}
+		case a.Deny:
+			a.span = span{Since: at, Until: at}
+		}
+	}
+	return restored, ever.without(best)
+}
