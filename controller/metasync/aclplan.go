@@ -381,8 +381,8 @@ func (p *aclPlanner) staysPrefixed(b cluster.Binding) bool {
 func (p *aclPlanner) deletions() (changes []Change) {
 	for b := range p.owned {
 		synced := p.planned[b.Name] || b.Prefixed && p.coversMirrored(b)
-		if b.Resource == kmsg.ACLResourceTypeGroup {
-			synced = !p.frozen(b)
+		if b.Resource == kmsg.ACLResourceTypeGroup { // a DENY that the source has dropped must not lock out the clients of a Release
+			synced = !p.frozen(b) || b.Deny && !isMarker(b) && p.clients.overlaps(b.Principal)
 		}
 		if !synced || p.stays(b) {
 			continue

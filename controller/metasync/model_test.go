@@ -241,7 +241,7 @@ func (w *world) cutover(from int, names []string, withSource bool) Released {
 	}
 	w.step("cutover from", from, names, "with the source:", withSource)
 	to, check := 1-from, w.unaffected(from)
-	moved := w.where(func(m *modelTopic) bool { return m.active == to })
+	moved := w.where(func(m *modelTopic) bool { return m.active == to || !m.mirrored })
 	before := w.acls(to)
 	request := Request{Topics: w.list(from, names), WithSource: withSource, DryRun: true}
 	planned, err := w.syncers[from].Release(w.t.Context(), request)
@@ -285,7 +285,7 @@ func (w *world) checkReleased(from int, name string, released Released, target [
 			scope = status.ScopeGroup
 		}
 		switch allowed := w.authorizes(to, target, a); {
-		case restored(scope, "User:*"), scope == status.ScopeGroup && othersMoved && (allowed || w.has(to, target, true, a) || len(released.Unapplied) > 0):
+		case restored(scope, "User:*"), scope == status.ScopeGroup && othersMoved && (allowed || len(released.Unapplied) > 0):
 			writable = writable || allowed && a.op == kmsg.ACLOperationWrite
 		case allowed:
 			writable = writable || a.op == kmsg.ACLOperationWrite
