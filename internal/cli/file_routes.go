@@ -70,20 +70,22 @@ func (r *routeSelector) fetch(ctx context.Context, path string) (control.RouteSp
 // queryTimeout limits a request whose response a command can do without.
 const queryTimeout = 5 * time.Second
 
+var errNoMirror = errors.New("neither --config nor --api names the running mirror")
+
 // queryMirror calls query with a client for the mirror of --api or of the configuration file at path. Without either,
-// it does nothing, because a mirror at the default address may have other clusters. The mirror need not be running.
-func (r *routeSelector) queryMirror(ctx context.Context, path string, query func(context.Context, *client.Client)) {
+// it returns errNoMirror, because a mirror at the default address may have other clusters. The mirror need not be running.
+func (r *routeSelector) queryMirror(ctx context.Context, path string, query func(context.Context, *client.Client) error) error {
 	if r.api.config = path; path == "" && !r.api.cmd.Flags().Changed("api") {
-		return
+		return errNoMirror
 	}
 	c, err := r.api.open()
 	if err != nil {
-		return
+		return err
 	}
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	query(ctx, c)
+	return query(ctx, c)
 }
 
 // noteScope prints which routes a command covers, if the mirror has or may have routes that were added at run time. A
@@ -93,13 +95,14 @@ func (r *routeSelector) noteScope(ctx context.Context, stderr io.Writer, f *conf
 		return
 	}
 	var others []string
-	r.queryMirror(ctx, path, func(ctx context.Context, c *client.Client) {
-		running, _ := selectedRoutes(ctx, c)
+	_ = r.queryMirror(ctx, path, func(ctx context.Context, c *client.Client) error { // the mirror need not be running
+		running, err := selectedRoutes(ctx, c)
 		for i := range running.Routes {
 			if running.Routes[i].Origin == control.OriginAPI {
 				others = append(others, running.Routes[i].Name)
 			}
 		}
+		return err
 	})
 	note := fmt.Sprintf("covering the routes of the file (%s); select a route that was added at run time with --route", specNames(f.RouteSpecs()))
 	if len(others) > 0 {

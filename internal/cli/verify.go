@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/cli/verify"
 	"github.com/causeway-mirror/causeway/internal/config"
@@ -79,7 +80,7 @@ func (v *verifyCommand) run(ctx context.Context) error {
 	if err != nil {
 		return &exitError{exitIncomparable, fmt.Errorf("could not compare: %w", err)}
 	}
-	if err := v.out.print(v.stdout, found, func(t *table) { t.row(found.String()) }); err != nil {
+	if err := v.out.print(v.stdout, found, func(t *table) { t.row(found.String()); gapRows(t, found.Gaps) }); err != nil {
 		return err
 	}
 	return verifyExit(routeResult{Result: found})
@@ -115,6 +116,7 @@ func (v *verifyCommand) compareAll(ctx context.Context, routes []*config.File) e
 				t.row(r.Route, "could not compare: "+r.Error)
 			} else {
 				t.row(r.Route, r.String())
+				gapRows(t, r.Gaps)
 			}
 		}
 	})
@@ -166,38 +168,70 @@ func (v *verifyCommand) settings(ctx context.Context) ([]*config.File, error) {
 	return routes, nil
 }
 
-// cutovers returns verify.Config.Cutovers, as far as the running mirror responds. After a failback, both clusters should
-// have all records again, so such a topic is compared completely.
-func (v *verifyCommand) cutovers(ctx context.Context, s *config.File) map[string]map[int32]route.Offset {
+// history sets the direction, the cutovers and the known gaps of a comparison from the running mirror.
+func (v *verifyCommand) history(ctx context.Context, cfg *verify.Config) {
+	name, r := routeName(cfg.File), &cfg.File.Route
+	var info api.RouteInfo
 	var promoted []failover.Promotion
-	v.routes.queryMirror(ctx, v.flags.config, func(ctx context.Context, c *client.Client) {
-		promoted, _ = c.ForRoute(routeName(s)).Promotions(ctx)
+	var gaps []failover.Gap
+	err := v.routes.queryMirror(ctx, v.flags.config, func(ctx context.Context, c *client.Client) (err error) {
+		if err = c.Get(ctx, routePath(name), nil, &info); err != nil {
+			return err
+		}
+		if promoted, err = c.ForRoute(name).Promotions(ctx); err == nil {
+			gaps, err = c.ForRoute(name).Gaps(ctx)
+		}
+		return err
 	})
-	all, back := map[string]map[int32]route.Offset{}, 0
+	if err != nil {
+		if cfg.GapsUnknown = "the known gaps and the cutovers were not read: " + redact.Text(err.Error()); !errors.Is(err, errNoMirror) {
+			fmt.Fprintf(v.stderr, "warning: route %s: %s\n", name, cfg.GapsUnknown)
+		}
+		return
+	}
+	cfg.Gaps, cfg.Reversed = gaps, info.Source == r.Target.Name && info.Target == r.Source.Name
+	if !cfg.Reversed && (info.Source != r.Source.Name || info.Target != r.Target.Name) {
+		fmt.Fprintf(v.stderr, "warning: route %s mirrors from %s to %s, but the clusters are called %s and %s here; assuming the same direction\n",
+			name, info.Source, info.Target, r.Source.Name, r.Target.Name)
+	}
+	cfg.Cutovers = map[string]map[int32]route.Offset{}
 	for i := range promoted {
-		if promoted[i].ReverseRoute != "" {
-			back++
+		if promoted[i].ReverseRoute != "" { // both clusters should have all records again
 			continue
 		}
 		ends := map[int32]route.Offset{}
 		for _, p := range promoted[i].Partitions {
-			ends[p.Partition] = p.TargetOffset
+			ends[p.TargetPartition] = p.TargetOffset
 		}
-		all[promoted[i].Topic] = ends
+		cfg.Cutovers[promoted[i].TargetTopic] = ends
 	}
-	if len(all) > 0 {
-		fmt.Fprintf(v.stderr, "route %s has promoted %s; the target's records after the cutover are ignored, except in compacted topics\n",
-			routeName(s), human.Plural(len(all), "topic"))
+	if n := len(cfg.Cutovers); n > 0 {
+		fmt.Fprintf(v.stderr, "route %s has promoted %s; the records on cluster %s after the cutover are ignored\n", name, human.Plural(n, "topic"), info.Target)
 	}
-	if back > 0 {
-		fmt.Fprintf(v.stderr, "route %s has failed back %s; a stranded tail or lag of the reverse route counts as a difference\n",
-			routeName(s), human.Plural(back, "topic"))
+}
+
+// gapRows lists the known gaps of a result.
+func gapRows(t *table, gaps []failover.Gap) {
+	for i := range gaps {
+		g := &gaps[i]
+		offsets, notes := fmt.Sprintf("offsets %d to %d", g.From, g.To-1), string(g.Kind)
+		if g.To == route.NoOffset {
+			offsets = fmt.Sprintf("offsets from %d", g.From)
+		}
+		if g.Inexact {
+			notes += ", inexact"
+		}
+		accepted := "accepted"
+		if g.Accepted.IsZero() {
+			accepted = "not accepted"
+		}
+		t.row(fmt.Sprintf("  known gap: cluster %s, %s-%d, %s (%s, %s)", g.Cluster, g.ClusterTopic, g.Partition, offsets, notes, accepted))
 	}
-	return all
 }
 
 func (v *verifyCommand) compare(ctx context.Context, s *config.File) (found verify.Result, err error) {
-	cfg := verify.Config{File: s, Timeout: v.timeout, Sample: v.sample, Cutovers: v.cutovers(ctx, s)}
+	cfg := verify.Config{File: s, Timeout: v.timeout, Sample: v.sample}
+	v.history(ctx, &cfg)
 	if v.from == "checkpoint" {
 		if !bolt.Exists(s.Offsets.Dir) {
 			return found, fmt.Errorf("no checkpoints in --state %s: it has no file %s", s.Offsets.Dir, bolt.FileName)

@@ -3,6 +3,8 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"testing"
@@ -123,4 +125,33 @@ func TestVerifyFailsForAnEqualCopyThatTheTargetWillDelete(t *testing.T) {
 	intended := writeFile(t, "route: {sync: {configs: {exclude: [retention.ms]}}}\n")
 	code, stdout, stderr = command(t.Context(), append(args, "--config", intended)...)
 	require.Equal(t, 0, code, stdout+stderr)
+}
+
+// The route has failed back, so the mirror's source is the file's target. The file alone names the API.
+func TestVerifyReadsTheKnownGapsFromTheMirror(t *testing.T) {
+	t.Parallel()
+	source, target := embedded(t, "orders"), embedded(t, "a.orders")
+	fill(t, source, "orders", append([]kgo.Record{{Key: []byte("stranded")}}, sampleRecords()...)...)
+	fill(t, target, "a.orders", sampleRecords()...)
+	mux := http.NewServeMux()
+	for path, body := range map[string]string{
+		"routes/default": `{"name": "default", "source": "b", "target": "a"}`,
+		"promotions":     `{"items": []}`,
+		"gaps":           `{"items": [{"topic": "a.orders", "cluster": "a", "cluster_topic": "orders", "kind": "stranded", "on_target": true, "from": 0, "to": 1}]}`,
+	} {
+		mux.HandleFunc("/api/v1/"+path, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, body) })
+	}
+	mirror := httptest.NewServer(mux)
+	defer mirror.Close()
+	file := writeFile(t, fmt.Sprintf("route: {source: {name: a, bootstrap: [%q]}, target: {name: b, bootstrap: [%q]}, "+
+		"topics: {include: [orders], rename: '{source}.{topic}'}}\nserver: {listen: %q}\n", source.ListenAddrs()[0], target.ListenAddrs()[0], mirror.Listener.Addr()))
+	code, stdout, stderr := command(t.Context(), "verify", "--config", file)
+	require.Equal(t, 0, code, stdout+stderr)
+	require.Contains(t, stdout, "cluster a, orders-0, offsets 0 to 0")
+
+	mirror.Close()
+	code, stdout, stderr = command(t.Context(), "verify", "--config", file, "-o", "json")
+	require.Equal(t, exitFailure, code, stdout+stderr)
+	require.Contains(t, stdout, "known_gaps_unknown")
+	require.Contains(t, stderr, "known gaps")
 }

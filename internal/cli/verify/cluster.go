@@ -21,6 +21,7 @@ import (
 // mirror's own decoder cannot hide a difference.
 type side struct {
 	name      string // source or target
+	cluster   string // the name of the cluster in the configuration
 	committed bool   // read with isolation level read_committed
 	idle      time.Duration
 	codecs    kgo.Decompressor
@@ -30,6 +31,7 @@ type side struct {
 	explain *clients.Set
 
 	partitions map[string]int32 // by topic; set by listTopics
+	ids        map[string]route.TopicID
 }
 
 func openSide(name string, cfg cluster.Config, committed bool, idle time.Duration) (*side, error) {
@@ -44,7 +46,7 @@ func openSide(name string, cfg cluster.Config, committed bool, idle time.Duratio
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return &side{
-		name: name, committed: committed, idle: idle, codecs: kgo.DefaultDecompressor(),
+		name: name, cluster: cfg.Name, committed: committed, idle: idle, codecs: kgo.DefaultDecompressor(),
 		client: client, admin: kadm.NewClient(client), explain: set,
 	}, nil
 }
@@ -54,16 +56,16 @@ func (s *side) close() {
 	s.explain.Close()
 }
 
-// listTopics reads the partition counts of all topics except internal ones.
+// listTopics reads the partition counts and the IDs of all topics except internal ones.
 func (s *side) listTopics(ctx context.Context) error {
 	topics, err := s.admin.ListTopics(ctx)
 	if err != nil {
 		return fmt.Errorf("failed to list topics on the %s: %w", s.name, err)
 	}
-	s.partitions = map[string]int32{}
+	s.partitions, s.ids = map[string]int32{}, map[string]route.TopicID{}
 	for name, t := range topics {
 		if t.Err == nil {
-			s.partitions[name] = int32(len(t.Partitions))
+			s.partitions[name], s.ids[name] = int32(len(t.Partitions)), route.TopicID(t.ID)
 		}
 	}
 	return nil

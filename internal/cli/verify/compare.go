@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"io"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -22,6 +23,10 @@ type pair struct {
 	// includes the original of every record in the target range.
 	sourceFrom, sourceEnd int64
 	targetFrom, targetEnd int64
+	// sourceLags means that the mirror copies from the target to the source. The end offsets are then queried in the
+	// opposite order, and the comparison stops at targetEnd.
+	sourceLags             bool
+	sourceGaps, targetGaps []gap
 	// olderAllowed means that the source has deleted a prefix of its log, so the target may have older records than the
 	// source.
 	olderAllowed bool
@@ -56,6 +61,7 @@ type outcome struct {
 	records, bytes int64
 	older          int64  // records on the target that the source no longer has
 	expired        int64  // records that the target has deleted and that are past the source's retention
+	unchecked      int64  // records of inexact gaps, and keys of any gap, for which no copy was confirmed
 	tables         int    // 1 if only the latest record of each key was compared
 	shifted        string // the first record whose offsets differ, if pair.sameOffsets is set
 	difference     string // the first difference; empty if the partitions are equal
@@ -101,7 +107,10 @@ func compare(ctx context.Context, source, target *side, p pair) (outcome, error)
 	}
 	var best outcome
 	for i, align := range p.alignments() {
-		l := &lockstep{pair: p, align: align, from: source.read(p.source, p.sourceFrom), to: target.read(p.target, p.targetFrom)}
+		l := &lockstep{
+			pair: p, align: align, from: source.read(p.source, p.sourceFrom, p.sourceGaps...), to: target.read(p.target, p.targetFrom, p.targetGaps...),
+			seed: maphash.MakeSeed(), postponed: map[uint64]int{},
+		}
 		if err := l.run(ctx); err != nil || l.out.difference == "" {
 			return l.out, err
 		}
@@ -134,55 +143,122 @@ type lockstep struct {
 	skipped  *kgo.Record // the first source record that was skipped because the target has already deleted it
 	retained *kgo.Record // the first skipped record that is within the source's retention.ms
 	complete bool        // all records that both clusters still retain are equal
+
+	// postponed counts the source records of inexact gaps whose copies may still follow on the target, by their hash.
+	postponed map[uint64]int
+	seed      maphash.Seed
 }
+
+// maxPostponed limits lockstep.postponed to about 100 MB.
+const maxPostponed = 3_000_000
 
 func (l *lockstep) run(ctx context.Context) error {
 	for l.out.difference == "" {
-		want, err := l.expected(ctx)
+		want, optional, err := l.expected(ctx)
 		if errors.Is(err, io.EOF) {
 			return l.finish(ctx)
 		}
 		if err != nil {
 			return err
 		}
-		if err = l.match(ctx, want); err != nil {
+		if err = l.match(ctx, want, optional); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// expected returns the next record that the target must have.
-func (l *lockstep) expected(ctx context.Context) (*kgo.Record, error) {
+// expected returns the next record that the target must have, or may have if the record is optional.
+func (l *lockstep) expected(ctx context.Context) (want *kgo.Record, optional bool, err error) {
 	for {
-		rec, err := l.from.record(ctx, l.sourceEnd)
+		rec, optional, err := l.from.peekShared(ctx, l.sourceEnd)
+		if errors.Is(err, io.EOF) && l.sourceLags {
+			rec, optional, err = l.awaitSource(ctx)
+		}
 		if errors.Is(err, errIdle) {
-			return nil, l.from.stalled(l.sourceEnd)
+			return nil, false, l.from.stalled(l.sourceEnd)
 		}
 		if err != nil {
-			return nil, err
+			return nil, false, err
 		}
+		l.from.skip()
 		if want, keep, err := l.handle(rec); keep || err != nil {
-			return want, err
+			return want, optional, err
 		}
 	}
 }
 
+// awaitSource waits for the mirror to copy the target's next record to the source. It returns io.EOF if the target has
+// no more records, or if none arrives.
+func (l *lockstep) awaitSource(ctx context.Context) (rec *kgo.Record, optional bool, err error) {
+	if _, _, err = l.to.peekShared(ctx, l.targetEnd); err == nil {
+		rec, optional, err = l.from.peekShared(ctx, noEnd)
+	}
+	if errors.Is(err, errIdle) {
+		err = io.EOF // checkExtraRecords reports the record
+	}
+	return rec, optional, err
+}
+
+// postpone passes an optional source record whose copy may still follow on the target.
+func (l *lockstep) postpone(want *kgo.Record) error {
+	l.out.unchecked++
+	if l.postponed[l.hash(want)]++; len(l.postponed) > maxPostponed {
+		return fmt.Errorf("cannot compare %s: too many records of an inexact gap have no known place on the target", l.source)
+	}
+	return nil
+}
+
+// takePostponed reports whether a target record is the copy of a postponed record. It accepts each record once.
+func (l *lockstep) takePostponed(got *kgo.Record) bool {
+	if len(l.postponed) == 0 || l.postponed[l.hash(got)] == 0 {
+		return false
+	}
+	l.postponed[l.hash(got)]--
+	return true
+}
+
+func (l *lockstep) hash(rec *kgo.Record) uint64 {
+	return maphash.Comparable(l.seed, [2]uint64{maphash.Bytes(l.seed, rec.Key), digest(l.seed, rec)})
+}
+
 // match compares the target's next record with the expected record. Retention may have deleted the oldest records on
 // one cluster. Until the first match, those records are skipped on the other cluster.
-func (l *lockstep) match(ctx context.Context, want *kgo.Record) error {
+//
+// A record of an inexact gap is compared if its copy comes next, and is passed otherwise. If the next records of both
+// clusters are in such gaps, it is unknown which of them has no copy, so the source's record is postponed.
+func (l *lockstep) match(ctx context.Context, want *kgo.Record, optional bool) error {
+	end := int64(noEnd)
+	if optional {
+		end = l.targetEnd // the copy may never arrive, so do not wait for it
+	}
 	for {
-		got, err := l.to.peek(ctx, noEnd)
-		if errors.Is(err, errIdle) {
+		got, spare, err := l.to.peekShared(ctx, end)
+		switch {
+		case optional && errors.Is(err, io.EOF):
+			return l.postpone(want)
+		case optional && errors.Is(err, errIdle):
+			return l.to.stalled(end)
+		case errors.Is(err, errIdle):
 			l.differ("source offset %d is missing on the target, which ends at offset %d", want.Offset, l.to.next)
 			return nil
-		}
-		if err != nil {
+		case err != nil:
 			return err
 		}
 		diff := difference(want, got)
 		older, newer := l.misaligned(want, got, diff)
 		switch {
+		case diff != "" && l.takePostponed(got):
+			l.to.skip()
+			continue
+		case diff != "" && optional && spare:
+			return l.postpone(want)
+		case diff != "" && optional:
+			l.out.unchecked++
+		case diff != "" && spare:
+			l.to.skip()
+			l.out.unchecked++
+			continue
 		case older:
 			l.to.skip()
 			l.out.older++
@@ -192,6 +268,7 @@ func (l *lockstep) match(ctx context.Context, want *kgo.Record) error {
 		case diff != "":
 			l.differ("source offset %d, target offset %d: %s", want.Offset, got.Offset, diff)
 		default:
+			clear(l.postponed) // the copies of earlier records cannot follow this one
 			l.compareOffsets(&l.out, want.Offset, got.Offset)
 			l.to.skip()
 			l.out.records++
@@ -252,17 +329,22 @@ func (l *lockstep) checkExtraRecords(ctx context.Context) error {
 	if l.out.records == 0 && l.olderAllowed {
 		return nil // all records on the target predate the source's log start offset
 	}
-	extra, err := l.to.record(ctx, l.targetEnd)
-	switch {
-	case errors.Is(err, io.EOF):
-		return nil
-	case errors.Is(err, errIdle):
-		return l.to.stalled(l.targetEnd)
-	case err != nil:
-		return err
+	for ; ; l.to.skip() {
+		switch extra, spare, err := l.to.peekShared(ctx, l.targetEnd); {
+		case errors.Is(err, io.EOF):
+			return nil
+		case errors.Is(err, errIdle):
+			return l.to.stalled(l.targetEnd)
+		case err != nil:
+			return err
+		case l.takePostponed(extra):
+		case spare:
+			l.out.unchecked++
+		default:
+			l.differ("target offset %d has a record that the source does not have: key %s, value %s", extra.Offset, show(extra.Key), show(extra.Value))
+			return nil
+		}
 	}
-	l.differ("target offset %d has a record that the source does not have: key %s, value %s", extra.Offset, show(extra.Key), show(extra.Value))
-	return nil
 }
 
 func (l *lockstep) differ(format string, args ...any) { l.out.difference = l.describe(format, args...) }

@@ -53,6 +53,7 @@ type partitionReader struct {
 	side      *side
 	at        route.Partition
 	compacted bool
+	gaps      []gap // the known gaps that the reader has not passed
 
 	leader *kgo.Broker // nil until the leader has been looked up
 	next   int64       // the offset of the next fetch
@@ -63,8 +64,8 @@ type partitionReader struct {
 	bytes   int64 // the size on disk of the offset range that was read
 }
 
-func (s *side) read(p route.Partition, from int64) *partitionReader {
-	return &partitionReader{side: s, at: p, next: from}
+func (s *side) read(p route.Partition, from int64, gaps ...gap) *partitionReader {
+	return &partitionReader{side: s, at: p, next: from, gaps: gaps}
 }
 
 // peek returns the next data record without consuming it. It returns io.EOF at the given end offset, and errIdle if no

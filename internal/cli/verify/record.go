@@ -2,7 +2,9 @@ package verify
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
+	"hash/maphash"
 	"strconv"
 	"time"
 
@@ -38,6 +40,26 @@ func difference(a, b *kgo.Record) string {
 
 // same compares two fields and distinguishes null from empty, because an empty value is not a tombstone.
 func same(a, b []byte) bool { return (a == nil) == (b == nil) && bytes.Equal(a, b) }
+
+// digest returns a hash of a record's value and headers.
+func digest(seed maphash.Seed, rec *kgo.Record) uint64 {
+	var h maphash.Hash
+	h.SetSeed(seed)
+	field := func(b []byte) {
+		size := len(b) + 1
+		if b == nil {
+			size = 0
+		}
+		_, _ = h.Write(binary.AppendUvarint(nil, uint64(size)))
+		_, _ = h.Write(b)
+	}
+	field(rec.Value)
+	for _, header := range rec.Headers {
+		field([]byte(header.Key))
+		field(header.Value)
+	}
+	return h.Sum64()
+}
 
 // show quotes a field for a message, truncated to 64 bytes.
 func show(b []byte) string {

@@ -2,7 +2,6 @@ package verify
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/maphash"
@@ -23,6 +22,7 @@ type keyState struct {
 	present           bool
 	live              bool // the key has a record, and it is not a tombstone
 	appendTime        bool // the broker has set the timestamp
+	inGap             bool // the record is in a known gap
 }
 
 // row holds the latest source record and the latest target record for one key of a compacted partition.
@@ -59,7 +59,7 @@ type tableComparison struct {
 
 func compareTables(ctx context.Context, source, target *side, p pair) (outcome, error) {
 	t := &tableComparison{
-		pair: p, from: source.read(p.source, p.sourceFrom), to: target.read(p.target, p.targetFrom),
+		pair: p, from: source.read(p.source, p.sourceFrom, p.sourceGaps...), to: target.read(p.target, p.targetFrom, p.targetGaps...),
 		seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, rows: map[keyHash]*row{}, out: outcome{tables: 1},
 	}
 	t.from.compacted, t.to.compacted = true, true
@@ -93,14 +93,18 @@ func (t *tableComparison) addSource(rec *kgo.Record) error {
 		t.row(rec).filtered = true
 		return nil
 	}
-	t.row(want).source = t.state(want)
-	t.out.records++
-	t.out.bytes += int64(len(want.Key) + len(want.Value))
+	r := t.row(want)
+	r.source = t.state(want)
+	if r.source.inGap, _ = t.from.inGap(rec.Offset); !r.source.inGap {
+		t.out.records++
+		t.out.bytes += int64(len(want.Key) + len(want.Value))
+	}
 	return nil
 }
 
 func (t *tableComparison) setTarget(r *row, rec *kgo.Record) error {
 	r.target = t.state(rec)
+	r.target.inGap, _ = t.to.inGap(rec.Offset)
 	if r.unverifiable = rec.Key == nil; r.source.present || r.unverifiable || t.filter == nil {
 		// A record without a key is unverifiable, because the log cleaner removes all such records.
 		return nil
@@ -120,6 +124,8 @@ func (t *tableComparison) setTarget(r *row, rec *kgo.Record) error {
 // keepDifferences removes the keys that are equal on both clusters. It also removes the keys that differ only because
 // of retention (cleanup.policy=compact,delete). Retention deletes only the start of a log. A missing record is
 // therefore tolerated only if it is older than all records that both clusters still have.
+//
+// A key whose latest record is in a known gap cannot be checked, because compaction may have removed the record before it.
 func (t *tableComparison) keepDifferences() {
 	firstSource, firstTarget := int64(noEnd), int64(noEnd)
 	for key, r := range t.rows {
@@ -134,6 +140,8 @@ func (t *tableComparison) keepDifferences() {
 	}
 	for key, r := range t.rows {
 		switch {
+		case r.source.inGap || r.target.inGap:
+			t.out.unchecked++
 		case !r.source.present && t.olderAllowed && r.target.offset < firstTarget:
 			t.out.older++
 		case !r.target.present && t.targetDeleted && firstSource != noEnd && r.source.offset < firstSource &&
@@ -146,50 +154,74 @@ func (t *tableComparison) keepDifferences() {
 	}
 }
 
-// awaitMirror reads the records that a running mirror is still writing to the target. It returns when every key has the
+// sides returns the reader of the cluster that the mirror reads, and that of the cluster that it writes.
+func (t *tableComparison) sides() (active, standby *partitionReader) {
+	if t.sourceLags {
+		return t.to, t.from
+	}
+	return t.from, t.to
+}
+
+// updated returns a differing key and its row as it is after a newer record. The row is nil for other keys.
+func (t *tableComparison) updated(from *partitionReader, rec *kgo.Record) (key keyHash, next *row, err error) {
+	keep := true
+	if from == t.from {
+		if rec, keep, err = t.handle(rec); err != nil || !keep {
+			return key, nil, err
+		}
+	}
+	if key = t.key(rec); t.rows[key] == nil {
+		return key, nil, nil
+	}
+	r := *t.rows[key]
+	if from == t.to {
+		err = t.setTarget(&r, rec)
+	} else {
+		r.source = t.state(rec)
+	}
+	return key, &r, err
+}
+
+// awaitMirror reads the records that a running mirror is still writing to the standby. It returns when every key has the
 // same value on both clusters. It gives up if the number of differing keys does not decrease within the timeout.
 func (t *tableComparison) awaitMirror(ctx context.Context) error {
+	_, standby := t.sides()
 	for progress := time.Now(); len(t.rows) > 0 && time.Since(progress) < t.to.side.idle; {
-		rec, err := t.to.record(ctx, noEnd)
+		rec, err := standby.record(ctx, noEnd)
 		if errors.Is(err, errIdle) {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		key := t.key(rec)
-		r := t.rows[key]
-		if r == nil {
-			continue
-		}
-		if err = t.setTarget(r, rec); err != nil {
+		switch key, r, err := t.updated(standby, rec); {
+		case err != nil:
 			return err
-		}
-		if r.equal() {
+		case r == nil:
+		case r.equal():
 			delete(t.rows, key)
 			progress = time.Now()
+		default:
+			t.rows[key] = r
 		}
 	}
 	return nil
 }
 
-// acceptNewerValues handles keys that got a new value on the source during the comparison. Compaction may already have
-// removed the old value of such a key. The key counts as equal if the target has any of the newer values.
+// acceptNewerValues handles keys that got a new value on the active cluster during the comparison. Compaction may already
+// have removed the old value of such a key. The key counts as equal if the standby has any of the newer values.
 func (t *tableComparison) acceptNewerValues(ctx context.Context) error {
-	listOffsets, err := t.from.side.listOffsets(ctx, []string{t.source.Topic})
+	active, _ := t.sides()
+	listOffsets, err := active.side.listOffsets(ctx, []string{active.at.Topic})
 	if err != nil {
 		return err
 	}
-	return t.from.each(ctx, listOffsets[t.source].end, func(rec *kgo.Record) error {
-		want, keep, err := t.handle(rec)
-		if err != nil || !keep {
-			return err
-		}
-		key := t.key(want)
-		if r := t.rows[key]; r != nil && r.target.present && (&row{source: t.state(want), target: r.target}).equal() {
+	return active.each(ctx, listOffsets[active.at].end, func(rec *kgo.Record) error {
+		key, r, err := t.updated(active, rec)
+		if r != nil && r.source.present && r.target.present && r.equal() {
 			delete(t.rows, key)
 		}
-		return nil
+		return err
 	})
 }
 
@@ -259,23 +291,8 @@ func (t *tableComparison) key(rec *kgo.Record) keyHash {
 }
 
 func (t *tableComparison) state(rec *kgo.Record) keyState {
-	var h maphash.Hash
-	h.SetSeed(t.seeds[0])
-	field := func(b []byte) {
-		size := len(b) + 1
-		if b == nil {
-			size = 0
-		}
-		_, _ = h.Write(binary.AppendUvarint(nil, uint64(size)))
-		_, _ = h.Write(b)
-	}
-	field(rec.Value)
-	for _, header := range rec.Headers {
-		field([]byte(header.Key))
-		field(header.Value)
-	}
 	return keyState{
-		digest: h.Sum64(), timestamp: rec.Timestamp.UnixMilli(), offset: rec.Offset,
+		digest: digest(t.seeds[0], rec), timestamp: rec.Timestamp.UnixMilli(), offset: rec.Offset,
 		present: true, live: rec.Value != nil, appendTime: rec.Attrs.TimestampType() == appendTime,
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
@@ -34,9 +35,14 @@ type Config struct {
 	Sample  float64       // the fraction of each topic's partitions to compare, in (0, 1]
 	// Checkpoints loads the offsets at which the comparison starts. If it is nil, whole logs are compared.
 	Checkpoints func(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error)
-	// Cutovers holds the target's cutover offsets of the promoted topics, by source topic and source partition. Later
-	// records on the target are from applications, and are not compared.
+	// Reversed is true if the route now mirrors from the target of File to its source. The comparison keeps the direction of File.
+	Reversed bool
+	// Cutovers holds the cutover offsets of the promoted topics, by topic and partition of the cluster that the route has
+	// written to. Later records there are from applications, and are not compared.
 	Cutovers map[string]map[int32]route.Offset
+	Gaps     []failover.Gap // the known gaps of the route
+	// GapsUnknown is the reason why Gaps could not be read, or "".
+	GapsUnknown string
 }
 
 // verification is one run of a comparison.
@@ -60,6 +66,13 @@ type Result struct {
 	Expired    int64  `json:"expired_on_target"` // records missing on the target, but tolerated because the source may delete them too
 	Tables     int    `json:"table_partitions"`  // compacted partitions, compared by the latest record per key
 	Difference string `json:"first_difference"`
+	// Gaps lists the known gaps of the compared partitions. Their records are not differences.
+	Gaps []failover.Gap `json:"known_gaps,omitempty"`
+	// Unchecked counts the records of inexact gaps for which no copy was confirmed. In a compacted partition, it counts the
+	// differing keys whose latest record is in a gap or follows a cutover.
+	Unchecked int64 `json:"unchecked,omitempty"`
+	// GapsUnknown is the reason why the comparison did not have the known gaps.
+	GapsUnknown string `json:"known_gaps_unknown,omitempty"`
 	// IdenticalOffsets is set with route.preserve_offsets if every compared record has the same offset on both clusters.
 	IdenticalOffsets bool `json:"identical_offsets,omitempty"`
 	// NotCompared lists the topics that could not be compared, each with a reason. Equal is false if there are any.
@@ -77,13 +90,18 @@ type Result struct {
 func (v Result) String() string {
 	text := ""
 	switch {
+	case v.Difference != "" && v.GapsUnknown != "":
+		text = "different: " + v.Difference + "; this may be a known gap, but " + v.GapsUnknown
 	case v.Difference != "":
 		text = "different: " + v.Difference
 	case v.Equal:
-		if v.IdenticalOffsets {
-			return "equal, with identical offsets: " + v.compared()
+		if text = "equal"; len(v.Gaps) > 0 {
+			text += " apart from " + human.Plural(len(v.Gaps), "known gap")
 		}
-		return "equal: " + v.compared()
+		if v.IdenticalOffsets {
+			text += ", with identical offsets"
+		}
+		return text + ": " + v.compared()
 	}
 	if len(v.NotCompared) > 0 {
 		text = strings.TrimPrefix(text+"; not compared: "+strings.Join(v.NotCompared, "; "), "; ")
@@ -109,6 +127,9 @@ func (v Result) compared() string {
 	if v.Tables > 0 {
 		text += fmt.Sprintf("; %s compared by the latest value of each key", human.Plural(v.Tables, "compacted partition"))
 	}
+	if v.Unchecked > 0 {
+		text += fmt.Sprintf("; %s in known gaps or after a cutover could not be checked", human.Plural(v.Unchecked, "record"))
+	}
 	if v.Skipped > 0 {
 		text += fmt.Sprintf("; %d more partitions were skipped by --sample", v.Skipped)
 	}
@@ -125,7 +146,9 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 		return Result{}, err
 	}
 	v := &verification{Config: cfg, topics: topics, handler: h, committed: r.Isolation == "read_committed"}
-	return v.run(ctx)
+	found, err := v.run(ctx)
+	found.GapsUnknown = cfg.GapsUnknown
+	return found, err
 }
 
 func (v *verification) run(ctx context.Context) (Result, error) {
@@ -149,10 +172,7 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 	}
 	for i := range pairs {
 		pairs[i].retention = expectedCleanup(configs[pairs[i].source.Topic], v.File.Route.Sync.Configs.Overrides, time.Now())
-		// Compaction deletes mirrored records that applications have replaced, so such a log cannot be cut.
-		if ends, promoted := v.Cutovers[pairs[i].source.Topic]; promoted && !pairs[i].retention.compacted {
-			pairs[i].targetEnd = min(pairs[i].targetEnd, max(pairs[i].targetFrom, int64(ends[pairs[i].source.Partition])))
-		}
+		v.applyHistory(source, target, &pairs[i], &found)
 	}
 	if found, err = v.compareAll(ctx, source, target, pairs, found); err != nil {
 		return found, err
@@ -188,6 +208,7 @@ func (*verification) compareAll(ctx context.Context, source, target *side, pairs
 			found.Bytes += out.bytes
 			found.Older += out.older
 			found.Expired += out.expired
+			found.Unchecked += out.unchecked
 			found.Tables += out.tables
 			found.shifted = cmp.Or(found.shifted, out.shifted)
 			if out.difference != "" {
@@ -208,9 +229,9 @@ func (*verification) compareAll(ctx context.Context, source, target *side, pairs
 
 var errDifferent = errors.New("different")
 
-// plan pairs each source partition with its target partition and lists their offsets. It lists the target's offsets
-// first, because a mirror may be running. Otherwise the target range could include copies of records that are past the
-// end of the source range.
+// plan pairs each source partition with its target partition and lists their offsets. It lists the standby's offsets
+// first, because a mirror may be running. Otherwise the standby's range could include copies of records that are past the
+// end of the other range.
 func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, Result, error) {
 	if err := source.listTopics(ctx); err != nil {
 		return nil, Result{}, err
@@ -222,33 +243,35 @@ func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, 
 	if err != nil {
 		return nil, found, err
 	}
-	held, err := v.heldBack(ctx, source, slices.Sorted(maps.Keys(topics)))
+	names := map[*side][]string{source: slices.Sorted(maps.Keys(topics))}
+	for _, t := range topics {
+		names[target] = append(names[target], t.Target)
+	}
+	active, standby := source, target
+	if v.Reversed {
+		active, standby = target, source
+	}
+	held, err := v.heldBack(ctx, active, names[active])
 	if err != nil {
 		return nil, found, err
 	}
 	found.NotCompared = append(found.NotCompared, held...)
-	var names []string
-	for _, t := range topics {
-		names = append(names, t.Target)
-	}
-	targetOffsets, err := target.listOffsets(ctx, names)
-	if err != nil {
-		return nil, found, err
-	}
-	sourceOffsets, err := source.listOffsets(ctx, slices.Collect(maps.Keys(topics)))
-	if err != nil {
-		return nil, found, err
+	listed := map[*side]map[route.Partition]logOffsets{}
+	for _, s := range []*side{standby, active} {
+		if listed[s], err = s.listOffsets(ctx, names[s]); err != nil {
+			return nil, found, err
+		}
 	}
 	var pairs []pair
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
 		t := topics[name]
-		some, pairErr := v.pairs(t, source.partitions[name], target.partitions[t.Target], sourceOffsets, targetOffsets)
+		some, pairErr := v.pairs(t, source.partitions[name], target.partitions[t.Target], listed[source], listed[target])
 		if pairErr != nil {
 			return nil, found, pairErr
 		}
 		pairs = append(pairs, some...)
 		found.Skipped += int(source.partitions[name]) - len(some)
-		pairs = append(pairs, v.extraTargetPartitions(t, source.partitions[name], target.partitions[t.Target], targetOffsets)...)
+		pairs = append(pairs, v.extraTargetPartitions(t, source.partitions[name], target.partitions[t.Target], listed[target])...)
 	}
 	found.Partitions = len(pairs)
 	return pairs, found, v.fromCheckpoints(ctx, pairs)

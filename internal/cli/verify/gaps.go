@@ -1,0 +1,83 @@
+package verify
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// gap is a range of one log whose records the other cluster lacks, or may lack if the gap is inexact.
+type gap struct {
+	from, to int64
+	inexact  bool
+}
+
+// gapsOf returns the known gaps of a partition of this cluster, sorted by offset, and adds them to the result. A gap
+// whose end is unknown ends at end. Gaps of a deleted topic with the same name are ignored.
+func (s *side) gapsOf(known []failover.Gap, p route.Partition, end int64, found *Result) (gaps []gap) {
+	id := s.ids[p.Topic]
+	for _, g := range known {
+		// The topic ID identifies the cluster even if the flags give it another name than the mirror does.
+		here := g.Cluster == s.cluster && !g.TopicID.Differs(id) || !id.IsZero() && g.TopicID == id
+		if !here || g.ClusterTopic != p.Topic || g.Partition != p.Partition {
+			continue
+		}
+		found.Gaps = append(found.Gaps, g)
+		to := int64(g.To)
+		if g.To == route.NoOffset {
+			to = end
+		}
+		gaps = append(gaps, gap{int64(g.From), to, g.Inexact})
+	}
+	slices.SortFunc(gaps, func(a, b gap) int { return cmp.Compare(a.from, b.from) })
+	return gaps
+}
+
+// applyHistory adds the known gaps and the cutover offset to a pair.
+func (v *verification) applyHistory(source, target *side, p *pair, found *Result) {
+	p.sourceGaps = source.gapsOf(v.Gaps, p.source, p.sourceEnd, found)
+	p.targetGaps = target.gapsOf(v.Gaps, p.target, p.targetEnd, found)
+	standby, from, end, gaps := p.target, p.targetFrom, &p.targetEnd, &p.targetGaps
+	if v.Reversed {
+		standby, from, end, gaps = p.source, p.sourceFrom, &p.sourceEnd, &p.sourceGaps
+	}
+	switch ends, promoted := v.Cutovers[standby.Topic]; {
+	case !promoted:
+		p.sourceLags = v.Reversed
+	case p.retention.compacted: // compaction deletes mirrored records that applications have replaced, so such a log cannot be cut
+		cutover := int64(ends[standby.Partition])
+		*gaps = append(slices.DeleteFunc(*gaps, func(g gap) bool { return g.from > cutover }), gap{from: cutover, to: noEnd})
+	default:
+		*end = min(*end, max(from, int64(ends[standby.Partition])))
+	}
+}
+
+// inGap reports whether an offset is in a known gap, and whether that gap is inexact. The offsets of successive calls
+// must not decrease.
+func (r *partitionReader) inGap(offset int64) (in, inexact bool) {
+	for len(r.gaps) > 0 && r.gaps[0].to <= offset {
+		r.gaps = r.gaps[1:]
+	}
+	if len(r.gaps) == 0 || offset < r.gaps[0].from {
+		return false, false
+	}
+	return true, r.gaps[0].inexact
+}
+
+// peekShared is like peek, but passes the records of exact gaps. optional is true for a record of an inexact gap.
+func (r *partitionReader) peekShared(ctx context.Context, end int64) (rec *kgo.Record, optional bool, err error) {
+	for {
+		if rec, err = r.peek(ctx, end); err != nil {
+			return nil, false, err
+		}
+		if in, inexact := r.inGap(rec.Offset); !in || inexact {
+			return rec, inexact, nil
+		}
+		r.skip()
+	}
+}
