@@ -56,8 +56,9 @@ type Deps struct {
 	Definition func() *control.RouteSpec
 	// CheckAuthority returns an error while the route must not get new topics. It does no I/O, and may be nil.
 	CheckAuthority func() error
-	// Retired reports whether all topics of the route are retired. Discovery then adds no topic. It may be nil.
-	Retired func(ctx context.Context) bool
+	// Discovers reports whether discovery may add topics, which ends with a cutover of the whole route. If idle is true too,
+	// the route no longer needs its source. Discovers may be nil.
+	Discovers func(ctx context.Context) (discovers, idle bool, err error)
 	// Pool is shared by the controllers of all routes in the process. If it is nil, the route is balanced alone.
 	Pool *Pool
 }
@@ -230,7 +231,7 @@ func (t *Term) run(ctx context.Context) {
 	if t.deps.StartJobs != nil {
 		t.deps.StartJobs(ctx, t, &jobs)
 	}
-	jobs.Go(func() { t.runDiscovery(ctx) }) // after the other jobs have started, because Deps.Retired depends on one of them
+	jobs.Go(func() { t.runDiscovery(ctx) }) // after the other jobs have started, because Deps.Discovers depends on one of them
 }
 
 // backoffFactor is the minimum wait between two runs of a job, as a multiple of the duration of the last run. It keeps

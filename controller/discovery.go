@@ -50,6 +50,9 @@ type discoveryReport struct {
 	sources  map[string][]string // for each target topic, the selected or mirrored source topics that map to it
 	promoted map[string]bool
 	listed   map[string]int32 // the partition counts of all source topics
+
+	ended      bool     // after a cutover of the whole route, the patterns select no more topics
+	unmirrored []string // the topics that they would have selected
 }
 
 // SetDiscovery replaces the topic selection and starts a topic discovery. d.Interval and d.First must keep their
@@ -143,7 +146,7 @@ func (t *Term) discover(ctx context.Context) error {
 // reconcileTopics stops the topics that are no longer selected, adds newly selected topics, and expands the topics that
 // have gained partitions on the source. A failure for one topic does not affect the others.
 func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
-	if t.retired(ctx) {
+	if _, idle, _ := t.cutoverState(ctx); idle { // withoutPromoted returns the error
 		return nil
 	}
 	stopErr := errors.Join(t.publish(ctx), t.stopDeselected(ctx, d))

@@ -20,16 +20,16 @@ import (
 // removed. Deps.Promoted keeps an operator, a restored backup or a lost exclusion from adding the topic again.
 
 // ReasonPromoted is the reason why a promoted topic is not mirrored.
-const ReasonPromoted = "it was promoted, so applications now write to the target; `causeway failback` mirrors it in the opposite direction"
+const ReasonPromoted = "it was promoted, so applications now write to the target; " +
+	"`causeway failback` mirrors it in the opposite direction, and `causeway cutovers undo` resumes it"
 
 // reasonMarked is the reason why a topic is not mirrored whose promotion only the loop markers show.
 const reasonMarked = "the route's loop marker on the target shows that it was promoted, but the state lacks that promotion; " +
-	"undo a rename of the route, restore a later backup with `causeway restore`, or run `causeway failover --force --topics TOPIC` " +
+	"undo a rename of the route, restore a later backup with `causeway restore`, or run `causeway failover --accept source_reachable --topics TOPIC` " +
 	"if the topic still has checkpoints; otherwise " + ExcludeRemedy
 
-// ExcludeRemedy is the last resort for a lost promotion. By default, a reverse route may copy only the promoted topics
-// that are not excluded.
-const ExcludeRemedy = "add the topic to route.topics.exclude, and if it was failed back, add the reverse route's clusters to runtime_routes.allow"
+// ExcludeRemedy is the last resort for a lost promotion.
+const ExcludeRemedy = "add the topic to route.topics.exclude"
 
 // markerTimeout limits how long an unavailable group coordinator delays a term or a discovery.
 const markerTimeout = 2 * time.Second
@@ -97,10 +97,17 @@ func (t *Term) promoted(ctx context.Context, topics []string) (map[string]bool, 
 	return t.deps.Promoted(ctx, topics)
 }
 
-// retired reports whether all topics of the route are retired. A route with assigned topics does not wait for the store.
-func (t *Term) retired(ctx context.Context) bool {
-	return t.deps.Retired != nil && len(t.cluster.State().Topics) == 0 && t.deps.Retired(ctx)
+// cutoverState returns the result of Deps.Discovers. A route with assigned topics is never idle.
+func (t *Term) cutoverState(ctx context.Context) (discovers, idle bool, err error) {
+	if t.deps.Discovers == nil {
+		return true, false, nil
+	}
+	discovers, idle, err = t.deps.Discovers(ctx)
+	return discovers, idle && len(t.cluster.State().Topics) == 0, err
 }
+
+// Unmirrored returns the topics that the latest discovery would have added without a cutover of the whole route.
+func (t *Term) Unmirrored() []string { return t.discovery.report.Load().unmirrored }
 
 // rejectPromoted returns *control.InvalidError for a promoted topic.
 func (t *Term) rejectPromoted(ctx context.Context, topic string) error {
@@ -118,7 +125,8 @@ func (t *Term) rejectPromoted(ctx context.Context, topic string) error {
 	return nil // an unreachable store does not delay a topic that was never stopped
 }
 
-// withoutPromoted removes the promoted topics from the discovered ones, and records all promoted topics in the report.
+// withoutPromoted removes the promoted topics from the discovered ones, and records all promoted topics in the report. A
+// cutover of the whole route covers all discovered topics.
 func (t *Term) withoutPromoted(ctx context.Context, found []coordination.Topic, report *discoveryReport) ([]coordination.Topic, error) {
 	names := slices.Collect(maps.Keys(t.cluster.State().Excluded))
 	for _, topic := range found {
@@ -141,7 +149,16 @@ func (t *Term) withoutPromoted(ctx context.Context, found []coordination.Topic, 
 	for name := range promoted {
 		delete(report.excluded, name)
 	}
-	return slices.DeleteFunc(found, func(topic coordination.Topic) bool { return promoted[topic.Name] }), nil
+	found = slices.DeleteFunc(found, func(topic coordination.Topic) bool { return promoted[topic.Name] })
+	discovers, _, err := t.cutoverState(ctx)
+	if err != nil || discovers {
+		return found, err
+	}
+	report.ended = true
+	for _, topic := range found {
+		report.unmirrored = append(report.unmirrored, topic.Name)
+	}
+	return nil, nil
 }
 
 // StopTopics excludes topics from discovery and removes them from the assignment. It is idempotent.
@@ -169,7 +186,8 @@ func resumeAll(settings *control.Topic) {
 	}
 }
 
-// ResumeTopics undoes StopTopics, and resumes paused topics. The argument holds the partition counts. It is idempotent.
+// ResumeTopics undoes StopTopics, and resumes paused topics. The argument holds the partition counts. A topic with
+// the count 0 is left to discovery. ResumeTopics is idempotent.
 func (t *Term) ResumeTopics(ctx context.Context, counts map[string]int32) error {
 	t.markers.mu.Lock()
 	defer t.markers.mu.Unlock()
@@ -187,7 +205,7 @@ func (t *Term) ResumeTopics(ctx context.Context, counts map[string]int32) error 
 			if t.discovers() && t.discovery.config.Load().unselected(name) == "" {
 				origin = coordination.OriginDiscovered
 			}
-			if _, mirrored := s.Topics[name]; !mirrored {
+			if _, mirrored := s.Topics[name]; !mirrored && counts[name] > 0 {
 				topics = append(topics, coordination.Topic{Name: name, Partitions: counts[name], Origin: origin})
 			}
 		}

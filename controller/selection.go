@@ -44,6 +44,9 @@ func (t *Term) checkSelection(ctx context.Context, source map[string]int32, foun
 		}
 	}
 	lists := discovery.Lists
+	if found.ended {
+		lists = selection.Lists{}
+	}
 	lists.Added = selection.Entries(mirroredKey, s.TopicNames()...)
 	// A promoted topic counts as mirrored, even after it has been deleted on the source.
 	known := slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(names), maps.Keys(found.promoted)))))

@@ -39,6 +39,9 @@ type Config struct {
 	PartitionMismatch string `yaml:"partition_mismatch" fingerprint:"true"`
 	// Overrides holds per-topic settings. Each key is the exact name of a source topic.
 	Overrides map[string]TopicConfig `yaml:"overrides" reload:"route worker controller"`
+
+	// Reversed is set for the reverse direction of a route. The names are then mapped from the route's target to its source.
+	Reversed bool `yaml:"-"`
 }
 
 // TopicConfig holds the settings of one source topic. The filter is applied before the transform.

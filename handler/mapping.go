@@ -65,10 +65,15 @@ type mapping struct {
 	rename  string              // the rename pattern with the cluster names substituted
 	prefix  string              // the part of rename before the first {topic}
 	sources map[string][]string // for each target topic, the source topics that are explicitly mapped to it
+	// reversed is true if the rename pattern applies backwards. A topic that is no copy then has an empty target.
+	reversed bool
 }
 
 func newMapping(cfg Config, source, target string) (*mapping, error) {
 	pattern := cmp.Or(cfg.Rename, "{topic}")
+	if cfg.Reversed {
+		source, target = target, source
+	}
 	m := &mapping{
 		table: map[string]string{}, origin: map[string]string{}, sources: map[string][]string{},
 		rename: strings.NewReplacer("{source}", source, "{target}", target).Replace(pattern),
@@ -84,7 +89,9 @@ func newMapping(cfg Config, source, target string) (*mapping, error) {
 		errs = append(errs, err)
 		m.add("mapping_file "+cfg.MappingFile, table)
 	}
-	m.add("mapping", cfg.Mapping)
+	if m.add("mapping", cfg.Mapping); cfg.Reversed {
+		m.reverse()
+	}
 	for _, s := range slices.Sorted(maps.Keys(m.table)) {
 		m.sources[m.table[s]] = append(m.sources[m.table[s]], s)
 	}
@@ -95,6 +102,22 @@ func (m *mapping) add(origin string, table map[string]string) {
 	for source, target := range table {
 		m.table[source], m.origin[source] = target, origin+"."+source
 	}
+}
+
+// reverse exchanges the source topics and the target topics.
+func (m *mapping) reverse() {
+	forward, origin := m.table, m.origin
+	m.table, m.origin = map[string]string{}, map[string]string{}
+	for source := range forward { // the pattern does not apply to a mapped topic, so this name is no copy of it
+		m.table[m.renamed(source)] = ""
+	}
+	for source, target := range forward {
+		if m.table[target] = source; m.origin[target] != "" { // the records of several topics cannot be separated again
+			m.table[target] = ""
+		}
+		m.origin[target] = origin[source]
+	}
+	m.reversed = true
 }
 
 // readMapping reads a mapping file in uReplicator's format: Java properties in ISO 8859-1, without ${…} expansion. If a
@@ -140,7 +163,12 @@ func (m *mapping) target(topic string) (string, error) {
 	return target, nil
 }
 
-func (m *mapping) renamed(topic string) string { return strings.ReplaceAll(m.rename, "{topic}", topic) }
+func (m *mapping) renamed(topic string) string {
+	if m.reversed {
+		return m.strip(topic)
+	}
+	return m.expand(topic)
+}
 
 // shared reports whether any other source topic name maps to the same target topic. It ignores whether that other topic
 // exists. All workers must get the same result, even if some have not discovered the other topic yet.
@@ -157,13 +185,26 @@ func (m *mapping) shared(topic, target string) bool {
 
 // reverseRename returns the source topic that the rename pattern maps to target, if there is one.
 func (m *mapping) reverseRename(target string) (string, bool) {
-	n := strings.Count(m.rename, "{topic}")
-	length := len(target) - (len(m.rename) - n*len("{topic}"))
-	if length <= 0 || length%n != 0 || !strings.HasPrefix(target, m.prefix) {
-		return "", false
+	if m.reversed {
+		return m.expand(target), true
 	}
-	topic := target[len(m.prefix):][:length/n]
-	return topic, m.renamed(topic) == target && invalidNameReason(topic) == ""
+	topic := m.strip(target)
+	return topic, topic != ""
+}
+
+func (m *mapping) expand(topic string) string { return strings.ReplaceAll(m.rename, "{topic}", topic) }
+
+// strip is the inverse of expand. It returns "" for a name that the rename pattern cannot produce.
+func (m *mapping) strip(name string) string {
+	n := strings.Count(m.rename, "{topic}")
+	length := len(name) - (len(m.rename) - n*len("{topic}"))
+	if length <= 0 || length%n != 0 || !strings.HasPrefix(name, m.prefix) {
+		return ""
+	}
+	if topic := name[len(m.prefix):][:length/n]; m.expand(topic) == name && invalidNameReason(topic) == "" {
+		return topic
+	}
+	return ""
 }
 
 // MappingFileTopics returns the source topics of the mapping file, sorted. It returns an empty list if the file cannot

@@ -332,24 +332,30 @@ func (c Checkpoint) NextForeign(from route.Offset) route.Offset {
 	return max(from, at)
 }
 
-// ForeignOffsets returns a lower bound for the number of target offsets, at or after from, that lie between mirrored
-// records and hold something else. Offsets before the first mirrored record are not counted.
-func (c Checkpoint) ForeignOffsets(from route.Offset) (n int64) {
+// ForeignRanges returns the ranges of target offsets, at or after from, that lie between mirrored records and are known to
+// hold something else. Only From, To and Inexact are set. The offsets before the first mirrored record are omitted.
+func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []Gap) {
 	_, encoded := c.CurrentMap().split()
 	at, start, begun := int64(0), int64(from), false
+	add := func(from, to int64, inexact bool) {
+		if from = max(from, start); from < to {
+			ranges = append(ranges, Gap{From: route.Offset(from), To: route.Offset(to), Inexact: inexact})
+		}
+	}
 	for r := range decodeSeries(encoded) {
 		gap, end := r.target-r.records, at+r.target*r.count
 		if !begun {
 			start, begun = max(start, at+gap), r.records > 0
 		}
-		switch before := max(0, start-at); {
-		case end <= start || r.target == 0:
-		case r.exact:
-			n += gap*(r.count-before/r.target) - min(gap, before%r.target)
-		default: // each source offset may have a mirrored record
-			n += max(0, (r.target-r.source)*r.count-before)
+		switch {
+		case r.exact && gap > 0 && r.count <= maxGaps:
+			for n := range r.count {
+				add(at+n*r.target, at+n*r.target+gap, false)
+			}
+		case r.exact && gap > 0, !r.exact && (r.target-r.source)*r.count > max(0, start-at): // each source offset may have a copy
+			add(at, end, true)
 		}
 		at = end
 	}
-	return n
+	return ranges
 }

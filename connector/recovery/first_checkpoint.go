@@ -43,7 +43,7 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 	if err != nil || len(parts) == 0 {
 		return err
 	}
-	if err := a.findLostCheckpoints(ctx, parts); err != nil {
+	if err := a.findLostCheckpoints(ctx, slices.DeleteFunc(slices.Clone(parts), func(p newPartition) bool { return a.fullCopies[p.Source] != nil })); err != nil {
 		return err
 	}
 	var firsts []offsets.BeginRequest
@@ -63,7 +63,7 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 		if first, err = a.withPadding(ctx, first); err != nil {
 			return err
 		}
-		firsts = append(firsts, offsets.BeginRequest{Next: first})
+		firsts = append(firsts, offsets.BeginRequest{Old: a.fullCopies[p.Source], Next: first})
 		if p.targetEnd > 0 && !a.pair.SharesTarget(p.Source) {
 			written = append(written, p.Source)
 		}
@@ -110,7 +110,7 @@ func (a *attempt) locateNewPartitions(ctx context.Context) (located []newPartiti
 		return nil, offsets.WrapError("load route", err)
 	}
 	var initial int32 // the number of partitions to which Config.StartAt applies
-	if a.cfg.StartAt != wire.AtStart {
+	if a.cfg.StartAt != wire.AtStart && len(a.fullCopies) == 0 {
 		if initial, err = offsets.FirstPartitions(ctx, a.deps.Store, r, a.pair.Mapping.Source); err != nil {
 			return nil, offsets.WrapError("load the result of the first topic discovery", err)
 		}

@@ -147,7 +147,9 @@ type attempt struct {
 	// missing maps each partition with a lost checkpoint to the evidence for the loss. They start only after a reset,
 	// or with StartAtTarget.
 	missing map[route.Partition]error
-	result  Result
+	// fullCopies holds the seeds with which a cutover asks for a copy from the log start offset. Such a partition is new.
+	fullCopies map[route.Partition]*offsets.Checkpoint
+	result     Result
 
 	topicProducerID  *int64                         // see firstProducerID
 	fillerProducerID *int64                         // see withPadding
@@ -273,8 +275,12 @@ func (a *attempt) load(ctx context.Context) (err error) {
 			return nil
 		})
 	}
+	a.fullCopies = map[route.Partition]*offsets.Checkpoint{}
 	for _, p := range a.parts {
-		if p.HasRun && a.isNew(p) {
+		if c := a.stored[p.Source]; c.IsSeed() && c.SourceOffset < 0 && !c.Sealed {
+			a.fullCopies[p.Source] = &c
+			delete(a.stored, p.Source)
+		} else if p.HasRun && a.isNew(p) {
 			a.markMissing(p.Source, fmt.Errorf("load checkpoint of %s: %w", p.Source, offsets.ErrMissing))
 		}
 	}

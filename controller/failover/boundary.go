@@ -31,7 +31,7 @@ type ending struct {
 	// because every record without a producer ID counts.
 	Copies int64 `json:"copies,omitempty"`
 	// Foreign holds the records of other producers between Checkpoint and End. The last range may also have copies.
-	Foreign []offsetRange `json:"foreign,omitempty"`
+	Foreign []offsetRange `json:"-"` // stored as known gaps
 	// Last identifies the record before End, so that it can be compared after compaction or retention has removed it. It
 	// is zero if there is no such record.
 	Last recordID `json:"last,omitzero"`
@@ -43,7 +43,7 @@ type offsetRange struct {
 	To   route.Offset `json:"to"`
 }
 
-// maxForeignRanges limits the size of a stored ending.
+// maxForeignRanges limits the known gaps that one partition adds.
 const maxForeignRanges = 16
 
 // recordID identifies a record by its content.
@@ -65,6 +65,54 @@ type cutPartition struct {
 	Checkpoint offsets.Checkpoint // the sealed checkpoint
 	Target     route.Partition
 	Ending     ending // the result of findEndings; only findBoundaries reads it
+}
+
+// firstUnmirrored estimates the source offset at which the stranded tail starts, without reading the source. The true offset
+// is later if transaction markers lie between the copies, and earlier if the source has lost records.
+func (p *cutPartition) firstUnmirrored() route.Offset {
+	switch c := &p.Checkpoint; {
+	case c.SourceOffset < 0:
+		return c.Padding.To
+	case p.Ending.End < c.TargetOffset: // the target has lost records
+		reversed := (&boundary{Checkpoint: *c}).reverseSeed(p.Target, 0, c.SourceOffset)
+		return max(0, reversed.Translate(p.Ending.End).Offset)
+	case c.Idempotent():
+		return c.SourceOffset + route.Offset(p.Ending.Copies)
+	default:
+		return c.SourceOffset
+	}
+}
+
+// foreignGaps returns the records that applications have written to the target between mirrored records, from an offset on.
+// A failback starts after them, so the source never gets them.
+func (p *cutPartition) foreignGaps(from route.Offset) (gaps []offsets.Gap) {
+	c := &p.Checkpoint
+	if c.TwoWay() || !c.Idempotent() { // another route copies those records, or they may be duplicates
+		return nil
+	}
+	gaps = c.ForeignRanges(from)
+	for i, r := range p.Ending.Foreign {
+		gaps = append(gaps, offsets.Gap{From: r.From, To: r.To, Inexact: i == maxForeignRanges-1})
+	}
+	for i := range gaps {
+		g := &gaps[i]
+		g.Kind, g.OnTarget, g.TopicID, g.Partition, g.To = offsets.GapForeign, true, c.TargetTopicID, p.Target.Partition, min(g.To, p.Ending.End)
+	}
+	return gaps
+}
+
+// deleteFillers deletes the records of an interrupted padding, which consumers of the promoted topic would read.
+func (c *Cluster) deleteFillers(ctx context.Context, p *cutPartition) error {
+	if padding := p.Checkpoint.Padding; !padding.Active() || p.Ending.End <= padding.From {
+		return nil
+	} else if len(p.Ending.Foreign) > 0 {
+		return errors.New("records of other producers lie between the fillers")
+	}
+	log, err := c.open(ctx, p.Target, false)
+	if err != nil {
+		return err
+	}
+	return c.Client.DeleteRecords(ctx, log.Leader(), p.Target, p.Ending.End)
 }
 
 // eachPartition calls find concurrently. Each source partition gets either a result or an error.
@@ -191,7 +239,7 @@ type boundary struct {
 var errSourceReplaced = errors.New("the source topic was deleted or recreated after the cutover")
 
 // findBoundaries compares the logs of both clusters. Both results are by source partition. A partition without copies
-// and without lost records costs one small fetch from the source, and none from the target.
+// and without lost records costs one small fetch from each cluster.
 //
 // Equal offsets prove nothing, because a source that has lost its newest records can grow again. The leader epoch shows
 // such a loss after an unclean election (KIP-320), but not after a restored disk, so the records are compared too. A log
@@ -224,7 +272,10 @@ func findBoundaries(ctx context.Context, source, target *Cluster, parts []cutPar
 		}
 		if err != nil || c.TargetTopicID.Differs(s.target.TopicID) {
 			s.Ending = ending{}
-			return s.at(s.source.Start, 0, offsets.MapBuilder{}, "the target topic was deleted or recreated", false), nil
+			return s.at(s.source.Start, 0, offsets.MapBuilder{}, "", false), nil
+		}
+		if err = s.recheckEnding(ctx); err != nil && !readDenied(err) {
+			return b, fmt.Errorf("target partition %s: %w", p.Target, err)
 		}
 		if source.Records != nil {
 			s.source.Records = source.Records(c.Partition.Topic)
@@ -274,34 +325,80 @@ type comparison struct {
 }
 
 const (
-	reasonLost      = "the source has lost mirrored records"
+	reasonLost      = "one of the logs has lost mirrored records"
 	reasonRemoved   = "compaction or retention has removed the records that would show where the copy ends"
-	reasonNoHistory = "the partition had no checkpoint"
+	reasonNoHistory = "the partition had no checkpoint, and both logs may have the same records"
 	// maxCompared limits the source records that one comparison holds in memory.
 	maxCompared = 1 << 20
 )
 
+// recheckEnding corrects the ending if the target has lost its newest records since the cutover. Applications may have
+// written other records to those offsets, so the log end offset does not show the loss.
+func (s *comparison) recheckEnding(ctx context.Context) error {
+	e, log := &s.Ending, s.target
+	lost := log.End < e.End
+	err := log.Each(ctx, e.End-1, min(e.Next, log.End), func(b batch.Batch) (bool, error) {
+		return true, batch.Each(b, func(r *batch.Record) error {
+			if r.Offset >= e.End {
+				e.Next = min(e.Next, r.Offset)
+			} else if r.Offset == e.Last.Offset && e.Last.Digest != 0 && targetRecord(b, r) != e.Last {
+				lost = true
+			}
+			return nil
+		})
+	})
+	if e.Next = min(e.Next, log.End); lost {
+		e.Checkpoint, e.End, e.Last = min(e.Checkpoint, log.End), min(e.End, log.End), recordID{}
+		e.Next = e.End
+	}
+	return err
+}
+
+// overlap reports whether the target's records after the ending may include a record of the source. Two copies of one log
+// that overlap have a common record near the start of one of them.
+func (s *comparison) overlap(ctx context.Context) (found bool, err error) {
+	originals, compared := map[uint64]int64{}, 0 // the timestamps, by digest
+	_, err = s.source.EachRecord(ctx, s.source.Start, s.source.End, func(r *batch.Record) bool {
+		originals[r.Digest()] = r.Timestamp
+		return len(originals) < maxCompared
+	})
+	if err != nil || len(originals) == 0 {
+		return false, err
+	}
+	err = s.target.Each(ctx, s.Ending.Next, s.target.End, func(b batch.Batch) (bool, error) {
+		err := batch.Each(b, func(r *batch.Record) error {
+			timestamp, equal := originals[r.Digest()]
+			found, compared = found || equal && (b.AppendTime() || timestamp == r.Timestamp), compared+1
+			return nil
+		})
+		return !found && compared < maxCompared, err
+	})
+	return found || max(len(originals), compared) >= maxCompared, err
+}
+
 // find returns the boundary. The source may have lost the records from the offset limit on.
-func (s *comparison) find(ctx context.Context, limit route.Offset) (boundary, error) {
+func (s *comparison) find(ctx context.Context, limit route.Offset) (b boundary, err error) {
 	c, e := &s.Checkpoint, &s.Ending
 	if c.SourceOffset < 0 { // nothing was mirrored, unless the checkpoint was lost
-		b := s.at(min(max(s.source.Start, c.Padding.To), s.source.End), e.Next, offsets.MapBuilder{}, "", false)
-		if b.Inexact = !c.Padding.Active() && s.target.End > e.Next && s.source.End > s.source.Start; b.Inexact {
-			b.Reason = reasonNoHistory
+		b = s.at(min(max(s.source.Start, c.Padding.To), s.source.End), e.Next, offsets.MapBuilder{}, "", false)
+		if !c.Padding.Active() && s.target.End > e.Next {
+			if b.Inexact, err = s.overlap(ctx); b.Inexact {
+				b.Reason = reasonNoHistory
+			}
 		}
-		return b, nil
+		return b, err
 	}
 	copies := pairing{source: c.SourceOffset, target: e.Checkpoint}
 	if limit == c.SourceOffset && e.Copies > 0 {
-		if err := s.compare(ctx, &copies, s.source.End, e.End, min(e.Copies+1, maxCompared)); err != nil {
+		if err = s.compare(ctx, &copies, s.source.End, e.End, min(e.Copies+1, maxCompared)); err != nil {
 			return boundary{}, err
 		}
 	}
 	// A checkpoint that has passed no record, such as that of route.start, has nothing that the source could have lost.
 	unused := c.Map == offsets.Map{} && c.Sequence == 0 && !c.Opened && limit == c.SourceOffset
 	if len(copies.runs) == 0 && !unused {
-		if b, rewound, err := s.rewind(ctx, limit); rewound || err != nil {
-			return b, err
+		if earlier, rewound, err := s.rewind(ctx, limit); rewound || err != nil {
+			return earlier, err
 		}
 	}
 	built := c.MapBuilder()
@@ -356,8 +453,7 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (b boundary
 	}
 	reason := reasonLost
 	switch {
-	case s.Ending.End < c.TargetOffset:
-		reason = "the target has lost mirrored records"
+	case s.Ending.End < c.TargetOffset: // the target is shorter, so the loss is certain
 	case doubtful:
 		reason = reasonRemoved
 	case unproven && len(m.runs) == 0: // a changed transform has the same effect as the loss of all records
@@ -533,4 +629,11 @@ func (b *boundary) undoSeed(targetEnd route.Offset) offsets.Checkpoint {
 		seed.Fingerprint += offsets.TargetMark + strconv.Itoa(int(n))
 	}
 	return seed.WithMap(&built)
+}
+
+// fullCopySeed returns the checkpoint with which a partition is copied from its log start offset, like a new partition.
+func fullCopySeed(p route.Partition) offsets.Checkpoint {
+	seed := offsets.NotStarted(p)
+	seed.Fingerprint = offsets.SeedFingerprint
+	return seed
 }

@@ -1,7 +1,6 @@
 package failover
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -10,95 +9,14 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/groupsync"
-	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// effect is the severity of a finding. The constants are in ascending order.
-type effect int8
-
-const (
-	warns   effect = iota // the plan reports a warning and continues
-	waits                 // the plan waits until the finding is gone
-	refuses               // the plan does not start; a running plan waits
-	fails                 // the plan does not start; a running plan ends
-)
-
-// rule is a kind of finding. Its texts are those of the catalogue, unless the cutover knows more specific ones.
-type rule struct {
-	code            status.Code
-	effect          effect
-	forceable       bool
-	summary, remedy string
-}
-
-// findings collects the subjects of each rule, in the order in which the rules first occur.
-type findings []finding
-
-type finding struct {
-	rule
-	condition status.Condition
-	examples  []string
-}
-
-// maxExamples is the number of subjects that a message names.
-const maxExamples = 10
-
-// add records a finding of the whole route. detail may be empty.
-func (f *findings) add(r rule, detail string) { f.addSubject(r, status.ScopeRoute, "", detail) }
-
-func (f *findings) addTopic(r rule, topic, detail string) {
-	f.addSubject(r, status.ScopeTopic, topic, detail)
-}
-
-func (f *findings) addPartition(r rule, p route.Partition, detail string) {
-	f.addSubject(r, status.ScopePartition, p.String(), detail)
-}
-
-func (f *findings) addSubject(r rule, scope status.Scope, subject, detail string) {
-	i := slices.IndexFunc(*f, func(known finding) bool { return known.rule == r })
-	if i < 0 {
-		i, *f = len(*f), append(*f, finding{rule: r, condition: r.code.OfRoute("")})
-	}
-	one, example := &(*f)[i], cmp.Or(subject, detail)
-	if c := &one.condition; subject != "" {
-		if c.Scope, c.Count = scope, c.Count+1; c.Count <= status.MaxSubjects {
-			c.Subjects = append(c.Subjects, subject)
-		}
-		if detail != "" {
-			example += " (" + detail + ")"
-		}
-	}
-	if example != "" && len(one.examples) < maxExamples {
-		one.examples = append(one.examples, example)
-	}
-}
-
-// list returns the findings whose effect is in the range from lowest to highest, inclusive. With force, a forceable
-// finding has the effect warns, and no remedy.
-func (f *findings) list(lowest, highest effect, force bool) []Finding {
-	all := []Finding{}
-	for _, one := range *f {
-		c, e, entry := one.condition, one.effect, one.code.Entry()
-		c.Summary, c.Remedy = cmp.Or(one.summary, entry.Summary), cmp.Or(one.remedy, entry.Remedy)
-		if force && one.forceable {
-			e, c.Remedy = warns, ""
-		}
-		if c.Message = strings.Join(one.examples, ", "); c.Count > maxExamples {
-			c.Message += fmt.Sprintf(" and %d more", c.Count-maxExamples)
-		}
-		if e >= lowest && e <= highest {
-			all = append(all, Finding{c, one.forceable})
-		}
-	}
-	return all
-}
-
 // checkTarget checks that the target is reachable, and that it is the cluster to which the route has written.
 func (f *findings) checkTarget(o *observation) bool {
-	unreachable := rule{code: status.TargetUnreachable, effect: refuses}
+	unreachable := rule{code: status.TargetUnreachable, effect: refuses, summary: "{target} is unreachable"}
 	switch {
 	case o.target.err != nil:
 		f.add(unreachable, o.target.err.Error())
@@ -118,29 +36,39 @@ func targetMismatch(stored offsets.Route, id string) string {
 	return "the target's address leads to cluster " + id + ", but the route has written to cluster " + stored.TargetCluster
 }
 
-// checkSource is like checkTarget, for the source.
-func (f *findings) checkSource(o *observation, remedy string) bool {
-	switch {
-	case o.source.err != nil:
-		f.add(rule{code: status.SourceUnreachable, effect: refuses, remedy: remedy}, o.source.err.Error())
-	case o.route.SourceCluster != "" && o.route.SourceCluster != o.source.clusterID:
-		f.add(rule{
-			code: status.TopicRecreated, effect: fails, summary: "the source cluster was replaced, so the recorded offsets are invalid",
-			remedy: "Correct the address of the source, or copy the topics in full with a new route " +
-				"(`causeway routes add NAME --source CLUSTER --target CLUSTER --topics TOPIC`).",
-		}, "its cluster ID is "+o.source.clusterID+", and the checkpoints have "+o.route.SourceCluster)
-	default:
-		return true
+// checkClusters checks that both clusters are reachable. remedy is that of an unreachable source.
+func (f *findings) checkClusters(o *observation, remedy string) bool {
+	if o.source.err != nil {
+		f.add(rule{code: status.SourceUnreachable, effect: refuses, summary: "{source} is unreachable", remedy: remedy}, o.source.err.Error())
 	}
-	return false
+	return f.checkTarget(o) && o.source.err == nil
+}
+
+// delayOffline delays the topics that have a partition without a leader, and removes them from the observation. Their other
+// findings would only be consequences, and would keep all topics waiting.
+func (f *findings) delayOffline(o *observation, plan *Plan) {
+	onSource := rule{code: status.SourcePartitionOffline, effect: delays, summary: "partitions have no leader on {source}"}
+	onTarget := rule{code: status.TargetPartitionOffline, effect: delays, summary: "partitions have no leader on {target}"}
+	if onTarget.acceptable = plan.Kind == Failover; !plan.Kind.promotes() {
+		onSource.remedy, onTarget.remedy = "Repair {source}.", "Repair {target}."
+	}
+	for _, p := range o.parts {
+		if err := o.source.offline(p); err != nil && plan.Kind != Failover {
+			f.addPartition(onSource, p, err.Error())
+		} else if err := o.target.offline(o.targetOf(p)); err != nil {
+			f.addPartition(onTarget, p, err.Error())
+		}
+	}
+	o.omit(f.delayed(plan))
 }
 
 // checkPromote checks that the target has every record of the source.
-func checkPromote(o *observation) *findings {
+func checkPromote(o *observation, plan *Plan) *findings {
 	f := &findings{}
-	if source, target := f.checkSource(o, ""), f.checkTarget(o); !source || !target {
+	if !f.checkClusters(o, "") {
 		return f
 	}
+	f.delayOffline(o, plan)
 	for _, name := range slices.Sorted(maps.Keys(o.topics)) {
 		if n, mirrored := len(o.source.topics[name].Partitions), o.topics[name].Partitions; n > int(mirrored) {
 			f.addTopic(rule{code: status.PartitionNotStarted, effect: waits}, name, fmt.Sprintf("%d of %d partitions are mirrored", mirrored, n))
@@ -151,11 +79,27 @@ func checkPromote(o *observation) *findings {
 			f.addPartition(r, p, detail)
 		}
 	}
+	f.checkGaps(o, fails)
 	return f
 }
 
+// checkGaps lists the gaps that are not accepted. The stranded records of the source have the given effect.
+func (f *findings) checkGaps(o *observation, stranded effect) {
+	for _, name := range slices.Sorted(maps.Keys(o.topics)) {
+		for _, g := range o.gaps[name] {
+			r, p := rule{code: codeOf(&g)}, route.Partition{Topic: name, Partition: g.Partition}
+			if r.code == status.StrandedRecords {
+				r.effect, r.acceptable, r.summary = stranded, stranded > warns, "{source} has records that {target} lacks"
+			}
+			if g.Accepted.IsZero() {
+				f.addPartition(r, p, describeGap(&g, "{source}", "{target}"))
+			}
+		}
+	}
+}
+
 func promoteObstacle(o *observation, p route.Partition) (rule, string) {
-	s, log, target := o.reported(p), o.source.of(p), o.target.of(o.targetOf(p))
+	s, log := o.reported(p), o.source.of(p)
 	paused, risk := s.State == status.StatePaused, riskOf(s)
 	c, started := o.started(p)
 	switch changed, detail := logChange(o, p); {
@@ -163,10 +107,6 @@ func promoteObstacle(o *observation, p route.Partition) (rule, string) {
 		return rule{code: status.PartitionHalted, effect: fails, summary: "partitions are halted"}, s.Reason
 	case changed.code != "":
 		return changed, detail
-	case log.Err != nil:
-		return rule{code: status.SourcePartitionOffline, effect: waits}, log.Err.Error()
-	case target.Err != nil && started:
-		return rule{code: status.TargetPartitionOffline, effect: waits}, target.Err.Error()
 	case paused && (!started || c.SourceOffset < log.End):
 		return rule{code: status.PartitionPaused, effect: refuses, summary: "paused partitions have records that are not mirrored"}, ""
 	case !started || !sending(s) && !paused:
@@ -174,7 +114,7 @@ func promoteObstacle(o *observation, p route.Partition) (rule, string) {
 	case c.SourceOffset < log.End:
 		return rule{code: status.Lagging, effect: waits}, fmt.Sprintf("%d records", log.End-c.SourceOffset)
 	case risk != "":
-		return rule{code: status.RecordsMissing, effect: waits, forceable: true}, risk
+		return rule{code: status.RecordsMissing, effect: waits, acceptable: true}, risk
 	}
 	return rule{}, ""
 }
@@ -190,13 +130,13 @@ func logChange(o *observation, p route.Partition) (rule, string) {
 	switch {
 	case !started:
 	case o.source.missing(p) || c.SourceTopicID.Differs(o.source.topics[p.Topic].ID):
-		return recreated, "on the source"
+		return recreated, "on {source}"
 	case o.target.missing(to) || c.TargetTopicID.Differs(o.target.topics[to.Topic].ID):
-		return recreated, "on the target"
+		return recreated, "on {target}"
 	case source.Err == nil && source.End < c.SourceOffset:
-		return truncated, fmt.Sprintf("the source ends at offset %d, and the checkpoint is at %d", source.End, c.SourceOffset)
+		return truncated, fmt.Sprintf("{source} ends at offset %d, and the checkpoint is at %d", source.End, c.SourceOffset)
 	case target.Err == nil && target.End < c.TargetOffset:
-		return truncated, fmt.Sprintf("the target ends at offset %d, and the checkpoint is at %d", target.End, c.TargetOffset)
+		return truncated, fmt.Sprintf("{target} ends at offset %d, and the checkpoint is at %d", target.End, c.TargetOffset)
 	}
 	return rule{}, ""
 }
@@ -223,13 +163,12 @@ func (f *findings) warnAboutMissingRecords(o *observation) {
 }
 
 // checkFailover checks that the source is unreachable and that the target is reachable.
-func checkFailover(o *observation) *findings {
+func checkFailover(o *observation, plan *Plan) *findings {
 	f := &findings{}
-	if reachable := (rule{code: status.SourceReachable, effect: refuses, forceable: true}); o.source.err == nil {
+	if reachable := (rule{code: status.SourceReachable, effect: refuses, acceptable: true}); o.source.err == nil {
 		f.add(reachable, "")
 	} else if worker := o.status.SourceReachedBy; worker != "" && !errors.Is(o.source.err, errNotRead) {
-		reachable.remedy = "Repair the leader's connection to the source, or stop the leader so that another process leads. " +
-			"To leave the source anyway, run `causeway failover --force`."
+		reachable.remedy = "Repair the leader's connection to the source, or stop the leader so that another process leads."
 		f.add(reachable, "worker "+worker+" reaches it, but the leader does not")
 	}
 	f.checkTarget(o)
@@ -241,32 +180,10 @@ func checkFailover(o *observation) *findings {
 			}, name, "")
 		}
 	}
-	for _, p := range o.parts { // the step "record" would wait for these partitions, and cannot be canceled
-		_, started := o.started(p)
-		if to := o.targetOf(p); started && o.target.err == nil && !o.target.missing(to) && o.target.of(to).Err != nil {
-			f.addPartition(rule{code: status.TargetPartitionOffline, effect: waits, forceable: true}, p, o.target.of(to).Err.Error())
-		}
-	}
+	f.delayOffline(o, plan)
 	f.warnAboutMissingRecords(o)
+	f.checkGaps(o, warns)
 	return f
-}
-
-// checkEarlyWrites warns about the records that applications have written to the target between mirrored records. The
-// reverse route starts after them, so the source never gets them.
-func (f *findings) checkEarlyWrites(o *observation) {
-	for _, p := range o.parts {
-		c, started := o.started(p)
-		if !started || c.TwoWay() { // the opposite route copies the records of a two-way route
-			continue
-		}
-		from := o.target.of(o.targetOf(p)).Start
-		if r := o.returned[p.Topic]; r != nil { // the earlier gaps are transaction markers and stranded tails
-			from = max(from, r.Starts[p.Partition])
-		}
-		if n := c.ForeignOffsets(from); n > 0 {
-			f.addPartition(rule{code: status.TargetWritten, effect: warns}, p, fmt.Sprintf("at least %d offsets", n))
-		}
-	}
 }
 
 // activity tracks the growth of the source logs.
@@ -278,10 +195,11 @@ type activity struct {
 
 // check adds the partitions that have an open transaction or have grown within the quiet period. It returns false until
 // the logs have been observed for that long.
-func (a *activity) check(f *findings, o *observation, now time.Time, quiet time.Duration, forceable bool) bool {
+func (a *activity) check(f *findings, o *observation, now time.Time, quiet time.Duration, acceptable bool) bool {
 	if a.ends == nil {
 		a.since, a.ends, a.grew = now, map[route.Partition]route.Offset{}, map[route.Partition]time.Time{}
 	}
+	written := rule{code: status.SourceStillWritten, effect: waits, acceptable: acceptable, summary: "producers still write to {source}"}
 	for _, p := range o.parts {
 		log := o.source.of(p)
 		if log.Err != nil {
@@ -294,10 +212,10 @@ func (a *activity) check(f *findings, o *observation, now time.Time, quiet time.
 		}
 		a.ends[p] = log.End
 		if now.Sub(a.grew[p]) < quiet {
-			f.addPartition(rule{code: status.SourceStillWritten, effect: waits, forceable: forceable}, p, "")
+			f.addPartition(written, p, "")
 		}
 		if log.LastStable < log.End {
-			f.addPartition(rule{code: status.OpenTransaction, effect: waits, forceable: forceable}, p, fmt.Sprintf("from offset %d", log.LastStable))
+			f.addPartition(rule{code: status.OpenTransaction, effect: waits, acceptable: acceptable}, p, fmt.Sprintf("from offset %d", log.LastStable))
 		}
 	}
 	return now.Sub(a.since) >= quiet
@@ -314,36 +232,44 @@ func openTransactions(o *observation) map[route.Partition]route.Offset {
 	return open
 }
 
-// checkGroups checks that the groups can continue on the target. After a promotion their offsets are no longer synced,
-// so a promote waits for a group that could still make progress on the source.
+// checkGroups checks that the groups skip no record on the target. After a promotion their offsets are no longer synced,
+// so a promote also waits for a group that could still make progress on the source. synced is nil if group sync is off.
 func (f *findings) checkGroups(synced *groupsync.Status, o *observation, kind Kind) {
 	if synced == nil {
 		f.add(rule{code: status.GroupSyncOff, effect: warns}, "")
 		return
 	}
 	failed := rule{
-		code: status.GroupNotSynced, effect: waits, forceable: true, summary: "consumer groups cannot be synced",
-		remedy: "`causeway groups describe GROUP` shows the cause. Resolve it, or add `--force`.",
+		code: status.GroupNotSynced, effect: waits, acceptable: true, summary: "consumer groups cannot be synced",
+		remedy: "`causeway groups describe GROUP` shows the cause.",
 	}
-	inexact := rule{code: status.GroupNotSynced, effect: warns, summary: "consumer groups do not resume exactly"}
 	if synced.Error != "" && kind == Promote {
 		f.add(failed, synced.Error)
 	}
 	for _, pattern := range synced.Unmatched {
 		f.add(rule{code: status.GroupPatternUnmatched, effect: warns}, pattern)
 	}
-	for i := range synced.Groups {
-		g := &synced.Groups[i]
-		worst, relevant := worstResult(g, o.topics, kind == Promote)
-		retriable := worst.Problem == groupsync.TargetUnavailable || worst.Problem == groupsync.CheckpointsUnavailable
+	groups := groupsIn(synced, o.selects, kind == Promote)
+	for i := range groups {
+		g := &groups[i]
+		detail := strings.TrimPrefix(g.Describe()+"; "+g.Reason, "; ")
+		retriable := g.Problem == groupsync.TargetUnavailable || g.Problem == groupsync.CheckpointsUnavailable
+		// A promote waits until the partitions have started and have caught up, which may resolve the other causes.
+		resolvable := kind == Promote && (g.Problem == "" || g.Problem == groupsync.NotMirroring || g.Stale)
+		skips := rule{code: status.GroupSkipsRecords, effect: fails, acceptable: true}
+		if retriable || resolvable {
+			skips.effect = waits
+		}
 		switch {
-		case !relevant:
-		case worst.State == groupsync.Failed && (kind == Promote || retriable):
-			f.addSubject(failed, status.ScopeGroup, g.Group, worst.Reason)
-		case kind == Promote && g.ActiveOnSource && hasUnread(g, o):
-			f.addSubject(rule{code: status.GroupActive, effect: waits, forceable: true}, status.ScopeGroup, g.Group, "")
-		case worst.State != groupsync.Exact:
-			f.addSubject(inexact, status.ScopeGroup, g.Group, worst.Reason)
+		case g.Skips != 0:
+			f.addSubject(skips, status.ScopeGroup, g.Group, detail)
+		case g.State == groupsync.Failed && (kind == Promote || retriable):
+			f.addSubject(failed, status.ScopeGroup, g.Group, detail)
+		case g.State != groupsync.Exact:
+			f.addSubject(rule{code: status.GroupRepeatsRecords, effect: warns}, status.ScopeGroup, g.Group, detail)
+		}
+		if kind == Promote && g.ActiveOnSource && hasUnread(g, o) {
+			f.addSubject(rule{code: status.GroupActive, effect: waits, acceptable: true}, status.ScopeGroup, g.Group, "")
 		}
 	}
 }
@@ -356,66 +282,24 @@ func hasUnread(g *groupsync.Group, o *observation) bool {
 	})
 }
 
-// checkFailback checks that both logs still contain the cutover offsets.
-func checkFailback(o *observation, promoted map[string]*promotion) *findings {
-	f := &findings{}
-	if source, target := f.checkSource(o, "A failback writes to the old source, so wait until it is back."), f.checkTarget(o); !source || !target {
-		return f
-	}
-	f.checkEarlyWrites(o)
-	f.checkLateCopies(o)
-	recreated := rule{code: status.TopicRecreated, effect: fails}
-	for _, name := range slices.Sorted(maps.Keys(promoted)) {
-		switch one := promoted[name]; {
-		case o.source.missing(route.Partition{Topic: name}) || one.SourceID.Differs(o.source.topics[name].ID):
-			f.addTopic(recreated, name, "on the old source")
-		case o.target.missing(route.Partition{Topic: one.Target}) || one.TargetID.Differs(o.target.topics[one.Target].ID):
-			f.addTopic(recreated, name, "on the old target")
-		default:
-			if n := len(o.source.topics[name].Partitions); n > len(one.Partitions) {
-				f.addTopic(rule{
-					code: status.StrandedRecords, effect: warns, summary: "topics have partitions on the old source that were never mirrored",
-					remedy: "The report and the export omit them. Read them with a consumer.",
-				}, name, fmt.Sprintf("from partition %d on", len(one.Partitions)))
-			}
-			for n, c := range one.Partitions {
-				p := route.Partition{Topic: name, Partition: int32(n)}
-				if r, detail := failbackObstacle(c, p.Partition, o.source.of(p), o.target.of(route.Partition{Topic: one.Target, Partition: p.Partition})); r.code != "" {
-					f.addPartition(r, p, detail)
-				}
-			}
-		}
-	}
-	return f
+func notCompared() rule {
+	return rule{code: status.StrandedUnknown, effect: delays, summary: "the logs of {source} and {target} cannot be compared", remedy: "Resolve the error."}
 }
 
-func failbackObstacle(c cutover, n int32, source, target wire.LogOffsets) (rule, string) {
-	switch {
-	case c.TargetPartition != n:
-		return rule{code: status.FailbackImpossible, effect: fails, summary: "partitions were mirrored to a partition with another number"}, ""
-	case source.Err != nil:
-		return rule{
-			code: status.SourcePartitionOffline, effect: waits, summary: "partitions of the old source have no leader",
-			remedy: "A failback writes to the old source, so repair it first.",
-		}, source.Err.Error()
-	case target.Err != nil:
-		return rule{code: status.TargetPartitionOffline, effect: waits, summary: "partitions of the old target have no leader"}, target.Err.Error()
-	case target.End < c.Target:
-		return rule{code: status.LogTruncated, effect: fails, summary: "the old target has lost records from before the cutover"},
-			fmt.Sprintf("it ends at offset %d, and the cutover is at %d", target.End, c.Target)
-	case source.End < c.mirrored():
-		return rule{
-			code: status.LogTruncated, effect: fails, forceable: true,
-			summary: "the old source has lost records that had been mirrored, or its topic was recreated",
-			remedy:  "Add `--force` to copy the records after its log end offset back.",
-		}, fmt.Sprintf("it ends at offset %d, and the cutover is at %d", source.End, c.mirrored())
-	case target.Start > c.Target:
-		return rule{
-			code: status.LogTruncated, effect: fails, forceable: true,
-			summary: "the old target has deleted records that were written after the cutover", remedy: "Add `--force` to continue without them.",
-		}, fmt.Sprintf("offsets %d to %d", c.Target, target.Start-1)
-	case source.End > c.mirrored():
-		return rule{code: status.StrandedRecords, effect: warns}, fmt.Sprintf("offsets %d to %d", c.mirrored(), source.End-1)
+// checkBoundaries checks that the cutover offsets of the observed partitions are proven.
+func (f *findings) checkBoundaries(m *measurement, plan *Plan) {
+	for _, p := range m.parts {
+		switch b, err := m.boundaries[p], m.failed[p]; {
+		case err != nil:
+			f.addPartition(notCompared(), p, err.Error())
+		case b.Inexact:
+			f.addPartition(rule{code: status.CutoverInexact, effect: fails, acceptable: true}, p, b.Reason)
+		case b.Reason != "":
+			f.addPartition(rule{
+				code: status.LogTruncated, effect: warns, summary: "a cluster has lost mirrored records, so the cutover offsets are earlier than recorded",
+				remedy: "None. The records after these offsets are copied, or are listed by `causeway gaps list`.",
+			}, p, fmt.Sprintf("offset %d on {source}, and %d on {target}", b.Checkpoint.SourceOffset, b.Checkpoint.TargetOffset))
+		}
 	}
-	return rule{}, ""
+	m.omit(f.delayed(plan))
 }

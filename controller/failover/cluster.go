@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -15,15 +16,15 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // Cluster reads the logs of a Kafka cluster.
 type Cluster struct {
+	Name   string
 	Client *wire.Client
-	// The following fields describe how the route reads this cluster. They are set only for the source.
+	// ReadCommitted is true if the route omits aborted transactions.
 	ReadCommitted bool
-	// Records returns the filter and transform of a topic, or nil. The field may be nil.
+	// Records returns the filter and transform of a topic, or nil. It is set only for the source, and may be nil.
 	Records func(topic string) func(*batch.Record) (batch.Verdict, error)
 }
 
@@ -49,11 +50,39 @@ func (l *logs) missing(p route.Partition) bool {
 	return !listed && l.err == nil && (err == nil || logscan.IsMissing(err))
 }
 
+// recreated reports whether the cluster has responded that a topic with an ID no longer exists.
+func (l *logs) recreated(topic string, id route.TopicID) bool {
+	return l.missing(route.Partition{Topic: topic}) || id.Differs(l.topics[topic].ID)
+}
+
+// offline returns the error of a partition that exists on a reachable cluster, but cannot be read.
+func (l *logs) offline(p route.Partition) error {
+	if l.err != nil || l.missing(p) {
+		return nil
+	}
+	return l.of(p).Err
+}
+
+// partitions lists the partitions of a topic, in the order of their numbers.
+func (l *logs) partitions(topic string) []route.Partition {
+	all := make([]route.Partition, len(l.topics[topic].Partitions))
+	for n := range all {
+		all[n] = route.Partition{Topic: topic, Partition: int32(n)}
+	}
+	return all
+}
+
+// empty reports whether a topic is missing, or has never had a record.
+func (l *logs) empty(topic string) bool {
+	return l.missing(route.Partition{Topic: topic}) || len(l.partitions(topic)) > 0 &&
+		!slices.ContainsFunc(l.partitions(topic), func(p route.Partition) bool { return l.of(p).Err != nil || l.of(p).End > 0 })
+}
+
 // describe lists the offsets of topics. Failures are part of the result.
 func (c *Cluster) describe(ctx context.Context, topics []string, timeout time.Duration) *logs {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	m, err := c.Client.Metadata(ctx, topics...)
+	m, err := c.Client.Metadata(ctx, topics...) // without names, it returns all topics
 	if err != nil {
 		return &logs{err: err}
 	}
@@ -64,90 +93,54 @@ func (c *Cluster) open(ctx context.Context, p route.Partition, committed bool) (
 	return logscan.Open(ctx, c.Client, p, committed)
 }
 
-// endOfCopies returns the target offset after the records that directly follow a checkpoint and have its producer ID.
-// unconfirmed is the number of these records that the checkpoint's source offset has not passed. It follows from the
-// sequence numbers, because the checkpoint's target offset can be stale after a takeover.
-func (c *Cluster) endOfCopies(ctx context.Context, p route.Partition, at *offsets.Checkpoint) (end route.Offset, unconfirmed int64, err error) {
-	log, err := c.open(ctx, p, false)
-	if err != nil {
-		return 0, 0, err
-	}
-	if at.TargetOffset < 0 {
-		tail, err := log.Tail(ctx, func(id int64) bool { return id == at.ProducerID }, logscan.Unlimited)
-		if !tail.Found {
-			return log.Start, 0, err
-		}
-		return tail.Offset + 1, 0, err
-	}
-	end = at.TargetOffset
-	err = log.Each(ctx, max(end, log.Start), log.End, func(b batch.Batch) (bool, error) {
-		if b.ProducerID() != at.ProducerID {
-			return false, nil
-		}
-		end = b.NextOffset()
-		if unconfirmed = int64(end - at.TargetOffset); b.ProducerEpoch() == at.ProducerEpoch {
-			unconfirmed = max(0, offsets.Ahead(at.Sequence, offsets.Plus(b.BaseSequence(), b.LastOffsetDelta()+1)))
-		}
-		return true, nil
-	})
-	return end, unconfirmed, err
-}
-
-// skip returns the source offset after the first n mirrored records from an offset on. If the log has fewer records,
-// the result is after the end of the log.
-func (c *Cluster) skip(ctx context.Context, p route.Partition, from route.Offset, n int64) (route.Offset, error) {
-	log, err := c.open(ctx, p, c.ReadCommitted)
-	if err != nil || from < log.Start { // deleted records cannot be counted
-		return from + route.Offset(n), err
-	}
-	source := logscan.Source{Log: log}
-	if c.Records != nil {
-		source.Records = c.Records(p.Topic)
-	}
-	for n > 0 && from < log.End {
-		first, _, err := source.First(ctx, from, log.End)
-		if err != nil || first < 0 {
-			return log.End + route.Offset(n), err
-		}
-		from = min(first+route.Offset(n), log.End)
-		counted, err := source.Count(ctx, first, from)
-		if err != nil {
-			return 0, err
-		}
-		n -= counted
-	}
-	return from + route.Offset(n), nil
-}
-
-// tail returns the range from the first to the last record that a consumer can read between two offsets. The range is
-// empty if there are only transaction markers and aborted records.
-func (c *Cluster) tail(ctx context.Context, p route.Partition, from, to route.Offset) (tailRange, error) {
-	log, err := c.open(ctx, p, c.ReadCommitted)
+// endOfRecords returns the offset after the last record that a consumer can read, or could have read, between two offsets. It
+// returns from if the range has only transaction markers and aborted records.
+func (c *Cluster) endOfRecords(ctx context.Context, logs *logscan.Set, p route.Partition, from, to route.Offset) (route.Offset, error) {
+	log, err := logs.Log(p, c.ReadCommitted)
 	if err != nil || log.End < to { // an open transaction may still commit
-		return tailRange{From: from, To: to}, err
+		return to, err
 	}
-	source := logscan.Source{Log: log}
-	first, _, err := source.First(ctx, max(from, log.Start), to)
+	source, start := logscan.Source{Log: log}, min(max(from, log.Start), to)
+	first, _, err := source.First(ctx, start, to)
 	if err != nil || first < 0 {
-		return tailRange{}, err
+		return start, err
 	}
 	last, err := source.Back(ctx, to, 1)
-	return tailRange{From: first, To: last.First + 1}, err
+	return max(first, last.First) + 1, err
 }
 
-// The size of a page of the stranded tail, after which no further batch is added.
+// activeProducers returns the producer state of the partitions for which it is available. Brokers before Kafka 2.8 do
+// not report it, and a broker deletes it after producer.id.expiration.ms.
+func (c *Cluster) activeProducers(ctx context.Context, l *logs, wanted map[route.Partition]bool) map[route.Partition]wire.Producers {
+	byLeader, all := map[int32][]route.Partition{}, map[route.Partition]wire.Producers{}
+	for name := range l.topics {
+		for _, one := range l.topics[name].Partitions {
+			if p := (route.Partition{Topic: name, Partition: one.Partition}); wanted[p] {
+				byLeader[one.Leader] = append(byLeader[one.Leader], p)
+			}
+		}
+	}
+	for leader, parts := range byLeader {
+		found, _ := c.Client.DescribeProducers(ctx, leader, parts)
+		maps.Copy(all, found)
+	}
+	return all
+}
+
+// The size of a page of a gap, after which no further batch is added.
 const (
 	pageBytes   = 4 << 20
 	pageRecords = 10_000
 )
 
 // read returns the first page of the committed records between two offsets. The page also counts the offsets whose
-// records the source no longer has, so that an incomplete export can fail.
-func (c *Cluster) read(ctx context.Context, p route.Partition, id route.TopicID, from, to route.Offset) (StrandedPage, error) {
-	page := StrandedPage{Records: []StrandedRecord{}, Next: route.NoOffset}
+// records the cluster no longer has, so that an incomplete export can fail.
+func (c *Cluster) read(ctx context.Context, p route.Partition, id route.TopicID, from, to route.Offset) (GapPage, error) {
+	page := GapPage{Records: []GapRecord{}, Next: route.NoOffset}
 	log, err := c.open(ctx, p, c.ReadCommitted)
 	if logscan.IsMissing(err) || err == nil && id.Differs(log.TopicID) {
-		return page, refusal(rule{code: status.TopicRecreated}, p.Topic+" (on the source, after the cutover)")
+		page.Deleted = int64(to - from)
+		return page, nil
 	} else if err != nil {
 		return page, err
 	}
@@ -157,7 +150,7 @@ func (c *Cluster) read(ctx context.Context, p route.Partition, id route.TopicID,
 			return page, err
 		} else if all.End > log.End {
 			return page, refusal(rule{code: status.OpenTransaction},
-				fmt.Sprintf("%s is readable only up to offset %d, and its stranded tail ends at offset %d", p, log.End, to))
+				fmt.Sprintf("%s is readable only up to offset %d, and the gap ends at offset %d", p, log.End, to))
 		}
 	}
 	// Every offset that is neither read nor skipped was removed, by retention, by compaction or with the end of the log.
@@ -170,7 +163,7 @@ func (c *Cluster) read(ctx context.Context, p route.Partition, id route.TopicID,
 		}
 		return true, batch.Each(b, func(r *batch.Record) error {
 			if r.Offset >= max(from, log.Start) && r.Offset < to {
-				size += page.add(p, b, r)
+				size += page.add(c.Name, p, b, r)
 			}
 			return nil
 		})
@@ -180,9 +173,9 @@ func (c *Cluster) read(ctx context.Context, p route.Partition, id route.TopicID,
 }
 
 // add appends a copy of a record, and returns its size in bytes.
-func (page *StrandedPage) add(p route.Partition, b batch.Batch, r *batch.Record) int {
-	one := StrandedRecord{
-		Topic: p.Topic, Partition: p.Partition, Offset: r.Offset, Timestamp: r.Timestamp,
+func (page *GapPage) add(cluster string, p route.Partition, b batch.Batch, r *batch.Record) int {
+	one := GapRecord{
+		Cluster: cluster, Topic: p.Topic, Partition: p.Partition, Offset: r.Offset, Timestamp: r.Timestamp,
 		Key: slices.Clone(r.Key), Value: slices.Clone(r.Value), Headers: []Header{},
 	}
 	if b.AppendTime() {

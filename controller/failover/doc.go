@@ -1,20 +1,25 @@
-// Package failover moves applications between the two clusters of a route: promote, failover and failback.
+// Package failover moves applications between the two clusters of a route: promote, failover, failback, undo and retire.
 //
-// Each cutover is a stored plan of idempotent steps, which the leading controller runs. The next leader repeats the
-// current step and continues. The first steps of a plan do not change what is mirrored, so the plan can time out or be
-// canceled there. The later steps are retried until they are done.
+// A Manager belongs to one direction of a route (docs/adr/039-one-route-with-a-history.md). In this package, "source" and
+// "target" always mean the clusters of that direction, also in a failback, which starts the opposite direction.
+//
+// Each cutover is a stored plan of idempotent steps, which the leading controller runs. Each topic has its own position in
+// the plan, and the next leader repeats the step at that position. A step that changes nothing can time out or be canceled.
+// The other steps are retried until they are done.
 //
 // The package guarantees the following (docs/adr/030-cutover.md):
 //
-//   - A promoted topic has a row in the checkpoint store. The controller does not mirror a topic with such a row. Only
-//     a failback in the opposite direction deletes the row.
-//   - The cutover offsets of a partition are a pair: every mirrored record is before both offsets.
-//   - The reverse route starts at the cutover offsets, with the reversed offset map. No mirrored record is copied back.
-//   - A consumer group that moves back is never placed after a stranded record that it has not read.
+//   - A promoted topic has a row in the checkpoint store, and the controller does not mirror a topic with such a row. Only an
+//     undo, or a failback of the opposite direction, deletes the row.
+//   - The workers are fenced before the cutover offsets are recorded (fence.go).
+//   - The cutover offsets of a partition are a pair, up to which both logs have the same records (boundary.go). The opposite
+//     direction starts there, with the reversed offset map. No mirrored record is copied back.
+//   - Every other record that only one cluster has is in a known gap (watch.go, gaps.go).
 //   - A number of missing records is exact, or it is -1. It is exact only if the source was read.
 //
-// The package sets no verdict. Manager.Facts reports the promoted partitions to package status, and the readiness view
-// shows that package's result. A cutover also reads both logs itself, because the status can be a few seconds old.
+// The package sets no verdict. Manager.Facts reports the promoted partitions and the gaps to package status, and the
+// readiness view shows that package's result. A cutover also reads both logs itself, because the status can be a few
+// seconds old.
 //
-// The functions in checks.go and report.go do no I/O.
+// The functions in findings.go, checks.go and report.go do no I/O.
 package failover

@@ -6,49 +6,67 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// Facts returns what the cutovers contribute to the status: the promoted partitions, sorted, and the conditions of the
-// route. assigned lists the topics of the assignment, sorted. A promoted topic that is still assigned is omitted, because
-// its worker reports it. Facts does no I/O.
-func (m *Manager) Facts(assigned []string) (promoted []status.Partition, ofRoute []status.Condition) {
-	t := m.active()
-	if t == nil || t.state.Load() == nil {
+// Facts returns what the cutovers contribute to the status: the promoted partitions, sorted, and the other conditions.
+// assigned lists the topics of the assignment, sorted. A promoted topic that is still assigned is omitted, because its worker
+// reports it. So is a topic that the opposite direction reports. Facts does no I/O.
+func (m *Manager) Facts(assigned []string) (promoted []status.Partition, conditions []status.Condition) {
+	t := m.loadedTerm()
+	if t == nil {
 		return nil, []status.Condition{status.PromotionsUnknown.OfRoute("")}
 	}
 	s := t.state.Load()
-	if p := s.running(); p != nil {
-		ofRoute = append(ofRoute, status.CutoverInProgress.OfRoute(p.ID).From(p.Started))
-		if p.Kind != Failover && !p.cancelable() { // see draft.replaces
-			ofRoute = append(ofRoute, status.FailoverBlocked.OfRoute("cutover "+p.ID+" must finish first"))
-		}
+	for _, p := range s.running() {
+		conditions = append(conditions, status.CutoverInProgress.OfRoute(p.ID).From(p.Started))
 	}
 	if reason := t.failoverRefusal(s); reason != "" {
-		ofRoute = append(ofRoute, status.FailoverBlocked.OfRoute(reason))
+		conditions = append(conditions, status.FailoverBlocked.OfRoute(reason))
 	}
-	all, outcomes := t.promotions(s), []status.Condition{}
+	conditions = append(conditions, t.gapConditions(s)...)
+	all, outcomes := s.promotions(), []status.Condition{}
 	for i := range all {
-		if _, stopping := slices.BinarySearch(assigned, all[i].Topic); !stopping {
-			outcome := t.outcome(&all[i])
-			promoted, outcomes = append(promoted, all[i].statuses(outcome)...), append(outcomes, outcome)
+		if _, stopping := slices.BinarySearch(assigned, all[i].Topic); stopping {
+			continue
+		}
+		outcome := t.outcome(&all[i], s)
+		if outcomes = append(outcomes, outcome); outcome.Code != status.FailedBack {
+			promoted = append(promoted, all[i].statuses(outcome)...)
 		}
 	}
 	if len(assigned) > 0 {
-		return promoted, ofRoute
+		return promoted, conditions
 	}
 	switch mirrored := t.watch.mirrored.Load(); {
-	case t.onlyPromoted(s): // the route as a whole has the outcome that needs the most attention
+	case len(s.promoted) > 0 && t.mirrorsNothing(s): // the route as a whole has the outcome that needs the most attention
 		for _, code := range []status.Code{status.FailedOver, status.FailedBack, status.Retired} {
 			if outcome, found := status.Find(outcomes, code); found {
-				return promoted, append(ofRoute, outcome)
+				return promoted, append(conditions, outcome)
 			}
 		}
 	case mirrored == nil || len(*mirrored) == 0:
-		ofRoute = append(ofRoute, status.FailoverBlocked.OfRoute("the route mirrors no topic"))
+		conditions = append(conditions, status.FailoverBlocked.OfRoute("the route mirrors no topic"))
 	}
-	return promoted, ofRoute
+	return promoted, conditions
+}
+
+// gapConditions returns a condition for each topic and code that has a gap which is not accepted.
+func (t *term) gapConditions(s *state) (all []status.Condition) {
+	gaps := t.ownGaps(s)
+	for _, name := range slices.Sorted(maps.Keys(gaps)) {
+		first := len(all)
+		for i := range gaps[name] {
+			if g := &gaps[name][i]; g.Accepted.IsZero() && !status.Has(all[first:], codeOf(g)) {
+				message := fmt.Sprintf("partition %s-%d (%s)", name, g.Partition, describeGap(g, t.deps.Route.Source, t.deps.Route.Target))
+				all = append(all, codeOf(g).Of(status.ScopeTopic, name, message).From(g.At))
+			}
+		}
+		if one := s.promoted[name]; one != nil && one.written() > 0 && hasStranded(gaps[name]) {
+			all = append(all, status.SourceWrittenAfterCutover.Of(status.ScopeTopic, name, fmt.Sprintf("topic %s has %d more offsets", name, one.written())))
+		}
+	}
+	return all
 }
 
 // failoverRefusal returns a reason for which checkFailover would refuse and that no other condition shows, or "".
@@ -58,52 +76,27 @@ func (t *term) failoverRefusal(s *state) string {
 			return "the target topics are unknown; give the controller the topic mapping file"
 		}
 	}
-	if mismatch := t.watch.wrongTarget.Load(); mismatch != nil && !t.onlyPromoted(s) {
+	if mismatch := t.watch.wrongTarget.Load(); mismatch != nil && (len(s.promoted) == 0 || !t.mirrorsNothing(s)) {
 		return *mismatch
 	}
 	return ""
 }
 
-// onlyPromoted reports whether the route has promoted topics and no others. An empty assignment does not prove that,
-// because it may lack topics until the source has responded.
-func (t *term) onlyPromoted(s *state) bool {
-	mirrored := t.watch.mirrored.Load()
-	return len(s.promoted) > 0 && mirrored != nil &&
-		!slices.ContainsFunc(slices.Collect(maps.Keys(*mirrored)), func(name string) bool { return s.promoted[name] == nil })
-}
-
 // outcome returns what has become of a promoted topic, as a condition of the route.
-func (t *term) outcome(p *Promotion) status.Condition {
+func (t *term) outcome(p *Promotion, s *state) status.Condition {
 	switch {
+	case t.handedOver(s.promoted[p.Topic]):
+		return status.FailedBack.OfRoute("")
 	case !p.Retired.IsZero():
 		return status.Retired.OfRoute("").From(p.Retired)
-	case p.ReverseRoute == "":
-		return status.FailedOver.OfRoute("cutover " + p.Plan).From(p.At)
-	case t.mirrorsBack(p):
-		return status.FailedBack.OfRoute("route " + p.ReverseRoute)
+	case p.FailedBack:
+		return status.FailedOver.OfRoute(fmt.Sprintf("topic %s was failed back, but the state of that direction was not found; "+
+			"repair cluster %s, or run `causeway failback --rebuild` if it was replaced", p.Topic, t.deps.Route.Source))
 	}
-	return status.FailedOver.OfRoute(fmt.Sprintf("topic %s was failed back, but route %s does not mirror it", p.Topic, p.ReverseRoute))
+	return status.FailedOver.OfRoute("cutover " + p.Plan).From(p.At)
 }
 
-// mirrorsBack reports whether the status of the reverse route covers a topic that was failed back. If an operator has
-// removed that route or the topic, nothing else would show that the topic has no second copy.
-func (t *term) mirrorsBack(p *Promotion) bool {
-	m := t.deps.Routes.Manager(p.ReverseRoute)
-	if m == nil {
-		return false
-	}
-	reverse := m.active()
-	if reverse == nil || reverse.state.Load() == nil || reverse.watch.mirrored.Load() == nil {
-		return false
-	}
-	_, mirrored := (*reverse.watch.mirrored.Load())[p.TargetTopic]
-	// If the reverse route has failed the topic back too, its status relies on this route. A restore can cause that.
-	promoted := reverse.state.Load().promoted[p.TargetTopic]
-	return mirrored || promoted != nil && promoted.ReverseRoute != t.deps.Route.Key()
-}
-
-// statuses returns the status of the partitions of a promoted topic. Their lag is the stranded tail. That tail is a condition
-// until a failback or a retirement has shown it to the operator.
+// statuses returns the status of the partitions of a promoted topic. Their lag is the stranded tail.
 func (p *Promotion) statuses(outcome status.Condition) []status.Partition {
 	all := make([]status.Partition, len(p.Partitions))
 	for i := range p.Partitions {
@@ -113,22 +106,8 @@ func (p *Promotion) statuses(outcome status.Condition) []status.Partition {
 		out.Position, out.Acked, out.Committed = at.SourceOffset, at.SourceOffset, at.SourceOffset
 		out.SourceEnd, out.TargetEnd, out.LagRecords = at.SourceEnd, at.TargetOffset, at.Missing
 		out.Conditions = []status.Condition{outcome.Code.OfPartition(at.source(), outcome.Message).From(outcome.Since)}
-		if p.ReverseRoute == "" && p.Retired.IsZero() {
-			if at.Missing < 0 {
-				out.Add(status.StrandedUnknown, "")
-			}
-			late := p.late[at.Partition]
-			if late > 0 {
-				out.LagRecords = max(at.Missing-late, min(at.Missing, 0))
-				out.Add(status.MirroredAfterCutover, fmt.Sprintf("the target has %d records of %s from source offset %d on", late, at.source(), at.SourceOffset))
-			}
-			if from := at.SourceOffset + route.Offset(late); at.SourceEnd > from {
-				out.Add(status.StrandedRecords, fmt.Sprintf("%s has the offsets %d to %d", at.source(), from, at.SourceEnd-1))
-			}
-		}
-		if p.written > 0 { // also for a partition that has not grown, because the topic may have gained partitions
-			out.Conditions = append(out.Conditions,
-				status.SourceWrittenAfterCutover.Of(status.ScopeTopic, p.Topic, fmt.Sprintf("topic %s has %d more offsets", p.Topic, p.written)))
+		if !p.FailedBack && p.Retired.IsZero() && at.Missing < 0 {
+			out.Add(status.StrandedUnknown, "")
 		}
 	}
 	return all

@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,8 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -18,342 +18,480 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// reversed returns the topic mapping of the reverse route.
-func (p *storedPlan) reversed() map[string]string {
-	mapping := make(map[string]string, len(p.Mapping))
-	for name, topic := range p.Mapping {
-		mapping[topic.Target] = name
+// includeNewTopics extends a failback that ends the promotion of a whole route by the topics that were created since.
+func (t *term) includeNewTopics(ctx context.Context, a *attempt) error {
+	if _, err := t.topics(ctx); err != nil {
+		return err
 	}
-	return mapping
-}
-
-// checkFailback checks a failback before it starts, and sets the forecast.
-func (d *draft) checkFailback(ctx context.Context) (*findings, error) {
-	p := &d.plan
-	o, promoted, err := d.observePromoted(ctx, p)
-	if err != nil {
-		return nil, err
-	}
-	p.WithSource, p.Partitions = true, partitionsOf(promoted)
-	f := checkFailback(o, promoted)
-	new(activity).check(f, o, time.Now(), d.cfg.Quiet, true)
-	mirrored, err := d.topics(ctx)
-	if err != nil {
-		return nil, err
-	}
-	sources := map[string]int{} // by target topic
-	for _, topic := range mirrored {
-		sources[topic.Target]++
-	}
-	for name, one := range d.now.promoted {
-		if _, counted := mirrored[name]; !counted {
-			sources[one.Target]++
+	s := t.state.Load()
+	running, whole := s.running(), true
+	for _, name := range s.unsettled() {
+		_, planned := a.Progress[name]
+		switch one := s.promoted[name]; {
+		case planned:
+		case (a.WholeRoute || len(a.Patterns) == 0) && one.Recorded && !slices.ContainsFunc(running, func(p *storedPlan) bool { return p.active(name) }):
+			a.include(name, Topic{Target: one.Target})
+		default:
+			whole = false
 		}
 	}
-	for _, name := range p.Topics {
-		if sources[p.Mapping[name].Target] > 1 {
-			f.addTopic(rule{code: status.FailbackImpossible, effect: fails, summary: "topics share their target topic with another topic"}, name, "")
-		}
-	}
-	if p.ReverseRoute, err = d.deps.Routes.Choose(ctx, d.req.ReverseRoute, p.reversed()); err != nil {
-		f.add(rule{
-			code: status.RouteConflict, effect: fails, summary: "no route can mirror the topics back",
-			remedy: "Correct the route that the message names, or choose another one with `--reverse-route`.",
-		}, err.Error())
-		return f, nil
-	}
-	return f, d.checkReverse(ctx, f, p)
-}
-
-// checkReverse checks that an existing reverse route does not mirror the topics already, and that it syncs their groups.
-func (d *draft) checkReverse(ctx context.Context, f *findings, p *storedPlan) error {
-	m := d.deps.Routes.Manager(p.ReverseRoute)
-	if m == nil {
+	if !whole || !t.holdsPatterns(s) || !t.mirrorsNothing(s) {
 		return nil
 	}
-	for _, pattern := range d.cfg.Groups {
-		if !slices.Contains(m.cfg.Groups, pattern) {
-			d.notes.add(rule{
-				code: status.GroupNotSynced, effect: warns, summary: "route " + p.ReverseRoute + " lacks group patterns of this route",
-				remedy: "Add them to `sync.groups.include` of that route, or pass `--reverse-route` with a new name.",
-			}, pattern)
+	a.WholeRoute = true
+	created, _, err := t.targetTopics(ctx, s)
+	if err != nil { // checkClusters describes an unreachable cluster
+		a.add(rule{code: status.TopicsUnknown, effect: waits, summary: "the topics that were created on {target} are unknown"}, err.Error())
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(created)) {
+		if _, planned := a.Progress[name]; !planned {
+			a.include(name, created[name])
+			a.addTopic(rule{code: status.TopicCreatedOnTarget}, name, "")
 		}
 	}
-	reverse, err := m.leading(ctx)
+	return nil
+}
+
+// observePromoted observes the topics of a failback or of an undo. A topic that was created on the target has no promotion.
+func (t *term) observePromoted(ctx context.Context, a *attempt) (*observation, error) {
+	s, topics := t.state.Load(), a.topics()
+	for name, topic := range topics {
+		switch one := s.promoted[name]; {
+		case one == nil && a.WholeRoute && t.holdsPatterns(s):
+			topics[name] = Topic{Target: topic.Target}
+		case one == nil || one.Target != topic.Target || !one.Recorded:
+			return nil, refusal(rule{code: status.NotPromoted}, name)
+		default:
+			topics[name] = Topic{Target: topic.Target, Partitions: int32(len(one.Partitions))}
+		}
+	}
+	return t.observeLogs(ctx, topics, true)
+}
+
+// failback is the result of checkFailback.
+type failback struct {
+	*measurement
+
+	// inFull holds the topics that are copied from their start, or that the target has deleted. The measurement omits them.
+	inFull map[string]Topic
+	// deleted holds the ranges that the target has deleted before they could be copied, by source topic.
+	deleted map[string][]offsets.Gap
+}
+
+// checkFailback checks that the opposite direction can start without losing or duplicating a record, and sets the report. It
+// returns nil if a cluster is unreachable. With errWatching, the source has not been observed for long enough.
+func (t *term) checkFailback(ctx context.Context, a *attempt, growth *activity) (*failback, error) {
+	o, err := t.observePromoted(ctx, a)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	mirrored, err := reverse.topics(ctx)
-	if err != nil {
-		return err
+	remedy := "A failback writes to {source}, so wait until it is back. If it is lost for good, run `causeway cutovers retire`."
+	if o.replacement != nil && a.Rebuild {
+		o.source = o.replacement
+	} else if o.replacement != nil {
+		remedy = "Correct its address. If {source} was replaced, `causeway failback --rebuild` copies the topics to the new cluster."
 	}
-	for _, name := range slices.Sorted(maps.Keys(p.reversed())) {
-		if _, assigned := mirrored[name]; !assigned {
-			continue
-		}
-		// A topic that loop detection has rejected is assigned, but has no checkpoint.
-		stored, err := reverse.deps.Store.Load(ctx, []route.Partition{{Topic: name}})
-		if err != nil {
-			return fmt.Errorf("read the checkpoints of route %s: %w", p.ReverseRoute, err)
-		}
-		if len(stored) > 0 {
-			f.addTopic(rule{
-				code: status.RouteConflict, effect: fails, summary: "route " + p.ReverseRoute + " mirrors the topics already",
-				remedy: "No failback is needed, so move only the applications.",
+	if !a.checkClusters(o, remedy) {
+		return nil, nil //nolint:nilnil // the findings have the cause
+	}
+	a.delayOffline(o, &a.Plan)
+	b := &failback{inFull: map[string]Topic{}, deleted: map[string][]offsets.Gap{}}
+	mirrored := map[string]bool{} // the source grows, and its records are no gaps
+	for name, topic := range o.topics {
+		if mirrored[name] = t.mirrorsBack(topic.Target); mirrored[name] && a.Rebuild {
+			b.inFull[name] = topic
+		} else if mirrored[name] {
+			a.addTopic(rule{
+				code: status.RouteConflict, effect: fails, summary: "the route mirrors the topics from {target} to {source} already",
+				remedy: "Add `--rebuild` to replace that copy.",
 			}, name, "")
 		}
 	}
-	return nil
-}
-
-// observePromoted observes the topics of a failback. The returned promotions have the source's current log end
-// offsets.
-func (t *term) observePromoted(ctx context.Context, p *storedPlan) (*observation, map[string]*promotion, error) {
-	o, err := t.observe(ctx, p.Mapping, true)
-	if err != nil {
-		return nil, nil, err
-	}
-	if err = t.confirm(ctx, p.Topics, o.source); err != nil {
-		return nil, nil, err
-	}
-	stored, promoted := t.state.Load().promoted, map[string]*promotion{}
-	for _, name := range p.Topics {
-		if stored[name] == nil || stored[name].Target != p.Mapping[name].Target {
-			return nil, nil, refusal(rule{code: status.NotPromoted}, name)
-		}
-		promoted[name] = stored[name].clone()
-		for n := range promoted[name].Partitions {
-			promoted[name].Partitions[n].measure(o.source.of(route.Partition{Topic: name, Partition: int32(n)}))
-		}
-	}
-	o.late = t.findLateCopies(ctx, o, promoted)
-	return o, promoted, nil
-}
-
-// confirm finds and stores the source offsets of the records in cutover.Unconfirmed. It skips the partitions that are
-// unreachable on the source.
-func (t *term) confirm(ctx context.Context, topics []string, source *logs) error {
-	for _, name := range topics {
-		old := t.state.Load().promoted[name]
-		if old == nil || old.SourceID.Differs(source.topics[name].ID) {
-			continue
-		}
-		next := old.clone()
-		for n, c := range old.Partitions {
-			p := route.Partition{Topic: name, Partition: int32(n)}
-			if log := source.of(p); c.Unconfirmed == 0 || log.Err != nil || log.LastStable < c.mirrored() {
-				continue
-			}
-			after, err := t.deps.Source.skip(ctx, p, c.Source, c.Unconfirmed)
-			if err != nil {
-				return fmt.Errorf("read source partition %s: %w", p, err)
-			}
-			next.Partitions[n].Source, next.Partitions[n].Unconfirmed = after, 0
-		}
-		if slices.Equal(old.Partitions, next.Partitions) {
-			continue
-		}
-		err := t.update(ctx, func(s *state) (map[string]row, error) {
-			if s.promoted[name] != old { // a concurrent call was faster
-				return map[string]row{}, nil
-			}
-			return map[string]row{keyPromoted + name: {Promoted: next}}, nil
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// awaitOldSource waits until the stranded tail has stopped growing.
-func (r *run) awaitOldSource(ctx context.Context, p *storedPlan) (*findings, error) {
-	o, promoted, err := r.observePromoted(ctx, p)
-	if err != nil {
+	o.omit(mirrored)
+	if b.measurement, err = t.measure(ctx, o, forSeeding); err != nil {
 		return nil, err
 	}
-	f := checkFailback(o, promoted)
+	a.setPartitions(b.promoted)
 	// A source that has not grown since the cutover needs no further observation.
-	unchanged := !slices.ContainsFunc(partitionsOf(promoted), func(p Partition) bool { return p.Missing != 0 })
-	if !r.activity.check(f, o, time.Now(), r.cfg.Quiet, true) && !unchanged {
-		return f, errWatching
+	unchanged := !slices.ContainsFunc(partitionsOf(b.promoted), func(p Partition) bool { return p.Missing != 0 && !o.source.empty(p.Topic) })
+	if !growth.check(&a.findings, o, time.Now(), t.cfg.Quiet, true) && !unchanged {
+		err = errWatching
 	}
-	return f, nil
+	if !a.Rebuild {
+		a.checkGaps(o, warns)
+	}
+	if t.checkTopics(a, b); a.Rebuild {
+		t.checkRebuild(a, b)
+	}
+	a.checkBoundaries(b.measurement, &a.Plan)
+	return b, cmp.Or(t.checkPartitions(ctx, a, b), err)
 }
 
-func (r *run) prepareReverse(ctx context.Context, p *storedPlan) (*findings, error) {
-	return &findings{}, r.deps.Routes.Prepare(ctx, p.ReverseRoute, p.reversed())
+// checkTopics decides which topics are copied in full, and checks that the others are the topics that were promoted.
+func (t *term) checkTopics(a *attempt, b *failback) {
+	sources, omitted := map[string]int{}, map[string]bool{} // sources is by target topic
+	all := maps.Clone(*cmp.Or(t.watch.mirrored.Load(), &map[string]Topic{}))
+	for name, one := range b.state.promoted {
+		all[name] = Topic{Target: one.Target}
+	}
+	for _, topic := range all {
+		sources[topic.Target]++
+	}
+	for _, name := range slices.Sorted(maps.Keys(b.topics)) {
+		one, target := b.promoted[name], b.topics[name].Target
+		switch omitted[name] = true; {
+		case sources[target] > 1:
+			a.addTopic(cannotReverse(), name, "it shares its target topic with another topic")
+		case b.target.missing(route.Partition{Topic: target}):
+			b.inFull[name] = b.topics[name]
+			a.addTopic(rule{code: status.TopicMissing, summary: "{target} lacks topics, so they are not copied", remedy: "None. {source} keeps its records."}, name, "")
+		case a.Rebuild || one == nil && b.source.empty(name):
+			b.inFull[name] = b.topics[name]
+		case one == nil || b.sourceRecreated(name):
+			a.addTopic(rule{
+				code: status.TopicRecreated, effect: fails, summary: "topics were deleted or recreated on {source}",
+				remedy: "Copy them in full with `causeway failback --rebuild --topics TOPIC`.",
+			}, name, "")
+		case b.target.recreated(target, one.TargetID):
+			a.addTopic(rule{
+				code: status.TopicRecreated, effect: fails, acceptable: true,
+				summary: "topics were recreated on {target}, so their records would follow those of the old topics on {source}",
+				remedy:  "Replace the old topics with `causeway failback --rebuild --topics TOPIC`.",
+			}, name, "")
+			fallthrough
+		default:
+			omitted[name] = false
+		}
+	}
+	b.omit(omitted)
 }
 
-func (r *run) reverse(ctx context.Context, p *storedPlan) (*term, error) {
-	m := r.deps.Routes.Manager(p.ReverseRoute)
-	if m == nil { // an operator may have removed the route
-		return nil, errors.Join(fmt.Errorf("route %s is not running", p.ReverseRoute), r.deps.Routes.Prepare(ctx, p.ReverseRoute, p.reversed()))
+// maxFilledOffsets limits the markers that a failback writes to a partition to keep its offsets identical.
+const maxFilledOffsets = 100_000
+
+// seedOf returns the first checkpoint of the opposite direction for a partition that has a boundary, and whether it exists on
+// the target. filled is the offset up to which markers must extend the source, or 0.
+func (t *term) seedOf(b *failback, p route.Partition) (seed offsets.Checkpoint, filled route.Offset, exists bool) {
+	at, to := b.boundaries[p], b.targetOf(p)
+	target, end := b.target.of(to), b.source.of(p).End
+	if start := max(at.Checkpoint.TargetOffset, target.Start); t.cfg.PreserveOffsets && end < start && start-end <= maxFilledOffsets {
+		end, filled = start, start
 	}
-	// A stored plan can start at any step, and the steps change the state of the route that the plan names.
-	if _, err := r.deps.Routes.Choose(ctx, p.ReverseRoute, p.reversed()); err != nil {
-		return nil, err
-	}
-	t, err := m.leading(ctx)
-	if errors.Is(err, control.ErrNotLeader) { // its term begins shortly after the route has been created
-		return nil, fmt.Errorf("waiting for route %s to start", p.ReverseRoute)
-	} else if err != nil {
-		return nil, fmt.Errorf("route %s: %w", p.ReverseRoute, err)
-	}
-	return t, nil
+	return at.reverseSeed(to, target.Start, end), filled, target.Err == nil
 }
 
-// seedOf returns the first checkpoint of the reverse route, without its partition and its producer ID. forward is the
-// last checkpoint of this route.
-func seedOf(forward offsets.Checkpoint, c cutover, source, target wire.LogOffsets) offsets.Checkpoint {
-	from, to := c.mirrored(), c.Target
-	if source.End < from { // the source has lost mirrored records, and the operator has forced the failback
-		from, to = source.End, min(to, max(0, forward.Translate(source.End).Offset))
+// checkPartitions checks the partitions that continue at their cutover offsets.
+func (t *term) checkPartitions(ctx context.Context, a *attempt, b *failback) error {
+	consumed := sync.OnceValues(func() (map[route.Partition]route.Offset, error) { return t.deps.ReadOnTarget(ctx) })
+	for _, p := range b.parts {
+		seed, _, exists := t.seedOf(b, p)
+		if seed.Partition.Partition != p.Partition {
+			a.addPartition(cannotReverse(), p, "it was mirrored to a partition with another number")
+		}
+		if !exists {
+			continue
+		}
+		if from := b.boundaries[p].Checkpoint.TargetOffset; from < seed.SourceOffset {
+			read, err := consumed()
+			if err != nil {
+				return fmt.Errorf("read the committed offsets on %s: %w", a.Target, err)
+			}
+			// An application may delete the records that it has read, as Kafka Streams does in a repartition topic.
+			if read[seed.Partition] < seed.SourceOffset {
+				g := offsets.Gap{Kind: offsets.GapTruncated, OnTarget: true, TopicID: seed.SourceTopicID, Partition: p.Partition, From: from, To: seed.SourceOffset}
+				g.At, g.Accepted = time.Now().UTC(), time.Now().UTC()
+				b.deleted[p.Topic] = append(b.deleted[p.Topic], g)
+				a.addPartition(rule{
+					code: status.LogTruncated, effect: fails, acceptable: true, summary: "{target} has deleted records that {source} lacks",
+					remedy: "They cannot be copied.",
+				}, p, fmt.Sprintf("offsets %d to %d", g.From, g.To-1))
+			}
+		}
+		if t.cfg.PreserveOffsets && seed.SourceOffset != seed.TargetOffset {
+			a.addPartition(rule{
+				code: status.OffsetsDiffer, summary: "records get other offsets on {source} than on {target}",
+				remedy: "Group sync translates the offsets. `causeway failback --rebuild` makes them identical again.",
+			}, p, fmt.Sprintf("offset %d becomes %d", seed.SourceOffset, seed.TargetOffset))
+		}
 	}
-	b := forward.ReversedMap(from, to)
-	seed := offsets.Checkpoint{SourceOffset: max(to, target.Start), TargetOffset: source.End, LeaderEpoch: -1, Fingerprint: offsets.SeedFingerprint, Clean: true}
-	b.Add(seed.SourceOffset, seed.TargetOffset, 0) // the stranded tail has no mirrored record
-	return seed.WithMap(&b)
+	return nil
 }
 
-// seedReverse replaces the checkpoints of the reverse route, which does not mirror the topics before the next step.
-func (r *run) seedReverse(ctx context.Context, p *storedPlan) (*findings, error) {
-	reverse, err := r.reverse(ctx, p)
+// gapsOf returns the current gaps of a topic. The opposite direction has them after a failback, unless its state was lost.
+func (t *term) gapsOf(name, target string) []offsets.Gap {
+	if one, opposite := t.state.Load().promoted[name], t.oppositeTerm(); one != nil && one.Failback != "" && opposite != nil {
+		if gaps := opposite.knownGaps()[target]; len(gaps) > 0 {
+			return flipped(gaps)
+		}
+	}
+	return slices.Clone(t.knownGaps()[name])
+}
+
+// checkRebuild checks that deleting the topics on the source loses only records that the operator has accepted to lose.
+func (t *term) checkRebuild(a *attempt, b *failback) {
+	if b.replacement != nil && !t.mirrorsNothing(b.state) {
+		a.add(rule{
+			code: status.NotPromoted, effect: fails, summary: "{source} was replaced, but the route still has topics that are not promoted",
+			remedy: "Run `causeway failover` for them first.",
+		}, "")
+	}
+	for _, name := range slices.Sorted(maps.Keys(b.inFull)) {
+		one, target := b.state.promoted[name], b.inFull[name].Target
+		if one != nil && len(one.abandonedTails()) > 0 && b.source.recreated(name, one.SourceID) {
+			a.addTopic(rule{code: status.StrandedUnknown, summary: "the records that {source} had not mirrored are lost", remedy: "None."}, name, "")
+		}
+		switch {
+		case !b.deletes(name):
+			continue
+		case one == nil || one.Failback != "" && !t.mirrorsBack(target) && a.Steps[a.position].Name != "offsets":
+			a.addTopic(cannotReverse(), name, "{source} may have newer records than {target}; delete the topic on {source} if that is wrong")
+		case !t.cfg.CreatesTopics:
+			a.addTopic(cannotReverse(), name, "route.topics.create is false, so recreate the topic on {source} yourself")
+		}
+		a.addTopic(rule{code: status.TopicRebuilt}, name, "")
+		for _, g := range t.gapsOf(name, target) {
+			if !g.OnTarget && g.Accepted.IsZero() && g.Kind != offsets.GapTruncated && !b.source.recreated(name, g.TopicID) {
+				a.addPartition(rule{
+					code: codeOf(&g), effect: fails, acceptable: true, summary: "the rebuild would delete records that only {source} has",
+					remedy: "Add `--export-stranded FILE` to save them first.",
+				}, route.Partition{Topic: name, Partition: g.Partition}, describeGap(&g, "{source}", "{target}"))
+			}
+		}
+		for _, p := range b.source.partitions(name) {
+			if err := cmp.Or(b.failed[p], b.source.offline(p)); err != nil {
+				a.addPartition(notCompared(), p, err.Error())
+			}
+		}
+	}
+}
+
+// deletes reports whether a rebuild deletes a topic on the source. The source keeps a topic that the target lacks.
+func (b *failback) deletes(name string) bool {
+	return !b.source.empty(name) && !b.target.missing(route.Partition{Topic: b.inFull[name].Target})
+}
+
+// awaitSource waits until the stranded tails have stopped growing.
+func (r *run) awaitSource(ctx context.Context, a *attempt) error {
+	err := r.includeNewTopics(ctx, a)
+	if err == nil {
+		_, err = r.checkFailback(ctx, a, &r.activity)
+	}
+	return err
+}
+
+// deleteTopics deletes the topics of a rebuild on the source. The opposite direction creates them again.
+func (r *run) deleteTopics(ctx context.Context, a *attempt) error {
+	opposite, err := r.opposite(ctx, a)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	targets := slices.Sorted(maps.Keys(p.reversed()))
-	if err = reverse.deps.Mirror.Stop(ctx, targets); err != nil {
-		return nil, err
-	}
-	if err = reverse.deps.Mirror.Stopped(ctx, targets); err != nil {
-		return nil, err
-	}
-	o, promoted, err := r.observePromoted(ctx, p)
+	o, err := r.observePromoted(ctx, a)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	f := checkFailback(o, promoted)
-	if len(f.list(waits, fails, p.Force)) > 0 {
-		return f, nil
+	if o.source = cmp.Or(o.replacement, o.source); !a.checkClusters(o, "Wait until it is back.") {
+		return nil
+	}
+	targets, back := targetsOf(o.topics), map[route.Partition]route.Partition{}
+	for name, topic := range o.topics {
+		if one := opposite.state.Load().promoted[topic.Target]; one != nil && one.Failback == "" {
+			return fmt.Errorf("topic %s was promoted to %s in the meantime, so it must not be deleted there", name, a.Source)
+		}
+		for _, p := range o.target.partitions(topic.Target) {
+			back[p] = route.Partition{Topic: name, Partition: p.Partition}
+		}
+	}
+	if err = opposite.deps.Mirror.Stop(ctx, targets); err != nil {
+		return err
+	}
+	if err = cmp.Or(r.deps.Mirror.Rebind(ctx), opposite.deps.Mirror.Rebind(ctx), opposite.deps.Mirror.Stopped(ctx, targets)); err != nil {
+		return err
+	}
+	// Kafka forgets a fence together with the topic. The seal at least keeps a late worker from starting again.
+	sealed, _ := seal(ctx, opposite.deps.Store, slices.Collect(maps.Keys(back)))
+	_, err = opposite.topics(ctx)
+	for p := range sealed {
+		err = cmp.Or(err, sealed[p].Err)
+	}
+	b := &failback{measurement: &measurement{observation: o}, inFull: o.topics}
+	for _, name := range a.names() {
+		if err == nil && b.deletes(name) {
+			err = r.deps.DeleteOnSource(ctx, name)
+			a.addTopic(rule{code: status.TopicRebuilt, effect: delays, summary: "{source} is deleting topics", remedy: "Wait."}, name, "")
+		}
+	}
+	return err
+}
+
+// seedOpposite replaces the checkpoints and the gaps of the opposite direction, which mirrors the topics after the next step.
+func (r *run) seedOpposite(ctx context.Context, a *attempt) error {
+	opposite, err := r.opposite(ctx, a)
+	if err == nil && a.Reverse {
+		r.discover(ctx)
+		err = cmp.Or(r.promoteUnmirrored(ctx), r.includeNewTopics(ctx, a))
+	}
+	if err != nil {
+		return err
+	}
+	b, err := r.checkFailback(ctx, a, &r.activity)
+	if err != nil || a.blocks(&a.Plan) {
+		return err
 	}
 	var seeds []offsets.Checkpoint
-	rows := map[string]row{}
-	for name, one := range promoted {
-		rows[keyPromoted+name] = row{Promoted: one}
-		for n, c := range one.Partitions {
-			from, to := route.Partition{Topic: name, Partition: int32(n)}, route.Partition{Topic: one.Target, Partition: int32(n)}
-			seed := seedOf(o.checkpoints[from], c, o.source.of(from), o.target.of(to))
-			seed.Partition, seed.SourceTopicID, seed.TargetTopicID = to, o.target.topics[one.Target].ID, o.source.topics[name].ID
-			seeds = append(seeds, seed)
+	gaps := map[string][]offsets.Gap{} // by target topic
+	delayed := a.delayed(&a.Plan)
+	for name, topic := range b.inFull {
+		if delayed[name] {
+			continue
+		} else if a.Rebuild && b.deletes(name) {
+			return fmt.Errorf("topic %s has been written on %s since it was deleted; stop its producers there", name, a.Source)
 		}
-	}
-	parts := partitionsOf(promoted)
-	tails, err := r.findTails(ctx, parts)
-	if err != nil {
-		return nil, err
-	}
-	if err = errors.Join(reverse.seed(ctx, seeds), reverse.put(ctx, tails), r.put(ctx, rows)); err != nil {
-		return nil, err
-	}
-	p.Totals.setPartitions(parts)
-	p.PartitionChunks, err = r.saveReport(ctx, p.ID, partPartitions, parts)
-	return f, err
-}
-
-// findTails returns the rows that describe the stranded tails to the reverse route.
-func (r *run) findTails(ctx context.Context, parts []Partition) (map[string]row, error) {
-	rows := map[string]row{}
-	var mu sync.Mutex
-	var scans errgroup.Group
-	scans.SetLimit(concurrentScans)
-	for _, one := range parts {
-		key := keyReturned + one.TargetTopic
-		if rows[key].Returned == nil {
-			rows[key] = row{Returned: &returned{Tails: map[int32]tailRange{}, Starts: map[int32]route.Offset{}}}
+		n := len(b.target.partitions(topic.Target))
+		if one := opposite.state.Load().promoted[topic.Target]; one != nil { // their checkpoints are sealed
+			n = max(n, len(one.Partitions))
 		}
-		rows[key].Returned.Starts[one.Partition] = one.SourceEnd
-		if one.Missing <= 0 {
+		for partition := range int32(n) {
+			seeds = append(seeds, fullCopySeed(route.Partition{Topic: topic.Target, Partition: partition}))
+		}
+		own := slices.DeleteFunc(r.gapsOf(name, topic.Target), func(g offsets.Gap) bool { return g.OnTarget }) // they are copied now
+		if one := b.promoted[name]; one != nil {
+			own = offsets.WithGaps(own, one.abandonedTails()...)
+		}
+		gaps[topic.Target] = flipped(own)
+	}
+	for name, topic := range b.topics {
+		gaps[topic.Target] = flipped(offsets.WithGaps(r.gapsOf(name, topic.Target), b.deleted[name]...))
+	}
+	for _, p := range b.parts {
+		seed, filled, exists := r.seedOf(b, p)
+		if !exists {
 			continue
 		}
-		tails, p := rows[key].Returned.Tails, one.source()
-		scans.Go(func() error {
-			tail, err := r.deps.Source.tail(ctx, p, one.SourceOffset, one.SourceEnd)
-			if err != nil {
-				return fmt.Errorf("read source partition %s: %w", p, err)
+		if filled > 0 {
+			if err = r.deps.Source.fillWithMarkers(ctx, p, filled); wire.MarkersRefused(err) {
+				a.addPartition(rule{code: status.OffsetsDiffer, summary: "{source} rejects the markers that keep the offsets identical"}, p, err.Error())
+				at := b.boundaries[p]
+				seed = at.reverseSeed(seed.Partition, b.target.of(seed.Partition).Start, b.source.of(p).End)
+			} else if err != nil {
+				return err
 			}
-			mu.Lock()
-			defer mu.Unlock()
-			tails[p.Partition] = tail
-			return nil
-		})
+		}
+		seeds = append(seeds, seed)
 	}
-	return rows, scans.Wait()
+	targets := slices.Sorted(maps.Keys(gaps))
+	if err = opposite.deps.Mirror.Stop(ctx, targets); err != nil {
+		return err
+	}
+	if err = opposite.changeGaps(ctx, targets, func(topic string, _ []offsets.Gap) []offsets.Gap { return gaps[topic] }); err != nil {
+		return err
+	}
+	return opposite.seed(ctx, seeds)
 }
 
-// seed replaces checkpoints of this route. They get a new producer ID, because the target may still have the producer
-// state from the last time that this route mirrored the topics.
-func (t *term) seed(ctx context.Context, seeds []offsets.Checkpoint) error {
+// seed replaces checkpoints of this direction. They get a new producer ID, because the target may still have the producer
+// state or the fence from the last time that this direction mirrored the topics.
+func (t *term) seed(ctx context.Context, seeds []offsets.Checkpoint) (err error) {
 	id := int64(-1)
 	if !t.cfg.AtLeastOnce {
-		var err error
 		if id, _, err = t.deps.Target.Client.InitProducerID(ctx); err != nil {
-			return fmt.Errorf("allocate a producer ID for the reverse route: %w", err)
+			return fmt.Errorf("allocate a producer ID on %s: %w", t.deps.Route.Target, err)
 		}
 	}
-	parts := make([]route.Partition, len(seeds))
+	parts, rows := make([]route.Partition, len(seeds)), map[string]row{}
 	for i := range seeds {
-		parts[i] = seeds[i].Partition
+		p := seeds[i].Partition
+		if parts[i] = p; rows[keyReturned+p.Topic].Returned == nil {
+			rows[keyReturned+p.Topic] = row{Returned: &returned{Starts: map[int32]route.Offset{}}}
+		}
+		rows[keyReturned+p.Topic].Returned.Starts[p.Partition] = seeds[i].TargetOffset
 	}
-	stored, err := t.deps.Store.Load(ctx, parts)
-	if err != nil {
-		return fmt.Errorf("read the checkpoints of the reverse route: %w", err)
-	}
+	stored, unreadable := loadEach(ctx, t.deps.Store, parts)
 	requests := make([]offsets.BeginRequest, len(seeds))
-	for i := range seeds {
-		requests[i].Next = seeds[i]
-		requests[i].Next.ProducerID = id
-		if old, exists := stored[parts[i]]; exists {
+	for i, p := range parts {
+		if err = unreadable[p]; err != nil && !errors.Is(err, offsets.ErrMissing) {
+			return fmt.Errorf("read the checkpoint of %s: %w", p, err)
+		}
+		if requests[i] = (offsets.BeginRequest{Next: seeds[i], ReplacesMissing: err != nil}); seeds[i].SourceOffset >= 0 {
+			requests[i].Next.ProducerID = id
+		}
+		if old, exists := stored[p]; exists {
 			requests[i].Old = &old
 		}
 	}
-	if err := t.deps.Store.BeginAll(ctx, requests); err != nil {
-		return fmt.Errorf("store the checkpoints of the reverse route: %w", err)
+	if err = t.deps.Store.BeginAll(ctx, requests); err != nil {
+		return fmt.Errorf("store the checkpoints for mirroring to %s: %w", t.deps.Route.Target, err)
 	}
-	return nil
+	return t.put(ctx, rows)
 }
 
-// startReverse lets the reverse route mirror the topics. If that route has promoted them before, the promotion ends.
-func (r *run) startReverse(ctx context.Context, p *storedPlan) (*findings, error) {
-	reverse, err := r.reverse(ctx, p)
+// startOpposite lets the opposite direction mirror the topics. If that direction has promoted them before, the promotion ends.
+func (r *run) startOpposite(ctx context.Context, a *attempt) error {
+	opposite, err := r.opposite(ctx, a)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	targets := slices.Sorted(maps.Keys(p.reversed()))
-	described := r.deps.Target.describe(ctx, targets, r.cfg.ReadTimeout)
-	stored, counts, ended, failedBack := r.state.Load().promoted, map[string]int32{}, map[string]row{}, map[string]row{}
-	for name, topic := range p.Mapping {
-		counts[topic.Target] = max(topic.Partitions, int32(len(described.topics[topic.Target].Partitions)))
-		ended[keyPromoted+topic.Target] = row{}
-		if stored[name] != nil {
-			next := stored[name].clone()
-			next.ReverseRoute, next.FailbackPlan, next.Retired = p.ReverseRoute, p.ID, time.Time{}
-			failedBack[keyPromoted+name] = row{Promoted: next}
+	topics := a.topics()
+	target := r.deps.Target.describe(ctx, targetsOf(topics), r.cfg.ReadTimeout)
+	counts, failedBack, s := map[string]int32{}, map[string]row{}, r.state.Load()
+	for name, topic := range topics {
+		if counts[topic.Target] = int32(len(target.partitions(topic.Target))); counts[topic.Target] == 0 && !target.empty(topic.Target) {
+			return fmt.Errorf("describe topic %s on %s: %w", topic.Target, a.Target, target.of(route.Partition{Topic: topic.Target}).Err)
+		}
+		if s.promoted[name] == nil && s.patterns == patternsHere {
+			return refusal(rule{code: status.NotPromoted}, name)
+		}
+		next := cmp.Or(s.promoted[name], &promotion{Target: topic.Target, Kind: a.Kind, Plan: a.ID, At: a.Started, Recorded: true}).clone()
+		next.Failback, next.Retired, failedBack[keyPromoted+name] = a.ID, time.Time{}, row{Promoted: next}
+	}
+	if err = r.deps.Mirror.DeleteLoopMarkers(ctx, targetsOf(topics)); err != nil {
+		return err
+	}
+	// These rows come first. Otherwise the records of the opposite direction would count as stranded.
+	if err = cmp.Or(r.deps.Mirror.Stop(ctx, a.names()), r.put(ctx, failedBack)); err != nil {
+		return err
+	}
+	if opposite.idle(opposite.state.Load()) { // a direction is listed before it writes
+		if err = r.deps.Opposite.SetShare(ctx, control.ShareSome); err != nil {
+			return err
 		}
 	}
-	if err = r.deps.Mirror.DeleteLoopMarkers(ctx, targets); err != nil {
-		return nil, err
+	if err = opposite.endPromotions(ctx, counts); err != nil {
+		return err
 	}
-	// These rows come first. Otherwise the reverse route's records would count as writes to the old source.
-	if err = r.put(ctx, failedBack); err != nil {
-		return nil, err
+	if err = r.resumeDiscovery(ctx, opposite); err != nil {
+		return err
 	}
-	if err = reverse.put(ctx, ended); err != nil {
-		return nil, err
+	opposite.refreshVerdict(ctx)
+	return r.updateShare(ctx, opposite)
+}
+
+// endPromotions mirrors topics again, from the checkpoints that seed has stored. The argument holds the partition counts.
+func (t *term) endPromotions(ctx context.Context, counts map[string]int32) error {
+	rows := map[string]row{}
+	for name := range counts {
+		rows[keyPromoted+name] = row{}
 	}
-	if err = reverse.deps.Mirror.Resume(ctx, counts); err != nil {
-		return nil, err
+	if err := t.put(ctx, rows); err != nil {
+		return err
 	}
-	_, err = reverse.topics(ctx) // the status of this route depends on them; see mirrorsBack
-	return &findings{}, err
+	if err := t.deps.Mirror.Resume(ctx, counts); err != nil {
+		return err
+	}
+	_, err := t.topics(ctx)
+	return err
+}
+
+// refreshVerdict repeats the checks whose latest results lack the topics that have just been resumed. The verdict reports a
+// failure of these checks.
+func (t *term) refreshVerdict(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
+	defer cancel()
+	t.deps.Mirror.Discover(ctx)
+	if t.deps.Groups != nil {
+		_, _ = t.deps.Groups.SyncNow(ctx, groupsync.Request{})
+	}
+	if t.deps.Inventory != nil {
+		_ = t.deps.Inventory.Refresh(ctx)
+	}
 }

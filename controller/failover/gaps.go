@@ -1,11 +1,16 @@
 package failover
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -13,22 +18,141 @@ import (
 type Gap struct {
 	offsets.Gap
 
-	Route        string `json:"route"`
 	Topic        string `json:"topic"`         // the source topic of the route's present direction
 	Cluster      string `json:"cluster"`       // the name of the cluster that has or had the records
 	ClusterTopic string `json:"cluster_topic"` // the name of the topic on that cluster
+	// Code is the condition that the gap causes until it is accepted: stranded_records or known_gaps.
+	Code status.Code `json:"code"`
 }
 
-// Gaps returns the known gaps of the route, sorted by topic, partition and offset.
-func (m *Manager) Gaps(ctx context.Context) ([]Gap, error) {
-	stored, err := offsets.Gaps(m.deps.Store).Load(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("read the known gaps from the checkpoint store: %w", err)
+func codeOf(g *offsets.Gap) status.Code {
+	if !g.OnTarget && (g.Kind == offsets.GapStranded || g.Kind == offsets.GapForeign) {
+		return status.StrandedRecords
 	}
-	var all []Gap
-	for _, topic := range slices.Sorted(maps.Keys(stored)) {
-		for _, g := range stored[topic] {
-			named := Gap{Gap: g, Route: m.deps.Route.Key(), Topic: topic, Cluster: m.deps.Route.Source, ClusterTopic: topic}
+	return status.KnownGaps
+}
+
+func hasStranded(gaps []offsets.Gap) bool {
+	return slices.ContainsFunc(gaps, func(g offsets.Gap) bool { return g.Accepted.IsZero() && codeOf(&g) == status.StrandedRecords })
+}
+
+// describeGap returns a text such as "stranded: offsets 10 to 19 on a".
+func describeGap(g *offsets.Gap, source, target string) string {
+	if g.OnTarget {
+		source = target
+	}
+	return fmt.Sprintf("%s: offsets %d to %d on %s", g.Kind, g.From, g.To-1, source)
+}
+
+// flipped returns gaps as the opposite direction sees them.
+func flipped(gaps []offsets.Gap) []offsets.Gap {
+	gaps = slices.Clone(gaps)
+	for i := range gaps {
+		gaps[i].OnTarget = !gaps[i].OnTarget
+	}
+	return gaps
+}
+
+// unknownTails returns a gap without an end for each partition whose source could not be read at the latest attempt. These
+// gaps are stored only if the source is given up.
+func (p *promotion) unknownTails() (gaps []offsets.Gap) {
+	for n := range p.Partitions {
+		if c := &p.Partitions[n]; !c.Measured {
+			g := offsets.Gap{Kind: offsets.GapStranded, TopicID: p.SourceID, Partition: int32(n), From: c.Source, To: route.NoOffset, At: p.At}
+			if g.Inexact = !c.Proven; c.Proven {
+				g.From = max(c.Source, c.End)
+			}
+			gaps = append(gaps, g)
+		}
+	}
+	return gaps
+}
+
+// abandonedTails returns the unknown tails of the partitions whose source has not been read since the cutover, as accepted gaps.
+func (p *promotion) abandonedTails() []offsets.Gap {
+	gaps := slices.DeleteFunc(p.unknownTails(), func(g offsets.Gap) bool { return p.Partitions[g.Partition].Proven })
+	for i := range gaps {
+		gaps[i].Accepted = time.Now().UTC()
+	}
+	return gaps
+}
+
+// knownGaps returns the gaps as of the latest read, by source topic. The caller must not change them.
+func (t *term) knownGaps() map[string][]offsets.Gap { return *t.watch.gaps.Load() }
+
+// changeGaps replaces the gaps of some topics, and then reads the whole table, to which the workers add too.
+func (t *term) changeGaps(ctx context.Context, topics []string, change func(topic string, known []offsets.Gap) []offsets.Gap) error {
+	table := offsets.Gaps(t.deps.Store)
+	err := table.Update(ctx, topics, func(topic string, known []offsets.Gap, _ bool) ([]offsets.Gap, bool) {
+		known = change(topic, known)
+		return known, len(known) > 0
+	})
+	if err != nil {
+		return fmt.Errorf("store the known gaps: %w", err)
+	}
+	if err = t.watch.readingGaps.Lock(ctx); err != nil {
+		return err
+	}
+	defer t.watch.readingGaps.Unlock()
+	all, err := table.Load(ctx)
+	if err != nil {
+		return fmt.Errorf("read the known gaps from the checkpoint store: %w", err)
+	}
+	t.watch.gaps.Store(&all)
+	return nil
+}
+
+func (t *term) addGaps(ctx context.Context, found map[string][]offsets.Gap) error {
+	if maps.DeleteFunc(found, func(_ string, gaps []offsets.Gap) bool { return len(gaps) == 0 }); len(found) == 0 {
+		return nil
+	}
+	for _, gaps := range found {
+		for i := range gaps {
+			gaps[i].At = cmp.Or(gaps[i].At, time.Now().UTC())
+		}
+	}
+	return t.changeGaps(ctx, slices.Collect(maps.Keys(found)), func(topic string, known []offsets.Gap) []offsets.Gap {
+		return offsets.WithGaps(known, found[topic]...)
+	})
+}
+
+// acceptGaps accepts those gaps of some topics that match.
+func (t *term) acceptGaps(ctx context.Context, topics []string, matches func(*offsets.Gap) bool) error {
+	return t.changeGaps(ctx, topics, func(_ string, known []offsets.Gap) []offsets.Gap {
+		for i := range known {
+			if known[i].Accepted.IsZero() && matches(&known[i]) {
+				known[i].Accepted = time.Now().UTC()
+			}
+		}
+		return known
+	})
+}
+
+// ownGaps returns the gaps for which this direction is responsible. A failback hands the gaps of a topic to the opposite one.
+func (t *term) ownGaps(s *state) map[string][]offsets.Gap {
+	gaps := maps.Clone(t.knownGaps())
+	maps.DeleteFunc(gaps, func(name string, _ []offsets.Gap) bool { return t.handedOver(s.promoted[name]) })
+	return gaps
+}
+
+// Gaps returns the known gaps of the direction, sorted by topic, partition and offset. Call CheckSource first to include the
+// latest writes to the source of a promoted topic. If that source could not be read, the list has a gap without an end.
+func (m *Manager) Gaps(ctx context.Context) (all []Gap, err error) {
+	t, err := m.leading(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s := t.state.Load() // before the gaps, which are stored before the rows
+	if err = t.changeGaps(ctx, nil, nil); err != nil {
+		return nil, err
+	}
+	gaps := t.ownGaps(s)
+	for _, name := range s.unsettled() {
+		gaps[name] = offsets.WithGaps(gaps[name], s.promoted[name].unknownTails()...)
+	}
+	for _, topic := range slices.Sorted(maps.Keys(gaps)) {
+		for _, g := range gaps[topic] {
+			named := Gap{Gap: g, Topic: topic, Cluster: m.deps.Route.Source, ClusterTopic: topic, Code: codeOf(&g)}
 			if g.OnTarget {
 				named.Cluster, named.ClusterTopic = m.deps.Route.Target, m.deps.TargetName(topic)
 			}
@@ -36,4 +160,63 @@ func (m *Manager) Gaps(ctx context.Context) ([]Gap, error) {
 		}
 	}
 	return all, nil
+}
+
+// contains reports whether a stored gap has all offsets of a gap that a client has listed. A stranded tail can grow in between.
+func contains(stored *offsets.Gap, listed *Gap) bool {
+	return stored.OnTarget == listed.OnTarget && stored.Partition == listed.Partition && stored.TopicID == listed.TopicID &&
+		stored.From <= listed.From && listed.From < listed.To && listed.To <= stored.To
+}
+
+func notListed(g *Gap) error {
+	return &control.NotFoundError{What: "gap", Name: fmt.Sprintf("%s-%d from offset %d to %d", g.Topic, g.Partition, g.From, g.To)}
+}
+
+// AcceptGaps accepts exactly the offsets of gaps that Gaps has returned, so it never accepts records that the operator has
+// not seen. It is idempotent. It changes nothing and returns *control.NotFoundError if a gap is not stored or has no end.
+func (m *Manager) AcceptGaps(ctx context.Context, listed []Gap) error {
+	t, err := m.leading(ctx)
+	if err != nil {
+		return err
+	}
+	own, byTopic := t.ownGaps(t.state.Load()), map[string][]Gap{}
+	for i := range listed {
+		g := &listed[i]
+		if !slices.ContainsFunc(own[g.Topic], func(stored offsets.Gap) bool { return contains(&stored, g) }) {
+			return notListed(g)
+		}
+		byTopic[g.Topic] = append(byTopic[g.Topic], *g)
+	}
+	return t.changeGaps(ctx, slices.Collect(maps.Keys(byTopic)), func(topic string, known []offsets.Gap) []offsets.Gap {
+		for n := range byTopic[topic] {
+			g := &byTopic[topic][n]
+			if i := slices.IndexFunc(known, func(stored offsets.Gap) bool { return stored.Accepted.IsZero() && contains(&stored, g) }); i >= 0 {
+				whole := known[i]
+				known[i].From, known[i].To, known[i].Accepted = g.From, g.To, time.Now().UTC()
+				known = offsets.WithGaps(known, whole)
+			}
+		}
+		return known
+	})
+}
+
+// GapRecords returns the first page of the records of a gap that Gaps has returned. For the next page, set From to
+// GapPage.Next. Errors: *control.NotFoundError and *RefusedError.
+func (m *Manager) GapRecords(ctx context.Context, g Gap) (GapPage, error) {
+	t, err := m.leading(ctx)
+	if err != nil {
+		return GapPage{}, err
+	}
+	if !slices.ContainsFunc(t.knownGaps()[g.Topic], func(stored offsets.Gap) bool { return contains(&stored, &g) }) {
+		return GapPage{}, notListed(&g)
+	}
+	target := t.deps.TargetName(g.Topic)
+	if err = t.deps.Mirror.Permit(g.Topic, target); err != nil { // stored state must not give access to other topics
+		return GapPage{}, err
+	}
+	cluster, p := t.deps.Source, route.Partition{Topic: g.Topic, Partition: g.Partition}
+	if g.OnTarget {
+		cluster, p.Topic = t.deps.Target, target
+	}
+	return cluster.read(ctx, p, g.TopicID, g.From, g.To)
 }

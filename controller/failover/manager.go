@@ -3,6 +3,8 @@ package failover
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,21 +34,23 @@ type Config struct {
 	ReadTimeout time.Duration
 	// WatchInterval is the interval at which the old source of the promoted topics is checked for new records.
 	WatchInterval time.Duration
+	// StopTimeout is how long the workers may take to confirm that they have stopped, before they are fenced.
+	StopTimeout time.Duration
 	// AtLeastOnce is true if the route writes without a producer ID.
 	AtLeastOnce bool
+	// PreserveOffsets and CreatesTopics are route.preserve_offsets and route.topics.create.
+	PreserveOffsets, CreatesTopics bool
 	// Spills is true if workers may have spill files that they do not report, for example because they are down.
 	Spills bool
 	// ReadOnly is true if the API of this process cannot start a cutover. A stored plan is then not executed either.
 	ReadOnly bool
-	// Groups holds the include patterns of group sync.
-	Groups []string
 }
 
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config {
 	return Config{
 		Timeout: 5 * time.Minute, Quiet: 2 * time.Second, Poll: 100 * time.Millisecond, ReadTimeout: 5 * time.Second,
-		WatchInterval: 5 * time.Second,
+		WatchInterval: 5 * time.Second, StopTimeout: 3 * time.Second,
 	}
 }
 
@@ -62,6 +66,12 @@ type Mirror interface {
 	Discover(ctx context.Context)
 	// Topics returns the mirrored topics. While the source is down, that includes the topics that only have checkpoints.
 	Topics(ctx context.Context) (map[string]Topic, error)
+	// Unmirrored returns the source topics that the latest discovery would have added if the route had not been promoted.
+	Unmirrored() []string
+	// Excluded reports whether an operator or a cutover has excluded a source topic from discovery.
+	Excluded(topic string) bool
+	// Patterns returns route.topics.include.
+	Patterns() []string
 	// OnlyMarked returns the stopped topics that have checkpoints, and whose promotion only the loop markers show.
 	OnlyMarked(ctx context.Context) (map[string]Topic, error)
 	// Permit returns an error unless the configuration copies a source topic to a target topic, or would allow that.
@@ -74,8 +84,10 @@ type Mirror interface {
 	Stop(ctx context.Context, topics []string) error
 	// Stopped returns an error while a worker may still write one of the topics.
 	Stopped(ctx context.Context, topics []string) error
-	// Resume undoes Stop. The argument holds the partition counts. It is idempotent.
+	// Resume undoes Stop. The argument holds the partition counts; with 0, discovery may add the topic. It is idempotent.
 	Resume(ctx context.Context, topics map[string]int32) error
+	// Rebind accepts the clusters that have replaced those of the route. It needs an empty assignment if there is one.
+	Rebind(ctx context.Context) error
 	// MarkPromoted lists all promoted topics in the route's loop markers on the target, which outlast the state.
 	MarkPromoted(ctx context.Context) error
 	// Marks returns the promotions that the loop markers list, by source topic.
@@ -108,18 +120,25 @@ type ConfigSyncer interface {
 type Inventory interface {
 	Refresh(ctx context.Context) error
 	ReadAt() time.Time
+	// Uncovered returns the groups of the source topics that group sync does not cover, or why they are unknown.
+	Uncovered(topics []string) []status.Condition
 }
 
-// Routes finds and creates the route in the opposite direction. In both methods, mapping maps the source topics of
-// that route to its target topics.
-type Routes interface {
-	// Choose returns the name of the reverse route, which need not exist yet. requested may be empty. The error
-	// explains why no route can mirror the topics back. Choose changes nothing.
-	Choose(ctx context.Context, requested string, mapping map[string]string) (string, error)
-	// Prepare creates the route or extends its mapping. It does not make the route mirror the topics. It is idempotent.
-	Prepare(ctx context.Context, name string, mapping map[string]string) error
-	// Manager returns the manager of a route, or nil if the route does not run in this process.
-	Manager(name string) *Manager
+// Opposite is the other direction of the route. A reverse direction exists only while a failback needs it.
+type Opposite interface {
+	// Check returns why the direction cannot mirror topics back. It maps source topics to target topics, and changes nothing.
+	Check(ctx context.Context, topics map[string]Topic) error
+	// Select returns the source topic of each of the target topics that the route's patterns select. The name is empty if
+	// another route mirrors the topic.
+	Select(targets []string) (map[string]string, error)
+	// Prepare starts the direction, without topics. It is idempotent.
+	Prepare(ctx context.Context) error
+	// Manager returns the direction's manager, which is nil unless it runs in this process, and whether the direction exists.
+	Manager() (m *Manager, exists bool)
+	// SetShare stores which of the directions are listed. It is idempotent.
+	SetShare(ctx context.Context, share control.Share) error
+	// RemoveReverse removes the reverse direction, and keeps its checkpoints.
+	RemoveReverse(ctx context.Context) error
 }
 
 // Deps are the dependencies of a Manager. Groups is nil if group sync is off. Configs and Inventory may be nil.
@@ -134,14 +153,18 @@ type Deps struct {
 	Groups         GroupSyncer
 	Configs        ConfigSyncer
 	Inventory      Inventory
-	Routes         Routes
+	Opposite       Opposite
 	// TargetName returns the name of a source topic on the target.
 	TargetName func(topic string) string
 	// Uncompacted returns those of the source topics that are known not to be compacted.
 	Uncompacted func(ctx context.Context, topics []string) map[string]bool
+	// ReadOnTarget returns the lowest committed offset of all groups on the target, for each partition that has one.
+	ReadOnTarget func(ctx context.Context) (map[route.Partition]route.Offset, error)
+	// DeleteOnSource deletes a topic of the source.
+	DeleteOnSource func(ctx context.Context, topic string) error
 }
 
-// Manager runs the cutovers of one route. It is safe for concurrent use. Its methods fail with control.ErrNotLeader
+// Manager runs the cutovers of one direction of a route. It is safe for concurrent use. Its methods fail with control.ErrNotLeader
 // unless this controller is the leader.
 type Manager struct {
 	cfg  Config
@@ -197,12 +220,14 @@ func (t *term) run(ctx context.Context) error {
 	close(t.loaded)
 	var watching sync.WaitGroup
 	defer watching.Wait()
-	watching.Go(func() { t.watchOldSource(ctx) })
+	watching.Go(func() { t.runWatcher(ctx) })
 	watching.Go(func() { backoff.Every(ctx, t.cfg.WatchInterval, func() { t.checkTargetID(ctx) }) })
-	for {
-		if plan := t.state.Load().running(); plan != nil {
-			(&run{term: t, id: plan.ID}).execute(ctx)
-			backoff.Wake(t.watch.wake)
+	for started := map[string]bool{}; ; {
+		for _, plan := range t.state.Load().running() {
+			if !started[plan.ID] {
+				started[plan.ID] = true
+				watching.Go(func() { t.newRun(plan.ID).execute(ctx) })
+			}
 		}
 		select {
 		case <-ctx.Done():
@@ -224,6 +249,17 @@ func (m *Manager) active() *term {
 	default:
 		return t
 	}
+}
+
+// loadedTerm returns the current term if its state has been read, or nil. m may be nil.
+func (m *Manager) loadedTerm() *term {
+	if m == nil {
+		return nil
+	}
+	if t := m.active(); t != nil && t.state.Load() != nil {
+		return t
+	}
+	return nil
 }
 
 // leading returns the current term, once its state has been read.
@@ -254,38 +290,64 @@ func (m *Manager) GroupRules(ctx context.Context) (groupsync.Cutovers, error) {
 		return groupsync.Cutovers{}, err
 	}
 	s := t.state.Load()
-	rules := groupsync.Cutovers{Ended: t.retired(s), Promoted: map[string]bool{}, FailedBack: map[string]bool{}, Gaps: map[string][]offsets.Gap{}}
+	rules := groupsync.Cutovers{Ended: t.ended(s), Promoted: map[string]bool{}, FailedBack: map[string]bool{}, Gaps: t.knownGaps()}
 	for name := range s.promoted {
 		rules.Promoted[name] = true
 	}
-	for name, r := range s.returned {
+	for name := range s.returned {
 		rules.FailedBack[name] = true
-		for n, tail := range r.Tails {
-			rules.Gaps[name] = append(rules.Gaps[name], offsets.Gap{Kind: offsets.GapStranded, OnTarget: true, Partition: n, From: tail.From, To: tail.To})
-		}
 	}
 	return rules, nil
 }
 
+// Activity states what a direction still does with its source.
+type Activity struct {
+	// Discovers is false after a cutover of the whole route. Discovery must then add no topic.
+	Discovers bool
+	// Ended is true if the direction also mirrors no topic. The source then has no more influence on the target.
+	Ended bool
+	// Idle is true if the direction also has no promoted topic to watch. It then does not contact the source.
+	Idle bool
+}
+
+// Activity returns what the direction still does. It waits until the promoted topics have been read.
+func (m *Manager) Activity(ctx context.Context) (Activity, error) {
+	t, err := m.leading(ctx)
+	if err != nil {
+		return Activity{}, err
+	}
+	s := t.state.Load()
+	return Activity{Discovers: s.patterns == patternsHere, Ended: t.ended(s), Idle: t.idle(s)}, nil
+}
+
+// mirrorsNothing reports whether the direction is known to have only promoted topics, or none. An empty assignment does not
+// prove that, because it may lack topics until the source has responded.
+func (t *term) mirrorsNothing(s *state) bool {
+	mirrored := t.watch.mirrored.Load()
+	return mirrored != nil && !slices.ContainsFunc(slices.Collect(maps.Keys(*mirrored)), func(name string) bool { return s.promoted[name] == nil })
+}
+
+func (t *term) ended(s *state) bool { return s.patterns != patternsHere && t.mirrorsNothing(s) }
+
+func (t *term) idle(s *state) bool { return t.ended(s) && len(s.unsettled()) == 0 }
+
 // collector computes the gauges when they are scraped. Only the leader exports them.
 func (m *Manager) collector() prometheus.CollectorFunc {
 	labels, topic := prometheus.Labels{"route": m.deps.Route.Key()}, []string{"topic"}
-	promoted := prometheus.NewDesc("causeway_promoted_topics", "Number of promoted topics, which the route no longer mirrors.", nil, labels)
-	running := prometheus.NewDesc("causeway_cutover_running", "1 while a promote, a failover or a failback is running.", nil, labels)
+	promoted := prometheus.NewDesc("causeway_promoted_topics", "Number of promoted topics, which the route mirrors in neither direction.", nil, labels)
+	running := prometheus.NewDesc("causeway_cutover_running", "1 while a cutover is running.", nil, labels)
 	stranded := prometheus.NewDesc("causeway_stranded_records",
 		"Source offsets of a promoted topic that were not mirrored. Absent if that is unknown.", topic, labels)
 	written := prometheus.NewDesc("causeway_source_written_after_cutover_records",
-		"Offsets by which a promoted topic has grown on the old source since the cutover. 0 after a failback.", topic, labels)
+		"Offsets by which a promoted topic has grown on the old source since the cutover.", topic, labels)
 	return func(out chan<- prometheus.Metric) {
-		t := m.active()
-		if t == nil || t.state.Load() == nil {
+		t := m.loadedTerm()
+		if t == nil {
 			return
 		}
-		all, plans := t.promotions(t.state.Load()), 0.0
-		if t.state.Load().running() != nil {
-			plans = 1
-		}
-		out <- prometheus.MustNewConstMetric(running, prometheus.GaugeValue, plans)
+		s := t.state.Load()
+		all := slices.DeleteFunc(s.promotions(), func(p Promotion) bool { return p.FailedBack })
+		out <- prometheus.MustNewConstMetric(running, prometheus.GaugeValue, float64(min(1, len(s.running()))))
 		out <- prometheus.MustNewConstMetric(promoted, prometheus.GaugeValue, float64(len(all)))
 		for i := range all {
 			one := &all[i]

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -22,8 +23,10 @@ type observation struct {
 	checkpoints    map[route.Partition]offsets.Checkpoint
 	route          offsets.Route
 	source, target *logs
-	returned       map[string]*returned
-	late           map[route.Partition]int64 // set only for a failback; see findLateCopies
+	state          *state // before the logs were read
+	gaps           map[string][]offsets.Gap
+	// replacement is set if another cluster is at the source's address. The source then counts as unreachable.
+	replacement *logs
 }
 
 var errNotRead = errors.New("the source cluster was unreachable when the failover started")
@@ -31,33 +34,35 @@ var errNotRead = errors.New("the source cluster was unreachable when the failove
 // observe reads the workers, the checkpoints and the clusters, in that order. A checkpoint beyond a log end offset is
 // therefore never the result of a race.
 func (t *term) observe(ctx context.Context, topics map[string]Topic, withSource bool) (*observation, error) {
-	o := &observation{topics: maps.Clone(topics), source: &logs{err: errNotRead}, returned: t.state.Load().returned}
-	var err error
-	if o.status, err = t.deps.Mirror.Status(ctx); err != nil {
+	verdict, err := t.deps.Mirror.Status(ctx)
+	if err != nil {
 		return nil, err
 	}
+	topics = maps.Clone(topics)
 	for name, topic := range topics { // a topic may have grown since the plan started
-		o.topics[name] = Topic{Target: topic.Target, Partitions: max(topic.Partitions, int32(len(o.status.Of(name))))}
+		topics[name] = Topic{Target: topic.Target, Partitions: max(topic.Partitions, int32(len(verdict.Of(name))))}
 	}
-	names, targets := slices.Sorted(maps.Keys(o.topics)), map[string]bool{}
+	o, err := t.observeLogs(ctx, topics, withSource)
+	if err == nil {
+		o.status = verdict
+	}
+	return o, err
+}
+
+// observeLogs is like observe, but does not query the workers.
+func (t *term) observeLogs(ctx context.Context, topics map[string]Topic, withSource bool) (o *observation, err error) {
+	o = &observation{topics: topics, status: &status.Status{}, source: &logs{err: errNotRead}, state: t.state.Load(), gaps: t.knownGaps()}
+	names := slices.Sorted(maps.Keys(topics))
 	for _, name := range names {
-		for n := range o.topics[name].Partitions {
+		for n := range topics[name].Partitions {
 			o.parts = append(o.parts, route.Partition{Topic: name, Partition: n})
 		}
-		if target := o.topics[name].Target; target != "" {
-			targets[target] = true
-		}
 	}
-	if o.checkpoints, err = t.deps.Store.Load(ctx, o.parts); err != nil && !errors.Is(err, offsets.ErrCorrupt) {
-		return nil, fmt.Errorf("read the checkpoints: %w", err)
-	} else if err != nil { // a corrupt checkpoint must not prevent the failover of the other partitions
-		o.checkpoints = map[route.Partition]offsets.Checkpoint{}
-		for _, p := range o.parts {
-			one, err := t.deps.Store.Load(ctx, []route.Partition{p})
-			if err != nil && !errors.Is(err, offsets.ErrCorrupt) {
-				return nil, fmt.Errorf("read the checkpoints: %w", err)
-			}
-			maps.Copy(o.checkpoints, one)
+	var unreadable map[route.Partition]error
+	o.checkpoints, unreadable = loadEach(ctx, t.deps.Store, o.parts)
+	for _, err := range unreadable {
+		if !errors.Is(err, offsets.ErrCorrupt) { // a corrupt checkpoint must not prevent the failover of the other partitions
+			return nil, fmt.Errorf("read the checkpoints: %w", err)
 		}
 	}
 	if o.route, err = t.deps.Store.Route(ctx); err != nil {
@@ -67,9 +72,31 @@ func (t *term) observe(ctx context.Context, topics map[string]Topic, withSource 
 	if withSource {
 		reading.Go(func() { o.source = t.deps.Source.describe(ctx, names, t.cfg.ReadTimeout) })
 	}
-	o.target = t.deps.Target.describe(ctx, slices.Collect(maps.Keys(targets)), t.cfg.ReadTimeout)
+	o.target = t.deps.Target.describe(ctx, targetsOf(topics), t.cfg.ReadTimeout)
 	reading.Wait()
+	if was, now := o.route.SourceCluster, o.source.clusterID; coordination.IsReplaced(was, now) {
+		o.replacement, o.source = o.source, &logs{err: fmt.Errorf("its cluster ID is %s, but the route has copied from cluster %s", now, was)}
+	}
 	return o, ctx.Err()
+}
+
+// targetsOf returns the known target topics, sorted.
+func targetsOf(topics map[string]Topic) (targets []string) {
+	for _, topic := range topics {
+		if topic.Target != "" {
+			targets = append(targets, topic.Target)
+		}
+	}
+	slices.Sort(targets)
+	return slices.Compact(targets)
+}
+
+func (o *observation) selects(topic string) bool { _, selected := o.topics[topic]; return selected }
+
+// omit removes topics from the observation.
+func (o *observation) omit(topics map[string]bool) {
+	maps.DeleteFunc(o.topics, func(name string, _ Topic) bool { return topics[name] })
+	o.parts = slices.DeleteFunc(o.parts, func(p route.Partition) bool { return topics[p.Topic] })
 }
 
 // find returns the status of a partition. Everything is unknown for a partition that is not part of the assignment.
@@ -119,12 +146,11 @@ func (o *observation) targetOf(p route.Partition) route.Partition {
 func (o *observation) cutover(p route.Partition) cutover {
 	out := cutover{End: o.reported(p).SourceEnd, TargetPartition: o.targetOf(p).Partition}
 	if c, ok := o.started(p); ok {
-		out.Source, out.Target, out.Sequence = c.SourceOffset, c.TargetOffset, c.Sequence
-	} else if c.Padding.Active() { // the filler records must not be copied back
-		out.Target = o.target.of(o.targetOf(p)).End
+		out.Source, out.Target = c.SourceOffset, c.TargetOffset
 	}
-	out.measure(o.source.of(p))
-	out.Measured = out.Measured && !o.targetLost(p)
+	if log := o.source.of(p); log.Err == nil {
+		out.End, out.Measured = log.End, !o.targetLost(p)
+	}
 	return out
 }
 

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -17,40 +18,54 @@ const (
 	Promote Kind = "promote"
 	// Failover is a cutover without the source.
 	Failover Kind = "failover"
-	// Failback starts the reverse route at the cutover offsets of promoted topics.
+	// Failback mirrors promoted topics in the opposite direction.
 	Failback Kind = "failback"
+	// Undo ends a promotion and resumes mirroring, if no application has written to the target.
+	Undo Kind = "undo"
+	// Retire declares the move of promoted topics final, and accepts their known gaps. Their old source is then no longer
+	// watched, and they no longer make the route unhealthy. A later Failback or Undo ends the retirement.
+	Retire Kind = "retire"
 )
+
+// promotes reports whether the kind applies to mirrored topics. The other kinds apply to promoted topics.
+func (k Kind) promotes() bool { return k == Promote || k == Failover }
+
+// Options are the parts of a Request that its Plan repeats.
+type Options struct {
+	Kind Kind `json:"kind"`
+	// Accept lists the codes of blockers that become warnings. It applies only to the blockers that are marked as
+	// acceptable. The codes stranded_records and known_gaps also accept the gaps that are known when the plan starts.
+	Accept []status.Code `json:"accept,omitempty"`
+	// Reverse adds a failback to a Promote, so that the source becomes the standby.
+	Reverse bool `json:"reverse,omitempty"`
+	// Rebuild makes a Failback delete the topics on the source, and copy them again in full.
+	Rebuild bool `json:"rebuild,omitempty"`
+}
 
 // Request asks for a cutover.
 type Request struct {
-	Kind Kind `json:"kind"`
+	Options
+
 	// Topics holds regular expressions that match whole source topic names. Each must match a topic. Without
-	// patterns, the request covers the whole route (for Failback: all promoted topics).
+	// patterns, the request covers the whole route.
 	Topics []string `json:"topics,omitempty"`
-	// TimeoutSeconds limits the wait for the mirror to drain; 0 means Config.Timeout.
+	// TimeoutSeconds limits the steps that change nothing; 0 means Config.Timeout.
 	TimeoutSeconds float64 `json:"timeout_seconds,omitempty"`
-	// Force ignores the blockers that are marked as forceable.
-	Force bool `json:"force,omitempty"`
-	// DryRun returns the plan and changes nothing.
+	// DryRun returns the plan and changes no topic. It may find and store known gaps.
 	DryRun bool `json:"dry_run,omitempty"`
-	// ReverseRoute names the route that Failback creates or uses. If it is empty, Failback uses an existing route in
-	// the opposite direction, or creates one that is named TARGET-SOURCE.
-	ReverseRoute string `json:"reverse_route,omitempty"`
 }
 
 // State is the state of a plan or of a step.
 type State string
 
-// The states. A step is Planned, Running, Done or Failed.
+// The states. A step is Planned, Running, Done or Failed. With the last three states, Plan.Remaining lists the topics for
+// which the plan has ended early. It has finished the other topics.
 const (
-	Planned State = "planned" // not started; the state of a dry run
-	Running State = "running"
-	Done    State = "done"
-	// TimedOut means that the mirror did not drain in time. Nothing was changed.
+	Planned  State = "planned" // not started; the state of a dry run
+	Running  State = "running"
+	Done     State = "done"
 	TimedOut State = "timed_out"
-	// Failed means that a blocker appeared while the plan was running. Nothing was changed.
-	Failed State = "failed"
-	// Canceled means that an operator canceled the plan. Nothing was changed.
+	Failed   State = "failed" // a blocker appeared while the plan was running
 	Canceled State = "canceled"
 )
 
@@ -59,34 +74,45 @@ func (s State) Finished() bool { return s != Planned && s != Running }
 
 // Plan is a cutover: first its plan, then its progress, and finally its report.
 type Plan struct {
-	ID    string `json:"id"` // empty for a dry run
-	Kind  Kind   `json:"kind"`
-	State State  `json:"state"`
-	// Reason explains why the plan is TimedOut, Failed or Canceled.
+	ID string `json:"id"` // empty for a dry run
+
+	Options
+
+	State State `json:"state"`
+	// Reason explains why the plan is TimedOut, Failed or Canceled, and what it has changed.
 	Reason string `json:"reason"`
-	// Source and Target are the cluster names of the route to which the request was sent.
+	// Source and Target are the cluster names of the direction to which the request was sent. A Failback mirrors from Target
+	// to Source.
 	Source string `json:"source"`
 	Target string `json:"target"`
-	// ReverseRoute is the name of the route that a Failback starts.
-	ReverseRoute string `json:"reverse_route,omitempty"`
-	Force        bool   `json:"force"`
+	// WholeRoute is true if the plan also covers the topics that will match the route's patterns in the future.
+	WholeRoute bool `json:"whole_route"`
 
 	Started  time.Time `json:"started,omitzero"`
-	Deadline time.Time `json:"deadline,omitzero"` // the end of the wait for the mirror to drain
+	Deadline time.Time `json:"deadline,omitzero"` // for the steps that change nothing
 	Finished time.Time `json:"finished,omitzero"`
 
-	Topics []string `json:"topics"` // the source topics, sorted
-	Steps  []Step   `json:"steps"`
+	Topics    []string `json:"topics"`    // the source topics, sorted
+	Remaining []string `json:"remaining"` // the topics that have not finished all steps, sorted
+	Steps     []Step   `json:"steps"`
 	// Blockers are the reasons why the plan cannot start, what it is waiting for, or why it has ended early.
 	Blockers []Finding `json:"blockers"`
 	// Warnings need the operator's attention, but do not stop the plan.
 	Warnings []Finding `json:"warnings"`
 	Totals   Totals    `json:"totals"`
+	// Next is what the operator does next for the finished topics. It is empty until a topic has finished.
+	Next string `json:"next"`
 
-	// Partitions and Groups are sorted. A dry run has a forecast, and a plan that is Done has the result. Lists of
-	// plans omit them.
-	Partitions []Partition `json:"partitions,omitempty"`
-	Groups     []Group     `json:"groups,omitempty"`
+	Report
+}
+
+// Report holds the long lists of a plan. A dry run has a forecast, and a plan that has started has the results so far. Lists
+// of plans omit the report.
+type Report struct {
+	Partitions []Partition `json:"partitions,omitempty"` // sorted
+	Groups     []Group     `json:"groups,omitempty"`     // sorted
+	// Changes lists the ACLs and topic configs that a promotion changes on the target.
+	Changes []Difference `json:"changes,omitempty"`
 }
 
 // Step is one idempotent step of a plan.
@@ -103,8 +129,8 @@ type Step struct {
 type Finding struct {
 	status.Condition
 
-	// Forceable is true if Request.Force ignores this blocker.
-	Forceable bool `json:"forceable"`
+	// Acceptable is true if Options.Accept can turn this blocker into a warning.
+	Acceptable bool `json:"acceptable"`
 }
 
 // String returns the summary, the message and the remedy.
@@ -116,6 +142,9 @@ type Totals struct {
 	Partitions  int `json:"partitions"`
 	Groups      int `json:"groups"`
 	ExactGroups int `json:"exact_groups"`
+
+	groupsync.Effect // the total of all groups
+
 	// Missing is the sum of Partition.Missing, or -1 if that is unknown for any partition.
 	Missing int64 `json:"missing"`
 	// MissingAtLeast counts the offsets up to the last known log end offsets of the source.
@@ -132,7 +161,7 @@ type Partition struct {
 	TargetPartition int32  `json:"target_partition"`
 	// SourceOffset is the first source offset that was not mirrored. The stranded tail starts here.
 	SourceOffset route.Offset `json:"source_offset"`
-	// TargetOffset is the target offset after the last mirrored record. The reverse route starts here.
+	// TargetOffset is the target offset after the last mirrored record. A failback starts here.
 	TargetOffset route.Offset `json:"target_offset"`
 	// SourceEnd is the last known log end offset of the source. For a Failback, the stranded tail ends here.
 	SourceEnd route.Offset `json:"source_end"`
@@ -145,8 +174,11 @@ type Partition struct {
 type Group struct {
 	Group string `json:"group"`
 	// State is the worst state of the group's partitions: exact, earlier, skipped or failed, as in group sync.
-	State      string           `json:"state"`
-	Reason     string           `json:"reason"` // empty if State is exact
+	State  string `json:"state"`
+	Reason string `json:"reason"` // empty if State is exact
+
+	groupsync.Effect // the total of all partitions
+
 	Partitions []GroupPartition `json:"partitions,omitempty"`
 }
 
@@ -158,6 +190,8 @@ type GroupPartition struct {
 	TargetOffset route.Offset `json:"target_offset"` // the committed offset on the target
 	State        string       `json:"state"`
 	Reason       string       `json:"reason,omitempty"`
+
+	groupsync.Effect
 }
 
 // Promotion describes a promoted topic.
@@ -167,8 +201,8 @@ type Promotion struct {
 	Kind        Kind      `json:"kind"` // Promote or Failover
 	Plan        string    `json:"plan"` // the ID of the plan
 	At          time.Time `json:"at"`
-	// ReverseRoute is the route that mirrors the topic back, or "" before a failback.
-	ReverseRoute string `json:"reverse_route"`
+	// FailedBack is true if a failback has handed the topic to the opposite direction.
+	FailedBack bool `json:"failed_back"`
 	// Retired is when an operator declared the move final. It is zero otherwise.
 	Retired time.Time `json:"retired,omitzero"`
 	// Stranded is the number of source offsets after the cutover offsets, or -1 if the old source could not be read. It
@@ -177,23 +211,7 @@ type Promotion struct {
 	// Partitions is sorted. SourceEnd and Missing describe the stranded tail.
 	Partitions []Partition `json:"partitions"`
 
-	written int64           // see watched.written
-	late    map[int32]int64 // see watched.late
-}
-
-// RetireRequest asks to declare the move of promoted topics final.
-type RetireRequest struct {
-	Topics []string `json:"topics,omitempty"` // as in Request; without patterns, all promoted topics
-	DryRun bool     `json:"dry_run,omitempty"`
-}
-
-// Retirement is the result of a RetireRequest.
-type Retirement struct {
-	Topics []string `json:"topics"` // sorted
-	// WholeRoute is true if the route has no other topic, so that it stops using the source.
-	WholeRoute bool      `json:"whole_route"`
-	Totals     Totals    `json:"totals"` // Missing is the size of the stranded tails
-	Warnings   []Finding `json:"warnings"`
+	written int64 // see promotion.written
 }
 
 // Readiness describes what a failover would leave behind if the source were lost now.
@@ -223,7 +241,7 @@ type Readiness struct {
 	Differences []Difference `json:"differences"`
 }
 
-// Difference is a topic config or an ACL that differs between the source and the target.
+// Difference is a topic config or an ACL that differs between the source and the target, or that a cutover changes.
 type Difference struct {
 	Kind        string `json:"kind"`   // configs or acls
 	Status      string `json:"status"` // as in the sync plan; withheld means that a cutover applies it
@@ -231,18 +249,19 @@ type Difference struct {
 	Reason      string `json:"reason"`
 }
 
-// StrandedPage is a part of the stranded tail of one partition.
-type StrandedPage struct {
-	Records []StrandedRecord `json:"records"`
+// GapPage is a part of the records of a known gap.
+type GapPage struct {
+	Records []GapRecord `json:"records"`
 	// Next is the offset at which the next page starts, or -1 after the last page.
 	Next route.Offset `json:"next"`
-	// Deleted is the number of offsets at the start of the page that the source's retention has deleted.
+	// Deleted is the number of offsets in the page's range whose records the cluster no longer has.
 	Deleted int64 `json:"deleted"`
 }
 
-// StrandedRecord is a committed record that only the old source has. JSON encodes the bytes in base64.
-type StrandedRecord struct {
-	Topic     string       `json:"topic"`
+// GapRecord is a committed record that only one cluster has. JSON encodes the bytes in base64.
+type GapRecord struct {
+	Cluster   string       `json:"cluster"`
+	Topic     string       `json:"topic"` // the name on that cluster
 	Partition int32        `json:"partition"`
 	Offset    route.Offset `json:"offset"`
 	Timestamp int64        `json:"timestamp"` // in milliseconds since 1970

@@ -1,13 +1,14 @@
 package failover
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
@@ -19,36 +20,65 @@ import (
 )
 
 // checkPromotion checks a promote or a failover before it starts, and sets the forecast.
-func (d *draft) checkPromotion(ctx context.Context) (*findings, error) {
-	p := &d.plan
+func (d *draft) checkPromotion(ctx context.Context) error {
+	a := d.plan
+	var reading sync.WaitGroup
+	defer reading.Wait()
+	if a.Kind == Promote && d.deps.Inventory != nil {
+		reading.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, d.cfg.ReadTimeout)
+			defer cancel()
+			_ = d.deps.Inventory.Refresh(ctx) // Uncovered reports a result that is too old
+		})
+	}
 	d.deps.Mirror.CommitCheckpoints(ctx)
-	o, err := d.observe(ctx, p.Mapping, true)
-	if err != nil {
-		return nil, err
+	o, err := d.observe(ctx, a.topics(), true)
+	if err = cmp.Or(err, d.changeGaps(ctx, nil, nil)); err != nil {
+		return err
 	}
-	synced, err := d.groupStatus()
-	if err != nil {
-		return nil, err
-	}
-	f := checkFailover(o)
-	if p.Kind == Promote {
-		f = checkPromote(o)
-		d.checkStalledTransactions(ctx, f, openTransactions(o))
+	o.gaps, a.WithSource = d.knownGaps(), o.source.err == nil
+	a.setPartitions(o.promotions(&a.Plan))
+	if a.Kind == Failover {
+		a.findings = *checkFailover(o, &a.Plan)
+	} else {
+		a.findings = *checkPromote(o, &a.Plan)
+		d.checkStalledTransactions(ctx, &a.findings, openTransactions(o))
 		if missing, found := status.Find(o.status.Route.Conditions, status.TopicMissing); found {
-			d.notes = append(d.notes, finding{rule: rule{code: missing.Code}, condition: missing, examples: []string{missing.Message}})
+			d.notes.addCondition(rule{}, &missing)
 		}
 	}
-	f.checkGroups(synced, o, p.Kind)
-	f.checkEarlyWrites(o)
-	p.WithSource = o.source.err == nil
-	p.Partitions, p.Groups = partitionsOf(o.promotions(&p.Plan)), groupsOf(synced, o.topics, p.Kind == Promote)
-	return f, nil
+	if o.target.err != nil || a.Kind == Promote && !a.WithSource { // the other findings would only be consequences
+		return nil
+	}
+	synced, err := d.syncNow(ctx, a.storedPlan)
+	if err != nil {
+		return err
+	}
+	a.checkGroups(synced, o, a.Kind)
+	a.addGroups(groupsIn(synced, o.selects, a.Kind == Promote))
+	if reading.Wait(); d.deps.Inventory != nil {
+		uncovered := rule{effect: warns} // a failover cannot change what the source has
+		if a.Kind == Promote {
+			uncovered = rule{effect: refuses, acceptable: true}
+		}
+		for _, c := range d.deps.Inventory.Uncovered(a.names()) {
+			d.notes.addCondition(uncovered, &c)
+		}
+	}
+	if d.req.DryRun {
+		ctx, cancel := context.WithTimeout(ctx, d.cfg.ReadTimeout)
+		defer cancel()
+		if err := d.applyWithheld(ctx, a, metasync.Request{WithSource: a.WithSource, DryRun: true}); err != nil {
+			a.add(rule{code: status.SyncFailed, summary: "the changes of topic configs and ACLs cannot be listed"}, err.Error())
+		}
+	}
+	return nil
 }
 
-// groupStatus returns the latest result of group sync, or nil if group sync is off.
-func (t *term) groupStatus() (synced *groupsync.Status, err error) {
+// syncNow runs a round of group sync. It returns nil if group sync is off.
+func (t *term) syncNow(ctx context.Context, p *storedPlan) (synced *groupsync.Status, err error) {
 	if t.deps.Groups != nil {
-		synced, err = t.deps.Groups.Status()
+		synced, err = t.deps.Groups.SyncNow(ctx, groupsync.Request{WithoutSource: !p.WithSource})
 	}
 	return synced, err
 }
@@ -57,7 +87,7 @@ func (t *term) groupStatus() (synced *groupsync.Status, err error) {
 // regularly also has open transactions, and the promote waits for that producer to stop.
 func (d *draft) checkStalledTransactions(ctx context.Context, f *findings, open map[route.Partition]route.Offset) {
 	for deadline := time.Now().Add(d.cfg.Quiet); len(open) > 0 && time.Now().Before(deadline) && backoff.Sleep(ctx, d.cfg.Poll); {
-		now := d.deps.Source.describe(ctx, d.plan.Topics, d.cfg.ReadTimeout)
+		now := d.deps.Source.describe(ctx, d.plan.names(), d.cfg.ReadTimeout)
 		maps.DeleteFunc(open, func(p route.Partition, stable route.Offset) bool { return now.of(p).LastStable > stable })
 	}
 	for _, p := range slices.SortedFunc(maps.Keys(open), route.Partition.Compare) {
@@ -66,32 +96,31 @@ func (d *draft) checkStalledTransactions(ctx context.Context, f *findings, open 
 }
 
 // drain waits until the source has stopped growing and the stored checkpoints are at its end.
-func (r *run) drain(ctx context.Context, p *storedPlan) (*findings, error) {
-	_, f, err := r.checkDrained(ctx, p)
-	return f, err
+func (r *run) drain(ctx context.Context, a *attempt) error {
+	_, err := r.checkDrained(ctx, a)
+	return err
 }
 
-func (r *run) checkDrained(ctx context.Context, p *storedPlan) (*observation, *findings, error) {
+func (r *run) checkDrained(ctx context.Context, a *attempt) (*observation, error) {
 	r.deps.Mirror.CommitCheckpoints(ctx)
-	o, err := r.observe(ctx, p.Mapping, true)
+	o, err := r.observe(ctx, a.topics(), true)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	// The producers come first in the message, because they are the cause of the other findings.
-	f := &findings{}
-	if !r.activity.check(f, o, time.Now(), r.cfg.Quiet, false) {
+	f := checkPromote(o, &a.Plan)
+	if !r.activity.check(&a.findings, o, time.Now(), r.cfg.Quiet, false) {
 		err = errWatching
 	}
-	*f = append(*f, *checkPromote(o)...)
-	return o, f, err
+	a.findings = append(a.findings, *f...) // the producers come first, because they are the cause of the other findings
+	return o, err
 }
 
 // flush waits until the target has acknowledged the records that the workers had fetched at the first attempt. After the
 // deadline, unacknowledged records cause only a warning, because a failover must not fail.
-func (r *run) flush(ctx context.Context, p *storedPlan) (*findings, error) {
+func (r *run) flush(ctx context.Context, a *attempt) error {
 	verdict, err := r.deps.Mirror.Status(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if r.fetched == nil {
 		r.fetched = map[route.Partition]route.Offset{}
@@ -99,17 +128,17 @@ func (r *run) flush(ctx context.Context, p *storedPlan) (*findings, error) {
 			r.fetched[verdict.Partitions[i].Source()] = verdict.Partitions[i].Position
 		}
 	}
-	unwritten := rule{code: status.Lagging, effect: waits, summary: "workers hold records that the target has not acknowledged"}
+	unwritten := rule{code: status.Lagging, effect: delays, summary: "workers hold records that {target} has not acknowledged"}
 	paused := rule{
-		code: status.PartitionPaused, effect: waits, forceable: true, summary: "paused partitions have records in spill files",
-		remedy: "Resume them, or add `--force`.",
+		code: status.PartitionPaused, effect: delays, acceptable: true, summary: "paused partitions have records in spill files",
+		remedy: "Resume them.",
 	}
-	if time.Now().After(p.Deadline) {
+	if time.Now().After(a.Deadline) {
 		unwritten.effect, paused.effect = warns, warns
 	}
-	f := &findings{}
-	for _, name := range p.Topics {
-		for n := range p.Mapping[name].Partitions {
+	f, topics := &a.findings, a.topics()
+	for _, name := range a.names() {
+		for n := range topics[name].Partitions {
 			partition := route.Partition{Topic: name, Partition: n}
 			s := find(verdict, partition)
 			switch spilled := s.SpilledBytes > 0; {
@@ -127,212 +156,293 @@ func (r *run) flush(ctx context.Context, p *storedPlan) (*findings, error) {
 			}
 		}
 	}
-	return f, nil
+	return nil
 }
 
 // addNewTopics extends a plan by the selected topics that were created while it was waiting. The applications of these
 // topics move too, and the topics would otherwise be neither drained nor promoted.
-func (r *run) addNewTopics(ctx context.Context, p *storedPlan) error {
-	r.discover(ctx)
+func (r *run) addNewTopics(ctx context.Context, a *attempt) error {
+	if a.Kind == Promote {
+		r.discover(ctx)
+	}
 	mirrored, err := r.topics(ctx)
 	if err != nil {
 		return err
 	}
-	promoted := r.state.Load().promoted
+	s := r.state.Load()
 	// The names of the request are included, so that each pattern still matches a topic.
-	names, err := match(p.Patterns, slices.Concat(p.Topics, slices.Collect(maps.Keys(promoted)), slices.Collect(maps.Keys(mirrored))))
+	names, err := match(a.Patterns, slices.Concat(a.Topics, slices.Collect(maps.Keys(s.promoted)), slices.Collect(maps.Keys(mirrored))))
+	running := s.running()
+	for _, name := range names {
+		_, planned := a.Progress[name]
+		if !planned && s.promoted[name] == nil && !slices.ContainsFunc(running, func(p *storedPlan) bool { return p.active(name) }) {
+			a.include(name, mirrored[name])
+		}
+	}
+	return err
+}
+
+// syncGroups runs the last round of group sync, and adds its result to the report.
+func (r *run) syncGroups(ctx context.Context, a *attempt) error {
+	if err := r.addNewTopics(ctx, a); err != nil {
+		return err
+	}
+	synced, err := r.syncNow(ctx, a.storedPlan)
 	if err != nil {
 		return err
 	}
-	p.Mapping = maps.Clone(p.Mapping)
-	for _, name := range names {
-		if _, planned := p.Mapping[name]; !planned && promoted[name] == nil {
-			p.Mapping[name] = mirrored[name]
-		}
+	var o *observation
+	if a.Kind == Promote { // a producer may have started again
+		o, err = r.checkDrained(ctx, a)
+	} else if o, err = r.observe(ctx, a.topics(), false); err == nil {
+		a.findings = *checkFailover(o, &a.Plan)
 	}
-	p.Topics, p.Totals.Topics = slices.Sorted(maps.Keys(p.Mapping)), len(p.Mapping)
+	if err != nil || len(o.topics) == 0 {
+		return err
+	}
+	a.checkGroups(synced, o, a.Kind)
+	a.addGroups(groupsIn(synced, o.selects, a.Kind == Promote))
+	for name, topic := range o.topics {
+		a.include(name, topic)
+	}
 	return nil
 }
 
-// syncGroups runs the last round of group sync, and stores its result for the report.
-func (r *run) syncGroups(ctx context.Context, p *storedPlan) (f *findings, err error) {
-	if p.Kind == Promote {
-		if err = r.addNewTopics(ctx, p); err != nil {
-			return nil, err
+// promotePatterns ends discovery if a plan covers the whole route.
+func (t *term) promotePatterns(ctx context.Context, p *Plan) error {
+	return t.update(ctx, func(s *state) (rows map[string]row, _ error) {
+		if p.WholeRoute && s.patterns == patternsHere {
+			rows = map[string]row{keyRoute: {Patterns: patternsPromoted}}
 		}
-	}
-	var synced *groupsync.Status
-	if r.deps.Groups != nil {
-		if synced, err = r.deps.Groups.SyncNow(ctx, groupsync.Request{}); err != nil {
-			return nil, err
-		}
-	}
-	var o *observation
-	if p.Kind == Promote { // a producer may have started again
-		o, f, err = r.checkDrained(ctx, p)
-	} else if o, err = r.observe(ctx, p.Mapping, false); err == nil {
-		f = checkFailover(o)
-	}
-	if err != nil {
-		return f, err
-	}
-	f.checkGroups(synced, o, p.Kind)
-	if len(f.list(waits, fails, p.Force)) > 0 {
-		return f, nil
-	}
-	groups := groupsOf(synced, p.Mapping, p.Kind == Promote)
-	p.Mapping = o.topics
-	p.Totals.setGroups(groups)
-	p.GroupChunks, err = r.saveReport(ctx, p.ID, partGroups, groups)
-	return f, err
+		return rows, nil
+	})
 }
 
 // stop marks the topics as promoted before it stops them, so that a stopped topic cannot be added again.
-func (r *run) stop(ctx context.Context, p *storedPlan) (*findings, error) {
-	promoted, topics := r.state.Load().promoted, maps.Clone(p.Mapping)
+func (r *run) stop(ctx context.Context, a *attempt) error {
+	if err := r.promotePatterns(ctx, &a.Plan); err != nil {
+		return err
+	}
+	promoted, topics := r.state.Load().promoted, a.topics()
 	maps.DeleteFunc(topics, func(name string, _ Topic) bool { return promoted[name] != nil })
 	if len(topics) > 0 {
 		o, err := r.observe(ctx, topics, false) // the last chance to get the source's log end offsets from the workers
 		if err != nil {
-			return nil, err
+			return err
 		}
 		rows, now := map[string]row{}, time.Now().UTC()
-		for name, one := range o.promotions(&p.Plan) {
+		for name, one := range o.promotions(&a.Plan) {
 			one.At, rows[keyPromoted+name] = now, row{Promoted: one}
 		}
 		if err := r.put(ctx, rows); err != nil {
+			return err
+		}
+	}
+	return r.deps.Mirror.Stop(ctx, a.names())
+}
+
+// record fences the workers, and stores where the mirrored records end. With the source, it also proves the cutover offsets.
+func (r *run) record(ctx context.Context, a *attempt) error {
+	// A worker that confirms its stop needs no fence, which would take a target offset.
+	if patience := time.Until(r.waiting[a.position].since.Add(r.cfg.StopTimeout)); patience > 0 {
+		limited, cancel := context.WithTimeout(ctx, patience)
+		defer cancel()
+		if err := r.deps.Mirror.Stopped(limited, a.names()); err != nil && limited.Err() == nil {
+			return err
+		}
+	}
+	topics, err := r.promotedTopics(a.topics())
+	if err != nil {
+		return err
+	}
+	o, err := r.observeLogs(ctx, topics, false)
+	if err != nil || !a.checkTarget(o) {
+		return err
+	}
+	parts, err := r.fenceWorkers(ctx, a, o)
+	if err != nil {
+		return err
+	}
+	if err = r.recordEndings(ctx, a, o, parts); err != nil || len(o.topics) == 0 {
+		return err
+	}
+	if a.WithSource { // the watcher repeats a failed measurement
+		if o, err = r.observeLogs(ctx, o.topics, true); err == nil {
+			_, err = r.measure(ctx, o, forReport)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	limited, cancel := context.WithTimeout(ctx, r.cfg.ReadTimeout)
+	defer cancel()
+	if err := r.deps.Mirror.MarkPromoted(limited); err != nil { // a failover must not wait for a group coordinator
+		a.add(rule{code: status.PromotionNotMarked, effect: warns}, err.Error())
+	}
+	promoted := maps.Clone(r.state.Load().promoted)
+	maps.DeleteFunc(promoted, func(name string, _ *promotion) bool { return !o.selects(name) })
+	a.setPartitions(promoted)
+	o.gaps = r.knownGaps()
+	a.checkGaps(o, warns)
+	for _, p := range partitionsOf(promoted) {
+		if p.Missing < 0 && (p.SourceEnd > p.SourceOffset || a.Kind == Promote) {
+			a.addPartition(rule{code: status.StrandedUnknown}, p.source(), fmt.Sprintf("from offset %d", p.SourceOffset))
+		}
+	}
+	return nil
+}
+
+// promotedTopics returns topics with the partition counts of their promotions. Stored plans must not touch other topics.
+func (t *term) promotedTopics(topics map[string]Topic) (map[string]Topic, error) {
+	stored := t.state.Load().promoted
+	for name, topic := range topics {
+		if stored[name] == nil || stored[name].Target != topic.Target {
+			return nil, refusal(rule{code: status.NotPromoted}, name)
+		}
+		topics[name] = Topic{Target: topic.Target, Partitions: int32(len(stored[name].Partitions))}
+	}
+	return topics, nil
+}
+
+// cannotRecord is the rule for a partition that delays its topic in a step that must be finished.
+func cannotRecord() rule {
+	return rule{code: status.TargetPartitionOffline, effect: delays, summary: "partitions cannot be read or fenced on {target}", remedy: "Repair {target}."}
+}
+
+// fenceWorkers fences the observed partitions. It delays the topics for which that fails, and omits them from the observation.
+func (t *term) fenceWorkers(ctx context.Context, a *attempt, o *observation) (parts []cutPartition, err error) {
+	for _, p := range o.parts {
+		if err := o.target.offline(o.targetOf(p)); err != nil {
+			a.addPartition(cannotRecord(), p, err.Error())
+		}
+	}
+	o.omit(a.delayed(&a.Plan))
+	targets := map[route.Partition]route.Partition{}
+	for _, p := range o.parts {
+		targets[p] = o.targetOf(p)
+	}
+	results, unfenced := fence(ctx, t.deps.Store, t.deps.Target, targets), map[string]string{}
+	for _, p := range o.parts {
+		result := results[p]
+		if errors.Is(result.Err, offsets.ErrCorrupt) { // no retry can repair it, and no worker can start from it
+			result = fenced{Checkpoint: offsets.NotStarted(p), Unfenced: []string{"of partition " + p.String()}, Reason: result.Err.Error()}
+		} else if result.Err != nil {
+			a.addPartition(cannotRecord(), p, result.Err.Error())
+		}
+		for _, worker := range result.Unfenced {
+			unfenced[worker] = result.Reason
+		}
+		parts = append(parts, cutPartition{Checkpoint: result.Checkpoint, Target: targets[p]})
+	}
+	if len(unfenced) > 0 { // the end of a worker's session is then the best evidence that it has stopped
+		if err = t.deps.Mirror.Stopped(ctx, a.names()); err != nil {
 			return nil, err
 		}
 	}
-	return &findings{}, r.deps.Mirror.Stop(ctx, p.Topics)
+	for _, worker := range slices.Sorted(maps.Keys(unfenced)) {
+		a.add(rule{
+			code: status.FenceUnavailable, summary: "workers have not confirmed their stop and are not fenced, so they could still write to {target}",
+			remedy: "Make sure that these processes have exited before applications write to {target}.",
+		}, "worker "+worker+" ("+unfenced[worker]+")")
+	}
+	o.omit(a.delayed(&a.Plan))
+	return slices.DeleteFunc(parts, func(p cutPartition) bool { return !o.selects(p.Checkpoint.Partition.Topic) }), nil
 }
 
-// concurrentScans limits the partitions whose logs are read at the same time.
-const concurrentScans = 8
-
-// record stores the final cutover offsets, after the workers have stopped.
-func (r *run) record(ctx context.Context, p *storedPlan) (*findings, error) {
-	if err := r.deps.Mirror.Stopped(ctx, p.Topics); err != nil {
-		return nil, err
-	}
-	o, err := r.observe(ctx, p.Mapping, p.WithSource)
-	if err != nil {
-		return nil, err
-	}
-	before, promoted, rows := r.state.Load().promoted, o.promotions(&p.Plan), map[string]row{}
-	var scans errgroup.Group
-	scans.SetLimit(concurrentScans)
-	for name := range promoted {
-		if before[name] == nil {
-			return nil, refusal(rule{code: status.NotPromoted}, name)
+// recordEndings stores the endings of fenced partitions, and the gaps before them.
+func (t *term) recordEndings(ctx context.Context, a *attempt, o *observation, parts []cutPartition) error {
+	endings, failed := findEndings(ctx, t.deps.Target, parts)
+	for _, p := range o.parts {
+		if failed[p] != nil {
+			a.addPartition(cannotRecord(), p, failed[p].Error())
 		}
 	}
-	for name, one := range promoted {
-		one.At, one.Recorded, rows[keyPromoted+name] = before[name].At, true, row{Promoted: one}
-		for n := range one.Partitions {
-			if c := &one.Partitions[n]; c.End < 0 && n < len(before[name].Partitions) {
-				c.End = before[name].Partitions[n].End
-			}
-			scans.Go(func() error {
-				return r.findCopies(ctx, o, route.Partition{Topic: name, Partition: int32(n)}, &one.Partitions[n])
-			})
-		}
-	}
-	if err = scans.Wait(); err != nil {
-		return nil, err
-	}
-	if err = r.put(ctx, rows); err != nil {
-		return nil, err
-	}
-	parts, f := partitionsOf(promoted), &findings{}
-	f.checkEarlyWrites(o)
-	limited, cancel := context.WithTimeout(ctx, r.cfg.ReadTimeout)
-	defer cancel()
-	if markErr := r.deps.Mirror.MarkPromoted(limited); markErr != nil { // a failover must not wait for a group coordinator
-		f.add(rule{code: status.PromotionNotMarked, effect: warns}, markErr.Error())
+	o.omit(a.delayed(&a.Plan))
+	s, rows, gaps := t.state.Load(), map[string]row{}, map[string][]offsets.Gap{}
+	for name := range o.topics {
+		one := s.promoted[name].clone()
+		one.Recorded, rows[keyPromoted+name] = true, row{Promoted: one}
 	}
 	for i := range parts {
-		if one := &parts[i]; one.SourceEnd > one.SourceOffset {
-			f.addPartition(rule{
-				code: status.RecordsMissing, effect: warns, summary: "the source has records that were not mirrored",
-				remedy: "`causeway failback --dry-run --export-stranded FILE` saves them.",
-			}, one.source(), fmt.Sprintf("offsets %d to %d", one.SourceOffset, one.SourceEnd-1))
+		part, p := &parts[i], parts[i].Checkpoint.Partition
+		if part.Ending = endings[p]; !o.selects(p.Topic) {
+			continue
+		}
+		c := &rows[keyPromoted+p.Topic].Promoted.Partitions[p.Partition]
+		*c = cutover{
+			Source: part.firstUnmirrored(), Target: part.Ending.Next, End: c.End, Reported: c.End,
+			TargetPartition: part.Target.Partition, Ending: part.Ending,
+		}
+		from := o.target.of(part.Target).Start
+		if r := s.returned[p.Topic]; r != nil {
+			from = max(from, r.Starts[p.Partition])
+		}
+		gaps[p.Topic] = append(gaps[p.Topic], part.foreignGaps(from)...)
+		if err := t.deps.Target.deleteFillers(ctx, part); err != nil {
+			a.addPartition(rule{
+				code: status.PartitionPadding, summary: "{target} has filler records that consumers can read",
+				remedy: "Delete the records before the given offset with `kafka-delete-records.sh`.",
+			}, p, fmt.Sprintf("offset %d: %v", part.Ending.End, err))
 		}
 	}
-	p.Totals.setPartitions(parts)
-	p.PartitionChunks, err = r.saveReport(ctx, p.ID, partPartitions, parts)
-	return f, err
-}
-
-// findCopies moves the target offset of a cutover past the mirrored records that follow the checkpoint. A worker
-// wrote those records and then crashed, and no later worker could compare them with the source.
-func (r *run) findCopies(ctx context.Context, o *observation, p route.Partition, c *cutover) error {
-	at, started := o.started(p)
-	target := o.targetOf(p)
-	log := o.target.of(target)
-	switch {
-	case !started || o.target.missing(target):
-		return o.target.err
-	case log.Err != nil:
-		return fmt.Errorf("list the offsets of target partition %s: %w", target, log.Err)
-	case log.End <= at.TargetOffset, at.Foreign, at.TargetOffset < 0 && !at.Idempotent(): // the last two have no target offset
-		c.Target = log.End
-		return nil
-	case !at.Idempotent(): // nothing distinguishes the copies from the records of applications
-		return nil
+	if err := t.addGaps(ctx, gaps); err != nil {
+		return err
 	}
-	end, unconfirmed, err := r.deps.Target.endOfCopies(ctx, target, &at)
-	if err != nil {
-		return fmt.Errorf("read target partition %s: %w", target, err)
-	}
-	c.Target, c.Unconfirmed, c.Sequence = end, unconfirmed, offsets.Plus(at.Sequence, int32(unconfirmed))
-	if at.TargetOffset < 0 {
-		c.Sequence = -1
-	}
-	return nil
+	return t.put(ctx, rows)
 }
 
 // releaseAttempts limits the attempts of the release step, because its error may be permanent and may concern a topic
 // outside the plan.
 const releaseAttempts = 5
 
+func unapplied() rule {
+	return rule{code: status.ConfigDiffers, summary: "topic configs or ACLs are not applied on {target}", remedy: "Apply them manually."}
+}
+
 // release applies the topic configs and ACLs that were withheld, and emits a topic_promoted event for each topic.
-func (r *run) release(ctx context.Context, p *storedPlan) (*findings, error) {
-	f := &findings{}
-	if r.deps.Configs != nil {
-		unapplied := rule{
-			code: status.ConfigDiffers, effect: warns, summary: "topic configs or ACLs were not applied on the target",
-			remedy: "Apply them manually.",
-		}
-		var topics []metasync.Topic
-		for _, name := range p.Topics {
-			if err := r.deps.Mirror.Permit(name, p.Mapping[name].Target); err != nil {
-				f.add(unapplied, err.Error())
-				continue
-			}
-			topics = append(topics, metasync.Topic{Source: name, Target: p.Mapping[name].Target, Partitions: p.Mapping[name].Partitions})
-		}
-		// The last attempt does not read the source, which may have been lost since the plan started.
-		last := r.attempts >= releaseAttempts-1
-		released, err := r.deps.Configs.Release(ctx, metasync.Request{Cutover: p.ID, Topics: topics, WithSource: p.WithSource && !last})
-		blocked := released.Unapplied
-		switch {
-		case err != nil && !last:
-			return nil, err
-		case err != nil:
-			f.add(unapplied, err.Error())
-		case last && p.WithSource:
-			f.add(unapplied, p.Steps[p.current()].Detail)
-		}
-		for i := range blocked {
-			f.add(unapplied, blocked[i].String()+" ("+blocked[i].Reason+")")
-		}
+func (r *run) release(ctx context.Context, a *attempt) error {
+	// The last attempt does not read the source, which may have been lost since the plan started.
+	last := r.waiting[a.position].attempts >= releaseAttempts-1
+	switch err := r.applyWithheld(ctx, a, metasync.Request{Cutover: a.ID, WithSource: a.WithSource && !last}); {
+	case err != nil && !last:
+		return err
+	case err != nil:
+		a.add(unapplied(), err.Error())
+	case last && a.WithSource:
+		a.add(unapplied(), a.Steps[a.position].Detail)
 	}
-	for _, name := range p.Topics {
+	topics := a.topics()
+	for _, name := range a.names() {
 		r.deps.Events.Emit(events.Event{
-			Type: events.TopicPromoted, Severity: events.Info, Topic: name, Reason: "cutover " + p.ID,
-			Message: fmt.Sprintf("topic %s is no longer mirrored; applications may now write to topic %s on %s", name, p.Mapping[name].Target, p.Target),
+			Type: events.TopicPromoted, Severity: events.Info, Topic: name, Reason: "cutover " + a.ID,
+			Message: fmt.Sprintf("topic %s is no longer mirrored; applications may now write to topic %s on %s", name, topics[name].Target, a.Target),
 		})
 	}
-	return f, nil
+	return nil
+}
+
+// applyWithheld calls ConfigSyncer.Release for the topics of a step, and adds the result to the plan.
+func (t *term) applyWithheld(ctx context.Context, a *attempt, req metasync.Request) error {
+	if t.deps.Configs == nil {
+		return nil
+	}
+	topics := a.topics()
+	for _, name := range a.names() {
+		if err := t.deps.Mirror.Permit(name, topics[name].Target); err != nil {
+			a.add(unapplied(), err.Error())
+		} else {
+			req.Topics = append(req.Topics, metasync.Topic{Source: name, Target: topics[name].Target, Partitions: topics[name].Partitions})
+		}
+	}
+	released, err := t.deps.Configs.Release(ctx, req)
+	for i := range released.Changes {
+		a.Changes = append(a.Changes, differenceOf(&released.Changes[i]))
+	}
+	for i := range released.Unapplied {
+		a.add(unapplied(), released.Unapplied[i].String()+" ("+released.Unapplied[i].Reason+")")
+	}
+	for i := range released.Warnings {
+		a.addCondition(rule{}, &released.Warnings[i])
+	}
+	return err
 }

@@ -49,9 +49,11 @@ func (m *Manager) Readiness(ctx context.Context, patterns []string) (Readiness, 
 	if err != nil {
 		return Readiness{}, err
 	}
-	synced, err := t.groupStatus()
-	if err != nil {
-		return Readiness{}, err
+	var synced *groupsync.Status
+	if t.deps.Groups != nil {
+		if synced, err = t.deps.Groups.Status(); err != nil {
+			return Readiness{}, err
+		}
 	}
 	checks.Wait()
 	verdict, err := t.deps.Mirror.Status(ctx)
@@ -83,9 +85,10 @@ func (r *Readiness) setForecast(o *observation, synced *groupsync.Status) {
 	r.Totals.setPartitions(partitionsOf(promoted))
 	r.RecoveryPointRecords, r.RecoveryPointSeconds = r.Totals.Missing, status.Sum(reported).RecoveryPointSeconds
 	r.SourceReachable, r.GroupSync, r.Groups = o.source.err == nil || o.status.SourceReachedBy != "", synced != nil, []Group{}
-	groups := groupsOf(synced, o.topics, o.source.err == nil)
-	r.Totals.setGroups(groups)
-	for _, g := range groups {
+	var forecast Report
+	forecast.addGroups(groupsIn(synced, o.selects, o.source.err == nil))
+	r.Totals.setGroups(forecast.Groups)
+	for _, g := range forecast.Groups {
 		if g.Partitions = nil; g.State != string(groupsync.Exact) {
 			r.Groups = append(r.Groups, g)
 		}
@@ -104,7 +107,7 @@ func differences(plan metasync.Plan, topics map[string]Topic) []Difference {
 	all := []Difference{}
 	for i := range plan.Changes {
 		if c := &plan.Changes[i]; targets[c.Topic] && !c.Marker {
-			all = append(all, Difference{Kind: string(c.Kind), Status: string(c.Status), Description: c.String(), Reason: c.Reason})
+			all = append(all, differenceOf(c))
 		}
 	}
 	return all

@@ -1,10 +1,12 @@
 package failover
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
 	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -13,10 +15,11 @@ import (
 func partitionsOf(promoted map[string]*promotion) []Partition {
 	var all []Partition
 	for _, name := range slices.Sorted(maps.Keys(promoted)) {
-		for n, c := range promoted[name].Partitions {
+		for n := range promoted[name].Partitions {
+			c := &promoted[name].Partitions[n]
 			p := Partition{
 				Topic: name, Partition: int32(n), TargetTopic: promoted[name].Target, TargetPartition: c.TargetPartition,
-				SourceOffset: c.mirrored(), TargetOffset: c.Target, SourceEnd: route.NoOffset, Missing: -1,
+				SourceOffset: c.Source, TargetOffset: c.Target, SourceEnd: route.NoOffset, Missing: -1,
 			}
 			if c.End >= 0 {
 				p.SourceEnd = max(c.End, p.SourceOffset)
@@ -59,56 +62,75 @@ func (t *Totals) MissingText() string {
 }
 
 func (t *Totals) setGroups(groups []Group) {
-	t.Groups, t.ExactGroups = len(groups), 0
+	t.Groups, t.ExactGroups, t.Effect = len(groups), 0, groupsync.Effect{}
 	for i := range groups {
-		if groups[i].State == string(groupsync.Exact) {
+		if t.Effect = t.Plus(groups[i].Effect); groups[i].State == string(groupsync.Exact) {
 			t.ExactGroups++
 		}
 	}
 }
 
-// worstResult returns the worst result of a group in the given topics, and false if the group does not read them. If
-// needsSource is false, it is not a failure that the offsets are the last known ones.
-func worstResult(g *groupsync.Group, topics map[string]Topic, needsSource bool) (worst groupsync.Result, relevant bool) {
-	if len(g.Partitions) == 0 { // the group's offsets have never been read
-		return g.Result, true
-	}
-	severity := groupsync.States()
-	for i := range g.Partitions {
-		row := &g.Partitions[i]
-		if _, selected := topics[row.Topic]; selected && slices.Index(severity, row.State) > slices.Index(severity, worst.State) {
-			worst, relevant = row.Result, true
+// groupsIn returns the parts of the groups that concern some topics. synced is nil if group sync is off. If needsSource is
+// false, it is not a failure that the offsets are the last known ones.
+func groupsIn(synced *groupsync.Status, selected func(topic string) bool, needsSource bool) (all []groupsync.Group) {
+	for i := 0; synced != nil && i < len(synced.Groups); i++ {
+		if part, relevant := synced.Groups[i].In(selected); relevant {
+			if needsSource && part.Stale {
+				part.Result = synced.Groups[i].Result
+			}
+			all = append(all, part)
 		}
 	}
-	if relevant && needsSource && g.Stale {
-		return g.Result, true
-	}
-	return worst, relevant
+	return all
 }
 
-// groupsOf lists where the groups resume in the given topics. synced is nil if group sync is off.
-func groupsOf(synced *groupsync.Status, topics map[string]Topic, needsSource bool) []Group {
-	if synced == nil {
-		return nil
+// addGroups adds where groups resume to a report, which may have the groups for other topics.
+func (r *Report) addGroups(added []groupsync.Group) {
+	all := map[string]Group{}
+	for _, g := range r.Groups {
+		all[g.Group] = g
 	}
-	var all []Group
-	for i := range synced.Groups {
-		g := &synced.Groups[i]
-		worst, relevant := worstResult(g, topics, needsSource)
-		if !relevant {
-			continue
+	for i := range added {
+		g, out := &added[i], all[added[i].Group]
+		if slices.Index(groupsync.States(), g.State) > slices.Index(groupsync.States(), groupsync.State(out.State)) {
+			out.State, out.Reason = string(g.State), g.Reason
 		}
-		out := Group{Group: g.Group, State: string(worst.State), Reason: worst.Reason}
+		out.Group, out.Effect, out.Partitions = g.Group, out.Plus(g.Effect), slices.Clone(out.Partitions)
 		for j := range g.Partitions {
 			row := &g.Partitions[j]
-			if _, selected := topics[row.Topic]; selected {
-				out.Partitions = append(out.Partitions, GroupPartition{
-					Topic: row.Topic, Partition: row.Partition, SourceOffset: row.SourceOffset, TargetOffset: row.TargetOffset,
-					State: string(row.State), Reason: row.Reason,
-				})
-			}
+			out.Partitions = append(out.Partitions, GroupPartition{
+				Topic: row.Topic, Partition: row.Partition, SourceOffset: row.SourceOffset, TargetOffset: row.TargetOffset,
+				State: string(row.State), Reason: row.Reason, Effect: row.Effect,
+			})
 		}
-		all = append(all, out)
+		slices.SortStableFunc(out.Partitions, func(a, b GroupPartition) int { return cmp.Compare(a.Topic, b.Topic) })
+		all[g.Group] = out
+	}
+	r.Groups = slices.SortedFunc(maps.Values(all), func(a, b Group) int { return cmp.Compare(a.Group, b.Group) })
+}
+
+// setPartitions replaces the partitions of some topics in a report.
+func (r *Report) setPartitions(promoted map[string]*promotion) {
+	others := slices.DeleteFunc(slices.Clone(r.Partitions), func(p Partition) bool { return promoted[p.Topic] != nil })
+	r.Partitions = slices.Concat(others, partitionsOf(promoted))
+	slices.SortFunc(r.Partitions, func(a, b Partition) int { return a.source().Compare(b.source()) })
+}
+
+func differenceOf(c *metasync.Change) Difference {
+	return Difference{Kind: string(c.Kind), Status: string(c.Status), Description: c.String(), Reason: c.Reason}
+}
+
+// promotions lists the promoted topics, sorted.
+func (s *state) promotions() []Promotion {
+	all := make([]Promotion, 0, len(s.promoted))
+	for _, name := range slices.Sorted(maps.Keys(s.promoted)) {
+		one, totals := s.promoted[name], Totals{}
+		parts := append([]Partition{}, partitionsOf(map[string]*promotion{name: one})...)
+		totals.setPartitions(parts)
+		all = append(all, Promotion{
+			Topic: name, TargetTopic: one.Target, Kind: one.Kind, Plan: one.Plan, At: one.At, FailedBack: one.Failback != "",
+			Retired: one.Retired, Stranded: totals.Missing, Partitions: parts, written: one.written(),
+		})
 	}
 	return all
 }

@@ -74,7 +74,7 @@ func (t *term) checkClusters(ctx context.Context, saved offsets.Route) (offsets.
 }
 
 // restoreDocuments stores the missing documents. It omits a plan that was running during the backup. That plan has
-// probably ended since, and a failback that ran again would move the checkpoints of the reverse route back.
+// probably ended since, and a failback that ran again would move the checkpoints of the opposite direction back.
 //
 // It also omits a promotion that has ended or was replaced, because a failback from its offsets would duplicate records.
 // A promotion that is still current is added even to an existing document, which a truncation may have left.
@@ -119,11 +119,11 @@ func (t *term) restoreDocuments(ctx context.Context, documents offsets.Documents
 		return err
 	}
 	s := t.state.Load()
-	if p := s.running(); p != nil { // run.replace recognizes the running plan by its address
+	for _, p := range s.running() { // run.replace recognizes a running plan by its address
 		delete(rows, keyPlan+p.ID)
 	}
 	t.state.Store(s.with(rows))
-	return nil
+	return t.changeGaps(ctx, nil, nil)
 }
 
 // restoreCheckpoints stores the checkpoints that are missing and safe, and returns the partitions of the unsafe ones.
@@ -157,12 +157,14 @@ func (t *term) restoreCheckpoints(ctx context.Context, saved []offsets.Checkpoin
 		sameTopic := !c.TargetTopicID.Differs(target.topics[targets[p].Topic].ID)
 		switch {
 		case promoted[p.Topic] != nil: // the partition does not resume, and a failback needs its offset map
+			c = c.Seal()
 		case target.missing(targets[p]): // the worker reports that the target has lost the topic
 		case to.Err != nil:
 			return nil, fmt.Errorf("list the offsets of target partition %s: %w", targets[p], to.Err)
 		case to.End == 0, sameTopic && to.End <= c.TargetOffset: // nothing was copied after the backup
 		case sameTopic && uncompacted[p.Topic] && canTakeOver(&c, source.of(p), to, producers[targets[p]]):
-			c.Clean = false
+			c.Clean = false // and the worker that has written the later records may still be running
+			c.Owners = c.Owners.With(offsets.Owner{Worker: c.Writer, ProducerID: c.ProducerID, ProducerEpoch: c.ProducerEpoch, Partition: c.TargetPartition()})
 		default:
 			outdated = append(outdated, p)
 			continue

@@ -1,84 +1,183 @@
 package failover
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // step is the definition of a step. Stored plans refer to the steps by position, so the lists must not change.
 type step struct {
-	name, description string
-	// commits is true for the first step that changes which topics are mirrored, and for all later steps. Only the
-	// earlier steps can time out, fail or be canceled.
+	name, description string // the description may have the placeholders of a rule
+	// commits is true for a step that must be finished, because it changes which topics are mirrored or follows such a step.
+	// Only the other steps can time out, fail or be canceled.
 	commits bool
-	// do makes one attempt. The step is done if the attempt has no error and no findings other than warnings. Only then
-	// are its changes to p stored.
-	do func(r *run, ctx context.Context, p *storedPlan) (*findings, error)
+	// do makes one attempt for the topics that are at the step. If there is no error and no finding blocks, its changes to
+	// the plan are stored, and the topics that no finding delays advance.
+	do func(r *run, ctx context.Context, a *attempt) error
 }
 
-func stepsOf(kind Kind) []step {
+// steps returns the steps of a cutover, or nil for an unknown kind.
+func (o *Options) steps() []step {
 	promote := []step{
 		{"stop", "Mark the topics as promoted, and stop mirroring them", true, (*run).stop},
-		{"record", "Record the cutover offsets", true, (*run).record},
+		{"record", "Fence the workers, and record the cutover offsets", true, (*run).record},
 		{"release", "Apply the topic configs and the ACLs that were withheld", true, (*run).release},
 	}
-	switch kind {
+	prepare := step{"prepare", "Prepare mirroring from {target} to {source}", false, (*run).prepareOpposite}
+	check := step{"check", "Check that {source} is intact and is no longer written", false, (*run).awaitSource}
+	reverse := []step{
+		{"offsets", "Set the checkpoints for mirroring from {target} to {source}", false, (*run).seedOpposite},
+		{"start", "Start mirroring from {target} to {source}", true, (*run).startOpposite},
+	}
+	switch o.Kind {
 	case Promote:
-		return append([]step{
-			{"drain", "Wait until the producers have stopped and the target has every record", false, (*run).drain},
+		promote = append([]step{
+			{"drain", "Wait until the producers have stopped and {target} has every record", false, (*run).drain},
 			{"groups", "Sync the consumer groups a last time", false, (*run).syncGroups},
 		}, promote...)
+		if o.Reverse {
+			return slices.Concat([]step{prepare}, promote, reverse)
+		}
+		return promote
 	case Failover:
 		return append([]step{
-			{"drain", "Write the records that are in memory or spilled to the target", false, (*run).flush},
+			{"drain", "Write the records that are in memory or spilled to {target}", false, (*run).flush},
 			{"groups", "Sync the consumer groups from their last known commits", false, (*run).syncGroups},
 		}, promote...)
 	case Failback:
-		return []step{
-			{"check", "Check that the old source is intact and is no longer written", false, (*run).awaitOldSource},
-			{"route", "Create or extend the reverse route", false, (*run).prepareReverse},
-			{"offsets", "Set the reverse route's checkpoints to the cutover offsets", false, (*run).seedReverse},
-			{"start", "Start mirroring in the reverse direction", true, (*run).startReverse},
+		if o.Rebuild {
+			return append([]step{prepare, check, {"delete", "Delete the topics on {source}", true, (*run).deleteTopics}}, reverse...)
 		}
+		return append([]step{prepare, check}, reverse...)
+	case Undo:
+		return []step{
+			{"offsets", "Check that no application has written to {target}, and set the checkpoints", false, (*run).seedOwn},
+			{"start", "Resume mirroring from {source} to {target}", true, (*run).resume},
+		}
+	case Retire:
+		return []step{{"retire", "Stop watching the topics on {source}", true, (*run).retire}}
 	}
 	return nil
 }
 
-// current returns the position of the running step.
-func (p *storedPlan) current() int {
-	return slices.IndexFunc(p.Steps, func(s Step) bool { return s.State == Running })
+func (p *storedPlan) valid() bool {
+	n := len(p.steps())
+	return len(p.Steps) == n && (p.State != Running || len(p.activeSteps()) > 0) &&
+		!slices.ContainsFunc(slices.Collect(maps.Values(p.Progress)), func(at progress) bool { return at.Step < 0 || at.Step > n })
 }
 
-func (p *storedPlan) cancelable() bool {
-	return p.State == Running && !stepsOf(p.Kind)[p.current()].commits
+// active reports whether the plan still has work to do for a topic.
+func (p *storedPlan) active(topic string) bool {
+	at, included := p.Progress[topic]
+	return included && !at.Ended && at.Step < len(p.Steps)
 }
 
-// advance marks the running step as done.
-func (p *storedPlan) advance(now time.Time) {
-	i := p.current()
-	p.Steps[i].State, p.Steps[i].Detail, p.Steps[i].Finished, p.Blockers = Done, "", now.UTC(), []Finding{}
-	if i+1 < len(p.Steps) {
-		p.Steps[i+1].State = Running
-	} else {
-		p.State, p.Finished = Done, now.UTC()
+// activeSteps returns the positions of the topics that are active, in descending order.
+func (p *storedPlan) activeSteps() []int {
+	found := map[int]bool{}
+	for name, at := range p.Progress {
+		if p.active(name) {
+			found[at.Step] = true
+		}
+	}
+	return slices.SortedFunc(maps.Keys(found), func(a, b int) int { return b - a })
+}
+
+// listTopics sets the lists of topics from the progress.
+func (p *storedPlan) listTopics() {
+	p.Topics = append([]string{}, slices.Sorted(maps.Keys(p.Progress))...)
+	p.Remaining = slices.DeleteFunc(slices.Clone(p.Topics), func(name string) bool { return p.Progress[name].Step == len(p.Steps) })
+}
+
+// summarize sets the fields that follow from the report.
+func (p *storedPlan) summarize() {
+	p.listTopics()
+	p.Totals.Topics = len(p.Topics)
+	p.Totals.setPartitions(p.Partitions)
+	p.Totals.setGroups(p.Groups)
+}
+
+// setStates sets the states of a running plan and of its steps from the progress of the topics.
+func (p *storedPlan) setStates(now time.Time) {
+	p.summarize()
+	first, active := len(p.Steps), p.activeSteps()
+	for _, at := range p.Progress {
+		if first = min(first, at.Step); at.Ended {
+			p.Steps[at.Step].State = Failed
+		}
+	}
+	for i := range p.Steps {
+		switch s := &p.Steps[i]; {
+		case slices.Contains(active, i):
+			s.State = Running
+		case i < first && s.State != Done:
+			s.State, s.Detail, s.Finished = Done, "", now.UTC()
+		case s.State == Running: // the step is done for some topics, and the others have not reached it
+			s.State, s.Detail = Planned, ""
+		}
+	}
+	if len(active) == 0 {
+		p.State, p.Finished = cmp.Or(p.Outcome, Done), now.UTC()
 	}
 }
 
-// end ends a plan before its first step that commits.
-func (p *storedPlan) end(state State, reason string, now time.Time) {
-	effect := "; nothing was changed"
-	if p.Kind == Failback && p.current() > 0 {
-		effect = "; route " + p.ReverseRoute + " does not mirror the topics"
+// end ends the plan for the topics at a step that does not commit. It reports whether there are such topics.
+func (p *storedPlan) end(position int, outcome State, reason string) bool {
+	steps, ended := p.steps(), 0
+	for name, at := range p.Progress {
+		if p.active(name) && at.Step == position && !steps[position].commits {
+			at.Ended, ended = true, ended+1
+			p.Progress[name] = at
+		}
 	}
-	p.Steps[p.current()].State = Failed
-	p.State, p.Reason, p.Finished = state, strings.TrimSuffix(reason, ".")+effect, now.UTC()
+	changes := "nothing was changed"
+	if slices.ContainsFunc(steps[:position], func(s step) bool { return s.commits }) {
+		changes = "the topics are promoted, and are not mirrored until you run `causeway failback`"
+	}
+	if ended < len(p.Progress) {
+		changes = fmt.Sprintf("for %s of %d, %s", human.Plural(ended, "topic"), len(p.Progress), changes)
+	}
+	if ended > 0 {
+		p.Outcome, p.Reason = outcome, strings.TrimSuffix(reason, ".")+"; "+changes
+	}
+	return ended > 0
+}
+
+// attempt is one attempt at a step of a plan, or the check before a plan starts.
+type attempt struct {
+	*storedPlan // a copy that the step may change
+	findings
+
+	position int
+}
+
+// topics returns the topics that are at the step.
+func (a *attempt) topics() map[string]Topic {
+	topics := map[string]Topic{}
+	for name, at := range a.Progress {
+		if a.active(name) && at.Step == a.position {
+			topics[name] = at.Topic
+		}
+	}
+	return topics
+}
+
+func (a *attempt) names() []string { return slices.Sorted(maps.Keys(a.topics())) }
+
+// include adds a topic to the step, or changes its description.
+func (a *attempt) include(name string, topic Topic) {
+	a.Progress[name] = progress{Topic: topic, Step: a.position}
 }
 
 // errWatching means that a step has found no problem yet, but has not observed the source for long enough.
@@ -94,89 +193,135 @@ type run struct {
 	*term
 
 	id       string
-	attempts int // the failed attempts at the current step
+	waiting  map[int]*wait // by the position of a step
 	activity activity
 	fetched  map[route.Partition]route.Offset // see flush
 }
 
-// execute runs the plan until it is finished or ctx ends.
+// wait describes the failed attempts at a step.
+type wait struct {
+	since    time.Time
+	attempts int
+	blockers []Finding
+	logged   string
+}
+
+func (t *term) newRun(id string) *run { return &run{term: t, id: id, waiting: map[int]*wait{}} }
+
+// execute runs the plan until it is finished or ctx ends. The topics that are furthest come first, so a topic that is
+// delayed costs the others at most one attempt.
 func (r *run) execute(ctx context.Context) {
-	logged := ""
-	for {
+	defer backoff.Wake(r.watch.wake)
+	for idle := 0; ctx.Err() == nil; idle++ {
 		p := r.state.Load().plans[r.id]
 		if p == nil || p.State != Running {
 			return
 		}
 		began := time.Now()
-		next, finished, err := r.attempt(ctx, p)
-		if ctx.Err() != nil {
-			return
-		}
-		if finished {
-			if err = r.replace(ctx, p, next); err == nil {
-				r.attempts = 0
-				r.deps.Log.Info("cutover step finished", "plan", r.id, "step", p.Steps[p.current()].Name, "state", next.State, "reason", next.Reason)
-				continue
-			}
-			next = p.clone()
-			next.Steps[p.current()].Detail = err.Error()
-		}
-		r.show(p, next)
-		if err != nil && !errors.Is(err, errWatching) && err.Error() != logged {
-			logged = err.Error()
-			r.deps.Log.Info("cutover step is not finished; retrying", "plan", r.id, "step", p.Steps[p.current()].Name, "reason", err)
+		if slices.ContainsFunc(p.activeSteps(), func(position int) bool { return r.try(ctx, position) }) {
+			idle = 0
+			continue
 		}
 		// The pause grows after a few seconds, so that a long wait puts little load on the clusters.
-		r.attempts++
-		if !backoff.Sleep(ctx, max(r.cfg.Poll*time.Duration(min(1+r.attempts/30, 5)), min(time.Since(began), time.Second))) {
-			return
-		}
+		backoff.Sleep(ctx, max(r.cfg.Poll*time.Duration(min(1+idle/30, 5)), min(time.Since(began), time.Second)))
 	}
 }
 
-// attempt runs the current step once, and returns the next state of the plan. finished is true if the step has ended.
-func (r *run) attempt(ctx context.Context, p *storedPlan) (next *storedPlan, finished bool, err error) {
+// try makes one attempt at a step, and reports whether the stored plan has changed.
+func (r *run) try(ctx context.Context, position int) bool {
+	p := r.state.Load().plans[r.id]
+	if p == nil || !slices.Contains(p.activeSteps(), position) { // it was canceled
+		return true
+	}
+	if r.waiting[position] == nil {
+		r.waiting[position] = &wait{since: time.Now()}
+	}
+	next, moved, err := r.attempt(ctx, p, position)
+	if ctx.Err() != nil {
+		return true
+	}
+	w, name := r.waiting[position], p.Steps[position].Name
+	if moved {
+		if err = r.replace(ctx, p, next); err == nil {
+			w.attempts = 0
+			r.deps.Log.Info("cutover step finished", "plan", r.id, "step", name, "state", next.State, "reason", next.Reason)
+			return true
+		}
+		next = p.clone()
+		next.Steps[position].Detail = err.Error()
+	}
+	r.show(p, next)
+	if w.attempts++; err != nil && !errors.Is(err, errWatching) && err.Error() != w.logged {
+		w.logged = err.Error()
+		r.deps.Log.Info("cutover step is not finished; retrying", "plan", r.id, "step", name, "reason", err)
+	}
+	return false
+}
+
+// attempt runs a step once, and returns the next state of the plan. moved is true if topics have advanced or ended.
+func (r *run) attempt(ctx context.Context, p *storedPlan, position int) (next *storedPlan, moved bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	s := stepsOf(p.Kind)[p.current()]
-	if next = p.clone(); r.cfg.ReadOnly {
-		s.do = func(*run, context.Context, *storedPlan) (*findings, error) { return nil, errReadOnly }
+	s, a := p.steps()[position], &attempt{storedPlan: p.clone(), position: position}
+	if err = errReadOnly; !r.cfg.ReadOnly {
+		err = s.do(r, ctx, a)
 	}
-	f, err := s.do(r, ctx, next)
-	if f == nil {
-		f = &findings{}
-	}
-	now, blockers := time.Now(), f.list(waits, fails, p.Force)
-	if err == nil && len(blockers) == 0 {
-		for _, w := range f.list(warns, warns, p.Force) {
-			if !slices.ContainsFunc(next.Warnings, func(known Finding) bool { return reflect.DeepEqual(known, w) }) {
-				next.Warnings = append(next.Warnings, w)
-			}
-		}
-		next.advance(now)
-		return next, true, nil
+	now, blockers := time.Now(), a.list(&p.Plan, delays, fails)
+	if next = a.storedPlan; err == nil && !a.blocks(&p.Plan) {
+		moved = a.advance()
 	}
 	detail := messages(blockers)
-	if detail == "" {
+	if detail == "" && err != nil {
 		detail = err.Error()
 	}
-	next = p.clone()
-	next.Blockers, next.Steps[p.current()].Detail = blockers, detail
-	switch {
-	case s.commits:
-	case len(f.list(fails, fails, p.Force)) > 0:
-		next.end(Failed, detail, now)
-	case now.After(p.Deadline) && !errors.Is(err, errWatching):
-		next.end(TimedOut, "timed out: "+detail, now)
+	if !moved {
+		next = p.clone()
+		if len(a.list(&p.Plan, fails, fails)) > 0 {
+			moved = next.end(position, Failed, detail)
+		} else if now.After(p.Deadline) && (len(blockers) > 0 || !errors.Is(err, errWatching)) {
+			moved = next.end(position, TimedOut, "timed out: "+detail)
+		}
 	}
-	return next, next.State != Running, err
+	r.waiting[position].blockers, next.Steps[position].Detail, next.Blockers = blockers, detail, []Finding{}
+	for _, i := range slices.Sorted(maps.Keys(r.waiting)) {
+		next.Blockers = append(next.Blockers, r.waiting[i].blockers...)
+	}
+	if next.setStates(now); moved && len(next.Remaining) < len(next.Topics) {
+		next.Next = r.nextStep(next)
+	}
+	return next, moved, err
+}
+
+// advance moves the topics that no finding delays to the next step, and reports whether there are any.
+func (a *attempt) advance() (moved bool) {
+	delayed := a.delayed(&a.Plan)
+	for name, topic := range a.topics() {
+		if !delayed[name] {
+			a.Progress[name], moved = progress{Topic: topic, Step: a.position + 1}, true
+		}
+	}
+	for _, w := range a.list(&a.Plan, warns, warns) { // a later step repeats a check, with newer details
+		i := slices.IndexFunc(a.Warnings, func(known Finding) bool {
+			return known.Summary == w.Summary && (len(w.Subjects) > 0 && slices.Equal(known.Subjects, w.Subjects) || reflect.DeepEqual(known, w))
+		})
+		if a.Warnings = slices.Clone(a.Warnings); i >= 0 {
+			a.Warnings[i] = w
+		} else {
+			a.Warnings = append(a.Warnings, w)
+		}
+	}
+	return moved
 }
 
 var errReplaced = errors.New("the plan was canceled")
 
 // replace stores the next state of a plan, unless the plan has been canceled in the meantime.
 func (r *run) replace(ctx context.Context, old, next *storedPlan) error {
-	next.Revision++
+	if next.Revision++; next.State != Running && (next.Kind == Failback || next.Reverse) {
+		if err := r.copyPlans(ctx, next); err != nil {
+			r.deps.Log.Warn("failed to copy the cutovers to the opposite direction; `causeway cutovers list` may omit them", "error", err)
+		}
+	}
 	return r.update(ctx, func(s *state) (map[string]row, error) {
 		if s.plans[r.id] != old {
 			return nil, errReplaced
@@ -192,4 +337,36 @@ func (r *run) show(old, next *storedPlan) {
 	if s := r.state.Load(); s.plans[r.id] == old {
 		r.state.Store(s.with(map[string]row{keyPlan + r.id: {Plan: next}}))
 	}
+}
+
+// nextStep returns Plan.Next.
+func (t *term) nextStep(p *storedPlan) string {
+	key, s, options := t.deps.Route.Key(), t.state.Load(), ""
+	if reverses := p.Kind == Failback || p.Reverse; reverses {
+		key = route.Opposite(key)
+	}
+	if opposite := t.oppositeTerm(); opposite != nil && !t.idle(s) && !opposite.idle(opposite.state.Load()) {
+		options = " --route " + route.Direction(key)
+	} else {
+		options = " --route " + route.NameOf(key)
+	}
+	if !p.WholeRoute && len(p.Patterns) > 0 {
+		options += " --topics '" + strings.Join(p.Patterns, ",") + "'"
+	}
+	stranded := slices.ContainsFunc(p.Topics, func(name string) bool { return hasStranded(t.knownGaps()[name]) })
+	switch {
+	case p.Reverse:
+		return fmt.Sprintf("Start the clients on %s. Cluster %s is now their standby.", p.Target, p.Source)
+	case p.Kind.promotes():
+		return fmt.Sprintf("Start the clients on %s. New records have no second copy until you run `causeway failback%s`.", p.Target, options)
+	case p.Kind == Undo:
+		return fmt.Sprintf("Keep the clients on %s. Cluster %s is their standby again.", p.Source, p.Target)
+	case p.Kind == Retire:
+		return fmt.Sprintf("Nothing more is needed. The topics are no longer checked on %s.", p.Source)
+	case stranded:
+		return fmt.Sprintf("Save the records that only %s has with `causeway gaps export FILE%s`, and then run `causeway gaps accept%[2]s`.", p.Source, options)
+	case route.IsReverse(key):
+		return fmt.Sprintf("To move the clients back to %s, stop them and run `causeway promote --reverse%s`.", p.Source, options)
+	}
+	return fmt.Sprintf("Nothing more is needed. The route mirrors from %s to %s again.", p.Target, p.Source)
 }

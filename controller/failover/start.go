@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -13,41 +12,29 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
 )
-
-// RefusedError means that a request to start or cancel a cutover, or to read a stranded tail, was rejected.
-type RefusedError struct {
-	Blockers []Finding // at least one
-}
-
-func (e *RefusedError) Error() string { return messages(e.Blockers) }
-
-func refusal(r rule, detail string) error {
-	f := findings{}
-	f.add(r, detail)
-	return &RefusedError{f.list(warns, fails, false)}
-}
-
-func messages(all []Finding) string {
-	texts := make([]string, len(all))
-	for i := range all {
-		texts[i] = all[i].String()
-	}
-	return strings.Join(texts, " ")
-}
 
 // maxTimeout limits Request.TimeoutSeconds.
 const maxTimeout = 24 * time.Hour
 
 func (r *Request) validate() error {
+	unknown := slices.IndexFunc(r.Accept, func(c status.Code) bool { return c.Entry().Code != c })
 	switch {
-	case stepsOf(r.Kind) == nil:
-		return &control.InvalidError{Key: "kind", Value: r.Kind, Reason: "must be promote, failover or failback"}
+	case r.steps() == nil:
+		return &control.InvalidError{Key: "kind", Value: r.Kind, Reason: "must be promote, failover, failback, undo or retire"}
 	case r.TimeoutSeconds < 0 || r.TimeoutSeconds > maxTimeout.Seconds():
 		return &control.InvalidError{Key: "timeout_seconds", Value: r.TimeoutSeconds, Reason: "must be from 0 to 86400"}
-	case r.ReverseRoute != "" && r.Kind != Failback:
-		return &control.InvalidError{Key: "reverse_route", Value: r.ReverseRoute, Reason: "applies only to a failback"}
+	case r.Reverse && r.Kind != Promote:
+		return &control.InvalidError{Key: "reverse", Value: r.Reverse, Reason: "applies only to a promote"}
+	case r.Rebuild && r.Kind != Failback:
+		return &control.InvalidError{Key: "rebuild", Value: r.Rebuild, Reason: "applies only to a failback"}
+	case unknown >= 0:
+		return &control.InvalidError{Key: "accept", Value: r.Accept[unknown], Reason: "is not the code of a blocker; a dry run lists the codes"}
 	}
 	return nil
 }
@@ -76,15 +63,15 @@ func match(patterns, names []string) ([]string, error) {
 	return match(nil, selected)
 }
 
-// selection is the result of matching the patterns of a request.
-type selection struct {
+// selected is the result of matching the patterns of a request.
+type selected struct {
 	names    []string // the mirrored and promoted topics that match, sorted
 	mirrored map[string]Topic
 	state    *state
 }
 
-// selectBy matches patterns. Without patterns it selects all topics, or for a failback all promoted topics.
-func (t *term) selectBy(ctx context.Context, patterns []string, kind Kind) (s selection, err error) {
+// selectBy matches patterns. Without patterns it selects all topics, or all promoted topics if the kind applies to those.
+func (t *term) selectBy(ctx context.Context, patterns []string, kind Kind) (s selected, err error) {
 	if s.mirrored, err = t.topics(ctx); err != nil {
 		return s, err
 	}
@@ -98,7 +85,7 @@ func (t *term) selectBy(ctx context.Context, patterns []string, kind Kind) (s se
 	}
 	s.state = t.state.Load()
 	names := slices.Collect(maps.Keys(s.state.promoted))
-	if kind != Failback || len(patterns) > 0 {
+	if kind.promotes() || len(patterns) > 0 {
 		names = slices.AppendSeq(names, maps.Keys(s.mirrored))
 	}
 	s.names, err = match(patterns, names)
@@ -121,21 +108,15 @@ func (m *Manager) Start(ctx context.Context, req Request) (Plan, error) {
 		}
 		defer t.starting.Unlock()
 	}
-	d := &draft{term: t, req: req}
+	d := &draft{term: t, req: req, plan: &attempt{storedPlan: t.newPlan(&req)}}
 	if err := d.selectTopics(ctx); err != nil {
 		return Plan{}, err
 	}
-	if running := d.now.running(); running != nil && running.Kind == req.Kind && d.coveredBy(running) {
+	if running := d.sameRunning(); running != nil {
 		return running.Plan, nil
 	}
-	undone, err := d.checkOutdated(ctx)
-	if err != nil {
-		return Plan{}, err
-	}
-	if len(d.plan.Topics) == 0 && len(d.finished) > 0 && !undone {
-		plan, err := d.earlierReport(ctx)
-		plan.Warnings = append(slices.Clip(plan.Warnings), d.laterWrites()...)
-		return plan, err
+	if d.checkRunning(); len(d.plan.Progress) == 0 && len(d.finished) > 0 && !d.notes.blocks(&d.plan.Plan) {
+		return d.earlierReport(ctx)
 	}
 	if err := d.check(ctx); err != nil {
 		return Plan{}, err
@@ -154,13 +135,25 @@ type draft struct {
 	*term
 
 	req      Request
-	now      *state // the stored state when the topics were selected
-	plan     storedPlan
+	now      selected
+	plan     *attempt
 	finished map[string]*promotion // the selected topics for which the cutover is done
+	replaced []string              // the IDs of the running plans that this plan cancels
 	notes    findings              // the findings about the request, which no step repeats
 }
 
-// discover adds the new topics of the source to the route. checkPromote reports an unreachable source.
+func (t *term) newPlan(req *Request) *storedPlan {
+	p := &storedPlan{Patterns: req.Topics, Progress: map[string]progress{}, Plan: Plan{
+		Options: req.Options, State: Planned, Source: t.deps.Route.Source, Target: t.deps.Route.Target, Blockers: []Finding{}, Warnings: []Finding{},
+	}}
+	names := strings.NewReplacer("{source}", p.Source, "{target}", p.Target)
+	for _, s := range req.steps() {
+		p.Steps = append(p.Steps, Step{Name: s.name, Description: names.Replace(s.description), State: Planned})
+	}
+	return p
+}
+
+// discover looks for new topics on the source. The checks of a cutover report an unreachable source.
 func (t *term) discover(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
 	defer cancel()
@@ -168,148 +161,235 @@ func (t *term) discover(ctx context.Context) {
 }
 
 // selectTopics sets the topics of the plan.
-func (d *draft) selectTopics(ctx context.Context) error {
-	if d.req.Kind == Promote {
+func (d *draft) selectTopics(ctx context.Context) (err error) {
+	kind := d.req.Kind
+	if kind != Failover {
 		d.discover(ctx)
+		err = d.promoteUnmirrored(ctx)
 	}
-	selected, err := d.selectBy(ctx, d.req.Topics, d.req.Kind)
+	if d.finished = map[string]*promotion{}; err == nil {
+		d.now, err = d.selectBy(ctx, d.req.Topics, kind)
+	}
 	if err != nil {
 		return err
 	}
-	d.now, d.finished = selected.state, map[string]*promotion{}
-	d.plan = d.newPlan()
-	for _, name := range selected.names {
-		topic, promoted := selected.mirrored[name], d.now.promoted[name]
-		switch {
-		case promoted == nil && d.req.Kind == Failback:
+	var returned findings // the topics that the opposite direction has
+	for _, name := range d.now.names {
+		switch one := d.now.state.promoted[name]; {
+		case one == nil && kind.promotes():
+			d.plan.include(name, d.now.mirrored[name])
+		case one == nil:
 			d.notes.addTopic(rule{code: status.NotPromoted, effect: refuses}, name, "")
-			continue
-		case promoted != nil && (d.req.Kind != Failback || promoted.ReverseRoute != ""):
-			d.finished[name] = promoted
+		case one.Failback != "" && !d.repeatsFailback(one):
+			returned.addTopic(d.returnedRule(), name, "")
+		case kind.promotes() && !d.req.Reverse, kind == Retire && !one.Retired.IsZero(), kind == Failback && one.Failback != "" && !d.req.Rebuild:
+			d.finished[name] = one
 			d.notes.addTopic(rule{code: status.AlreadyDone, effect: warns}, name, "")
-			continue
-		case promoted != nil:
-			topic = Topic{Target: promoted.Target, Partitions: int32(len(promoted.Partitions))}
+		case d.req.Reverse:
+			d.notes.addTopic(rule{
+				code: status.AlreadyDone, effect: refuses, summary: "topics are promoted already", remedy: "Run `causeway failback` for them.",
+			}, name, "")
+		default:
+			d.plan.include(name, Topic{Target: one.Target, Partitions: int32(len(one.Partitions))})
 		}
-		d.plan.Topics, d.plan.Mapping[name] = append(d.plan.Topics, name), topic
 	}
-	d.plan.Totals.Topics = len(d.plan.Topics)
-	switch {
-	case len(selected.names) > 0:
-	case d.req.Kind == Failback:
-		d.notes.add(rule{code: status.NotPromoted, effect: refuses, summary: "no topic of this route is promoted"}, "")
-	default:
+	switch nothing := len(d.plan.Progress)+len(d.finished)+len(d.notes) == 0; {
+	case len(returned) > 0 && (nothing || len(d.req.Topics) > 0):
+		d.notes = append(d.notes, returned...)
+	case nothing && kind.promotes():
 		d.notes.add(rule{code: status.NothingMirrored, effect: refuses}, "")
+	case nothing:
+		d.notes.add(rule{code: status.NotPromoted, effect: refuses, summary: "no topic of this route is promoted"}, "")
+	}
+	d.plan.WholeRoute = kind.promotes() && d.coversPatterns()
+	return nil
+}
+
+// repeatsFailback reports whether the request applies to a topic that was failed back. An operator moves applications after
+// a cutover that is done, so an earlier report must not be the response if the opposite direction has changed since.
+func (d *draft) repeatsFailback(one *promotion) bool {
+	_, exists := d.deps.Opposite.Manager()
+	switch d.req.Kind {
+	case Failback:
+		return d.mirrorsBack(one.Target) || d.req.Rebuild && !exists
+	case Retire:
+		return !exists
+	default:
+		return false
+	}
+}
+
+func (d *draft) returnedRule() rule {
+	r := rule{
+		code: status.RouteConflict, effect: refuses, summary: "topics were failed back, so they belong to the direction from {target} to {source}",
+		remedy: "Use `--route " + route.Direction(route.Opposite(d.deps.Route.Key())) + "`.",
+	}
+	if _, exists := d.deps.Opposite.Manager(); !exists {
+		r.remedy = "That direction keeps its state on {source}, so repair that cluster. If it was replaced, run `causeway failback --rebuild`."
+	}
+	return r
+}
+
+// coversPatterns reports whether a promotion applies to all topics that the route's patterns can select.
+func (d *draft) coversPatterns() bool {
+	if len(d.req.Topics) == 0 || slices.Contains(d.req.Topics, ".*") {
+		return true
+	}
+	for name := range d.now.mirrored {
+		if !d.plan.active(name) && d.now.state.promoted[name] == nil {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(d.deps.Mirror.Patterns(), func(pattern string) bool {
+		return !slices.Contains(d.req.Topics, pattern) && len(selection.Literals([]string{pattern})) == 0
+	})
+}
+
+// sameRunning returns a running plan that the request repeats, or nil.
+func (d *draft) sameRunning() *storedPlan {
+	for _, p := range d.now.state.running() {
+		same := p.Kind == d.req.Kind && p.Reverse == d.req.Reverse && p.Rebuild == d.req.Rebuild &&
+			!slices.ContainsFunc(d.req.Accept, func(c status.Code) bool { return !slices.Contains(p.Accept, c) })
+		covers := !slices.ContainsFunc(d.plan.names(), func(name string) bool { return !p.active(name) })
+		if same && covers && slices.ContainsFunc(d.now.names, p.active) {
+			return p
+		}
 	}
 	return nil
 }
 
-func (d *draft) newPlan() storedPlan {
-	p := storedPlan{Patterns: d.req.Topics, Mapping: map[string]Topic{}, Plan: Plan{
-		Kind: d.req.Kind, State: Planned, Source: d.deps.Route.Source, Target: d.deps.Route.Target, Force: d.req.Force,
-		Topics: []string{}, Blockers: []Finding{}, Warnings: []Finding{},
-	}}
-	for _, s := range stepsOf(d.req.Kind) {
-		p.Steps = append(p.Steps, Step{Name: s.name, Description: s.description, State: Planned})
+// checkRunning checks the running plans that have topics of the request. The source may be lost while another plan is
+// waiting, and an operator may decide to accept a blocker. The request then replaces that plan.
+func (d *draft) checkRunning() {
+	for _, p := range d.now.state.running() {
+		steps, shared, committed := p.steps(), false, false
+		for _, name := range d.now.names {
+			// A failover is done for a promoted topic, unless an undo is about to mirror the topic again.
+			if p.active(name) && (d.plan.active(name) || p.Kind == Undo) {
+				shared, committed = true, committed || steps[p.Progress[name].Step].commits
+			}
+		}
+		switch {
+		case !shared:
+		case !committed && (d.req.Kind == Failover || d.req.Kind == p.Kind):
+			d.replaced = append(d.replaced, p.ID)
+		default:
+			d.notes.add(rule{code: status.CutoverInProgress, effect: refuses}, p.ID)
+		}
 	}
-	return p
-}
-
-// coveredBy reports whether a running plan includes all topics that the request still has to handle.
-func (d *draft) coveredBy(running *storedPlan) bool {
-	includes := func(name string) bool { _, ok := running.Mapping[name]; return ok }
-	if d.req.Force && !running.Force && running.cancelable() {
-		return false // the new plan replaces it
-	}
-	if len(d.plan.Topics) == 0 {
-		return slices.ContainsFunc(slices.Collect(maps.Keys(d.finished)), includes)
-	}
-	return !slices.ContainsFunc(d.plan.Topics, func(name string) bool { return !includes(name) })
 }
 
 // earlierReport returns the report of the plan that has done the cutover. If several plans have done it, or if the plan
 // was deleted, the report is built from the stored promotions.
-func (d *draft) earlierReport(ctx context.Context) (Plan, error) {
+func (d *draft) earlierReport(ctx context.Context) (plan Plan, err error) {
 	ids := map[string]bool{}
 	for _, one := range d.finished {
-		if d.req.Kind == Failback {
-			ids[one.FailbackPlan], d.plan.ReverseRoute = true, one.ReverseRoute
-		} else {
-			ids[one.Plan] = true
+		ids[cmp.Or(one.Failback, one.Plan)] = d.req.Kind != Retire
+	}
+	if !d.req.DryRun {
+		err = errors.Join(d.cancelReplaced(ctx), d.acceptCodes(ctx, &d.req.Options, d.now.names), d.promotePatterns(ctx, &d.plan.Plan))
+	}
+	p := d.plan.storedPlan
+	for name, one := range d.finished {
+		p.Progress[name] = progress{Topic: Topic{Target: one.Target}, Step: len(p.Steps)}
+	}
+	p.setPartitions(d.finished)
+	p.setStates(time.Time{})
+	plan, plan.Next = p.Plan, d.nextStep(p)
+	for id, applies := range ids {
+		if earlier := d.now.state.plans[id]; err == nil && applies && earlier != nil && (len(ids) == 1 && earlier.State == Done || earlier.State == Running) {
+			plan, err = d.report(ctx, earlier)
 		}
 	}
-	for id := range ids {
-		if p := d.now.plans[id]; p != nil && (len(ids) == 1 || p.State == Running) {
-			return d.report(ctx, p)
+	var later findings
+	for _, name := range p.Topics {
+		if n := d.finished[name].written(); n > 0 {
+			later.addTopic(rule{code: status.SourceWrittenAfterCutover}, name, human.Plural(n, "offset"))
 		}
 	}
-	p := d.plan.Plan
-	p.State, p.Topics, p.Partitions = Done, slices.Sorted(maps.Keys(d.finished)), partitionsOf(d.finished)
-	for i := range p.Steps {
-		p.Steps[i].State = Done
-	}
-	p.Totals.Topics = len(p.Topics)
-	p.Totals.setPartitions(p.Partitions)
-	return p, nil
-}
-
-// replaces reports whether the request cancels a running plan. The source may be lost while another plan is waiting, and
-// an operator may decide to force a plan that is waiting.
-func (d *draft) replaces(running *storedPlan) bool {
-	return running.cancelable() && (d.req.Kind == Failover && running.Kind != Failover || d.req.Kind == running.Kind && d.req.Force && !running.Force)
+	plan.Warnings = append(slices.Clip(plan.Warnings), later.list(&plan, warns, warns)...)
+	return plan, err
 }
 
 // check sets the blockers, the warnings and the forecast of the plan.
 func (d *draft) check(ctx context.Context) (err error) {
-	if running := d.now.running(); running != nil && !d.replaces(running) {
-		d.notes.add(rule{code: status.CutoverInProgress, effect: refuses}, running.ID)
-	}
-	f := &findings{}
+	a := d.plan
 	switch {
-	case len(d.plan.Topics) == 0:
-	case d.req.Kind == Failback:
-		f, err = d.checkFailback(ctx)
+	case len(a.Progress) == 0 || d.notes.blocks(&a.Plan):
+	case a.Kind.promotes():
+		err = d.checkPromotion(ctx)
+	case a.Kind == Failback:
+		if err = d.includeNewTopics(ctx, a); err == nil {
+			_, err = d.checkFailback(ctx, a, new(activity))
+		}
+	case a.Kind == Undo:
+		_, err = d.checkUndo(ctx, a)
 	default:
-		f, err = d.checkPromotion(ctx)
+		err = d.checkRetire(ctx, a)
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, errWatching) {
 		return err
 	}
-	p := &d.plan
-	p.Blockers = append(d.notes.list(refuses, fails, p.Force), f.list(refuses, fails, p.Force)...)
-	p.Warnings = append(d.notes.list(warns, waits, p.Force), f.list(warns, waits, p.Force)...)
-	p.Totals.setPartitions(p.Partitions)
-	p.Totals.setGroups(p.Groups)
+	if len(a.Progress) > 0 && (a.Kind == Failback || a.Reverse) {
+		if err := d.deps.Opposite.Check(ctx, a.topics()); err != nil {
+			d.notes.add(cannotReverse(), err.Error())
+		}
+	}
+	all := slices.Concat(d.notes, a.findings)
+	a.Blockers, a.Warnings = all.list(&a.Plan, refuses, fails), all.list(&a.Plan, warns, waits)
+	a.summarize()
 	return nil
+}
+
+func (d *draft) cancelReplaced(ctx context.Context) error {
+	for _, id := range d.replaced {
+		if _, err := d.cancel(ctx, id, "a new "+string(d.req.Kind)+" has replaced it"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// acceptCodes accepts the gaps of topics whose codes the options accept.
+func (t *term) acceptCodes(ctx context.Context, o *Options, topics []string) error {
+	if !slices.Contains(o.Accept, status.StrandedRecords) && !slices.Contains(o.Accept, status.KnownGaps) {
+		return nil
+	}
+	return t.acceptGaps(ctx, topics, func(g *offsets.Gap) bool { return slices.Contains(o.Accept, codeOf(g)) })
 }
 
 // submit stores the plan, and thereby starts it.
 func (d *draft) submit(ctx context.Context) (Plan, error) {
-	if running := d.now.running(); running != nil {
-		if _, err := d.cancel(ctx, running.ID, "a new "+string(d.req.Kind)+" has replaced it"); err != nil {
-			return Plan{}, err
-		}
-	}
-	if err := d.prune(ctx); err != nil {
+	p := d.plan.storedPlan
+	if err := errors.Join(d.cancelReplaced(ctx), d.prune(ctx)); err != nil {
 		return Plan{}, err
 	}
-	p, now := &d.plan, time.Now().UTC()
-	p.ID = now.Format("20060102-150405.000-") + string(p.Kind)
-	p.State, p.Steps[0].State, p.Started = Running, Running, now
+	if err := d.acceptCodes(ctx, &p.Options, p.Topics); err != nil {
+		return Plan{}, err
+	}
+	now := time.Now().UTC()
+	p.ID, p.State, p.Started = now.Format("20060102-150405.000-")+string(p.Kind), Running, now
+	for stamp := now; d.state.Load().plans[p.ID] != nil; stamp = stamp.Add(time.Millisecond) { // plans for other topics run concurrently
+		p.ID = stamp.Format("20060102-150405.000-") + string(p.Kind)
+	}
 	p.Deadline = now.Add(cmp.Or(time.Duration(d.req.TimeoutSeconds*float64(time.Second)), d.cfg.Timeout))
-	p.Partitions, p.Groups, p.Warnings = nil, nil, d.notes.list(warns, waits, p.Force)
+	if p.Kind != Retire { // the steps of the other kinds repeat the checks
+		p.Report, p.Warnings = Report{}, d.notes.list(&p.Plan, warns, waits)
+	}
+	p.setStates(now)
 	// The write is finished even if the client has disconnected. Otherwise it is unknown whether the plan is stored.
 	writing, cancel := context.WithTimeout(context.WithoutCancel(ctx), attemptTimeout)
 	defer cancel()
 	if err := d.put(writing, map[string]row{keyPlan + p.ID: {Plan: p}}); err != nil {
 		return Plan{}, err
 	}
-	d.deps.Log.Info("cutover started", "plan", p.ID, "topics", len(p.Topics), "force", p.Force)
+	d.deps.Log.Info("cutover started", "plan", p.ID, "topics", len(p.Topics), "accept", p.Accept)
 	backoff.Wake(d.wake)
 	return p.Plan, nil
 }
 
-// Cancel ends a plan that has changed nothing yet. Errors: *control.NotFoundError and *RefusedError.
+// Cancel ends a plan for the topics that are at a step that changes nothing. It continues for the other topics. Errors:
+// *control.NotFoundError and *RefusedError.
 func (m *Manager) Cancel(ctx context.Context, id string) (Plan, error) {
 	t, err := m.leading(ctx)
 	if err != nil {
@@ -321,20 +401,22 @@ func (m *Manager) Cancel(ctx context.Context, id string) (Plan, error) {
 func (t *term) cancel(ctx context.Context, id, reason string) (plan Plan, err error) {
 	err = t.update(ctx, func(s *state) (map[string]row, error) {
 		p := s.plans[id]
-		switch {
-		case p == nil:
+		if p == nil {
 			return nil, &control.NotFoundError{What: "cutover", Name: id}
-		case p.State.Finished() && p.State != Done:
-			plan = p.Plan
+		}
+		next, ended := p.clone(), false
+		for _, position := range p.activeSteps() {
+			ended = next.end(position, Canceled, reason) || ended
+		}
+		if plan = p.Plan; !ended && p.Outcome != "" {
 			return map[string]row{}, nil
-		case !p.cancelable():
+		} else if !ended {
 			return nil, refusal(rule{
 				code: status.CutoverInProgress, summary: "the cutover has made changes, so it cannot be canceled",
-				remedy: "Let it finish. `causeway failback` mirrors promoted topics back to the old source.",
+				remedy: "Let it finish. `causeway cutovers undo` ends a promotion.",
 			}, id)
 		}
-		next := p.clone()
-		next.end(Canceled, reason, time.Now())
+		next.setStates(time.Now())
 		next.Revision++
 		plan = next.Plan
 		return map[string]row{keyPlan + id: {Plan: next}}, nil
@@ -342,21 +424,22 @@ func (t *term) cancel(ctx context.Context, id, reason string) (plan Plan, err er
 	return plan, err
 }
 
-// Plans lists the stored plans, oldest first, without their partitions and groups.
+// Plans lists the stored plans, oldest first, without their reports. After a failback, they include the plans of the
+// opposite direction.
 func (m *Manager) Plans(ctx context.Context) ([]Plan, error) {
 	t, err := m.leading(ctx)
 	if err != nil {
 		return nil, err
 	}
 	plans := t.state.Load().plans
-	all := make([]Plan, 0, len(plans))
-	for _, id := range slices.Sorted(maps.Keys(plans)) {
-		all = append(all, plans[id].Plan)
+	all := make([]Plan, len(plans))
+	for i, id := range slices.Sorted(maps.Keys(plans)) {
+		all[i], all[i].Report = plans[id].Plan, Report{}
 	}
 	return all, nil
 }
 
-// Plan returns the progress or the report of a plan. It returns *control.NotFoundError for an unknown ID.
+// Plan returns the progress and the report of a plan. It returns *control.NotFoundError for an unknown ID.
 func (m *Manager) Plan(ctx context.Context, id string) (Plan, error) {
 	t, err := m.leading(ctx)
 	if err != nil {
@@ -369,91 +452,13 @@ func (m *Manager) Plan(ctx context.Context, id string) (Plan, error) {
 	return t.report(ctx, p)
 }
 
-// report adds the partitions and the groups to a plan that is done.
+// report returns a plan with its report, which only a running plan has in memory.
 func (t *term) report(ctx context.Context, p *storedPlan) (Plan, error) {
 	out := p.Plan
-	if p.State != Done {
+	if p.State == Running {
 		return out, nil
 	}
-	err := errors.Join(
-		t.loadReport(ctx, chunkKeys(p.ID, partPartitions, p.PartitionChunks), &out.Partitions),
-		t.loadReport(ctx, chunkKeys(p.ID, partGroups, p.GroupChunks), &out.Groups),
-	)
+	stored, err := t.loadDetails(ctx, p)
+	out.Report = stored.Report
 	return out, err
-}
-
-// checkOutdated adds the topics whose cutover is done, but has since been undone by the reverse route. An operator moves
-// the applications after a cutover that is done, so the earlier report must not be the response. It returns false if
-// there are no such topics.
-func (d *draft) checkOutdated(ctx context.Context) (found bool, err error) {
-	e := refuses
-	if len(d.plan.Topics) > 0 { // the other topics of the request may need a failover now
-		e = warns
-	}
-	byRoute := map[string][]string{}
-	for _, name := range slices.Sorted(maps.Keys(d.finished)) {
-		if reverse := d.finished[name].ReverseRoute; reverse != "" {
-			byRoute[reverse] = append(byRoute[reverse], name)
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(byRoute)) {
-		mirrored, promoted, err := d.topicsOf(ctx, name)
-		if err != nil && e == refuses {
-			return false, fmt.Errorf("route %s: %w", name, err)
-		}
-		for _, topic := range byRoute[name] {
-			target := d.finished[topic].Target
-			_, running := mirrored[target]
-			if summary, remedy := outdated(d.req.Kind, name, running, promoted[target] != nil); summary != "" && err == nil {
-				d.notes.addTopic(rule{code: status.RouteConflict, effect: e, summary: summary, remedy: remedy}, topic, "")
-				found = true
-			}
-		}
-	}
-	return found, nil
-}
-
-// topicsOf returns the topics of another route. A route that does not exist has none.
-func (t *term) topicsOf(ctx context.Context, name string) (mirrored map[string]Topic, promoted map[string]*promotion, err error) {
-	m := t.deps.Routes.Manager(name)
-	if m == nil {
-		return nil, nil, nil
-	}
-	other, err := m.leading(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	mirrored, err = other.topics(ctx)
-	return mirrored, other.state.Load().promoted, err
-}
-
-// outdated explains why a cutover of a topic that was failed back to a reverse route is not done, or returns "".
-func outdated(kind Kind, reverse string, mirrored, promoted bool) (summary, remedy string) {
-	switch {
-	case promoted:
-		return "no route mirrors the topics, because route " + reverse + " has promoted them",
-			"`causeway failback --route " + reverse + "` lets this route mirror them again."
-	case !mirrored:
-		return "topics were failed back, but route " + reverse + " does not mirror them",
-			"Start that route, or add it and the topics again under the same name. It continues at its checkpoints."
-	case kind != Failback:
-		return "topics were failed back, so route " + reverse + " mirrors them in the opposite direction",
-			"Use `causeway " + string(kind) + " --route " + reverse + "` to move the applications back."
-	}
-	return "", ""
-}
-
-// laterWrites returns a warning if the old source of finished topics has grown since their report was made.
-func (d *draft) laterWrites() []Finding {
-	f := &findings{}
-	all, _ := d.Promotions()
-	for i := range all {
-		if one := &all[i]; d.finished[one.Topic] != nil && one.written > 0 {
-			f.addTopic(rule{
-				code: status.StrandedRecords, effect: warns, summary: "the source has grown since this report, and the target lacks these records",
-				remedy: "Move the producers to the target.",
-			}, one.Topic, fmt.Sprintf("%d offsets", one.written))
-		}
-	}
-	return f.list(warns, warns, false)
 }

@@ -2,6 +2,7 @@ package failover
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"crypto/rand"
@@ -12,10 +13,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/control"
-	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -27,6 +28,7 @@ const (
 	keyPlan     = "plan/"
 	keyPromoted = "promoted/"
 	keyReturned = "returned/"
+	keyRoute    = "route" // a whole key
 )
 
 // row is a row of the table "cutovers". One field is set. The zero value deletes the row.
@@ -34,50 +36,80 @@ type row struct {
 	Plan     *storedPlan `json:"plan,omitempty"`
 	Promoted *promotion  `json:"promoted,omitempty"`
 	Returned *returned   `json:"returned,omitempty"`
+	Patterns patterns    `json:"patterns,omitempty"`
+}
+
+// patterns states which direction of a route discovers the new topics that match the route's patterns.
+type patterns string
+
+const (
+	patternsHere     patterns = "here"     // the default of a forward direction
+	patternsPromoted patterns = "promoted" // the whole route was promoted, so neither direction discovers topics
+	patternsOpposite patterns = "opposite" // the default of a reverse direction
+)
+
+func defaultPatterns(r route.Route) patterns {
+	if route.IsReverse(r.Key()) {
+		return patternsOpposite
+	}
+	return patternsHere
 }
 
 func cutovers(store offsets.DocumentStore) offsets.Table[row] {
 	return offsets.Table[row]{Store: store, Name: "cutovers"}
 }
 
-// storedPlan is a plan without its partitions and groups. They are in the table "cutover-reports", and so are its topics.
+// storedPlan is a plan. Its row has no list that grows with the topics. They are in the table "cutover-reports".
 type storedPlan struct {
 	Plan
 
-	Revision int              `json:"revision"` // keeps a former leader from moving the plan back
-	Mapping  map[string]Topic `json:"-"`        // by source topic; Plan.Topics lists the keys
+	Revision int                 `json:"revision"` // keeps a former leader from moving the plan back
+	Progress map[string]progress `json:"-"`        // by source topic
 	// Patterns is Request.Topics.
 	Patterns []string `json:"patterns,omitempty"`
 	// WithSource is true if the source was reachable when the plan started.
-	WithSource      bool `json:"with_source"`
-	PartitionChunks int  `json:"partition_chunks"`
-	GroupChunks     int  `json:"group_chunks"`
-	// MappingPart names the part of the report that holds Mapping. Each version of Mapping has a new name, so that the
-	// stored plan changes atomically.
-	MappingPart   string `json:"mapping_part"`
-	MappingChunks int    `json:"mapping_chunks"`
+	WithSource bool `json:"with_source"`
+	// Outcome is the final state of a plan that has ended early for some topics, while it is still running for others.
+	Outcome State `json:"outcome,omitempty"`
+	// Details and Chunks locate the details. Each revision has a new name, so that the stored plan changes atomically.
+	Details string `json:"details"`
+	Chunks  int    `json:"chunks"`
 }
 
-// clone returns a copy whose fields and steps may be changed.
+// progress is the position of a topic in a plan.
+type progress struct {
+	Topic
+
+	Step  int  `json:"step"`            // the index of the next step; the number of steps if the topic is done
+	Ended bool `json:"ended,omitempty"` // the plan has ended early for this topic, at Step
+}
+
+// details is the part of a plan that is stored in chunks.
+type details struct {
+	Progress map[string]progress `json:"progress"`
+	Report
+}
+
+// clone returns a copy whose fields, steps and progress may be changed.
 func (p *storedPlan) clone() *storedPlan {
 	next := *p
-	next.Steps, next.Warnings = slices.Clone(p.Steps), slices.Clip(p.Warnings)
+	next.Steps, next.Warnings, next.Progress = slices.Clone(p.Steps), slices.Clip(p.Warnings), maps.Clone(p.Progress)
+	next.Changes = slices.Clip(p.Changes)
 	return &next
 }
 
 // promotion is the stored state of a promoted topic.
 type promotion struct {
-	Target       string        `json:"target"`
-	Kind         Kind          `json:"kind"`
-	Plan         string        `json:"plan"`
-	At           time.Time     `json:"at"`
-	SourceID     route.TopicID `json:"source_topic_id"`
-	TargetID     route.TopicID `json:"target_topic_id"`
-	Recorded     bool          `json:"recorded"` // the workers have stopped, so the offsets are final
-	ReverseRoute string        `json:"reverse_route,omitempty"`
-	FailbackPlan string        `json:"failback_plan,omitempty"`
-	Retired      time.Time     `json:"retired,omitzero"`
-	Partitions   []cutover     `json:"partitions"` // by number
+	Target     string        `json:"target"`
+	Kind       Kind          `json:"kind"`
+	Plan       string        `json:"plan"`
+	At         time.Time     `json:"at"`
+	SourceID   route.TopicID `json:"source_topic_id"`
+	TargetID   route.TopicID `json:"target_topic_id"`
+	Recorded   bool          `json:"recorded"`           // the workers are fenced, so each partition has its ending
+	Failback   string        `json:"failback,omitempty"` // the ID of the plan that has handed the topic to the opposite direction
+	Retired    time.Time     `json:"retired,omitzero"`
+	Partitions []cutover     `json:"partitions"` // by number
 }
 
 func (p *promotion) clone() *promotion {
@@ -86,46 +118,39 @@ func (p *promotion) clone() *promotion {
 	return &next
 }
 
-// settled reports whether an operator has failed the topic back or retired it. Both commands show the stranded tail, so
-// the old source is no longer watched afterwards.
-func (p *promotion) settled() bool { return p.ReverseRoute != "" || !p.Retired.IsZero() }
+// settled reports whether an operator has failed the topic back or retired it. The source is then no longer watched.
+func (p *promotion) settled() bool { return p.Failback != "" || !p.Retired.IsZero() }
+
+// written returns the number of source offsets that the report of the cutover does not list, or 0 if the topic is settled.
+func (p *promotion) written() (n int64) {
+	for i := 0; i < len(p.Partitions) && !p.settled(); i++ {
+		c := &p.Partitions[i]
+		n += int64(max(0, c.End-max(c.Reported, c.Source)))
+	}
+	return n
+}
 
 // cutover holds the cutover offsets of a partition. The JSON names are short, because a topic must fit into one row.
 type cutover struct {
-	Source          route.Offset `json:"s"`
-	Target          route.Offset `json:"t"`
-	End             route.Offset `json:"e"` // the source's log end offset in the latest report; -1 if unknown
-	TargetPartition int32        `json:"p"`
-	// Measured is true if End was read from the source for that report, and the target has not lost records.
-	// Otherwise End shows only the minimum of what is missing.
-	Measured bool `json:"m,omitempty"`
-	// Unconfirmed is the number of records after Source that are before Target. A worker that crashes leaves such
-	// records, and only the source knows their source offsets.
-	Unconfirmed int64 `json:"u,omitempty"`
-	// Sequence is the producer sequence number after the last mirrored record, or -1 if it is unknown.
-	Sequence int32 `json:"q,omitempty"`
+	// Source and Target are the boundary if Proven is true. Until the source has been read, they follow from Ending, and
+	// the boundary is before them if the source has lost records.
+	Source route.Offset `json:"s"`
+	Target route.Offset `json:"t"`
+	Proven bool         `json:"v,omitempty"`
+	// End is the last known log end offset of the source, and Reported is that offset in the report of the cutover. They
+	// are -1 if unknown.
+	End      route.Offset `json:"e"`
+	Reported route.Offset `json:"r"`
+	// Measured is true if the latest attempt to read End has succeeded. Otherwise End shows only the minimum of what is missing.
+	Measured        bool   `json:"m,omitempty"`
+	TargetPartition int32  `json:"p"`
+	Ending          ending `json:"x,omitzero"`
 }
 
-// mirrored returns the lowest source offset at which the stranded tail can start.
-func (c cutover) mirrored() route.Offset { return c.Source + route.Offset(c.Unconfirmed) }
-
-// measure sets End from a response of the source.
-func (c *cutover) measure(log wire.LogOffsets) {
-	if c.Measured = log.Err == nil; c.Measured {
-		c.End = log.End
-	}
-}
-
-// tailRange is a range of offsets, without To, whose records were never mirrored.
-type tailRange struct {
-	From route.Offset `json:"from"`
-	To   route.Offset `json:"to"`
-}
-
-// returned marks a topic that this route mirrors because of a failback.
+// returned marks a topic that this direction mirrors because of a failback or an undo.
 type returned struct {
-	Tails map[int32]tailRange `json:"tails"` // the stranded tails on this route's target
-	// Starts holds the target offsets at which this route began to write, by partition.
+	// Starts holds the target offsets at which this direction began to write, by partition. The offset map has no
+	// mirrored record for the markers and the known gaps before them.
 	Starts map[int32]route.Offset `json:"starts,omitempty"`
 }
 
@@ -134,6 +159,7 @@ type state struct {
 	plans    map[string]*storedPlan
 	promoted map[string]*promotion
 	returned map[string]*returned
+	patterns patterns
 }
 
 // with returns the state after a change of rows.
@@ -142,6 +168,7 @@ func (s *state) with(rows map[string]row) *state {
 		plans:    changed(s.plans, rows, keyPlan, func(r row) *storedPlan { return r.Plan }),
 		promoted: changed(s.promoted, rows, keyPromoted, func(r row) *promotion { return r.Promoted }),
 		returned: changed(s.returned, rows, keyReturned, func(r row) *returned { return r.Returned }),
+		patterns: cmp.Or(rows[keyRoute].Patterns, s.patterns),
 	}
 }
 
@@ -158,44 +185,57 @@ func changed[V any](old map[string]*V, rows map[string]row, prefix string, field
 	return next
 }
 
-// running returns the plan that is running, or nil.
-func (s *state) running() *storedPlan {
-	for _, p := range s.plans {
-		if p.State == Running {
-			return p
+// running returns the plans that are running, oldest first. No topic is active in two of them.
+func (s *state) running() (all []*storedPlan) {
+	for _, id := range slices.Sorted(maps.Keys(s.plans)) {
+		if s.plans[id].State == Running {
+			all = append(all, s.plans[id])
 		}
 	}
-	return nil
+	return all
 }
 
-// readRows reads the table "cutovers", and the topics of its plans.
+// unsettled returns the promoted topics that are neither failed back nor retired, sorted.
+func (s *state) unsettled() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.promoted)), func(name string) bool { return s.promoted[name].settled() })
+}
+
+// readRows reads the table "cutovers", and the details of its plans.
 func (t *term) readRows(ctx context.Context) (map[string]row, error) {
 	rows, err := cutovers(t.deps.Store).Load(ctx)
-	for id, p := range new(state).with(rows).plans {
-		if p.ID != id || p.State == Running && (len(p.Steps) != len(stepsOf(p.Kind)) || p.current() < 0) { // it would crash every leader
-			t.deps.Log.Error("ignoring a stored cutover plan that is invalid", "plan", id)
+	s := new(state).with(rows)
+	for id, p := range s.plans {
+		stored, err := t.loadDetails(ctx, p)
+		if err != nil && !errors.Is(err, offsets.ErrCorrupt) {
+			return nil, err
+		}
+		if p.Progress = stored.Progress; p.State == Running {
+			p.Report = stored.Report
+		}
+		if p.ID != id || !p.valid() { // it would crash every leader
+			t.deps.Log.Error("ignoring a stored cutover plan that is invalid", "plan", id, "error", err)
 			delete(rows, keyPlan+id)
 			continue
 		}
-		err := t.loadReport(ctx, chunkKeys(p.ID, p.MappingPart, p.MappingChunks), &p.Mapping)
-		if err != nil && (p.State == Running || !errors.Is(err, offsets.ErrCorrupt)) { // an old report must not block a failover
-			return nil, err
+		p.listTopics()
+	}
+	for _, one := range s.promoted { // the source may have grown while there was no leader
+		for i := 0; i < len(one.Partitions) && !one.settled(); i++ {
+			one.Partitions[i].Measured = false
 		}
-		p.Topics = append([]string{}, slices.Sorted(maps.Keys(p.Mapping))...)
 	}
 	return rows, err
 }
 
 func (t *term) load(ctx context.Context) error {
 	rows, err := t.readRows(ctx)
-	if err != nil {
+	if err = cmp.Or(err, t.changeGaps(ctx, nil, nil)); err != nil {
 		return err
 	}
-	s := new(state).with(rows)
-	if len(s.promoted) > 0 || len(s.returned) > 0 { // the first status after a cutover needs the topics
-		_, _ = t.topics(ctx) // watchOldSource repeats the call
+	if len(rows) > 0 { // the first status after a cutover needs the topics
+		_, _ = t.topics(ctx) // the watcher repeats the call
 	}
-	t.state.Store(s)
+	t.state.Store((&state{patterns: defaultPatterns(t.deps.Route)}).with(rows))
 	return nil
 }
 
@@ -208,32 +248,46 @@ func (t *term) update(ctx context.Context, change func(s *state) (map[string]row
 	}
 	s := t.state.Load()
 	rows, err := change(s)
-	if err != nil {
+	if err != nil || len(rows) == 0 {
 		return err
 	}
+	var unused []string // the chunks of the earlier revisions
 	for _, r := range rows {
-		if p := r.Plan; p != nil && (s.plans[p.ID] == nil || !maps.Equal(s.plans[p.ID].Mapping, p.Mapping)) {
-			p.MappingPart = "topics-" + rand.Text()
-			if p.MappingChunks, err = t.saveReport(ctx, p.ID, p.MappingPart, p.Mapping); err != nil {
-				return err
-			}
+		if r.Plan == nil {
+			continue
+		}
+		if err = t.saveDetails(ctx, r.Plan); err != nil {
+			return err
+		}
+		if old := s.plans[r.Plan.ID]; old != nil {
+			unused = append(unused, old.chunkKeys()...)
 		}
 	}
+	var superseded atomic.Bool
 	err = cutovers(t.deps.Store).Update(ctx, slices.Collect(maps.Keys(rows)), func(key string, old row, _ bool) (row, bool) {
 		next := rows[key]
 		if next.Plan != nil && old.Plan != nil && old.Plan.Revision > next.Plan.Revision {
+			superseded.Store(true)
 			return old, true
 		}
 		if next.Plan != nil {
 			next.Plan = next.Plan.clone()
-			next.Plan.Topics = nil
+			next.Plan.Topics, next.Plan.Remaining, next.Plan.Report = nil, nil, Report{}
 		}
 		return next, next != row{}
 	})
-	if err != nil {
+	if superseded.Load() {
+		return control.ErrNotLeader
+	} else if err != nil {
 		return fmt.Errorf("store the state of the cutover: %w", err)
 	}
+	for _, r := range rows {
+		if r.Plan != nil && r.Plan.State != Running { // Manager.Plan reads it from the store
+			r.Plan.Report = Report{}
+		}
+	}
 	t.state.Store(s.with(rows))
+	_ = t.deleteChunks(ctx, unused) // otherwise prune deletes them with their plan
 	return nil
 }
 
@@ -242,80 +296,87 @@ func (t *term) put(ctx context.Context, rows map[string]row) error {
 	return t.update(ctx, func(*state) (map[string]row, error) { return rows, nil })
 }
 
-// Promoted returns those of the given topics that are promoted. It reads the store, so it needs no Manager.
-func Promoted(ctx context.Context, store offsets.DocumentStore, topics []string) (map[string]bool, error) {
-	keys := make([]string, len(topics))
-	for i, name := range topics {
-		keys[i] = keyPromoted + name
+// PromotedTopics is the result of Promoted.
+type PromotedTopics struct {
+	Topics map[string]bool // those of the requested topics that have been promoted one by one
+	whole  bool
+}
+
+// Covers reports whether a topic is promoted, by its name or with the patterns of the whole route.
+func (p PromotedTopics) Covers(topic string) bool { return p.whole || p.Topics[topic] }
+
+// Promoted returns which of the given source topics a direction has promoted. It reads the store, so it needs no Manager.
+func Promoted(ctx context.Context, store offsets.DocumentStore, direction route.Route, topics []string) (PromotedTopics, error) {
+	keys := []string{keyRoute}
+	for _, name := range topics {
+		keys = append(keys, keyPromoted+name)
 	}
 	rows, err := cutovers(store).Get(ctx, keys)
 	if err != nil {
-		return nil, fmt.Errorf("read the promoted topics from the checkpoint store: %w", err)
+		return PromotedTopics{}, fmt.Errorf("read the promoted topics from the checkpoint store: %w", err)
 	}
-	promoted := map[string]bool{}
+	promoted := PromotedTopics{map[string]bool{}, cmp.Or(rows[keyRoute].Patterns, defaultPatterns(direction)) != patternsHere}
 	for key := range rows {
-		promoted[strings.TrimPrefix(key, keyPromoted)] = true
+		if name, ok := strings.CutPrefix(key, keyPromoted); ok {
+			promoted.Topics[name] = true
+		}
 	}
 	return promoted, nil
 }
 
-// A report can have millions of lines, so it is compressed and split into chunks.
-const (
-	chunkBytes = 32 << 10
-	// The parts of a report.
-	partPartitions = "partitions"
-	partGroups     = "groups"
-)
+// chunkBytes is the size of a chunk. The details can have millions of lines, so they are compressed and split.
+const chunkBytes = 32 << 10
 
 func (t *term) reports() offsets.Table[[]byte] {
 	return offsets.Table[[]byte]{Store: t.deps.Store, Name: "cutover-reports"}
 }
 
-func chunkKeys(id, part string, chunks int) []string {
-	keys := make([]string, chunks)
-	for i := range keys {
-		keys[i] = id + "/" + part + "/" + strconv.Itoa(i)
+func (p *storedPlan) chunkKeys() (keys []string) {
+	for i := range p.Chunks {
+		keys = append(keys, p.ID+"/"+p.Details+"/"+strconv.Itoa(i))
 	}
 	return keys
 }
 
-// saveReport stores a part of a report. Readers ignore the part until the plan holds the returned number of chunks.
-func (t *term) saveReport(ctx context.Context, id, part string, value any) (int, error) {
+// saveDetails stores the details of a plan under a new name. Readers ignore them until the plan's row has that name.
+func (t *term) saveDetails(ctx context.Context, p *storedPlan) error {
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
-	if err := json.NewEncoder(w).Encode(value); err != nil {
-		return 0, fmt.Errorf("encode the report: %w", err)
+	if err := json.NewEncoder(w).Encode(details{p.Progress, p.Report}); err != nil {
+		return fmt.Errorf("encode the report: %w", err)
 	}
 	_ = w.Close() // a bytes.Buffer accepts every write
 	chunks := slices.Collect(slices.Chunk(packed.Bytes(), chunkBytes))
-	keys := chunkKeys(id, part, len(chunks))
+	p.Details, p.Chunks = rand.Text(), len(chunks)
+	keys := p.chunkKeys()
 	err := t.reports().Update(ctx, keys, func(key string, _ []byte, _ bool) ([]byte, bool) { return chunks[slices.Index(keys, key)], true })
 	if err != nil {
-		return 0, fmt.Errorf("store the report: %w", err)
+		return fmt.Errorf("store the report: %w", err)
 	}
-	return len(chunks), nil
+	return nil
 }
 
-func (t *term) loadReport(ctx context.Context, keys []string, into any) error {
-	if len(keys) == 0 {
-		return nil
-	}
-	rows, err := t.reports().Get(ctx, keys)
+func (t *term) loadDetails(ctx context.Context, p *storedPlan) (stored details, err error) {
+	rows, err := t.reports().Get(ctx, p.chunkKeys())
 	if err != nil {
-		return fmt.Errorf("read the report: %w", err)
+		return stored, fmt.Errorf("read the report: %w", err)
 	}
 	var packed bytes.Buffer
-	for _, key := range keys {
+	for _, key := range p.chunkKeys() {
 		packed.Write(rows[key])
 	}
 	r, err := gzip.NewReader(&packed)
 	if err == nil {
-		err = json.NewDecoder(r).Decode(into)
+		err = json.NewDecoder(r).Decode(&stored)
 	}
 	if err != nil {
-		return fmt.Errorf("read the report: %w: %w", offsets.ErrCorrupt, err)
+		return details{}, fmt.Errorf("read the report: %w: %w", offsets.ErrCorrupt, err)
 	}
-	return nil
+	return stored, nil
+}
+
+func (t *term) deleteChunks(ctx context.Context, keys []string) error {
+	return t.reports().Update(ctx, keys, func(string, []byte, bool) ([]byte, bool) { return nil, false })
 }
 
 // The limits for the plans that are kept. The chunk limit leaves capacity for the report of a route with 20,000 topics.
@@ -324,14 +385,13 @@ const (
 	maxChunks = 100
 )
 
-// prune deletes the oldest plans and their reports, so that one more plan fits.
+// prune deletes the oldest finished plans and their reports, so that one more plan fits.
 func (t *term) prune(ctx context.Context) error {
 	plans, deleted, chunks := t.state.Load().plans, map[string]row{}, 0
-	ids, newestDeleted := slices.Sorted(maps.Keys(plans)), ""
+	ids := slices.Sorted(maps.Keys(plans))
 	for i, id := range slices.Backward(ids) {
-		p := plans[id]
-		if chunks += p.MappingChunks + p.PartitionChunks + p.GroupChunks; len(ids)-i >= maxPlans || chunks > maxChunks {
-			deleted[keyPlan+id], newestDeleted = row{}, max(newestDeleted, id)
+		if chunks += plans[id].Chunks; plans[id].State != Running && (len(ids)-i >= maxPlans || chunks > maxChunks) {
+			deleted[keyPlan+id] = row{}
 		}
 	}
 	if len(deleted) == 0 {
@@ -341,11 +401,9 @@ func (t *term) prune(ctx context.Context) error {
 		return err
 	}
 	stored, err := t.reports().Load(ctx) // it also has the chunks that no plan refers to any more
-	maps.DeleteFunc(stored, func(key string, _ []byte) bool { id, _, _ := strings.Cut(key, "/"); return id > newestDeleted })
-	if err == nil {
-		err = t.reports().Update(ctx, slices.Collect(maps.Keys(stored)), func(string, []byte, bool) ([]byte, bool) { return nil, false })
-	}
-	if err != nil {
+	plans = t.state.Load().plans
+	maps.DeleteFunc(stored, func(key string, _ []byte) bool { id, _, _ := strings.Cut(key, "/"); return plans[id] != nil })
+	if err = cmp.Or(err, t.deleteChunks(ctx, slices.Collect(maps.Keys(stored)))); err != nil {
 		return fmt.Errorf("delete the old reports: %w", err)
 	}
 	return nil

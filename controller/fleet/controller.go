@@ -26,6 +26,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/ownership"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -108,6 +109,7 @@ type Controller struct {
 	since         status.Tracker
 	leader        atomic.Pointer[leaderLookup]    // never nil
 	ignored       atomic.Pointer[[]status.Ignore] // never nil
+	patterns      atomic.Pointer[[]string]        // route.topics.include; never nil
 	draining      atomic.Bool
 	pollSoon      atomic.Bool // the last status had starting or moving partitions, so the workers are polled every second
 	lastVerdict   atomic.Pointer[completeVerdict]
@@ -118,10 +120,11 @@ type Controller struct {
 func New(f *config.File, deps Deps) (*Controller, error) {
 	c := &Controller{file: f, deps: deps, stateOnSource: f.StateOnSource(), created: time.Now()}
 	c.leader.Store(&leaderLookup{})
+	c.patterns.Store(&f.Route.Topics.Include)
 	c.reload = config.Hooks(config.InController, c.reloadHooks()...)
 	cfg := f.ControllerConfig(deps.Handler)
 	cfg.ResetError = deps.ResetError
-	c.workers = newWorkerPool(deps.Coordinator, &http.Client{Transport: deps.Transport}, f.RouteName().Key(), c.liveWorkers, deps.Log.Named("workers"))
+	c.workers = newWorkerPool(deps.Coordinator, &http.Client{Transport: deps.Transport}, route.Direction(f.RouteName().Key()), c.liveWorkers, deps.Log.Named("workers"))
 	if deps.Worker != nil {
 		c.workers.localID, c.workers.local, cfg.LocalWorker = deps.ID, deps.Worker, deps.ID
 	}
@@ -134,12 +137,13 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 	if deps.Store != nil {
 		inputs.Checkpoints = c.workers.withAcked(deps.Store)
 		inputs.Promoted = func(ctx context.Context, topics []string) (map[string]bool, error) {
-			return failover.Promoted(ctx, deps.Store, topics)
+			promoted, err := failover.Promoted(ctx, deps.Store, f.RouteName(), topics)
+			return promoted.Topics, err
 		}
 	}
 	if deps.Store != nil && deps.Source != nil && deps.Target != nil {
 		c.buildFeatures()
-		inputs.StartJobs, inputs.Retired = c.startFeatures, c.cutovers.Retired
+		inputs.StartJobs, inputs.Discovers = c.startFeatures, c.discovers
 		inputs.MarkedPromoted, inputs.FailedBack = c.markedPromoted, c.failedBack
 		if !f.OnZooKeeper() { // ZooKeeper has its own snapshots, and reading all checkpoints every minute would load it
 			inputs.Contents = func(ctx context.Context) (*offsets.Contents, error) { return offsets.ReadContents(ctx, deps.Store) }
@@ -180,13 +184,13 @@ func (c *Controller) startFeatures(ctx context.Context, t *controller.Term, jobs
 		return
 	}
 	round := c.configs.Lead(ctx)
-	unlessRetired := func(ctx context.Context) error {
-		if c.cutovers.Retired(ctx) {
+	unlessEnded := func(ctx context.Context) error {
+		if a, _ := c.cutovers.Activity(ctx); a.Ended {
 			return nil
 		}
 		return round(ctx)
 	}
-	jobs.Go(func() { t.Every(ctx, "sync", 0, c.configs.CheckInterval(), unlessRetired) })
+	jobs.Go(func() { t.Every(ctx, "sync", 0, c.configs.CheckInterval(), unlessEnded) })
 }
 
 // Monitor polls the workers, measures the recovery point and commits to the progress group, until ctx ends. While
@@ -219,7 +223,10 @@ func (c *Controller) Reconfigure(f *config.File) { c.reload(f) }
 // reloadHooks lists the keys that a running controller applies.
 func (c *Controller) reloadHooks() []config.Hook {
 	return []config.Hook{
-		{Keys: config.TopicKeys(), Apply: func(f *config.File) { c.SetDiscovery(f.ControllerConfig(c.deps.Handler).Discovery) }},
+		{Keys: config.TopicKeys(), Apply: func(f *config.File) {
+			c.patterns.Store(&f.Route.Topics.Include)
+			c.SetDiscovery(f.ControllerConfig(c.deps.Handler).Discovery)
+		}},
 		{Keys: []string{"route.readiness.ignore"}, Apply: c.ignoreItems},
 	}
 }

@@ -12,7 +12,9 @@ import (
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -20,16 +22,17 @@ import (
 func (c *Controller) newCutovers() *failover.Manager {
 	cfg := failover.DefaultConfig()
 	cfg.AtLeastOnce, cfg.Spills = c.file.AtLeastOnce(), c.file.Worker.Spill.MaxBytes > 0
-	cfg.ReadOnly, cfg.Groups = c.file.Server.ReadOnly, c.file.Route.Sync.Groups.Include
+	cfg.ReadOnly, cfg.PreserveOffsets, cfg.CreatesTopics = c.file.Server.ReadOnly, c.file.Route.PreserveOffsets, c.file.Route.Topics.Create
 	records := func(topic string) func(*batch.Record) (batch.Verdict, error) {
 		return mappingOf(c.deps.Handler, topic).Records
 	}
+	name := c.file.RouteName()
 	deps := failover.Deps{
-		Log: c.deps.Log.Named("cutover"), Registerer: c.deps.Registry, Events: c.deps.Events, Route: c.file.RouteName(), Store: c.deps.Store,
-		Source:    &failover.Cluster{Client: c.deps.Source.Control, ReadCommitted: c.readCommitted(), Records: records},
-		Target:    &failover.Cluster{Client: c.deps.Target.Control},
-		Inventory: c.inventory, Mirror: &cutoverMirror{c}, TargetName: c.targetName, Uncompacted: c.uncompacted,
-		Routes: reverseRoutes{routes: c.deps.Routes, forward: c, own: c.file.RouteName(), clustersOnly: c.file.Compat.ClustersOnly},
+		Log: c.deps.Log.Named("cutover"), Registerer: c.deps.Registry, Events: c.deps.Events, Route: name, Store: c.deps.Store,
+		Source:    &failover.Cluster{Name: name.Source, Client: c.deps.Source.Unbound, ReadCommitted: c.readCommitted(), Records: records},
+		Target:    &failover.Cluster{Name: name.Target, Client: c.deps.Target.Control, ReadCommitted: c.readCommitted()},
+		Inventory: c.inventory, Mirror: &cutoverMirror{c}, Opposite: opposite{c},
+		TargetName: c.targetName, Uncompacted: c.uncompacted, ReadOnTarget: c.readOnTarget, DeleteOnSource: c.deps.Source.Admin.DeleteTopic,
 	}
 	if c.groups != nil {
 		deps.Groups = c.groups
@@ -44,6 +47,33 @@ func (c *Controller) newCutovers() *failover.Manager {
 func (c *Controller) failedBack(ctx context.Context) ([]string, error) {
 	rules, err := c.cutovers.GroupRules(ctx)
 	return slices.Collect(maps.Keys(rules.FailedBack)), err
+}
+
+// discovers implements controller.Deps.Discovers.
+func (c *Controller) discovers(ctx context.Context) (discovers, idle bool, err error) {
+	a, err := c.cutovers.Activity(ctx)
+	return a.Discovers, a.Idle, err
+}
+
+// readOnTarget implements failover.Deps.ReadOnTarget.
+func (c *Controller) readOnTarget(ctx context.Context) (map[route.Partition]route.Offset, error) {
+	listing, err := c.deps.Target.Groups.List(ctx)
+	if err = cmp.Or(err, listing.Err); err != nil {
+		return nil, err
+	}
+	maps.DeleteFunc(listing.Groups, func(name string, g groups.Listed) bool { return !g.Consumes() || selection.OwnGroup(name) })
+	lowest := map[route.Partition]route.Offset{}
+	for name, fetched := range c.deps.Target.Groups.Fetch(ctx, slices.Collect(maps.Keys(listing.Groups))) {
+		if fetched.Err != nil {
+			return nil, fmt.Errorf("group %s: %w", name, fetched.Err)
+		}
+		for p, committed := range fetched.Offsets {
+			if known, exists := lowest[p]; !exists || committed.Offset < known {
+				lowest[p] = committed.Offset
+			}
+		}
+	}
+	return lowest, nil
 }
 
 // uncompacted implements failover.Deps.Uncompacted.
@@ -100,6 +130,26 @@ func (m *cutoverMirror) Topics(ctx context.Context) (map[string]failover.Topic, 
 	}
 	return topics, nil
 }
+
+// Unmirrored implements failover.Mirror.
+func (m *cutoverMirror) Unmirrored() []string {
+	if term, err := m.controller.Term(); err == nil {
+		return term.Unmirrored()
+	}
+	return nil
+}
+
+// Excluded implements failover.Mirror.
+func (m *cutoverMirror) Excluded(topic string) bool {
+	term, err := m.controller.Term()
+	return err != nil || term.State().Excluded[topic]
+}
+
+// Patterns implements failover.Mirror.
+func (m *cutoverMirror) Patterns() []string { return *m.controller.patterns.Load() }
+
+// Rebind implements failover.Mirror.
+func (m *cutoverMirror) Rebind(ctx context.Context) error { return m.controller.Rebind(ctx) }
 
 // OnlyMarked implements failover.Mirror.
 func (m *cutoverMirror) OnlyMarked(ctx context.Context) (map[string]failover.Topic, error) {

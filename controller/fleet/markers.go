@@ -112,7 +112,7 @@ func (c *Controller) unmarkPromoted(ctx context.Context, topics map[string]int32
 		for target, text := range stored {
 			all := loops.Promoted(text)
 			for i, p := range all {
-				if topics[p.Topic] > 0 && p.From(source) {
+				if _, resumed := topics[p.Topic]; resumed && p.From(source) {
 					all[i].Ended = true
 					changed[target] = loops.WithPromoted(text, all)
 				}

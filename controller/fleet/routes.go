@@ -1,14 +1,16 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 
 	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -19,9 +21,16 @@ type Routes interface {
 	// CatalogProblem returns the reason why Entries may lack routes that share their state store with the routes into a
 	// target, or nil. The loss of another cluster must not change the verdict on this route.
 	CatalogProblem(target string) error
+	// Resolve returns the configuration that a route has or would have. It does no I/O.
+	Resolve(spec control.RouteSpec) (*config.File, error)
+	// Check is like Add, but changes nothing.
 	Check(ctx context.Context, spec control.RouteSpec) error
 	Add(ctx context.Context, spec control.RouteSpec) error
-	Update(ctx context.Context, name string, change func(*control.RouteSpec)) error
+	Remove(ctx context.Context, name string) error
+	// SetShare changes the Share of a reverse direction.
+	SetShare(ctx context.Context, reverse string, share control.Share) error
+	// CreateState lets the routes into a target start again after that cluster was replaced.
+	CreateState(ctx context.Context, target string) error
 	// Controller returns the controller of a route that runs in this process. One process normally leads all routes,
 	// but the term of each route starts separately.
 	Controller(name string) (*Controller, bool)
@@ -29,10 +38,7 @@ type Routes interface {
 
 // definition implements controller.Deps.Definition.
 func (c *Controller) definition() *control.RouteSpec {
-	if c.deps.Routes == nil {
-		return nil
-	}
-	if e, _ := (reverseRoutes{routes: c.deps.Routes}).entry(c.file.RouteName().Key()); e.Origin == control.OriginAPI {
+	if e, _ := c.entry(c.file.RouteName().Key()); e.Origin == control.OriginAPI {
 		return &e.RouteSpec
 	}
 	return nil
@@ -54,97 +60,14 @@ func (c *Controller) checkAuthority() error {
 	return nil
 }
 
-// reverseRoutes implements failover.Routes.
-type reverseRoutes struct {
-	routes       Routes
-	forward      *Controller // the route that has promoted the topics
-	own          route.Route
-	clustersOnly bool // see config.Compat
-}
-
-func (r reverseRoutes) entry(name string) (control.RouteEntry, bool) {
-	entries := r.routes.Entries()
-	if i := slices.IndexFunc(entries, func(e control.RouteEntry) bool { return e.Name == name }); i >= 0 {
-		return entries[i], true
+func (c *Controller) entry(key string) (control.RouteEntry, bool) {
+	if c.deps.Routes != nil {
+		entries := c.deps.Routes.Entries()
+		if i := slices.IndexFunc(entries, func(e control.RouteEntry) bool { return e.Name == key }); i >= 0 {
+			return entries[i], true
+		}
 	}
 	return control.RouteEntry{}, false
-}
-
-// Choose implements failover.Routes. It prefers the route that has promoted the topics before, because that route has
-// the settings with which the operator wants them mirrored.
-func (r reverseRoutes) Choose(ctx context.Context, requested string, mapping map[string]string) (string, error) {
-	if r.routes == nil || r.clustersOnly {
-		return "", errors.New("a failback needs a controller with a YAML configuration file")
-	}
-	if requested != "" {
-		return requested, r.check(ctx, requested, mapping)
-	}
-	name, entries := "", r.routes.Entries()
-	for i := range entries {
-		err := r.check(ctx, entries[i].Name, mapping)
-		if r.opposite(&entries[i]) && r.hasPromoted(entries[i].Name, mapping) {
-			return entries[i].Name, err
-		}
-		if err == nil && name == "" {
-			name = entries[i].Name
-		}
-	}
-	for n := 1; name == ""; n++ {
-		name = r.own.Target + "-" + r.own.Source
-		if n > 1 {
-			name += "-" + strconv.Itoa(n)
-		}
-		if _, taken := r.entry(name); taken {
-			name = ""
-		}
-	}
-	return name, r.check(ctx, name, mapping)
-}
-
-func (r reverseRoutes) opposite(e *control.RouteEntry) bool {
-	return e.Source == r.own.Target && e.Target == r.own.Source
-}
-
-func (r reverseRoutes) hasPromoted(name string, mapping map[string]string) bool {
-	c, running := r.routes.Controller(name)
-	return running && c.hasPromoted(func(p failover.Promotion) bool { return mapping[p.Topic] == p.TargetTopic })
-}
-
-// check returns why a route cannot mirror the topics back. The mapping comes from stored state, so it must not make
-// Causeway write to a topic of the source that the files do not connect with the route.
-func (r reverseRoutes) check(ctx context.Context, name string, mapping map[string]string) error {
-	topics := slices.Sorted(maps.Keys(mapping))
-	for _, topic := range topics {
-		if err := r.forward.checkMapping(mapping[topic], topic); err != nil {
-			return err
-		}
-	}
-	e, exists := r.entry(name)
-	if !exists {
-		spec := r.spec(name, mapping)
-		spec.Mapping = mapping // with the topics that keep their names, so that all topics are checked
-		return r.routes.Check(ctx, spec)
-	}
-	c, running := r.routes.Controller(name)
-	switch {
-	case !r.opposite(&e):
-		return fmt.Errorf("route %s mirrors from %s to %s, which is not the opposite direction", name, e.Source, e.Target)
-	case !running || c.cutovers == nil:
-		return fmt.Errorf("route %s is not running", name)
-	}
-	for _, topic := range topics {
-		if err := c.Permit(topic, mapping[topic]); err != nil {
-			return fmt.Errorf("route %s: %w", name, err)
-		}
-		switch target := c.targetName(topic); {
-		case e.Origin == control.OriginAPI:
-		case target != mapping[topic]:
-			return fmt.Errorf("route %s mirrors topic %s to topic %q instead of %s", name, topic, target, mapping[topic])
-		case !c.Selects(topic) && !r.forward.Selects(target):
-			return fmt.Errorf("topic %s is in route.topics.include of neither route %s nor route %s", topic, r.own.Key(), name)
-		}
-	}
-	return nil
 }
 
 // checkMapping returns an error unless the route gives a source topic the target topic that stored state claims.
@@ -155,39 +78,140 @@ func (c *Controller) checkMapping(topic, target string) error {
 	return nil
 }
 
-// spec defines a new reverse route. It has no topic patterns, so it mirrors only the topics of failbacks.
-func (r reverseRoutes) spec(name string, mapping map[string]string) control.RouteSpec {
-	spec := control.RouteSpec{Name: name, Source: r.own.Target, Target: r.own.Source, Like: r.own.Key(), Mapping: maps.Clone(mapping)}
-	maps.DeleteFunc(spec.Mapping, func(from, to string) bool { return from == to })
-	return spec
+// opposite implements failover.Opposite for the direction of a controller.
+type opposite struct{ *Controller }
+
+func (o opposite) key() string { return route.Opposite(o.file.RouteName().Key()) }
+
+func (o opposite) reverseKey() string { return route.NameOf(o.key()) + route.ReverseSuffix }
+
+// spec returns the definition of the opposite direction, and whether it exists. A new reverse direction of a route in the file
+// stores no settings, because each process takes them from its own file.
+func (o opposite) spec() (spec control.RouteSpec, exists bool, err error) {
+	e, exists := o.entry(o.key())
+	switch own := o.file.RouteName(); {
+	case o.deps.Routes == nil || o.file.Compat.ClustersOnly:
+		return spec, false, errors.New("a failback needs a controller with a YAML configuration file")
+	case exists:
+		return e.RouteSpec, true, nil
+	case route.IsReverse(own.Key()):
+		return spec, false, fmt.Errorf("the definition of route %s was not found; if it was added at run time, its state is on %s", o.key(), own.Source)
+	default:
+		spec = *cmp.Or(o.definition(), &control.RouteSpec{})
+		spec.Name, spec.Source, spec.Target, spec.OffsetsGroup = o.key(), own.Target, own.Source, ""
+		return spec, false, nil
+	}
 }
 
-// Prepare implements failover.Routes.
-func (r reverseRoutes) Prepare(ctx context.Context, name string, mapping map[string]string) error {
-	if _, err := r.Choose(ctx, name, mapping); err != nil {
+// selection returns the topic filter and the topic mapping of the opposite direction.
+func (o opposite) selection() (config.Filter, *handler.Handler, error) {
+	spec, _, err := o.spec()
+	if err != nil {
+		return config.Filter{}, nil, err
+	}
+	f, err := o.deps.Routes.Resolve(spec)
+	if err != nil {
+		return config.Filter{}, nil, err
+	}
+	filter, filterErr := f.Filter()
+	h, err := f.Handler()
+	return filter, h, cmp.Or(filterErr, err)
+}
+
+// otherRoutes returns the target topics that another route of this process writes, or copies to the source, with its name.
+func (o opposite) otherRoutes() map[string]string {
+	own, used, entries := o.file.RouteName(), map[string]string{}, o.deps.Routes.Entries()
+	for i := range entries {
+		e := &entries[i]
+		c, running := o.deps.Routes.Controller(e.Name)
+		if !running || route.NameOf(e.Name) == route.NameOf(own.Key()) {
+			continue
+		}
+		for _, topic := range c.syncedTopics() {
+			if e.Target == own.Target {
+				used[topic.Target] = e.Name
+			} else if e.Source == own.Target && e.Target == own.Source {
+				used[topic.Source] = e.Name
+			}
+		}
+	}
+	return used
+}
+
+// Check implements failover.Opposite. The topics come from stored state, so they must not make Causeway write to a topic of
+// the source that the file does not connect with the route.
+func (o opposite) Check(ctx context.Context, topics map[string]failover.Topic) error {
+	filter, h, err := o.selection()
+	if err != nil {
 		return err
 	}
-	if _, exists := r.entry(name); !exists {
-		return r.routes.Add(ctx, r.spec(name, mapping))
+	used := o.otherRoutes()
+	for _, name := range slices.Sorted(maps.Keys(topics)) {
+		target := topics[name].Target
+		if err := cmp.Or(o.checkMapping(name, target), filter.Permit(target, name)); err != nil {
+			return err
+		} else if h.TargetName(target) != name {
+			return fmt.Errorf("topic %s shares its target topic %s with another topic", name, target)
+		} else if used[target] != "" {
+			return fmt.Errorf("route %s also mirrors topic %s", used[target], target)
+		}
 	}
-	c, running := r.routes.Controller(name)
-	missing := maps.Clone(mapping)
-	maps.DeleteFunc(missing, func(from, to string) bool { return running && c.targetName(from) == to })
-	if len(missing) == 0 {
-		return nil
-	}
-	return r.routes.Update(ctx, name, func(spec *control.RouteSpec) {
-		merged := map[string]string{}
-		maps.Copy(merged, spec.Mapping)
-		maps.Copy(merged, missing)
-		spec.Mapping = merged
-	})
-}
-
-// Manager implements failover.Routes.
-func (r reverseRoutes) Manager(name string) *failover.Manager {
-	if c, running := r.routes.Controller(name); running {
-		return c.cutovers
+	if spec, exists, _ := o.spec(); !exists {
+		return o.deps.Routes.Check(ctx, spec)
 	}
 	return nil
+}
+
+// Select implements failover.Opposite.
+func (o opposite) Select(targets []string) (map[string]string, error) {
+	filter, h, err := o.selection()
+	if err != nil {
+		return nil, err
+	}
+	used, sources := o.otherRoutes(), map[string]string{}
+	for _, target := range targets {
+		name := h.TargetName(target)
+		if filter.SkipReason(target, false) != "" || filter.Permit(target, name) != nil || o.checkMapping(name, target) != nil {
+			continue
+		}
+		if sources[target] = name; used[target] != "" {
+			sources[target] = ""
+		}
+	}
+	return sources, nil
+}
+
+// Prepare implements failover.Opposite.
+func (o opposite) Prepare(ctx context.Context) error {
+	spec, exists, err := o.spec()
+	switch m, _ := o.Manager(); {
+	case err != nil || m != nil:
+		return err
+	case exists:
+		return o.deps.Routes.CreateState(ctx, spec.Target)
+	}
+	return o.deps.Routes.Add(ctx, spec)
+}
+
+// Manager implements failover.Opposite.
+func (o opposite) Manager() (m *failover.Manager, exists bool) {
+	if _, exists = o.entry(o.key()); exists {
+		if c, running := o.deps.Routes.Controller(o.key()); running {
+			m = c.cutovers
+		}
+	}
+	return m, exists
+}
+
+// SetShare implements failover.Opposite.
+func (o opposite) SetShare(ctx context.Context, share control.Share) error {
+	if e, _ := o.entry(o.reverseKey()); e.Share == share {
+		return nil
+	}
+	return o.deps.Routes.SetShare(ctx, o.reverseKey(), share)
+}
+
+// RemoveReverse implements failover.Opposite.
+func (o opposite) RemoveReverse(ctx context.Context) error {
+	return o.deps.Routes.Remove(ctx, o.reverseKey())
 }

@@ -3,6 +3,8 @@ package fleet
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -20,6 +22,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 func (c *Controller) newGroupSync() *groupsync.Syncer {
@@ -94,10 +97,30 @@ const syncTimeout = 5 * time.Minute
 
 // newConfigSync builds config sync and ACL sync.
 func (c *Controller) newConfigSync() *metasync.Syncer {
-	return metasync.New(metaSyncConfig(c.file), metasync.Deps{
+	deps := metasync.Deps{
 		Log: c.deps.Log.Named("sync"), Events: c.deps.Events, Registerer: c.deps.Registry, Route: c.file.RouteName(),
 		Source: c.deps.Source, Target: c.deps.Target, Store: c.deps.Store, TargetName: c.targetName, Topics: c.syncedTopics,
-	})
+	}
+	if route.IsReverse(deps.Route.Key()) {
+		deps.Forward = forwardDocuments{opposite{c}}
+	}
+	return metasync.New(metaSyncConfig(c.file), deps)
+}
+
+// forwardDocuments lets a reverse direction read the documents of the forward direction, which may restart at any time.
+type forwardDocuments struct{ opposite }
+
+// Document implements offsets.DocumentStore.
+func (d forwardDocuments) Document(ctx context.Context, name string) ([]byte, error) {
+	if forward, running := d.deps.Routes.Controller(d.key()); running {
+		return forward.deps.Store.Document(ctx, name)
+	}
+	return nil, fmt.Errorf("%w: the forward direction of route %s is not running", offsets.ErrUnavailable, d.key())
+}
+
+// SwapDocument implements offsets.DocumentStore.
+func (forwardDocuments) SwapDocument(context.Context, string, []byte, []byte) error {
+	return errors.ErrUnsupported
 }
 
 func metaSyncConfig(f *config.File) metasync.Config {

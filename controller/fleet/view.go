@@ -334,10 +334,10 @@ func (c *Controller) addCutovers(f *status.Facts, assigned []string) {
 // onlyPromoted reports whether a topic ("" means the whole route) has only promoted partitions. If it has any, their
 // stranded tails are measured again.
 func (c *Controller) onlyPromoted(ctx context.Context, topic string) (bool, error) {
-	if !c.hasPromoted(func(p failover.Promotion) bool { return topic == "" || p.Topic == topic }) {
+	if !c.hasPromoted(func(p failover.Promotion) bool { return !p.FailedBack && (topic == "" || p.Topic == topic) }) {
 		return false, nil
 	}
-	if err := c.cutovers.CheckOldSource(ctx); err != nil || topic != "" {
+	if err := c.cutovers.CheckSource(ctx); err != nil || topic != "" {
 		return true, err
 	}
 	return !slices.ContainsFunc(c.Status().Partitions, func(p status.Partition) bool { return !p.Promoted() }), nil

@@ -137,7 +137,6 @@ type adminHandler func(http.ResponseWriter, *http.Request, Admin)
 // adminRoutes registers the endpoints that only a controller serves.
 func (s *Server) adminRoutes(all endpoints) {
 	const topic, partition = "/api/v1/topics/{topic}", "/api/v1/topics/{topic}/partitions/{partition}"
-	const promoted = "/api/v1/promotions/{topic}/partitions/{partition}"
 	for pattern, handle := range map[string]adminHandler{
 		"GET /api/v1/workers":                     listWorkers,
 		"POST /api/v1/workers/{id}/drain":         command(drainWorker(true)),
@@ -165,13 +164,13 @@ func (s *Server) adminRoutes(all endpoints) {
 		"GET /api/v1/sync/plan":                   s.syncPlan,
 		"POST /api/v1/cutovers":                   s.cutover(s.startCutover),
 		"GET /api/v1/cutovers":                    s.cutover(s.listCutovers),
-		"POST /api/v1/cutovers/retire":            s.cutover(s.retireTopics),
 		"GET /api/v1/cutovers/{id}":               s.cutover(s.getCutover),
 		"POST /api/v1/cutovers/{id}/cancel":       s.cutover(s.cancelCutover),
 		"GET /api/v1/readiness":                   s.cutover(s.failoverReadiness),
 		"GET /api/v1/gaps":                        s.cutover(s.listGaps),
+		"POST /api/v1/gaps/accept":                s.cutover(s.acceptGaps),
+		"POST /api/v1/gaps/records":               s.cutover(s.gapRecords),
 		"GET /api/v1/promotions":                  s.cutover(s.listPromotions),
-		"POST " + promoted + "/stranded":          s.cutover(s.strandedRecords),
 		"GET /api/v1/backup":                      backup,
 		"POST /api/v1/restore":                    restore,
 	} {

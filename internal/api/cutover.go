@@ -5,25 +5,24 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/control"
-	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Cutovers promotes topics, fails over and fails back. *failover.Manager implements it and documents the methods.
 type Cutovers interface {
 	Start(ctx context.Context, req failover.Request) (failover.Plan, error)
 	Cancel(ctx context.Context, id string) (failover.Plan, error)
-	Retire(ctx context.Context, req failover.RetireRequest) (failover.Retirement, error)
 	Plan(ctx context.Context, id string) (failover.Plan, error)
 	Plans(ctx context.Context) ([]failover.Plan, error)
 	Promotions() ([]failover.Promotion, bool)
+	CheckSource(ctx context.Context) error
 	Gaps(ctx context.Context) ([]failover.Gap, error)
+	AcceptGaps(ctx context.Context, listed []failover.Gap) error
+	GapRecords(ctx context.Context, g failover.Gap) (failover.GapPage, error)
 	Readiness(ctx context.Context, patterns []string) (failover.Readiness, error)
-	Stranded(ctx context.Context, p route.Partition, from route.Offset) (failover.StrandedPage, error)
 }
 
 // cutoverTimeout limits a request that reads the clusters. It is below the client's timeout.
@@ -56,14 +55,6 @@ func (s *Server) startCutover(ctx context.Context, _ http.ResponseWriter, r *htt
 	return s.deps.Cutovers.Start(ctx, req)
 }
 
-func (s *Server) retireTopics(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
-	var req failover.RetireRequest
-	if err := decode(r, &req); err != nil {
-		return nil, err
-	}
-	return s.deps.Cutovers.Retire(ctx, req)
-}
-
 func (s *Server) cancelCutover(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
 	return s.deps.Cutovers.Cancel(ctx, r.PathValue("id"))
 }
@@ -89,13 +80,18 @@ func (s *Server) listPromotions(ctx context.Context, w http.ResponseWriter, r *h
 		all, _ := s.deps.Cutovers.Promotions()
 		respondList(w, r, lister[failover.Promotion]{
 			key:  func(p *failover.Promotion) string { return p.Topic },
-			text: func(p *failover.Promotion) []string { return []string{p.Topic, p.TargetTopic, p.ReverseRoute} },
+			text: func(p *failover.Promotion) []string { return []string{p.Topic, p.TargetTopic} },
 		}, all)
 	}
 	return nil, err
 }
 
 func (s *Server) listGaps(ctx context.Context, w http.ResponseWriter, r *http.Request) (any, error) {
+	if !r.URL.Query().Has("after") { // the later pages belong to the same measurement
+		if err := s.deps.Cutovers.CheckSource(ctx); err != nil {
+			return nil, err
+		}
+	}
 	all, err := s.deps.Cutovers.Gaps(ctx)
 	if err == nil {
 		respondList(w, r, lister[failover.Gap]{
@@ -112,18 +108,26 @@ func (s *Server) failoverReadiness(ctx context.Context, _ http.ResponseWriter, r
 	return s.deps.Cutovers.Readiness(ctx, r.URL.Query()["topics"])
 }
 
-// strandedRecords is served for POST, because reads need no token by default and this response has the contents of
-// records.
-func (s *Server) strandedRecords(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
-	p, err := partitionInPath(r)
-	if err != nil {
+// AcceptGaps is the request to accept known gaps, and its response.
+type AcceptGaps struct {
+	Gaps []failover.Gap `json:"gaps"` // as they were listed
+}
+
+func (s *Server) acceptGaps(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
+	req := AcceptGaps{Gaps: []failover.Gap{}}
+	if err := decode(r, &req); err != nil {
+		return nil, err
+	} else if len(req.Gaps) == 0 {
+		return nil, &control.InvalidError{Key: "gaps", Value: "[]", Reason: "must have at least one gap of GET /api/v1/gaps"}
+	}
+	return req, s.deps.Cutovers.AcceptGaps(ctx, req.Gaps)
+}
+
+// gapRecords is served for POST, because reads need no token by default and this response has the contents of records.
+func (s *Server) gapRecords(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
+	var g failover.Gap
+	if err := decode(r, &g); err != nil {
 		return nil, err
 	}
-	var from int64
-	if q := r.URL.Query(); q.Has("offset") {
-		if from, err = strconv.ParseInt(q.Get("offset"), 10, 64); err != nil || from < 0 || len(q["offset"]) > 1 {
-			return nil, fmt.Errorf("%w: query parameter offset %q: must be one number that is not negative", control.ErrInvalid, q.Get("offset"))
-		}
-	}
-	return scan(ctx, s.admission.scans, func() (failover.StrandedPage, error) { return s.deps.Cutovers.Stranded(ctx, p, route.Offset(from)) })
+	return scan(ctx, s.admission.scans, func() (failover.GapPage, error) { return s.deps.Cutovers.GapRecords(ctx, g) })
 }

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -50,7 +51,7 @@ func (s *Server) status(ctx context.Context, forSample bool) Status {
 func (s *Server) ownStatus() Status {
 	own := s.deps.Mirror.Status()
 	out := Status{Route: own.Route, partitions: own.Partitions}
-	out.Route.Name = s.deps.Identity.Route.Key()
+	out.Route.Name = route.NameOf(s.deps.Identity.Route.Key())
 	if s.deps.Leadership == nil {
 		out.Leader, out.Workers = s.deps.Identity.Worker, 1
 	} else if admin, ok := s.deps.Leadership.Admin(); ok {
@@ -75,7 +76,7 @@ func (s *Server) statusOfLeader(ctx context.Context, forSample bool) (out Status
 	if !ok {
 		return out, errNoLeader
 	}
-	leader.Path, leader.RawQuery = "/api/v1/status", url.Values{RouteParameter: {s.deps.Identity.Route.Key()}}.Encode()
+	leader.Path, leader.RawQuery = "/api/v1/status", url.Values{RouteParameter: {route.Direction(s.deps.Identity.Route.Key())}}.Encode()
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, leader.String(), http.NoBody)
 	if err != nil {
 		return out, err
@@ -110,7 +111,7 @@ func (s *Server) getStatus(w http.ResponseWriter, r *http.Request) {
 
 // info adds the status to a route.
 func (s *Server) info(ctx context.Context, h *HostedRoute) RouteInfo {
-	out := RouteInfo{RouteEntry: h.RouteEntry, Label: h.Name}
+	out := RouteInfo{RouteEntry: h.RouteEntry, Label: h.Label, Direction: route.Direction(h.Key), Opposite: h.Opposite}
 	if h.Server != nil {
 		out.Status = h.Server.Status(ctx)
 	} else {
@@ -146,7 +147,7 @@ func (s *Server) routeList(ctx context.Context) RouteList {
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaderStatusTimeout) // a hanging leader must not cost the timeout for each route
 	defer cancel()
-	all := s.deps.Routes.Hosted()
+	all := Listed(s.deps.Routes.Hosted())
 	out.Routes = make([]RouteInfo, len(all))
 	var requests errgroup.Group
 	requests.SetLimit(maxStatusRequests)
@@ -154,8 +155,12 @@ func (s *Server) routeList(ctx context.Context) RouteList {
 		requests.Go(func() error { out.Routes[i] = s.info(ctx, &all[i]); return nil })
 	}
 	_ = requests.Wait() // the functions return no error
-	out.Healthy = out.Problem == "" && len(all) > 0 && !slices.ContainsFunc(out.Routes, func(r RouteInfo) bool { return !r.Status.Route.Healthy })
+	out.Healthy = out.Problem == "" && len(all) > 0 && allHealthy(out.Routes)
 	return out
+}
+
+func allHealthy(routes []RouteInfo) bool {
+	return !slices.ContainsFunc(routes, func(r RouteInfo) bool { return !r.Status.Route.Healthy })
 }
 
 func (s *Server) healthz(w http.ResponseWriter, r *http.Request) {
@@ -172,7 +177,10 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 	name, hosted := r.URL.Query().Get(RouteParameter), s.deps.Routes.Hosted()
 	if one, found := findRoute(hosted, name); found {
 		list.Routes = []RouteInfo{s.info(r.Context(), &one)}
-		list.Healthy = list.Routes[0].Status.Route.Healthy
+		if other, _ := findRoute(hosted, one.Opposite); other.Label != "" && name == one.Name {
+			list.Routes = append(list.Routes, s.info(r.Context(), &other))
+		}
+		list.Healthy = allHealthy(list.Routes)
 	} else if name != "" {
 		list.Problem = fmt.Sprintf("route %q is not known to this process; %s", name, routeNames(hosted))
 	} else if list = s.routeList(r.Context()); len(list.Routes) == 0 {
@@ -180,25 +188,25 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 	}
 	out := Readiness{Ready: list.Healthy, NotReady: map[string]string{}}
 	for i := range list.Routes {
-		out.add(&list.Routes[i].Status.Route, len(list.Routes) > 1)
+		out.add(list.Routes[i].Label, &list.Routes[i].Status.Route, len(list.Routes) > 1)
 	}
 	out.Reason = cmp.Or(out.Reason, list.Problem)
 	s.respondToProbe(w, r, out)
 }
 
 // add lists the problems of a route. If there are several routes, each problem names its route.
-func (r *Readiness) add(route *status.Route, several bool) {
-	if route.Healthy {
+func (r *Readiness) add(name string, verdict *status.Route, several bool) {
+	if verdict.Healthy {
 		return
 	}
 	label, prefix := "", ""
 	if several {
-		label, prefix = route.Name+": ", route.Name+"/"
+		label, prefix = name+": ", name+"/"
 	}
-	r.NotReady[route.Name], r.Reason = route.Reason, cmp.Or(r.Reason, label+route.Reason)
+	r.NotReady[name], r.Reason = verdict.Reason, cmp.Or(r.Reason, label+verdict.Reason)
 	lists := map[status.State]*[]string{status.StateHalted: &r.Halted, status.StateDegraded: &r.AtRisk}
-	for i := range route.Conditions {
-		if c, list := &route.Conditions[i], lists[route.Conditions[i].Code.Entry().State]; list != nil {
+	for i := range verdict.Conditions {
+		if c, list := &verdict.Conditions[i], lists[verdict.Conditions[i].Code.Entry().State]; list != nil {
 			for _, subject := range c.Subjects {
 				*list = append(*list, prefix+subject)
 			}

@@ -55,7 +55,7 @@ func (c statusCollector) Collect(out chan<- prometheus.Metric) {
 		"1 if the process may lack routes, because it cannot read those that were added at run time.")(oneIf(list.Problem != ""))
 	routes := list.Routes
 	for i := range routes {
-		g, r := routeGauges{out, routes[i].Name}, &routes[i].Status.Route
+		g, r := routeGauges{out, routes[i].Label}, &routes[i].Status.Route
 		g.of("causeway_route_info", "Always 1. The labels describe a route.", "name", "source", "target")(1, r.Name, routes[i].Source, routes[i].Target)
 		g.of("causeway_route_running", "0 if the route has failed to start in this process, otherwise 1.")(oneIf(r.State != status.StateFailed))
 		g.conditions(r)

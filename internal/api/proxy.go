@@ -11,6 +11,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // forwardedHeader marks a forwarded request. Such a request is never forwarded again. This prevents a loop between two
@@ -96,9 +98,9 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, leaderless http
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.SetURL(leader)
 			// The leader's only route may be another route. A request for the whole process has no route.
-			if name := s.deps.Identity.Route.Name; name != "" && s.deps.Mirror != nil {
+			if s.deps.Mirror != nil && (isNative(r) || s.deps.Identity.Route.Name != "") {
 				query := p.Out.URL.Query()
-				query.Set(RouteParameter, name)
+				query.Set(RouteParameter, route.Direction(s.deps.Identity.Route.Key()))
 				p.Out.URL.RawQuery = query.Encode()
 			}
 			// Other headers can hold credentials, such as cookies or the headers of an authenticating proxy.

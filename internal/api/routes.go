@@ -27,7 +27,7 @@ const (
 
 // Routes gives the API access to the routes of a process. Errors wrap the sentinel errors of package control.
 type Routes interface {
-	// Hosted returns the routes, sorted by name. It does no I/O.
+	// Hosted returns both directions of all routes, sorted by key. It does no I/O.
 	Hosted() []HostedRoute
 	// Clusters returns the sorted names of the clusters in the configuration.
 	Clusters() []string
@@ -39,19 +39,33 @@ type Routes interface {
 	Remove(ctx context.Context, name string) error
 }
 
-// HostedRoute is one route in this process.
+// HostedRoute is one direction of a route in this process.
 type HostedRoute struct {
 	control.RouteEntry
+
+	Key             string // see route.Route.Key
+	Label, Opposite string // see RouteInfo
 
 	Server *Server // nil if the route is not running
 	Err    error   // why the route is not running; nil while it is starting
 }
 
-// RouteInfo is a route with its health.
+// Listed omits the directions that have no topics.
+func Listed(all []HostedRoute) []HostedRoute {
+	return slices.DeleteFunc(slices.Clone(all), func(h HostedRoute) bool { return h.Label == "" })
+}
+
+// RouteInfo is a route with its health. A route whose topics are mirrored in both directions has one for each direction.
 type RouteInfo struct {
 	control.RouteEntry
 
-	Label  string       `json:"label"` // the value of the metric label route, which is the name
+	// Label selects this direction in requests, and is the value of the metric label route. It is the name, except for the
+	// reverse direction of a route that has topics in both. It is empty for a direction that is not listed.
+	Label string `json:"label"`
+	// Direction selects this direction also after the next failback. Opposite selects the other one, if that exists.
+	Direction string `json:"direction"`
+	Opposite  string `json:"opposite,omitempty"`
+
 	Paused bool         `json:"paused"`
 	State  status.State `json:"state"`
 	Reason string       `json:"reason"`
@@ -72,7 +86,7 @@ type RouteList struct {
 }
 
 func findRoute(all []HostedRoute, name string) (HostedRoute, bool) {
-	i := slices.IndexFunc(all, func(h HostedRoute) bool { return h.Name == name })
+	i := slices.IndexFunc(all, func(h HostedRoute) bool { return name != "" && (h.Label == name || route.Direction(h.Key) == name) })
 	if i < 0 {
 		return HostedRoute{}, false
 	}
@@ -85,11 +99,12 @@ func selectedName(r *http.Request, all []HostedRoute) string {
 		name, _, _ := strings.Cut(rest, "/")
 		return name
 	}
-	switch name := r.URL.Query().Get(RouteParameter); {
-	case name != "":
+	if name := r.URL.Query().Get(RouteParameter); name != "" {
 		return name
+	}
+	switch all = Listed(all); {
 	case len(all) == 1:
-		return all[0].Name
+		return all[0].Label
 	case !isNative(r): // uReplicator's clients know only one route
 		return route.DefaultName
 	case isWorkerCommand(r):
@@ -105,7 +120,7 @@ func routeForWorkerCommand(ctx context.Context, all []HostedRoute) (name string)
 	defer cancel()
 	for i := range all {
 		if s := all[i].Server; s != nil {
-			if name = all[i].Name; s.leads() {
+			if name = all[i].Label; s.leads() {
 				break
 			}
 			if s.deps.Leadership.Leader(ctx).ID != "" {
@@ -153,7 +168,7 @@ func (s *Server) unknownRoutesOfWait(r *http.Request) error {
 	if r.URL.Path != "/api/v1/wait" || q.Get(RouteParameter) != "" || q.Get("topic") != "" {
 		return nil
 	}
-	if err := s.deps.Routes.Problem(); err != nil && len(s.deps.Routes.Hosted()) == 1 {
+	if err := s.deps.Routes.Problem(); err != nil && len(Listed(s.deps.Routes.Hosted())) == 1 {
 		return fmt.Errorf("the list of routes may be incomplete: %w", err)
 	}
 	return nil
@@ -208,12 +223,12 @@ func (s *Server) lookUpRoute(ctx context.Context, name string) (HostedRoute, err
 }
 
 func routeNames(all []HostedRoute) string {
-	if len(all) == 0 {
+	if all = Listed(all); len(all) == 0 {
 		return "there are no routes; add one with `causeway routes add`"
 	}
 	names := make([]string, len(all))
 	for i := range all {
-		names[i] = all[i].Name
+		names[i] = all[i].Label
 	}
 	return "the routes are " + strings.Join(names, ", ")
 }
@@ -259,7 +274,7 @@ func (s *Server) removeRoute(w http.ResponseWriter, r *http.Request) {
 func (s *Server) pauseRoute(on bool) adminHandler {
 	return func(w http.ResponseWriter, r *http.Request, admin Admin) {
 		name := r.PathValue("name")
-		if name != s.deps.Identity.Route.Key() {
+		if h, _ := findRoute(s.deps.Routes.Hosted(), name); h.Key != s.deps.Identity.Route.Key() {
 			writeAdminError(w, &control.NotFoundError{What: "route", Name: name})
 		} else if err := admin.PauseRoute(r.Context(), on); err != nil {
 			writeAdminError(w, err)
@@ -272,10 +287,28 @@ func (s *Server) pauseRoute(on bool) adminHandler {
 // gather returns the metrics of the process and of its routes.
 func (s *Server) gather() ([]*dto.MetricFamily, error) {
 	all := prometheus.Gatherers{s.deps.Registry}
-	for _, hosted := range s.deps.Routes.Hosted() {
+	for _, hosted := range Listed(s.deps.Routes.Hosted()) {
 		if hosted.Server != nil {
-			all = append(all, hosted.Server.deps.Registry)
+			all = append(all, prometheus.GathererFunc(hosted.gather))
 		}
 	}
 	return all.Gather()
+}
+
+// gather returns the metrics of one direction. Its components know only its key, but the dashboards and the alerts of a
+// route must continue after a failback.
+func (h *HostedRoute) gather() ([]*dto.MetricFamily, error) {
+	families, err := h.Server.deps.Registry.Gather()
+	if h.Label == h.Key {
+		return families, err
+	}
+	for _, family := range families {
+		for _, m := range family.GetMetric() {
+			if i := slices.IndexFunc(m.GetLabel(), func(l *dto.LabelPair) bool { return l.GetName() == "route" }); i >= 0 {
+				m.Label = slices.Clone(m.GetLabel()) // the collector owns the slice and its elements
+				m.Label[i] = &dto.LabelPair{Name: new("route"), Value: &h.Label}
+			}
+		}
+	}
+	return families, err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -19,32 +20,29 @@ import (
 // topics.
 func (rs *Routes) forbidden(ctx context.Context, f *config.File, targets map[string]string) (map[string]error, error) {
 	filter, _ := f.Filter() // the file was validated
-	found, failedBack := map[string]error{}, map[string]map[string]string{}
+	found := map[string]error{}
 	for topic, target := range targets {
-		switch forward, err := filter.Permit(topic, target); {
-		case err != nil:
+		if err := filter.Permit(topic, target); err != nil {
 			found[topic] = err
-		case failedBack[forward] != nil:
-			failedBack[forward][topic] = target
-		case forward != "":
-			failedBack[forward] = map[string]string{topic: target}
 		}
 	}
-	for name, topics := range failedBack {
-		forward, running := rs.Route(name)
-		if !running {
-			return nil, fmt.Errorf("cannot read the promoted topics of route %s, because that route is not running; "+
-				"correct that route, or add this route's clusters to runtime_routes.allow", name)
-		}
-		promoted, err := failover.Promoted(ctx, forward.backend.Store, slices.Collect(maps.Values(topics)))
-		if err != nil {
-			return nil, fmt.Errorf("route %s: %w", name, err)
-		}
-		for topic, target := range topics {
-			if !promoted[target] {
-				found[topic] = fmt.Errorf("topic %s is %w: runtime_routes.allow does not cover it, and route %s has not promoted it",
-					topic, control.ErrNotAllowed, name)
-			}
+	if !f.NeedsPromotion() {
+		return found, nil
+	}
+	name := route.NameOf(f.RouteName().Key())
+	forward, running := rs.Route(name)
+	if !running {
+		return nil, fmt.Errorf("cannot read the promoted topics of route %s, because its forward direction is not running; "+
+			"correct that route, or add its clusters in the opposite order to runtime_routes.allow", name)
+	}
+	promoted, err := failover.Promoted(ctx, forward.backend.Store, forward.initial.RouteName(), slices.Collect(maps.Values(targets)))
+	if err != nil {
+		return nil, fmt.Errorf("route %s: %w", name, err)
+	}
+	for topic, target := range targets {
+		if !promoted.Covers(target) && found[topic] == nil {
+			found[topic] = fmt.Errorf("topic %s is %w: runtime_routes.allow does not cover it, and route %s has not promoted it",
+				topic, control.ErrNotAllowed, name)
 		}
 	}
 	return found, nil
@@ -67,19 +65,6 @@ func (rs *Routes) admit(r *Route) connector.AdmitFunc {
 		maps.Copy(forbidden, rejected)
 		return forbidden, err
 	}
-}
-
-// checkPromoted rejects a new route that names a topic which only a promotion would allow. The route would halt that topic.
-func (rs *Routes) checkPromoted(ctx context.Context, spec *control.RouteSpec) error {
-	f, err := rs.listed.Load().file.ForRoute(spec)
-	if err != nil {
-		return err
-	}
-	forbidden, err := rs.forbidden(ctx, f, f.NamedTopics())
-	if len(forbidden) > 0 {
-		return fmt.Errorf("%w: %w", control.ErrInvalid, forbidden[slices.Min(slices.Collect(maps.Keys(forbidden)))])
-	}
-	return err
 }
 
 // reauthorizeLocked restarts the run-time routes whose permissions differ in a reloaded file. A route that is no longer

@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // edit changes the stored routes. Its first argument has the routes of all catalogs, so that names stay unique.
@@ -21,8 +22,8 @@ type edit func(*coordination.StoredRoutes, *config.File) error
 // Add implements api.Routes. It stores a route on its target, and returns when this process has started the route or has
 // failed to. The error wraps control.ErrExists if the name is in use, and control.ErrInvalid if the route is invalid.
 func (rs *Routes) Add(ctx context.Context, spec control.RouteSpec) error {
-	c, err := rs.catalogFor(ctx, &spec) // first, so that a rejected route creates no state topic
-	if err == nil {
+	c, err := rs.catalogFor(ctx, &spec)            // first, so that a rejected route creates no state topic
+	if err == nil && !route.IsReverse(spec.Name) { // a failback checks the owner of each topic
 		err = rs.process.checkOwners(ctx, &spec)
 	}
 	if err != nil {
@@ -31,10 +32,15 @@ func (rs *Routes) Add(ctx context.Context, spec control.RouteSpec) error {
 	return rs.change(ctx, c, spec.Name, rs.adding(&spec))
 }
 
-// Check is like Add, but changes nothing, and does not read the owner records.
+// Check implements fleet.Routes. It does not read the owner records.
 func (rs *Routes) Check(ctx context.Context, spec control.RouteSpec) error {
 	_, err := rs.catalogFor(ctx, &spec)
 	return err
+}
+
+// Resolve implements fleet.Routes.
+func (rs *Routes) Resolve(spec control.RouteSpec) (*config.File, error) {
+	return rs.listed.Load().file.ForRoute(&spec)
 }
 
 // catalogFor checks a new route, and returns the catalog for it.
@@ -55,10 +61,7 @@ func (rs *Routes) catalogFor(ctx context.Context, spec *control.RouteSpec) (*cat
 	rs.mu.Lock()
 	stored := c.stored
 	rs.mu.Unlock()
-	if err := rs.apply(c, &stored, rs.adding(spec)); err != nil {
-		return nil, err
-	}
-	return c, rs.checkPromoted(ctx, spec)
+	return c, rs.apply(c, &stored, rs.adding(spec))
 }
 
 func (rs *Routes) adding(spec *control.RouteSpec) edit {
@@ -73,26 +76,37 @@ func (rs *Routes) adding(spec *control.RouteSpec) edit {
 	}
 }
 
-// Update changes a route that was added at run time. It must not change the target. Every process then restarts the route.
-func (rs *Routes) Update(ctx context.Context, name string, change func(*control.RouteSpec)) error {
-	return rs.changeStored(ctx, name, func(c *coordination.StoredRoutes, f *config.File) error {
-		spec, err := f.RemoveRoute(c, name)
-		if err != nil {
-			return err
+// SetShare implements fleet.Routes.
+func (rs *Routes) SetShare(ctx context.Context, reverse string, share control.Share) error {
+	return rs.changeStored(ctx, reverse, func(c *coordination.StoredRoutes, _ *config.File) error {
+		i := slices.IndexFunc(c.Routes, func(spec control.RouteSpec) bool { return spec.Name == reverse })
+		if i < 0 {
+			return &control.NotFoundError{What: "route", Name: reverse}
 		}
-		change(&spec)
-		spec.Name = name
-		return f.AddRoute(c, spec)
+		c.Routes[i].Share = share
+		return nil
 	})
 }
 
 // Remove implements api.Routes. Every process then drains the route. Its checkpoints are kept, so adding the route again
-// copies nothing twice.
+// copies nothing twice. A reverse direction is removed with its route, and also if the file no longer has that route.
 func (rs *Routes) Remove(ctx context.Context, name string) error {
-	return rs.changeStored(ctx, name, func(c *coordination.StoredRoutes, f *config.File) error {
-		_, err := f.RemoveRoute(c, name)
-		return err
-	})
+	keys := []string{name}
+	if reverse := name + route.ReverseSuffix; rs.catalogOf(reverse) != nil && !rs.listed.Load().file.HasRoute(name) {
+		if keys = []string{reverse}; rs.catalogOf(name) != nil {
+			keys = append(keys, name)
+		}
+	}
+	for _, key := range keys {
+		err := rs.changeStored(ctx, key, func(c *coordination.StoredRoutes, f *config.File) error {
+			_, err := f.RemoveRoute(c, key)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // changeStored changes the catalog that holds a route.
@@ -161,7 +175,7 @@ func (rs *Routes) change(ctx context.Context, c *catalog, name string, change ed
 	if err := rs.readNow(ctx, c); err != nil {
 		return fmt.Errorf("the change was stored, but this process has not applied it yet: %w", err)
 	}
-	notFailed := func(r api.HostedRoute) bool { return r.Name == name && r.Err == nil }
+	notFailed := func(r api.HostedRoute) bool { return r.Key == name && r.Err == nil }
 	for l := rs.listed.Load(); slices.ContainsFunc(l.routes, notFailed); l = rs.listed.Load() {
 		var checked <-chan struct{} // nil while an earlier instance of the route is stopping
 		if r := l.built[name]; r != nil {

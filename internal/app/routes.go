@@ -63,7 +63,8 @@ type slot struct {
 // listing is an immutable snapshot of the routes.
 type listing struct {
 	routes     []api.HostedRoute
-	built      map[string]*Route // by name; without the routes that have failed or are being replaced
+	entries    []control.RouteEntry // the definitions of routes, as they are stored
+	built      map[string]*Route    // by key; without the routes that have failed or are being replaced
 	file       *config.File
 	catalogErr error
 	unread     map[string]error // by location: why a catalog is unreadable
@@ -232,7 +233,9 @@ func (rs *Routes) reconcileLocked(ctx context.Context) {
 // runs reports whether the slot can continue as the given route. A reload applies the changes to a route of the file.
 func (s *slot) runs(entry *control.RouteEntry) bool {
 	bothInFile := s.entry.Origin == control.OriginFile && entry.Origin == control.OriginFile
-	return !s.retired && (bothInFile || reflect.DeepEqual(&s.entry, entry))
+	own := s.entry
+	own.Share = entry.Share // it affects only the listing
+	return !s.retired && (bothInFile || reflect.DeepEqual(&own, entry))
 }
 
 func (rs *Routes) buildLocked(ctx context.Context, entry control.RouteEntry) *slot {
@@ -306,33 +309,51 @@ func (rs *Routes) publishLocked() {
 		next.unread[c.location] = c.err
 	}
 	wanted := rs.entriesLocked()
-	for _, name := range slices.Sorted(maps.Keys(wanted)) {
-		hosted := api.HostedRoute{RouteEntry: wanted[name]}
-		if s := rs.slots[name]; s != nil && s.runs(&hosted.RouteEntry) {
+	for _, key := range slices.Sorted(maps.Keys(wanted)) {
+		hosted := describe(key, wanted)
+		if s := rs.slots[key]; s != nil && s.runs(new(wanted[key])) {
 			hosted.Err = s.err
 			if s.route != nil {
-				hosted.Server, next.built[name] = s.route.server, s.route
+				hosted.Server, next.built[key] = s.route.server, s.route
 			}
 		}
-		next.routes = append(next.routes, hosted)
+		next.routes, next.entries = append(next.routes, hosted), append(next.entries, wanted[key])
 	}
 	if old := rs.listed.Swap(next); old != nil {
 		close(old.replaced)
 	}
 }
 
+// describe returns one direction of a route as operators see it. Both directions have the name and the origin of the
+// route. A direction without topics is not listed, so a route looks the same before and after a failback, apart from the
+// order of its clusters.
+func describe(key string, all map[string]control.RouteEntry) api.HostedRoute {
+	name := route.NameOf(key)
+	h, share := api.HostedRoute{RouteEntry: all[key], Key: key, Label: key}, all[name+route.ReverseSuffix].Share
+	forward, hasForward := all[name]
+	if _, exists := all[route.Opposite(key)]; exists {
+		h.Opposite = route.Direction(route.Opposite(key))
+	}
+	switch {
+	case key == name && share == control.ShareAll, key != name && share == control.ShareNone && hasForward:
+		h.Label = ""
+	case share == control.ShareAll || !hasForward:
+		h.Label = name
+	}
+	if key != name && hasForward {
+		h.RouteEntry = forward
+		h.Source, h.Target = forward.Target, forward.Source
+	}
+	h.Name, h.Share = name, control.ShareNone
+	return h
+}
+
 // Hosted implements api.Routes. The caller must not change the result.
 func (rs *Routes) Hosted() []api.HostedRoute { return rs.listed.Load().routes }
 
-// Entries returns the routes, sorted by name. It does no I/O.
-func (rs *Routes) Entries() []control.RouteEntry {
-	all := rs.Hosted()
-	entries := make([]control.RouteEntry, len(all))
-	for i := range all {
-		entries[i] = all[i].RouteEntry
-	}
-	return entries
-}
+// Entries returns the definitions of the routes and of their reverse directions, sorted by key. It does no I/O. The caller
+// must not change the result.
+func (rs *Routes) Entries() []control.RouteEntry { return rs.listed.Load().entries }
 
 // Clusters implements api.Routes.
 func (rs *Routes) Clusters() []string {
@@ -345,7 +366,7 @@ func (rs *Routes) Problem() error {
 		return err
 	}
 	isOwn := func(name string) bool {
-		return slices.ContainsFunc(rs.Hosted(), func(r api.HostedRoute) bool { return r.Name == name })
+		return slices.ContainsFunc(rs.Hosted(), func(r api.HostedRoute) bool { return r.Key == name })
 	}
 	if names := slices.DeleteFunc(rs.process.backend.RoutesOfOthers(), isOwn); len(names) > 0 {
 		return fmt.Errorf("the routes %q are in the configuration of other processes, but not in that of process %s; "+
@@ -378,17 +399,18 @@ func (rs *Routes) Controller(name string) (*fleet.Controller, bool) {
 // partitions of this process while another process is the leader.
 func (rs *Routes) Progress() []status.Route {
 	l := rs.listed.Load()
-	all := make([]status.Route, len(l.routes))
+	listed := api.Listed(l.routes)
+	all := make([]status.Route, len(listed))
 	for i := range all {
-		switch r := l.built[l.routes[i].Name]; {
+		switch r := l.built[listed[i].Key]; {
 		case r == nil:
-			all[i] = l.routes[i].StoppedStatus()
+			all[i] = listed[i].StoppedStatus()
 		case r.Controller.Follows():
 			all[i] = r.Worker.Status().Route
 		default:
 			all[i] = r.mirror.Status().Route
 		}
-		all[i].Name = l.routes[i].Name
+		all[i].Name = listed[i].Label
 	}
 	return all
 }

@@ -39,10 +39,10 @@ func (rs *Routes) startupObstacle(ctx context.Context) string {
 	for i := range l.routes {
 		hosted := &l.routes[i]
 		// Without the first exception, one stored record could block every rollout.
-		if errors.Is(hosted.Err, control.ErrNotAllowed) || lost[hosted.Target] {
+		if errors.Is(hosted.Err, control.ErrNotAllowed) || lost[hosted.Target] || hosted.Label == "" {
 			continue
 		}
-		if r := l.built[hosted.Name]; r == nil {
+		if r := l.built[hosted.Key]; r == nil {
 			return "route " + hosted.Name + ": " + hosted.StoppedStatus().Reason
 		} else if obstacle := r.startupObstacle(ctx); obstacle != "" {
 			return "route " + hosted.Name + ": " + obstacle

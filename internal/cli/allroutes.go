@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // maxConcurrentRoutes stays below the server's default limit of 100 connections from one address.
@@ -24,16 +26,49 @@ const partialView = "the view is partial, because the process at --api is only a
 
 var errNoRoutes = errors.New("there are no routes, so nothing is mirrored; add one with `causeway routes add`")
 
-// selectedRoutes returns the route that --route names, or else all routes.
+// selectedRoutes returns the route that --route names, or else all routes. A route that has topics in both directions is
+// returned twice, unless --route names one direction.
 func selectedRoutes(ctx context.Context, c *client.Client) (list api.RouteList, err error) {
 	if c.Route == "" {
 		err = c.Get(ctx, routesPath, nil, &list)
 		return list, err
 	}
-	list = api.RouteList{Clusters: []api.ClusterInfo{}, Routes: make([]api.RouteInfo, 1)}
-	err = c.ForRoute("").Get(ctx, routePath(c.Route), nil, &list.Routes[0])
-	list.Healthy = list.Routes[0].Status.Route.Healthy
+	var named, opposite api.RouteInfo
+	err = c.ForRoute("").Get(ctx, routePath(c.Route), nil, &named)
+	// The name selects the reverse direction only if that has all topics.
+	if err == nil && c.Route == named.Name && route.IsReverse(named.Opposite) {
+		if err = c.ForRoute("").Get(ctx, routePath(named.Opposite), nil, &opposite); client.IsNotFound(err) {
+			err = nil // the direction has just been removed
+		}
+	}
+	named.Label = cmp.Or(named.Label, c.Route) // a direction that is not listed has none
+	list = api.RouteList{Healthy: named.Status.Route.Healthy, Clusters: []api.ClusterInfo{}, Routes: []api.RouteInfo{named}}
+	if opposite.Label != "" {
+		list.Healthy, list.Routes = list.Healthy && opposite.Status.Route.Healthy, append(list.Routes, opposite)
+	}
 	return list, err
+}
+
+// severalRoutes reports whether a list has more than the directions of one route.
+func severalRoutes(list *api.RouteList) bool {
+	return slices.ContainsFunc(list.Routes, func(r api.RouteInfo) bool { return r.Name != list.Routes[0].Name })
+}
+
+// directionsOf returns the names that select the directions of one route. If the list does not have exactly one route, the only
+// name is empty, so that the server responds with the names of the routes.
+func directionsOf(list *api.RouteList) (directions []string) {
+	if len(list.Routes) == 0 || severalRoutes(list) {
+		return []string{""}
+	}
+	for i := range list.Routes {
+		directions = append(directions, list.Routes[i].Direction)
+	}
+	return directions
+}
+
+// nameOfSelector returns the name of the route to which a value of --route belongs.
+func nameOfSelector(selector string) string {
+	return route.NameOf(strings.TrimSuffix(selector, route.ForwardSuffix))
 }
 
 // incomplete returns an error if the deployment may have routes that the list lacks. The error is retriable.
@@ -133,13 +168,13 @@ func readEach[T any](c *client.Client, list *api.RouteList, get func(*client.Cli
 	var requests errgroup.Group
 	requests.SetLimit(maxConcurrentRoutes)
 	for i := range list.Routes {
-		clients[i] = c.ForRoute(list.Routes[i].Name)
+		clients[i] = c.ForRoute(list.Routes[i].Label)
 		requests.Go(func() error { items[i], errs[i] = get(clients[i]); return nil })
 	}
 	_ = requests.Wait() // the errors are in errs
 	responded := slices.Contains(errs, nil)
 	for i, err := range errs {
-		name := list.Routes[i].Name
+		name := list.Routes[i].Label
 		switch {
 		case err == nil:
 			// The route's status is not used here, because it is older than the items. A wait may begin before a leader exists.

@@ -12,9 +12,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/api"
@@ -24,6 +26,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 const (
@@ -31,79 +35,85 @@ const (
 	cutoverPoll = 100 * time.Millisecond
 	// leaderChangeTimeout is how long a cutover command retries while no leader responds.
 	leaderChangeTimeout = 2 * time.Minute
+	// deadlineGracePeriod is how long a command follows a plan after its deadline. A step that makes changes never times out.
+	deadlineGracePeriod = 10 * time.Second
 	// defaultCutoverTimeout is the default of --timeout.
 	defaultCutoverTimeout = 5 * time.Minute
 )
 
-// cutoverCommand is promote, failover or failback. The plan and the progress go to stderr, and the report goes to
-// stdout.
+// cutoverCommand is a command that starts a cutover of any kind. The plan and the progress go to stderr, and the report goes
+// to stdout.
 type cutoverCommand struct {
+	prompt
+
 	request    failover.Request
 	topics     []string
+	accept     []string
 	timeout    time.Duration
-	yes        bool
 	reportFile string
 	exportFile string
 	out        output
-
-	terminal       io.Reader // the standard input, or nil if it is not a terminal
-	stdout, stderr io.Writer
+	stdout     io.Writer
 }
 
-func newPromote(stdout, stderr io.Writer) *cobra.Command {
-	c := &cutoverCommand{request: failover.Request{Kind: failover.Promote}, stdout: stdout, stderr: stderr}
-	cmd := c.command("Move topics to the target in a planned cutover (exits with 1 on timeout, with nothing changed)", `  causeway promote --topics 'orders,payments\..*' --dry-run
-  causeway promote --topics orders --timeout 10m --report promote.json`)
-	cmd.Flags().DurationVar(&c.timeout, "timeout", defaultCutoverTimeout, "how long to wait for the clients to stop and for the mirror to catch up")
-	cmd.Flags().BoolVar(&c.request.Force, "force", false, "promote although a consumer group is still active on the source or is not synced")
-	return cmd
-}
-
-func newFailover(stdout, stderr io.Writer) *cobra.Command {
-	c := &cutoverCommand{request: failover.Request{Kind: failover.Failover}, stdout: stdout, stderr: stderr}
-	cmd := c.command("Move topics to the target after the source is lost (--dry-run shows what would be lost now)", `  causeway failover --dry-run
-  causeway failover --topics orders --report failover.json`)
-	cmd.Flags().DurationVar(&c.timeout, "timeout", defaultCutoverTimeout, "how long to wait for the records in memory and on disk to reach the target")
-	cmd.Flags().BoolVar(&c.request.Force, "force", false, "fail over although the source is reachable; records that are not mirrored yet stay on the source")
-	return cmd
-}
-
-func newFailback(stdout, stderr io.Writer) *cobra.Command {
-	c := &cutoverCommand{request: failover.Request{Kind: failover.Failback}, stdout: stdout, stderr: stderr}
-	cmd := c.command("Mirror promoted topics back to the old source, starting at the cutover offsets", `  causeway failback --topics orders --dry-run
-  causeway failback --topics orders --export-stranded stranded.jsonl`)
-	cmd.Flags().DurationVar(&c.timeout, "timeout", defaultCutoverTimeout, "how long to wait for the producers on the old source to stop")
-	cmd.Flags().BoolVar(&c.request.Force, "force", false, "fail back although producers still write to the old source, or a cluster has lost records")
-	cmd.Flags().StringVar(&c.exportFile, "export-stranded", "", "write the records that only the old source has to `FILE`, as JSON lines")
-	cmd.Flags().StringVar(&c.request.ReverseRoute, "reverse-route", "", "`NAME` of the reverse route (default: an existing reverse route, or TARGET-SOURCE)")
-	return cmd
-}
-
-// command returns the command with the flags that all kinds of cutovers have.
-func (c *cutoverCommand) command(short, example string) *cobra.Command {
-	cmd := &cobra.Command{Use: string(c.request.Kind), Short: short, Example: example, Args: argsFromUsage}
+func newCutover(kind failover.Kind, stdout, stderr io.Writer) *cobra.Command {
+	c := &cutoverCommand{stdout: stdout}
+	c.request.Kind = kind
+	cmd := &cobra.Command{Use: string(kind), Args: argsFromUsage}
 	withClient(cmd, func(ctx context.Context, mirror *client.Client, _ []string) error {
-		if isTerminal(os.Stdin) {
-			c.terminal = os.Stdin
-		}
 		if err := c.parse(); err != nil {
 			return err
 		}
 		return c.run(ctx, mirror)
 	})
 	c.out.flag(cmd)
-	set := cmd.Flags()
-	set.StringArrayVar(&c.topics, "topics", nil, "source topics, as `REGEX,...` (RE2; must match the whole name; default: the whole route)")
+	c.register(cmd, stderr)
+	set, waitsFor := cmd.Flags(), "how long to wait for the clusters"
+	switch kind {
+	case failover.Promote:
+		cmd.Short = "Move topics to the target in a planned cutover (exits with 1 unless all topics have moved)"
+		cmd.Example = "  causeway promote --topics 'orders,payments\\..*' --dry-run\n  causeway promote --reverse --timeout 10m --report promote.json --yes"
+		waitsFor = "how long to wait for the clients to stop and for the mirror to catch up"
+		set.BoolVar(&c.request.Reverse, "reverse", false, "also mirror the topics back, so that the source becomes the standby")
+	case failover.Failover:
+		cmd.Short = "Move topics to the target after the source is lost (--dry-run shows what would be lost now)"
+		cmd.Example = "  causeway failover --dry-run\n  causeway failover --topics orders --report failover.json --yes"
+		waitsFor = "how long to wait for the records in memory and on disk to reach the target"
+	case failover.Failback:
+		cmd.Short = "Mirror promoted topics back to the old source, starting at the cutover offsets"
+		cmd.Example = "  causeway failback --topics orders --dry-run\n  causeway failback --export-stranded stranded.jsonl --accept stranded_records --yes"
+		waitsFor = "how long to wait for the producers on the old source to stop"
+		set.BoolVar(&c.request.Rebuild, "rebuild", false, "delete the topics on the old source, and copy them again in full")
+		set.StringVar(&c.exportFile, "export-stranded", "", "first write the records that only the old source has to `FILE`, as JSON lines")
+	case failover.Undo:
+		cmd.Short = "End a promotion and resume mirroring, if no application has written to the target"
+		cmd.Example = "  causeway cutovers undo --dry-run\n  causeway cutovers undo --topics orders --yes"
+	case failover.Retire:
+		cmd.Short = "Declare the move of promoted topics final, and accept their known gaps"
+		cmd.Example = "  causeway cutovers retire --dry-run\n  causeway cutovers retire --topics orders --yes"
+	}
+	topicsFlag(set, &c.topics)
+	set.DurationVar(&c.timeout, "timeout", defaultCutoverTimeout, waitsFor)
+	set.StringSliceVar(&c.accept, "accept", nil, "continue despite the blockers with these codes, as `CODE,...`; --dry-run shows the codes")
 	set.BoolVar(&c.request.DryRun, "dry-run", false, "print the plan and change nothing")
-	set.BoolVarP(&c.yes, "yes", "y", false, "do not ask for confirmation on a terminal")
 	set.StringVar(&c.reportFile, "report", "", "also save the report to `FILE`, as JSON")
 	return cmd
+}
+
+func topicsFlag(set *pflag.FlagSet, topics *[]string) {
+	set.StringArrayVar(topics, "topics", nil, "source topics, as `REGEX,...` (RE2; must match the whole name; default: the whole route)")
 }
 
 // parse completes the request. It checks the output files now, because a cutover cannot be undone afterwards.
 func (c *cutoverCommand) parse() error {
 	errs := []error{checkPatterns(c.topics), checkWritable("--report", c.reportFile), checkWritable("--export-stranded", c.exportFile)}
 	c.request.Topics, c.request.TimeoutSeconds = splitAll(c.topics), c.timeout.Seconds()
+	for _, code := range c.accept {
+		// The server would also accept the records that were written after the export, so acceptsExported handles this code.
+		if c.exportFile == "" || status.Code(code) != status.StrandedRecords {
+			c.request.Accept = append(c.request.Accept, status.Code(code))
+		}
+	}
 	if c.timeout <= 0 {
 		errs = append(errs, config.InvalidValue("--timeout", c.timeout.String(), "must be more than 0s"))
 	}
@@ -121,60 +131,137 @@ func checkPatterns(flags []string) error {
 	return nil
 }
 
-func (c *cutoverCommand) run(ctx context.Context, mirror *client.Client) error {
-	if c.request.DryRun {
-		return c.dryRun(ctx, mirror)
-	}
-	mirror = withRouteName(ctx, mirror)
-	shown, err := c.confirm(ctx, mirror)
+func (c *cutoverCommand) run(ctx context.Context, all *client.Client) error {
+	list, err := retryUnavailable(ctx, c.stderr, func() (api.RouteList, error) { return selectedRoutes(ctx, all) })
 	if err != nil {
 		return err
 	}
-	plan, err := c.start(ctx, mirror, c.request)
+	// The dry run of a failover is the readiness view, so it covers all routes.
+	if c.request.DryRun && c.request.Kind == failover.Failover && c.reportFile == "" && severalRoutes(&list) {
+		return c.dryRunOfAll(ctx, all, &list)
+	}
+	mirror, err := c.direction(ctx, all, &list)
 	if err != nil {
 		return err
 	}
-	if !plan.State.Finished() {
-		if !shown {
-			c.showPlan(&plan)
+	shown := false
+	if c.request.DryRun || !c.yes || c.exportFile != "" {
+		r, err := c.forecast(ctx, mirror)
+		if err != nil {
+			return err
 		}
-		if plan, err = c.follow(ctx, mirror, &plan); err != nil {
+		if c.request.DryRun {
+			_, err = c.exportStranded(ctx, mirror, &r.Plan)
+			return errors.Join(r.refusal(), err, c.report(&r))
+		}
+		if shown, err = c.prepare(ctx, mirror, &r.Plan); err != nil {
 			return err
 		}
 	}
-	err = c.report(ctx, mirror, &cutoverReport{Plan: plan})
-	if plan.State != failover.Done {
-		return errors.Join(fmt.Errorf("%s: %s", plan.Kind, plan.Reason), err)
-	}
-	return err
-}
-
-// withRouteName returns a client that adds the route's name to every request, also if --route was omitted because there
-// is only one route. A failback adds a second route, after which the server rejects requests without a name. If the
-// routes cannot be listed, the client is returned unchanged, and its next request reports the error.
-func withRouteName(ctx context.Context, mirror *client.Client) *client.Client {
-	if mirror.Route != "" {
-		return mirror
-	}
-	if list, err := selectedRoutes(ctx, mirror); err == nil && list.Problem == "" && len(list.Routes) == 1 {
-		return mirror.ForRoute(list.Routes[0].Name)
-	}
-	return mirror
-}
-
-// dryRun prints the plan, and returns an error if the cutover would be refused. The dry run of a failover is the readiness
-// view, so it covers all routes.
-func (c *cutoverCommand) dryRun(ctx context.Context, mirror *client.Client) error {
-	if c.request.Kind == failover.Failover && mirror.Route == "" && c.reportFile == "" {
-		if list, err := selectedRoutes(ctx, mirror); err == nil && len(list.Routes) > 1 {
-			return c.dryRunOfAll(ctx, mirror, &list)
+	plan, err := c.start(ctx, mirror, false)
+	if err == nil && !plan.State.Finished() {
+		if !shown {
+			c.showPlan(&plan)
 		}
+		plan, err = c.follow(ctx, mirror, &plan)
 	}
-	r, err := c.forecast(ctx, mirror)
 	if err != nil {
 		return err
 	}
-	return errors.Join(r.refusal(), c.report(ctx, mirror, &r))
+	return errors.Join(c.outcome(&plan), c.report(&cutoverReport{Plan: plan}))
+}
+
+// outcome returns an error unless a plan has done all that the command stands for.
+func (c *cutoverCommand) outcome(p *failover.Plan) error {
+	switch {
+	case !p.State.Finished():
+		return fmt.Errorf("the %s is not finished for %s after its timeout, and continues on the server; run the command again to follow it",
+			p.Kind, firstNames(p.Remaining))
+	case p.State != failover.Done:
+		return fmt.Errorf("%s: %s", p.Kind, p.Reason)
+	case c.request.Kind == failover.Promote && p.Totals.Missing != 0:
+		return fmt.Errorf("the topics are promoted, but %s may lack records (missing: %s); see `causeway gaps list`", p.Target, p.Totals.MissingText())
+	}
+	return nil
+}
+
+// direction returns a client for the direction of the route that the command applies to. The client stays with that
+// direction when a failback changes what the route's name selects.
+func (c *cutoverCommand) direction(ctx context.Context, all *client.Client, list *api.RouteList) (*client.Client, error) {
+	if len(list.Routes) == 0 || severalRoutes(list) {
+		return all, nil // the server responds with the names of the routes
+	}
+	if len(list.Routes) > 1 {
+		return c.directionWithWork(ctx, all, list.Routes)
+	}
+	listed, kind := &list.Routes[0], c.request.Kind
+	mirror := all.ForRoute(listed.Direction)
+	if listed.Opposite == "" || all.Route == listed.Direction || kind != failover.Failback && kind != failover.Retire {
+		return mirror, nil
+	}
+	// After a failback, the promotions belong to the direction that is no longer listed.
+	for _, one := range []*client.Client{mirror, all.ForRoute(listed.Opposite)} {
+		if _, work, err := c.hasWork(ctx, one); work || err != nil {
+			return one, err
+		}
+	}
+	return mirror, nil
+}
+
+// directionWithWork chooses between the two listed directions of a route.
+func (c *cutoverCommand) directionWithWork(ctx context.Context, all *client.Client, both []api.RouteInfo) (*client.Client, error) {
+	type result struct {
+		mirror       *client.Client
+		work, urgent bool
+		err          error
+	}
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	results := make(chan result, len(both))
+	for i := range both {
+		requests.Go(func() {
+			one := all.ForRoute(both[i].Direction)
+			plan, work, err := c.hasWork(ctx, one)
+			reachable := hasFinding(plan.Blockers, status.SourceReachable) ||
+				plan.State == failover.Planned && hasFinding(plan.Warnings, status.SourceReachable)
+			results <- result{one, work, work && c.request.Kind == failover.Failover && !reachable, err}
+		})
+	}
+	chosen, count, errs := all.ForRoute(both[0].Direction), 0, error(nil)
+	for range both {
+		r := <-results
+		if r.urgent { // the other direction has its state on the lost cluster, so it may never respond
+			return r.mirror, nil
+		}
+		if errs = errors.Join(errs, r.err); r.work {
+			chosen, count = r.mirror, count+1
+		}
+	}
+	if count > 1 || errs != nil {
+		return nil, errors.Join(errs, fmt.Errorf("route %s has topics in both directions; select one with `--route %s` (from %s to %s) or `--route %s` (from %s to %s)",
+			both[0].Name, both[0].Direction, both[0].Source, both[0].Target, both[1].Direction, both[1].Source, both[1].Target))
+	}
+	return chosen, nil
+}
+
+// hasWork reports whether the request applies to topics of a direction, and returns its dry run.
+func (c *cutoverCommand) hasWork(ctx context.Context, mirror *client.Client) (failover.Plan, bool, error) {
+	plan, err := c.start(ctx, mirror, true)
+	if hasStatus(err, http.StatusUnprocessableEntity) { // the patterns select the topics of the other direction
+		return plan, false, nil
+	}
+	return plan, len(plan.Topics) > 0 && !hasFinding(plan.Blockers, status.NotPromoted, status.RouteConflict), err
+}
+
+func hasStatus(err error, code int) bool {
+	rejected, ok := errors.AsType[*client.Error](err)
+	return ok && rejected.Status == code
+}
+
+func hasFinding(findings []failover.Finding, codes ...status.Code) bool {
+	return slices.ContainsFunc(findings, func(f failover.Finding) bool { return slices.Contains(codes, f.Code) })
 }
 
 // dryRunOfAll omits the routes that have ended, and those that have none of the selected topics.
@@ -185,7 +272,7 @@ func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, li
 	}
 	found, err := readEach(all, list, func(one *client.Client) ([]cutoverReport, error) {
 		r, err := c.forecast(ctx, one)
-		if invalid, ok := errors.AsType[*client.Error](err); ok && invalid.Status == http.StatusUnprocessableEntity {
+		if hasStatus(err, http.StatusUnprocessableEntity) {
 			return nil, nil // the patterns select the topics of another route
 		}
 		return []cutoverReport{r}, err
@@ -210,37 +297,106 @@ func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, li
 
 // forecast returns the result of a dry run.
 func (c *cutoverCommand) forecast(ctx context.Context, mirror *client.Client) (r cutoverReport, err error) {
-	if r.Plan, err = c.start(ctx, mirror, c.request); err == nil && r.Kind == failover.Failover && r.State == failover.Planned {
+	if r.Plan, err = c.start(ctx, mirror, true); err == nil && c.request.DryRun && r.Kind == failover.Failover && r.State == failover.Planned {
 		r.Readiness = new(failover.Readiness)
 		*r.Readiness, err = mirror.Readiness(ctx, c.request.Topics)
 	}
+	r.Blockers = slices.DeleteFunc(r.Blockers, func(f failover.Finding) bool {
+		resolved := f.Acceptable && c.acceptsExported(f.Code)
+		if resolved {
+			f.Remedy = "The command saves them to " + c.exportFile + " first."
+			r.Warnings = append(r.Warnings, f)
+		}
+		return resolved
+	})
 	return r, err
 }
 
-// confirm shows the plan on a terminal and waits for the confirmation. It reports whether it has shown the plan.
-func (c *cutoverCommand) confirm(ctx context.Context, mirror *client.Client) (shown bool, err error) {
-	if c.yes || c.terminal == nil {
-		return false, nil
+// acceptsExported reports whether the command accepts the gaps with a code after it has exported them.
+func (c *cutoverCommand) acceptsExported(code status.Code) bool {
+	return c.exportFile != "" && (code == status.StrandedRecords || code == status.KnownGaps) && (c.request.Rebuild || slices.Contains(c.accept, string(code)))
+}
+
+// prepare does what precedes the start: the confirmation, the export, and the acceptance of the exported gaps. It reports
+// whether it has shown the plan.
+func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, plan *failover.Plan) (shown bool, err error) {
+	planned := plan.State == failover.Planned
+	if planned && len(plan.Blockers) > 0 {
+		_, err = c.exportStranded(ctx, mirror, plan)
+		return false, errors.Join(findingErrors(plan.Blockers), err)
 	}
-	request := c.request
-	request.DryRun = true
-	plan, err := c.start(ctx, mirror, request)
-	if err != nil || plan.State != failover.Planned {
-		return false, err
+	// The request for a plan that is running or done can still accept gaps, or end discovery.
+	if shown = !c.yes; shown {
+		c.showPlan(plan)
+		verb := "Repeat"
+		if planned {
+			verb = "Start"
+		}
+		if err = c.ask(ctx, fmt.Sprintf("%s the %s of %s?", verb, plan.Kind, human.Plural(plan.Totals.Topics, "topic"))); err != nil {
+			return shown, err
+		}
 	}
-	if len(plan.Blockers) > 0 {
-		return false, findingErrors(plan.Blockers)
+	exported, err := c.exportStranded(ctx, mirror, plan)
+	if err != nil {
+		return shown, fmt.Errorf("%w; nothing was changed", err)
 	}
-	c.showPlan(&plan)
-	return true, ask(ctx, c.terminal, c.stderr, fmt.Sprintf("Start the %s of %s?", plan.Kind, human.Plural(plan.Totals.Topics, "topic")))
+	return shown, acceptGaps(ctx, mirror, slices.DeleteFunc(exported, func(g routed[failover.Gap]) bool { return !c.acceptsExported(g.item.Code) }))
+}
+
+// exportStranded exports the gaps that the source of a plan has in its topics, and returns them. It does nothing without
+// --export-stranded. It also writes no file if the plan is refused before the source is read, because an empty file would
+// claim that no record is stranded.
+func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Client, plan *failover.Plan) ([]routed[failover.Gap], error) {
+	if c.exportFile == "" || len(plan.Topics) == 0 || hasFinding(plan.Blockers, status.SourceUnreachable) {
+		return nil, nil
+	}
+	directions := []string{mirror.Route}
+	if plan.State != failover.Planned || plan.Rebuild { // a failback hands the gaps to the opposite direction
+		list, err := selectedRoutes(ctx, mirror.ForRoute(nameOfSelector(mirror.Route)))
+		if err != nil {
+			return nil, err
+		}
+		directions = slices.Compact(slices.Sorted(slices.Values(append(directions, directionsOf(&list)...))))
+	}
+	tails := map[route.Partition]route.Offset{}
+	for _, p := range plan.Partitions {
+		tails[route.Partition{Topic: p.Topic, Partition: p.Partition}] = p.SourceOffset
+	}
+	gaps, err := readGaps(ctx, mirror, directions, func(g *failover.Gap) bool {
+		// The tail of this cutover is included although it is accepted, so that a repeated command writes the same file.
+		start, known := tails[route.Partition{Topic: g.ClusterTopic, Partition: g.Partition}]
+		tail := g.Kind == offsets.GapStranded && known && g.To > start
+		return g.Cluster == plan.Source && slices.Contains(plan.Topics, g.ClusterTopic) && (g.Accepted.IsZero() || tail)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return exportGaps(ctx, mirror, gaps, "--export-stranded", c.exportFile, c.stderr)
+}
+
+// prompt asks for the confirmation of a command.
+type prompt struct {
+	yes      bool
+	terminal io.Reader // the standard input, or nil if it is not a terminal
+	stderr   io.Writer
+}
+
+func (p *prompt) register(cmd *cobra.Command, stderr io.Writer) {
+	if p.stderr = stderr; isTerminal(os.Stdin) {
+		p.terminal = os.Stdin
+	}
+	cmd.Flags().BoolVarP(&p.yes, "yes", "y", false, "do not ask for confirmation; required without a terminal")
 }
 
 // ask prints a question, and returns an error unless the user types y or yes.
-func ask(ctx context.Context, terminal io.Reader, stderr io.Writer, question string) error {
-	fmt.Fprint(stderr, question, " [y/N] ")
+func (p *prompt) ask(ctx context.Context, question string) error {
+	if p.terminal == nil {
+		return errors.New("the standard input is not a terminal, so add --yes to confirm the command; nothing was changed")
+	}
+	fmt.Fprint(p.stderr, question, " [y/N] ")
 	typed := make(chan string, 1)
 	go func() { // a read from a terminal cannot be interrupted, so this goroutine may last until the process exits
-		line, _ := bufio.NewReader(terminal).ReadString('\n')
+		line, _ := bufio.NewReader(p.terminal).ReadString('\n')
 		typed <- strings.ToLower(strings.TrimSpace(line))
 	}()
 	select {
@@ -263,29 +419,39 @@ func (c *cutoverCommand) showPlan(plan *failover.Plan) {
 	_ = t.flush() // a failed write to stderr cannot be reported
 }
 
-// start sends the request, and repeats it during a leader change. The server returns the same plan if it has already
-// received the request. The reason for the wait is printed, because no leader is elected while the state is unavailable.
-func (c *cutoverCommand) start(ctx context.Context, mirror *client.Client, request failover.Request) (failover.Plan, error) {
-	progress := stepProgress{w: c.stderr}
+// start sends the request. The server returns the same plan if it has already received the request.
+func (c *cutoverCommand) start(ctx context.Context, mirror *client.Client, dryRun bool) (failover.Plan, error) {
+	request := c.request
+	request.DryRun = dryRun
+	return retryUnavailable(ctx, c.stderr, func() (failover.Plan, error) { return mirror.StartCutover(ctx, request) })
+}
+
+// retryUnavailable repeats a request during a leader change. The reason for the wait is printed, because no leader is elected
+// while the state is unavailable.
+func retryUnavailable[T any](ctx context.Context, stderr io.Writer, send func() (T, error)) (T, error) {
+	progress := stepProgress{w: stderr}
 	for deadline := time.Now().Add(leaderChangeTimeout); ; {
-		plan, err := mirror.StartCutover(ctx, request)
-		rejected, ok := errors.AsType[*client.Error](err)
-		if !ok || rejected.Status != http.StatusServiceUnavailable || time.Now().After(deadline) || !backoff.Sleep(ctx, retryPause) {
-			return plan, err
+		response, err := send()
+		if !hasStatus(err, http.StatusServiceUnavailable) || time.Now().After(deadline) || !backoff.Sleep(ctx, retryPause) {
+			return response, err
 		}
 		progress.note("retrying: "+err.Error(), time.Now())
 	}
 }
 
-// follow prints the progress of a plan until it has finished, and returns its report.
+// follow prints the progress of a plan until it has finished or is overdue, and returns its report.
 func (c *cutoverCommand) follow(ctx context.Context, mirror *client.Client, started *failover.Plan) (failover.Plan, error) {
 	progress := stepProgress{w: c.stderr}
 	progress.show(started, time.Now())
 	for responded := time.Now(); backoff.Sleep(ctx, cutoverPoll); {
-		plan, err := readProgress(ctx, mirror, started.ID)
+		overdue := !started.Deadline.IsZero() && time.Since(started.Deadline) > deadlineGracePeriod
+		plan, err := readProgress(ctx, mirror, started.ID, overdue)
+		if client.IsNotFound(err) { // a reverse direction is removed after it has returned its topics and copied its plans
+			plan, err = readProgress(ctx, mirror.ForRoute(nameOfSelector(mirror.Route)), started.ID, overdue)
+		}
 		if err == nil {
 			responded = time.Now()
-			if progress.show(&plan, responded); plan.State.Finished() {
+			if progress.show(&plan, responded); plan.State.Finished() || overdue {
 				return plan, nil
 			}
 			continue
@@ -304,22 +470,23 @@ func (c *cutoverCommand) follow(ctx context.Context, mirror *client.Client, star
 	return failover.Plan{}, ctx.Err()
 }
 
-// readProgress returns a running plan from the list of plans, which is small, and a finished plan with all details.
-func readProgress(ctx context.Context, mirror *client.Client, id string) (failover.Plan, error) {
+// readProgress returns a running plan from the list of plans, which is small, and a finished or overdue plan with
+// all details.
+func readProgress(ctx context.Context, mirror *client.Client, id string, overdue bool) (failover.Plan, error) {
 	plans, err := mirror.Cutovers(ctx)
 	if err != nil {
 		return failover.Plan{}, err
 	}
 	for i := range plans {
-		if plans[i].ID == id && !plans[i].State.Finished() {
+		if plans[i].ID == id && !plans[i].State.Finished() && !overdue {
 			return plans[i], nil
 		}
 	}
 	return mirror.Cutover(ctx, id)
 }
 
-// report prints the report and writes the requested files.
-func (c *cutoverCommand) report(ctx context.Context, mirror *client.Client, r *cutoverReport) error {
+// report prints the report and saves it if that was requested.
+func (c *cutoverCommand) report(r *cutoverReport) error {
 	errs := []error{c.out.print(c.stdout, r, r.rows)}
 	if c.reportFile != "" {
 		text, err := json.MarshalIndent(r, "", "  ")
@@ -327,10 +494,6 @@ func (c *cutoverCommand) report(ctx context.Context, mirror *client.Client, r *c
 			err = program.ReplaceFile(c.reportFile, append(text, '\n'))
 		}
 		errs = append(errs, writeError("--report", c.reportFile, err))
-	}
-	// A refused failback has not measured the stranded tail. An empty file would claim that there is none.
-	if c.exportFile != "" && (r.State == failover.Done || r.State == failover.Planned && len(r.Blockers) == 0) {
-		errs = append(errs, exportStranded(ctx, mirror, r.Partitions, c.exportFile, c.stderr))
 	}
 	return errors.Join(errs...)
 }
@@ -346,7 +509,7 @@ func findingErrors(findings []failover.Finding) error {
 
 func newCutovers(stdout, stderr io.Writer) *cobra.Command {
 	list := routeQuery[failover.Plan]{
-		use: "list", short: "List the recent promotions, failovers and failbacks",
+		use: "list", short: "List the recent cutovers",
 		get: func(ctx context.Context, c *client.Client, _ []string) ([]failover.Plan, error) {
 			return c.Cutovers(ctx)
 		},
@@ -373,99 +536,8 @@ func newCutovers(stdout, stderr io.Writer) *cobra.Command {
 			return fmt.Sprintf("%s: %s", plan.ID, plan.State), err
 		},
 	}
-	return group("cutovers", "Show, cancel or retire promotions, failovers and failbacks",
-		list.command(stdout), describe.command(stdout), cancel.command(stdout), newRetire(stdout, stderr))
-}
-
-func newRetire(stdout, stderr io.Writer) *cobra.Command {
-	var topics []string
-	var yes, dryRun bool
-	var out output
-	cmd := &cobra.Command{
-		Use: "retire", Short: "Declare the move of promoted topics final, so that they no longer make the route unhealthy", Args: argsFromUsage,
-		Example: "  causeway cutovers retire --dry-run\n  causeway cutovers retire --topics orders --yes",
-	}
-	withClient(cmd, func(ctx context.Context, c *client.Client, _ []string) error {
-		if err := checkPatterns(topics); err != nil {
-			return err
-		}
-		request := failover.RetireRequest{Topics: splitAll(topics), DryRun: dryRun || !yes}
-		result, err := c.Retire(ctx, request)
-		if err == nil && !dryRun && !yes {
-			if err = confirmRetirement(ctx, &result, stderr); err == nil {
-				request.DryRun = false
-				result, err = c.Retire(ctx, request)
-			}
-		}
-		if err != nil {
-			return err
-		}
-		return out.print(stdout, result, func(t *table) { retirementRows(t, &result, request.DryRun) })
-	})
-	out.flag(cmd)
-	cmd.Flags().StringArrayVar(&topics, "topics", nil, "source topics, as `REGEX,...` (RE2; must match the whole name; default: all promoted topics)")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print what is stranded and change nothing")
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation; required without a terminal")
-	return cmd
-}
-
-func confirmRetirement(ctx context.Context, forecast *failover.Retirement, stderr io.Writer) error {
-	t := newTable(stderr)
-	retirementRows(t, forecast, true)
-	_ = t.flush() // a failed write to stderr cannot be reported
-	if !isTerminal(os.Stdin) {
-		return errors.New("the standard input is not a terminal, so add --yes to retire the topics; nothing was changed")
-	}
-	return ask(ctx, os.Stdin, stderr, "Retire "+human.Plural(len(forecast.Topics), "topic")+"?")
-}
-
-// exportStranded writes the stranded tails of the partitions to a file, with one JSON object for each record. The file
-// appears only after all pages have been read.
-func exportStranded(ctx context.Context, mirror *client.Client, partitions []failover.Partition, path string, messages io.Writer) error {
-	file, err := createBeside(path)
-	if err != nil {
-		return writeError("--export-stranded", path, err)
-	}
-	defer func() { _ = os.Remove(file.Name()) }() // fails after the rename
-	buffer := bufio.NewWriter(file)
-	records, deleted, err := copyStranded(ctx, mirror, partitions, json.NewEncoder(buffer))
-	if err = errors.Join(err, buffer.Flush(), file.Sync(), file.Close()); err != nil {
-		return fmt.Errorf("failed to export the stranded records to %s; run the command again: %w", path, err)
-	}
-	var incomplete error
-	if deleted > 0 {
-		incomplete = fmt.Errorf("the export is incomplete: the old source has already deleted %s of the stranded tail", human.Plural(deleted, "offset"))
-		if _, err = os.Stat(path); err == nil { // an earlier export may have the only copy of the deleted records
-			return fmt.Errorf("%w; the existing file %s was kept, so choose another file name", incomplete, path)
-		}
-	}
-	if err = os.Rename(file.Name(), path); err != nil {
-		return writeError("--export-stranded", path, err)
-	}
-	fmt.Fprintf(messages, "%s: %s written\n", path, human.Plural(records, "stranded record"))
-	return incomplete
-}
-
-// copyStranded returns the number of written records, and the number of offsets that the source no longer has.
-func copyStranded(ctx context.Context, mirror *client.Client, partitions []failover.Partition, to *json.Encoder) (records, deleted int64, err error) {
-	write := func(page failover.StrandedPage) error {
-		records, deleted = records+int64(len(page.Records)), deleted+page.Deleted
-		for i := range page.Records {
-			if err := to.Encode(&page.Records[i]); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	for _, p := range partitions {
-		if p.Missing == 0 { // a partition with an unknown number is read too
-			continue
-		}
-		if err = mirror.Stranded(ctx, route.Partition{Topic: p.Topic, Partition: p.Partition}, write); err != nil {
-			return records, deleted, fmt.Errorf("partition %s-%d: %w", p.Topic, p.Partition, err)
-		}
-	}
-	return records, deleted, nil
+	return group("cutovers", "Show, cancel, undo or retire cutovers", list.command(stdout), describe.command(stdout), cancel.command(stdout),
+		newCutover(failover.Undo, stdout, stderr), newCutover(failover.Retire, stdout, stderr))
 }
 
 // createBeside creates a temporary file that only the user can read, in the directory of path.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -10,11 +11,12 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-// cutoverReport is the output of promote, failover and failback.
+// cutoverReport is the output of a cutover command.
 type cutoverReport struct {
 	failover.Plan
 
@@ -29,17 +31,24 @@ func (r *cutoverReport) refusal() error {
 	case r.State != failover.Planned:
 	case len(blockers) > 0:
 		return errors.Join(fmt.Errorf("the %s would be refused", r.Kind), findingErrors(blockers))
-	case r.Kind == failover.Failover && slices.ContainsFunc(r.Warnings, func(f failover.Finding) bool { return f.Code == status.TargetPartitionOffline }):
-		return errors.New("the failover would wait for target partitions that have no leader")
+	case slices.ContainsFunc(r.Warnings, r.delays):
+		return fmt.Errorf("the %s would wait for the topics that have a partition without a leader", r.Kind)
 	}
 	return nil
 }
 
+// delays reports whether a warning keeps its topics waiting. A failover does not need the source.
+func (r *cutoverReport) delays(f failover.Finding) bool {
+	offline := f.Code == status.TargetPartitionOffline || f.Code == status.SourcePartitionOffline && r.Kind != failover.Failover
+	return offline && (!f.Acceptable || !slices.Contains(r.Accept, f.Code))
+}
+
 // rows prints the long tables first, so that the result stays visible on a terminal.
 func (r *cutoverReport) rows(t *table) {
-	if r.State == failover.Planned || r.State == failover.Done { // in other states, the offsets are an outdated forecast
+	if r.State == failover.Planned || r.State == failover.Done || r.Next != "" { // otherwise the offsets are an outdated forecast
 		partitionOffsets(t, &r.Plan)
-		groupOffsets(t, r.Groups)
+		groupOffsets(t, &r.Plan)
+		differenceRows(t, "CHANGE ON "+r.Target, r.Changes)
 	}
 	planSummary(t, &r.Plan)
 	if r.State != failover.Done {
@@ -50,20 +59,37 @@ func (r *cutoverReport) rows(t *table) {
 	if r.Readiness != nil {
 		readinessRows(t, r.Readiness)
 	}
-	if r.State == failover.Done {
+	if r.Next != "" {
 		t.row("")
-		nextStep(t, &r.Plan)
+		t.row(r.Next)
 	}
 }
 
+// heading says what a plan does, from which cluster to which.
+func heading(p *failover.Plan) string {
+	switch {
+	case p.Rebuild:
+		return fmt.Sprintf("failback: delete the topics on %s, and mirror them in full from %s to %[1]s", p.Source, p.Target)
+	case p.Kind == failover.Failback:
+		return fmt.Sprintf("failback: mirror the topics from %s to %s", p.Target, p.Source)
+	case p.Kind == failover.Undo:
+		return fmt.Sprintf("undo: mirror the topics from %s to %s again", p.Source, p.Target)
+	case p.Kind == failover.Retire:
+		return fmt.Sprintf("retire: make the move from %s to %s final", p.Source, p.Target)
+	case p.Reverse:
+		return fmt.Sprintf("promote: move the clients from %s to %s, and mirror the topics from %[2]s to %[1]s", p.Source, p.Target)
+	}
+	return fmt.Sprintf("%s: move the clients from %s to %s", p.Kind, p.Source, p.Target)
+}
+
 func planSummary(t *table, p *failover.Plan) {
-	from, to, missing := p.Source, p.Target, "Missing on "+p.Target+":"
-	if p.Kind == failover.Failback {
-		from, to, missing = to, from, "Stranded on "+p.Source+":"
+	missing := "Missing on " + p.Target + ":"
+	if p.Kind == failover.Failback || p.Kind == failover.Retire {
+		missing = "Stranded on " + p.Source + ":"
 	} else if p.Kind == failover.Promote && p.State != failover.Done {
 		missing = "Lag:" // a promote waits for these records
 	}
-	t.row("Cutover:", withDetail(fmt.Sprintf("%s from %s to %s", p.Kind, from, to), p.ID))
+	t.row("Cutover:", withDetail(heading(p), p.ID))
 	switch {
 	case p.State == failover.Done && !p.Finished.IsZero(): // a report that combines several plans has no times
 		t.row("State:", fmt.Sprintf("done at %s, after %s", p.Finished.Local().Format(time.DateTime), seconds(p.Finished.Sub(p.Started).Seconds())))
@@ -72,11 +98,11 @@ func planSummary(t *table, p *failover.Plan) {
 	default:
 		t.row("State:", withDetail(string(p.State), p.Reason))
 	}
-	if p.ReverseRoute != "" {
-		t.row("Reverse route:", p.ReverseRoute)
-	}
 	t.row("Topics:", fmt.Sprintf("%s (%s)", firstNames(p.Topics), human.Plural(p.Totals.Partitions, "partition")))
-	if p.Kind != failover.Failback {
+	if p.Next != "" && len(p.Remaining) > 0 {
+		t.row("Not finished:", firstNames(p.Remaining))
+	}
+	if p.Kind == failover.Promote || p.Kind == failover.Failover {
 		t.row("Groups:", exactGroups(p.Totals))
 	}
 	t.row(missing, p.Totals.MissingText())
@@ -97,11 +123,7 @@ func partitionOffsets(t *table, p *failover.Plan) {
 	if len(p.Partitions) == 0 {
 		return
 	}
-	if p.Kind == failover.Failback { // its heading names the clusters in the opposite order
-		t.row("OLD-SOURCE", "OLD-SOURCE-OFFSET", "OLD-TARGET", "OLD-TARGET-OFFSET", "OLD-SOURCE-END", "STRANDED")
-	} else {
-		t.row("SOURCE", "SOURCE-OFFSET", "TARGET", "TARGET-OFFSET", "SOURCE-END", "MISSING")
-	}
+	t.row("ON "+p.Source, "CUTOVER-OFFSET", "ON "+p.Target, "CUTOVER-OFFSET", "END ON "+p.Source, "ONLY ON "+p.Source)
 	for _, part := range p.Partitions {
 		target := "-"
 		if part.TargetPartition >= 0 {
@@ -113,18 +135,32 @@ func partitionOffsets(t *table, p *failover.Plan) {
 	t.row("")
 }
 
-func groupOffsets(t *table, groups []failover.Group) {
-	if len(groups) == 0 {
+func groupOffsets(t *table, plan *failover.Plan) {
+	if len(plan.Groups) == 0 {
 		return
 	}
-	t.row("GROUP", "SOURCE", "SOURCE-OFFSET", "RESUMES-AT", t.colorize("STATE"), "REASON")
-	for _, g := range groups {
+	t.row("GROUP", "PARTITION", "COMMITTED ON "+plan.Source, "RESUMES ON "+plan.Target, t.colorize("STATE"), "EFFECT", "REASON")
+	for _, g := range plan.Groups {
 		if len(g.Partitions) == 0 {
-			t.row(g.Group, "-", "-", "-", t.colorize(g.State), g.Reason)
+			t.row(g.Group, "-", "-", "-", t.colorize(g.State), effectText(g.Effect), g.Reason)
 		}
 		for _, p := range g.Partitions {
-			t.row(g.Group, fmt.Sprintf("%s-%d", p.Topic, p.Partition), human.Count(p.SourceOffset), human.Count(p.TargetOffset), t.colorize(p.State), p.Reason)
+			t.row(g.Group, fmt.Sprintf("%s-%d", p.Topic, p.Partition), human.Count(p.SourceOffset), human.Count(p.TargetOffset),
+				t.colorize(p.State), effectText(p.Effect), p.Reason)
 		}
+	}
+	t.row("")
+}
+
+func effectText(e groupsync.Effect) string { return cmp.Or(e.Describe(), "-") }
+
+func differenceRows(t *table, heading string, differences []failover.Difference) {
+	if len(differences) == 0 {
+		return
+	}
+	t.row("KIND", "STATUS", heading)
+	for _, d := range differences {
+		t.row(d.Kind, d.Status, withDetail(d.Description, d.Reason))
 	}
 	t.row("")
 }
@@ -162,31 +198,15 @@ func readinessRows(t *table, r *failover.Readiness) {
 	}
 	if len(r.Groups) > 0 {
 		t.row("")
-		t.row("GROUP", t.colorize("STATE"), "REASON")
+		t.row("GROUP", t.colorize("STATE"), "EFFECT", "REASON")
 		for _, g := range r.Groups {
-			t.row(g.Group, t.colorize(g.State), g.Reason)
+			t.row(g.Group, t.colorize(g.State), effectText(g.Effect), g.Reason)
 		}
 	}
 	if len(r.Differences) > 0 {
 		t.row("")
-		t.row("KIND", "STATUS", "DIFFERENCE")
-		for _, d := range r.Differences {
-			t.row(d.Kind, d.Status, withDetail(d.Description, d.Reason))
-		}
+		differenceRows(t, "DIFFERENCE", r.Differences)
 	}
-}
-
-func retirementRows(t *table, r *failover.Retirement, dryRun bool) {
-	label := "Retired:"
-	if dryRun {
-		label = "To retire:"
-	}
-	t.row(label, fmt.Sprintf("%s (%s)", firstNames(r.Topics), human.Plural(r.Totals.Partitions, "partition")))
-	t.row("Stranded on the old source:", r.Totals.MissingText())
-	if r.WholeRoute {
-		t.row("Route:", "has no other topic, so it discovers no new topics and syncs no groups, configs or ACLs")
-	}
-	findingRows(t, "warning", r.Warnings)
 }
 
 func findingRows(t *table, label string, findings []failover.Finding) {
@@ -205,22 +225,11 @@ func conditionRows(t *table, label string, c *status.Condition) {
 	}
 }
 
-// nextStep says what the operator does after a finished cutover.
-func nextStep(t *table, p *failover.Plan) {
-	if p.Kind == failover.Failback {
-		t.row(fmt.Sprintf("Route %s now mirrors the topics from %s to %s. To move the clients back, stop them and run: causeway promote --route %[1]s",
-			p.ReverseRoute, p.Target, p.Source))
-		return
-	}
-	t.row(fmt.Sprintf("The topics are no longer mirrored. Start their consumers and producers on %s.", p.Target))
-	t.row("New records have no second copy until you run `causeway failback`. If the move is final, run `causeway cutovers retire`.")
-}
-
 func exactGroups(totals failover.Totals) string {
 	if totals.Groups == 0 {
 		return "none synced"
 	}
-	return fmt.Sprintf("%s of %s exact", human.Count(totals.ExactGroups), human.Count(totals.Groups))
+	return withDetail(fmt.Sprintf("%s of %s exact", human.Count(totals.ExactGroups), human.Count(totals.Groups)), totals.Describe())
 }
 
 // firstNames joins the first names of a list, and counts the others.
@@ -244,11 +253,16 @@ func withDetail(text, detail string) string {
 type stepProgress struct {
 	w        io.Writer
 	finished int // the number of steps that were printed as done
+	topics   int // the number of topics that were printed as finished
 	lastNote string
 	notedAt  time.Time
 }
 
 func (s *stepProgress) show(p *failover.Plan, now time.Time) {
+	if n := len(p.Topics) - len(p.Remaining); n > s.topics && len(p.Remaining) > 0 && p.Next != "" {
+		s.topics = n
+		fmt.Fprintf(s.w, "%d of %d topics are finished; not finished: %s. For the finished topics: %s\n", n, len(p.Topics), firstNames(p.Remaining), p.Next)
+	}
 	for ; s.finished < len(p.Steps); s.finished++ {
 		step := p.Steps[s.finished]
 		line := fmt.Sprintf("[%d/%d] %s: ", s.finished+1, len(p.Steps), step.Description)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/program"
 )
@@ -108,7 +109,8 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 	root.AddCommand(
 		newDemo(stdout, stderr), newRun(stdout, stderr), newGateway(stdout, stderr), newStatus(stdout), newRoutes(stdout), newTopics(stdout), newPartitions(stdout),
 		newGroups(stdout, stderr),
-		newPromote(stdout, stderr), newFailover(stdout, stderr), newFailback(stdout, stderr), newCutovers(stdout, stderr),
+		newCutover(failover.Promote, stdout, stderr), newCutover(failover.Failover, stdout, stderr), newCutover(failover.Failback, stdout, stderr),
+		newCutovers(stdout, stderr), newGaps(stdout, stderr),
 		newWorkers(stdout), newDeadLetters(stdout), newOffsets(stdout), newBackup(stdout), newRestore(stdout), newEvents(), newWait(),
 		newSync(), newVerify(stdout, stderr), newCheck(stdout, stderr), newConfig(stdout), newState(stdout, stderr), newZooKeeper(stdout), newVersion(stdout),
 		newLogLevel(stdout), newSupportBundle(stdout),

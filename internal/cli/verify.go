@@ -80,7 +80,7 @@ func (v *verifyCommand) run(ctx context.Context) error {
 	if err != nil {
 		return &exitError{exitIncomparable, fmt.Errorf("could not compare: %w", err)}
 	}
-	if err := v.out.print(v.stdout, found, func(t *table) { t.row(found.String()); gapRows(t, found.Gaps) }); err != nil {
+	if err := v.out.print(v.stdout, found, func(t *table) { t.row(found.String()); gapNotes(t, found.Gaps) }); err != nil {
 		return err
 	}
 	return verifyExit(routeResult{Result: found})
@@ -116,7 +116,7 @@ func (v *verifyCommand) compareAll(ctx context.Context, routes []*config.File) e
 				t.row(r.Route, "could not compare: "+r.Error)
 			} else {
 				t.row(r.Route, r.String())
-				gapRows(t, r.Gaps)
+				gapNotes(t, r.Gaps)
 			}
 		}
 	})
@@ -196,7 +196,7 @@ func (v *verifyCommand) history(ctx context.Context, cfg *verify.Config) {
 	}
 	cfg.Cutovers = map[string]map[int32]route.Offset{}
 	for i := range promoted {
-		if promoted[i].ReverseRoute != "" { // both clusters should have all records again
+		if promoted[i].FailedBack { // both clusters should have all records again
 			continue
 		}
 		ends := map[int32]route.Offset{}
@@ -210,8 +210,8 @@ func (v *verifyCommand) history(ctx context.Context, cfg *verify.Config) {
 	}
 }
 
-// gapRows lists the known gaps of a result.
-func gapRows(t *table, gaps []failover.Gap) {
+// gapNotes lists the known gaps of a result.
+func gapNotes(t *table, gaps []failover.Gap) {
 	for i := range gaps {
 		g := &gaps[i]
 		offsets, notes := fmt.Sprintf("offsets %d to %d", g.From, g.To-1), string(g.Kind)

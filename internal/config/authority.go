@@ -8,6 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
@@ -40,40 +41,26 @@ type AllowedRoute struct {
 
 const allowKey = "runtime_routes.allow"
 
-// grant is a permission for run-time routes. It is an entry of runtime_routes.allow, or a part of the default.
-type grant struct {
-	AllowedRoute
-
-	// If forward is set, the grant covers only the failback of that route of the file. Topics and Exclude then match
-	// the source topics of that route, and names is its topic mapping.
-	forward string
-	names   handler.Config
-	groups  GroupSync // the group sync of the forward route
-}
-
-// grants returns the permissions for run-time routes in all directions.
-func (f *File) grants() (all []grant) {
+// grants returns the permissions for run-time routes in all directions. They are the entries of runtime_routes.allow, or
+// by default the directions of the file's routes.
+func (f *File) grants() (all []AllowedRoute) {
 	if f.Server.ReadOnly {
 		return nil
 	}
-	for _, entry := range f.RuntimeRoutes.Allow {
-		all = append(all, grant{AllowedRoute: entry})
-	}
 	if f.RuntimeRoutes.Allow != nil {
-		return all
+		return slices.Clone(f.RuntimeRoutes.Allow)
 	}
 	routes := f.expand().routes
 	for i := range routes {
-		r := &routes[i]
-		all = append(all, grant{AllowedRoute: AllowedRoute{Source: r.Source, Target: r.Target}}, grant{
-			AllowedRoute: AllowedRoute{
-				Source: r.Target, Target: r.Source, Topics: r.Topics.Include, Exclude: r.Topics.Exclude, SyncACLs: r.Sync.ACLs.Enabled,
-			},
-			forward: r.Name, groups: r.Sync.Groups,
-			names: handler.Config{Rename: r.Topics.Rename, Mapping: r.Topics.Mapping, MappingFile: r.Topics.MappingFile},
-		})
+		all = append(all, AllowedRoute{Source: routes[i].Source, Target: routes[i].Target})
 	}
 	return all
+}
+
+// NeedsPromotion reports whether f is a reverse direction that only the default allows. It may then copy only the topics
+// that the route selects and that its forward direction has promoted.
+func (f *File) NeedsPromotion() bool {
+	return f.Route.Topics.Reversed && f.RuntimeRoutes.Allow == nil && !f.Compat.Unrestricted
 }
 
 // RuntimeTargets returns the sorted names of the clusters that run-time routes may write to. By default they include the
@@ -82,9 +69,10 @@ func (f *File) RuntimeTargets() (names []string) {
 	if f.Compat.Unrestricted {
 		return sortedKeys(f.NamedClusters())
 	}
-	grants := f.grants()
-	for i := range grants {
-		names = append(names, grants[i].Target)
+	for _, g := range f.grants() {
+		if names = append(names, g.Target); f.RuntimeRoutes.Allow == nil {
+			names = append(names, g.Source)
+		}
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -113,31 +101,34 @@ func (f *File) restrict(one *File, spec *control.RouteSpec) error {
 	one.stored = true
 	excluded, syncsACLs := f.inherit(one, spec.Like)
 	reason := "it has no entry from " + spec.Source + " to " + spec.Target
-	grants := f.grants()
-	for i := range grants {
-		g := &grants[i]
-		if g.Source != spec.Source || g.Target != spec.Target {
-			continue
+	for _, g := range f.grants() {
+		switch byDefault := f.RuntimeRoutes.Allow == nil; {
+		case g.Source != spec.Source || g.Target != spec.Target:
+		case one.Route.Sync.ACLs.Enabled && !g.SyncACLs && !syncsACLs:
+			reason = "ACL sync from " + g.Source + " to " + g.Target + " needs an entry with sync_acls: true"
+		case spec.OffsetsGroup != "" && byDefault: // it could be the group of a consumer or of another route
+			reason = "offsets_group needs an entry from " + g.Source + " to " + g.Target
+		case byDefault:
+			one.granted = append(one.granted, AllowedRoute{Exclude: excluded})
+		default:
+			one.granted = append(one.granted, g)
 		}
-		if g.SyncACLs = g.SyncACLs || syncsACLs; g.forward == "" && f.RuntimeRoutes.Allow == nil {
-			g.Exclude = excluded
-		}
-		if objection := g.objection(one, spec); objection != "" {
-			reason = objection
-		} else {
-			one.granted = append(one.granted, *g)
-		}
+	}
+	if one.NeedsPromotion() && f.HasRoute(route.NameOf(spec.Name)) { // the file has defined all of its settings
+		one.granted = []AllowedRoute{{}}
 	}
 	switch {
 	case f.Server.ReadOnly:
 		return fmt.Errorf("%w by server.read_only: a read-only process runs only the routes of its file", control.ErrNotAllowed)
 	case len(one.granted) == 0:
 		return fmt.Errorf("%w by %s: %s", control.ErrNotAllowed, allowKey, reason)
+	case one.Route.Topics.Reversed: // it need not copy all topics that the route names
+		return nil
 	}
 	// Discovery skips the forbidden topics that a pattern matches. A topic that the route names is an error instead.
 	filter, _ := one.Filter() // ForRoute has already reported any error
 	for _, topic := range slices.Concat(selection.Literals(spec.Topics), sortedKeys(spec.Mapping)) {
-		if _, err := filter.Permit(topic, one.targetName(topic)); err != nil {
+		if err := filter.Permit(topic, one.targetName(topic)); err != nil {
 			return err
 		}
 	}
@@ -170,27 +161,6 @@ func (f *File) inherit(one *File, like string) (excluded []string, syncsACLs boo
 	return excluded, syncsACLs
 }
 
-// objection returns why a grant for the route's direction does not cover the route's settings, or "".
-func (g *grant) objection(one *File, spec *control.RouteSpec) string {
-	groups := &one.Route.Sync.Groups
-	switch {
-	case one.Route.Sync.ACLs.Enabled && !g.SyncACLs:
-		return "ACL sync from " + g.Source + " to " + g.Target + " needs an entry with sync_acls: true"
-	case spec.OffsetsGroup != "" && one.RuntimeRoutes.Allow == nil: // it could be the group of a consumer or of another route
-		return "offsets_group needs an entry from " + g.Source + " to " + g.Target
-	case g.forward == "":
-		return ""
-	case slices.ContainsFunc(spec.Topics, func(text string) bool { return len(selection.Literals([]string{text})) == 0 }),
-		slices.ContainsFunc(groups.Include, func(text string) bool { return !slices.Contains(g.groups.Include, text) }):
-		return "without an entry from " + g.Source + " to " + g.Target + ", a route may only name promoted topics, " +
-			"and sync the groups of route " + g.forward
-	}
-	if len(groups.Include) > 0 {
-		groups.Exclude = slices.Concat(groups.Exclude, g.groups.Exclude)
-	}
-	return ""
-}
-
 // SameAuthority reports whether a run-time route has the same grants and the same inherited settings with both files.
 func (f *File) SameAuthority(next *File, spec *control.RouteSpec) bool {
 	a, errA := f.ForRoute(spec)
@@ -200,34 +170,24 @@ func (f *File) SameAuthority(next *File, spec *control.RouteSpec) bool {
 }
 
 // permit is a compiled grant. It reports whether the grant covers copying a source topic to a target topic.
-type permit struct {
-	forward string // see grant
-	covers  func(topic, target string) bool
-}
+type permit func(topic, target string) bool
 
-// compile returns the permit for a route that has the given topic mapping.
-func (g *grant) compile(mapping map[string]string) permit {
+// compilePermit returns the permit for a route that has the given topic mapping.
+func compilePermit(g *AllowedRoute, mapping map[string]string) permit {
 	var patterns Filter // ValidateRoute has already reported any error
 	patterns.include, _ = compilePatterns("", "", g.Topics)
 	patterns.exclude, _ = compilePatterns("", "", g.Exclude)
 	included := func(topic string) bool { return len(g.Topics) == 0 || patterns.included(topic) }
-	if g.forward == "" {
-		// A mapping can name any existing topic, so its target must be an allowed topic too.
-		return permit{covers: func(topic, target string) bool {
-			return included(topic) && patterns.Exclusion(topic) == "" && (mapping[topic] == "" || included(target))
-		}}
+	// A mapping can name any existing topic, so its target must be an allowed topic too.
+	return func(topic, target string) bool {
+		mapped := mapping[topic] != "" || mapping[target] == topic // a reverse direction reads the mapping backwards
+		return included(topic) && patterns.Exclusion(topic) == "" && (!mapped || included(target))
 	}
-	forward, err := handler.New(g.names, g.Target, g.Source)
-	return permit{g.forward, func(topic, target string) bool {
-		// A controller without the mapping file cannot compare the names. The workers have the file.
-		return included(target) && patterns.Exclusion(target) == "" && (err != nil || forward.TargetName(target) == topic)
-	}}
 }
 
 // Permit returns an error that wraps control.ErrNotAllowed unless the file allows the route to copy a source topic to a
-// target topic, whatever the stored assignment says. If the result forward is not empty, the permission holds only while
-// that route has promoted the topic target.
-func (f Filter) Permit(topic, target string) (forward string, err error) {
+// target topic, whatever the stored assignment says. See also File.NeedsPromotion.
+func (f Filter) Permit(topic, target string) error {
 	reason := ""
 	switch {
 	case f.unrestricted:
@@ -236,26 +196,12 @@ func (f Filter) Permit(topic, target string) (forward string, err error) {
 	case f.Exclusion(topic) != "":
 		reason = "it " + f.Exclusion(topic)
 	case f.selectedOnly && f.SkipReason(topic, false) != "":
-		reason = "with server.read_only, only the topics that route.topics.include selects are mirrored"
-	case f.stored:
+		reason = "route.topics.include does not select it, and with server.read_only or in a failback only selected topics are mirrored"
+	case f.stored && !slices.ContainsFunc(f.permits, func(covers permit) bool { return covers(topic, target) }):
 		reason = allowKey + " does not cover copying it to topic " + target
-		for _, p := range f.permits {
-			if p.covers(topic, target) && (reason != "" || p.forward == "") {
-				forward, reason = p.forward, ""
-			}
-		}
 	}
 	if reason != "" {
-		return "", fmt.Errorf("topic %s is %w: %s", topic, control.ErrNotAllowed, reason)
+		return fmt.Errorf("topic %s is %w: %s", topic, control.ErrNotAllowed, reason)
 	}
-	return forward, nil
-}
-
-// NamedTopics maps the topics that the include patterns name literally to their target topics.
-func (f *File) NamedTopics() map[string]string {
-	targets := map[string]string{}
-	for _, topic := range selection.Literals(f.Route.Topics.Include) {
-		targets[topic] = f.targetName(topic)
-	}
-	return targets
+	return nil
 }

@@ -37,12 +37,15 @@ func (f *File) Discovery(h *handler.Handler) controller.Discovery {
 	d.Interval, d.NeedTarget = topics.DiscoverInterval.Duration(), !topics.Create && f.Worker.Spill.MaxBytes == 0
 	d.SameCluster = SameCluster(f.Route.Source.Bootstrap, f.Route.Target.Bootstrap)
 	filter, _ := f.Filter() // ValidateRoute has already reported any error
-	d.Lists, d.Exclusion = filter.Lists(), filter.Exclusion
-	d.Permit = func(topic, target string) error { _, err := filter.Permit(topic, target); return err }
+	d.Lists, d.Exclusion, d.Permit = filter.Lists(), filter.Exclusion, filter.Permit
+	targetName := f.targetName
+	if h != nil {
+		d.TargetName, targetName = h.TargetName, h.TargetName
+	}
 	if len(topics.Include) > 0 {
 		d.SkipReason = func(topic string) string {
 			reason := filter.SkipReason(topic, false)
-			if reason == "" && f.stored && d.Permit(topic, f.targetName(topic)) != nil {
+			if reason == "" && f.stored && d.Permit(topic, targetName(topic)) != nil {
 				return allowKey + " does not cover it"
 			}
 			return reason
@@ -50,9 +53,6 @@ func (f *File) Discovery(h *handler.Handler) controller.Discovery {
 	}
 	d.Fingerprints = f.Fingerprints(h)
 	d.Decisive = append(recordKeys(), control.KeyInclude, control.KeyExclude, control.KeyMapping, control.KeyOverrides, allowKey)
-	if h != nil {
-		d.TargetName = h.TargetName
-	}
 	return d
 }
 
@@ -71,7 +71,7 @@ type Compat struct {
 	MappingUnknown bool
 	// ClustersOnly means that the controller knows at most the two clusters of its route, because only the workers have
 	// the other settings. The controller then compares only cluster IDs with the recorded route, syncs no configs or
-	// ACLs, and cannot create a reverse route.
+	// ACLs, and cannot fail back.
 	ClustersOnly bool
 	// Unrestricted means that no file limits the stored routes and topics. With uReplicator's options, ZooKeeper and the
 	// REST API define all of them.

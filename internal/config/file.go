@@ -44,7 +44,7 @@ type File struct {
 
 	routeName string // set by ForRoute, except for the default route
 	stored    bool   // set by ForRoute for a run-time route, which may copy only the topics that granted covers
-	granted   []grant
+	granted   []AllowedRoute
 	state     *cluster.Config // set by ForRoute, whose result no longer names the other clusters
 }
 
@@ -393,10 +393,10 @@ func (f *File) RouteName() route.Route {
 }
 
 // UniformRenamePattern returns the template for target topic names, with {topic} as the only placeholder. It returns ""
-// if a mapping is configured, because no single template then applies to all topics.
+// if no single template applies to all topics, for example because a mapping is configured.
 func (f *File) UniformRenamePattern() string {
 	t := &f.Route.Topics
-	if len(t.Mapping) > 0 || t.MappingFile != "" {
+	if len(t.Mapping) > 0 || t.MappingFile != "" || t.Reversed && f.RenamePattern() != "{topic}" {
 		return ""
 	}
 	return f.RenamePattern()

@@ -15,6 +15,8 @@ import (
 type Filter struct {
 	include, exclude []pattern
 	lists            selection.Lists
+	// original returns the name by which the patterns know a source topic, or "". It is set only in a reverse direction.
+	original func(topic string) string
 
 	// The remaining fields are for Permit.
 	unrestricted bool // see Compat
@@ -38,10 +40,17 @@ func (f *File) Filter() (Filter, error) {
 	exclude, excludeErr := compilePatterns("route.topics.exclude", "topics", f.Route.Topics.Exclude)
 	filter := Filter{
 		include: include, exclude: exclude, lists: f.topicLists(),
-		unrestricted: f.Compat.Unrestricted, selectedOnly: f.Server.ReadOnly && len(include) > 0, stored: f.stored,
+		unrestricted: f.Compat.Unrestricted, stored: f.stored,
+		selectedOnly: len(include) > 0 && (f.Server.ReadOnly || f.NeedsPromotion()),
+	}
+	if f.Route.Topics.Reversed && f.UniformRenamePattern() != "{topic}" {
+		filter.lists, filter.original = selection.Lists{}, func(string) string { return "" }
+		if h, _ := f.Handler(); h != nil { // only a controller may lack the mapping file, and it cannot fail back then
+			filter.original = h.TargetName
+		}
 	}
 	for i := range f.granted {
-		filter.permits = append(filter.permits, f.granted[i].compile(f.Route.Topics.Mapping))
+		filter.permits = append(filter.permits, compilePermit(&f.granted[i], f.Route.Topics.Mapping))
 	}
 	return filter, errors.Join(includeErr, excludeErr)
 }
@@ -119,16 +128,23 @@ func (f Filter) SkipReason(topic string, internal bool) string {
 	if internal || selection.Internal(topic) {
 		return "internal topic"
 	}
-	if selection.Reserved(topic) && !f.named(topic) {
+	if selection.Reserved(topic) && !f.named(f.nameOf(topic)) {
 		return "patterns skip topics that start with __; name the topic literally to mirror it"
 	}
 	if reason := f.Exclusion(topic); reason != "" {
 		return reason
 	}
-	if !f.included(topic) {
+	if name := f.nameOf(topic); name == "" || !f.included(name) {
 		return "matches no include pattern"
 	}
 	return ""
+}
+
+func (f Filter) nameOf(topic string) string {
+	if f.original != nil {
+		return f.original(topic)
+	}
+	return topic
 }
 
 func (f Filter) included(topic string) bool {
@@ -139,7 +155,7 @@ func (f Filter) included(topic string) bool {
 // result is "" if no exclude pattern matches.
 func (f Filter) Exclusion(topic string) string {
 	for _, p := range f.exclude {
-		if p.re.MatchString(topic) {
+		if p.re.MatchString(f.nameOf(topic)) {
 			return "matches the exclude pattern " + p.text
 		}
 	}

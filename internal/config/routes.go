@@ -133,6 +133,9 @@ func (f *File) ForRoute(spec *control.RouteSpec) (*File, error) {
 		return f.only(&r)
 	}
 	r, err := f.routeOf(spec)
+	if route.IsReverse(spec.Name) && spec.FoundOn == "" {
+		r, err = f.reverseOf(spec)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -177,6 +180,25 @@ func (f *File) routeOf(spec *control.RouteSpec) (NamedRoute, error) {
 	return NamedRoute{Name: spec.Name, Source: spec.Source, Target: spec.Target, OffsetsGroup: spec.OffsetsGroup, RouteSettings: s}, nil
 }
 
+// reverseOf returns the reverse direction of a route. It has the settings of the route, so that a round trip changes
+// nothing. The patterns and the mapping still name the topics of the route's source (see File.Filter).
+func (f *File) reverseOf(spec *control.RouteSpec) (r NamedRoute, err error) {
+	forward := *spec
+	forward.Name, forward.Source, forward.Target = route.NameOf(spec.Name), spec.Target, spec.Source
+	r, inFile := f.findRoute(forward.Name)
+	if !inFile {
+		r, err = f.routeOf(&forward)
+	}
+	if err != nil || r.Source != forward.Source || r.Target != forward.Target {
+		return r, errors.Join(err, InvalidValue("name", spec.Name,
+			fmt.Sprintf("must be the reverse direction of a route from %s to %s", forward.Source, forward.Target)))
+	}
+	s := r.RouteSettings
+	// The copies have passed the filters and the transforms already, and the other settings concern only the source.
+	s.Topics.Reversed, s.Topics.Overrides, s.Start, s.ProgressGroup = true, nil, "earliest", ""
+	return NamedRoute{Name: spec.Name, Source: spec.Source, Target: spec.Target, RouteSettings: s}, nil
+}
+
 // only returns a copy of f that has r as its only route.
 func (f *File) only(r *NamedRoute) (*File, error) {
 	one := *f
@@ -186,8 +208,10 @@ func (f *File) only(r *NamedRoute) (*File, error) {
 	}
 	clusters := f.NamedClusters()
 	var errs []error
-	if !validName.MatchString(r.Name) {
+	if !validName.MatchString(route.NameOf(r.Name)) {
 		errs = append(errs, InvalidValue("name", r.Name, nameRule))
+	} else if route.IsReverse(r.Name) != r.Topics.Reversed || strings.HasSuffix(r.Name, route.ForwardSuffix) {
+		errs = append(errs, InvalidValue("name", r.Name, "must not end with "+route.ForwardSuffix+" or "+route.ReverseSuffix))
 	}
 	errs = append(errs, checkCluster("source", r.Source, clusters), checkCluster("target", r.Target, clusters))
 	if r.OffsetsGroup != "" && (f.Offsets.Store != StoreZooKeeper || strings.Contains(r.OffsetsGroup, "/")) {
@@ -347,7 +371,7 @@ func (f *File) SameClusters(other *File) bool {
 // commonTopic returns an include pattern of f that other also copies to the same target topic, or "".
 func (f *File) commonTopic(other *File) string {
 	a, b := &f.Route, &other.Route
-	if !f.SameClusters(other) {
+	if !f.SameClusters(other) || a.Topics.Reversed || b.Topics.Reversed { // a failback checks the owner of each topic
 		return ""
 	}
 	own, _ := f.Filter() // invalid patterns are reported elsewhere

@@ -47,7 +47,7 @@ func (f *File) validateOneRoute() error {
 	for _, topic := range r.Topics.Include {
 		target := f.targetName(topic)
 		renamed := plainName.MatchString(topic) && target != topic && r.Topics.Mapping[topic] == "" && r.Topics.MappingFile == ""
-		if renamed && selection.InternalTarget(target) {
+		if renamed && !r.Topics.Reversed && selection.InternalTarget(target) {
 			errs = append(errs, InvalidValue("route.topics.rename", r.Topics.Rename, "maps "+topic+" to "+target+", which "+selection.ReasonInternalTarget))
 		}
 	}

@@ -10,8 +10,21 @@ const (
 // is used.
 const AllTopics = "*"
 
-// RouteSpec defines a route that is added at run time. It is stored in the coordination backend, so it must never hold
-// an address, a file path or a credential: each process looks up the cluster names in its own configuration.
+// Share is the part of a route that its reverse direction has.
+type Share string
+
+// The shares.
+const (
+	ShareNone Share = ""     // a failback is starting the direction, or the topics have returned; the direction is not listed
+	ShareSome Share = "some" // both directions are listed
+	ShareAll  Share = "all"  // the route's name selects the reverse direction, and the forward direction is not listed
+)
+
+// RouteSpec defines a route that is added at run time, or the reverse direction of any route. In that case, the name has
+// route.ReverseSuffix, the clusters are exchanged, and the other fields are those of the route.
+//
+// It is stored in the coordination backend, so it must never hold an address, a file path or a credential: each process
+// looks up the cluster names in its own configuration.
 type RouteSpec struct {
 	Name   string `json:"name"`
 	Source string `json:"source"` // the name of a cluster
@@ -30,6 +43,8 @@ type RouteSpec struct {
 	Like string `json:"like,omitempty"`
 	// OffsetsGroup is the consumer group name under which ZooKeeper stores the checkpoints.
 	OffsetsGroup string `json:"offsets_group,omitempty"`
+	// Share is set only in a reverse direction.
+	Share Share `json:"share,omitempty"`
 	// FoundOn is set only if the route was read from a cluster other than its target, and names that cluster. Such a route
 	// never runs, because write access to one cluster must not give write access to another.
 	FoundOn string `json:"-"`

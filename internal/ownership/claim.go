@@ -148,11 +148,7 @@ func (t *Table) ClaimReturned(ctx context.Context, targets map[string]string) er
 	if err != nil {
 		return err
 	}
-	for topic := range targets {
-		c, exists := claims[topic]
-		if !exists {
-			return fmt.Errorf("the source does not list topic %s, or the target does not list topic %s", topic, targets[topic])
-		}
+	for topic, c := range claims { // the worker claims a topic that it has to create first
 		claims[topic] = Claim{Pair: c.Pair, failback: true}
 	}
 	rejected, err := t.Claim(ctx, claims)

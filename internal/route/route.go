@@ -5,14 +5,15 @@ import (
 	"encoding/base64"
 	"fmt"
 	"strconv"
+	"strings"
 )
 
-// Route is one direction of mirroring: a source cluster, a target cluster and an ID.
+// Route is one direction of a route: a source cluster, a target cluster and an ID.
 type Route struct {
 	Source string
 	Target string
 	ID     string
-	Name   string // empty for the default route
+	Name   string // empty for the default route; a reverse direction has ReverseSuffix
 }
 
 // DefaultName is the name of the route that the flags or the route section of the configuration define.
@@ -22,8 +23,38 @@ const DefaultName = "default"
 // deployments must differ. It returns the name, or @source@target@id for the default route.
 func (r Route) String() string { return cmp.Or(r.Name, "@"+r.Source+"@"+r.Target+"@"+r.ID) }
 
-// Key returns the name of the route in commands, the API, metrics, events, logs and the state of its deployment.
+// Key identifies the direction in logs and in the state of its deployment. For a forward direction, it is the route's name.
 func (r Route) Key() string { return cmp.Or(r.Name, DefaultName) }
+
+// A route has the forward direction that its definition names, and after a failback also a reverse direction
+// (docs/adr/039-one-route-with-a-history.md). The route's name selects the direction that has the topics. The name with
+// one of these suffixes always selects the same direction.
+const (
+	ForwardSuffix = ".forward"
+	ReverseSuffix = ".reverse"
+)
+
+// IsReverse reports whether a key belongs to a reverse direction.
+func IsReverse(key string) bool { return strings.HasSuffix(key, ReverseSuffix) }
+
+// NameOf returns the name of the route to which a key belongs.
+func NameOf(key string) string { return strings.TrimSuffix(key, ReverseSuffix) }
+
+// Opposite returns the key of a route's other direction.
+func Opposite(key string) string {
+	if IsReverse(key) {
+		return NameOf(key)
+	}
+	return key + ReverseSuffix
+}
+
+// Direction returns the name that selects the direction with a key in the API, whichever direction has the topics.
+func Direction(key string) string {
+	if IsReverse(key) {
+		return key
+	}
+	return key + ForwardSuffix
+}
 
 // Partition is a topic-partition: the unit of assignment, order, progress and failure.
 type Partition struct {

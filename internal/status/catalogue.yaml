@@ -100,7 +100,7 @@
   severity: error
   summary: source partitions have no leader
   remedy: >-
-    Repair the source cluster. If it cannot be repaired, run `causeway failover --force`.
+    Repair the source cluster. If it cannot be repaired, run `causeway failover --accept source_reachable`.
   state: degraded
   records: true
   failover: not ready
@@ -116,7 +116,7 @@
   summary: a source broker is unreachable
   remedy: >-
     Restore the broker that the message names, or correct its advertised listener; `causeway check` tests each address.
-    If the source cannot be repaired, run `causeway failover --force`.
+    If the source cannot be repaired, run `causeway failover --accept source_reachable`.
   state: degraded
   failover: not ready
 - code: target_broker_unreachable
@@ -186,20 +186,12 @@
   explains: [partition_unknown]
 
 # Cutovers that have happened.
-- code: mirrored_after_cutover
-  severity: error
-  summary: a worker has mirrored records after the cutover
-  remedy: >-
-    Check that no worker still mirrors the topics. Do not replay these records: `--export-stranded` saves them, but the
-    target has them. A failback gives the source a second copy of them; accept that with `causeway failback --force`.
-  state: promoted
-  failover: not ready
 - code: source_written_after_cutover
   severity: error
   summary: the old source has more records than the cutover reported
   remedy: >-
     These records are not mirrored. If producers still write to the old source, move them to the target. Save the
-    records with `causeway failback --dry-run --export-stranded FILE`.
+    records with `causeway gaps export FILE`, and then run `causeway gaps accept`.
   details: >-
     Either a producer still writes there, or the source has returned after a failover with records that the mirror had
     not seen. Revoke the producers' Write ACL on the old source.
@@ -211,22 +203,37 @@
   summary: failed over, not replicated
   remedy: >-
     The target now has the only copy of new records. To copy them to the old source, run `causeway failback` while that
-    cluster is reachable. If the move is final, run `causeway cutovers retire`.
+    cluster is reachable. If the clients have not moved, run `causeway cutovers undo`. If the move is final, run
+    `causeway cutovers retire`.
   state: promoted
   failover: not ready
   explains: [failed_over, source_unreachable, source_unknown, source_broker_unreachable, no_worker]
 - code: stranded_records
   severity: warning
-  summary: the old source has records that the target lacks
+  summary: the source has records that are never mirrored
   remedy: >-
-    Save them with `causeway failback --dry-run --export-stranded FILE`. They stay on the old source, and a consumer
-    group that moves back starts at the first one that it has not read.
+    Save them with `causeway gaps export FILE`, and then run `causeway gaps accept`.
+  details: >-
+    They were not mirrored before a cutover, or applications wrote them to a standby. They stay where they are.
+    `causeway gaps list` shows their offsets.
   records: true
+  failover: not ready
+- code: known_gaps
+  severity: info
+  summary: one cluster has or had records that the other lacks
+  remedy: >-
+    `causeway gaps list` shows them. Save those that still exist with `causeway gaps export FILE`, and then run
+    `causeway gaps accept`.
+  details: >-
+    The records were deleted before they were mirrored, were skipped, or are only on the standby. Until a gap on the
+    standby is accepted, a group that moves there starts at the first of its records that the group has not read.
+  failover: not ready
+  ignorable: true
 - code: stranded_unknown
   severity: info
   summary: the old source cannot be read, so it may have records that the target lacks
   remedy: >-
-    When the old source is reachable, save these records with `causeway failback --dry-run --export-stranded FILE`.
+    When the old source is reachable, save these records with `causeway gaps export FILE`.
   records: true
   failover: not ready
 
@@ -784,8 +791,8 @@
   remedy: >-
     Wait for it, or end it with `causeway cutovers cancel ID`.
   details: >-
-    After the topics have been stopped, a cutover has no timeout. Its running step names what it is waiting for: usually
-    a worker that does not respond, a target partition without a leader, or the stored state.
+    After a topic has been stopped, its promotion has no timeout. The running step names what it is waiting for: usually
+    a target partition without a leader, a worker that cannot be fenced, or the stored state. The other topics continue.
 
 # Items of the inventory that a failover would not cover. They do not make a route unhealthy.
 - code: inventory_incomplete
@@ -817,7 +824,7 @@
   summary: consumer groups would skip records on the target
   remedy: >-
     `causeway groups describe GROUP` shows the cause. Replace an offset that another client has committed on the target
-    with `causeway groups sync GROUP --force --topic TOPIC`. Let the group read a known gap, or run `causeway gaps accept`.
+    with `causeway groups sync GROUP --force --topics TOPIC`. Let the group read a known gap, or run `causeway gaps accept`.
   details: >-
     If the group has moved to the target, promote its topics, or add it to `route.sync.groups.exclude` and add
     `group_not_selected:GROUP` to `route.readiness.ignore`. With `copy_of_target`,
@@ -936,28 +943,24 @@
   severity: warning
   summary: the source is reachable
   remedy: >-
-    Use `causeway promote`, which leaves no record on the source. If a part of the source is lost, run `causeway
-    failover --force`.
+    Use `causeway promote`, which leaves no record on the source.
 - code: topic_recreated
   severity: error
   summary: topics were deleted or recreated, so their recorded offsets are invalid
   remedy: >-
     Copy such a topic again in full: with `causeway partitions reset --topic TOPIC --partition N --to POSITION` before a
-    cutover, and with a new route (`causeway routes add NAME --source CLUSTER --target CLUSTER --topics TOPIC`) after
-    it.
+    cutover, and with `causeway failback --rebuild --topics TOPIC` after it. `causeway topics remove TOPIC` gives it up.
 - code: log_truncated
   severity: error
   summary: logs end before their recorded offsets
   remedy: >-
     A cluster has lost records. Before a cutover, repair the partition with `causeway partitions reset --topic TOPIC
-    --partition N --to POSITION`. After it, copy the topic again with a new route (`causeway routes add NAME --source
-    CLUSTER --target CLUSTER --topics TOPIC`).
+    --partition N --to POSITION`.
 - code: not_promoted
   severity: error
   summary: topics are not promoted
   remedy: >-
-    Run `causeway promote` or `causeway failover` first, or select only promoted topics, on the route that has promoted
-    them.
+    Run `causeway promote` or `causeway failover` first, or select only promoted topics.
 - code: failback_impossible
   severity: error
   summary: the topics cannot be mirrored back
@@ -973,8 +976,7 @@
   severity: warning
   summary: consumer groups are still reading the source
   remedy: >-
-    Stop the consumers or let them catch up. After `causeway promote --force`, they read some records again on the
-    target.
+    Stop the consumers or let them catch up. Otherwise they read some records again on the target.
 - code: group_sync_off
   severity: warning
   summary: consumer group sync is off, so no group gets offsets on the target
@@ -1010,17 +1012,31 @@
   summary: only the mirror's state records this promotion, so the topics could be mirrored again if that state is lost
   remedy: >-
     Run `causeway backup` now. If the message names an ACL, grant it. The leader retries every ten minutes.
-- code: target_written_before_cutover
-  severity: warning
-  summary: the target has records of other producers or duplicates before the cutover
+- code: target_written
+  severity: error
+  summary: applications have written to the target, so the promotion cannot be undone
   remedy: >-
-    A failback does not copy these records. Copy the records of other producers yourself before you give up the target.
+    Run `causeway failback`, which keeps those records, and then `causeway promote --reverse`.
+- code: cutover_offsets_inexact
+  severity: error
+  summary: the logs no longer show where the mirrored records end, so some records may be copied a second time
+  remedy: >-
+    `causeway failback --rebuild` copies the topics in full, without duplicates.
+- code: topic_created_on_target
+  severity: warning
+  summary: topics that match the route's patterns exist only on the target, so the failback copies them in full
+  remedy: >-
+    None. To leave such a topic alone, add it to `route.topics.exclude` first.
+- code: topic_rebuilt
+  severity: warning
+  summary: the rebuild deletes topics on the old source, with their committed offsets
+  remedy: >-
+    The route creates the topics again, with the configs that it syncs. Set other configs again afterwards.
 - code: records_missing
   severity: warning
   summary: the target may lack records
   remedy: >-
-    Resolve the cause, or accept the risk with `causeway promote --force`. After a cutover, `causeway failback --dry-run
-    --export-stranded FILE` saves the records.
+    Resolve the cause. After a cutover, `causeway gaps export FILE` saves the records.
 
 # Facts that need no action.
 - code: retired
@@ -1033,9 +1049,9 @@
     target_broker_unreachable, route_paused, certificate_expiring]
 - code: failed_back
   severity: info
-  summary: another route mirrors the topics back
+  summary: the topics are mirrored in the opposite direction
   remedy: >-
-    None. The status of the reverse route shows whether the topics are replicated.
+    None. The status of that direction shows whether the topics are replicated.
   state: promoted
   explains: [failed_back, source_unreachable, source_unknown, source_broker_unreachable, no_worker]
 - code: worker_view

@@ -34,33 +34,36 @@ const (
 
 // Cutovers that have happened.
 const (
-	MirroredAfterCutover      Code = "mirrored_after_cutover"
 	SourceWrittenAfterCutover Code = "source_written_after_cutover"
 	FailedOver                Code = "failed_over"
 	StrandedUnknown           Code = "stranded_unknown"
 	StrandedRecords           Code = "stranded_records"
+	KnownGaps                 Code = "known_gaps"
 )
 
 // Blockers and warnings that only the plan of a cutover has.
 const (
-	SourceStillWritten Code = "source_still_written"
-	Lagging            Code = "lagging"
-	OpenTransaction    Code = "open_transaction"
-	SourceReachable    Code = "source_reachable"
-	TopicRecreated     Code = "topic_recreated"
-	LogTruncated       Code = "log_truncated"
-	NotPromoted        Code = "not_promoted"
-	FailbackImpossible Code = "failback_impossible"
-	AlreadyDone        Code = "already_done"
-	GroupActive        Code = "group_active_on_source"
-	GroupSyncOff       Code = "group_sync_off"
-	TargetWritten      Code = "target_written_before_cutover"
-	PromotionNotMarked Code = "promotion_not_marked"
-	RecordsMissing     Code = "records_missing"
-	NoWriter           Code = "no_writer"
-	AccessRestored     Code = "access_restored"
-	AccessRevoked      Code = "access_revoked"
-	ExtraWriter        Code = "extra_writer"
+	SourceStillWritten   Code = "source_still_written"
+	Lagging              Code = "lagging"
+	OpenTransaction      Code = "open_transaction"
+	SourceReachable      Code = "source_reachable"
+	TopicRecreated       Code = "topic_recreated"
+	LogTruncated         Code = "log_truncated"
+	NotPromoted          Code = "not_promoted"
+	FailbackImpossible   Code = "failback_impossible"
+	AlreadyDone          Code = "already_done"
+	GroupActive          Code = "group_active_on_source"
+	GroupSyncOff         Code = "group_sync_off"
+	TargetWritten        Code = "target_written"
+	CutoverInexact       Code = "cutover_offsets_inexact"
+	TopicCreatedOnTarget Code = "topic_created_on_target"
+	TopicRebuilt         Code = "topic_rebuilt"
+	PromotionNotMarked   Code = "promotion_not_marked"
+	RecordsMissing       Code = "records_missing"
+	NoWriter             Code = "no_writer"
+	AccessRestored       Code = "access_restored"
+	AccessRevoked        Code = "access_revoked"
+	ExtraWriter          Code = "extra_writer"
 )
 
 // Halted partitions.

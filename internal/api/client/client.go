@@ -11,7 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"strconv"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -19,7 +19,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 const (
@@ -168,7 +167,7 @@ func Retriable(err error) bool {
 
 const cutoversPath = "/api/v1/cutovers"
 
-// StartCutover starts a promote, a failover or a failback, and returns its plan without waiting. If the same cutover is
+// StartCutover starts a cutover of any kind, and returns its plan without waiting. If the same cutover is
 // running or done, it returns that plan. A refusal is an *Error with status 409 whose code is a status.Code. A dry
 // run is never refused; its plan lists the blockers.
 func (c *Client) StartCutover(ctx context.Context, req failover.Request) (plan failover.Plan, err error) {
@@ -186,12 +185,6 @@ func (c *Client) Cutover(ctx context.Context, id string) (plan failover.Plan, er
 func (c *Client) CancelCutover(ctx context.Context, id string) (plan failover.Plan, err error) {
 	err = c.Send(ctx, http.MethodPost, cutoversPath+"/"+url.PathEscape(id)+"/cancel", nil, &plan)
 	return plan, err
-}
-
-// Retire declares the move of promoted topics final. A refusal has status 409, also for a dry run.
-func (c *Client) Retire(ctx context.Context, req failover.RetireRequest) (r failover.Retirement, err error) {
-	err = c.Send(ctx, http.MethodPost, cutoversPath+"/retire", req, &r)
-	return r, err
 }
 
 // Cutovers lists the stored plans, oldest first, without their partitions and groups.
@@ -215,17 +208,27 @@ func (c *Client) Readiness(ctx context.Context, topics []string) (r failover.Rea
 	return r, err
 }
 
-// Stranded calls each with every page of the stranded tail of a promoted partition, in order.
-func (c *Client) Stranded(ctx context.Context, p route.Partition, each func(failover.StrandedPage) error) error {
-	path := "/api/v1/promotions/" + url.PathEscape(p.Topic) + "/partitions/" + strconv.Itoa(int(p.Partition)) + "/stranded"
-	for query := ""; ; {
-		var page failover.StrandedPage
-		if err := c.Send(ctx, http.MethodPost, path+query, nil, &page); err != nil {
+// AcceptGaps accepts gaps that Gaps has returned.
+func (c *Client) AcceptGaps(ctx context.Context, gaps []failover.Gap) error {
+	const perRequest = 100 // the server limits the size of a request
+	for some := range slices.Chunk(gaps, perRequest) {
+		if err := c.Send(ctx, http.MethodPost, "/api/v1/gaps/accept", api.AcceptGaps{Gaps: some}, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// GapRecords calls each with every page of the records of a gap that Gaps has returned, in order.
+func (c *Client) GapRecords(ctx context.Context, g failover.Gap, each func(failover.GapPage) error) error {
+	for {
+		var page failover.GapPage
+		if err := c.Send(ctx, http.MethodPost, "/api/v1/gaps/records", g, &page); err != nil {
 			return err
 		}
 		if err := each(page); err != nil || page.Next < 0 {
 			return err
 		}
-		query = "?offset=" + strconv.FormatInt(int64(page.Next), 10)
+		g.From = page.Next
 	}
 }

@@ -64,7 +64,7 @@ func (c Config) playFailover(ctx context.Context, kafka embeddedClusters, apiURL
 		return err
 	}
 	out.Printf("2. The source was killed. The group has processed %s there.", human.Plural(len(d.processed), "record"))
-	out.Printf("3. causeway failover --topics %s", failoverTopic)
+	out.Printf("3. causeway failover --topics %s --yes", failoverTopic)
 	if err := d.failOver(ctx); err != nil {
 		return fmt.Errorf("the failover failed: %w", err)
 	}
@@ -111,7 +111,7 @@ func (d *failoverDemo) groupIsSynced(ctx context.Context) bool {
 }
 
 func (d *failoverDemo) failOver(ctx context.Context) error {
-	plan, err := d.api.StartCutover(ctx, failover.Request{Kind: failover.Failover, Topics: []string{failoverTopic}})
+	plan, err := d.api.StartCutover(ctx, failover.Request{Options: failover.Options{Kind: failover.Failover}, Topics: []string{failoverTopic}})
 	for err == nil && !plan.State.Finished() {
 		backoff.Sleep(ctx, failoverPoll)
 		plan, err = d.api.Cutover(ctx, plan.ID)

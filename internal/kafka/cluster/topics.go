@@ -36,6 +36,18 @@ func (a *Admin) CreateTopics(ctx context.Context, specs ...TopicSpec) map[string
 	return a.createTopics(ctx, "create topic", specs, false)
 }
 
+// DeleteTopic starts the deletion of a topic. It succeeds if the topic does not exist.
+func (a *Admin) DeleteTopic(ctx context.Context, topic string) error {
+	_, err := do(ctx, a, "delete topic "+topic, func(s *session) (struct{}, error) {
+		err := s.admin.DeleteTopic(topic)
+		if errors.Is(err, sarama.ErrUnknownTopicOrPartition) {
+			err = nil
+		}
+		return struct{}{}, a.denied(TopicACL("Delete", topic), err)
+	})
+	return err
+}
+
 // Limits for one CreateTopics request. The controller must complete the request within adminTimeout, and it rejects a
 // request that would write more than 10,000 metadata records.
 const (

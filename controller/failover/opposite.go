@@ -1,0 +1,207 @@
+package failover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// One process normally leads both directions of a route (docs/adr/037-state-on-the-target.md), so a failback calls the term
+// of the opposite direction directly. A promote and a failover never need that term, whose state is on their source.
+
+// oppositeTerm returns the term of the opposite direction if this process leads it, or nil. It does no I/O.
+func (t *term) oppositeTerm() *term {
+	m, _ := t.deps.Opposite.Manager()
+	return m.loadedTerm()
+}
+
+// handedOver reports whether a topic was failed back to a direction that exists, and whose status therefore covers it.
+func (t *term) handedOver(p *promotion) bool {
+	if p == nil || p.Failback == "" {
+		return false
+	}
+	_, exists := t.deps.Opposite.Manager()
+	return exists
+}
+
+// mirrorsBack reports whether the opposite direction is known to mirror a target topic.
+func (t *term) mirrorsBack(target string) bool {
+	opposite := t.oppositeTerm()
+	if opposite == nil || opposite.watch.mirrored.Load() == nil {
+		return false
+	}
+	_, mirrored := (*opposite.watch.mirrored.Load())[target]
+	return mirrored && opposite.state.Load().promoted[target] == nil
+}
+
+func cannotReverse() rule {
+	return rule{
+		code: status.FailbackImpossible, effect: fails, summary: "the topics cannot be mirrored from {target} to {source}",
+		remedy: "Resolve the cause, or select the other topics with `--topics`.",
+	}
+}
+
+// opposite starts the opposite direction if necessary, and returns its term.
+func (r *run) opposite(ctx context.Context, a *attempt) (*term, error) {
+	// A stored plan can start at any step, and must not change more than the configuration allows.
+	if err := r.deps.Opposite.Check(ctx, a.topics()); err != nil {
+		return nil, err
+	}
+	if err := r.deps.Opposite.Prepare(ctx); err != nil {
+		return nil, err
+	}
+	m, _ := r.deps.Opposite.Manager()
+	if m == nil || m.active() == nil { // its term begins shortly after it has started
+		return nil, fmt.Errorf("waiting until this process leads the direction from %s to %s", a.Target, a.Source)
+	}
+	return m.leading(ctx)
+}
+
+func (r *run) prepareOpposite(ctx context.Context, a *attempt) error {
+	opposite, err := r.opposite(ctx, a)
+	if err == nil {
+		_, err = opposite.topics(ctx)
+	}
+	return err
+}
+
+// holdsPatterns reports whether neither direction discovers topics, and this direction's next failback must change that.
+func (t *term) holdsPatterns(s *state) bool {
+	opposite := t.oppositeTerm()
+	return s.patterns == patternsPromoted || s.patterns == patternsOpposite && (opposite == nil || opposite.state.Load().patterns == patternsOpposite)
+}
+
+// targetTopics sorts the target topics that the route's patterns select, and that the direction has not promoted. created
+// holds those that applications have created there, by source topic. The others must stay where they are, because an
+// operator has removed them from the route, another route mirrors them, or the source has another topic with that name.
+func (t *term) targetTopics(ctx context.Context, s *state) (created map[string]Topic, others []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
+	defer cancel()
+	m, err := t.deps.Target.Client.Metadata(ctx)
+	if err != nil {
+		return nil, nil, fmt.Errorf("list the topics of %s: %w", t.deps.Route.Target, err)
+	}
+	names := slices.Collect(maps.Keys(m.Topics))
+	if opposite := t.oppositeTerm(); opposite != nil { // its promotion must also end if the topic has been deleted since
+		for name, one := range opposite.state.Load().promoted {
+			if one.Failback != "" {
+				names = append(names, name)
+			}
+		}
+	}
+	sources, err := t.deps.Opposite.Select(names)
+	created = map[string]Topic{}
+	for target, name := range sources {
+		switch one := s.promoted[name]; {
+		case t.mirrorsBack(target), one != nil && (one.Retired.IsZero() || one.Failback != ""):
+		case name == "" || one != nil || t.deps.Mirror.Excluded(name):
+			others = append(others, target)
+		default:
+			created[name] = Topic{Target: target}
+		}
+	}
+	if err != nil || len(created) == 0 {
+		return created, others, err
+	}
+	source := t.deps.Source.describe(ctx, slices.Collect(maps.Keys(created)), t.cfg.ReadTimeout)
+	for name, topic := range created {
+		if !source.empty(name) {
+			others = append(others, topic.Target)
+			delete(created, name)
+		}
+	}
+	return created, others, source.err
+}
+
+// resumeDiscovery lets one direction discover topics again, if a failback or an undo has ended the last promotion of a
+// route that was promoted as a whole. opposite is nil for an undo.
+func (t *term) resumeDiscovery(ctx context.Context, opposite *term) error {
+	s := t.state.Load()
+	switch {
+	case len(s.unsettled()) > 0 || !t.holdsPatterns(s) || opposite == nil && s.patterns != patternsPromoted:
+		return nil
+	case opposite == nil || !t.mirrorsNothing(s):
+		return t.put(ctx, map[string]row{keyRoute: {Patterns: patternsHere}})
+	}
+	_, others, err := t.targetTopics(ctx, s)
+	if err == nil && len(others) > 0 {
+		err = opposite.deps.Mirror.Stop(ctx, others)
+	}
+	if err == nil {
+		err = opposite.put(ctx, map[string]row{keyRoute: {Patterns: patternsHere}})
+	}
+	if err != nil {
+		return err
+	}
+	return t.put(ctx, map[string]row{keyRoute: {Patterns: patternsOpposite}})
+}
+
+// updateShare makes the route's name select the direction that has work to do, and hides the other one.
+func (t *term) updateShare(ctx context.Context, opposite *term) error {
+	forward, reverse := t, opposite
+	if route.IsReverse(t.deps.Route.Key()) {
+		forward, reverse = opposite, t
+	}
+	switch forwardIdle, reverseIdle := forward.idle(forward.state.Load()), reverse.idle(reverse.state.Load()); {
+	case forward.watch.mirrored.Load() == nil || reverse.watch.mirrored.Load() == nil, forwardIdle && reverseIdle:
+		return nil
+	case reverseIdle:
+		return t.deps.Opposite.SetShare(ctx, control.ShareNone)
+	case forwardIdle:
+		return t.deps.Opposite.SetShare(ctx, control.ShareAll)
+	}
+	return t.deps.Opposite.SetShare(ctx, control.ShareSome)
+}
+
+// tidyDirections updates the listing after changes other than a failback. It also removes a reverse direction that has
+// returned all topics, so that a round trip leaves the deployment as it was.
+func (t *term) tidyDirections(ctx context.Context) error {
+	reverse := t.oppositeTerm()
+	if reverse == nil || route.IsReverse(t.deps.Route.Key()) || t.cfg.ReadOnly {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
+	defer cancel()
+	s, back := t.state.Load(), reverse.state.Load()
+	if len(s.running())+len(back.running()) > 0 {
+		return nil
+	}
+	failedBack := slices.ContainsFunc(slices.Collect(maps.Values(s.promoted)), func(p *promotion) bool { return p.Failback != "" })
+	if failedBack || !reverse.idle(back) {
+		return t.updateShare(ctx, reverse)
+	}
+	if err := t.starting.Lock(ctx); err != nil { // no failback may start during the removal
+		return err
+	}
+	defer t.starting.Unlock()
+	if t.state.Load() != s {
+		return nil
+	}
+	return t.deps.Opposite.RemoveReverse(ctx)
+}
+
+// copyPlans adds the finished plans, and one that is about to finish, to the opposite direction. The history of a route then
+// survives the change of its direction.
+func (t *term) copyPlans(ctx context.Context, last *storedPlan) error {
+	opposite := t.oppositeTerm()
+	if opposite == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
+	defer cancel()
+	rows, errs := map[string]row{keyPlan + last.ID: {Plan: last.clone()}}, []error{}
+	for id, p := range t.state.Load().plans {
+		if p.State != Running && opposite.state.Load().plans[id] == nil {
+			stored, err := t.loadDetails(ctx, p)
+			copied := p.clone()
+			copied.Report, rows[keyPlan+id], errs = stored.Report, row{Plan: copied}, append(errs, err)
+		}
+	}
+	return errors.Join(append(errs, opposite.put(ctx, rows))...)
+}

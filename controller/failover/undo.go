@@ -1,0 +1,166 @@
+package failover
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// This file has the two ways to end a promotion without a failback: undo and retire.
+
+// checkUndo checks that the direction can resume, and sets the report. It returns nil if a cluster is unreachable.
+func (t *term) checkUndo(ctx context.Context, a *attempt) (*measurement, error) {
+	o, err := t.observePromoted(ctx, a)
+	if err != nil || !a.checkClusters(o, "An undo compares both logs, so wait until {source} is back.") {
+		return nil, err
+	}
+	a.delayOffline(o, &a.Plan)
+	m, err := t.measure(ctx, o, forSeeding)
+	if err != nil {
+		return nil, err
+	}
+	a.setPartitions(m.promoted)
+	a.checkBoundaries(m, &a.Plan)
+	unwritten := map[route.Partition]logscan.Range{} // the target ranges that may have only markers
+	for _, name := range slices.Sorted(maps.Keys(m.topics)) {
+		if m.promoted[name] == nil || m.sourceRecreated(name) {
+			a.addTopic(rule{
+				code: status.TopicRecreated, effect: fails, summary: "topics were deleted or recreated on {source}",
+				remedy: "Run `causeway failback --rebuild --topics TOPIC` or `causeway cutovers retire --topics TOPIC` for them.",
+			}, name, "")
+		}
+		for _, p := range m.target.partitions(m.topics[name].Target) {
+			unwritten[p] = logscan.Range{To: m.target.of(p).End}
+		}
+	}
+	for _, p := range m.parts {
+		if one, to := m.promoted[p.Topic], m.targetOf(p); one != nil && !m.target.recreated(to.Topic, one.TargetID) {
+			c, r := &one.Partitions[p.Partition], unwritten[to]
+			unwritten[to] = logscan.Range{From: max(r.From, c.Target, c.Ending.End), To: r.To}
+		}
+	}
+	maps.DeleteFunc(unwritten, func(_ route.Partition, r logscan.Range) bool { return r.From >= r.To })
+	first, err := logscan.FirstRecords(ctx, t.deps.Target.Client, unwritten)
+	for _, p := range slices.SortedFunc(maps.Keys(unwritten), route.Partition.Compare) {
+		if found, read := first[p]; !read {
+			return nil, fmt.Errorf("read partition %s on %s: %w", p, a.Target, cmp.Or[error](err, kerr.LeaderNotAvailable))
+		} else if found.Found {
+			a.addPartition(rule{code: status.TargetWritten, effect: fails, summary: "applications have written to {target}"}, p, fmt.Sprintf("from offset %d", found.Offset))
+		}
+	}
+	return m, nil
+}
+
+// seedOwn replaces the sealed checkpoints. The direction mirrors the topics again after the next step.
+func (r *run) seedOwn(ctx context.Context, a *attempt) error {
+	m, err := r.checkUndo(ctx, a)
+	if err != nil || a.blocks(&a.Plan) {
+		return err
+	}
+	var seeds []offsets.Checkpoint
+	gaps := map[string][]offsets.Gap{}
+	for _, p := range m.parts {
+		b, to, one := m.boundaries[p], m.targetOf(p), m.promoted[p.Topic]
+		if _, started := m.started(p); !started || m.target.missing(to) || m.target.recreated(to.Topic, one.TargetID) {
+			seeds = append(seeds, fullCopySeed(p))
+			continue
+		}
+		end := m.target.of(to).End
+		seeds = append(seeds, b.undoSeed(end))
+		gaps[p.Topic] = append(gaps[p.Topic], offsets.Gap{ // the copies of the records that the source has lost
+			Kind: offsets.GapStranded, OnTarget: true, TopicID: m.target.topics[to.Topic].ID, Partition: to.Partition,
+			From: b.Checkpoint.TargetOffset, To: min(end, one.Partitions[p.Partition].Ending.End), Inexact: b.Inexact,
+		})
+		if r.cfg.PreserveOffsets && b.Checkpoint.SourceOffset != end {
+			a.addPartition(rule{code: status.OffsetsDiffer}, p, fmt.Sprintf("offset %d becomes %d", b.Checkpoint.SourceOffset, end))
+		}
+	}
+	if err = r.addGaps(ctx, gaps); err != nil {
+		return err
+	}
+	return r.seed(ctx, seeds)
+}
+
+// resume ends the promotions of an undo. The stranded tails are then mirrored, so they are no longer gaps.
+func (r *run) resume(ctx context.Context, a *attempt) error {
+	counts, starts := map[string]int32{}, map[route.Partition]route.Offset{}
+	for i := range a.Partitions {
+		if p := &a.Partitions[i]; a.active(p.Topic) && a.Progress[p.Topic].Step == a.position {
+			if err := r.deps.Mirror.Permit(p.Topic, p.TargetTopic); err != nil {
+				return err
+			}
+			counts[p.Topic], starts[p.source()] = max(counts[p.Topic], p.Partition+1), p.SourceOffset
+		}
+	}
+	if err := r.endPromotions(ctx, counts); err != nil {
+		return err
+	}
+	err := r.changeGaps(ctx, a.names(), func(topic string, known []offsets.Gap) []offsets.Gap {
+		return slices.DeleteFunc(known, func(g offsets.Gap) bool {
+			return g.Kind == offsets.GapStranded && !g.OnTarget && (g.To < 0 || g.To > starts[route.Partition{Topic: topic, Partition: g.Partition}])
+		})
+	})
+	if err = cmp.Or(err, r.resumeDiscovery(ctx, nil)); err == nil {
+		r.refreshVerdict(ctx)
+	}
+	return err
+}
+
+// checkRetire lists what the source has or may have, and sets the report.
+func (t *term) checkRetire(ctx context.Context, a *attempt) error {
+	o, err := t.observePromoted(ctx, a)
+	if err != nil {
+		return err
+	}
+	m, err := t.measure(ctx, o, forGrowth)
+	if err != nil {
+		return err
+	}
+	a.setPartitions(m.promoted)
+	a.checkGaps(o, warns)
+	for _, p := range partitionsOf(m.promoted) {
+		if p.Missing < 0 {
+			a.addPartition(rule{code: status.StrandedUnknown}, p.source(), "")
+		}
+	}
+	others := slices.DeleteFunc(o.state.unsettled(), a.active)
+	a.WholeRoute = len(others) == 0 && t.mirrorsNothing(o.state) && !slices.ContainsFunc(slices.Collect(maps.Values(o.state.promoted)), t.handedOver)
+	return nil
+}
+
+// retire accepts the gaps that the check has reported, and ends the watch of the topics.
+func (r *run) retire(ctx context.Context, a *attempt) error {
+	s, rows, tails := r.state.Load(), map[string]row{}, map[string][]offsets.Gap{}
+	for name := range a.topics() {
+		if s.promoted[name] == nil {
+			return refusal(rule{code: status.NotPromoted}, name)
+		}
+		one := s.promoted[name].clone()
+		one.Retired, rows[keyPromoted+name], tails[name] = cmp.Or(one.Retired, time.Now().UTC()), row{Promoted: one}, one.abandonedTails()
+	}
+	err := cmp.Or(r.addGaps(ctx, tails), r.acceptGaps(ctx, a.names(), func(*offsets.Gap) bool { return true }), r.promotePatterns(ctx, &a.Plan))
+	if err != nil {
+		return err
+	}
+	if err = r.put(ctx, rows); err != nil {
+		return err
+	}
+	for _, name := range a.names() {
+		r.deps.Events.Emit(events.Event{
+			Type: events.TopicRetired, Severity: events.Info, Topic: name,
+			Message: fmt.Sprintf("the move of topic %s to %s is final; the topic is no longer checked on %s", name, a.Target, a.Source),
+		})
+	}
+	return nil
+}

@@ -1,0 +1,259 @@
+package cli
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// gapSelection holds the flags that select known gaps.
+type gapSelection struct {
+	topics   []string
+	accepted bool // the accepted gaps are included
+}
+
+func (s *gapSelection) filter() (func(*failover.Gap) bool, error) {
+	var patterns []*regexp.Regexp
+	for _, pattern := range splitAll(s.topics) {
+		re, err := regexp.Compile(pattern) // on its own, so that the pattern cannot close the group below
+		if err == nil {
+			re, err = regexp.Compile(`^(?:` + pattern + `)$`)
+		}
+		if err != nil {
+			return nil, config.InvalidValue("--topics", pattern, err.Error())
+		}
+		patterns = append(patterns, re)
+	}
+	return func(g *failover.Gap) bool {
+		matches := func(re *regexp.Regexp) bool { return re.MatchString(g.Topic) || re.MatchString(g.ClusterTopic) }
+		return (s.accepted || g.Accepted.IsZero()) && (len(patterns) == 0 || slices.ContainsFunc(patterns, matches))
+	}, checkPatterns(s.topics)
+}
+
+// read returns the selected gaps of one route.
+func (s *gapSelection) read(ctx context.Context, c *client.Client) ([]routed[failover.Gap], error) {
+	selected, err := s.filter()
+	if err != nil {
+		return nil, err
+	}
+	list, err := selectedRoutes(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	return readGaps(ctx, c, directionsOf(&list), selected)
+}
+
+// readGaps returns the selected gaps of some directions, each with its direction as the route.
+func readGaps(ctx context.Context, c *client.Client, directions []string, selected func(*failover.Gap) bool) (all []routed[failover.Gap], err error) {
+	for _, direction := range directions {
+		gaps, err := c.ForRoute(direction).Gaps(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("failed to list the known gaps: %w", err)
+		}
+		all = append(all, withRoute(direction, false, slices.DeleteFunc(gaps, func(g failover.Gap) bool { return !selected(&g) }))...)
+	}
+	return all, nil
+}
+
+func newGaps(stdout, stderr io.Writer) *cobra.Command {
+	s := gapSelection{accepted: true}
+	list := routeQuery[failover.Gap]{
+		use: "list", short: "List the known gaps, including the accepted ones", table: gapRows,
+		flags: func(set *pflag.FlagSet) { topicsFlag(set, &s.topics) },
+		get: func(ctx context.Context, c *client.Client, _ []string) ([]failover.Gap, error) {
+			selected, err := s.filter()
+			if err != nil {
+				return nil, err
+			}
+			gaps, err := c.Gaps(ctx)
+			return slices.DeleteFunc(gaps, func(g failover.Gap) bool { return !selected(&g) }), err
+		},
+	}
+	return group("gaps", "List, export and accept the ranges of records that only one cluster has",
+		list.command(stdout), newGapsExport(stderr), newGapsAccept(stdout, stderr))
+}
+
+func gapRows(t *table, gaps []routed[failover.Gap]) {
+	t.row("ROUTE", "CLUSTER", "PARTITION", "KIND", "FIRST", "LAST", "OFFSETS", "ACCEPTED")
+	for i := range gaps {
+		g, last, count, accepted := &gaps[i].item, "unknown", "unknown", "no"
+		if g.To >= 0 {
+			if last, count = human.Count(g.To-1), human.Count(g.To-g.From); g.Inexact {
+				count = "at most " + count
+			}
+		}
+		if !g.Accepted.IsZero() {
+			accepted = g.Accepted.Local().Format(time.DateTime)
+		}
+		t.row(gaps[i].route, g.Cluster, gapPartition(g), string(g.Kind), human.Count(g.From), last, count, accepted)
+	}
+}
+
+func gapPartition(g *failover.Gap) string { return fmt.Sprintf("%s-%d", g.ClusterTopic, g.Partition) }
+
+func newGapsExport(stderr io.Writer) *cobra.Command {
+	var s gapSelection
+	cmd := &cobra.Command{
+		Use: "export FILE", Short: "Write the records of the known gaps to a file, as JSON lines (exits with 1 if records are missing)", Args: argsFromUsage,
+		Example: "  causeway gaps export stranded.jsonl --topics orders",
+	}
+	withClient(cmd, func(ctx context.Context, c *client.Client, args []string) error {
+		if err := checkWritable("FILE", args[0]); err != nil {
+			return err
+		}
+		gaps, err := s.read(ctx, c)
+		if err == nil {
+			_, err = exportGaps(ctx, c, gaps, "FILE", args[0], stderr)
+		}
+		return err
+	})
+	topicsFlag(cmd.Flags(), &s.topics)
+	cmd.Flags().BoolVar(&s.accepted, "all", false, "also export the gaps that are accepted")
+	return cmd
+}
+
+func newGapsAccept(stdout, stderr io.Writer) *cobra.Command {
+	var s gapSelection
+	var p prompt
+	cmd := &cobra.Command{
+		Use: "accept", Short: "Accept that the records of the known gaps are not mirrored", Args: argsFromUsage,
+		Example: "  causeway gaps accept --topics orders --yes",
+	}
+	withClient(cmd, func(ctx context.Context, c *client.Client, _ []string) error {
+		gaps, err := s.read(ctx, c)
+		if err != nil {
+			return err
+		}
+		if len(gaps) > 0 {
+			t := newTable(stderr)
+			routeResults[failover.Gap]{items: gaps}.rows(t, gapRows)
+			_ = t.flush() // a failed write to stderr cannot be reported
+			if err = unknownEnds(gaps); err != nil {
+				return fmt.Errorf("%w; nothing was accepted. If the cluster is lost for good, run `causeway cutovers retire`. "+
+					"If it was replaced, run `causeway failback --rebuild`", err)
+			}
+			if !p.yes {
+				err = p.ask(ctx, "Accept "+human.Plural(len(gaps), "gap")+"?")
+			}
+		}
+		if err == nil {
+			err = acceptGaps(ctx, c, gaps)
+		}
+		if err == nil {
+			_, err = fmt.Fprintln(stdout, human.Plural(len(gaps), "gap"), "accepted")
+		}
+		return err
+	})
+	topicsFlag(cmd.Flags(), &s.topics)
+	p.register(cmd, stderr)
+	return cmd
+}
+
+// unknownEnds returns an error if the end of a gap is unknown.
+func unknownEnds(gaps []routed[failover.Gap]) error {
+	var names []string
+	for i := range gaps {
+		if g := &gaps[i].item; g.To < 0 {
+			names = append(names, gapPartition(g)+" on "+g.Cluster)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the end of the stranded tail cannot be read for %s", firstNames(names))
+}
+
+// acceptGaps accepts exactly the given ranges, although a stranded tail may have grown since they were listed.
+func acceptGaps(ctx context.Context, c *client.Client, gaps []routed[failover.Gap]) error {
+	byDirection := map[string][]failover.Gap{}
+	for i := range gaps {
+		if g := &gaps[i]; g.item.Accepted.IsZero() {
+			byDirection[g.route] = append(byDirection[g.route], g.item)
+		}
+	}
+	for direction, own := range byDirection {
+		if err := c.ForRoute(direction).AcceptGaps(ctx, own); err != nil {
+			return fmt.Errorf("failed to accept the known gaps: %w", err)
+		}
+	}
+	return nil
+}
+
+// exportGaps writes the records of gaps to the file that a flag names, with one JSON object for each record. It returns the gaps
+// that the file covers. The file appears only after all pages have been read.
+func exportGaps(ctx context.Context, c *client.Client, gaps []routed[failover.Gap], flag, path string, messages io.Writer) ([]routed[failover.Gap], error) {
+	gaps = slices.DeleteFunc(gaps, func(one routed[failover.Gap]) bool {
+		g := &one.item
+		if g.Kind == offsets.GapTruncated {
+			fmt.Fprintf(messages, "%s: offsets %d to %d are not exported, because %s deleted them before they were mirrored\n", gapPartition(g), g.From, g.To-1, g.Cluster)
+		}
+		return g.Kind == offsets.GapTruncated
+	})
+	file, err := createBeside(path)
+	if err != nil {
+		return nil, writeError(flag, path, err)
+	}
+	defer func() { _ = os.Remove(file.Name()) }() // fails after the rename
+	buffer := bufio.NewWriter(file)
+	records, deleted, err := copyGaps(ctx, c, gaps, json.NewEncoder(buffer))
+	if err = errors.Join(err, buffer.Flush(), file.Sync(), file.Close()); err != nil {
+		return nil, fmt.Errorf("failed to export the records to %s; run the command again: %w", path, err)
+	}
+	incomplete := unknownEnds(gaps)
+	if deleted > 0 {
+		incomplete = errors.Join(incomplete, fmt.Errorf("the cluster has already deleted %s of the gaps", human.Plural(deleted, "offset")))
+	}
+	// An earlier export may have the only copy of records that have been deleted or accepted since.
+	existing, err := os.Stat(path)
+	switch {
+	case incomplete != nil && err == nil:
+		return nil, fmt.Errorf("the export is incomplete: %w; the existing file %s was kept, so choose another file name", incomplete, path)
+	case incomplete != nil:
+		incomplete = fmt.Errorf("the export is incomplete: %w", incomplete)
+	case records == 0 && err == nil && existing.Size() > 0:
+		fmt.Fprintf(messages, "%s: there are no records to export, so the existing file was kept\n", path)
+		return gaps, nil
+	}
+	if err = os.Rename(file.Name(), path); err != nil {
+		return nil, writeError(flag, path, err)
+	}
+	fmt.Fprintf(messages, "%s: %s written\n", path, human.Plural(records, "record"))
+	return gaps, incomplete
+}
+
+// copyGaps returns the number of written records, and the number of offsets that the clusters no longer have.
+func copyGaps(ctx context.Context, c *client.Client, gaps []routed[failover.Gap], to *json.Encoder) (records, deleted int64, err error) {
+	write := func(page failover.GapPage) error {
+		records, deleted = records+int64(len(page.Records)), deleted+page.Deleted
+		for i := range page.Records {
+			if err := to.Encode(&page.Records[i]); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	for i := range gaps {
+		if g := &gaps[i].item; g.To >= 0 {
+			if err = c.ForRoute(gaps[i].route).GapRecords(ctx, *g, write); err != nil {
+				return records, deleted, fmt.Errorf("partition %s on %s: %w", gapPartition(g), g.Cluster, err)
+			}
+		}
+	}
+	return records, deleted, nil
+}
