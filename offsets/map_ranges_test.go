@@ -26,7 +26,7 @@ func TestNextForeignFindsEveryTargetGap(t *testing.T) {
 	require.Equal(t, []route.Offset{3, 3, 3, 3, 6, 6, 6, 9, 9, 9, 14, 14, 14, 14, 14, 15, 16, 19, 19, 19, 20}, found)
 }
 
-func TestForeignOffsetsCountsOnlyGapsBetweenMirroredRecords(t *testing.T) {
+func TestForeignRangesLieBetweenMirroredRecords(t *testing.T) {
 	t.Parallel()
 	var b MapBuilder
 	b.Add(0, 100, 5) // the target had 100 records at the start
@@ -36,7 +36,8 @@ func TestForeignOffsetsCountsOnlyGapsBetweenMirroredRecords(t *testing.T) {
 	}
 	b.MoveTo(15, 124) // at most 2 of these 6 records were mirrored
 	c := Checkpoint{SourceOffset: 15, TargetOffset: 124}.WithMap(&b)
-	for from, want := range map[route.Offset]int64{0: 10, 109: 10, 110: 9, 112: 8, 118: 4, 120: 2, 124: 0} {
-		require.Equal(t, want, c.ForeignOffsets(from), "from offset %d", from)
-	}
+	all := []Gap{{From: 109, To: 111}, {From: 112, To: 114}, {From: 115, To: 117}, {From: 118, To: 124, Inexact: true}}
+	require.Equal(t, all, c.ForeignRanges(0))
+	require.Equal(t, append([]Gap{{From: 113, To: 114}}, all[2:]...), c.ForeignRanges(113))
+	require.Empty(t, c.ForeignRanges(124))
 }

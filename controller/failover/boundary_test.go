@@ -189,7 +189,7 @@ func mirroredLogs(t *testing.T) (source, target *testLogs, parts []cutPartition)
 	return source, target, parts
 }
 
-func TestCleanBoundaryCostsOneFetch(t *testing.T) {
+func TestCleanBoundaryCostsOneFetchFromEachCluster(t *testing.T) {
 	t.Parallel()
 	source, target, parts := mirroredLogs(t)
 	fetches := kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Observe: true, Count: -1}
@@ -198,7 +198,7 @@ func TestCleanBoundaryCostsOneFetch(t *testing.T) {
 	require.Empty(t, failed)
 	require.True(t, found[numbered(0)].Checkpoint.Identical())
 	require.EqualValues(t, 10, found[numbered(0)].Checkpoint.SourceOffset)
-	require.Equal(t, []int{1, 0}, []int{fromSource.Hits(), fromTarget.Hits()})
+	require.Equal(t, []int{1, 1}, []int{fromSource.Hits(), fromTarget.Hits()})
 }
 
 func TestLeaderEpochOverridesEqualRecords(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -41,8 +42,8 @@ func TestOldCheckpointIsUsedOnlyIfItsEpochExplainsTheTarget(t *testing.T) {
 func TestRestoreDoesNotResumeAPlan(t *testing.T) {
 	t.Parallel()
 	saved, rows := offsets.Documents{}, map[string]row{
-		keyPlan + "1":          {Plan: &storedPlan{Plan: Plan{ID: "1", Kind: Promote, State: Done}}},
-		keyPlan + "2":          {Plan: &storedPlan{Plan: Plan{ID: "2", Kind: Failback, State: Running}}},
+		keyPlan + "1":          {Plan: &storedPlan{Plan: Plan{ID: "1", Options: Options{Kind: Retire}, Steps: []Step{{}}, State: Done}}},
+		keyPlan + "2":          {Plan: &storedPlan{Plan: Plan{ID: "2", Options: Options{Kind: Failback}, State: Running}}},
 		keyPromoted + "orders": {Promoted: &promotion{Target: "orders", Plan: "1"}},
 	}
 	for key, r := range rows {
@@ -51,7 +52,7 @@ func TestRestoreDoesNotResumeAPlan(t *testing.T) {
 	store, err := storetest.OpenDir(t.TempDir())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, store.Close()) })
-	leader := &term{Manager: &Manager{deps: Deps{Store: store}}}
+	leader := &term{Manager: &Manager{deps: Deps{Store: store, Log: hclog.NewNullLogger()}}}
 	leader.state.Store(&state{})
 
 	require.NoError(t, leader.restoreDocuments(t.Context(), saved, nil))

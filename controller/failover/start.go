@@ -112,8 +112,8 @@ func (m *Manager) Start(ctx context.Context, req Request) (Plan, error) {
 	if err := d.selectTopics(ctx); err != nil {
 		return Plan{}, err
 	}
-	if running := d.sameRunning(); running != nil {
-		return running.Plan, nil
+	if same := d.repeated(); same != nil {
+		return t.report(ctx, same)
 	}
 	if d.checkRunning(); len(d.plan.Progress) == 0 && len(d.finished) > 0 && !d.notes.blocks(&d.plan.Plan) {
 		return d.earlierReport(ctx)
@@ -245,8 +245,14 @@ func (d *draft) coversPatterns() bool {
 	})
 }
 
-// sameRunning returns a running plan that the request repeats, or nil.
-func (d *draft) sameRunning() *storedPlan {
+// repeated returns a running plan that the request repeats, or nil. An undo leaves no promotion that would lead to its plan,
+// so it is also repeated if it is the latest plan.
+func (d *draft) repeated() *storedPlan {
+	if plans := d.now.state.plans; len(plans) > 0 && d.req.Kind == Undo && len(d.plan.Progress) == 0 {
+		if p := plans[slices.Max(slices.Collect(maps.Keys(plans)))]; p.Kind == Undo && p.Outcome == "" && slices.Equal(p.Patterns, d.req.Topics) {
+			return p
+		}
+	}
 	for _, p := range d.now.state.running() {
 		same := p.Kind == d.req.Kind && p.Reverse == d.req.Reverse && p.Rebuild == d.req.Rebuild &&
 			!slices.ContainsFunc(d.req.Accept, func(c status.Code) bool { return !slices.Contains(p.Accept, c) })

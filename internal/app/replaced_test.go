@@ -115,7 +115,7 @@ func TestReplacedSourceIsALostSourceUntilTheRouteIsRebound(t *testing.T) {
 	require.ErrorIs(t, r.Controller.Rebind(ctx), control.ErrInvalid)
 
 	eventually(t, "the failover starts", func() bool {
-		_, err := r.Controller.API().Cutovers.Start(ctx, failover.Request{Kind: failover.Failover})
+		_, err := r.Controller.API().Cutovers.Start(ctx, failover.Request{Options: failover.Options{Kind: failover.Failover}})
 		return err == nil
 	})
 	marks := func() []loops.Promotion {

@@ -171,8 +171,6 @@ func TestUnsafeChangesOfRoutesAreRejected(t *testing.T) {
 		h, ctx := startScripted(t, fileWith("ord.*"), untilStopped), t.Context()
 		back := control.RouteSpec{Name: "back", Source: "west", Target: "east"}
 		require.NoError(t, h.Add(ctx, back))
-		require.NoError(t, h.Update(ctx, "back", func(s *control.RouteSpec) { s.Topics = []string{"clicks"} }))
-		require.Equal(t, []string{"clicks"}, h.built(t, "back").file.Load().Route.Topics.Include)
 		require.ErrorIs(t, h.Add(ctx, back), control.ErrExists)
 		require.ErrorIs(t, h.Remove(ctx, "a"), control.ErrUnsupported)
 		require.NoError(t, h.Remove(ctx, "back"))

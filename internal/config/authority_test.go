@@ -1,6 +1,7 @@
 package config_test
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"testing"
@@ -52,14 +53,11 @@ func TestFileDecidesWhichStoredRoutesAreAllowed(t *testing.T) {
 		"ACL sync through like":      {"", spec{Source: "a", Target: "b", Like: "a-c"}, false},
 		"ACL sync of the file":       {"", spec{Source: "a", Target: "c", SyncACLs: true}, true},
 		"offsets group":              {"", spec{Source: "a", Target: "b", OffsetsGroup: "billing"}, false},
-		"failback":                   {"", spec{Source: "b", Target: "a", Like: "a-b", Mapping: to("a.orders", "orders")}, true},
-		"failback with ACL sync":     {"", spec{Source: "c", Target: "a", Like: "a-c"}, true},
-		"ACL sync to the source":     {"", spec{Source: "b", Target: "a", SyncACLs: true}, false},
-		"other groups to the source": {"", spec{Source: "b", Target: "a", Groups: list(".*")}, false},
-		"pattern to the source":      {"", spec{Source: "b", Target: "a", Topics: list("cl.*")}, false},
-		"into an unselected topic":   {"", spec{Source: "b", Target: "a", Mapping: to("a.payouts", "payouts")}, false},
-		"into an excluded topic":     {"", spec{Source: "b", Target: "a", Mapping: to("a.ordeals", "ordeals")}, false},
-		"from another topic":         {"", spec{Source: "b", Target: "a", Mapping: to("evil", "orders")}, false},
+		"failback":                   {"", spec{Name: "a-b.reverse", Source: "b", Target: "a"}, true},
+		"failback with ACL sync":     {"", spec{Name: "a-c.reverse", Source: "c", Target: "a"}, true},
+		"failback of no route":       {"", spec{Name: "x.reverse", Source: "b", Target: "a", Topics: list(".*")}, false},
+		"failback, entry":            {entry, spec{Name: "a-c.reverse", Source: "c", Target: "a"}, false},
+		"other route to the source":  {"", spec{Source: "b", Target: "a", Like: "a-b", Mapping: to("a.orders", "orders")}, false},
 		"entry":                      {entry, spec{Source: "b", Target: "a", Topics: list("replies", "r.*")}, true},
 		"entry replaces the default": {entry, spec{Source: "a", Target: "b"}, false},
 		"entry, other topic":         {entry, spec{Source: "b", Target: "a", Topics: list("clicks")}, false},
@@ -72,12 +70,32 @@ func TestFileDecidesWhichStoredRoutesAreAllowed(t *testing.T) {
 	} {
 		f := loadText(t, guardedRoutes+row.more)
 		require.NoError(t, f.ValidateRoute(), name)
-		row.spec.Name = "stored"
+		row.spec.Name = cmp.Or(row.spec.Name, "stored")
 		if _, err := f.ForRoute(&row.spec); row.allowed {
 			require.NoError(t, err, name)
 		} else {
 			require.ErrorIs(t, err, control.ErrNotAllowed, name)
 		}
+	}
+}
+
+func TestReverseDirectionHasOnlyTheSettingsOfTheFile(t *testing.T) {
+	t.Parallel()
+	one, err := loadText(t, guardedRoutes).ForRoute(&control.RouteSpec{
+		Name: "a-b.reverse", Source: "b", Target: "a", Topics: []string{".*"}, Groups: []string{".*"}, SyncACLs: true,
+		Mapping: map[string]string{"evil": "orders"},
+	})
+	require.NoError(t, err)
+	require.True(t, one.NeedsPromotion())
+	require.False(t, one.Route.Sync.ACLs.Enabled)
+	require.Equal(t, []string{"app.*"}, one.Route.Sync.Groups.Include)
+	h, err := one.Handler()
+	require.NoError(t, err)
+	require.Equal(t, "orders", h.TargetName("a.orders"))
+	discovery := one.Discovery(h)
+	for topic, allowed := range map[string]bool{"a.orders": true, "orders": false, "evil": false, "a.payouts": false, "a.ordeals": false} {
+		require.Equal(t, allowed, discovery.Permit(topic, h.TargetName(topic)) == nil, topic)
+		require.Equal(t, allowed, discovery.SkipReason(topic) == "", topic)
 	}
 }
 

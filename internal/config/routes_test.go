@@ -50,10 +50,10 @@ func TestNamedRoutesHaveDefaultsAndTheirOwnState(t *testing.T) {
 	require.True(t, second.Route.Topics.Create)
 	require.Equal(t, []string{"c:1"}, second.Route.Target.Bootstrap)
 
-	back, err := f.ForRoute(&control.RouteSpec{Name: "back", Source: "c", Target: "a", Like: "a-c"})
+	back, err := f.ForRoute(&control.RouteSpec{Name: "a-c.reverse", Source: "c", Target: "a"})
 	require.NoError(t, err)
 	require.Equal(t, "read_uncommitted", back.Route.Isolation)
-	require.Empty(t, back.Route.Topics.Include)
+	require.Equal(t, []string{"a:1"}, back.Route.Target.Bootstrap)
 }
 
 func TestInvalidRoutesNameTheKey(t *testing.T) {
