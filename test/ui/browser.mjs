@@ -249,8 +249,8 @@ await check("a route that has failed over is not green, and can be retired", HEA
   await page.locator(".health.warn", { hasText: "Failed over, not replicated" }).waitFor();
   await page.locator(".stat", { hasText: /Recovery point\s*none/ }).waitFor();
   assert.equal(await page.locator(".good, .arrow.flows").or(page.getByText("caught up")).count(), 0);
-  await press(page, "Retire…");
-  await Promise.all([page.waitForRequest(/cutovers\/retire\?route=default$/), press(page, "Retire")]);
+  await page.getByRole("link", { name: "Retire…" }).click();
+  assert.equal(await page.getByLabel("Action").inputValue(), "retire");
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
@@ -269,7 +269,7 @@ await check("the banner shows the verdict, whatever the partitions show", HEALTH
 
 await check("a report does not show an unknown loss as 0", HEALTHY, "failover?id=1", async (page) => {
   const totals = { topics: 1, partitions: 3, groups: 0, missing: -1, missing_at_least: 0, unknown_partitions: 3 };
-  await page.route(/\/api\/v1\/cutovers\/1/, (r) => r.fulfill({ json: { kind: "failover", state: "done", source: "a", target: "b", topics: ["orders"], steps: [], totals } }));
+  await page.route(/\/api\/v1\/cutovers\/1/, (r) => r.fulfill({ json: { kind: "failover", state: "done", source: "a", target: "b", topics: ["orders"], steps: [], next: "", totals } }));
   await page.locator(".stat", { hasText: /^Missing on b\s*unknown$/ }).waitFor();
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });

@@ -1,5 +1,5 @@
-// Exports the stranded records of a promoted topic in the web UI and prints them. It then fails back, and opens the
-// reverse route.
+// Exports the known gaps in the web UI, prints their records and accepts them. It then fails a topic back, and opens the
+// reverse direction.
 //
 // Usage: node failback.mjs URL TOPIC TOKEN
 import { readFileSync } from "node:fs";
@@ -12,17 +12,20 @@ try {
   page.setDefaultTimeout(120_000); // generous, for overloaded CI machines
   const button = (name) => page.getByRole("button", { name, exact: true });
   await page.goto(site + "/ui/#/failover");
-  await button("Export " + topic).click();
+  await page.getByRole("button", { name: /^Export \d+ gaps?$/ }).click();
   await page.getByLabel("Token").fill(token);
   const [download] = await Promise.all([page.waitForEvent("download"), button("Sign in").click()]);
   process.stdout.write(readFileSync(await download.path(), "utf8"));
+  await page.getByRole("button", { name: /^Accept \d+ gaps?$/ }).click();
+  await Promise.all([page.waitForResponse((r) => r.url().includes("gaps/accept") && r.ok()), button("Accept").click()]);
 
   await page.getByLabel("Action").selectOption("failback");
+  await page.getByRole("textbox", { name: "Topics" }).fill(topic);
   await button("Show the plan").click();
   await button("Fail back 1 topic").click();
   await page.locator(".outcome .badge.done").waitFor();
-  await page.locator(".outcome").getByRole("link").click();
-  await page.getByRole("region", { name: "If the source were lost now" }).waitFor();
+  await page.locator("label.route select").selectOption("default.reverse");
+  await page.getByRole("region", { name: "If dca1 were lost now" }).waitFor();
 } finally {
   await browser.close();
 }

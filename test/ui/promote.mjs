@@ -19,7 +19,7 @@ try {
     if (process.env.CAUSEWAY_PICTURES) await page.screenshot({ path: join(process.env.CAUSEWAY_PICTURES, name + ".png"), fullPage: true });
   };
   await page.goto(site + "/ui/#/failover");
-  await panel("If the source were lost now").getByText("1 of 1 exact").waitFor();
+  await panel("If sjc1 were lost now").getByText("1 of 1 exact").waitFor();
 
   // A failover is refused while the source is up. The first request prompts for the token.
   await page.getByLabel("Action").selectOption("failover");
@@ -29,6 +29,8 @@ try {
   await button("Sign in").click();
   await panel("Plan").getByText("source_reachable").waitFor();
   assert.ok(await button("Fail over 1 topic").isDisabled());
+  await button("Accept source_reachable").click();
+  await button("Fail over 1 topic").click({ trial: true }); // waits until the button is enabled
 
   await page.getByLabel("Action").selectOption("promote");
   await panel("Plan").waitFor({ state: "hidden" });

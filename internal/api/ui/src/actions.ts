@@ -136,14 +136,3 @@ export const rebalance = (): Action => ({
   path: "rebalance",
   done: "The rebalance was requested.",
 });
-
-export const retire = (route: string): Action => ({
-  title: `Retire route ${route}`,
-  description: "The move to the target becomes final. The route no longer warns that its promoted topics are not replicated. No records are deleted.",
-  verb: "Retire",
-  destructive: true,
-  method: "POST",
-  path: "cutovers/retire?route=" + encodeURIComponent(route),
-  body: () => ({}),
-  done: `Route ${route} is retired.`,
-});

@@ -94,7 +94,8 @@ export interface RouteList {
 }
 
 export interface RouteInfo {
-  name: string;
+  name: string; // the same for both directions of a route
+  label: string; // selects this direction in requests
   source: string;
   target: string;
   origin: "file" | "api";

@@ -1,17 +1,32 @@
-// The API types of promote, failover and failback, and the downloads of their reports.
+// The API types of cutovers and known gaps, and their downloads.
 import { type Condition, post } from "./api";
 
-export type Kind = "promote" | "failover" | "failback";
+export type Kind = "promote" | "failover" | "failback" | "undo" | "retire";
 export type PlanState = "planned" | "running" | "done" | "timed_out" | "failed" | "canceled";
 
-export interface CutoverRequest {
+export interface Options {
   kind: Kind;
-  topics: string[];
-  timeout_seconds: number;
-  force: boolean;
+  reverse?: boolean;
+  rebuild?: boolean;
 }
 
-export interface Totals {
+export interface CutoverRequest extends Options {
+  topics: string[];
+  timeout_seconds: number;
+  accept: string[]; // the codes of blockers
+}
+
+export interface Finding extends Condition {
+  acceptable: boolean;
+}
+
+/** The records that consumer groups skip and repeat. Unknown numbers are -1. */
+interface Effect {
+  skips: number;
+  repeats: number;
+}
+
+export interface Totals extends Effect {
   topics: number;
   partitions: number;
   groups: number;
@@ -33,27 +48,27 @@ export interface PartitionOffsets {
   missing: number;
 }
 
-export interface GroupOffsets {
+export interface GroupOffsets extends Effect {
   group: string;
   state: string;
   reason: string;
-  partitions?: { topic: string; partition: number; source_offset: number; target_offset: number; state: string; reason?: string }[];
+  partitions?: (Effect & { topic: string; partition: number; source_offset: number; target_offset: number; state: string; reason?: string })[];
 }
 
-export interface Plan {
+export interface Plan extends Options {
   id: string;
-  kind: Kind;
   state: PlanState;
   reason: string;
   source: string;
   target: string;
-  reverse_route?: string;
   started?: string;
   finished?: string;
   topics: string[];
+  remaining: string[] | null; // the topics that have not finished all steps
+  next: string;
   steps: { name: string; description: string; state: PlanState; detail: string }[];
-  blockers: Condition[] | null;
-  warnings: Condition[] | null;
+  blockers: Finding[] | null;
+  warnings: Finding[] | null;
   totals: Totals;
   partitions?: PartitionOffsets[];
   groups?: GroupOffsets[];
@@ -64,10 +79,21 @@ export interface Promotion {
   target_topic: string;
   kind: Kind;
   at: string;
-  reverse_route: string;
+  failed_back: boolean;
   retired?: string;
   stranded: number; // -1 if unknown
-  partitions: PartitionOffsets[];
+}
+
+/** A range of offsets that only one cluster has or had. Requests must repeat it with all fields that the server has sent. */
+export interface Gap {
+  kind: string;
+  cluster: string;
+  cluster_topic: string;
+  partition: number;
+  from: number;
+  to: number; // exclusive; -1 if the cluster cannot be read
+  inexact?: boolean;
+  accepted?: string;
 }
 
 /** The details of the failover readiness. The verdict itself is in the status of the route. */
@@ -89,20 +115,18 @@ export function save(name: string, parts: string[]): void {
   setTimeout(() => URL.revokeObjectURL(link.href), 60_000); // the download starts asynchronously
 }
 
-/** Saves the stranded tail of a topic as JSON lines. It returns the number of offsets that the old source has deleted. */
-export async function saveStranded(of: Promotion): Promise<number> {
+/** Saves the records of gaps as JSON lines. It returns the number of offsets whose records have been deleted. */
+export async function saveGaps(gaps: Gap[]): Promise<number> {
   const lines: string[] = [];
   let deleted = 0;
-  for (const p of of.partitions.filter((p) => p.missing !== 0)) {
-    const path = `promotions/${encodeURIComponent(p.topic)}/partitions/${p.partition}/stranded`;
-    for (let query = ""; ; ) {
-      const page = await post<{ records: unknown[] | null; next: number; deleted: number }>(path + query, undefined);
+  for (const gap of gaps) {
+    for (let from = gap.from; from >= 0; ) {
+      const page = await post<{ records: unknown[] | null; next: number; deleted: number }>("gaps/records", { ...gap, from });
       for (const record of page.records ?? []) lines.push(JSON.stringify(record) + "\n");
       deleted += page.deleted;
-      if (page.next < 0) break;
-      query = "?offset=" + page.next;
+      from = page.next;
     }
   }
-  save(`${of.topic}-stranded.jsonl`, lines);
+  save("gaps.jsonl", lines);
   return deleted;
 }

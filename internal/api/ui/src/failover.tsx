@@ -1,49 +1,71 @@
-// The failover view: the readiness of the route, the form that starts a cutover, and the reports of earlier cutovers.
+// The failover view: the readiness of the route, the form that starts a cutover, the known gaps, and the reports of earlier cutovers.
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { type ApiError, type List, type Route, type Status, clusterTimeoutMs, now, post, session } from "./api";
-import { retire } from "./actions";
-import { Badge, Panel, Placeholder, Stat } from "./components";
-import { type CutoverRequest, type Kind, type Plan, type Promotion, type Readiness, save, saveStranded } from "./cutover";
+import { type ApiError, type List, type RouteInfo, clusterTimeoutMs, now, post, session } from "./api";
+import { Badge, Panel, Placeholder, Stat, WithCode } from "./components";
+import { type CutoverRequest, type Gap, type Options, type Plan, type Promotion, type Readiness, save, saveGaps } from "./cutover";
 import { ActionButton } from "./dialog";
 import { clock, exact, firstNames, plural, records, recoveryPoint } from "./format";
 import { ConditionLine, headline, sourceIsDown } from "./health";
 import { Login } from "./login";
 import { Explained, PlanOffsets, PlanSummary, Table, exactGroups, planTitle } from "./plan";
 import { usePoll } from "./polling";
-import { type ViewLocation, routeLink } from "./router";
+import type { ViewLocation } from "./router";
 
 const readinessPollMs = 10_000; // every request makes the leader read both clusters
 
-const kinds: Record<Kind, { verb: string; forced: string; effect: string }> = {
+/** Returns the cutovers that the form offers. */
+const actionsOf = ({ source, target }: RouteInfo): Record<string, { options: Options; verb: string; effect: string }> => ({
   promote: {
+    options: { kind: "promote" },
     verb: "Promote",
-    forced: "a group is active or not synced",
-    effect: "A planned cutover. It waits until the clients have stopped and the target has every record, and then stops mirroring.",
+    effect: `A planned cutover. It waits until the clients have stopped and ${target} has every record, and then stops mirroring.`,
+  },
+  reverse: {
+    options: { kind: "promote", reverse: true },
+    verb: "Promote and reverse",
+    effect: `A planned cutover to ${target}, after which ${source} is the standby.`,
   },
   failover: {
+    options: { kind: "failover" },
     verb: "Fail over",
-    forced: "the source is reachable",
-    effect: "A cutover after the loss of the source. Records that were not mirrored yet stay on the source.",
+    effect: `A cutover after the loss of ${source}. Records that were not mirrored yet stay there.`,
   },
   failback: {
+    options: { kind: "failback" },
     verb: "Fail back",
-    forced: "the old source is written or records are lost",
-    effect: "Mirrors promoted topics back to the old source, starting at the cutover offsets. Clients stay where they are.",
+    effect: `Mirrors promoted topics from ${target} to ${source}, starting at the cutover offsets. Clients stay where they are.`,
   },
-};
+  rebuild: {
+    options: { kind: "failback", rebuild: true },
+    verb: "Rebuild",
+    effect: `Deletes promoted topics on ${source}, and copies them from ${target} in full. Export the known gaps first.`,
+  },
+  undo: {
+    options: { kind: "undo" },
+    verb: "Undo",
+    effect: `Resumes mirroring from ${source} to ${target}, if no application has written to ${target}.`,
+  },
+  retire: {
+    options: { kind: "retire" },
+    verb: "Retire",
+    effect: `Makes the move to ${target} final, and accepts the known gaps. The topics are no longer checked on ${source}. No records are deleted.`,
+  },
+});
 
 const reportLink = (id: string): string => "#/failover?id=" + encodeURIComponent(id);
 
-export function Failover({ status, loc }: { status: Status; loc: ViewLocation }): JSX.Element {
+export function Failover({ info, loc }: { info: RouteInfo; loc: ViewLocation }): JSX.Element {
+  const { status } = info;
   if (status.role === "worker") return <p class="quiet">This is one worker of a deployment. Open a controller's web UI to promote or fail over.</p>;
   const id = loc.query.get("id");
   if (id) return <Report key={id} id={id} />;
   return (
     <>
-      <ReadinessPanel route={status.route} />
-      <CutoverForm route={status.route} />
-      <Promotions route={status.route.name} />
+      <ReadinessPanel info={info} />
+      <CutoverForm key={loc.query.get("action")} info={info} preselected={loc.query.get("action") ?? ""} />
+      <Gaps />
+      <Promotions info={info} />
       <History />
     </>
   );
@@ -55,7 +77,8 @@ const verdicts = {
   "not ready": "A failover would lose or skip more than the recovery point shows, or lock applications out, or the mirror cannot tell.",
 };
 
-function ReadinessPanel({ route }: { route: Route }): JSX.Element {
+function ReadinessPanel({ info }: { info: RouteInfo }): JSX.Element {
+  const { route } = info.status;
   const { data: r, error } = usePoll<Readiness>(route.promoted || route.partial ? null : "readiness", readinessPollMs, clusterTimeoutMs);
   if (route.promoted || route.failover === "") {
     return (
@@ -67,12 +90,12 @@ function ReadinessPanel({ route }: { route: Route }): JSX.Element {
   const outage = sourceIsDown(route);
   const items = route.conditions.filter((c) => c.failover);
   return (
-    <Panel title={outage ? "If you fail over now" : "If the source were lost now"} id="readiness" aside={<Badge state={route.failover} />}>
+    <Panel title={outage ? "If you fail over now" : `If ${info.source} were lost now`} id="readiness" aside={<Badge state={route.failover} />}>
       <p class="outcome">{!route.failover_possible ? "A failover would not succeed now." : outage && "A failover would succeed now."}</p>
       <p>{verdicts[route.failover]}</p>
       <dl class="stats">
         <Stat name="Recovery point" value={recoveryPoint(route.recovery_point_seconds)} />
-        <Stat name="Not on the target" value={records(r?.recovery_point_records ?? -1)} />
+        <Stat name={"Not on " + info.target} value={records(r?.recovery_point_records ?? -1)} />
         <Stat name="Consumer groups" value={!r ? "unknown" : r.group_sync ? exactGroups(r.totals) : "sync is off"} />
         <Stat name="Config and ACL differences" value={exact(r?.differences?.length ?? -1)} />
         {outage && <Stat name="Inventory last read" value={r?.inventory_read_at ? clock(r.inventory_read_at, new Date(now())) : "unknown"} />}
@@ -117,10 +140,13 @@ function useRequest(): { busy: boolean; run: (request: () => Promise<void>) => v
   return { busy, run, problem };
 }
 
-function CutoverForm({ route }: { route: Route }): JSX.Element {
+function CutoverForm({ info, preselected }: { info: RouteInfo; preselected: string }): JSX.Element {
+  const { route } = info.status;
+  const actions = actionsOf(info);
   // The action follows the state of the route only until the operator has used the form.
-  const [chosen, setKind] = useState<Kind>();
-  const kind = chosen ?? (route.promoted ? "failback" : sourceIsDown(route) ? "failover" : "promote");
+  const [chosen, choose] = useState(Object.hasOwn(actions, preselected) ? preselected : undefined);
+  const name = chosen ?? (route.promoted ? "failback" : sourceIsDown(route) ? "failover" : "promote");
+  const action = actions[name]!;
   // The request is kept with its plan, so that the confirmation starts exactly the cutover that is shown.
   const [shown, setShown] = useState<{ request: CutoverRequest; plan: Plan }>();
   const { busy, run, problem } = useRequest();
@@ -132,19 +158,22 @@ function CutoverForm({ route }: { route: Route }): JSX.Element {
     });
   const submit = (event: SubmitEvent): void => {
     event.preventDefault();
-    setKind(kind);
+    choose(name);
     const form = new FormData(event.target as HTMLFormElement);
     const pattern = String(form.get("topics")).trim();
-    send({ kind, topics: pattern ? [pattern] : [], timeout_seconds: Number(form.get("timeout")), force: form.has("force") }, true);
+    send({ ...action.options, topics: pattern ? [pattern] : [], timeout_seconds: Number(form.get("timeout")), accept: [] }, true);
   };
+  // A warning is acceptable if the cutover would wait for it.
+  const findings = [...(shown?.plan.blockers ?? []), ...(shown?.plan.warnings ?? [])];
+  const acceptable = new Set(findings.filter((f) => f.acceptable && !shown?.request.accept.includes(f.code)).map((f) => f.code));
   return (
     <Panel title="Start a cutover" id="cutover">
       <form onSubmit={submit} onInput={() => setShown(undefined)}>
         <fieldset class="filter" disabled={busy}>
           <label>
             Action{" "}
-            <select value={kind} onInput={(e) => setKind(e.currentTarget.value as Kind)}>
-              {Object.entries(kinds).map(([value, { verb }]) => (
+            <select value={name} onInput={(e) => choose(e.currentTarget.value)}>
+              {Object.entries(actions).map(([value, { verb }]) => (
                 <option key={value} value={value}>
                   {verb}
                 </option>
@@ -157,12 +186,9 @@ function CutoverForm({ route }: { route: Route }): JSX.Element {
           <label>
             Timeout in seconds <input name="timeout" type="number" min="1" max="86400" defaultValue="300" required />
           </label>
-          <label key={kind}>
-            <input name="force" type="checkbox" /> Force, although {kinds[kind].forced}
-          </label>
           <button type="submit">Show the plan</button>
         </fieldset>
-        <p class="quiet">{busy ? "Checking both clusters…" : kinds[kind].effect}</p>
+        <p class="quiet">{busy ? "Checking both clusters…" : action.effect}</p>
       </form>
       {shown && (
         <section aria-label="Plan">
@@ -172,13 +198,18 @@ function CutoverForm({ route }: { route: Route }): JSX.Element {
             <button type="button" onClick={() => setShown(undefined)}>
               Cancel
             </button>
+            {[...acceptable].map((code) => (
+              <button key={code} type="button" disabled={busy} onClick={() => send({ ...shown.request, accept: [...shown.request.accept, code] }, true)}>
+                Accept {code}
+              </button>
+            ))}
             <button
               type="button"
               class="destructive"
               disabled={busy || Boolean(shown.plan.blockers?.length)}
               onClick={() => send(shown.request, false)}
             >
-              {kinds[shown.plan.kind].verb} {plural(shown.plan.totals.topics, "topic")}
+              {action.verb} {plural(shown.plan.totals.topics, "topic")}
             </button>
           </div>
         </section>
@@ -189,33 +220,67 @@ function CutoverForm({ route }: { route: Route }): JSX.Element {
   );
 }
 
-function Promotions({ route }: { route: string }): JSX.Element | null {
-  const { data } = usePoll<List<Promotion>>("promotions?limit=1000", readinessPollMs);
+function Gaps(): JSX.Element | null {
+  const { data, error } = usePoll<List<Gap>>("gaps?limit=1000", readinessPollMs, clusterTimeoutMs);
   const { busy, run, problem } = useRequest();
-  if (!data?.items.length) return null;
-  const download = (p: Promotion): void =>
+  if (!error && !data?.items.length) return null;
+  const gaps = data?.items ?? [];
+  const open = gaps.filter((g) => !g.accepted && g.to >= 0);
+  const download = (): void =>
     run(async () => {
-      const deleted = await saveStranded(p);
-      if (deleted > 0) throw new Error(`The export is incomplete: the old source has already deleted ${plural(deleted, "offset")} of the stranded tail.`);
+      const deleted = await saveGaps(open);
+      if (deleted > 0) throw new Error(`The export is incomplete: the records of ${plural(deleted, "offset")} have been deleted.`);
     });
+  const aside = open.length > 0 && (
+    <span>
+      <button type="button" disabled={busy} onClick={download}>
+        Export {plural(open.length, "gap")}
+      </button>{" "}
+      <ActionButton
+        label={"Accept " + plural(open.length, "gap")}
+        action={() => ({
+          title: "Accept " + plural(open.length, "gap"),
+          description: "Consumer groups may then skip these records, and a rebuild may delete them. Export them first. You cannot undo this.",
+          verb: "Accept",
+          destructive: true,
+          method: "POST",
+          path: "gaps/accept",
+          body: () => ({ gaps: open }),
+          done: "The gaps are accepted.",
+        })}
+      />
+    </span>
+  );
+  const rows = gaps.map((g) => [
+    `${g.cluster_topic}-${g.partition}`,
+    g.cluster,
+    `${exact(g.from)} to ${g.to < 0 ? "unknown" : exact(g.to - 1)}`,
+    g.kind + (g.inexact ? ", inexact" : ""),
+    g.accepted ? clock(g.accepted, new Date(now())) : "no",
+  ]);
+  return (
+    <Panel title="Known gaps" id="gaps" aside={aside}>
+      {error && <p class="error-text">Failed to read the known gaps: {error.message}</p>}
+      <Table head={["Partition", "Only on", "Offsets", "Kind", "Accepted"]} rows={rows} />
+      {data?.next && <p class="quiet">Only the first {plural(rows.length, "gap")} are listed.</p>}
+      {problem}
+    </Panel>
+  );
+}
+
+function Promotions({ info }: { info: RouteInfo }): JSX.Element | null {
+  const { data } = usePoll<List<Promotion>>("promotions?limit=1000", readinessPollMs);
+  if (!data?.items.length) return null;
   const rows = data.items.map((p) => [
     p.topic,
     `${p.kind}, ${clock(p.at, new Date(now()))}`,
-    p.reverse_route ? <a {...routeLink(p.reverse_route, "#/failover")}>{p.reverse_route}</a> : p.retired ? "none; retired" : "none",
-    <>
-      {p.stranded < 0 ? "unknown" : plural(p.stranded, "offset")}{" "}
-      {p.stranded > 0 && (
-        <button type="button" disabled={busy} aria-label={"Export " + p.topic} onClick={() => download(p)}>
-          Export
-        </button>
-      )}
-    </>,
+    p.failed_back ? "yes" : p.retired ? "no; retired" : "no",
+    p.stranded < 0 ? "unknown" : plural(p.stranded, "offset"),
   ]);
   return (
-    <Panel title="Promoted topics" id="promotions" aside={data.items.some((p) => !p.retired && !p.reverse_route) && <ActionButton label="Retire" action={() => retire(route)} />}>
-      <Table head={["Topic", "Cutover", "Reverse route", "Stranded on the source"]} rows={rows} />
+    <Panel title="Promoted topics" id="promotions">
+      <Table head={["Topic", "Cutover", "Mirrored back to " + info.source, "Stranded on " + info.source]} rows={rows} />
       {data.next && <p class="quiet">Only the first {plural(rows.length, "topic")} are listed.</p>}
-      {problem}
     </Panel>
   );
 }
@@ -246,7 +311,7 @@ function Report({ id }: { id: string }): JSX.Element {
         label={"Cancel the " + p.kind}
         action={() => ({
           title: "Cancel the " + p.kind,
-          description: "The topics continue to be mirrored. A cutover cannot be canceled after it has changed something.",
+          description: "The cutover ends for the topics that it has not changed yet. It finishes the other topics.",
           verb: "Stop waiting",
           method: "POST",
           path: path + "/cancel",
@@ -261,21 +326,15 @@ function Report({ id }: { id: string }): JSX.Element {
   return (
     <Panel title={planTitle(p)} id="report" aside={aside}>
       <p role="status" class="outcome">
-        <Badge state={p.state} /> <Outcome of={p} />
+        <Badge state={p.state} /> <WithCode text={p.state === "running" ? `The ${p.kind} continues if you close this page.` : p.state === "done" ? p.next : p.reason} />
       </p>
+      {p.state !== "done" && p.next && (
+        <p>
+          For the topics that are finished: <WithCode text={p.next} />
+        </p>
+      )}
       <PlanSummary of={p} />
-      {p.state === "done" && <PlanOffsets of={p} />}
+      {(p.state === "done" || p.next) && <PlanOffsets of={p} />}
     </Panel>
-  );
-}
-
-function Outcome({ of: p }: { of: Plan }): JSX.Element {
-  if (p.state === "running") return <>The {p.kind} continues if you close this page.</>;
-  if (p.state !== "done") return <>{p.blockers?.length ? "Nothing was changed. The reasons are listed below." : p.reason}</>;
-  if (p.kind !== "failback") return <>The topics are no longer mirrored. Start their consumers and producers on {p.target}.</>;
-  return (
-    <>
-      To move the clients back to {p.source}, stop them and promote the route <a {...routeLink(p.reverse_route ?? "", "#/failover")}>{p.reverse_route}</a>.
-    </>
   );
 }

@@ -1,9 +1,7 @@
 // Displays the server's verdict. Nothing here decides whether a route is healthy: it only chooses colors and layout.
 import type { ComponentChildren, JSX } from "preact";
-import { retire } from "./actions";
 import { type ApiError, type Code, type Condition, type Route, type RouteList, type Status, now } from "./api";
 import { Badge, WithCode } from "./components";
-import { ActionButton } from "./dialog";
 import { clock, duration, firstNames, plural, sentence } from "./format";
 import { routeLink } from "./router";
 import { RunbookLink } from "./runbook";
@@ -77,7 +75,9 @@ export function RouteBanner({ status, prefix = "" }: { status: Status; prefix?: 
           <a class="button" {...failover}>
             Fail back…
           </a>
-          <ActionButton label="Retire…" action={() => retire(r.name)} />
+          <a class="button" {...routeLink(r.name, "#/failover?action=retire")}>
+            Retire…
+          </a>
         </>
       )}
       <RunbookLink code={main?.code} route={r.name} />

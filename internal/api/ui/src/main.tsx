@@ -42,14 +42,15 @@ function Page(): JSX.Element {
   const routes = useRoutes();
   const list = routes.last?.list;
   const all = list?.routes ?? [];
-  // Select the only route by name. The views then keep showing that route when a second route is added.
-  const only = all.length === 1 && (selectedRoute() === "" || view === "") ? all[0]!.name : undefined;
+  // Select the only route by name. The views then keep showing that route when a second route is added. A reverse direction
+  // gets the route's name when it has all topics, or has returned them.
+  const only = all.length === 1 && (view === "" || ["", all[0]!.name + ".reverse"].includes(selectedRoute())) ? all[0]!.label : undefined;
   useEffect(() => {
     if (only !== undefined && only !== selectedRoute()) selectRoute(only, location.hash, true);
   }, [only, loc]);
   const route = selectedRoute();
   // The first view covers all routes, unless there is only one.
-  const info = view === "" && all.length !== 1 ? undefined : all.find((r) => r.name === route);
+  const info = view === "" && all.length !== 1 ? undefined : all.find((r) => r.label === route);
   const status = (info ?? all[0])?.status;
   const denied = routes.error?.status === 401 ? routes.error : undefined;
   const title = loc.path[1] ?? views.find(([path]) => path === view)?.[1] ?? "Not found";
@@ -72,7 +73,7 @@ function Page(): JSX.Element {
         <strong class="brand">Causeway</strong>
         {all.length > 1 && view !== "" && <RouteSelector routes={all} current={!routes.error} loc={loc} />}
         {all.length === 1 && info && (
-          <span class="route" title={info.name}>
+          <span class="route" title={info.label}>
             {info.source} → {info.target}
           </span>
         )}
@@ -125,7 +126,7 @@ function Page(): JSX.Element {
 /** Shows a view for all routes together, or asks for a route if the view needs one. */
 function AllRoutes({ routes, loc }: { routes: RouteInfo[]; loc: ViewLocation }): JSX.Element {
   const running = routes.filter((r) => r.status.route.state !== "failed");
-  const names = running.map((r) => r.name);
+  const names = running.map((r) => r.label);
   const status = running[0]?.status;
   const view = selectedRoute() === "" && status ? loc.path[0] : undefined;
   const workers = useWorkers(view === "workers" && status?.role === "controller" ? names : []);
@@ -151,9 +152,9 @@ function View({ info, loc }: { info: RouteInfo; loc: ViewLocation }): JSX.Elemen
   if (view === "groups" && name !== undefined) return <Group key={name} name={name} />;
   if (view === "groups") return <Groups status={status} loc={loc} />;
   if (view === "sync") return <Sync status={status} loc={loc} />;
-  if (view === "failover") return <Failover status={status} loc={loc} />;
-  if (view === "events") return <Events routes={[info.name]} loc={loc} />;
-  if (view === "workers") return <Workers status={status} routes={[info.name]} workers={workers} />;
+  if (view === "failover") return <Failover info={info} loc={loc} />;
+  if (view === "events") return <Events routes={[info.label]} loc={loc} />;
+  if (view === "workers") return <Workers status={status} routes={[info.label]} workers={workers} />;
   return <p>This page does not exist.</p>;
 }
 

@@ -1,18 +1,25 @@
 // Shows a cutover: first its plan, then its progress, and finally its report.
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
-import { type Condition, selectedRoute } from "./api";
+import { selectedRoute } from "./api";
 import { Badge, Pager, Stat } from "./components";
-import type { Plan, Totals } from "./cutover";
+import type { Finding, Options, Plan, Totals } from "./cutover";
 import { exact, firstNames, plural } from "./format";
 import { ConditionLine } from "./health";
 
 const pageSize = 25;
 
+export const promotes = (o: Options): boolean => o.kind === "promote" || o.kind === "failover";
+
 /** Returns a title such as "Promote from sjc1 to dca1". */
 export function planTitle(p: Plan): string {
-  if (p.kind === "failback") return `Failback from ${p.target} to ${p.source}`;
-  return `${p.kind === "promote" ? "Promote" : "Failover"} from ${p.source} to ${p.target}`;
+  return {
+    promote: `Promote from ${p.source} to ${p.target}${p.reverse ? ", and reverse" : ""}`,
+    failover: `Failover from ${p.source} to ${p.target}`,
+    failback: `${p.rebuild ? "Rebuild" : "Failback"} from ${p.target} to ${p.source}`,
+    undo: `Undo the move to ${p.target}`,
+    retire: `Retire the topics on ${p.source}`,
+  }[p.kind];
 }
 
 export const exactGroups = (t: Totals): string => (t.groups === 0 ? "none" : `${exact(t.exact_groups)} of ${exact(t.groups)} exact`);
@@ -26,13 +33,15 @@ export function PlanSummary({ of: p }: { of: Plan }): JSX.Element {
       <dl class="stats">
         <Stat name="Topics" value={exact(totals.topics)} note={firstNames(p.topics)} />
         <Stat name="Partitions" value={exact(totals.partitions)} />
-        {p.kind !== "failback" && <Stat name="Consumer groups" value={exactGroups(totals)} />}
+        {promotes(p) && <Stat name="Consumer groups" value={exactGroups(totals)} />}
+        {totals.groups > 0 && <Stat name="Records that groups skip" value={exact(totals.skips)} />}
+        {totals.groups > 0 && <Stat name="Records that groups repeat" value={exact(totals.repeats)} />}
         <Stat
-          name={p.kind === "failback" ? `Stranded on ${p.source}` : p.kind === "promote" && p.state !== "done" ? "Lag" : `Missing on ${p.target}`}
+          name={!promotes(p) ? `Stranded on ${p.source}` : p.kind === "promote" && p.state !== "done" ? "Lag" : `Missing on ${p.target}`}
           value={totals.missing < 0 ? "unknown" : plural(totals.missing, "offset")}
           note={totals.missing < 0 ? atLeast : undefined}
         />
-        {p.reverse_route && <Stat name="Reverse route" value={p.reverse_route} />}
+        {p.state !== "planned" && p.remaining?.[0] && <Stat name="Remaining topics" value={exact(p.remaining.length)} note={firstNames(p.remaining)} />}
       </dl>
       <ol class="steps">
         {p.steps.map((s) => (
@@ -48,7 +57,7 @@ export function PlanSummary({ of: p }: { of: Plan }): JSX.Element {
   );
 }
 
-function Findings({ of, state }: { of: Condition[] | null; state: string }): JSX.Element | null {
+function Findings({ of, state }: { of: Finding[] | null; state: string }): JSX.Element | null {
   if (!of?.length) return null;
   return (
     <ul class="problems">
@@ -70,13 +79,13 @@ export function PlanOffsets({ of: p }: { of: Plan }): JSX.Element {
   ]);
   const groups = (p.groups ?? []).flatMap((g) =>
     g.partitions?.length
-      ? g.partitions.map((o) => [g.group, `${o.topic}-${o.partition}`, exact(o.source_offset), exact(o.target_offset), <Explained state={o.state} reason={o.reason} />])
-      : [[g.group, "–", "–", "–", <Explained state={g.state} reason={g.reason} />]],
+      ? g.partitions.map((o) => [g.group, `${o.topic}-${o.partition}`, exact(o.source_offset), exact(o.target_offset), exact(o.skips), exact(o.repeats), <Explained state={o.state} reason={o.reason} />])
+      : [[g.group, "–", "–", "–", exact(g.skips), exact(g.repeats), <Explained state={g.state} reason={g.reason} />]],
   );
   return (
     <>
-      <Table title="Cutover offsets" head={[`On ${p.source}`, `Offset on ${p.source}`, `On ${p.target}`, `Offset on ${p.target}`, p.kind === "failback" ? "Stranded" : "Missing"]} rows={partitions} />
-      <Table title="Consumer groups" head={["Group", "Source", "Source offset", "Resumes at", "State"]} rows={groups} />
+      <Table title="Cutover offsets" head={[`On ${p.source}`, `Offset on ${p.source}`, `On ${p.target}`, `Offset on ${p.target}`, promotes(p) ? "Missing" : "Stranded"]} rows={partitions} />
+      <Table title="Consumer groups" head={["Group", "Partition", `Offset on ${p.source}`, `Resumes on ${p.target} at`, "Skips", "Repeats", "State"]} rows={groups} />
     </>
   );
 }

@@ -33,33 +33,33 @@ const addRoute = (clusters: string[]): Action => ({
 });
 
 const pauseRoute = (r: RouteInfo): Action => ({
-  title: `Pause route ${r.name}`,
+  title: `Pause route ${r.label}`,
   description: `Mirroring from ${r.source} to ${r.target} stops for all topics of this route, and the lag grows. The route stays paused across restarts until you resume it.`,
   verb: "Pause",
   method: "POST",
-  path: routePath(r.name) + "/pause",
-  done: `Route ${r.name} is paused.`,
+  path: routePath(r.label) + "/pause",
+  done: `Route ${r.label} is paused.`,
 });
 
 const resumeRoute = (r: RouteInfo): Action => ({
-  title: `Resume route ${r.name}`,
+  title: `Resume route ${r.label}`,
   description: "Mirroring continues from where it stopped. Topics and partitions that were paused individually stay paused.",
   verb: "Resume",
   method: "POST",
-  path: routePath(r.name) + "/resume",
-  done: `Route ${r.name} was resumed.`,
+  path: routePath(r.label) + "/resume",
+  done: `Route ${r.label} was resumed.`,
 });
 
 const removeRoute = (r: RouteInfo): Action => ({
-  title: `Remove route ${r.name}`,
+  title: `Remove route ${r.label}`,
   description:
     `Mirroring from ${r.source} to ${r.target} stops for all topics of this route. Its checkpoints are retained, so mirroring continues from them ` +
     "if you add the route again. Records that the source deletes in the meantime are not copied.",
   verb: "Remove",
   destructive: true,
   method: "DELETE",
-  path: routePath(r.name),
-  done: `Route ${r.name} was removed.`,
+  path: routePath(r.label),
+  done: `Route ${r.label} was removed.`,
 });
 
 const minFiltered = 8; // a shorter list needs no filter
@@ -69,7 +69,7 @@ export function Routes({ list, loc }: { list: RouteList; loc: ViewLocation }): J
   const filter = loc.query.get("filter") ?? "";
   const add = writable && <ActionButton label="Add a route" action={() => addRoute(list.clusters.map((c) => c.name))} />;
   const matches = (r: RouteInfo): boolean =>
-    filter.includes("→") ? direction(r) === filter : `${r.name} ${direction(r)} ${r.status.route.state}`.toLowerCase().includes(filter.toLowerCase());
+    filter.includes("→") ? direction(r) === filter : `${r.label} ${direction(r)} ${r.status.route.state}`.toLowerCase().includes(filter.toLowerCase());
   const found = list.routes.filter(matches);
   return (
     <Panel title="Clusters and routes" id="routes" aside={add}>
@@ -107,16 +107,16 @@ export function RouteTable({ routes, writable, view }: { routes: RouteInfo[]; wr
         </thead>
         <tbody>
           {rows.map(({ r, route }) => (
-            <tr key={r.name}>
+            <tr key={r.label}>
               <th scope="row" class="name">
-                <a {...routeLink(r.name, view)}>{r.name}</a>
+                <a {...routeLink(r.label, view)}>{r.label}</a>
                 <small>{direction(r)}</small>
               </th>
               <td class="whole">
                 <span class={"badge " + levelOf(route)}>
                   <span aria-hidden="true">{levelSymbols[levelOf(route)]}</span> {route.state}
                 </span>{" "}
-                <span class="reason">{summaryOf(route)}</span> {route.partial && <Badge state="partial view" />} <RunbookLink code={headline(route)?.code} route={r.name} />
+                <span class="reason">{summaryOf(route)}</span> {route.partial && <Badge state="partial view" />} <RunbookLink code={headline(route)?.code} route={r.label} />
               </td>
               <td data-label="Recovery point" class="number">
                 {route.promoted ? "–" : recoveryPoint(route.recovery_point_seconds)}
@@ -129,8 +129,8 @@ export function RouteTable({ routes, writable, view }: { routes: RouteInfo[]; wr
               </td>
               {writable && (
                 <td class="whole number">
-                  <ActionButton label={r.paused ? "Resume" : "Pause"} of={"route " + r.name} action={() => (r.paused ? resumeRoute(r) : pauseRoute(r))} />{" "}
-                  {r.origin === "api" && <ActionButton label="Remove" of={"route " + r.name} action={() => removeRoute(r)} />}
+                  <ActionButton label={r.paused ? "Resume" : "Pause"} of={"route " + r.label} action={() => (r.paused ? resumeRoute(r) : pauseRoute(r))} />{" "}
+                  {r.origin === "api" && <ActionButton label="Remove" of={"route " + r.label} action={() => removeRoute(r)} />}
                 </td>
               )}
             </tr>
@@ -143,7 +143,7 @@ export function RouteTable({ routes, writable, view }: { routes: RouteInfo[]; wr
 
 /** Selects the route that all views except the map refer to. `current` is false if the verdicts are out of date. */
 export function RouteSelector({ routes, current, loc }: { routes: RouteInfo[]; current: boolean; loc: ViewLocation }): JSX.Element {
-  const known = routes.some((r) => r.name === selectedRoute());
+  const known = routes.some((r) => r.label === selectedRoute());
   // Keep the view, but not a topic or a page of the previous route.
   const view = "#/" + (loc.path[0] ?? "overview");
   return (
@@ -152,8 +152,8 @@ export function RouteSelector({ routes, current, loc }: { routes: RouteInfo[]; c
       <select value={known ? selectedRoute() : ""} onChange={(e) => selectRoute(e.currentTarget.value, view)}>
         <option value="">All routes</option>
         {routes.map((r) => (
-          <option key={r.name} value={r.name}>
-            {current ? levelSymbols[levelOf(r.status.route)] : "?"} {r.name} ({direction(r)})
+          <option key={r.label} value={r.label}>
+            {current ? levelSymbols[levelOf(r.status.route)] : "?"} {r.label} ({direction(r)})
           </option>
         ))}
       </select>
