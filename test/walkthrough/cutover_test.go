@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -80,6 +81,19 @@ func (s *twoSites) awaitAPI(t *testing.T, path, text string) {
 	}
 }
 
+// routes returns the label and the direction of each listed route.
+func (s *twoSites) routes(t *testing.T) (all []string) {
+	t.Helper()
+	var list api.RouteList
+	_, body := fetch(t, http.MethodGet, s.api+"/api/v1/routes", "")
+	require.NoError(t, json.Unmarshal([]byte(body), &list), body)
+	for i := range list.Routes {
+		r := &list.Routes[i]
+		all = append(all, fmt.Sprintf("%s: %s to %s", r.Label, r.Source, r.Target))
+	}
+	return all
+}
+
 func (s *twoSites) file(t *testing.T, name string) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(s.dir, name))
@@ -113,10 +127,15 @@ func TestPlannedMigrationGuide(t *testing.T) {
 	s.produce(t, s.dca1, 30)
 	s.commit(t, s.dca1, 140)
 	s.step(t, "final")
-	s.step(t, "retire")
-	s.step(t, "failback")
-	s.step(t, "undo")
+	require.Equal(t, []string{"default: dca1 to sjc1"}, s.routes(t))
+	s.step(t, "back")
 	require.EqualValues(t, 140, s.committed(t, s.sjc1))
+	require.Equal(t, []string{"default: sjc1 to dca1"}, s.routes(t))
+
+	s.produce(t, s.sjc1, 10)
+	s.step(t, "one-way")
+	s.step(t, "retire")
+	s.awaitAPI(t, "/api/v1/status", `"healthy":true`)
 	s.requireEqualTopics(t)
 	require.Empty(t, s.blocks, "commands that no test runs")
 }
@@ -143,15 +162,33 @@ func TestDisasterRecoveryGuide(t *testing.T) {
 	s.awaitAPI(t, "/api/v1/promotions", `"stranded":7`)
 	s.step(t, "failback")
 	require.Equal(t, 7, strings.Count(s.file(t, "stranded.jsonl"), "\n"))
-	s.step(t, "skip")
+	require.Equal(t, []string{"default: dca1 to sjc1"}, s.routes(t))
 	s.step(t, "home")
 	require.EqualValues(t, 110+7, s.committed(t, s.sjc1))
 	s.produce(t, s.sjc1, 5)
-	s.commit(t, s.sjc1, 140)
-	s.step(t, "restore")
-	s.awaitAPI(t, "/api/v1/readiness?route=default", `"ready":true`)
+
+	require.Equal(t, []string{"default: sjc1 to dca1"}, s.routes(t))
+	s.step(t, "original")
+	awaitReady(t, s.api)
 	require.EqualValues(t, 142, records(t, s.sjc1, s.topic))
 	require.EqualValues(t, 135, records(t, s.dca1, s.topic))
+
+	// After a false alarm, the records that sjc1 has received in the meantime are copied.
+	failOver, wait := s.tagged(t, "accept", 1)[0], command{words: []string{"causeway", "wait"}}
+	s.do(t, failOver)
+	s.produce(t, s.sjc1, 3)
+	s.step(t, "undo")
+	s.runToCompletion(t, wait)
+	require.EqualValues(t, 138, records(t, s.dca1, s.topic))
+
+	// A rebuild removes both stranded tails from sjc1.
+	s.do(t, failOver)
+	s.produce(t, s.sjc1, 2)
+	s.step(t, "gaps")
+	require.Contains(t, s.file(t, "gaps.jsonl"), `"offset":146`)
+	s.step(t, "rebuild")
+	s.runToCompletion(t, wait)
+	s.requireEqualTopics(t)
 	require.Empty(t, s.blocks, "commands that no test runs")
 }
 
@@ -227,5 +264,5 @@ server: {listen: %q, auth: {token_file: /etc/causeway/token}}
 	kafkatest.Load(t, []string{source}, kafkatest.LoadOptions{Topic: "orders", First: 200, Records: 6})
 	s.awaitAPI(t, "/api/v1/promotions", `"stranded":6`)
 	require.Equal(t, 6, strings.Count(string(browse("failback.mjs")), `"topic":"orders"`))
-	s.awaitAPI(t, "/api/v1/topics/orders?route=dca1-sjc1", `"mirroring":4`)
+	s.awaitAPI(t, "/api/v1/topics/orders?route=default.reverse", `"mirroring":4`)
 }

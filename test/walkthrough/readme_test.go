@@ -63,7 +63,7 @@ func TestReadmeCommands(t *testing.T) { // not parallel: it changes the environm
 	s.do(t, quick[4])
 	s.do(t, quick[5])
 	failover := quick[6][0]
-	failover.words, failover.body = append(slices.Clone(failover.words), "--force"), "" // the source is still up
+	failover.words, failover.body = append(slices.Clone(failover.words), "--accept", "source_reachable"), "" // the source is still up
 	s.runToCompletion(t, failover)
 }
 
