@@ -123,11 +123,12 @@ export function useRoutes(): PollResult<RouteList> & { last: { list: RouteList; 
   const last = useRef<{ list: RouteList; at: number } | undefined>(undefined);
   const result = useLoaded("routes", 2000, async (signal) => {
     const list = await read<RouteList>("routes", signal, verdictTimeoutMs);
+    for (const r of list.routes) r.status.route.name = r.label; // links and requests must tell the two directions of a route apart
     const at = now() / 1000;
     last.current = { list, at };
     recent = recent.filter((m) => m.at > at - 90);
-    for (const { name, status: { route: r, role } } of list.routes) {
-      recent.push({ route: name, at, lag: r.lag_records, recoveryPoint: r.recovery_point_seconds, bytes: r.partial && role !== "worker" ? -1 : r.bytes_per_second });
+    for (const { status: { route: r, role } } of list.routes) {
+      recent.push({ route: r.name, at, lag: r.lag_records, recoveryPoint: r.recovery_point_seconds, bytes: r.partial && role !== "worker" ? -1 : r.bytes_per_second });
     }
     return list;
   });
