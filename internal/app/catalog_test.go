@@ -240,8 +240,8 @@ func TestRouteIntoAClusterThatIsNoLongerAllowedIsReported(t *testing.T) {
 }
 
 func allowAllDirections(f *config.File) {
-	for source := range f.Clusters {
-		for target := range f.Clusters {
+	for source := range f.NamedClusters() {
+		for target := range f.NamedClusters() {
 			f.RuntimeRoutes.Allow = append(f.RuntimeRoutes.Allow, config.AllowedRoute{Source: source, Target: target})
 		}
 	}
