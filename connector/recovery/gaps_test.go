@@ -83,7 +83,7 @@ func TestEveryRangeWithoutACopyIsAKnownGapBeforeTheCheckpoint(t *testing.T) {
 				}
 				return d.decide(t.Context())
 			}
-			if len(row.want) > 0 && (row.known == nil || row.want[0] != row.known[0]) {
+			if len(row.want) > 0 && (len(row.known) == 0 || row.want[0] != row.known[0]) {
 				require.ErrorIs(t, decide(fullTables{store}), offsets.ErrTableFull)
 				require.Equal(t, at, f.load())
 			}

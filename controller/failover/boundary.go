@@ -270,7 +270,7 @@ func findBoundaries(ctx context.Context, source, target *Cluster, parts []cutPar
 		if s.target, err = targetLogs.Log(p.Target, false); err != nil && !logscan.IsMissing(err) {
 			return b, fmt.Errorf("target partition %s: %w", p.Target, err)
 		}
-		if err != nil || c.TargetTopicID.Differs(s.target.TopicID) {
+		if logscan.IsMissing(err) || c.TargetTopicID.Differs(s.target.TopicID) {
 			s.Ending = ending{}
 			return s.at(s.source.Start, 0, offsets.MapBuilder{}, "", false), nil
 		}

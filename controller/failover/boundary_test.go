@@ -79,11 +79,10 @@ func newOutage(seed int, source, target *testLogs) *outage {
 	var built offsets.MapBuilder
 	var targetEnd route.Offset
 	for i := range copied {
-		if r := o.record(keys); random.IntN(8) == 0 {
-			if i < kept {
-				require.NoError(t, source.fillWithMarkers(t.Context(), p, route.Offset(i+1)))
-			}
-		} else {
+		switch r, marker := o.record(keys), random.IntN(8) == 0; {
+		case marker && i < kept:
+			require.NoError(t, source.fillWithMarkers(t.Context(), p, route.Offset(i+1)))
+		case !marker:
 			if o.lost[r.number] = i >= kept; i < kept {
 				require.NoError(t, source.send(p, noProducer, r))
 			}

@@ -57,10 +57,10 @@ func (l *logs) recreated(topic string, id route.TopicID) bool {
 
 // offline returns the error of a partition that exists on a reachable cluster, but cannot be read.
 func (l *logs) offline(p route.Partition) error {
-	if l.err != nil || l.missing(p) {
-		return nil
+	if l.err == nil && !l.missing(p) {
+		return l.of(p).Err
 	}
-	return l.of(p).Err
+	return nil
 }
 
 // partitions lists the partitions of a topic, in the order of their numbers.

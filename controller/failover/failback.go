@@ -244,7 +244,7 @@ func (t *term) checkRebuild(a *attempt, b *failback) {
 		switch {
 		case !b.deletes(name):
 			continue
-		case one == nil || one.Failback != "" && !t.mirrorsBack(target) && a.Steps[a.position].Name != "offsets":
+		case one == nil || one.Failback != "" && !t.mirrorsBack(target):
 			a.addTopic(cannotReverse(), name, "{source} may have newer records than {target}; delete the topic on {source} if that is wrong")
 		case !t.cfg.CreatesTopics:
 			a.addTopic(cannotReverse(), name, "route.topics.create is false, so recreate the topic on {source} yourself")
@@ -338,46 +338,26 @@ func (r *run) seedOpposite(ctx context.Context, a *attempt) error {
 	if err != nil || a.blocks(&a.Plan) {
 		return err
 	}
-	var seeds []offsets.Checkpoint
-	gaps := map[string][]offsets.Gap{} // by target topic
-	delayed := a.delayed(&a.Plan)
+	seeds, err := r.continuingSeeds(ctx, a, b)
+	if err != nil {
+		return err
+	}
+	gaps, delayed := map[string][]offsets.Gap{}, a.delayed(&a.Plan) // gaps is by target topic
+	for name, topic := range b.topics {
+		gaps[topic.Target] = flipped(offsets.WithGaps(r.gapsOf(name, topic.Target), b.deleted[name]...))
+	}
 	for name, topic := range b.inFull {
 		if delayed[name] {
 			continue
 		} else if a.Rebuild && b.deletes(name) {
 			return fmt.Errorf("topic %s has been written on %s since it was deleted; stop its producers there", name, a.Source)
 		}
-		n := len(b.target.partitions(topic.Target))
-		if one := opposite.state.Load().promoted[topic.Target]; one != nil { // their checkpoints are sealed
-			n = max(n, len(one.Partitions))
-		}
-		for partition := range int32(n) {
-			seeds = append(seeds, fullCopySeed(route.Partition{Topic: topic.Target, Partition: partition}))
+		sealed := cmp.Or(opposite.state.Load().promoted[topic.Target], &promotion{}).Partitions
+		for n := range int32(max(len(sealed), len(b.target.partitions(topic.Target)))) {
+			seeds = append(seeds, fullCopySeed(route.Partition{Topic: topic.Target, Partition: n}))
 		}
 		own := slices.DeleteFunc(r.gapsOf(name, topic.Target), func(g offsets.Gap) bool { return g.OnTarget }) // they are copied now
-		if one := b.promoted[name]; one != nil {
-			own = offsets.WithGaps(own, one.abandonedTails()...)
-		}
-		gaps[topic.Target] = flipped(own)
-	}
-	for name, topic := range b.topics {
-		gaps[topic.Target] = flipped(offsets.WithGaps(r.gapsOf(name, topic.Target), b.deleted[name]...))
-	}
-	for _, p := range b.parts {
-		seed, filled, exists := r.seedOf(b, p)
-		if !exists {
-			continue
-		}
-		if filled > 0 {
-			if err = r.deps.Source.fillWithMarkers(ctx, p, filled); wire.MarkersRefused(err) {
-				a.addPartition(rule{code: status.OffsetsDiffer, summary: "{source} rejects the markers that keep the offsets identical"}, p, err.Error())
-				at := b.boundaries[p]
-				seed = at.reverseSeed(seed.Partition, b.target.of(seed.Partition).Start, b.source.of(p).End)
-			} else if err != nil {
-				return err
-			}
-		}
-		seeds = append(seeds, seed)
+		gaps[topic.Target] = flipped(offsets.WithGaps(own, cmp.Or(b.promoted[name], &promotion{}).abandonedTails()...))
 	}
 	targets := slices.Sorted(maps.Keys(gaps))
 	if err = opposite.deps.Mirror.Stop(ctx, targets); err != nil {
@@ -387,6 +367,28 @@ func (r *run) seedOpposite(ctx context.Context, a *attempt) error {
 		return err
 	}
 	return opposite.seed(ctx, seeds)
+}
+
+// continuingSeeds returns the seeds of the partitions that continue at their cutover offsets. With identical offsets, it
+// first extends the source by as many markers as the target has gained, for example by a fence.
+func (t *term) continuingSeeds(ctx context.Context, a *attempt, b *failback) (seeds []offsets.Checkpoint, err error) {
+	for _, p := range b.parts {
+		seed, filled, exists := t.seedOf(b, p)
+		if !exists {
+			continue
+		}
+		if filled > 0 {
+			if err = t.deps.Source.fillWithMarkers(ctx, p, filled); wire.MarkersRefused(err) {
+				a.addPartition(rule{code: status.OffsetsDiffer, summary: "{source} rejects the markers that keep the offsets identical"}, p, err.Error())
+				at := b.boundaries[p]
+				seed = at.reverseSeed(seed.Partition, b.target.of(seed.Partition).Start, b.source.of(p).End)
+			} else if err != nil {
+				return nil, err
+			}
+		}
+		seeds = append(seeds, seed)
+	}
+	return seeds, nil
 }
 
 // seed replaces checkpoints of this direction. They get a new producer ID, because the target may still have the producer

@@ -1,7 +1,7 @@
 package groupsync
 
 import (
-	"fmt"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -179,7 +179,7 @@ func BenchmarkRound(b *testing.B) {
 	for i := route.Offset(0); b.Loop(); i++ {
 		b.StopTimer()
 		for n := range int32(100_000) {
-			r.source.commit(fmt.Sprint(n/1000), orders(n%1000), i%1000)
+			r.source.commit(strconv.Itoa(int(n/1000)), orders(n%1000), i%1000)
 		}
 		b.StartTimer()
 		r.round()

@@ -14,7 +14,7 @@ import (
 const (
 	reasonActive     = "the group has members on the target"
 	reasonTargetWins = "a consumer or an operator has committed this offset on the target; " +
-		"it is kept until the group moves past it on the source, or until you run `causeway groups sync GROUP --force --topic TOPIC`"
+		"it is kept until the group moves past it on the source, or until you run `causeway groups sync GROUP --force --topics TOPIC`"
 	reasonStale      = "the source offset is the last known one, and the group may have read further since then"
 	reasonOtherRoute = "another route syncs this group to the same target partition; exclude the group from one of the routes, " +
 		"or run `causeway groups sync GROUP --force` if the other route no longer exists"
@@ -53,13 +53,12 @@ func (r *round) plan(name string) *plan {
 	return p
 }
 
-func (p *plan) addRow(source route.Partition, offset route.Offset, result Result, effect Effect) *Partition {
+func (p *plan) addRow(source route.Partition, offset route.Offset, result Result, effect Effect) {
 	target := p.partition(source).target
 	p.rows = append(p.rows, Partition{
 		Topic: source.Topic, Partition: source.Partition, SourceOffset: p.memory.commits[source].offset,
 		TargetTopic: target.Topic, TargetPartition: target.Partition, TargetOffset: offset, Result: result, Effect: effect, before: effect,
 	})
-	return &p.rows[len(p.rows)-1]
 }
 
 // byTarget returns the sorted source partitions of each target partition in which the group needs an offset. It adds the

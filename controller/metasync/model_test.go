@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -253,7 +254,7 @@ func (w *world) cutover(from int, names []string, withSource bool) Released {
 			m.earlier = maps.Clone(w.byUser[sideB])
 		}
 	}
-	request.Cutover, request.DryRun = fmt.Sprint(len(w.steps)), false
+	request.Cutover, request.DryRun = strconv.Itoa(len(w.steps)), false
 	released, err := w.syncers[from].Release(w.t.Context(), request)
 	require.NoError(w.t, err)
 	require.Equal(w.t, planned.Changes, released.Changes)

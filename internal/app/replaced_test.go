@@ -85,9 +85,9 @@ func resumeOrders(t *testing.T, r *Route) {
 	require.NoError(t, termOf(t, r).ResumeTopics(ctx, map[string]int32{"orders": rolloutPartitions}))
 }
 
-func withRoles(id string, worker, controller bool) Program {
+func withRoles(id string, worker, leads bool) Program {
 	prog := bothRoles()
-	prog.ID, prog.Worker, prog.Controller = id, worker, controller
+	prog.ID, prog.Worker, prog.Controller = id, worker, leads
 	return prog
 }
 
