@@ -23,10 +23,14 @@ type fakeCutovers struct{ err error }
 func samplePlan() failover.Plan {
 	now, findings := time.Now(), []failover.Finding{{Condition: status.Lagging.Of(status.ScopePartition, "orders-0", "3 records")}}
 	return failover.Plan{
-		ID: "p1", Kind: failover.Failback, State: failover.Done, ReverseRoute: "back", Started: now, Deadline: now, Finished: now,
-		Topics: []string{"orders"}, Steps: []failover.Step{{State: failover.Done, Finished: now}}, Blockers: findings, Warnings: findings,
-		Partitions: []failover.Partition{{Topic: "orders", SourceEnd: -1, Missing: -1}},
-		Groups:     []failover.Group{{State: "earlier", Partitions: []failover.GroupPartition{{State: "earlier", Reason: "thinned"}}}},
+		ID: "p1", State: failover.Done, Started: now, Deadline: now, Finished: now, Remaining: []string{},
+		Options: failover.Options{Kind: failover.Failback, Accept: []status.Code{status.Lagging}, Reverse: true, Rebuild: true},
+		Topics:  []string{"orders"}, Steps: []failover.Step{{State: failover.Done, Finished: now}}, Blockers: findings, Warnings: findings,
+		Report: failover.Report{
+			Changes:    []failover.Difference{{Kind: "acls"}},
+			Partitions: []failover.Partition{{Topic: "orders", SourceEnd: -1, Missing: -1}},
+			Groups:     []failover.Group{{State: "earlier", Partitions: []failover.GroupPartition{{State: "earlier", Reason: "thinned"}}}},
+		},
 	}
 }
 
@@ -34,9 +38,9 @@ func (f fakeCutovers) Start(context.Context, failover.Request) (failover.Plan, e
 	return samplePlan(), f.err
 }
 
-func (f fakeCutovers) Retire(context.Context, failover.RetireRequest) (failover.Retirement, error) {
-	return failover.Retirement{Topics: samplePlan().Topics, Warnings: samplePlan().Warnings}, f.err
-}
+func (f fakeCutovers) CheckSource(context.Context) error { return f.err }
+
+func (f fakeCutovers) AcceptGaps(context.Context, []failover.Gap) error { return f.err }
 
 func (f fakeCutovers) Cancel(context.Context, string) (failover.Plan, error) {
 	return samplePlan(), f.err
@@ -56,7 +60,7 @@ func (fakeCutovers) Promotions() ([]failover.Promotion, bool) {
 
 func (f fakeCutovers) Gaps(context.Context) ([]failover.Gap, error) {
 	g := offsets.Gap{Kind: offsets.GapStranded, OnTarget: true, TopicID: route.TopicID{1}, From: 5, To: 9, Inexact: true, At: time.Now(), Accepted: time.Now()}
-	return []failover.Gap{{Gap: g, Route: "default", Topic: "orders", Cluster: "b", ClusterTopic: "orders"}}, f.err
+	return []failover.Gap{{Gap: g, Code: status.KnownGaps, Topic: "orders", Cluster: "b", ClusterTopic: "orders"}}, f.err
 }
 
 func (f fakeCutovers) Readiness(context.Context, []string) (failover.Readiness, error) {
@@ -64,8 +68,8 @@ func (f fakeCutovers) Readiness(context.Context, []string) (failover.Readiness, 
 	return failover.Readiness{Failover: status.NotReady, Problems: []status.Condition{p.Warnings[0].Condition}, Groups: p.Groups, Differences: []failover.Difference{{Kind: "acls"}}}, f.err
 }
 
-func (f fakeCutovers) Stranded(context.Context, route.Partition, route.Offset) (failover.StrandedPage, error) {
-	return failover.StrandedPage{Next: -1, Records: []failover.StrandedRecord{{Value: []byte("v"), Headers: []failover.Header{{Key: "k"}}}}}, f.err
+func (f fakeCutovers) GapRecords(context.Context, failover.Gap) (failover.GapPage, error) {
+	return failover.GapPage{Next: -1, Records: []failover.GapRecord{{Value: []byte("v"), Headers: []failover.Header{{Key: "k"}}}}}, f.err
 }
 
 func TestRefusedCutoverHasTheCodeOfItsFirstBlocker(t *testing.T) {

@@ -96,10 +96,7 @@ func (s *Server) syncGroup(w http.ResponseWriter, r *http.Request, _ Admin) {
 	}
 	var req groupsync.Request
 	if force {
-		req.Force = r.PathValue("group")
-		if topic := r.URL.Query().Get("topic"); topic != "" {
-			req.Topics = []string{topic}
-		}
+		req.Force, req.Topics = r.PathValue("group"), r.URL.Query()["topics"]
 	}
 	s.extendDeadline(w, s.cfg.MaxWait)
 	s.respondGroup(w, r, func(syncer GroupSyncer) (*groupsync.Status, error) { return syncer.SyncNow(r.Context(), req) })

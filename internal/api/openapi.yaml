@@ -152,6 +152,11 @@ paths:
       tags: [write]
       x-roles: [worker, controller]
       security: [{token: []}]
+      parameters:
+        - name: restore
+          in: query
+          description: The definition is from a backup, and may be that of a reverse direction. Otherwise the name must not end with .reverse or .forward.
+          schema: {type: boolean, default: false}
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/RouteSpec'}}}}
       responses:
         '201': {description: The route was added., content: {application/json: {schema: {$ref: '#/components/schemas/RouteInfo'}}}}
@@ -728,7 +733,7 @@ paths:
           in: query
           description: Replace the offsets that a consumer or another route has committed on the target, also in promoted topics. A group with members is never changed.
           schema: {type: boolean, default: false}
-        - {name: topic, in: query, description: Limit force to this source topic., schema: {type: string}}
+        - {name: topics, in: query, description: Limit force to the source topics with these names., schema: {type: array, items: {type: string}}}
       responses:
         '200': {description: The consumer group after the round., content: {application/json: {schema: {$ref: '#/components/schemas/Group'}}}}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -738,7 +743,7 @@ paths:
   /api/v1/cutovers:
     get:
       operationId: listCutovers
-      summary: List the last 20 promotes, failovers and failbacks, oldest first, without their partitions and groups.
+      summary: List the recent cutovers, oldest first, without their partitions, groups and changes.
       tags: [read]
       x-roles: [controller]
       parameters:
@@ -752,27 +757,13 @@ paths:
         '503': {$ref: '#/components/responses/Unavailable'}
     post:
       operationId: startCutover
-      summary: Start a promote, a failover or a failback, or return its plan with dry_run. If the cutover is running or done already, return that plan.
+      summary: Start a cutover, or return its plan with dry_run. If the cutover is running or done already, return that plan.
       tags: [write]
       x-roles: [controller]
       security: [{token: []}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/CutoverRequest'}}}}
       responses:
         '200': {description: 'The plan. Poll it until its state is no longer running.', content: {application/json: {schema: {$ref: '#/components/schemas/Cutover'}}}}
-        '401': {$ref: '#/components/responses/Unauthorized'}
-        '409': {$ref: '#/components/responses/CutoverRefused'}
-        '422': {$ref: '#/components/responses/Invalid'}
-        '503': {$ref: '#/components/responses/Unavailable'}
-  /api/v1/cutovers/retire:
-    post:
-      operationId: retireTopics
-      summary: Declare the move of promoted topics final. Their old source is no longer watched, and they no longer make the route unhealthy.
-      tags: [write]
-      x-roles: [controller]
-      security: [{token: []}]
-      requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/RetireRequest'}}}}
-      responses:
-        '200': {description: 'The topics, and what the old source has that the target lacks.', content: {application/json: {schema: {$ref: '#/components/schemas/Retirement'}}}}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '409': {$ref: '#/components/responses/CutoverRefused'}
         '422': {$ref: '#/components/responses/Invalid'}
@@ -793,7 +784,7 @@ paths:
     parameters: [{name: id, in: path, required: true, description: The ID of the plan., schema: {type: string}}]
     post:
       operationId: cancelCutover
-      summary: Cancel a cutover that has changed nothing yet.
+      summary: Cancel a cutover for the topics for which it has changed nothing yet.
       tags: [write]
       x-roles: [controller]
       security: [{token: []}]
@@ -822,7 +813,7 @@ paths:
   /api/v1/gaps:
     get:
       operationId: listGaps
-      summary: List the known gaps, which are ranges of offsets that one cluster has or had and the other cluster lacks.
+      summary: List the known gaps, which are ranges of offsets that one cluster has or had and the other cluster lacks. The request for the first page measures the stranded tails.
       tags: [read]
       x-roles: [controller]
       parameters:
@@ -831,6 +822,36 @@ paths:
         - {$ref: '#/components/parameters/filter'}
       responses:
         '200': {description: A page of known gaps., content: {application/json: {schema: {$ref: '#/components/schemas/GapList'}}}}
+        '409': {$ref: '#/components/responses/CutoverRefused'}
+        '422': {$ref: '#/components/responses/Invalid'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/gaps/accept:
+    post:
+      operationId: acceptGaps
+      summary: Accept exactly the offsets of listed gaps. Nothing is accepted if a gap is not stored or has no end.
+      tags: [write]
+      x-roles: [controller]
+      security: [{token: []}]
+      requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/AcceptGaps'}}}}
+      responses:
+        '200': {description: The gaps of the request., content: {application/json: {schema: {$ref: '#/components/schemas/AcceptGaps'}}}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/CutoverRefused'}
+        '422': {$ref: '#/components/responses/Invalid'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/gaps/records:
+    post:
+      operationId: readGapRecords
+      summary: Read the first page of the committed records of a listed gap. For the next page, set from to next. The request changes nothing, but needs the token because it returns the contents of records.
+      tags: [write]
+      x-roles: [controller]
+      security: [{token: []}]
+      requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/Gap'}}}}
+      responses:
+        '200': {description: A page of records., content: {application/json: {schema: {$ref: '#/components/schemas/GapPage'}}}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/CutoverRefused'}
         '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/Unavailable'}
@@ -846,26 +867,6 @@ paths:
         - {$ref: '#/components/parameters/filter'}
       responses:
         '200': {description: A page of promoted topics., content: {application/json: {schema: {$ref: '#/components/schemas/PromotionList'}}}}
-        '409': {$ref: '#/components/responses/CutoverRefused'}
-        '422': {$ref: '#/components/responses/Invalid'}
-        '503': {$ref: '#/components/responses/Unavailable'}
-  /api/v1/promotions/{topic}/partitions/{partition}/stranded:
-    parameters: [{$ref: '#/components/parameters/topic'}, {$ref: '#/components/parameters/partition'}]
-    post:
-      operationId: readStranded
-      summary: Read the committed records that the old source has after the cutover. The request changes nothing, but needs the token because it returns the contents of records.
-      tags: [write]
-      x-roles: [controller]
-      security: [{token: []}]
-      parameters:
-        - name: offset
-          in: query
-          description: The source offset at which the page starts. The default is the start of the stranded tail.
-          schema: {type: integer, format: int64, minimum: 0}
-      responses:
-        '200': {description: A page of the stranded tail., content: {application/json: {schema: {$ref: '#/components/schemas/StrandedPage'}}}}
-        '401': {$ref: '#/components/responses/Unauthorized'}
-        '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/CutoverRefused'}
         '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/Unavailable'}
@@ -1099,9 +1100,10 @@ components:
         preserve_offsets: {type: boolean}
         like: {type: string, description: 'A route whose isolation, delivery, policies, limits and sync settings this route copies.'}
         offsets_group: {type: string, description: The group under which ZooKeeper stores the checkpoints.}
+        share: {type: string, enum: [some, all], description: 'Only in the backup of a reverse direction, which has some or all topics of the route.'}
     RouteInfo:
       type: object
-      required: [name, source, target, origin, label, paused, state, reason, status]
+      required: [name, source, target, origin, label, direction, paused, state, reason, status]
       properties:
         name: {type: string, example: sjc1-dca1}
         source: {type: string, description: The name of a cluster in the configuration.}
@@ -1117,7 +1119,13 @@ components:
         like: {type: string, description: 'A route whose isolation, delivery, policies, limits and sync settings this route copies.'}
         offsets_group: {type: string, description: The group under which ZooKeeper stores the checkpoints.}
         origin: {type: string, enum: [file, api]}
-        label: {type: string, description: 'The value of the metric label route, which is the name.'}
+        label:
+          type: string
+          description: >-
+            Selects this direction in requests, and is the value of the metric label route. It is the name, except for the reverse
+            direction of a route that has topics in both directions. It is empty for a direction that is not listed.
+        direction: {type: string, description: 'NAME.forward or NAME.reverse. It selects this direction also after the next failback.'}
+        opposite: {type: string, description: 'Selects the other direction. Absent if the route has only one.'}
         paused: {type: boolean}
         state: {$ref: '#/components/schemas/RouteState'}
         reason: {type: string}
@@ -1444,12 +1452,13 @@ components:
       type: object
       required: [kind]
       properties:
-        kind: {type: string, enum: [promote, failover, failback]}
+        kind: {type: string, enum: [promote, failover, failback, undo, retire]}
         topics: {type: array, nullable: true, items: {type: string}, description: 'Regular expressions that match whole source topic names. Each must match a topic. The default is the whole route.'}
-        timeout_seconds: {type: number, nullable: true, minimum: 0, maximum: 86400, description: 'How long to wait for the mirror to drain. 0 means 300.'}
-        force: {type: boolean, nullable: true, description: 'Ignore the blockers that are forceable.'}
+        timeout_seconds: {type: number, nullable: true, minimum: 0, maximum: 86400, description: 'The time limit for the steps that change nothing. 0 means 300.'}
+        accept: {type: array, nullable: true, items: {type: string}, description: 'The codes of acceptable blockers that become warnings. stranded_records and known_gaps also accept the gaps that are known when the plan starts.'}
+        reverse: {type: boolean, nullable: true, description: 'Add a failback to a promote, so that the source becomes the standby.'}
+        rebuild: {type: boolean, nullable: true, description: 'Make a failback delete the topics on the source, and copy them again in full.'}
         dry_run: {type: boolean, nullable: true, description: 'Return the plan and change nothing.'}
-        reverse_route: {type: string, nullable: true, description: 'The route that a failback creates or uses. The default is an existing route in the opposite direction, or TARGET-SOURCE.'}
     CutoverList:
       type: object
       required: [items, next]
@@ -1458,26 +1467,31 @@ components:
         next: {$ref: '#/components/schemas/Next'}
     Cutover:
       type: object
-      required: [id, kind, state, reason, source, target, force, topics, steps, blockers, warnings, totals]
+      required: [id, kind, state, reason, source, target, whole_route, topics, remaining, steps, blockers, warnings, totals, next]
       properties:
         id: {type: string, description: 'Empty for a dry run.'}
-        kind: {type: string, enum: [promote, failover, failback]}
-        state: {type: string, enum: [planned, running, done, timed_out, failed, canceled], description: The last three states mean that nothing was changed.}
-        reason: {type: string, description: 'Why the plan has ended early.'}
-        source: {type: string}
+        kind: {type: string, enum: [promote, failover, failback, undo, retire]}
+        accept: {type: array, items: {type: string}}
+        reverse: {type: boolean}
+        rebuild: {type: boolean}
+        state: {type: string, enum: [planned, running, done, timed_out, failed, canceled], description: 'With the last three states, the plan has ended early for the remaining topics, and has finished the others.'}
+        reason: {type: string, description: 'Why the plan has ended early, and what it has changed.'}
+        source: {type: string, description: 'The source of the direction to which the request was sent. A failback mirrors from target to source.'}
         target: {type: string}
-        reverse_route: {type: string}
-        force: {type: boolean}
+        whole_route: {type: boolean, description: 'True if the plan also covers the topics that will match the patterns of the route in the future.'}
         started: {type: string, format: date-time}
-        deadline: {type: string, format: date-time, description: 'The end of the wait for the mirror to drain.'}
+        deadline: {type: string, format: date-time, description: 'The end of the time limit for the steps that change nothing.'}
         finished: {type: string, format: date-time}
         topics: {type: array, items: {type: string}}
+        remaining: {type: array, items: {type: string}, description: 'The topics that have not finished all steps.'}
+        next: {type: string, description: 'What the operator does next for the finished topics. Empty until a topic has finished.'}
         steps: {type: array, items: {$ref: '#/components/schemas/CutoverStep'}}
         blockers: {type: array, items: {$ref: '#/components/schemas/CutoverFinding'}, description: 'Why the plan cannot start, what it is waiting for, or why it has ended early.'}
         warnings: {type: array, items: {$ref: '#/components/schemas/CutoverFinding'}}
         totals: {$ref: '#/components/schemas/CutoverTotals'}
-        partitions: {type: array, items: {$ref: '#/components/schemas/CutoverPartition'}, description: 'A forecast in a dry run, and the result when the plan is done.'}
+        partitions: {type: array, items: {$ref: '#/components/schemas/CutoverPartition'}, description: 'A forecast in a dry run, and otherwise the results so far.'}
         groups: {type: array, items: {$ref: '#/components/schemas/CutoverGroup'}}
+        changes: {type: array, items: {$ref: '#/components/schemas/Difference'}, description: 'The ACLs and topic configs that a promotion changes on the target.'}
     CutoverStep:
       type: object
       required: [name, description, state, detail]
@@ -1490,7 +1504,7 @@ components:
     CutoverFinding:
       type: object
       description: A condition that blocks a cutover or needs attention. docs/runbook.md lists the codes.
-      required: [code, severity, scope, message, forceable]
+      required: [code, severity, scope, message, acceptable]
       properties:
         code: {type: string}
         severity: {type: string, enum: [info, warning, error]}
@@ -1499,29 +1513,18 @@ components:
         count: {type: integer, description: The number of all subjects.}
         summary: {type: string}
         message: {type: string, description: 'The first subjects, with their details.'}
-        remedy: {type: string, description: Absent if force has overridden the blocker.}
-        forceable: {type: boolean}
-    RetireRequest:
-      type: object
-      properties:
-        topics: {type: array, nullable: true, items: {type: string}, description: 'Regular expressions that match whole source topic names. The default is all promoted topics.'}
-        dry_run: {type: boolean, nullable: true, description: 'Return the result and change nothing.'}
-    Retirement:
-      type: object
-      required: [topics, whole_route, totals, warnings]
-      properties:
-        topics: {type: array, items: {type: string}}
-        whole_route: {type: boolean, description: 'True if the route has no other topic, so that it stops using the source.'}
-        totals: {$ref: '#/components/schemas/CutoverTotals'}
-        warnings: {type: array, items: {$ref: '#/components/schemas/CutoverFinding'}}
+        remedy: {type: string, description: Absent if the request has accepted the blocker.}
+        acceptable: {type: boolean, description: True if accept can turn the blocker into a warning.}
     CutoverTotals:
       type: object
-      required: [topics, partitions, groups, exact_groups, missing, missing_at_least, unknown_partitions]
+      required: [topics, partitions, groups, exact_groups, skips, repeats, missing, missing_at_least, unknown_partitions]
       properties:
         topics: {type: integer}
         partitions: {type: integer}
         groups: {type: integer}
         exact_groups: {type: integer}
+        skips: {type: integer, format: int64, description: 'The offsets that would not be read on either cluster, or -1 if that is unknown.'}
+        repeats: {type: integer, format: int64, description: 'The offsets that would be read again, or -1 if that is unknown.'}
         missing: {type: integer, format: int64, description: 'The sum over the partitions, or -1 if any value is unknown.'}
         missing_at_least: {type: integer, format: int64, description: 'The offsets up to the last known log end offsets of the source.'}
         unknown_partitions: {type: integer, description: 'The partitions whose value of missing is unknown.'}
@@ -1540,15 +1543,17 @@ components:
         missing: {type: integer, format: int64, description: 'source_end minus source_offset, or -1 if the source could not be read. It includes transaction markers and aborted records.'}
     CutoverGroup:
       type: object
-      required: [group, state, reason]
+      required: [group, state, reason, skips, repeats]
       properties:
         group: {type: string}
         state: {$ref: '#/components/schemas/GroupState'}
         reason: {type: string}
+        skips: {type: integer, format: int64, description: 'The offsets that would not be read on either cluster, or -1 if that is unknown.'}
+        repeats: {type: integer, format: int64, description: 'The offsets that would be read again, or -1 if that is unknown.'}
         partitions: {type: array, items: {$ref: '#/components/schemas/CutoverGroupPartition'}}
     CutoverGroupPartition:
       type: object
-      required: [topic, partition, source_offset, target_offset, state]
+      required: [topic, partition, source_offset, target_offset, state, skips, repeats]
       properties:
         topic: {type: string}
         partition: {type: integer}
@@ -1556,6 +1561,13 @@ components:
         target_offset: {$ref: '#/components/schemas/Offset'}
         state: {$ref: '#/components/schemas/GroupState'}
         reason: {type: string}
+        skips: {type: integer, format: int64, description: 'The offsets that would not be read on either cluster, or -1 if that is unknown.'}
+        repeats: {type: integer, format: int64, description: 'The offsets that would be read again, or -1 if that is unknown.'}
+    AcceptGaps:
+      type: object
+      required: [gaps]
+      properties:
+        gaps: {type: array, items: {$ref: '#/components/schemas/Gap'}, description: 'At least one gap, as it was listed.'}
     GapList:
       type: object
       required: [items, next]
@@ -1564,12 +1576,12 @@ components:
         next: {$ref: '#/components/schemas/Next'}
     Gap:
       type: object
-      required: [route, topic, cluster, cluster_topic, kind, partition, from, to, at]
+      required: [topic, cluster, cluster_topic, code, kind, partition, from, to, at]
       properties:
-        route: {type: string}
         topic: {type: string, description: 'The source topic of the present direction of the route.'}
         cluster: {type: string, description: 'The cluster that has or had the records. The partition and the offsets refer to it.'}
         cluster_topic: {type: string, description: 'The name of the topic on that cluster.'}
+        code: {type: string, enum: [stranded_records, known_gaps], description: 'The condition that the gap causes until it is accepted.'}
         kind: {type: string, enum: [stranded, truncated, skipped, foreign]}
         on_target: {type: boolean, description: 'True if that cluster is now the target. Absent otherwise.'}
         topic_id: {type: string, description: 'Absent if it is unknown.'}
@@ -1587,14 +1599,14 @@ components:
         next: {$ref: '#/components/schemas/Next'}
     Promotion:
       type: object
-      required: [topic, target_topic, kind, plan, at, reverse_route, stranded, partitions]
+      required: [topic, target_topic, kind, plan, at, failed_back, stranded, partitions]
       properties:
         topic: {type: string}
         target_topic: {type: string}
-        kind: {type: string, enum: [promote, failover, failback]}
+        kind: {type: string, enum: [promote, failover]}
         plan: {type: string}
         at: {type: string, format: date-time}
-        reverse_route: {type: string, description: 'Empty before a failback.'}
+        failed_back: {type: boolean, description: 'True if a failback has handed the topic to the opposite direction.'}
         stranded: {type: integer, format: int64, description: 'The source offsets after the cutover offsets, or -1 if the old source could not be read.'}
         retired: {type: string, format: date-time, description: 'When the move was declared final. Absent otherwise.'}
         partitions: {type: array, items: {$ref: '#/components/schemas/CutoverPartition'}}
@@ -1624,19 +1636,20 @@ components:
         status: {type: string, description: 'As in the sync plan.'}
         description: {type: string}
         reason: {type: string}
-    StrandedPage:
+    GapPage:
       type: object
       description: next is the offset of the next page, or -1 after the last page.
       required: [records, next, deleted]
       properties:
-        records: {type: array, items: {$ref: '#/components/schemas/StrandedRecord'}}
+        records: {type: array, items: {$ref: '#/components/schemas/GapRecord'}}
         next: {$ref: '#/components/schemas/Offset'}
-        deleted: {type: integer, format: int64, description: 'The offsets at the start of the page that retention has deleted.'}
-    StrandedRecord:
+        deleted: {type: integer, format: int64, description: 'The offsets in the range of the page whose records the cluster no longer has.'}
+    GapRecord:
       type: object
-      required: [topic, partition, offset, timestamp, key, value, headers]
+      required: [cluster, topic, partition, offset, timestamp, key, value, headers]
       properties:
-        topic: {type: string}
+        cluster: {type: string}
+        topic: {type: string, description: 'The name of the topic on that cluster.'}
         partition: {type: integer}
         offset: {$ref: '#/components/schemas/Offset'}
         timestamp: {type: integer, format: int64, description: 'In milliseconds since 1970.'}

@@ -174,7 +174,7 @@ func (s *Server) waitTime(r *http.Request) (wait time.Duration) {
 	case path == "/api/v1/sync/plan":
 		wait = SyncPlanTimeout
 	case path == "/api/v1/readiness", strings.HasPrefix(path, "/api/v1/cutovers"), strings.HasPrefix(path, "/api/v1/promotions"),
-		strings.HasPrefix(path, "/api/v1/groups/") && isWrite(r.Method):
+		strings.HasPrefix(path, "/api/v1/gaps"), strings.HasPrefix(path, "/api/v1/groups/") && isWrite(r.Method):
 		wait = cutoverTimeout
 	}
 	return wait

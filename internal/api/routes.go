@@ -19,6 +19,9 @@ import (
 // RouteParameter is the query parameter that selects a route. It is optional if the process has one route.
 const RouteParameter = "route"
 
+// CodeRouteRequired is the error code for a request that does not name one of several routes.
+const CodeRouteRequired = "route_required"
+
 const (
 	routesPath = "/api/v1/routes"
 	// routeChangeTimeout limits a change of the routes, which needs the coordination backend.
@@ -188,7 +191,7 @@ func (s *Server) rejectUnselected(w http.ResponseWriter, r *http.Request) {
 	all := s.deps.Routes.Hosted()
 	name := selectedName(r, all)
 	if name == "" {
-		writeError(w, http.StatusBadRequest, "route_required", "select a route with --route NAME or ?route=NAME; "+routeNames(all))
+		writeError(w, http.StatusBadRequest, CodeRouteRequired, "select a route with --route NAME or ?route=NAME; "+routeNames(all))
 		return
 	}
 	switch hosted, err := s.lookUpRoute(r.Context(), name); {
@@ -256,13 +259,30 @@ func (s *Server) addRoute(w http.ResponseWriter, r *http.Request) {
 	var spec control.RouteSpec
 	err := decode(r, &spec)
 	if err == nil {
+		err = checkDirection(r, &spec)
+	}
+	if err == nil {
 		err = s.deps.Routes.Add(ctx, spec)
 	}
 	if err != nil {
 		writeAdminError(w, err)
 		return
 	}
-	s.writeRoute(w, r, http.StatusCreated, spec.Name)
+	s.writeRoute(w, r, http.StatusCreated, route.Direction(spec.Name))
+}
+
+// checkDirection rejects the definition of a reverse direction. Only a failback adds one, or the restore of a backup.
+func checkDirection(r *http.Request, spec *control.RouteSpec) error {
+	switch restore, err := parseFlag(r.URL.Query(), "restore"); {
+	case err != nil:
+		return fmt.Errorf("%w: %w", control.ErrInvalid, err)
+	case restore && route.IsReverse(spec.Name):
+	case route.IsReverse(spec.Name) || strings.HasSuffix(spec.Name, route.ForwardSuffix):
+		return &control.InvalidError{Key: "name", Value: spec.Name, Reason: "must not end with " + route.ForwardSuffix + " or " + route.ReverseSuffix}
+	case spec.Share != control.ShareNone:
+		return &control.InvalidError{Key: "share", Value: spec.Share, Reason: "must be omitted, because only a failback sets it"}
+	}
+	return nil
 }
 
 func (s *Server) removeRoute(w http.ResponseWriter, r *http.Request) {

@@ -66,6 +66,19 @@ func directionsOf(list *api.RouteList) (directions []string) {
 	return directions
 }
 
+// unlistedDirections returns the directions that are not listed, of the named route or else of all routes. After a failback,
+// such a direction still has the promotions.
+func unlistedDirections(list *api.RouteList, name string) (directions []string) {
+	for i := range list.Routes {
+		r := &list.Routes[i]
+		listed := slices.ContainsFunc(list.Routes, func(other api.RouteInfo) bool { return other.Direction == r.Opposite })
+		if r.Opposite != "" && !listed && (name == "" || name == r.Name) {
+			directions = append(directions, r.Opposite)
+		}
+	}
+	return directions
+}
+
 // nameOfSelector returns the name of the route to which a value of --route belongs.
 func nameOfSelector(selector string) string {
 	return route.NameOf(strings.TrimSuffix(selector, route.ForwardSuffix))

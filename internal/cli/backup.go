@@ -23,9 +23,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// A backup file holds one JSON object for each route: the response of GET /api/v1/backup. A file of
+// A backup file holds one JSON object for each direction of a route: the response of GET /api/v1/backup. A file of
 // controller.backup.dir is therefore a backup too, and so is a concatenation of such files.
 
 // routeBackup is one object of a backup file, with the fields that the CLI needs. The controller defines the full format.
@@ -39,6 +40,11 @@ type routeBackup struct {
 	Incomplete string `json:"incomplete,omitempty"`
 
 	text json.RawMessage
+}
+
+// isOf reports whether a value of --route selects the direction that the object was saved from.
+func (b *routeBackup) isOf(selector string) bool {
+	return b.Name != "" && (selector == "" || selector == route.NameOf(b.Name) || selector == route.Direction(b.Name))
 }
 
 // parseBackup splits a backup file into its objects.
@@ -57,16 +63,17 @@ func parseBackup(text []byte) (all []routeBackup, err error) {
 
 // summarizeBackup returns the number of topics and partitions in a backup, as text.
 func summarizeBackup(all []routeBackup) string {
-	topics, partitions := 0, int64(0)
+	topics, partitions, routes := 0, int64(0), map[string]bool{}
 	for _, one := range all {
+		routes[route.NameOf(one.Name)] = true
 		topics += len(one.Topics)
 		for _, topic := range one.Topics {
 			partitions += topic.Partitions
 		}
 	}
 	summary := human.Plural(topics, "topic") + " with " + human.Plural(partitions, "partition")
-	if len(all) > 1 {
-		summary += " of " + human.Plural(len(all), "route")
+	if len(routes) > 1 {
+		summary += " of " + human.Plural(len(routes), "route")
 	}
 	return summary
 }
@@ -80,10 +87,14 @@ func newBackup(stdout io.Writer) *cobra.Command {
 			if err != nil {
 				return "", err
 			}
+			for _, direction := range unlistedDirections(&list, c.Route) {
+				list.Routes = append(list.Routes, api.RouteInfo{Label: direction})
+			}
 			found, err := readEach(c, &list, func(c *client.Client) ([]string, error) {
 				var text json.RawMessage
 				err := c.ExplainRole(ctx, c.Get(ctx, "/api/v1/backup", nil, &text))
-				if client.IsNotFound(err) { // readEach would omit the route without an error
+				// readEach omits a route after a 404. That is right only for a reverse direction that has just been removed.
+				if client.IsNotFound(err) && !route.IsReverse(c.Route) {
 					err = errors.New(err.Error())
 				}
 				return []string{string(text)}, err
@@ -135,13 +146,15 @@ func newRestore(stdout io.Writer) (cmd *cobra.Command) {
 				return "", config.InvalidValue("FILE", args[0], "is not a valid backup: "+err.Error())
 			}
 			if c.Route != "" && len(all) > 1 { // a backup of one route without checkpoints may be restored to another route
-				if all = slices.DeleteFunc(all, func(one routeBackup) bool { return one.Name != c.Route }); len(all) == 0 {
+				if all = slices.DeleteFunc(all, func(one routeBackup) bool { return !one.isOf(c.Route) }); len(all) == 0 {
 					return "", config.InvalidValue("--route", c.Route, "is not in the backup")
 				}
 			}
+			// A forward direction precedes its reverse direction, which may copy only the topics that the forward one has promoted.
+			slices.SortStableFunc(all, func(a, b routeBackup) int { return cmp.Compare(a.Name, b.Name) })
 			var errs []error
 			for i := range all { // a route whose cluster is down does not keep the others from being restored
-				errs = append(errs, restoreRoute(ctx, c.ForRoute(cmp.Or(c.Route, all[i].Name)), &all[i], cmd.ErrOrStderr()))
+				errs = append(errs, restoreRoute(ctx, c, &all[i], cmd.ErrOrStderr()))
 			}
 			return fmt.Sprintf("%s: restored %s", args[0], summarizeBackup(all)), errors.Join(errs...)
 		},
@@ -152,14 +165,19 @@ func newRestore(stdout io.Writer) (cmd *cobra.Command) {
 // leaderWait is how long a restore waits for the leader of a route that has just started.
 const leaderWait = 20 * time.Second
 
-// restoreRoute restores one route. It first adds a missing run-time route, with the checks of `causeway routes add`.
+// restoreRoute restores one direction of a route. It first adds a missing run-time route or reverse direction, with the
+// checks of `causeway routes add`.
 func restoreRoute(ctx context.Context, c *client.Client, backup *routeBackup, stderr io.Writer) (err error) {
 	if backup.Incomplete != "" {
 		return errors.New("the backup lacks routes; restore them from another file with --route: " + backup.Incomplete)
 	}
-	if spec := backup.Definition; spec != nil && spec.Name == c.Route {
-		if err = c.ForRoute("").Get(ctx, routePath(spec.Name), nil, &api.RouteInfo{}); client.IsNotFound(err) {
-			err = c.ForRoute("").Send(ctx, http.MethodPost, routesPath, spec, nil)
+	own := backup.isOf(c.Route)
+	if own { // the name alone may select the other direction
+		c = c.ForRoute(route.Direction(backup.Name))
+	}
+	if spec := backup.Definition; own && spec != nil && spec.Name == backup.Name {
+		if err = c.ForRoute("").Get(ctx, routePath(c.Route), nil, &api.RouteInfo{}); client.IsNotFound(err) {
+			err = c.ForRoute("").Send(ctx, http.MethodPost, routesPath+"?restore=true", spec, nil)
 		}
 	}
 	var result controller.Restored

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"net/url"
 	"os"
 	"slices"
@@ -17,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
@@ -47,7 +49,7 @@ func (f *apiFlags) register(cmd *cobra.Command) {
 	f.registerConnection(cmd)
 	set := cmd.Flags()
 	set.StringVar(&f.config, "config", "", "the mirror's configuration `FILE`, which supplies the API address, token file and CA; flags override it")
-	set.StringVar(&f.route, "route", "", "`NAME` of the route; optional if there is only one route")
+	set.StringVar(&f.route, "route", "", "`NAME` of the route, or NAME.forward or NAME.reverse for one direction; optional if there is only one route")
 	addKeyFlags(cmd, "log-level", "log-format")
 	cmd.Flag("log-level").Usage += "; debug logs each HTTP request"
 }
@@ -209,6 +211,32 @@ func (v mutation) command(stdout io.Writer) *cobra.Command {
 		v.flags(cmd)
 	}
 	return cmd
+}
+
+// inEitherDirection returns a command that changes one object, such as a topic. If the route has topics in both
+// directions, the command applies to the first direction that has the object.
+func (v mutation) inEitherDirection(stdout io.Writer) *cobra.Command {
+	do := v.do
+	v.do = func(ctx context.Context, c *client.Client, args []string) (string, error) {
+		done, err := do(ctx, c, args)
+		rejected, ok := errors.AsType[*client.Error](err)
+		if !ok || rejected.Status != http.StatusNotFound && rejected.Code != api.CodeRouteRequired {
+			return done, err
+		}
+		list, listErr := selectedRoutes(ctx, c)
+		if listErr != nil || len(list.Routes) < 2 || severalRoutes(&list) {
+			return done, err
+		}
+		for i := range list.Routes {
+			if r := &list.Routes[i]; r.Label != c.Route {
+				if done, err = do(ctx, c.ForRoute(r.Direction), args); !client.IsNotFound(err) {
+					break
+				}
+			}
+		}
+		return done, err
+	}
+	return v.command(stdout)
 }
 
 // plainRequest returns the function mutation.do of a command that sends one request without a body. The command's only argument

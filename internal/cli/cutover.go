@@ -536,8 +536,8 @@ func newCutovers(stdout, stderr io.Writer) *cobra.Command {
 			return fmt.Sprintf("%s: %s", plan.ID, plan.State), err
 		},
 	}
-	return group("cutovers", "Show, cancel, undo or retire cutovers", list.command(stdout), describe.command(stdout), cancel.command(stdout),
-		newCutover(failover.Undo, stdout, stderr), newCutover(failover.Retire, stdout, stderr))
+	return group("cutovers", "Show, cancel, undo or retire cutovers", list.command(stdout), describe.command(stdout),
+		cancel.inEitherDirection(stdout), newCutover(failover.Undo, stdout, stderr), newCutover(failover.Retire, stdout, stderr))
 }
 
 // createBeside creates a temporary file that only the user can read, in the directory of path.

@@ -56,5 +56,5 @@ func newDeadLettersRetry(stdout io.Writer) *cobra.Command {
 			return fmt.Sprintf("%s: replayed %s from %s; %d rejected again, %d skipped because they are not dead letters of this topic",
 				args[0], human.Plural(result.Replayed, "record"), result.DeadLetterTopic, result.Rejected, result.Foreign), err
 		},
-	}.command(stdout)
+	}.inEitherDirection(stdout)
 }

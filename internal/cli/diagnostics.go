@@ -110,15 +110,15 @@ func (b *supportBundle) addRoutes(ctx context.Context, c *client.Client) (names 
 	_ = json.Unmarshal(b.addJSON(ctx, c.ForRoute(""), "routes.json", "/api/v1/routes"), &list) // a failure is already recorded
 	for i := range list.Routes {
 		if r := &list.Routes[i]; c.Route == "" || c.Route == r.Name {
-			if names = append(names, r.Name); r.Status.Route.Partial {
-				b.failures = append(b.failures, "route "+r.Name+": "+partialView)
+			if names = append(names, r.Label); r.Status.Route.Partial {
+				b.failures = append(b.failures, "route "+r.Label+": "+partialView)
 			}
 		}
 	}
 	if len(names) == 0 {
 		return []string{c.Route}
 	}
-	return names
+	return append(names, unlistedDirections(&list, c.Route)...)
 }
 
 func (b *supportBundle) addRoute(ctx context.Context, c *client.Client) {
@@ -130,7 +130,7 @@ func (b *supportBundle) addRoute(ctx context.Context, c *client.Client) {
 	b.addJSON(ctx, c, dir+"status.json", "/api/v1/status")
 	b.addJSON(ctx, c, dir+"events.json", "/api/v1/events?sort=-id&limit=10000")
 	// Dead letters and stranded records are omitted, because they describe or contain the users' records.
-	for _, list := range []string{"topics", "partitions", "excluded-topics", "workers", "groups", "cutovers", "promotions"} {
+	for _, list := range []string{"topics", "partitions", "excluded-topics", "workers", "groups", "cutovers", "promotions", "gaps"} {
 		b.addJSON(ctx, c, dir+list+".json", "/api/v1/"+list+wholeList)
 	}
 }

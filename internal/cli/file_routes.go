@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // routeSelector selects routes for a command that reads the configuration file and connects to the clusters itself.
@@ -29,7 +30,7 @@ func (r *routeSelector) register(cmd *cobra.Command) {
 // from path. It returns at least one route or an error.
 func (r *routeSelector) routes(ctx context.Context, f *config.File, path string) ([]*config.File, error) {
 	specs := f.RouteSpecs()
-	if name := r.api.route; f.HasRoute(name) {
+	if name := nameOfSelector(r.api.route); f.HasRoute(name) {
 		specs = []control.RouteSpec{{Name: name}}
 	} else if name != "" {
 		spec, err := r.fetch(ctx, path)
@@ -61,7 +62,8 @@ func (r *routeSelector) fetch(ctx context.Context, path string) (control.RouteSp
 	}
 	defer c.Close()
 	var info api.RouteInfo
-	if err = c.Get(ctx, routePath(r.api.route), nil, &info); err == nil && info.Origin != control.OriginAPI {
+	// The other direction has the clusters in the opposite order, which does not fit the mapping.
+	if err = c.Get(ctx, routePath(route.Direction(nameOfSelector(r.api.route))), nil, &info); err == nil && info.Origin != control.OriginAPI {
 		err = errors.New("the mirror has that route in its own configuration file; pass that file with --config")
 	}
 	return info.RouteSpec, err
@@ -89,7 +91,7 @@ func (r *routeSelector) queryMirror(ctx context.Context, path string, query func
 }
 
 // noteScope prints which routes a command covers, if the mirror has or may have routes that were added at run time. A
-// failback adds such a route, and a file with named clusters is likely to be used for them.
+// file with named clusters is likely to be used for them.
 func (r *routeSelector) noteScope(ctx context.Context, stderr io.Writer, f *config.File, path string) {
 	if r.api.route != "" {
 		return
@@ -99,7 +101,7 @@ func (r *routeSelector) noteScope(ctx context.Context, stderr io.Writer, f *conf
 		running, err := selectedRoutes(ctx, c)
 		for i := range running.Routes {
 			if running.Routes[i].Origin == control.OriginAPI {
-				others = append(others, running.Routes[i].Name)
+				others = append(others, running.Routes[i].Label)
 			}
 		}
 		return err

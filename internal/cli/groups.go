@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -91,16 +92,16 @@ func groupRows(t *table, g *groupsync.Group) {
 
 func newGroupsSync(stdout io.Writer) *cobra.Command {
 	var force bool
-	var topic string
+	var topics []string
 	return mutation{
 		use: "sync GROUP", short: "Sync a consumer group now (exits with 1 if a partition is skipped or fails)",
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().BoolVar(&force, "force", false, "replace offsets that a consumer or another route has committed on the target, also in promoted topics")
-			cmd.Flags().StringVar(&topic, "topic", "", "limit --force to this source topic")
+			cmd.Flags().StringSliceVar(&topics, "topics", nil, "limit --force to the source topics with these names, as `TOPIC,...`")
 		},
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			var g groupsync.Group
-			path := fmt.Sprintf("%s/sync?force=%t&topic=%s", groupPath(args[0]), force, url.QueryEscape(topic))
+			path := groupPath(args[0]) + "/sync?" + url.Values{"force": {strconv.FormatBool(force)}, "topics": topics}.Encode()
 			if err := c.Waiting(time.Minute).Send(ctx, http.MethodPost, path, nil, &g); err != nil {
 				return "", err
 			}
@@ -110,7 +111,7 @@ func newGroupsSync(stdout io.Writer) *cobra.Command {
 			}
 			return result, nil
 		},
-	}.command(stdout)
+	}.inEitherDirection(stdout)
 }
 
 func groupPath(name string) string { return "/api/v1/groups/" + url.PathEscape(name) }

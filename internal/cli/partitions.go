@@ -101,7 +101,7 @@ func (v partitionMutation) command(stdout io.Writer) *cobra.Command {
 			done, err := v.do(ctx, c, p)
 			return p.String() + ": " + done, err
 		},
-	}.command(stdout)
+	}.inEitherDirection(stdout)
 }
 
 // partitionPath returns the API path of an action on a partition.
@@ -177,7 +177,7 @@ func newPartitionsReset(stdout io.Writer) *cobra.Command {
 			done, err := reset(ctx, c, p, to)
 			return p.String() + ": " + done, err
 		},
-	}.command(stdout)
+	}.inEitherDirection(stdout)
 }
 
 // resetTopic resets every partition of a topic. A rejected reset does not stop the others.

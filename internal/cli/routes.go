@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -33,11 +34,11 @@ func newRoutes(stdout io.Writer) *cobra.Command {
 		}.command(stdout),
 		mutation{
 			use: "pause NAME", short: "Stop mirroring all topics of a route until it is resumed",
-			do: plainRequest(http.MethodPost, "/api/v1/routes/%s/pause", "paused"),
+			do: inEachDirection("pause", "paused"),
 		}.command(stdout),
 		mutation{
 			use: "resume NAME", short: "Resume a paused route",
-			do: plainRequest(http.MethodPost, "/api/v1/routes/%s/resume", "resumed"),
+			do: inEachDirection("resume", "resumed"),
 		}.command(stdout),
 	)
 	for _, child := range cmd.Commands() {
@@ -50,6 +51,20 @@ func newRoutes(stdout io.Writer) *cobra.Command {
 		}
 	}
 	return cmd
+}
+
+// inEachDirection returns the function mutation.do that posts an action to the listed directions of a route.
+func inEachDirection(action, done string) func(context.Context, *client.Client, []string) (string, error) {
+	return func(ctx context.Context, c *client.Client, args []string) (string, error) {
+		list, err := selectedRoutes(ctx, c.ForRoute(args[0]))
+		if err != nil {
+			return "", err
+		}
+		for i := range list.Routes { // a direction without a leader does not stop the other one
+			err = errors.Join(err, c.Send(ctx, http.MethodPost, routePath(list.Routes[i].Label)+"/"+action, nil, nil))
+		}
+		return args[0] + ": " + done, err
+	}
 }
 
 func newRoutesList(stdout io.Writer) (cmd *cobra.Command) {
@@ -72,7 +87,7 @@ func routeRows(t *table, routes []api.RouteInfo) {
 	t.row("ROUTE", "SOURCE", "TARGET", t.colorize("STATE"), "FAILOVER", "PARTITIONS", "LAG", "RECOVERY-POINT", "BYTE-RATE", "PROBLEM")
 	for i := range routes {
 		info, r := &routes[i], &routes[i].Status.Route
-		t.row(info.Name, info.Source, info.Target, t.colorize(string(r.State)), cmp.Or(string(r.Failover), "-"), human.Count(partitionCount(r)),
+		t.row(info.Label, info.Source, info.Target, t.colorize(string(r.State)), cmp.Or(string(r.Failover), "-"), human.Count(partitionCount(r)),
 			countText(r.LagRecords), recoveryPointText(r.RecoveryPointSeconds), human.Throughput(r.BytesPerSecond), r.Reason)
 	}
 }

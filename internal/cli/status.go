@@ -77,9 +77,9 @@ func (v *statusView) verdict() error {
 	var names []string
 	for i := range v.Routes {
 		if r := &v.Routes[i].Status.Route; !r.Healthy {
-			names = append(names, v.Routes[i].Name)
+			names = append(names, v.Routes[i].Label)
 		} else if r.Partial {
-			names = append(names, v.Routes[i].Name+" (the view is partial)")
+			names = append(names, v.Routes[i].Label+" (the view is partial)")
 		}
 	}
 	switch {
@@ -101,7 +101,7 @@ func statusRows(t *table, view *statusView) {
 			}
 		}
 	}
-	if len(view.Routes) > 1 && !view.Healthy {
+	if severalRoutes(&view.RouteList) && !view.Healthy {
 		t.row("note", "with several routes, add `--route NAME` to a command that changes one route")
 	}
 	if len(view.Routes) > 0 {
@@ -120,7 +120,7 @@ func verdictRows(t *table, info *api.RouteInfo) {
 	if r.Healthy {
 		color = green
 	}
-	t.row(fmt.Sprintf("route %s (%s -> %s): %s", info.Name, info.Source, info.Target, t.paint(color, headline(r))))
+	t.row(fmt.Sprintf("route %s (%s -> %s): %s", cmp.Or(info.Label, info.Direction), info.Source, info.Target, t.paint(color, headline(r))))
 	if r.Remedy != "" {
 		t.row("remedy", r.Remedy)
 	}

@@ -63,7 +63,7 @@ func planOffline(ctx context.Context, c *client.Client, path string) (none route
 	var selected api.RouteList
 	for _, spec := range f.RouteSpecs() {
 		if c.Route == "" || c.Route == spec.Name {
-			selected.Routes = append(selected.Routes, api.RouteInfo{RouteEntry: control.RouteEntry{RouteSpec: spec}})
+			selected.Routes = append(selected.Routes, api.RouteInfo{RouteEntry: control.RouteEntry{RouteSpec: spec}, Label: spec.Name})
 		}
 	}
 	if len(selected.Routes) == 0 {

@@ -24,15 +24,15 @@ func newTopics(stdout io.Writer) *cobra.Command {
 		mutation{
 			use: "remove TOPIC", short: "Stop mirroring a topic until it is added again",
 			do: plainRequest(http.MethodDelete, "/api/v1/topics/%s", "removed; its checkpoints and the target topic are kept"),
-		}.command(stdout),
+		}.inEitherDirection(stdout),
 		mutation{
 			use: "pause TOPIC", short: "Pause mirroring of a topic",
 			do: plainRequest(http.MethodPost, "/api/v1/topics/%s/pause", "paused"),
-		}.command(stdout),
+		}.inEitherDirection(stdout),
 		mutation{
 			use: "resume TOPIC", short: "Resume mirroring of a paused topic",
 			do: plainRequest(http.MethodPost, "/api/v1/topics/%s/resume", "resumed"),
-		}.command(stdout),
+		}.inEitherDirection(stdout),
 	)
 }
 
@@ -134,7 +134,7 @@ func newTopicsAdd(stdout io.Writer) *cobra.Command {
 			err := c.Send(ctx, http.MethodPost, "/api/v1/topics", topicPartitions{args[0], partitions}, &added)
 			return args[0] + ": added with " + human.Plural(added.Partitions, "partition"), err
 		},
-	}.command(stdout)
+	}.inEitherDirection(stdout)
 }
 
 func newTopicsExpand(stdout io.Writer) *cobra.Command {
@@ -148,7 +148,7 @@ func newTopicsExpand(stdout io.Writer) *cobra.Command {
 			err := c.Send(ctx, http.MethodPost, topicPath(args[0])+"/expand", topicPartitions{Partitions: partitions}, nil)
 			return args[0] + ": " + human.Plural(partitions, "partition"), err
 		},
-	}.command(stdout)
+	}.inEitherDirection(stdout)
 }
 
 func newTopicsLimit(stdout io.Writer) *cobra.Command {
@@ -160,5 +160,5 @@ func newTopicsLimit(stdout io.Writer) *cobra.Command {
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			return args[0] + ": " + l.String(), c.Send(ctx, http.MethodPut, topicPath(args[0])+"/limits", l, nil)
 		},
-	}.command(stdout)
+	}.inEitherDirection(stdout)
 }

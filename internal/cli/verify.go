@@ -175,11 +175,16 @@ func (v *verifyCommand) history(ctx context.Context, cfg *verify.Config) {
 	var promoted []failover.Promotion
 	var gaps []failover.Gap
 	err := v.routes.queryMirror(ctx, v.flags.config, func(ctx context.Context, c *client.Client) (err error) {
-		if err = c.Get(ctx, routePath(name), nil, &info); err != nil {
+		list, err := selectedRoutes(ctx, c.ForRoute(cmp.Or(c.Route, name)))
+		if err != nil {
 			return err
 		}
-		if promoted, err = c.ForRoute(name).Promotions(ctx); err == nil {
-			gaps, err = c.ForRoute(name).Gaps(ctx)
+		if info = list.Routes[0]; len(list.Routes) > 1 {
+			fmt.Fprintf(v.stderr, "warning: route %s has topics in both directions, and is compared as from %s to %s; "+
+				"compare the other topics with --route %s --topics\n", name, info.Source, info.Target, info.Opposite)
+		}
+		if promoted, err = c.ForRoute(info.Direction).Promotions(ctx); err == nil {
+			gaps, err = c.ForRoute(info.Direction).Gaps(ctx)
 		}
 		return err
 	})

@@ -136,8 +136,6 @@ func TestClusterMatchesOpenAPI(t *testing.T) {
 	l.fuzz(t, worker, "--include-by", "/x-roles/0 == worker", "--exclude-path", "/", "--exclude-operation-id-regex", routeChanges, "--exclude-checks", otherMethods)
 	// The root path belongs to uReplicator's REST API, and only workers translate offsets and serve /api/v1/worker/.
 	const ofWorkers = "|^(translateOffsets|translateOffsetOnWorker|commitCheckpoints|confirmTarget|getWorkerReport)$"
-	// The path of this operation also matches GET /api/v1/cutovers/{id}, so its Allow header lists GET.
-	const retire = "|^retireTopics$"
-	l.fuzz(t, controller, "--exclude-path", "/", "--exclude-operation-id-regex", routeChanges+ofWorkers+retire)
+	l.fuzz(t, controller, "--exclude-path", "/", "--exclude-operation-id-regex", routeChanges+ofWorkers)
 	l.fuzz(t, controller, "--include-operation-id-regex", routeChanges)
 }
