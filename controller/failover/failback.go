@@ -47,7 +47,6 @@ func (t *term) includeNewTopics(ctx context.Context, a *attempt) error {
 	for _, name := range slices.Sorted(maps.Keys(created)) {
 		if _, planned := a.Progress[name]; !planned {
 			a.include(name, created[name])
-			a.addTopic(rule{code: status.TopicCreatedOnTarget}, name, "")
 		}
 	}
 	return nil
@@ -140,6 +139,9 @@ func (t *term) checkTopics(a *attempt, b *failback) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(b.topics)) {
 		one, target := b.promoted[name], b.topics[name].Target
+		if b.state.promoted[name] == nil {
+			a.addTopic(rule{code: status.TopicCreatedOnTarget}, name, "")
+		}
 		switch omitted[name] = true; {
 		case sources[target] > 1:
 			a.addTopic(cannotReverse(), name, "it shares its target topic with another topic")
