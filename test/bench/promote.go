@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,6 +19,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
 const (
@@ -27,7 +30,26 @@ const (
 	promoteRuns = 3
 )
 
-// promote measures `causeway promote` on a route without lag whose producers have stopped.
+// cutoverCase is a cutover command in one situation.
+type cutoverCase struct {
+	event string
+	kind  failover.Kind
+	goal  float64                // in seconds
+	lose  func(*kafkatest.Proxy) // cuts the link to the source; nil if the source stays up
+	// crash replaces the process when the source is lost. The killed worker cannot confirm its stop, so it is fenced.
+	crash bool
+}
+
+func cutoverCases() []cutoverCase {
+	return []cutoverCase{
+		{event: "promote", kind: failover.Promote, goal: 5},
+		{event: "failover", kind: failover.Failover, goal: 5, lose: (*kafkatest.Proxy).Refuse},
+		{event: "failover with a fence", kind: failover.Failover, goal: 5, lose: (*kafkatest.Proxy).Refuse, crash: true},
+		{event: "failover, source hangs", kind: failover.Failover, goal: 15, lose: (*kafkatest.Proxy).Blackhole},
+	}
+}
+
+// promote measures `causeway promote` and `causeway failover` on a route without lag whose producers have stopped.
 func (l *testEnv) promote(ctx context.Context) (rep *report, err error) {
 	topics := make([]string, 100)
 	if l.opts.quick {
@@ -41,11 +63,17 @@ func (l *testEnv) promote(ctx context.Context) (rep *report, err error) {
 		return nil, err
 	}
 	figures := newMetricLog()
-	for run := 0; run < min(l.opts.pairs, promoteRuns) && err == nil; run++ {
-		err = l.promoteOnce(ctx, fmt.Sprint("promoted", run), topics, figures)
+	for run := range min(l.opts.pairs, promoteRuns) {
+		for i, c := range cutoverCases() {
+			if err == nil {
+				err = l.cutOverOnce(ctx, c, fmt.Sprintf("promoted%dx%d", run, i), topics, figures)
+			}
+		}
 	}
 	rep = newReport(fmt.Sprintf("%d topics with %s partitions, and %[1]d groups that each read one topic. One `causeway run` process, and one broker in each cluster. "+
-		"The lag is 0 and the producers have stopped. Every group commits new offsets just before the command. The time is that of the whole command.",
+		"The lag is 0 and the producers have stopped. Every group commits new offsets just before the command. The time is that of the whole command. "+
+		"Before a failover, these offsets are synced, and then the source refuses connections or stops responding. "+
+		"For the fence, the process is also killed, and the command starts when a new process leads.",
 		len(topics), thousands(float64(len(topics)*promotePartitions))))
 	rep.results = figures.ownTable()
 	return rep, err
@@ -69,22 +97,28 @@ func (l *testEnv) fillForPromote(ctx context.Context, topics []string) error {
 	return producer.ProduceSync(ctx, records...).FirstErr()
 }
 
-// promoteOnce mirrors the topics with a new deployment, and promotes them.
-func (l *testEnv) promoteOnce(ctx context.Context, name string, topics []string, figures *metricLog) (err error) {
+// cutOverOnce mirrors the topics with a new deployment, and measures one cutover.
+func (l *testEnv) cutOverOnce(ctx context.Context, c cutoverCase, name string, topics []string, figures *metricLog) (err error) {
 	dir := filepath.Join(l.dir, name)
 	ports, err := kafkad.FreePorts(1)
 	if err = errors.Join(err, os.Mkdir(dir, 0o750), l.commitOwnTopics(ctx, name, topics, 1)); err != nil {
 		return err
 	}
-	m := syncedMirror{api: "http://" + kafkad.Loopback(ports[0])}
+	m, link := syncedMirror{api: "http://" + kafkad.Loopback(ports[0])}, l.source.Broker(0).Proxy()
 	m.Program, err = launch("causeway", dir, l.program("causeway"), "run", "--name", name, "--listen", kafkad.Loopback(ports[0]), "--log-level", "warn",
-		"--source", strings.Join(l.source.Bootstrap(), ","), "--target", strings.Join(l.target.Bootstrap(), ","),
+		"--source", strings.Join(l.source.ProxyBootstrap(), ","), "--target", strings.Join(l.target.Bootstrap(), ","),
 		"--topics", promotePrefix+".*", "--rename", name+".{topic}", "--groups", name+"-.*")
 	if err != nil {
 		return err
 	}
 	defer func() {
-		err = errors.Join(err, m.Kill(), l.target.clean(ctx, name+".", "__causeway-state-"+name), os.RemoveAll(dir))
+		err = errors.Join(err, m.Kill(), link.Heal(), l.target.clean(ctx, name+".", "__causeway-state-"+name), os.RemoveAll(dir))
+		groups := make([]string, len(topics))
+		for i, topic := range topics {
+			groups[i] = name + "-" + topic
+		}
+		_, deleteErr := l.source.adm.DeleteGroups(ctx, groups...) // the next route does not select them, so they would block its promote
+		err = errors.Join(err, deleteErr)
 	}()
 	want := failover.Totals{Topics: len(topics), Partitions: len(topics) * promotePartitions, Groups: len(topics), ExactGroups: len(topics)}
 	err = untilEvery(ctx, time.Second, l.opts.limit, func() (bool, error) {
@@ -93,29 +127,71 @@ func (l *testEnv) promoteOnce(ctx context.Context, name string, topics []string,
 		err = errors.Join(err, json.Unmarshal([]byte(text), &r))
 		return r.Totals == want && r.RecoveryPointRecords == 0, err
 	})
-	if err = errors.Join(err, l.commitOwnTopics(ctx, name, topics, promoteRecords/2)); err != nil {
+	if err = errors.Join(err, l.commitOwnTopics(ctx, name, topics, promoteRecords/2)); err == nil && c.lose != nil {
+		want.Missing, want.UnknownPartitions = -1, want.Partitions
+		err = l.loseSource(ctx, c, m, name+"-"+topics[0])
+	}
+	if err != nil {
 		return err
 	}
+	took, err := l.timeCutover(ctx, c, m, want)
+	if err != nil {
+		return fmt.Errorf("%s: %w", c.event, err)
+	}
+	wrong, err := l.wrongOffsets(ctx, name, topics, promoteRecords/2)
+	if err != nil {
+		return err
+	}
+	figures.note(metric{event: c.event, name: "seconds", decimals: 2, goal: c.goal}, took.Seconds())
+	figures.note(metric{event: c.event, name: "wrong group offsets on the target"}, float64(wrong))
+	return nil
+}
+
+// loseSource runs a last round of group sync, for which it needs the name of any synced group, and cuts the link to the source.
+func (l *testEnv) loseSource(ctx context.Context, c cutoverCase, m syncedMirror, group string) error {
+	_, err := m.request(ctx, http.MethodPost, "/api/v1/groups/"+group+"/sync")
+	if c.lose(l.source.Broker(0).Proxy()); err != nil || !c.crash {
+		return err
+	}
+	if err = errors.Join(m.Kill(), m.Start()); err != nil {
+		return err
+	}
+	return until(ctx, l.opts.limit, func() (bool, error) {
+		_, err := m.request(ctx, http.MethodGet, "/api/v1/cutovers")
+		return true, err
+	})
+}
+
+// timeCutover runs the command, checks its report, and logs the time of each step.
+func (l *testEnv) timeCutover(ctx context.Context, c cutoverCase, m syncedMirror, want failover.Totals) (time.Duration, error) {
 	var messages strings.Builder
-	command := exec.CommandContext(ctx, l.program("causeway"), "promote", "--yes", "--api", m.api, "-o", "json")
+	command := exec.CommandContext(ctx, l.program("causeway"), string(c.kind), "--yes", "--api", m.api, "-o", "json")
 	command.Stderr = &messages
 	start := time.Now()
 	out, err := command.Output()
 	took := time.Since(start)
 	var plan failover.Plan
 	if err = errors.Join(err, json.Unmarshal(out, &plan)); err != nil || plan.Totals != want {
-		return errors.Join(err, fmt.Errorf("promote reported %+v: %s", plan.Totals, &messages))
+		return 0, errors.Join(err, fmt.Errorf("the command reported %+v: %s", plan.Totals, &messages))
 	}
+	l.logf("%s: the checks took %s", c.event, plan.Started.Sub(start))
 	for _, step := range plan.Steps {
-		l.logf("step %s finished after %s", step.Name, step.Finished.Sub(plan.Started))
+		l.logf("%s: step %s finished after %s", c.event, step.Name, step.Finished.Sub(start))
 	}
-	wrong, err := l.wrongOffsets(ctx, name, topics, promoteRecords/2)
-	if err != nil {
-		return err
+	targets, end := map[string]bool{}, int64(promoteRecords)
+	for i := range plan.Partitions {
+		targets[plan.Partitions[i].TargetTopic] = true
 	}
-	figures.note(metric{event: "promote", name: "seconds", decimals: 2, goal: 5}, took.Seconds())
-	figures.note(metric{event: "promote", name: "wrong group offsets on the target"}, float64(wrong))
-	return nil
+	if c.crash { // the fence takes one offset
+		end++
+	}
+	ends, err := l.target.adm.ListEndOffsets(ctx, slices.Collect(maps.Keys(targets))...)
+	ends.Each(func(o kadm.ListedOffset) {
+		if err == nil && o.Offset != end {
+			err = fmt.Errorf("target partition %s-%d ends at offset %d instead of %d", o.Topic, o.Partition, o.Offset, end)
+		}
+	})
+	return took, err
 }
 
 // commitOwnTopics commits an offset in every partition of each topic, for the group PREFIX-TOPIC.

@@ -1,7 +1,11 @@
 package cutover
 
 import (
+	"encoding/json"
 	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -28,31 +32,38 @@ func roundTrips(w *world, m *process, rename func(string) string, moves int) {
 	idle := w.a.transact("idle")
 	require.Len(t, w.a.consume("idle", 4), 4)
 	var written, read []string
-	for range moves {
+	for move := range moves {
 		written = slices.Concat(written, from.produce(name(from, "orders"), 4), from.transact(name(from, "orders")))
 		read = append(read, from.consume(name(from, "orders"), len(written)-len(read)-3)...)
 		m.caughtUp()
-		plan := m.do(failover.Promote)
+		reversed := move == 2
+		plan := m.complete(request{Kind: failover.Promote, Reverse: reversed})
 		require.Empty(t, plan.Warnings)
 		require.Equal(t, failover.Totals{Topics: 3, Partitions: 4, Groups: 1, ExactGroups: 1}, plan.Totals)
 		require.Equal(t, written, to.values(name(to, "orders")))
-		written = append(written, to.produce(name(to, "orders"), 2)...) // before the reverse route exists
+		written = append(written, to.produce(name(to, "orders"), 2)...)
 
-		plan = m.do(failover.Failback)
-		require.Empty(t, plan.Warnings)
-		require.Zero(t, plan.Totals.Missing)
-		require.Equal(t, plan, m.do(failover.Failback), "the second command does nothing")
+		if !reversed {
+			plan = m.do(failover.Failback)
+			require.Empty(t, plan.Warnings)
+			require.Zero(t, plan.Totals.Missing)
+		}
+		if move == 0 {
+			require.Equal(t, plan, m.on(forward).do(failover.Failback), "the second command does nothing")
+		}
 		from.await(name(from, "orders"), written)
-		require.Empty(t, m.awaitStatus(status.StatePromoted, 4).Failover, "the route has ended")
-		reverse := m.on(plan.ReverseRoute).awaitStatus(status.StateMirroring, 0)
-		require.False(t, status.Has(reverse.Conditions, status.StateOnSource))
+		m.awaitRoutes("default " + to.name + ">" + from.name)
+		require.False(t, status.Has(m.awaitStatus(status.StateMirroring, 0).Conditions, status.StateOnSource))
+		require.Empty(t, m.gaps())
 		m.requireNoSurprise()
-		require.Equal(t, map[*site]string{w.a: "b-a", w.b: "default"}[from], plan.ReverseRoute)
-		m, from, to = m.on(plan.ReverseRoute), to, from
+		from, to = to, from
 	}
 	require.Equal(t, written, append(read, from.consume(name(from, "orders"), all)...))
 	require.Equal(t, idle[4:], from.consume(name(from, "idle"), all))
 	require.Equal(t, idle, to.values(name(to, "idle")))
+	plans, err := m.Cutovers(t.Context())
+	require.NoError(t, err)
+	require.Len(t, plans, min(2*moves, 5), "the history must survive each change of direction")
 }
 
 func (w *world) createTopics() {
@@ -77,17 +88,57 @@ func TestRoundTripsWithRenamedTopicsOnTheKafkaBackend(t *testing.T) {
 	roundTrips(w, w.start("causeway", "run"), func(topic string) string { return "a." + topic }, 2)
 }
 
-func TestRoundTripsInZooKeeperMode(t *testing.T) {
+// Each plan is held at a step until its controller has been killed. The failover is held after the workers have stopped.
+func TestRoundTripOnZooKeeperWithANewLeaderInEachPlan(t *testing.T) {
 	testkit.Integration(t)
 	w := newWorld(t)
-	w.createTopics()
-	w.extra = fmt.Sprintf("coordination: {zookeeper: %q, cluster: %s}\noffsets: {group: %[2]s}", kafkatest.SharedZooKeeper(t).Addr(), kafkatest.Name(t, "mirror"))
+	w.a.create("orders", 2)
+	w.extra = fmt.Sprintf("coordination: {zookeeper: %q, cluster: %s, session_timeout: 6s}\noffsets: {group: %[2]s}",
+		kafkatest.SharedZooKeeper(t).Addr(), kafkatest.Name(t, "mirror"))
 	m := w.start("controller")
 	w.start("worker")
-	roundTrips(w, m, sameName, 2)
+	interrupt := func(req request, step string, release func()) {
+		t.Helper()
+		plan := m.begin(req)
+		await(t, func() error {
+			now, err := m.Cutover(t.Context(), plan.ID)
+			if err == nil && !slices.ContainsFunc(now.Steps, func(s failover.Step) bool { return s.Name == step && s.State == failover.Running }) {
+				err = fmt.Errorf("the plan is %+v", now)
+			}
+			return err
+		})
+		require.NoError(t, m.run.Kill())
+		release()
+		m = w.start("controller")
+		m.requireDone(plan)
+	}
+	mirrored := w.a.transact("orders")
+	read := w.a.consume("orders", 4)
+	awaitSync(w.b, "orders", 4)
+	m.caughtUp()
+
+	despiteOffline := accepting(failover.Failover, status.SourceReachable, status.TargetPartitionOffline, status.GroupSkipsRecords)
+	interrupt(despiteOffline, "record", w.b.takeOffline("orders", 1))
+	fresh := w.b.transact("orders")
+	require.Equal(t, slices.Concat(mirrored, fresh), append(read, w.b.consume("orders", all)...))
+
+	interrupt(accepting(failover.Failback), "check", w.a.keepProducing("orders"))
+	stranded := m.stranded("orders")
+	require.NotEmpty(t, stranded)
+	w.a.await("orders", slices.Concat(mirrored, stranded, fresh))
+	require.NoError(t, m.AcceptGaps(t.Context(), m.gaps()))
+
+	interrupt(request{Kind: failover.Promote, Reverse: true}, "drain", w.b.keepProducing("orders"))
+	unread := w.b.values("orders")[len(mirrored)+len(fresh):]
+	require.Equal(t, unread, w.a.consume("orders", all))
+	last := w.a.produce("orders", 2)
+	w.b.await("orders", slices.Concat(mirrored, fresh, unread, last))
+	require.Equal(t, slices.Concat(mirrored, stranded, fresh, unread, last), w.a.values("orders"))
+	m.awaitRoutes("default a>b")
+	m.awaitStatus(status.StateMirroring, 0)
 }
 
-func TestLaterFailbackExtendsTheReverseRoute(t *testing.T) {
+func TestPartialFailbackListsBothDirections(t *testing.T) {
 	w := newWorld(t)
 	w.topics = `include: [".*"], rename: "{source}.{topic}"`
 	written := map[string][]string{}
@@ -97,14 +148,21 @@ func TestLaterFailbackExtendsTheReverseRoute(t *testing.T) {
 	}
 	m := w.run()
 	m.caughtUp()
-	m.do(failover.Promote)
-	for _, topic := range []string{"first", "second"} {
-		written[topic] = append(written[topic], w.b.produce("a."+topic, 2)...)
-		require.Equal(t, "b-a", m.do(failover.Failback, topic).ReverseRoute)
-		w.a.await(topic, written[topic])
-	}
+	m.do(failover.Promote, "first")
+	written["first"] = append(written["first"], w.b.produce("a.first", 2)...)
+	m.do(failover.Failback, "first")
+	w.a.await("first", written["first"])
+	written["second"] = append(written["second"], w.a.produce("second", 2)...)
+	w.b.await("a.second", written["second"])
+	m.awaitRoutes("default a>b", "default.reverse b>a")
+	m.awaitStatus(status.StateMirroring, 0)
+	m.on(reverse).awaitStatus(status.StateMirroring, 0)
+
+	m.failOverEarly()
+	m.do(failover.Failback)
+	m.awaitRoutes("default b>a")
 	require.NoError(t, m.run.Kill())
-	w.run()
+	w.run().awaitRoutes("default b>a")
 	for topic := range written {
 		w.a.await(topic, append(written[topic], w.b.produce("a."+topic, 2)...))
 	}
@@ -143,15 +201,14 @@ func TestFailoverAfterACrashAndFailbackWithAStrandedTail(t *testing.T) {
 	require.Equal(t, []status.Code{status.StrandedRecords}, codes(plan.Warnings))
 	w.a.await("orders", slices.Concat(mirrored, stranded, fresh))
 	require.Equal(t, slices.Concat(mirrored, fresh), w.b.values("orders"))
-	m.awaitStatus(status.StatePromoted, 1)
-	require.Equal(t, stranded, m.stranded("orders"), "the records of the reverse route are not stranded")
+	m.awaitStatus(status.StateMirroring, 0)
+	require.Equal(t, stranded, m.stranded("orders"), "the records of the reverse direction are not stranded")
 
 	// The group has not read the stranded tail, so it moves back to there. Even a forced sync does not skip the tail.
-	back, onA := m.on(plan.ReverseRoute), w.a.records("orders")
-	awaitSync(w.a, "orders", onA[len(mirrored)].Offset)
-	back.caughtUp()
-	require.NoError(t, back.post("groups/"+group+"/sync?force=true", nil))
-	require.Zero(t, back.do(failover.Promote).Totals.ExactGroups)
+	awaitSync(w.a, "orders", w.a.records("orders")[len(mirrored)-1].Offset+1)
+	m.caughtUp()
+	require.NoError(t, m.post("groups/"+group+"/sync?force=true", nil))
+	require.Zero(t, m.do(failover.Promote).Totals.ExactGroups)
 	require.Equal(t, slices.Concat(stranded, fresh), w.a.consume("orders", all))
 }
 
@@ -163,11 +220,117 @@ func TestNextLeaderFinishesThePlan(t *testing.T) {
 	leader.caughtUp()
 	other := w.start("causeway", "run")
 	stop := w.a.keepProducing("orders")
-	plan, err := leader.request(failover.Request{Kind: failover.Promote})
+	plan, err := leader.request(request{Kind: failover.Promote})
 	require.NoError(t, err)
 	require.NoError(t, leader.run.Kill())
 	stop()
 	plan = other.finish(plan)
 	require.Equal(t, failover.Done, plan.State, plan.Reason)
 	require.Equal(t, w.a.values("orders"), w.b.values("orders"))
+}
+
+func TestCutoverOfTheWholeRouteCoversNewTopicsOnBothSites(t *testing.T) {
+	w := newWorld(t)
+	w.topics = `include: ["pay.*"], rename: "{source}.{topic}"`
+	w.a.create("pay-old", 1)
+	m := w.run()
+	require.True(t, m.failOverEarly().WholeRoute)
+	w.a.create("pay-both", 1)
+	stranded, fresh := w.a.produce("pay-both", 2), map[string][]string{}
+	for _, topic := range []string{"pay-both", "pay-new", "other"} {
+		w.b.create("a."+topic, 1)
+		fresh[topic] = w.b.produce("a."+topic, 3)
+	}
+	require.Equal(t, stranded, m.stranded("pay-both"))
+
+	plan := m.do(failover.Failback)
+	require.Equal(t, []string{"pay-both", "pay-new", "pay-old"}, plan.Topics)
+	require.Subset(t, codes(plan.Warnings), []status.Code{status.StrandedRecords, status.TopicCreatedOnTarget})
+	w.b.create("a.pay-later", 1)
+	w.a.await("pay-later", w.b.produce("a.pay-later", 1))
+	w.a.await("pay-new", fresh["pay-new"])
+	w.a.await("pay-both", slices.Concat(stranded, fresh["pay-both"]))
+	require.Equal(t, fresh["pay-both"], w.b.values("a.pay-both"))
+	require.Nil(t, w.a.fake.TopicInfo("other"))
+}
+
+// Kafka Streams deletes the records of a repartition topic that it has processed.
+func TestFailbackIsBlockedOnlyByDeletedRecordsThatAGroupHasNotRead(t *testing.T) {
+	w := newWorld(t)
+	w.a.create("purged", 1)
+	w.a.create("expired", 1)
+	m := w.run()
+	m.failOverEarly()
+	left := map[string][]string{}
+	for topic, read := range map[string]int{"purged": 4, "expired": 3} {
+		left[topic] = w.b.produce(topic, 6)[4:]
+		w.b.consume(topic, read)
+		require.NoError(t, w.b.fake.DeleteRecords(topic, 0, 4))
+	}
+	m.refused(status.LogTruncated, failover.Failback, "expired")
+	require.Empty(t, m.do(failover.Failback, "purged").Warnings)
+	w.a.await("purged", left["purged"])
+	require.Empty(t, m.on(reverse).gaps())
+
+	m.complete(accepting(failover.Failback, status.LogTruncated))
+	w.a.await("expired", left["expired"])
+	require.Len(t, m.on(reverse).gaps(), 1)
+}
+
+func TestRebuildFillsAReplacedSourceAndTheClientsMoveBack(t *testing.T) {
+	w := newWorld(t)
+	w.extra = "coordination: {backend: kafka}"
+	w.a.create("orders", 2)
+	written := w.a.transact("orders")
+	m := w.run()
+	m.failOverEarly()
+	w.a.replace()
+	written = append(written, w.b.transact("orders")...)
+	read := w.b.consume("orders", 8)
+	m.refused(status.SourceUnreachable, failover.Failback)
+	m.complete(request{Kind: failover.Failback, Rebuild: true})
+	w.a.await("orders", written)
+	m.promoteAndReverse()
+	require.Equal(t, written, append(read, w.a.consume("orders", all)...))
+
+	require.NoError(t, m.run.Stop())
+	m = w.run()
+	w.b.await("orders", append(written, w.a.produce("orders", 2)...))
+	m.awaitRoutes("default a>b")
+	m.awaitStatus(status.StateMirroring, 0)
+}
+
+func TestDrillEndsWhereItBegan(t *testing.T) {
+	w := newWorld(t)
+	w.extra = "coordination: {backend: kafka}"
+	w.a.create("orders", 2)
+	written := w.a.transact("orders")
+	m := w.run()
+	m.caughtUp()
+	before := m.awaitRoutes("default a>b").Routes[0]
+
+	m.succeed("failover", "--accept", "source_reachable", "--yes")
+	stranded := w.a.produce("orders", 1)
+	written = append(written, w.b.transact("orders")...)
+	file := filepath.Join(w.dir, "stranded.jsonl")
+	m.succeed("failback", "--export-stranded", file, "--accept", "stranded_records", "--yes")
+	text, err := os.ReadFile(file)
+	require.NoError(t, err)
+	var exported failover.GapRecord
+	require.NoError(t, json.Unmarshal(text, &exported))
+	require.Equal(t, stranded[0], string(exported.Value))
+	m.succeed("promote", "--reverse", "--yes")
+
+	w.b.await("orders", append(written, w.a.transact("orders")...))
+	m.succeed("wait")
+	m.succeed("status")
+	m.awaitProblems()
+	out, err := w.cli(m, "verify")
+	require.NoError(t, err, out)
+	await(t, func() error { // the reverse direction is removed in the background
+		if after := m.awaitRoutes("default a>b").Routes[0]; after.Opposite != "" || !reflect.DeepEqual(after.RouteEntry, before.RouteEntry) {
+			return fmt.Errorf("the route is %+v instead of %+v", after, before)
+		}
+		return nil
+	})
 }

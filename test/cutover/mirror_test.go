@@ -28,6 +28,10 @@ import (
 )
 
 const (
+	// forward and reverse always select the same direction of the route.
+	forward = "default.forward"
+	reverse = "default.reverse"
+
 	group       = "billing"
 	waitTimeout = 90 * time.Second
 	all         = 1 << 30 // the number of records for site.consume
@@ -160,11 +164,23 @@ func (p *process) post(path string, body any) error {
 	return p.Send(p.t.Context(), http.MethodPost, "/api/v1/"+path, body, nil)
 }
 
+// request is failover.Request without its embedded struct, which would make each literal long.
+type request struct {
+	Kind                     failover.Kind
+	Accept                   []status.Code
+	Topics                   []string
+	TimeoutSeconds           float64
+	Reverse, Rebuild, DryRun bool
+}
+
 // request sends a request, and repeats it while the API is unavailable.
-func (p *process) request(req failover.Request) (plan failover.Plan, err error) {
+func (p *process) request(req request) (plan failover.Plan, err error) {
 	p.t.Helper()
 	await(p.t, func() error {
-		plan, err = p.StartCutover(p.t.Context(), req)
+		plan, err = p.StartCutover(p.t.Context(), failover.Request{
+			Options: failover.Options{Kind: req.Kind, Accept: req.Accept, Reverse: req.Reverse, Rebuild: req.Rebuild},
+			Topics:  req.Topics, TimeoutSeconds: req.TimeoutSeconds, DryRun: req.DryRun,
+		})
 		if failed, ok := errors.AsType[*client.Error](err); ok && failed.Status != http.StatusServiceUnavailable {
 			return nil
 		}
@@ -189,19 +205,53 @@ func (p *process) finish(plan failover.Plan) failover.Plan {
 	return plan
 }
 
-// do runs a cutover, and requires it to succeed.
+// do runs a cutover without options, and requires it to succeed.
 func (p *process) do(kind failover.Kind, topics ...string) failover.Plan {
 	p.t.Helper()
-	var plan failover.Plan
+	return p.complete(request{Kind: kind, Topics: topics})
+}
+
+// complete runs a cutover, and requires it to succeed.
+func (p *process) complete(req request) failover.Plan {
+	p.t.Helper()
+	return p.requireDone(p.begin(req))
+}
+
+// begin starts a cutover, and requires that it is not refused.
+func (p *process) begin(req request) (plan failover.Plan) {
+	p.t.Helper()
 	await(p.t, func() (err error) { // a client fails for a moment after its cluster has come back
-		if plan, err = p.request(failover.Request{Kind: kind, Topics: topics}); codeOf(err) != string(status.SourceUnreachable) {
+		if plan, err = p.request(req); codeOf(err) != string(status.SourceUnreachable) {
 			require.NoError(p.t, err)
 		}
 		return err
 	})
+	return plan
+}
+
+func (p *process) requireDone(plan failover.Plan) failover.Plan {
+	p.t.Helper()
 	plan = p.finish(plan)
 	require.Equal(p.t, failover.Done, plan.State, plan.Reason)
 	return plan
+}
+
+// accepting returns a request that accepts blockers.
+func accepting(kind failover.Kind, accepted ...status.Code) request {
+	return request{Kind: kind, Accept: accepted}
+}
+
+// failOverEarly fails the route over while its source is up. The records that the source gets afterwards are stranded.
+func (p *process) failOverEarly() failover.Plan {
+	p.t.Helper()
+	p.caughtUp()
+	return p.complete(accepting(failover.Failover, status.SourceReachable))
+}
+
+// promoteAndReverse is `causeway promote --reverse`.
+func (p *process) promoteAndReverse() failover.Plan {
+	p.t.Helper()
+	return p.complete(request{Kind: failover.Promote, Reverse: true})
 }
 
 func codeOf(err error) string {
@@ -214,15 +264,23 @@ func codeOf(err error) string {
 // refused waits until a dry run has a blocker, and then requires the request to be refused because of it.
 func (p *process) refused(code status.Code, kind failover.Kind, topics ...string) {
 	p.t.Helper()
+	p.refuses(code, request{Kind: kind, Topics: topics})
+}
+
+// refuses is like refused, for a request with options.
+func (p *process) refuses(code status.Code, req request) {
+	p.t.Helper()
+	dryRun := req
+	dryRun.DryRun = true
 	await(p.t, func() error {
-		plan, err := p.request(failover.Request{Kind: kind, Topics: topics, DryRun: true})
+		plan, err := p.request(dryRun)
 		if err == nil && (len(plan.Blockers) == 0 || plan.Blockers[0].Code != code) {
 			err = fmt.Errorf("the blockers are %+v instead of %s", plan.Blockers, code)
 		}
 		return err
 	})
 	await(p.t, func() error { // a client fails for a moment after its cluster has come back
-		_, err := p.request(failover.Request{Kind: kind, Topics: topics})
+		_, err := p.request(req)
 		if codeOf(err) == string(status.SourceUnreachable) && code != status.SourceUnreachable {
 			return err
 		}
@@ -295,18 +353,60 @@ func awaitSync(s *site, topic string, want int64) {
 	})
 }
 
+// stranded returns the values of the records in the known gaps of a topic.
 func (p *process) stranded(topic string) (values []string) {
 	p.t.Helper()
 	await(p.t, func() error {
 		values = nil
-		return p.Stranded(p.t.Context(), route.Partition{Topic: topic}, func(page failover.StrandedPage) error {
-			for _, r := range page.Records {
-				values = append(values, string(r.Value))
-			}
-			return nil
-		})
+		gaps, err := p.Gaps(p.t.Context())
+		for _, g := range slices.DeleteFunc(gaps, func(g failover.Gap) bool { return g.Topic != topic }) {
+			err = errors.Join(err, p.GapRecords(p.t.Context(), g, func(page failover.GapPage) error {
+				for _, r := range page.Records {
+					values = append(values, string(r.Value))
+				}
+				return nil
+			}))
+		}
+		return err
 	})
 	return values
+}
+
+func (p *process) gaps() []failover.Gap {
+	p.t.Helper()
+	gaps, err := p.Gaps(p.t.Context())
+	require.NoError(p.t, err)
+	return gaps
+}
+
+// awaitProblems waits until exactly the given conditions limit the readiness for a failover. Without any, the route is ready.
+func (p *process) awaitProblems(want ...status.Code) {
+	p.t.Helper()
+	await(p.t, func() error {
+		r, err := p.Readiness(p.t.Context(), nil)
+		if err == nil && (r.Ready != (len(want) == 0) || !slices.Equal(conditionCodes(r.Problems), want)) {
+			err = fmt.Errorf("the route is %q with the problems %+v instead of %v", r.Failover, r.Problems, want)
+		}
+		return err
+	})
+}
+
+// awaitRoutes waits until the process lists exactly the given directions, each as "LABEL SOURCE>TARGET".
+func (p *process) awaitRoutes(want ...string) (list api.RouteList) {
+	p.t.Helper()
+	await(p.t, func() error {
+		list = api.RouteList{}
+		err := p.ForRoute("").Get(p.t.Context(), "/api/v1/routes", nil, &list)
+		var got []string
+		for i := range list.Routes {
+			got = append(got, fmt.Sprintf("%s %s>%s", list.Routes[i].Label, list.Routes[i].Source, list.Routes[i].Target))
+		}
+		if err == nil && !slices.Equal(got, want) {
+			err = fmt.Errorf("the routes are %q instead of %q", got, want)
+		}
+		return err
+	})
+	return list
 }
 
 // requireNoSurprise requires that the route has reported no loss, no duplicate and no second writer.

@@ -2,25 +2,23 @@ package cutover
 
 import (
 	"fmt"
-	"net/http"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/loops"
-	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // An operator who reads "done" moves the applications, so the report of an earlier trip must not be the response.
-func TestCutoverOnTheWrongRouteIsNotReportedAsDone(t *testing.T) {
+func TestCutoverInTheWrongDirectionIsNotReportedAsDone(t *testing.T) {
 	w := newWorld(t)
 	w.a.create("orders", 1)
 	written := w.a.produce("orders", 2)
@@ -31,28 +29,18 @@ func TestCutoverOnTheWrongRouteIsNotReportedAsDone(t *testing.T) {
 	out, err := w.cli(m, "verify")
 	require.NoError(t, err, out)
 
-	back := m.on(m.do(failover.Failback).ReverseRoute)
+	m.do(failover.Failback)
 	w.a.await("orders", written)
 	out, err = w.cli(m, "verify")
 	require.NoError(t, err, out)
-	require.Contains(t, out, back.Route)
-	m.refused(status.RouteConflict, failover.Promote)
+	old := m.on(forward)
+	old.refused(status.RouteConflict, failover.Promote)
 
-	require.NoError(t, m.on("").Send(t.Context(), http.MethodDelete, "/api/v1/routes/"+back.Route, nil, nil))
-	m.refused(status.RouteConflict, failover.Failback)
+	m.do(failover.Promote)
 	m.awaitStatus(status.StatePromoted, 1, status.FailedOver)
-	written = append(written, w.b.produce("orders", 2)...)
-	await(t, func() error {
-		return m.on("").post("routes", map[string]any{"name": back.Route, "source": "b", "target": "a", "topics": []string{"orders"}})
-	})
-	w.a.await("orders", written)
-	m.awaitStatus(status.StatePromoted, 1)
-
-	back.do(failover.Promote)
-	back.awaitStatus(status.StatePromoted, 1, status.FailedOver)
-	w.a.produce("orders", 2) // no route mirrors these records
+	w.a.produce("orders", 2) // no direction mirrors these records
 	for _, kind := range []failover.Kind{failover.Promote, failover.Failover, failover.Failback} {
-		m.refused(status.RouteConflict, kind)
+		old.refused(status.RouteConflict, kind)
 	}
 }
 
@@ -68,7 +56,7 @@ func TestPromoteIncludesATopicThatIsCreatedWhileItWaits(t *testing.T) {
 	m := w.run()
 	m.caughtUp()
 	stop := w.a.keepProducing("orders")
-	plan, err := m.request(failover.Request{Kind: failover.Promote, Topics: []string{"orders.*"}})
+	plan, err := m.request(request{Kind: failover.Promote, Topics: []string{"orders.*"}})
 	require.NoError(t, err)
 	w.a.create("orders-eu", 1)
 	w.a.create("other", 1)
@@ -84,13 +72,15 @@ func TestCutoversReportRecordsThatWereWrittenToTheTargetTooEarly(t *testing.T) {
 	m := w.run()
 	written := w.a.produce("orders", 2)
 	w.b.await("orders", written)
-	w.b.await("orders", slices.Concat(written, w.b.produce("orders", 3), w.a.produce("orders", 1)))
-	require.Contains(t, codes(m.do(failover.Promote).Warnings), status.TargetWritten)
-	require.Contains(t, codes(m.do(failover.Failback).Warnings), status.TargetWritten)
+	early := w.b.produce("orders", 3)
+	w.b.await("orders", slices.Concat(written, early, w.a.produce("orders", 1)))
+	require.Contains(t, codes(m.do(failover.Promote).Warnings), status.KnownGaps)
+	require.Contains(t, codes(m.do(failover.Failback).Warnings), status.KnownGaps)
+	require.Equal(t, early, m.stranded("orders"))
 }
 
-// A partition cannot start without the source, so its spill files are not sent.
-func TestFailoverReportsSpillFilesThatWereNotSent(t *testing.T) {
+// A partition cannot start without the source, so its spill files are not sent. The killed worker cannot confirm its stop.
+func TestFailoverReportsUnsentSpillFilesAndAMissingFence(t *testing.T) {
 	w := newWorld(t)
 	w.worker = fmt.Sprintf("spill: {dir: %q, max_bytes: 1GiB, overflow_timeout: 200ms}", filepath.Join(w.dir, "spill"))
 	w.a.create("orders", 1)
@@ -110,43 +100,35 @@ func TestFailoverReportsSpillFilesThatWereNotSent(t *testing.T) {
 	require.NoError(t, m.run.Kill())
 	w.a.down.Store(true)
 	w.b.down.Store(false)
-	require.Contains(t, codes(w.run().do(failover.Failover).Warnings), status.RecordsMissing)
+	w.b.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.WriteTxnMarkers}, Err: kerr.ClusterAuthorizationFailed, Count: -1})
+	require.Subset(t, codes(w.run().do(failover.Failover).Warnings), []status.Code{status.RecordsMissing, status.FenceUnavailable})
 }
 
-// A process with a copy of the old state simulates a worker that was frozen during the failover.
-func TestFailbackIsRefusedAfterAWorkerHasMirroredPastTheCutover(t *testing.T) {
+func TestUndoResumesMirroringAfterAFalseAlarm(t *testing.T) {
 	w := newWorld(t)
 	w.a.create("orders", 1)
-	written := w.a.produce("orders", 2)
+	written := w.a.transact("orders")
 	m := w.run()
-	m.caughtUp()
-	require.NoError(t, m.run.Stop())
-	old := filepath.Join(w.dir, "old")
-	require.NoError(t, os.CopyFS(old, os.DirFS(filepath.Join(w.dir, "state"))))
-	written = append(written, w.a.produce("orders", 2)...)
-	w.a.down.Store(true)
-	m = w.run()
-	m.do(failover.Failover)
-	w.a.down.Store(false)
-	// The loop marker would keep the outdated process from starting the topic. A worker that is only frozen has no such check.
-	_, err := w.b.admin.DeleteGroup(t.Context(), loops.Group(route.Route{Source: "a", Target: "b", ID: config.Default().Route.ID}.String()))
-	require.NoError(t, err)
-	w.extra = fmt.Sprintf("offsets: {dir: %q}", old)
-	w.run()
+	m.failOverEarly()
+	written = append(written, w.a.transact("orders")...) // the clients have not moved
+	read := w.a.consume("orders", 8)
+	require.Len(t, m.gaps(), 1)
+	m.do(failover.Undo)
+	w.a.create("new", 1)
+	w.b.await("new", w.a.produce("new", 1))
 	w.b.await("orders", written)
-	m.refused(status.MirroredAfterCutover, failover.Failback)
-	// The status must not advise replaying records that the target has.
-	require.Zero(t, m.awaitStatus(status.StatePromoted, 1, status.MirroredAfterCutover, status.FailedOver).LagRecords)
+	m.awaitProblems()
+	require.Empty(t, m.gaps())
+
+	m.failOverEarly()
+	require.Equal(t, written, append(read, w.b.consume("orders", all)...))
+	w.b.produce("orders", 1)
+	m.refused(status.TargetWritten, failover.Undo)
 }
 
-func TestRoundTripsWithOtherSettings(t *testing.T) { //nolint:tparallel // newWorld calls t.Parallel
-	t.Parallel()
-	for _, setting := range []string{"delivery: at-least-once", "preserve_offsets: true"} {
-		t.Run(setting, func(t *testing.T) {
-			w := newWorld(t)
-			w.route = setting
-			w.createTopics()
-			roundTrips(w, w.run(), sameName, 2)
-		})
-	}
+func TestRoundTripWithAtLeastOnceDelivery(t *testing.T) {
+	w := newWorld(t)
+	w.route = "delivery: at-least-once"
+	w.createTopics()
+	roundTrips(w, w.run(), sameName, 2)
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/controller"
@@ -33,7 +34,7 @@ func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
 	var backup controller.Saved
 	require.NoError(t, m.Get(t.Context(), "/api/v1/backup", nil, &backup))
 
-	dry, err := m.request(failover.Request{Kind: failover.Promote, Topics: []string{"ord.*"}, DryRun: true})
+	dry, err := m.request(request{Kind: failover.Promote, Topics: []string{"ord.*"}, DryRun: true})
 	require.NoError(t, err)
 	require.Equal(t, failover.Planned, dry.State)
 	m.awaitStatus(status.StateMirroring, 0)
@@ -77,7 +78,7 @@ func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
 	require.Error(t, m.wait("orders"))
 	again := m.do(failover.Promote, "orders")
 	require.Equal(t, plan.Partitions, again.Partitions)
-	require.Equal(t, []status.Code{status.StrandedRecords}, codes(again.Warnings))
+	require.Equal(t, []status.Code{status.SourceWrittenAfterCutover}, codes(again.Warnings))
 }
 
 func TestPromoteTimesOutWhileProducersWrite(t *testing.T) {
@@ -86,16 +87,16 @@ func TestPromoteTimesOutWhileProducersWrite(t *testing.T) {
 	m := w.run()
 	m.caughtUp()
 	stop := w.a.keepProducing("orders")
-	plan, err := m.request(failover.Request{Kind: failover.Promote, TimeoutSeconds: 3})
+	plan, err := m.request(request{Kind: failover.Promote, TimeoutSeconds: 3})
 	require.NoError(t, err)
 	plan = m.finish(plan)
 	require.Equal(t, failover.TimedOut, plan.State)
 	require.Equal(t, status.SourceStillWritten, plan.Blockers[0].Code)
 	require.Equal(t, []string{"orders-0"}, plan.Blockers[0].Subjects)
 
-	plan, err = m.request(failover.Request{Kind: failover.Promote})
+	plan, err = m.request(request{Kind: failover.Promote})
 	require.NoError(t, err)
-	again, err := m.request(failover.Request{Kind: failover.Promote})
+	again, err := m.request(request{Kind: failover.Promote})
 	require.NoError(t, err)
 	require.Equal(t, plan.ID, again.ID)
 	plan, err = m.CancelCutover(t.Context(), plan.ID)
@@ -115,7 +116,7 @@ func TestUnsafeCutoversAreRefused(t *testing.T) {
 	}
 	m := w.run()
 	m.caughtUp()
-	_, err := m.request(failover.Request{Kind: failover.Promote, Topics: []string{"fine", "tpyo"}})
+	_, err := m.request(request{Kind: failover.Promote, Topics: []string{"fine", "tpyo"}})
 	require.Equal(t, "invalid", codeOf(err))
 	m.refused(status.SourceReachable, failover.Failover, "fine")
 	m.refused(status.NotPromoted, failover.Failback)
@@ -131,11 +132,11 @@ func TestUnsafeCutoversAreRefused(t *testing.T) {
 	w.a.produce("halted", 1)
 	m.refused(status.PartitionHalted, failover.Promote, "halted")
 
-	plan, err := m.request(failover.Request{Kind: failover.Failover, Topics: []string{"paused"}, Force: true})
+	plan, err := m.request(request{Kind: failover.Failover, Topics: []string{"paused"}, Accept: []status.Code{status.SourceReachable}})
 	require.NoError(t, err)
 	plan = m.finish(plan)
 	require.EqualValues(t, 1, plan.Totals.Missing)
-	require.Contains(t, codes(plan.Warnings), status.RecordsMissing)
+	require.Contains(t, codes(plan.Warnings), status.StrandedRecords)
 	require.Equal(t, unmirrored, m.stranded("paused"))
 
 	w.a.down.Store(true)
@@ -171,7 +172,7 @@ func TestPromoteWaitsForAGroupThatIsStillReading(t *testing.T) {
 	}
 	m := w.run()
 	m.caughtUp()
-	plan, err := m.request(failover.Request{Kind: failover.Promote})
+	plan, err := m.request(request{Kind: failover.Promote})
 	require.NoError(t, err)
 	await(t, func() error {
 		now, err := m.Cutover(t.Context(), plan.ID)
@@ -221,6 +222,7 @@ func TestReadinessShowsWhatAFailoverWouldLose(t *testing.T) {
 	totals := m.do(failover.Failover).Totals
 	require.EqualValues(t, -1, totals.Missing, "the source may have grown since it last responded")
 	require.EqualValues(t, 3, totals.MissingAtLeast)
+	require.NotRegexp(t, `^\d`, totals.MissingText(), "an unknown amount must not look like a number")
 }
 
 func TestStatusDuringAnOutageSaysWhetherAFailoverSucceeds(t *testing.T) {
@@ -271,4 +273,56 @@ func TestFailoverIsRefusedIfOnlyTheLeaderHasLostTheSource(t *testing.T) {
 	w.a.down.Store(true)
 	awaitOutage(0)
 	other.do(failover.Failover)
+}
+
+func TestOfflinePartitionDelaysOnlyItsTopic(t *testing.T) {
+	w := newWorld(t)
+	w.a.create("orders", 1)
+	w.a.create("broken", 2)
+	for _, topic := range []string{"orders", "broken"} { // the group must not tie the topics together
+		w.a.produce(topic, 2)
+		w.a.consume(topic, 1)
+	}
+	m := w.run()
+	m.caughtUp()
+	restore := w.a.takeOffline("broken", 1)
+	plan := m.begin(request{Kind: failover.Promote, DryRun: true})
+	require.Contains(t, codes(plan.Warnings), status.SourcePartitionOffline)
+	restore()
+
+	restore = w.b.takeOffline("broken", 1)
+	req := accepting(failover.Failover, status.SourceReachable)
+	req.TimeoutSeconds, req.DryRun = 1, true
+	require.Contains(t, codes(m.begin(req).Warnings), status.TargetPartitionOffline)
+	req.DryRun = false
+	plan = m.finish(m.begin(req))
+	require.Equal(t, failover.TimedOut, plan.State)
+	require.Equal(t, []string{"broken"}, plan.Remaining)
+	require.Equal(t, []string{"broken-1"}, plan.Blockers[0].Subjects)
+	require.Equal(t, 1, m.count(events.TopicPromoted))
+
+	restore()
+	require.Equal(t, []string{"broken"}, m.failOverEarly().Topics)
+	m.awaitStatus(status.StatePromoted, 3, status.FailedOver)
+}
+
+func TestGroupThatWouldSkipRecordsBlocksAPromoteUntilItIsRepaired(t *testing.T) {
+	w := newWorld(t)
+	w.a.create("orders", 1)
+	written := w.a.produce("orders", 10)
+	read := w.a.consume("orders", 2)
+	m := w.run()
+	awaitSync(w.b, "orders", 2)
+	w.b.await("orders", written)
+	w.b.consume("orders", 7) // a trial of the consumer on the standby
+	m.refused(status.GroupSkipsRecords, failover.Promote)
+	require.EqualValues(t, 7, m.begin(request{Kind: failover.Promote, DryRun: true}).Totals.Skips)
+	m.succeed("groups", "sync", group, "--force")
+
+	var offsets kadm.Offsets
+	offsets.AddOffset("orders", 0, 1, -1)
+	require.NoError(t, w.a.admin.CommitAllOffsets(t.Context(), "unselected", offsets))
+	m.refused(status.GroupNotSelected, failover.Promote)
+	m.complete(accepting(failover.Promote, status.GroupNotSelected))
+	require.Equal(t, written, append(read, w.b.consume("orders", all)...))
 }

@@ -11,31 +11,23 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-func (p *process) retire(req failover.RetireRequest) failover.Retirement {
-	p.t.Helper()
-	result, err := p.Retire(p.t.Context(), req)
-	require.NoError(p.t, err)
-	return result
-}
-
 func TestRetiredRouteIsHealthyWithoutItsSource(t *testing.T) {
 	w := newWorld(t)
 	w.a.create("orders", 1)
 	written := w.a.produce("orders", 2)
 	m := w.run()
 	m.caughtUp()
-	_, err := m.Retire(t.Context(), failover.RetireRequest{})
-	require.Equal(t, string(status.NotPromoted), codeOf(err))
+	m.refused(status.NotPromoted, failover.Retire)
 	w.a.down.Store(true)
 	m.do(failover.Failover)
 
-	forecast := m.retire(failover.RetireRequest{DryRun: true})
+	forecast := m.begin(request{Kind: failover.Retire, DryRun: true})
 	require.True(t, forecast.WholeRoute)
 	require.EqualValues(t, -1, forecast.Totals.Missing)
 	require.Equal(t, []status.Code{status.StrandedUnknown}, codes(forecast.Warnings))
 	m.awaitStatus(status.StatePromoted, 1, status.FailedOver)
-	require.Equal(t, forecast, m.retire(failover.RetireRequest{}))
-	require.Equal(t, forecast, m.retire(failover.RetireRequest{}), "the second command does nothing")
+	require.Equal(t, forecast.Warnings, m.do(failover.Retire).Warnings)
+	m.do(failover.Retire) // the second command does nothing
 	require.Equal(t, 1, m.count(events.TopicRetired))
 	m.awaitStatus(status.StateRetired, 0)
 
@@ -71,14 +63,13 @@ func TestRetiringSomeTopicsLeavesTheOthersMirrored(t *testing.T) {
 	m.caughtUp()
 	m.do(failover.Promote, "orders")
 	w.a.produce("orders", 2)
-	_, err := m.Retire(t.Context(), failover.RetireRequest{Topics: []string{".*"}})
-	require.Equal(t, string(status.NotPromoted), codeOf(err))
+	m.refused(status.NotPromoted, failover.Retire, ".*")
 
-	result := m.retire(failover.RetireRequest{})
+	result := m.do(failover.Retire)
 	require.Equal(t, []string{"orders"}, result.Topics)
 	require.False(t, result.WholeRoute)
 	require.EqualValues(t, 2, result.Totals.Missing)
-	require.Equal(t, []status.Code{status.SourceWrittenAfterCutover, status.StrandedRecords}, codes(result.Warnings))
+	require.Equal(t, []status.Code{status.StrandedRecords}, codes(result.Warnings))
 	require.Equal(t, 1, m.awaitStatus(status.StateMirroring, 0).Partitions[status.StateRetired])
 	w.a.create("new", 1)
 	w.b.await("new", w.a.produce("new", 1))

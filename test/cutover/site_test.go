@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -12,11 +13,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/internal/cli/demo"
+	"github.com/causeway-mirror/causeway/internal/kafka/embedded"
 )
 
 // site is a Kafka cluster with the applications of a test.
@@ -26,6 +28,7 @@ type site struct {
 	address string // of the only broker
 	create  func(topic string, partitions int32)
 	groupOf func(topic string) string // returns the consumer group that reads a topic
+	fake    *kfake.Cluster            // nil for a real broker
 	client  *kgo.Client
 	admin   *kadm.Client
 	down    atomic.Bool // an embedded cluster closes every connection
@@ -35,11 +38,16 @@ type site struct {
 // newSite starts an embedded cluster.
 func newSite(t *testing.T, name string) *site {
 	t.Helper()
-	c, err := demo.NewCluster(t.Context(), kfake.NumBrokers(1), kfake.ClusterID(name))
+	c, err := embedded.NewCluster(t.Context(), kfake.NumBrokers(1), kfake.ClusterID(name))
 	require.NoError(t, err)
-	t.Cleanup(c.Close)
 	s := siteAt(t, name, c.ListenAddrs()[0])
-	s.create = func(topic string, partitions int32) { require.NoError(t, c.CreateTopic(topic, partitions, nil)) }
+	s.use(c)
+	return s
+}
+
+func (s *site) use(c *kfake.Cluster) {
+	s.t.Cleanup(c.Close)
+	s.fake, s.create = c, func(topic string, partitions int32) { require.NoError(s.t, c.CreateTopic(topic, partitions, nil)) }
 	c.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
 		if s.down.Load() {
@@ -47,7 +55,26 @@ func newSite(t *testing.T, name string) *site {
 		}
 		return nil, nil, false
 	})
-	return s
+}
+
+// replace starts an empty cluster with another ID at the address of an embedded cluster.
+func (s *site) replace() {
+	s.t.Helper()
+	s.fake.Close()
+	port := int(netip.MustParseAddrPort(s.address).Port())
+	c, err := embedded.NewCluster(s.t.Context(), kfake.NumBrokers(1), kfake.ClusterID("new-"+s.name), kfake.Ports(port))
+	require.NoError(s.t, err)
+	s.use(c)
+	s.client = s.connect()
+	s.admin = kadm.NewClient(s.client)
+}
+
+// takeOffline makes a partition of an embedded cluster leaderless until the returned function is called.
+func (s *site) takeOffline(topic string, partition int32) (restore func()) {
+	return s.fake.Fault(kfake.Fault{
+		Keys:  []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch},
+		Topic: topic, Partitions: []int32{partition}, Err: kerr.LeaderNotAvailable, Count: -1,
+	}).Remove
 }
 
 // siteAt connects the applications to a running cluster. The caller sets the field create.
@@ -121,7 +148,8 @@ func (s *site) records(topic string) (all []*kgo.Record) {
 	s.t.Helper()
 	ends, err := s.admin.ListCommittedOffsets(s.t.Context(), topic)
 	end, _ := ends.Lookup(topic, 0)
-	if err != nil || end.Offset <= 0 {
+	starts, startErr := s.admin.ListStartOffsets(s.t.Context(), topic)
+	if err != nil || startErr != nil || end.Offset <= max(0, starts[topic][0].Offset) {
 		return nil
 	}
 	client := s.connect(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}}),
@@ -144,6 +172,15 @@ func (s *site) records(topic string) (all []*kgo.Record) {
 func (s *site) values(topic string) (values []string) {
 	for _, r := range s.records(topic) {
 		values = append(values, string(r.Value))
+	}
+	return values
+}
+
+// byOffset returns the values of the committed records of partition 0.
+func (s *site) byOffset(topic string) map[int64]string {
+	values := map[int64]string{}
+	for _, r := range s.records(topic) {
+		values[r.Offset] = string(r.Value)
 	}
 	return values
 }

@@ -270,10 +270,10 @@ func (d *deployment) promote(s *stream) {
 	s.useTarget()
 }
 
-// failBack starts the reverse route of a stream whose clients have moved.
+// failBack reverses the route of a stream whose clients have moved.
 func (d *deployment) failBack(s *stream) {
 	d.t.Helper()
-	s.route = d.last().cutover(failover.Failback, s.route).ReverseRoute
+	d.last().cutover(failover.Failback, s.route)
 	d.awaitMirrored(s)
 }
 
@@ -302,12 +302,8 @@ func (d *deployment) loseSite(lost *mortalSite, tail bool) {
 	lost.lose()
 
 	d.processes = []*process{d.run()}
-	failedOver := map[string]bool{}
 	for _, s := range affected {
-		if !failedOver[s.route] {
-			failedOver[s.route] = true
-			d.last().cutover(failover.Failover, s.route)
-		}
+		d.last().cutover(failover.Failover, s.route)
 		s.useTarget()
 		d.last().awaitVerdict(s.route, func(v *api.Status) bool {
 			return v.Route.Promoted && !v.Route.Healthy && status.Has(v.Route.Conditions, status.FailedOver)
@@ -385,7 +381,7 @@ func loseSecondOfTwoActiveSites(t *testing.T, kind siteKind) {
 	d.requireFinalFailover(b, back)
 }
 
-// The failback adds the topic to the file's route from b, so that route has two topics when b is lost.
+// After the failback, both routes mirror from b when that site is lost.
 func loseSiteAfterAFailbackWithBothDirections(t *testing.T, kind siteKind) {
 	t.Helper()
 	d, there, back := bothDirections(t, kind)
@@ -396,7 +392,7 @@ func loseSiteAfterAFailbackWithBothDirections(t *testing.T, kind siteKind) {
 	d.requireFinalFailover(b, there, back)
 }
 
-// The new process can learn of the reverse route only from site a, which is not the target of any route in its file.
+// The new process can learn of the reverse direction only from site a, which is not the target of any route in its file.
 func loseSiteAfterAFailbackWithOneRoute(t *testing.T, kind siteKind) {
 	t.Helper()
 	d, s := oneDirection(t, kind)
@@ -408,7 +404,7 @@ func loseSiteAfterAFailbackWithOneRoute(t *testing.T, kind siteKind) {
 	d.requireFinalFailover(b, s)
 }
 
-// The process that starts the reverse route has never reached site a before. The route of the file is in use again
+// The process that starts the reverse direction has never reached site a before. The forward direction is in use again
 // when site a is lost for the second time.
 func loseEachSiteInTurn(t *testing.T, kind siteKind) {
 	t.Helper()

@@ -26,12 +26,6 @@ import (
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-// The names of the route from A to B, and of the route that a failback creates.
-const (
-	forward = "default"
-	reverse = "b-a"
-)
-
 // trip is a Java application that moves between the clusters A and B. It uses a dense and a transactional topic.
 type trip struct {
 	a, b                        *kafkatest.Cluster
@@ -85,7 +79,7 @@ server: {listen: %[6]q}
 func (tr *trip) command(t *testing.T, args ...string) (report plans.Plan, stderr string, err error) {
 	t.Helper()
 	var messages bytes.Buffer
-	cmd := exec.CommandContext(t.Context(), filepath.Join(programs, "causeway"), append(args, "--api", tr.members[0].address, "-o", "json")...)
+	cmd := exec.CommandContext(t.Context(), filepath.Join(programs, "causeway"), append(args, "--yes", "--api", tr.members[0].address, "-o", "json")...)
 	cmd.Stderr = &messages
 	start := time.Now()
 	out, err := cmd.Output()
@@ -115,11 +109,11 @@ func (tr *trip) requireRefused(t *testing.T, code status.Code, args ...string) {
 	require.Contains(t, stderr, string(code))
 }
 
-// awaitMirror waits until a route has copied everything.
-func (tr *trip) awaitMirror(t *testing.T, route string) {
+// awaitMirror waits until the route has copied everything.
+func (tr *trip) awaitMirror(t *testing.T) {
 	t.Helper()
 	for _, topic := range tr.topics() {
-		tr.members[0].change(t, http.MethodGet, "/api/v1/wait?timeout=5s&route="+route+"&topic="+topic)
+		tr.members[0].change(t, http.MethodGet, "/api/v1/wait?timeout=5s&topic="+topic)
 	}
 }
 
@@ -187,22 +181,28 @@ func (tr *trip) roundTrip(t *testing.T) {
 	t.Helper()
 	tr.produce(t, tr.a)
 	tr.consume(t, tr.a, 0, 7, txnRecords, 2*txnRecords)
-	tr.awaitMirror(t, forward)
-	report := tr.cutover(t, "promote", "--route", forward)
+	tr.awaitMirror(t)
+	report := tr.cutover(t, "promote")
 	require.Equal(t, plans.Totals{Topics: 2, Partitions: 2 * partitions, Groups: 1, ExactGroups: 1}, report.Totals)
-	require.Equal(t, report.ID, tr.cutover(t, "promote", "--route", forward).ID, "a second promote must do nothing")
+	require.Equal(t, report.ID, tr.cutover(t, "promote").ID, "a second promote must do nothing")
 
 	tr.produce(t, tr.b)
-	report = tr.cutover(t, "failback", "--route", forward)
-	require.Equal(t, reverse, report.ReverseRoute)
+	report = tr.cutover(t, "failback")
 	require.Zero(t, report.Totals.Missing)
 	tr.consume(t, tr.b, 3, 2*txnRecords+7, 2*txnRecords, 2*txnRecords)
-	report = tr.cutover(t, "promote", "--route", reverse)
+	await(t, func() error { // the default configs of the two Kafka versions differ, which must not count as a problem
+		var r plans.Readiness
+		body, err := tr.members[0].request(t, http.MethodGet, "/api/v1/readiness")
+		if err = errors.Join(err, json.Unmarshal(body, &r)); err == nil && !r.Ready {
+			err = fmt.Errorf("the reverse direction is %s: %+v", r.Failover, r.Problems)
+		}
+		return err
+	})
+	report = tr.cutover(t, "promote", "--reverse")
 	require.Equal(t, plans.Totals{Topics: 2, Partitions: 2 * partitions, Groups: 1, ExactGroups: 1}, report.Totals)
 
 	tr.produce(t, tr.a)
 	tr.consume(t, tr.a, 5, 5, 5, 5)
-	require.Equal(t, forward, tr.cutover(t, "failback", "--route", reverse).ReverseRoute)
 }
 
 // requireEveryRecordOnce requires that the group has processed each committed record once and in order, and that both
@@ -210,7 +210,7 @@ func (tr *trip) roundTrip(t *testing.T) {
 func (tr *trip) requireEveryRecordOnce(t *testing.T) {
 	t.Helper()
 	tr.consume(t, tr.a)
-	tr.awaitMirror(t, forward)
+	tr.awaitMirror(t)
 	want := processed(tr.committed)
 	for what, got := range map[string][]javaclient.Record{"processed by the group": tr.processed, "on A": tr.stored(t, tr.a), "on B": tr.stored(t, tr.b)} {
 		t.Log("comparing the records", what)
@@ -291,7 +291,7 @@ func TestJavaGroupSkipsNothingAfterTheSourceIsKilledUnderLoad(t *testing.T) {
 	tr.startMember(t, "", "causeway", "run", "--name", kafkatest.Name(t, "mirror"))
 	tr.produce(t, tr.a)
 	tr.consume(t, tr.a, 0, 7, txnRecords, 2*txnRecords)
-	tr.awaitMirror(t, forward)
+	tr.awaitMirror(t)
 	onB := kadm.NewClient(tr.b.Client(t))
 	await(t, func() error {
 		offsets, err := committed(t, onB, tr.group)
@@ -328,7 +328,7 @@ func TestJavaGroupSkipsNothingAfterTheSourceIsKilledUnderLoad(t *testing.T) {
 	require.Equal(t, stranded, exported(t, file))
 	tr.requireRanges(t, &cutover, &report, stranded)
 
-	tr.cutover(t, "promote", "--route", reverse)
+	tr.cutover(t, "promote")
 	tr.consume(t, tr.a)
 	a, b := tr.stored(t, tr.a), tr.stored(t, tr.b)
 	require.Empty(t, without(b, tr.processed), "records that the group has skipped")
@@ -382,7 +382,7 @@ func exported(t *testing.T, file string) (all []javaclient.Record) {
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
 	for line := range bytes.Lines(text) {
-		var r plans.StrandedRecord
+		var r plans.GapRecord
 		require.NoError(t, json.Unmarshal(line, &r))
 		all = append(all, javaclient.Record{Topic: r.Topic, Partition: r.Partition, Offset: int64(r.Offset), Value: string(r.Value)})
 	}

@@ -1,0 +1,126 @@
+package cutover
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+func TestStrandedTailsStayGapsOverTwoRoundTrips(t *testing.T) {
+	w := newWorld(t)
+	w.a.create("orders", 1)
+	onA := w.a.produce("orders", 4)
+	w.a.consume("orders", 2)
+	m := w.run()
+	var tails []string
+	m.caughtUp()
+	for range 2 {
+		m.complete(accepting(failover.Failover, status.SourceReachable, status.GroupSkipsRecords))
+		tail := w.a.produce("orders", 3)
+		tails, onA = append(tails, tail...), slices.Concat(onA, tail, w.b.produce("orders", 2))
+		w.b.consume("orders", all)
+		m.do(failover.Failback)
+		m.promoteAndReverse()
+		require.Equal(t, onA, w.a.values("orders"))
+		require.Equal(t, tails, m.stranded("orders"))
+		require.EqualValues(t, 4, w.a.committed("orders"), "the group has not read the first tail")
+
+		m.awaitProblems(status.StrandedRecords, status.GroupSkipsRecords)
+		m.refused(status.StrandedRecords, failover.Promote)
+		m.refuses(status.GroupSkipsRecords, accepting(failover.Failover, status.SourceReachable))
+	}
+	require.Equal(t, onA[4:], w.a.consume("orders", all))
+	m.awaitProblems(status.StrandedRecords)
+	require.NoError(t, m.AcceptGaps(t.Context(), m.gaps()))
+	m.awaitProblems()
+	require.Equal(t, tails, m.stranded("orders"), "an accepted gap can still be exported")
+}
+
+// The fence of the killed worker takes an offset on site b, which the failback must also use up on site a.
+func TestIdenticalOffsetsSurviveARoundTripWithAFence(t *testing.T) {
+	w := newWorld(t)
+	w.route = "preserve_offsets: true"
+	w.a.create("orders", 1)
+	w.a.produce("orders", 3)
+	w.a.consume("orders", 1)
+	m := w.run()
+	m.caughtUp()
+	awaitSync(w.b, "orders", 1)
+	require.NoError(t, m.run.Kill())
+	w.a.down.Store(true)
+	m = w.run()
+	m.do(failover.Failover)
+	w.a.down.Store(false)
+	fresh := w.b.produce("orders", 2)
+	require.Equal(t, fresh[0], w.b.byOffset("orders")[4])
+
+	require.Empty(t, m.do(failover.Failback).Warnings)
+	require.Empty(t, m.promoteAndReverse().Warnings)
+	w.a.produce("orders", 2)
+	m.caughtUp()
+	require.Len(t, w.b.values("orders"), 7)
+	require.Equal(t, w.a.byOffset("orders"), w.b.byOffset("orders"))
+	m.awaitProblems()
+}
+
+func TestRebuildRestoresIdenticalOffsetsAfterAStrandedTail(t *testing.T) {
+	w := newWorld(t)
+	w.route = "preserve_offsets: true"
+	w.a.create("orders", 1)
+	mirrored := w.a.produce("orders", 4)
+	m := w.run()
+	m.failOverEarly()
+	stranded, fresh := w.a.produce("orders", 2), w.b.produce("orders", 3)
+	require.Contains(t, codes(m.do(failover.Failback).Warnings), status.OffsetsDiffer)
+	w.a.await("orders", slices.Concat(mirrored, stranded, fresh))
+	m.awaitProblems(status.KnownGaps, status.OffsetsDiffer)
+
+	rebuild := request{Kind: failover.Failback, Rebuild: true}
+	m.on(forward).refuses(status.StrandedRecords, rebuild)
+	require.NoError(t, m.AcceptGaps(t.Context(), m.gaps()))
+	m.on(forward).complete(rebuild)
+	w.a.await("orders", slices.Concat(mirrored, fresh, w.b.produce("orders", 1)))
+	require.Equal(t, w.b.byOffset("orders"), w.a.byOffset("orders"))
+	m.awaitProblems()
+}
+
+func TestFailoverDeletesTheFillersOfAnInterruptedPadding(t *testing.T) {
+	w := newWorld(t)
+	w.route = "preserve_offsets: true"
+	w.a.create("orders", 1)
+	stranded := w.a.produce("orders", 22)[20:]
+	require.NoError(t, w.a.fake.DeleteRecords("orders", 0, 20))
+	// The padding cannot finish, because it cannot delete its fillers.
+	unfinished := w.b.fake.Fault(kfake.Fault{
+		Keys: []kmsg.Key{kmsg.DeleteRecords}, Err: kerr.NotLeaderForPartition, Count: -1,
+		When: func(r kmsg.Request) bool {
+			req, ok := r.(*kmsg.DeleteRecordsRequest)
+			return ok && req.Topics[0].Partitions[0].Offset > 0
+		},
+	})
+	m := w.run()
+	await(t, func() error {
+		if unfinished.Hits() == 0 {
+			return errors.New("the worker has not written its fillers")
+		}
+		return nil
+	})
+	require.NoError(t, m.run.Kill())
+	require.NotEmpty(t, w.b.records("orders"))
+	unfinished.Remove()
+	w.a.down.Store(true)
+
+	m = w.run()
+	m.do(failover.Failover)
+	require.Equal(t, w.b.produce("orders", 1), w.b.values("orders"))
+	w.a.down.Store(false)
+	require.Equal(t, stranded, m.stranded("orders"))
+}
