@@ -101,12 +101,15 @@ func (p *cutPartition) foreignGaps(from route.Offset) (gaps []offsets.Gap) {
 	return gaps
 }
 
-// deleteFillers deletes the records of an interrupted padding, which consumers of the promoted topic would read.
-func (c *Cluster) deleteFillers(ctx context.Context, p *cutPartition) error {
+// deleteFillers deletes the records of an interrupted padding, which consumers of the promoted topic would read. The
+// partition comes from stored state, so permit (Mirror.Permit) must allow its topic.
+func (c *Cluster) deleteFillers(ctx context.Context, p *cutPartition, permit func(topic, target string) error) error {
 	if padding := p.Checkpoint.Padding; !padding.Active() || p.Ending.End <= padding.From {
 		return nil
 	} else if len(p.Ending.Foreign) > 0 {
 		return errors.New("records of other producers lie between the fillers")
+	} else if err := permit(p.Checkpoint.Partition.Topic, p.Target.Topic); err != nil {
+		return err
 	}
 	log, err := c.open(ctx, p.Target, false)
 	if err != nil {

@@ -24,12 +24,12 @@ func (t *term) includeNewTopics(ctx context.Context, a *attempt) error {
 		return err
 	}
 	s := t.state.Load()
-	running, whole := s.running(), true
+	whole := true
 	for _, name := range s.unsettled() {
 		_, planned := a.Progress[name]
 		switch one := s.promoted[name]; {
 		case planned:
-		case (a.WholeRoute || len(a.Patterns) == 0) && one.Recorded && !slices.ContainsFunc(running, func(p *storedPlan) bool { return p.active(name) }):
+		case (a.WholeRoute || len(a.Patterns) == 0) && one.Recorded && !s.busy(name):
 			a.include(name, Topic{Target: one.Target})
 		default:
 			whole = false
@@ -459,6 +459,11 @@ func (r *run) startOpposite(ctx context.Context, a *attempt) error {
 		if err = r.deps.Opposite.SetShare(ctx, control.ShareSome); err != nil {
 			return err
 		}
+	}
+	// The step is repeated after an outage of the target, during which the opposite direction may have failed over.
+	maps.DeleteFunc(counts, func(target string, _ int32) bool { return r.promotedBack(target, a.Started) })
+	if len(counts) == 0 {
+		return r.updateShare(ctx, opposite)
 	}
 	if err = opposite.endPromotions(ctx, counts); err != nil {
 		return err

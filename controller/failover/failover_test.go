@@ -151,13 +151,9 @@ func newPair(t *testing.T, a, b *Cluster) *pair {
 	return p
 }
 
-// lead runs a cutover with a new leader. It returns false if the leader was killed.
-func (p *pair) lead(req Request) (Plan, bool) {
-	ctx, kill := context.WithCancel(p.t.Context())
+// start starts a new leader, which runs until ctx ends.
+func (p *pair) start(ctx context.Context) *sync.WaitGroup {
 	var leader sync.WaitGroup
-	defer leader.Wait()
-	defer kill()
-	p.kill = kill
 	cfg := DefaultConfig()
 	cfg.Quiet, cfg.Poll, cfg.ReadTimeout = 0, time.Millisecond, time.Minute
 	manage := func(name string, r, other *fakeRoute, source, target *Cluster) {
@@ -174,6 +170,15 @@ func (p *pair) lead(req Request) (Plan, bool) {
 		leader.Go(func() { _ = run(ctx) })
 	}
 	_, _ = p.reverse.manager.leading(ctx) // Start reports the end of the term
+	return &leader
+}
+
+// lead runs a cutover with a new leader. It returns false if the leader was killed.
+func (p *pair) lead(req Request) (Plan, bool) {
+	ctx, kill := context.WithCancel(p.t.Context())
+	p.kill = kill
+	defer p.start(ctx).Wait()
+	defer kill()
 	plan, err := p.forward.manager.Start(ctx, req)
 	require.Eventually(p.t, func() bool {
 		if err == nil && plan.State == Running {
@@ -218,6 +223,51 @@ func TestNextLeaderFinishesAfterEveryWrite(t *testing.T) {
 			return
 		}
 	}
+}
+
+// run runs a cutover that must finish.
+func (p *pair) run(o Options) Plan {
+	p.t.Helper()
+	plan, _ := p.lead(Request{Options: o})
+	require.Equal(p.t, Done, plan.State, plan.Reason)
+	return plan
+}
+
+func (r *fakeRoute) changeRow(t *testing.T, key string, change func(row) row) {
+	t.Helper()
+	require.NoError(t, cutovers(r).Update(t.Context(), []string{key}, func(_ string, old row, _ bool) (row, bool) { return change(old), true }))
+}
+
+func TestRepeatedFailbackKeepsALaterFailoverOfTheOppositeDirection(t *testing.T) {
+	t.Parallel()
+	p := newPair(t, newCluster(t, 5, 1), newCluster(t, 3, 1))
+	p.run(Options{Kind: Promote})
+	p.reverse.wrote = func() {
+		if p.reverse.assigned.Load() {
+			p.kill()
+		}
+	}
+	_, survived := p.lead(Request{Options: Options{Kind: Failback}})
+	require.False(t, survived)
+	p.reverse.wrote = func() {}
+	p.reverse.assigned.Store(false)
+	p.reverse.changeRow(t, keyPromoted+"orders", func(row) row { return row{Promoted: &promotion{Target: "orders", At: time.Now()}} })
+	ctx, cancel := context.WithCancel(t.Context())
+	defer p.start(ctx).Wait()
+	defer cancel()
+	require.Eventually(t, func() bool {
+		plans, err := p.forward.manager.Plans(ctx)
+		return err == nil && plans[len(plans)-1].State == Done
+	}, time.Minute, time.Millisecond)
+	require.False(t, p.reverse.assigned.Load())
+}
+
+func TestFailoverRecordsAPromotionWhosePlanWasLost(t *testing.T) {
+	t.Parallel()
+	p := newPair(t, newCluster(t, 5, 1), newCluster(t, 3, 1))
+	p.forward.changeRow(t, keyPromoted+"orders", func(row) row { return row{Promoted: &promotion{Target: "orders", Partitions: make([]cutover, 1)}} })
+	p.run(Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}})
+	p.run(Options{Kind: Failback})
 }
 
 func TestOnlyOfflinePartitionsLetTheOtherTopicsContinue(t *testing.T) {

@@ -183,6 +183,7 @@ type term struct {
 	writing  sync.Mutex    // serializes the changes of state
 	state    atomic.Pointer[state]
 	watch    watch
+	attempts sync.Map // the context.CancelFunc of the latest attempt of each running plan, by ID
 }
 
 // New returns a Manager. It does no I/O.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -38,6 +39,17 @@ func (t *term) mirrorsBack(target string) bool {
 	}
 	_, mirrored := (*opposite.watch.mirrored.Load())[target]
 	return mirrored && opposite.state.Load().promoted[target] == nil
+}
+
+// promotedBack reports whether the opposite direction has promoted a target topic after a time, so that applications use the
+// source again.
+func (t *term) promotedBack(target string, since time.Time) bool {
+	opposite := t.oppositeTerm()
+	if opposite == nil {
+		return false
+	}
+	one := opposite.state.Load().promoted[target]
+	return one != nil && one.Failback == "" && one.At.After(since)
 }
 
 func cannotReverse() rule {

@@ -172,10 +172,9 @@ func (r *run) addNewTopics(ctx context.Context, a *attempt) error {
 	s := r.state.Load()
 	// The names of the request are included, so that each pattern still matches a topic.
 	names, err := match(a.Patterns, slices.Concat(a.Topics, slices.Collect(maps.Keys(s.promoted)), slices.Collect(maps.Keys(mirrored))))
-	running := s.running()
 	for _, name := range names {
 		_, planned := a.Progress[name]
-		if !planned && s.promoted[name] == nil && !slices.ContainsFunc(running, func(p *storedPlan) bool { return p.active(name) }) {
+		if !planned && s.promoted[name] == nil && !s.busy(name) {
 			a.include(name, mirrored[name])
 		}
 	}
@@ -378,7 +377,7 @@ func (t *term) recordEndings(ctx context.Context, a *attempt, o *observation, pa
 			from = max(from, r.Starts[p.Partition])
 		}
 		gaps[p.Topic] = append(gaps[p.Topic], part.foreignGaps(from)...)
-		if err := t.deps.Target.deleteFillers(ctx, part); err != nil {
+		if err := t.deps.Target.deleteFillers(ctx, part, t.deps.Mirror.Permit); err != nil {
 			a.addPartition(rule{
 				code: status.PartitionPadding, summary: "{target} has filler records that consumers can read",
 				remedy: "Delete the records before the given offset with `kafka-delete-records.sh`.",

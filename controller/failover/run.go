@@ -74,7 +74,7 @@ func (o *Options) steps() []step {
 func (p *storedPlan) valid() bool {
 	n := len(p.steps())
 	return len(p.Steps) == n && (p.State != Running || len(p.activeSteps()) > 0) &&
-		!slices.ContainsFunc(slices.Collect(maps.Values(p.Progress)), func(at progress) bool { return at.Step < 0 || at.Step > n })
+		!slices.ContainsFunc(slices.Collect(maps.Values(p.Progress)), func(at progress) bool { return at.Step < 0 || at.Step > n || at.Ended && at.Step == n })
 }
 
 // active reports whether the plan still has work to do for a topic.
@@ -212,6 +212,7 @@ func (t *term) newRun(id string) *run { return &run{term: t, id: id, waiting: ma
 // delayed costs the others at most one attempt.
 func (r *run) execute(ctx context.Context) {
 	defer backoff.Wake(r.watch.wake)
+	defer r.attempts.Delete(r.id)
 	for idle := 0; ctx.Err() == nil; idle++ {
 		p := r.state.Load().plans[r.id]
 		if p == nil || p.State != Running {
@@ -229,6 +230,9 @@ func (r *run) execute(ctx context.Context) {
 
 // try makes one attempt at a step, and reports whether the stored plan has changed.
 func (r *run) try(ctx context.Context, position int) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	r.attempts.Store(r.id, cancel) // before the plan is read, so that term.cancel cannot miss the attempt
 	p := r.state.Load().plans[r.id]
 	if p == nil || !slices.Contains(p.activeSteps(), position) { // it was canceled
 		return true

@@ -180,6 +180,8 @@ func (d *draft) selectTopics(ctx context.Context) (err error) {
 			d.plan.include(name, d.now.mirrored[name])
 		case one == nil:
 			d.notes.addTopic(rule{code: status.NotPromoted, effect: refuses}, name, "")
+		case kind == Failover && !one.Recorded && !d.now.state.busy(name): // its plan was lost, for example with a restored backup
+			d.plan.include(name, Topic{Target: one.Target, Partitions: int32(len(one.Partitions))})
 		case one.Failback != "" && !d.repeatsFailback(one):
 			returned.addTopic(d.returnedRule(), name, "")
 		case kind.promotes() && !d.req.Reverse, kind == Retire && !one.Retired.IsZero(), kind == Failback && one.Failback != "" && !d.req.Rebuild:
@@ -427,6 +429,10 @@ func (t *term) cancel(ctx context.Context, id, reason string) (plan Plan, err er
 		plan = next.Plan
 		return map[string]row{keyPlan + id: {Plan: next}}, nil
 	})
+	// An attempt that continued could replace the checkpoints of a topic that the next plan has started.
+	if stop, running := t.attempts.Load(id); running && err == nil {
+		stop.(context.CancelFunc)() //nolint:forcetypeassert // see term.attempts
+	}
 	return plan, err
 }
 

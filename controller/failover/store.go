@@ -195,6 +195,16 @@ func (s *state) running() (all []*storedPlan) {
 	return all
 }
 
+// busy reports whether a running plan has work to do for a topic.
+func (s *state) busy(topic string) bool {
+	for _, p := range s.plans {
+		if p.State == Running && p.active(topic) {
+			return true
+		}
+	}
+	return false
+}
+
 // unsettled returns the promoted topics that are neither failed back nor retired, sorted.
 func (s *state) unsettled() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.promoted)), func(name string) bool { return s.promoted[name].settled() })

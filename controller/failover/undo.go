@@ -34,6 +34,12 @@ func (t *term) checkUndo(ctx context.Context, a *attempt) (*measurement, error) 
 	a.checkBoundaries(m, &a.Plan)
 	unwritten := map[route.Partition]logscan.Range{} // the target ranges that may have only markers
 	for _, name := range slices.Sorted(maps.Keys(m.topics)) {
+		if err := t.deps.Mirror.Permit(name, m.topics[name].Target); err != nil { // the next step would retry it without a limit
+			a.addTopic(rule{
+				code: status.RouteConflict, effect: fails, summary: "the configuration no longer allows mirroring the topics",
+				remedy: "Correct the configuration, or select the other topics with `--topics`.",
+			}, name, err.Error())
+		}
 		if m.promoted[name] == nil || m.sourceRecreated(name) {
 			a.addTopic(rule{
 				code: status.TopicRecreated, effect: fails, summary: "topics were deleted or recreated on {source}",
