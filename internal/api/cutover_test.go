@@ -81,3 +81,23 @@ func TestRefusedCutoverHasTheCodeOfItsFirstBlocker(t *testing.T) {
 	require.Equal(t, http.StatusConflict, w.Code)
 	require.JSONEq(t, fmt.Sprintf(`{"code":"partition_halted","message":%q}`, refused.Error()), w.Body.String())
 }
+
+// countingCutovers counts the measurements of the source.
+type countingCutovers struct {
+	fakeCutovers
+
+	measured int
+}
+
+func (c *countingCutovers) CheckSource(context.Context) error { c.measured++; return nil }
+
+func TestOnlyTheFirstPageOfGapsMeasuresTheSource(t *testing.T) {
+	t.Parallel()
+	counting := &countingCutovers{}
+	s := serverOf(t, "controller", leader{fakeAdmin{}}, unchanged)
+	routeOf(s).deps.Cutovers = counting
+	for _, query := range []string{"", "?after=a"} {
+		require.Equal(t, http.StatusOK, send(t, s, http.MethodGet, "/api/v1/gaps"+query).Code)
+		require.Equal(t, 1, counting.measured, query)
+	}
+}

@@ -266,7 +266,11 @@ type request struct {
 
 // bodies returns a valid request body for each write that needs one.
 func bodies() map[string]string {
+	const gap = `{"topic":"orders","cluster":"a","cluster_topic":"orders","code":"stranded_records","kind":"stranded","partition":0,
+		"from":5,"to":9,"at":"2026-01-02T15:04:05Z"}`
 	return map[string]string{
+		"POST /api/v1/gaps/accept":                                 `{"gaps":[` + gap + `]}`,
+		"POST /api/v1/gaps/records":                                gap,
 		"POST /api/v1/topics":                                      `{"topic":"orders"}`,
 		"POST /api/v1/topics/{topic}/expand":                       `{"partitions":6}`,
 		"POST /api/v1/topics/{topic}/partitions/{partition}/move":  `{"worker":"w1"}`,

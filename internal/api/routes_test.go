@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -38,7 +40,7 @@ func newProcessHarness(t *testing.T) (harness, *fakeRoutes) {
 func TestRouteThatIsNotRunningIsNotReady(t *testing.T) {
 	t.Parallel()
 	h, routes := newProcessHarness(t)
-	failed, starting := HostedRoute{Err: errors.New("unknown cluster")}, HostedRoute{}
+	failed, starting := HostedRoute{Key: "failed", Label: "failed", Err: errors.New("unknown cluster")}, HostedRoute{Key: "starting", Label: "starting"}
 	failed.Name, starting.Name = "failed", "starting"
 	routes.hosted = append(routes.hosted, failed, starting)
 	for name, want := range map[string]int{
@@ -74,4 +76,25 @@ func TestOnlyKnownRouteDoesNotHideAnIncompleteListOfRoutes(t *testing.T) {
 	_, list := get[RouteList](t, h.server, "/api/v1/routes")
 	require.False(t, list.Healthy)
 	require.Equal(t, http.StatusServiceUnavailable, send(t, h.server, http.MethodGet, "/readyz").Code)
+}
+
+func TestOnlyARestoreAddsAReverseDirection(t *testing.T) {
+	t.Parallel()
+	h, routes := newProcessHarness(t)
+	routes.err = control.ErrExists // the response to a definition that has passed the check
+	for _, row := range []struct {
+		query, fields string
+		want          int
+	}{
+		{"", `"name":"x"`, http.StatusConflict},
+		{"", `"name":"x.reverse"`, http.StatusUnprocessableEntity},
+		{"", `"name":"x.forward"`, http.StatusUnprocessableEntity},
+		{"", `"name":"x","share":"all"`, http.StatusUnprocessableEntity},
+		{"restore=true", `"name":"x","share":"all"`, http.StatusUnprocessableEntity},
+		{"restore=true", `"name":"x.reverse","share":"all"`, http.StatusConflict},
+	} {
+		w, body := httptest.NewRecorder(), strings.NewReader(`{"source":"a","target":"b",`+row.fields+`}`)
+		h.server.addRoute(w, httptest.NewRequestWithContext(t.Context(), http.MethodPost, routesPath+"?"+row.query, body))
+		require.Equal(t, row.want, w.Code, "%+v: %s", row, w.Body)
+	}
 }

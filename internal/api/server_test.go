@@ -92,7 +92,9 @@ func newServer(t *testing.T, cfg Config, deps Deps) *Server {
 	require.NoError(t, err)
 	deps.Registry = prometheus.NewRegistry()
 	spec := control.RouteSpec{Name: deps.Identity.Route.Key(), Source: "a", Target: "b"}
-	routes.hosted = []HostedRoute{{RouteEntry: control.RouteEntry{RouteSpec: spec, Origin: control.OriginFile}, Server: s.ForRoute(deps)}}
+	routes.hosted = []HostedRoute{{
+		RouteEntry: control.RouteEntry{RouteSpec: spec, Origin: control.OriginFile}, Key: spec.Name, Label: spec.Name, Server: s.ForRoute(deps),
+	}}
 	return s
 }
 

@@ -31,12 +31,12 @@ func serveRoutes(t *testing.T, responses map[string]string) string {
 	}))
 }
 
-const twoRoutes = `{"routes":[{"name":"a"},{"name":"b"}]}`
+const twoRoutes = `{"routes":[{"name":"a","label":"a"},{"name":"b","label":"b"}]}`
 
 func TestARouteThatFailsDoesNotHideTheOthers(t *testing.T) {
 	t.Parallel()
 	at := serveRoutes(t, map[string]string{
-		"routes": twoRoutes, "routes/b": `{"name":"b"}`,
+		"routes": twoRoutes, "routes/b": `{"name":"b","label":"b"}`,
 		"topics a": `{"code":"unavailable","message":"not running"}`, "topics b": `{"items":[{"topic":"orders"}]}`,
 	})
 	for line, want := range map[string]int{"topics list": exitFailure, "topics list --route b": exitOK} {

@@ -214,8 +214,8 @@ func TestRestoreDoesNotUndoALaterCutover(t *testing.T) {
 	r := newRepairRig(t, "local", "orders", "clicks", "secret")
 	r.write(r.a, "orders")
 	r.start()
-	r.run("wait", "promote --yes --topics orders", "backup -o "+r.file, "failback --yes", "wait --route target-source",
-		"promote --yes --route target-source", "failback --yes --route target-source", "restore "+r.file)
+	r.run("wait", "promote --yes --topics orders", "backup -o "+r.file, "failback --yes", "wait --route default.reverse",
+		"promote --yes --route default.reverse", "failback --yes --route default.reverse", "restore "+r.file)
 	r.write(r.a, "orders")
 	r.run("wait --route default --topic orders")
 	require.EqualValues(t, 8, r.count(r.b, "orders"))

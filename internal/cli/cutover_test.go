@@ -22,22 +22,48 @@ import (
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // fakeCutovers serves one plan, which has finished at the first successful poll.
 type fakeCutovers struct {
 	result   failover.State
+	change   func(direction string, p *failover.Plan) // changes each plan; may be nil
 	blockers []failover.Finding
 	routes   string             // the list of routes, as JSON; the default is one route
+	removed  string             // a direction that does not know the plan after its start
+	lost     string             // a direction that has no leader
+	gaps     []failover.Gap     // the default is a stranded tail of two records
 	deleted  int64              // offsets of the stranded tail
 	polls    []http.HandlerFunc // the responses to the first polls
 	noLeader int                // the number of requests that are rejected before a leader accepts one
 
-	mu      sync.Mutex
-	kind    failover.Kind
-	started []failover.Request // without dry runs
+	mu        sync.Mutex
+	options   failover.Options
+	started   []failover.Request // without dry runs
+	direction string             // of the last request in started
+	accepted  []failover.Gap
+}
+
+func strandedGap(topic string, to route.Offset) failover.Gap {
+	return failover.Gap{
+		Gap: offsets.Gap{Kind: offsets.GapStranded, From: 40, To: to}, Topic: topic, Cluster: "a", ClusterTopic: topic, Code: status.StrandedRecords,
+	}
+}
+
+func (f *fakeCutovers) plan(r *http.Request, state failover.State) failover.Plan {
+	p := failover.Plan{
+		ID: "7", Options: f.options, State: state, Source: "a", Target: "b", Blockers: f.blockers, Topics: []string{"orders"},
+		Steps:  []failover.Step{{Description: "Drain", State: state}},
+		Report: failover.Report{Partitions: []failover.Partition{{Topic: "orders", SourceOffset: 40, SourceEnd: 42, Missing: 2}}},
+	}
+	if f.change != nil {
+		f.change(r.URL.Query().Get("route"), &p)
+	}
+	return p
 }
 
 func (f *fakeCutovers) serve(t *testing.T) string {
@@ -52,24 +78,19 @@ func (f *fakeCutovers) serve(t *testing.T) string {
 			}
 		})
 	}
-	plan := func(state failover.State) failover.Plan {
-		return failover.Plan{
-			ID: "7", Kind: f.kind, State: state, Blockers: f.blockers, Topics: []string{"orders"}, Steps: []failover.Step{{Description: "Drain", State: state}},
-			Partitions: []failover.Partition{{Topic: "orders", SourceOffset: 40, SourceEnd: 42, Missing: 2}},
-		}
-	}
 	handle("POST /api/v1/cutovers", func(w http.ResponseWriter, r *http.Request) any {
-		if f.noLeader--; f.noLeader >= 0 {
+		direction := r.URL.Query().Get("route")
+		if f.noLeader--; f.noLeader >= 0 || f.lost != "" && direction == f.lost {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return api.ErrorResponse{Code: "no_leader", Message: "cluster b is unreachable"}
 		}
 		var request failover.Request
 		_ = json.NewDecoder(r.Body).Decode(&request)
-		if f.kind = request.Kind; request.DryRun {
-			return plan(failover.Planned)
+		if f.options = request.Options; request.DryRun {
+			return f.plan(r, failover.Planned)
 		}
-		f.started = append(f.started, request)
-		return plan(failover.Running)
+		f.started, f.direction = append(f.started, request), direction
+		return f.plan(r, failover.Running)
 	})
 	handle("GET /api/v1/cutovers", func(w http.ResponseWriter, r *http.Request) any {
 		if len(f.polls) == 0 {
@@ -81,32 +102,50 @@ func (f *fakeCutovers) serve(t *testing.T) string {
 		return nil
 	})
 	handle("GET /api/v1/routes", func(http.ResponseWriter, *http.Request) any {
-		return json.RawMessage(cmp.Or(f.routes, `{"routes":[{"name":"default"}]}`))
+		return json.RawMessage(cmp.Or(f.routes, `{"routes":[{"name":"default","label":"default","direction":"default.forward"}]}`))
 	})
-	handle("POST /api/v1/cutovers/retire", func(_ http.ResponseWriter, r *http.Request) any {
-		var request failover.RetireRequest
-		_ = json.NewDecoder(r.Body).Decode(&request)
-		if !request.DryRun {
-			f.started = append(f.started, failover.Request{Topics: request.Topics})
-		}
-		return failover.Retirement{Topics: []string{"orders"}, Totals: failover.Totals{Missing: -1}}
+	handle("GET /api/v1/routes/default", func(http.ResponseWriter, *http.Request) any {
+		return json.RawMessage(`{"name":"default","label":"default","direction":"default.forward"}`)
 	})
 	handle("GET /api/v1/cutovers/7", func(w http.ResponseWriter, r *http.Request) any {
-		if r.URL.Query().Get("route") != "default" { // as after a failback, which adds a route
+		if direction := r.URL.Query().Get("route"); direction == f.removed {
+			w.WriteHeader(http.StatusNotFound)
+		} else if f.removed == "" && direction != f.direction { // after a failback, the name selects the other direction
 			w.WriteHeader(http.StatusBadRequest)
 		}
-		return plan(f.result)
+		return f.plan(r, f.result)
 	})
 	handle("GET /api/v1/readiness", func(http.ResponseWriter, *http.Request) any { return failover.Readiness{RecoveryPointRecords: 1234} })
-	handle("POST /api/v1/promotions/orders/partitions/0/stranded", func(_ http.ResponseWriter, r *http.Request) any {
-		if r.URL.Query().Get("offset") == "" {
-			return failover.StrandedPage{Records: []failover.StrandedRecord{{Offset: 40}}, Next: 41, Deleted: f.deleted}
+	handle("GET /api/v1/gaps", func(http.ResponseWriter, *http.Request) any {
+		if f.gaps == nil {
+			return api.List[failover.Gap]{Items: []failover.Gap{strandedGap("orders", 42)}}
 		}
-		return failover.StrandedPage{Records: []failover.StrandedRecord{{Offset: 41}}, Next: -1}
+		return api.List[failover.Gap]{Items: f.gaps}
+	})
+	handle("POST /api/v1/gaps/accept", func(_ http.ResponseWriter, r *http.Request) any {
+		var request api.AcceptGaps
+		_ = json.NewDecoder(r.Body).Decode(&request)
+		f.accepted = append(f.accepted, request.Gaps...)
+		return request
+	})
+	handle("POST /api/v1/gaps/records", func(_ http.ResponseWriter, r *http.Request) any {
+		var g failover.Gap
+		if _ = json.NewDecoder(r.Body).Decode(&g); g.From == 40 {
+			return failover.GapPage{Records: []failover.GapRecord{{Offset: 40}}, Next: 41, Deleted: f.deleted}
+		}
+		return failover.GapPage{Records: []failover.GapRecord{{Offset: 41}}, Next: -1}
 	})
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
 	return server.URL
+}
+
+// run runs a command against the fake. It returns after the server has handled all requests.
+func (f *fakeCutovers) run(t *testing.T, line string) (code int, stdout, stderr string) {
+	t.Helper()
+	code, stdout, stderr = command(t.Context(), append(strings.Fields(line), "--api", f.serve(t))...)
+	f.requests()
+	return code, stdout, stderr
 }
 
 func (f *fakeCutovers) requests() []failover.Request {
@@ -122,9 +161,10 @@ func TestCutoverFollowsItsPlanThroughALeaderChange(t *testing.T) {
 		func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) },
 	}}
 	file := filepath.Join(t.TempDir(), "report.json")
-	code, stdout, stderr := command(t.Context(), "promote", "--topics", "a{1,2},b", "--timeout", "90s", "--force", "--report", file, "-o", "json", "--api", f.serve(t))
+	code, stdout, stderr := f.run(t, "promote --topics a{1,2},b --timeout 90s --accept group_active,lagging --reverse --yes -o json --report "+file)
 	require.Equal(t, exitOK, code, stderr)
-	require.Equal(t, []failover.Request{{Kind: failover.Promote, Topics: []string{"a{1,2}", "b"}, TimeoutSeconds: 90, Force: true}}, f.requests())
+	options := failover.Options{Kind: failover.Promote, Accept: []status.Code{status.GroupActive, status.Lagging}, Reverse: true}
+	require.Equal(t, []failover.Request{{Options: options, Topics: []string{"a{1,2}", "b"}, TimeoutSeconds: 90}}, f.requests())
 	saved, err := os.ReadFile(file)
 	require.NoError(t, err)
 	require.JSONEq(t, stdout, string(saved))
@@ -132,25 +172,90 @@ func TestCutoverFollowsItsPlanThroughALeaderChange(t *testing.T) {
 	require.Contains(t, stderr, "Drain")
 }
 
+func TestCutoverFollowsItsPlanAfterItsDirectionWasRemoved(t *testing.T) {
+	t.Parallel()
+	f := &fakeCutovers{result: failover.Done, removed: "default.reverse", routes: `{"routes":[{"name":"default","direction":"default.reverse"}]}`}
+	code, _, stderr := f.run(t, "promote --reverse --yes")
+	require.Equal(t, exitOK, code, stderr)
+}
+
+func TestCutoverChoosesTheDirectionThatHasWork(t *testing.T) {
+	t.Parallel()
+	const (
+		forward = `{"name":"r","direction":"r.forward","opposite":"r.reverse"}`
+		reverse = `{"name":"r","direction":"r.reverse","opposite":"r.forward"}`
+		both    = forward + "," + reverse
+	)
+	for _, row := range []struct {
+		command, listed, lost string
+		blocked               map[string]status.Code // by direction
+		want                  string                 // empty if the command fails
+	}{
+		{"promote", both, "", map[string]status.Code{"r.forward": status.RouteConflict}, "r.reverse"},
+		{"promote", both, "", nil, ""},
+		{"failover", both, "r.forward", nil, "r.reverse"},
+		{"failover", both, "", map[string]status.Code{"r.reverse": status.SourceReachable}, "r.forward"},
+		{"failback", reverse, "r.forward", nil, "r.reverse"},
+		{"failback", reverse, "", map[string]status.Code{"r.reverse": status.NotPromoted}, "r.forward"},
+	} {
+		f := &fakeCutovers{result: failover.Done, routes: `{"routes":[` + row.listed + `]}`, lost: row.lost, change: func(direction string, p *failover.Plan) {
+			if code := row.blocked[direction]; code != "" {
+				p.Blockers = []failover.Finding{{Condition: code.OfRoute("")}}
+			}
+		}}
+		code, _, stderr := f.run(t, row.command+" --yes")
+		require.Equal(t, row.want != "", code == exitOK, "%+v: %s", row, stderr)
+		require.Equal(t, row.want, f.direction, "%+v", row)
+	}
+}
+
+func TestCutoverFailsUnlessAllTopicsAreComplete(t *testing.T) {
+	t.Parallel()
+	const next = "Start the clients."
+	for name, change := range map[string]func(*failover.Plan){
+		"missing records": func(p *failover.Plan) { p.Totals.Missing = -1 },
+		"overdue": func(p *failover.Plan) {
+			p.State, p.Deadline, p.Topics, p.Remaining = failover.Running, time.Now().Add(-time.Minute), []string{"clicks", "orders"}, []string{"clicks"}
+		},
+	} {
+		f := &fakeCutovers{result: failover.Done, change: func(_ string, p *failover.Plan) { p.Next = next; change(p) }}
+		code, stdout, stderr := f.run(t, "promote --yes")
+		require.Equal(t, exitFailure, code, name)
+		require.True(t, strings.HasSuffix(stdout, "\n"+next+"\n"), stdout)
+		require.Equal(t, name == "overdue", strings.Contains(stderr, next), stderr)
+	}
+}
+
+func TestDryRunFailsIfAnOfflinePartitionWouldDelayATopic(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]int{"failover --dry-run": exitFailure, "failover --dry-run --accept target_partition_offline": exitOK} {
+		f := &fakeCutovers{change: func(_ string, p *failover.Plan) {
+			p.Warnings = []failover.Finding{{Condition: status.TargetPartitionOffline.OfRoute(""), Acceptable: true}}
+		}}
+		code, _, stderr := f.run(t, line)
+		require.Equal(t, want, code, stderr)
+	}
+}
+
 func TestCutoverPrintsOnceWhyItWaitsForALeader(t *testing.T) {
 	t.Parallel()
 	f := &fakeCutovers{result: failover.Done, noLeader: 2}
-	code, _, stderr := command(t.Context(), "failover", "--api", f.serve(t))
+	code, _, stderr := command(t.Context(), "failover", "--yes", "--api", f.serve(t))
 	require.Equal(t, exitOK, code, stderr)
 	require.Equal(t, 1, strings.Count(stderr, "cluster b is unreachable"), stderr)
 }
 
 func TestCutoverExitCodes(t *testing.T) {
 	t.Parallel()
-	reachable := failover.Finding{Condition: status.SourceReachable.OfRoute(""), Forceable: true}
-	active := failover.Finding{Condition: status.GroupActive.OfRoute(""), Forceable: true}
+	reachable := failover.Finding{Condition: status.SourceReachable.OfRoute(""), Acceptable: true}
+	active := failover.Finding{Condition: status.GroupActive.OfRoute(""), Acceptable: true}
 	for _, row := range []struct {
 		args     string
 		blockers []failover.Finding
 		code     int
 		printed  string
 	}{
-		{"promote", []failover.Finding{{Condition: status.SourceStillWritten.OfRoute("orders/3")}}, exitFailure, "orders/3"},
+		{"promote --yes", []failover.Finding{{Condition: status.SourceStillWritten.OfRoute("orders/3")}}, exitFailure, "orders/3"},
 		{"promote --dry-run", nil, exitOK, "orders-0"},
 		{"promote --dry-run", []failover.Finding{active}, exitFailure, string(status.GroupActive)},
 		{"failover --dry-run", []failover.Finding{reachable}, exitOK, "1,234 records"},
@@ -176,30 +281,29 @@ func TestReadinessShowsTheAgeOfTheInventoryDuringAnOutage(t *testing.T) {
 
 func TestFailoverDryRunCoversAllRoutesThatHaveNotEnded(t *testing.T) {
 	t.Parallel()
-	f := &fakeCutovers{routes: `{"routes":[{"name":"east","status":{"route":{"failover":"ready"}}},
-		{"name":"ended","status":{"route":{"failover":""}}},{"name":"west","status":{"route":{"failover":"not ready"}}}]}`}
+	f := &fakeCutovers{routes: `{"routes":[{"name":"east","label":"east","status":{"route":{"failover":"ready"}}},
+		{"name":"ended","label":"ended","status":{"route":{"failover":""}}},{"name":"west","label":"west","status":{"route":{"failover":"not ready"}}}]}`}
 	code, stdout, stderr := command(t.Context(), "failover", "--dry-run", "-o", "json", "--api", f.serve(t))
 	require.Equal(t, exitOK, code, stderr)
 	require.Regexp(t, `(?s)"route": "east".*"route": "west"`, stdout)
 	require.NotContains(t, stdout, "ended")
 }
 
-func TestRetireNeedsYesWithoutATerminal(t *testing.T) {
+func TestChangesNeedYesWithoutATerminal(t *testing.T) {
 	t.Parallel()
 	if isTerminal(os.Stdin) {
 		t.Skip("the command would ask for confirmation")
 	}
-	f := &fakeCutovers{}
-	address := f.serve(t)
-	for flag, want := range map[string]int{"--topics=orders": exitFailure, "--dry-run": exitOK} {
-		code, stdout, stderr := command(t.Context(), "cutovers", "retire", flag, "--api", address)
-		require.Equal(t, want, code, stderr)
-		require.Contains(t, stdout+stderr, "unknown")
+	for _, line := range []string{"promote", "failover", "failback", "cutovers undo", "cutovers retire", "gaps accept"} {
+		f := &fakeCutovers{result: failover.Done}
+		code, _, stderr := f.run(t, line)
+		require.Equal(t, exitFailure, code, line)
+		require.Regexp(t, `(?s)orders.*--yes`, stderr)
+		require.Zero(t, len(f.started)+len(f.accepted), line)
+		code, _, stderr = f.run(t, line+" --yes")
+		require.Equal(t, exitOK, code, stderr)
+		require.Equal(t, 1, len(f.started)+len(f.accepted), line)
 	}
-	require.Empty(t, f.requests())
-	code, _, stderr := command(t.Context(), "cutovers", "retire", "--topics", "orders", "--yes", "--api", address)
-	require.Equal(t, exitOK, code, stderr)
-	require.Equal(t, []failover.Request{{Topics: []string{"orders"}}}, f.requests())
 }
 
 func TestCutoverDoesNotStartWithInvalidFlags(t *testing.T) {
@@ -227,9 +331,8 @@ func TestCutoverNeedsConfirmationOnATerminal(t *testing.T) {
 	}{{"", false, false}, {"\n", false, false}, {"no\n", false, false}, {"Y\n", false, true}, {"no\n", true, true}} {
 		f := &fakeCutovers{result: failover.Done}
 		var shown bytes.Buffer
-		c := cutoverCommand{
-			request: failover.Request{Kind: failover.Promote}, yes: row.yes, out: "table", terminal: strings.NewReader(row.typed), stdout: io.Discard, stderr: &shown,
-		}
+		c := cutoverCommand{prompt: prompt{yes: row.yes, terminal: strings.NewReader(row.typed), stderr: &shown}, out: "table", stdout: io.Discard}
+		c.request.Kind = failover.Promote
 		mirror := client.New(client.Config{URL: f.serve(t), Token: func() (string, error) { return "", nil }}, hclog.NewNullLogger())
 		t.Cleanup(mirror.Close)
 		err := c.run(t.Context(), mirror)
@@ -244,7 +347,7 @@ func TestInterruptedCutoverSaysHowToCancelIt(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	f := &fakeCutovers{polls: []http.HandlerFunc{func(http.ResponseWriter, *http.Request) { interrupt() }}}
-	code, _, stderr := command(ctx, "promote", "--api", f.serve(t))
+	code, _, stderr := command(ctx, "promote", "--yes", "--api", f.serve(t))
 	require.Equal(t, exitFailure, code)
 	require.Contains(t, stderr, "causeway cutovers cancel 7")
 }
@@ -269,6 +372,62 @@ func TestExportOfStrandedRecordsIsNeverSilentlyIncomplete(t *testing.T) {
 	lines, err = os.ReadFile(file)
 	require.NoError(t, err)
 	require.Equal(t, "earlier", string(lines))
+}
+
+func TestFailbackAcceptsOnlyTheExportedGaps(t *testing.T) {
+	t.Parallel()
+	stranded := []failover.Finding{{Condition: status.StrandedRecords.OfRoute(""), Acceptable: true}}
+	gaps := []failover.Gap{strandedGap("orders", 42), strandedGap("other", 42)}
+	for name, row := range map[string]struct {
+		flags    string
+		f        *fakeCutovers
+		starts   bool
+		accepted []failover.Gap
+	}{
+		"export only":       {"", &fakeCutovers{}, true, nil},
+		"accept":            {"--accept stranded_records", &fakeCutovers{}, true, gaps[:1]},
+		"rebuild":           {"--rebuild", &fakeCutovers{blockers: stranded}, true, gaps[:1]},
+		"incomplete export": {"--rebuild", &fakeCutovers{blockers: stranded, deleted: 1}, false, nil},
+		"other blocker":     {"--rebuild", &fakeCutovers{blockers: []failover.Finding{{Condition: status.TopicRecreated.OfRoute("")}}}, false, nil},
+	} {
+		f, file := row.f, filepath.Join(t.TempDir(), "stranded.jsonl")
+		f.result, f.gaps = failover.Done, gaps
+		code, _, stderr := f.run(t, "failback --yes --export-stranded "+file+" "+row.flags)
+		require.Equal(t, row.starts, code == exitOK, "%s: %s", name, stderr)
+		require.Equal(t, row.starts, len(f.started) == 1, name)
+		require.Equal(t, row.accepted, f.accepted, name)
+		require.Empty(t, f.options.Accept, name)
+		require.FileExists(t, file, name)
+	}
+}
+
+func TestGapsCommandsSelectGapsAndRejectAnUnknownEnd(t *testing.T) {
+	t.Parallel()
+	accepted, truncated := strandedGap("orders", 42), strandedGap("orders", 42)
+	accepted.Accepted, truncated.Kind = time.Now(), offsets.GapTruncated
+	f := &fakeCutovers{gaps: []failover.Gap{strandedGap("orders", 42), truncated, accepted, strandedGap("lost", route.NoOffset)}}
+	for flags, want := range map[string]struct{ code, records int }{
+		"--topics orders": {exitOK, 2}, "--topics orders --all": {exitOK, 4}, "": {exitFailure, 2},
+	} {
+		file := filepath.Join(t.TempDir(), "gaps.jsonl")
+		code, _, stderr := f.run(t, "gaps export "+file+" "+flags)
+		require.Equal(t, want.code, code, stderr)
+		lines, err := os.ReadFile(file)
+		require.NoError(t, err)
+		require.Equal(t, want.records, bytes.Count(lines, []byte("\n")), flags)
+
+		code, _, stderr = f.run(t, "gaps export "+file+" --topics none")
+		require.Equal(t, exitOK, code, stderr)
+		kept, err := os.ReadFile(file)
+		require.NoError(t, err)
+		require.Equal(t, lines, kept, "an empty export does not replace records")
+	}
+	code, _, stderr := f.run(t, "gaps accept --yes")
+	require.Equal(t, exitFailure, code, stderr)
+	require.Empty(t, f.accepted)
+	code, _, stderr = f.run(t, "gaps accept --yes --topics orders")
+	require.Equal(t, exitOK, code, stderr)
+	require.Equal(t, f.gaps[:2], f.accepted)
 }
 
 func TestFailoverDemo(t *testing.T) {

@@ -147,49 +147,40 @@ func TestReverseRouteCopiesOnlyPromotedTopics(t *testing.T) {
 	exits(t, exitOK, "promote --route default --yes", d.at)
 	exits(t, exitOK, "failback --route default --yes", d.at)
 	fill(t, d.target, "orders", sampleRecords()...)
-	exits(t, exitOK, "wait --route target-source --timeout 2m", d.at)
+	exits(t, exitOK, "wait --timeout 2m", d.at)
 	require.EqualValues(t, 10, count(d.source, "orders"))
-	exits(t, exitFailure, "topics add evil --route target-source", d.at)
-	exits(t, exitOK, "routes remove target-source", d.at)
-	exits(t, exitOK, add, d.at)
+	exits(t, exitFailure, "topics add evil", d.at)
 }
 
-// failbackRows returns a promotion of a source topic, and a failback that has reached a step.
-func failbackRows(topic, target, reverse string, step int) map[string]string {
-	steps := []string{`{"state":"done"}`, `{"state":"done"}`, `{"state":"done"}`, `{"state":"done"}`}
-	steps[step] = `{"state":"running"}`
+// failbackRows returns a promotion of a source topic, and a running failback.
+func failbackRows(topic, target string) map[string]string {
 	return map[string]string{
 		"promoted/" + topic: fmt.Sprintf(`{"promoted":{"target":%q,"kind":"promote","recorded":true,"partitions":[{"p":0},{"p":1}]}}`, target),
-		"plan/x": fmt.Sprintf(`{"plan":{"id":"x","kind":"failback","state":"running","force":true,"reverse_route":%q,"steps":[%s],
-			"mapping_part":"topics","mapping_chunks":1}}`, reverse, strings.Join(steps, ",")),
+		"plan/x":            `{"plan":{"id":"x","kind":"failback","state":"running","steps":[{},{},{},{}],"details":"topics","chunks":1}}`,
 	}
 }
 
 func TestForgedFailbackDoesNotWriteToTheSource(t *testing.T) {
 	t.Parallel()
-	const opposite = "routes: [{name: back, source: target, target: source, topics: {include: [evil]}}]"
 	for name, row := range map[string]struct {
-		file, topic, target, reverse string
-		step                         int
-		want                         string
+		file, topic, target string
+		step                int
+		want                string
 	}{
-		"other mapping":         {"", "orders", "evil", "back", 1, "the route maps it to"},
-		"unselected topic":      {"", "payouts", "payouts", "back", 1, "runtime_routes.allow"},
-		"read-only":             {"server: {read_only: true}", "orders", "orders", "back", 1, "server.read_only"},
-		"route of the file":     {opposite, "payouts", "payouts", "back", 3, "route.topics.include"},
-		"not the reverse route": {"", "orders", "orders", "default", 2, "not the opposite direction"},
+		"other mapping":    {"", "orders", "evil", 0, "the route maps it to"},
+		"unselected topic": {"", "payouts", "payouts", 0, "runtime_routes.allow"},
+		"read-only":        {"server: {read_only: true}", "orders", "orders", 0, "server.read_only"},
+		"at the last step": {"", "payouts", "payouts", 3, "runtime_routes.allow"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			d := newForgery(t, "")
-			d.putPlanTopic(row.topic, row.target)
-			d.putCutovers(row.file, failbackRows(row.topic, row.target, row.reverse, row.step))
+			d.putPlanTopic(row.topic, row.target, row.step)
+			d.putCutovers(row.file, failbackRows(row.topic, row.target))
 			awaitOutput(t, row.want, "cutovers", "describe", "x", "--route", "default", "-o", "json", d.at)
 			require.Zero(t, count(d.source, "payouts"))
 			require.EqualValues(t, 5, count(d.source, "orders"))
-			if row.file != opposite {
-				require.Empty(t, d.source.PartitionInfos("__causeway-state-causeway"))
-			}
+			require.Empty(t, d.source.PartitionInfos("__causeway-state-causeway"))
 		})
 	}
 }
@@ -199,9 +190,9 @@ func TestForgedFailoverCreatesNoACLForAnotherTopic(t *testing.T) {
 	d := newForgery(t, "")
 	const acl = `2 false "evil" "User:eve" "*" 3 false`
 	d.put(fmt.Sprintf("offsets/default/documents/source-acls-%02d", crc32.ChecksumIEEE([]byte(acl))%32), fmt.Sprintf(`{"v":1,"rows":{%q:{}}}`, acl))
-	d.putPlanTopic("orders", "evil")
+	d.putPlanTopic("orders", "evil", 4)
 	d.putCutovers("route: {sync: {acls: {enabled: true}}}", map[string]string{"plan/x": `{"plan":{"id":"x","kind":"failover","state":"running",
-		"mapping_part":"topics","mapping_chunks":1,"steps":[{},{},{},{},{"state":"running"}]}}`})
+		"details":"topics","chunks":1,"steps":[{},{},{},{},{"state":"running"}]}}`})
 	awaitOutput(t, `"done"`, "cutovers", "describe", "x", "-o", "json", d.at)
 	awaitOutput(t, `"orders"`, "cutovers", "describe", "x", "-o", "json", d.at) // the forged plan was understood
 
@@ -225,12 +216,12 @@ func TestMalformedPlanDoesNotEndTheProcess(t *testing.T) {
 	exits(t, exitOK, "promote --yes", d.at)
 }
 
-// putPlanTopic stores the only topic of the plan x.
-func (d *forgery) putPlanTopic(topic, target string) {
+// putPlanTopic stores the only topic of the plan x, with its position.
+func (d *forgery) putPlanTopic(topic, target string, step int) {
 	const key = "x/topics/0"
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
-	_, err := fmt.Fprintf(w, `{%q:{"target":%q,"partitions":2}}`, topic, target)
+	_, err := fmt.Fprintf(w, `{"progress":{%q:{"target":%q,"partitions":2,"step":%d}}}`, topic, target, step)
 	require.NoError(d.t, errors.Join(err, w.Close()))
 	text, err := json.Marshal(map[string]any{"v": 1, "rows": map[string][]byte{key: packed.Bytes()}})
 	require.NoError(d.t, err)

@@ -55,7 +55,7 @@ func TestRestoreOmitsAPromotionThatHasEnded(t *testing.T) {
 			r.start()
 			r.run("wait", "promote --yes --topics orders", "failback --yes")
 			r.write(r.b, "orders")
-			r.run("wait --route target-source", "promote --yes --route target-source", "backup -o "+r.file, "failback --yes --route target-source")
+			r.run("wait --route default.reverse", "promote --yes --route default.reverse", "backup -o "+r.file, "failback --yes --route default.reverse")
 			r.write(r.a, "orders")
 			r.run("wait --route default --topic orders")
 			r.loseState()
@@ -74,7 +74,7 @@ func TestRestoreOmitsAPromotionThatHasEnded(t *testing.T) {
 			}
 			r.run("restore " + r.file)
 			r.try("failback --dry-run --route default") // the route lists its topics now, so the status is final
-			_, output := r.try("status -o json --route target-source")
+			_, output := r.try("status -o json --route default.reverse")
 			require.Contains(t, output, `"code": "`+string(status.FailedOver), "no route mirrors the topic")
 			if marker == "deleted" {
 				return
@@ -99,8 +99,8 @@ func TestFailbackIsPossibleAfterATruncationLostThePromotion(t *testing.T) {
 			r.write(r.a, "orders")
 			r.start()
 			// After these cutovers, the document that holds the promotion exists in the old state.
-			r.run("wait", "promote --yes --topics orders", "failback --yes", "wait --route target-source",
-				"promote --yes --route target-source", "failback --yes --route target-source", "wait --route default")
+			r.run("wait", "promote --yes --topics orders", "failback --yes", "wait --route default.reverse",
+				"promote --yes --route default.reverse", "failback --yes --route default.reverse", "wait --route default")
 			r.stop()
 			require.NoError(t, os.CopyFS(oldState, os.DirFS(r.dir)))
 			r.start()
@@ -112,8 +112,8 @@ func TestFailbackIsPossibleAfterATruncationLostThePromotion(t *testing.T) {
 			r.start()
 			r.await(string(status.TopicMissing), "status -o json --route default")
 
-			r.run(map[string]string{"restore": "restore " + r.file, "failover": "failover --force --yes --topics orders --route default"}[remedy])
-			r.run("failback --yes --route default", "wait --route target-source")
+			r.run(map[string]string{"restore": "restore " + r.file, "failover": "failover --accept source_reachable --yes --topics orders --route default"}[remedy])
+			r.run("failback --yes --route default", "wait --route default.reverse")
 			r.awaitCountOnA(12)
 			r.requireEqual("orders")
 		})
@@ -125,7 +125,7 @@ func TestReverseRouteContinuesAfterTheRemedyForALostPromotion(t *testing.T) {
 	r := newDistinctRig(t, "kafka", "orders", "clicks", "secret")
 	r.write(r.a, "orders")
 	r.start()
-	r.run("wait", "promote --yes --topics orders", "failback --yes", "wait --route target-source")
+	r.run("wait", "promote --yes --topics orders", "failback --yes", "wait --route default.reverse")
 	r.loseState()
 	r.start("--start", "target")
 	r.await(string(status.TopicMissing), "status -o json --route default")
@@ -168,17 +168,60 @@ func TestOnlyRouteIsRenamedByARestart(t *testing.T) {
 	require.Equal(t, exitFailure, r.process.end(t))
 }
 
-func TestFailbackWarnsIfTheReverseRouteLacksGroups(t *testing.T) {
+func TestDrillLeavesTheRouteAsItWas(t *testing.T) {
 	t.Parallel()
-	r := newDistinctRig(t, "kafka", "orders")
-	require.NoError(t, r.b.CreateTopic("audit", 1, nil))
-	r.startRoutes(`{name: ab, source: a, target: b, topics: {include: [orders]}, sync: {groups: {include: [billing, shared]}}},
-  {name: ba, source: b, target: a, topics: {include: [audit]}, sync: {groups: {include: [shared]}}}`)
-	r.run("wait --route ab --topic orders", "promote --yes --route ab")
-	require.NotContains(t, r.run("failback --dry-run -o json --route ab --reverse-route fresh"), string(status.GroupNotSynced))
-	for _, flag := range []string{"--dry-run", "--yes"} {
-		output := r.run("failback -o json --route ab " + flag)
-		require.Contains(t, output, string(status.GroupNotSynced))
-		require.Contains(t, output, `"message": "billing"`)
+	r := newDistinctRig(t, "kafka", "orders", "clicks", "secret")
+	export := filepath.Join(t.TempDir(), "stranded.jsonl")
+	r.write(r.a, "orders")
+	r.start()
+	r.run("wait", "failover --accept source_reachable --yes")
+	r.write(r.a, "orders")
+	r.write(r.b, "orders")
+	for range 2 {
+		r.run("failback --accept stranded_records --yes --export-stranded " + export)
+		lines, err := os.ReadFile(export)
+		require.NoError(t, err)
+		require.Equal(t, 4, strings.Count(string(lines), "\n"))
+		require.NoError(t, os.Remove(export))
 	}
+	require.Contains(t, r.run("wait", "gaps list -o json"), `"accepted"`)
+	const verify = "verify --topics orders --source %s --target %s"
+	r.run(fmt.Sprintf(verify, r.a.ListenAddrs()[0], r.b.ListenAddrs()[0]), "promote --reverse --yes")
+	r.write(r.a, "orders")
+	r.run("wait", fmt.Sprintf(verify, r.a.ListenAddrs()[0], r.b.ListenAddrs()[0]))
+	require.EqualValues(t, 12, r.count(r.b, "orders"))
+}
+
+func TestCommandsFindTheDirectionOfATopic(t *testing.T) {
+	t.Parallel()
+	r := newDistinctRig(t, "local", "orders", "clicks", "secret")
+	r.start()
+	r.run("wait", "promote --reverse --yes --topics orders", "wait", "topics pause orders", "topics resume orders --route default", "topics pause clicks")
+	r.run("topics resume clicks", "routes pause default")
+	for _, direction := range []string{"default.forward", "default.reverse"} {
+		r.await(`"paused": true`, "status -o json --route "+direction)
+	}
+	r.run("routes resume default", "wait")
+	code, output := r.try("promote --yes")
+	require.Equal(t, exitFailure, code, output)
+	require.Contains(t, output, "--route default.reverse")
+	require.Contains(t, r.run("promote --dry-run -o json --topics orders"), `"source": "target"`)
+}
+
+func TestRestoreBringsBackBothDirections(t *testing.T) {
+	t.Parallel()
+	r := newDistinctRig(t, "local", "orders", "clicks", "secret")
+	r.write(r.a, "orders")
+	r.start()
+	r.run("wait", "promote --reverse --yes")
+	r.write(r.b, "orders")
+	r.run("wait", "backup -o "+r.file)
+	r.loseState()
+	r.write(r.b, "orders")
+	r.start("--await-restore")
+	r.run("restore " + r.file)
+	r.awaitCountOnA(12)
+	r.await(`"direction": "default.reverse"`, "routes describe default -o json")
+	r.run("wait", "promote --reverse --yes")
+	r.requireEqual("orders")
 }

@@ -140,7 +140,7 @@ func TestFileCommandsSelectARoute(t *testing.T) {
 
 func TestAnEmptyOrIncompleteListOfRoutesIsNotASuccess(t *testing.T) {
 	t.Parallel()
-	const healthy = `"routes":[{"name":"a","status":{"route":{"healthy":true}}}]`
+	const healthy = `"routes":[{"name":"a","label":"a","status":{"route":{"healthy":true}}}]`
 	for list, want := range map[string]int{
 		`{"healthy":true,` + healthy + `}`:                       exitOK,
 		`{"routes":[]}`:                                          exitFailure,

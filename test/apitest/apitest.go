@@ -22,6 +22,7 @@ func New(tb testing.TB, cfg api.Config, deps api.Deps) *api.Server {
 	})
 	require.NoError(tb, err)
 	only.RouteSpec, only.Origin = control.RouteSpec{Name: id.Key(), Source: id.Source, Target: id.Target}, control.OriginFile
+	only.Key, only.Label = id.Key(), id.Key()
 	only.Server = process.ForRoute(deps)
 	return process
 }
