@@ -217,24 +217,30 @@ func (v mutation) command(stdout io.Writer) *cobra.Command {
 // directions, the command applies to the first direction that has the object.
 func (v mutation) inEitherDirection(stdout io.Writer) *cobra.Command {
 	do := v.do
+	// The direction that has handed a topic over rejects it as invalid, because the topic is promoted there.
+	lacks := func(err error) bool { return client.IsNotFound(err) || hasStatus(err, http.StatusUnprocessableEntity) }
 	v.do = func(ctx context.Context, c *client.Client, args []string) (string, error) {
-		done, err := do(ctx, c, args)
-		rejected, ok := errors.AsType[*client.Error](err)
-		if !ok || rejected.Status != http.StatusNotFound && rejected.Code != api.CodeRouteRequired {
-			return done, err
+		done, first := do(ctx, c, args)
+		rejected, ok := errors.AsType[*client.Error](first)
+		if !ok || !lacks(first) && rejected.Code != api.CodeRouteRequired {
+			return done, first
 		}
-		list, listErr := selectedRoutes(ctx, c)
-		if listErr != nil || len(list.Routes) < 2 || severalRoutes(&list) {
-			return done, err
+		list, err := selectedRoutes(ctx, c)
+		if err != nil || len(list.Routes) < 2 || severalRoutes(&list) {
+			return done, first
 		}
+		var errs []error
 		for i := range list.Routes {
-			if r := &list.Routes[i]; r.Label != c.Route {
-				if done, err = do(ctx, c.ForRoute(r.Direction), args); !client.IsNotFound(err) {
-					break
-				}
+			r := &list.Routes[i]
+			if err = first; r.Label != c.Route {
+				done, err = do(ctx, c.ForRoute(r.Direction), args)
 			}
+			if !lacks(err) {
+				return done, err
+			}
+			errs = append(errs, fmt.Errorf("route %s: %w", r.Direction, err))
 		}
-		return done, err
+		return "", errors.Join(errs...)
 	}
 	return v.command(stdout)
 }
