@@ -161,7 +161,7 @@ func TestCutoverFollowsItsPlanThroughALeaderChange(t *testing.T) {
 		func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) },
 	}}
 	file := filepath.Join(t.TempDir(), "report.json")
-	code, stdout, stderr := f.run(t, "promote --topics a{1,2},b --timeout 90s --accept group_active,lagging --reverse --yes -o json --report "+file)
+	code, stdout, stderr := f.run(t, "promote --topics a{1,2},b --timeout 90s --accept group_active_on_source,lagging --reverse --yes -o json --report "+file)
 	require.Equal(t, exitOK, code, stderr)
 	options := failover.Options{Kind: failover.Promote, Accept: []status.Code{status.GroupActive, status.Lagging}, Reverse: true}
 	require.Equal(t, []failover.Request{{Options: options, Topics: []string{"a{1,2}", "b"}, TimeoutSeconds: 90}}, f.requests())
