@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -83,14 +84,14 @@ func (p *cutPartition) firstUnmirrored() route.Offset {
 	}
 }
 
-// foreignGaps returns the records that applications have written to the target between mirrored records, from an offset on.
-// A failback starts after them, so the source never gets them.
-func (p *cutPartition) foreignGaps(from route.Offset) (gaps []offsets.Gap) {
+// foreignGaps returns the records that applications have written to the target between mirrored records. A failback starts
+// after them, so the source never gets them. start is the log start offset of the target.
+func (p *cutPartition) foreignGaps(s *state, start route.Offset) (gaps []offsets.Gap) {
 	c := &p.Checkpoint
 	if c.TwoWay() || !c.Idempotent() { // another route copies those records, or they may be duplicates
 		return nil
 	}
-	gaps = c.ForeignRanges(from)
+	gaps = c.ForeignRanges(max(start, cmp.Or(s.returned[c.Partition.Topic], &returned{}).Starts[c.Partition.Partition]))
 	for i, r := range p.Ending.Foreign {
 		gaps = append(gaps, offsets.Gap{From: r.From, To: r.To, Inexact: i == maxForeignRanges-1})
 	}

@@ -121,7 +121,9 @@ func (t *term) checkFailback(ctx context.Context, a *attempt, growth *activity) 
 		a.checkGaps(o, warns)
 	}
 	if t.checkTopics(a, b); a.Rebuild {
-		t.checkRebuild(a, b)
+		if err := t.checkRebuild(ctx, a, b); err != nil {
+			return nil, err
+		}
 	}
 	a.checkBoundaries(b.measurement, &a.Plan)
 	return b, cmp.Or(t.checkPartitions(ctx, a, b), err)
@@ -230,8 +232,56 @@ func (t *term) gapsOf(name, target string) []offsets.Gap {
 	return slices.Clone(t.knownGaps()[name])
 }
 
+// findForeign stores the records that applications have written to the source since a failback, as gaps of the opposite
+// direction. That direction would find them only at its own promotion, after a rebuild has deleted them.
+func (t *term) findForeign(ctx context.Context, opposite *term, b *failback) error {
+	back := map[route.Partition]route.Partition{}
+	for name, topic := range b.inFull {
+		if one := b.state.promoted[name]; one != nil && one.Failback != "" && b.deletes(name) && !t.promotedBack(topic.Target, one.At) {
+			for _, p := range b.source.partitions(name) {
+				back[route.Partition{Topic: topic.Target, Partition: p.Partition}] = p
+			}
+		}
+	}
+	if len(back) == 0 {
+		return nil
+	}
+	stored, unreadable := loadEach(ctx, opposite.deps.Store, slices.Collect(maps.Keys(back)))
+	var parts []cutPartition
+	for p, to := range back {
+		if err := unreadable[p]; err != nil && !errors.Is(err, offsets.ErrCorrupt) {
+			return fmt.Errorf("read the checkpoint of %s: %w", p, err)
+		}
+		c, exists := stored[p]
+		if !exists { // no record is then known to be a copy
+			c = offsets.NotStarted(p)
+		}
+		parts = append(parts, cutPartition{Checkpoint: c, Target: to})
+	}
+	endings, failed := findEndings(ctx, t.deps.Source, parts)
+	gaps := map[string][]offsets.Gap{}
+	for i := range parts {
+		part, p := &parts[i], parts[i].Checkpoint.Partition
+		log := b.source.of(part.Target)
+		if part.Ending, b.failed[part.Target] = endings[p], failed[p]; failed[p] == nil && log.Err == nil {
+			gaps[p.Topic] = append(gaps[p.Topic], part.foreignGaps(opposite.state.Load(), log.Start)...)
+			gaps[p.Topic] = append(gaps[p.Topic], offsets.Gap{ // the records after the last copy
+				Kind: offsets.GapForeign, OnTarget: true, TopicID: b.source.topics[part.Target.Topic].ID, Partition: p.Partition,
+				From: max(log.Start, part.Ending.Next), To: log.End,
+			})
+		}
+	}
+	return opposite.addGaps(ctx, gaps)
+}
+
 // checkRebuild checks that deleting the topics on the source loses only records that the operator has accepted to lose.
-func (t *term) checkRebuild(a *attempt, b *failback) {
+func (t *term) checkRebuild(ctx context.Context, a *attempt, b *failback) error {
+	opposite := t.oppositeTerm()
+	if opposite != nil {
+		if err := t.findForeign(ctx, opposite, b); err != nil {
+			return err
+		}
+	}
 	if b.replacement != nil && !t.mirrorsNothing(b.state) {
 		a.add(rule{
 			code: status.NotPromoted, effect: fails, summary: "{source} was replaced, but the route still has topics that are not promoted",
@@ -244,9 +294,11 @@ func (t *term) checkRebuild(a *attempt, b *failback) {
 			a.addTopic(rule{code: status.StrandedUnknown, summary: "the records that {source} had not mirrored are lost", remedy: "None."}, name, "")
 		}
 		switch {
+		case one != nil && t.promotedBack(target, one.At):
+			a.addTopic(cannotReverse(), name, "it was promoted to {source} in the meantime")
 		case !b.deletes(name):
 			continue
-		case one == nil || one.Failback != "" && !t.mirrorsBack(target):
+		case one == nil || one.Failback != "" && opposite == nil:
 			a.addTopic(cannotReverse(), name, "{source} may have newer records than {target}; delete the topic on {source} if that is wrong")
 		case !t.cfg.CreatesTopics:
 			a.addTopic(cannotReverse(), name, "route.topics.create is false, so recreate the topic on {source} yourself")
@@ -266,6 +318,7 @@ func (t *term) checkRebuild(a *attempt, b *failback) {
 			}
 		}
 	}
+	return nil
 }
 
 // deletes reports whether a rebuild deletes a topic on the source. The source keeps a topic that the target lacks.
@@ -282,7 +335,8 @@ func (r *run) awaitSource(ctx context.Context, a *attempt) error {
 	return err
 }
 
-// deleteTopics deletes the topics of a rebuild on the source. The opposite direction creates them again.
+// deleteTopics deletes the topics of a rebuild on the source. The opposite direction creates them again. Each attempt
+// repeats the check, because a producer may have written to the source since the previous one.
 func (r *run) deleteTopics(ctx context.Context, a *attempt) error {
 	opposite, err := r.opposite(ctx, a)
 	if err != nil {
@@ -295,14 +349,17 @@ func (r *run) deleteTopics(ctx context.Context, a *attempt) error {
 	if o.source = cmp.Or(o.replacement, o.source); !a.checkClusters(o, "Wait until it is back.") {
 		return nil
 	}
-	targets, back := targetsOf(o.topics), map[route.Partition]route.Partition{}
-	for name, topic := range o.topics {
-		if one := opposite.state.Load().promoted[topic.Target]; one != nil && one.Failback == "" {
-			return fmt.Errorf("topic %s was promoted to %s in the meantime, so it must not be deleted there", name, a.Source)
-		}
-		for _, p := range o.target.partitions(topic.Target) {
-			back[p] = route.Partition{Topic: name, Partition: p.Partition}
-		}
+	b := &failback{inFull: o.topics}
+	if b.measurement, err = r.measure(ctx, o, forGrowth); err == nil {
+		err = r.checkRebuild(ctx, a, b)
+	}
+	if o.omit(a.delayed(&a.Plan)); err != nil || a.blocks(&a.Plan) {
+		return err
+	}
+	targets := targetsOf(o.topics)
+	var back []route.Partition
+	for _, target := range targets {
+		back = append(back, o.target.partitions(target)...)
 	}
 	if err = opposite.deps.Mirror.Stop(ctx, targets); err != nil {
 		return err
@@ -311,15 +368,17 @@ func (r *run) deleteTopics(ctx context.Context, a *attempt) error {
 		return err
 	}
 	// Kafka forgets a fence together with the topic. The seal at least keeps a late worker from starting again.
-	sealed, _ := seal(ctx, opposite.deps.Store, slices.Collect(maps.Keys(back)))
+	sealed, _ := seal(ctx, opposite.deps.Store, back)
 	_, err = opposite.topics(ctx)
 	for p := range sealed {
 		err = cmp.Or(err, sealed[p].Err)
 	}
-	b := &failback{measurement: &measurement{observation: o}, inFull: o.topics}
-	for _, name := range a.names() {
+	for name := range o.topics {
 		if err == nil && b.deletes(name) {
-			err = r.deps.DeleteOnSource(ctx, name)
+			if err := r.deps.DeleteOnSource(ctx, name); err != nil {
+				a.addTopic(rule{code: status.TopicRebuilt, effect: delays, summary: "{source} cannot delete topics", remedy: "Resolve the error."}, name, err.Error())
+				continue
+			}
 			a.addTopic(rule{code: status.TopicRebuilt, effect: delays, summary: "{source} is deleting topics", remedy: "Wait."}, name, "")
 		}
 	}

@@ -155,12 +155,13 @@ func newPair(t *testing.T, a, b *Cluster) *pair {
 func (p *pair) start(ctx context.Context) *sync.WaitGroup {
 	var leader sync.WaitGroup
 	cfg := DefaultConfig()
-	cfg.Quiet, cfg.Poll, cfg.ReadTimeout = 0, time.Millisecond, time.Minute
+	cfg.Quiet, cfg.Poll, cfg.ReadTimeout, cfg.CreatesTopics = 0, time.Millisecond, time.Minute, true
 	manage := func(name string, r, other *fakeRoute, source, target *Cluster) {
 		log, reg := hclog.NewNullLogger(), prometheus.NewRegistry()
 		r.manager = New(cfg, Deps{
 			Log: log, Registerer: reg, Events: events.NewLog(route.Route{}, "", 10, log, reg),
 			Route: route.Route{Name: name}, Store: r, Mirror: r, Opposite: other, Source: source, Target: target,
+			DeleteOnSource: func(context.Context, string) error { return kerr.TopicAuthorizationFailed },
 		})
 	}
 	manage("a-b", p.forward, p.reverse, p.a, p.b)
@@ -268,6 +269,27 @@ func TestFailoverRecordsAPromotionWhosePlanWasLost(t *testing.T) {
 	p.forward.changeRow(t, keyPromoted+"orders", func(row) row { return row{Promoted: &promotion{Target: "orders", Partitions: make([]cutover, 1)}} })
 	p.run(Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}})
 	p.run(Options{Kind: Failback})
+}
+
+func TestRebuildCanBeRepeatedAndKeepsTheRecordsWrittenSinceAFailback(t *testing.T) {
+	t.Parallel()
+	p := newPair(t, newCluster(t, 5, 1), newCluster(t, 3, 1))
+	p.run(Options{Kind: Promote})
+	p.run(Options{Kind: Failback})
+	req := Request{Options: Options{Kind: Failback, Rebuild: true}, TimeoutSeconds: 0.001}
+	for range 2 { // the source denies the deletion
+		plan, _ := p.lead(req)
+		require.Equal(t, TimedOut, plan.State)
+		require.Contains(t, plan.Reason, kerr.TopicAuthorizationFailed.Message)
+	}
+	p.a, req.DryRun = newCluster(t, 6, 1), true
+	ctx, cancel := context.WithCancel(t.Context())
+	defer p.start(ctx).Wait()
+	defer cancel()
+	plan, err := p.forward.manager.Start(ctx, req)
+	require.NoError(t, err)
+	require.Len(t, plan.Blockers, 1)
+	require.Equal(t, status.StrandedRecords, plan.Blockers[0].Code)
 }
 
 func TestOnlyOfflinePartitionsLetTheOtherTopicsContinue(t *testing.T) {

@@ -372,11 +372,7 @@ func (t *term) recordEndings(ctx context.Context, a *attempt, o *observation, pa
 			Source: part.firstUnmirrored(), Target: part.Ending.Next, End: c.End, Reported: c.End,
 			TargetPartition: part.Target.Partition, Ending: part.Ending,
 		}
-		from := o.target.of(part.Target).Start
-		if r := s.returned[p.Topic]; r != nil {
-			from = max(from, r.Starts[p.Partition])
-		}
-		gaps[p.Topic] = append(gaps[p.Topic], part.foreignGaps(from)...)
+		gaps[p.Topic] = append(gaps[p.Topic], part.foreignGaps(s, o.target.of(part.Target).Start)...)
 		if err := t.deps.Target.deleteFillers(ctx, part, t.deps.Mirror.Permit); err != nil {
 			a.addPartition(rule{
 				code: status.PartitionPadding, summary: "{target} has filler records that consumers can read",

@@ -57,7 +57,7 @@ func (o *Options) steps() []step {
 		}, promote...)
 	case Failback:
 		if o.Rebuild {
-			return append([]step{prepare, check, {"delete", "Delete the topics on {source}", true, (*run).deleteTopics}}, reverse...)
+			return append([]step{prepare, check, {"delete", "Delete the topics on {source}", false, (*run).deleteTopics}}, reverse...)
 		}
 		return append([]step{prepare, check}, reverse...)
 	case Undo:
@@ -144,6 +144,8 @@ func (p *storedPlan) end(position int, outcome State, reason string) bool {
 	changes := "nothing was changed"
 	if slices.ContainsFunc(steps[:position], func(s step) bool { return s.commits }) {
 		changes = "the topics are promoted, and are not mirrored until you run `causeway failback`"
+	} else if p.Rebuild && position >= slices.IndexFunc(steps, func(s step) bool { return s.name == "delete" }) {
+		changes = "the topics may be deleted on " + p.Source + ", and may not be mirrored until you run `causeway failback --rebuild` again"
 	}
 	if ended < len(p.Progress) {
 		changes = fmt.Sprintf("for %s of %d, %s", human.Plural(ended, "topic"), len(p.Progress), changes)

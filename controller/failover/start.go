@@ -213,7 +213,8 @@ func (d *draft) repeatsFailback(one *promotion) bool {
 	_, exists := d.deps.Opposite.Manager()
 	switch d.req.Kind {
 	case Failback:
-		return d.mirrorsBack(one.Target) || d.req.Rebuild && !exists
+		// A rebuild that has ended early leaves the topic stopped in the opposite direction.
+		return d.mirrorsBack(one.Target) || d.req.Rebuild && (!exists || d.oppositeTerm() != nil && !d.promotedBack(one.Target, one.At))
 	case Retire:
 		return !exists
 	default:
