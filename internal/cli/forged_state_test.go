@@ -138,11 +138,11 @@ func TestReverseRouteCopiesOnlyPromotedTopics(t *testing.T) {
 	const add = "routes add back --source target --target source --topics orders --start latest"
 	d := newForgery(t, "coordination: {kafka: {cluster: target}}")
 	exits(t, exitFailure, add, d.at)
-	d.put("catalog", `{"v":1,"routes":[{"name":"forged","source":"target","target":"source"}]}`)
-	d.put("routes/forged/topics/evil", `{"version":1,"partitions":2,"origin":"manual","assigned":{"w":{"ONLINE":[0,1]}}}`)
-	d.awaitCondition("forged", "topic_not_allowed")
+	d.put("routes/default.reverse/topics/evil", `{"version":1,"partitions":2,"origin":"manual","assigned":{"w":{"ONLINE":[0,1]}}}`)
+	d.put("catalog", `{"v":1,"routes":[{"name":"default.reverse","source":"target","target":"source","share":"some"}]}`)
+	d.awaitCondition("default.reverse", "topic_not_allowed")
 	require.Empty(t, d.source.PartitionInfos("evil"))
-	exits(t, exitOK, "routes remove forged", d.at)
+	exits(t, exitOK, "topics remove evil --route default.reverse", d.at)
 
 	exits(t, exitOK, "promote --route default --yes", d.at)
 	exits(t, exitOK, "failback --route default --yes", d.at)
@@ -168,9 +168,9 @@ func TestForgedFailbackDoesNotWriteToTheSource(t *testing.T) {
 		want                string
 	}{
 		"other mapping":    {"", "orders", "evil", 0, "the route maps it to"},
-		"unselected topic": {"", "payouts", "payouts", 0, "runtime_routes.allow"},
+		"unselected topic": {"", "payouts", "payouts", 0, "route.topics.include"},
 		"read-only":        {"server: {read_only: true}", "orders", "orders", 0, "server.read_only"},
-		"at the last step": {"", "payouts", "payouts", 3, "runtime_routes.allow"},
+		"at the last step": {"", "payouts", "payouts", 3, "route.topics.include"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

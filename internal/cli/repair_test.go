@@ -132,10 +132,10 @@ func TestReverseRouteContinuesAfterTheRemedyForALostPromotion(t *testing.T) {
 	require.Contains(t, r.run("events -o json --route default"), "runtime_routes.allow")
 	r.stop()
 
-	r.start("--exclude", "orders", "--config", writeFile(t, "runtime_routes: {allow: [{source: target, target: source, topics: [orders]}]}"))
+	r.start("--config", writeFile(t, "runtime_routes: {allow: [{source: target, target: source, topics: [orders]}]}"))
 	r.write(r.b, "orders")
 	r.awaitCountOnA(8)
-	r.run("wait --route default")
+	r.run("wait --route default.reverse")
 }
 
 func TestPromotionDoesNotStopTheTopicOfAnotherSource(t *testing.T) {
