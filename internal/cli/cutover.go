@@ -240,7 +240,8 @@ func (c *cutoverCommand) directionWithWork(ctx context.Context, all *client.Clie
 		}
 	}
 	if count > 1 || errs != nil {
-		return nil, errors.Join(errs, fmt.Errorf("route %s has topics in both directions; select one with `--route %s` (from %s to %s) or `--route %s` (from %s to %s)",
+		return nil, errors.Join(errs, fmt.Errorf("route %s has topics in both directions; "+
+			"select one with `--route %s` (from %s to %s) or `--route %s` (from %s to %s)",
 			both[0].Name, both[0].Direction, both[0].Source, both[0].Target, both[1].Direction, both[1].Source, both[1].Target))
 	}
 	return chosen, nil

@@ -201,7 +201,8 @@ func exportGaps(ctx context.Context, c *client.Client, gaps []routed[failover.Ga
 	gaps = slices.DeleteFunc(gaps, func(one routed[failover.Gap]) bool {
 		g := &one.item
 		if g.Kind == offsets.GapTruncated {
-			fmt.Fprintf(messages, "%s: offsets %d to %d are not exported, because %s deleted them before they were mirrored\n", gapPartition(g), g.From, g.To-1, g.Cluster)
+			fmt.Fprintf(messages, "%s: offsets %d to %d are not exported, because %s deleted them before they were mirrored\n",
+				gapPartition(g), g.From, g.To-1, g.Cluster)
 		}
 		return g.Kind == offsets.GapTruncated
 	})
