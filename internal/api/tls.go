@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/network"
+	"github.com/causeway-mirror/causeway/internal/program"
 )
 
 // certificate is the server's TLS certificate. Its files are read at each handshake, so a renewed certificate applies
@@ -119,7 +120,7 @@ func (d peerDialer) dial(ctx context.Context, protocol, address string) (net.Con
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerDialTimeout)
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, protocol, address)
+	conn, err := program.HostOf(ctx).Dial(ctx, protocol, address)
 	if err != nil {
 		return nil, err
 	}

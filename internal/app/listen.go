@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/network"
+	"github.com/causeway-mirror/causeway/internal/program"
 )
 
 // probeTimeout limits the request to the process that uses the port. That process may still be starting.
@@ -42,7 +43,7 @@ func (p *Process) listen(ctx context.Context) error {
 }
 
 func (p *Process) listenAt(ctx context.Context, address string) (err error) {
-	if p.listener, err = (&net.ListenConfig{}).Listen(ctx, "tcp", address); err != nil {
+	if p.listener, err = program.HostOf(ctx).Listen(ctx, "tcp", address); err != nil {
 		return config.InvalidValue("server.listen (--listen)", address, err.Error())
 	}
 	return nil

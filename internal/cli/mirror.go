@@ -52,7 +52,7 @@ func runMirror(ctx context.Context, f *config.File, prog app.Program, stdout, st
 	screen, logs, finish := openConsole(f.Log.Format, stdout, stderr)
 	defer finish()
 	prog.Worker, prog.Controller, prog.OpenBackend = true, true, app.OpenState
-	prog.ID, prog.Log, prog.Hangups = f.WorkerID("causeway"), f.Logger("causeway", logs), program.Hangups()
+	prog.ID, prog.Log, prog.Hangups = f.WorkerID("causeway"), f.Logger("causeway", logs), program.HostOf(ctx).Hangups()
 	prog.Started = func(ctx context.Context, p *app.Process) {
 		screen.printf("starting %s, API and UI at %s", describeRoutes(f), p.ListenURL())
 		prog.Log.Info("joining the deployment", "api", p.Address(), "name", f.Coordination.Name, "id", prog.ID, "version", program.Version())

@@ -92,7 +92,7 @@ func (g KafkaGroup) keep(ctx context.Context, n *Node) {
 	m := &groupMember{Node: n, group: g}
 	var err error
 	// The client's retries end before a request times out, because a timeout hides the cause, such as a missing coordinator.
-	if m.client, err = clients.NewFranz(g.Cluster, "state", kgo.RetryTimeout(g.SessionTimeout/4)); err != nil {
+	if m.client, err = clients.NewFranz(ctx, g.Cluster, "state", kgo.RetryTimeout(g.SessionTimeout/4)); err != nil {
 		m.reject(err)
 		return
 	}

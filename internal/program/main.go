@@ -9,14 +9,6 @@ import (
 	"syscall"
 )
 
-// Hangups returns a channel that receives SIGHUP, which then no longer terminates the process. That lasts until the
-// process exits, because a SIGHUP during the shutdown must not kill the process.
-func Hangups() <-chan os.Signal {
-	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, syscall.SIGHUP)
-	return signals
-}
-
 // Main calls run with the arguments of the process and returns the exit code. The first SIGINT or SIGTERM cancels ctx.
 // A second signal terminates the process immediately.
 func Main(run func(ctx context.Context, args []string, stdout, stderr io.Writer) (code int)) (code int) {

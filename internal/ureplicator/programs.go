@@ -100,7 +100,7 @@ func (c *command) serve(ctx context.Context, parsed options.Result, stderr io.Wr
 		message, prog.ID = "starting worker", f.WorkerID("worker")
 		worker.LimitMemory(f)
 	}
-	prog.Log, prog.Hangups = log, program.Hangups()
+	prog.Log, prog.Hangups = log, program.HostOf(ctx).Hangups()
 	started := false
 	prog.Started = func(_ context.Context, p *app.Process) {
 		started = true

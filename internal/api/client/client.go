@@ -19,6 +19,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/program"
 )
 
 const (
@@ -59,7 +60,7 @@ func New(cfg Config, log hclog.Logger) *Client {
 	return &Client{cfg: cfg, log: log, partial: &atomic.Bool{}, http: &http.Client{
 		Transport: &http.Transport{
 			Proxy:               http.ProxyFromEnvironment,
-			DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
+			DialContext:         dial,
 			TLSHandshakeTimeout: dialTimeout,
 			TLSClientConfig:     &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: cfg.RootCAs},
 			IdleConnTimeout:     idleTimeout,
@@ -67,6 +68,12 @@ func New(cfg Config, log hclog.Logger) *Client {
 		// Do not follow redirects, because a redirect could send the token to any address.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
+}
+
+func dial(ctx context.Context, network, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	return program.HostOf(ctx).Dial(ctx, network, address)
 }
 
 // Close closes idle connections.

@@ -34,14 +34,14 @@ type side struct {
 	ids        map[string]route.TopicID
 }
 
-func openSide(name string, cfg cluster.Config, committed bool, idle time.Duration) (*side, error) {
+func openSide(ctx context.Context, name string, cfg cluster.Config, committed bool, idle time.Duration) (*side, error) {
 	set, err := clients.New(name, cfg, hclog.NewNullLogger())
 	if err != nil {
 		return nil, err
 	}
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(kmsg.Fetch.Int16(), fetchByName)
-	client, err := clients.NewFranz(set.Config, "verify", kgo.MaxVersions(versions))
+	client, err := clients.NewFranz(ctx, set.Config, "verify", kgo.MaxVersions(versions))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}

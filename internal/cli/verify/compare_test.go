@@ -115,7 +115,7 @@ func TestVerifyExplainsOffsetOutOfRange(t *testing.T) {
 	t.Parallel()
 	c := embedded(t, "orders")
 	fill(t, c, "orders", sampleRecords()...)
-	s, err := openSide("source", cluster.Config{Bootstrap: c.ListenAddrs()}, true, time.Second)
+	s, err := openSide(t.Context(), "source", cluster.Config{Bootstrap: c.ListenAddrs()}, true, time.Second)
 	require.NoError(t, err)
 	defer s.close()
 	require.NoError(t, c.DeleteRecords("orders", 0, 2))

@@ -138,7 +138,7 @@ func TestVerifyOfTablesFollowsARunningMirror(t *testing.T) {
 
 func testSide(t *testing.T, c *kfake.Cluster) *side {
 	t.Helper()
-	s, err := openSide("test", cluster.Config{Bootstrap: c.ListenAddrs()}, true, 50*time.Millisecond)
+	s, err := openSide(t.Context(), "test", cluster.Config{Bootstrap: c.ListenAddrs()}, true, 50*time.Millisecond)
 	require.NoError(t, err)
 	t.Cleanup(s.close)
 	return s

@@ -152,12 +152,12 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 }
 
 func (v *verification) run(ctx context.Context) (Result, error) {
-	source, err := openSide("source", v.File.Route.Source, v.committed, v.Timeout)
+	source, err := openSide(ctx, "source", v.File.Route.Source, v.committed, v.Timeout)
 	if err != nil {
 		return Result{}, err
 	}
 	defer source.close()
-	target, err := openSide("target", v.File.Route.Target, v.committed, v.Timeout)
+	target, err := openSide(ctx, "target", v.File.Route.Target, v.committed, v.Timeout)
 	if err != nil {
 		return Result{}, err
 	}

@@ -131,7 +131,8 @@ func (s *Set) Close() {
 
 // NewFranz returns a franz-go client with the addresses and the login of a cluster. It does no network I/O. purpose is
 // appended to the default client ID, so that the brokers' logs and quotas can tell these clients from the data path.
-func NewFranz(cfg cluster.Config, purpose string, more ...kgo.Opt) (*kgo.Client, error) {
+// The client inherits the values of ctx, but not its cancellation.
+func NewFranz(ctx context.Context, cfg cluster.Config, purpose string, more ...kgo.Opt) (*kgo.Client, error) {
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) { return cfg.Dial(ctx, address) }
 	opts := []kgo.Opt{kgo.SeedBrokers(cfg.Bootstrap...), kgo.ClientID(cluster.DefaultClientID + "-" + purpose), kgo.Dialer(dial)}
 	if cfg.Monitor != nil { // franz-go sends no keepalive requests
@@ -144,5 +145,6 @@ func NewFranz(cfg cluster.Config, purpose string, more ...kgo.Opt) (*kgo.Client,
 	if mechanism != nil {
 		opts = append(opts, kgo.SASL(mechanism))
 	}
+	opts = append(opts, kgo.WithContext(context.WithoutCancel(ctx)))
 	return kgo.NewClient(append(opts, more...)...)
 }

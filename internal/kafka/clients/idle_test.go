@@ -39,7 +39,7 @@ func TestNoClientWaitsOnAConnectionThatWasDroppedWhileIdle(t *testing.T) {
 	s, err := New(cluster.RoleTarget, cfg, hclog.NewNullLogger())
 	require.NoError(t, err)
 	t.Cleanup(s.Close)
-	franz, err := NewFranz(cfg, "state", kgo.DefaultProduceTopic("t"))
+	franz, err := NewFranz(t.Context(), cfg, "state", kgo.DefaultProduceTopic("t"))
 	require.NoError(t, err)
 	t.Cleanup(franz.Close)
 	dedicated, err := s.Data.Dial(t.Context(), 0)

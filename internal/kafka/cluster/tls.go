@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"net"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/program"
 )
 
 // dialTimeout limits the TCP connect and the TLS handshake together. Even across continents they normally take less
@@ -54,8 +56,7 @@ func (c Config) Dial(ctx context.Context, address string) (net.Conn, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	var plain net.Dialer
-	conn, err := plain.DialContext(ctx, "tcp", address)
+	conn, err := program.HostOf(ctx).Dial(ctx, "tcp", address)
 	if err != nil {
 		return nil, &DialError{Address: address, Err: err}
 	}

@@ -111,7 +111,7 @@ func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Log, error) {
 	limits.RedialLimit = time.Second
 	var err error
 	if l.wire, err = wire.New(cfg.Cluster, limits, log); err == nil { // it has no connection yet, so it needs no Close
-		l.client, err = clients.NewFranz(cfg.Cluster, "state",
+		l.client, err = clients.NewFranz(ctx, cfg.Cluster, "state",
 			kgo.DefaultProduceTopic(cfg.Topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
 			kgo.ProducerBatchCompression(kgo.SnappyCompression()), // each LZ4 writer would keep 8 MiB of buffers
 			kgo.MaxBufferedRecords(math.MaxInt32),                 // Log.send applies the limit

@@ -1,0 +1,168 @@
+package lifecycle
+
+import (
+	"slices"
+	"strconv"
+	"time"
+)
+
+type actor int
+
+const (
+	operator actor = iota
+	application
+	fault
+)
+
+// commonWeight is the weight of the actions that every scenario uses. A lower weight is the chance that a scenario uses one.
+const commonWeight = 5
+
+// action is something that an operator or an application does, or a fault. It does nothing if it does not apply.
+type action struct {
+	name   string
+	actor  actor
+	weight int
+	params [][]string // the values of each argument; a repeated value is more likely
+	do     func(w *world, args arguments)
+}
+
+// canInterrupt reports whether the action can happen within a cutover command.
+func (a *action) canInterrupt() bool {
+	return a.actor != operator || slices.Contains([]string{"cancel", "pause", "restart"}, a.name)
+}
+
+// arguments are those of a step. The first is usually a topic or "all", and the second the cluster by its role for that topic.
+type arguments struct {
+	w      *world
+	values []string
+}
+
+func (a arguments) topic() *topic {
+	if a.values[0] == "all" {
+		return a.w.topics[0]
+	}
+	return a.w.topics[a.number(0)-1]
+}
+
+func (a arguments) selection() selection { return selection{a.topic(), a.values[0] == "all"} }
+
+func (a arguments) site() *site {
+	if a.values[1] == "standby" {
+		return a.topic().active.other
+	}
+	return a.topic().active
+}
+
+// number returns the digit at the end of an argument such as p0.
+func (a arguments) number(i int) int {
+	n, _ := strconv.Atoi(a.values[i][len(a.values[i])-1:])
+	return n
+}
+
+func (a arguments) partition(i int) int32  { return int32(a.number(i)) }
+func (a arguments) process(i int) *process { return a.w.processes[a.number(i)%len(a.w.processes)] }
+func (a arguments) is(word string) bool    { return slices.Contains(a.values, word) }
+
+func (a arguments) link() linkState {
+	if a.is("hang") {
+		return hanging
+	}
+	return refused
+}
+
+func actionNamed(name string) *action {
+	for _, a := range actions() {
+		if a.name == name {
+			return &a
+		}
+	}
+	return nil
+}
+
+func actions() []action {
+	var (
+		topics     = []string{"t1", "t1", "t2", "t2", "t3"}
+		some       = []string{"all", "all", "t1", "t2"}
+		active     = []string{"active"}
+		standby    = []string{"standby"}
+		either     = []string{"active", "standby"}
+		mostly     = []string{"active", "active", "standby"}
+		partitions = []string{"p0", "p0", "p1", "p2"}
+		amounts    = []string{"x1", "x3", "x9"}
+		accept     = []string{"careful", "accept"}
+		links      = []string{"refuse", "hang"}
+		processes  = []string{"m0", "m1", "m2"}
+		operations = []string{"read", "write"}
+	)
+	with := func(params ...[]string) [][]string { return params }
+	produce := func(w *world, a arguments) { w.produce(a.topic(), a.site(), a.number(2)) }
+	consume := func(w *world, a arguments) { w.consume(a.topic(), a.site(), a.values[2], a.values[3], a.number(4)) }
+	consumer := with(groups, []string{"all", "all", "p0", "p1"}, amounts)
+	return []action{
+		{"promote", operator, 1, with(some, accept), func(w *world, a arguments) { w.cutOver(promote, a.selection(), a.is("accept")) }},
+		{"failover", operator, 1, with(some, accept), func(w *world, a arguments) { w.cutOver(failover, a.selection(), a.is("accept")) }},
+		{"failback", operator, 1, with(some, accept), func(w *world, a arguments) { w.cutOver(failback, a.selection(), a.is("accept")) }},
+		{"retire", operator, 1, with(some), func(w *world, a arguments) { w.retire(a.selection()) }},
+		{"cancel", operator, 1, nil, func(w *world, _ arguments) { w.cancelCutovers() }},
+		{"pause", operator, 2, with(some), func(w *world, a arguments) { w.pause(a.selection(), true) }},
+		{"resume", operator, 1, with(some), func(w *world, a arguments) { w.pause(a.selection(), false) }},
+		{"remove", operator, 1, with(topics), func(w *world, a arguments) { w.removeTopic(a.topic()) }},
+		{"add", operator, 1, with(topics), func(w *world, a arguments) { w.addTopic(a.topic()) }},
+		{"remove-route", operator, 1, with(topics), func(w *world, a arguments) { w.removeRoute(a.topic()) }},
+		{"reload", operator, 1, nil, func(w *world, _ arguments) { w.reload() }},
+		{"restart", operator, 2, nil, func(w *world, _ arguments) { w.restart() }},
+		{"backup", operator, 1, nil, func(w *world, _ arguments) { w.backUp() }},
+		{"restore", operator, 1, nil, func(w *world, _ arguments) { w.restore() }},
+		{"sync-group", operator, 1, with(topics, groups), func(w *world, a arguments) { w.syncGroup(a.topic(), a.values[1]) }},
+		{"repair", operator, 2, nil, func(w *world, _ arguments) { w.followRemedies() }},
+		{"wait", operator, 3, nil, func(w *world, _ arguments) { w.checkWait() }},
+		{"verify", operator, 2, with(topics), func(w *world, a arguments) { w.checkVerify(a.topic(), false) }},
+		{"settle", operator, 3, nil, func(w *world, _ arguments) { w.settle() }},
+		{"during", operator, 0, with([]string{"10ms", "30ms", "60ms", "1s", "2050ms", "2150ms", "2300ms", "3s"}), func(w *world, a arguments) {
+			w.delay, _ = time.ParseDuration(a.values[0])
+		}},
+
+		{"produce", application, commonWeight, with(topics, active, amounts), produce},
+		{"consume", application, commonWeight, append(with(topics, active), consumer...), consume},
+		{"produce-wrong", application, 2, with(topics, standby, amounts), produce},
+		{"consume-wrong", application, 2, append(with(topics, standby), consumer...), consume},
+		{"transact", application, 4, with(topics, []string{"commit", "commit", "abort", "open"}), func(w *world, a arguments) {
+			w.transact(a.topic(), a.values[1])
+		}},
+		{"rewind", application, 1, with(topics, groups), func(w *world, a arguments) { w.rewind(a.topic(), a.values[1]) }},
+		{"create", application, 4, with([]string{"t3"}, mostly), func(w *world, a arguments) { w.create(a.topic(), a.site()) }},
+		{"grow", application, 3, with(topics, mostly), func(w *world, a arguments) { w.grow(a.topic(), a.site()) }},
+		{"purge", application, 2, with(topics, either, amounts), func(w *world, a arguments) { w.purge(a.topic(), a.site(), a.number(2)) }},
+		{"delete", application, 1, with(topics, either), func(w *world, a arguments) { w.deleteTopic(a.topic(), a.site()) }},
+		{"recreate", application, 2, with(topics, either), func(w *world, a arguments) {
+			if w.deleteTopic(a.topic(), a.site()) {
+				w.create(a.topic(), a.site())
+			}
+		}},
+		{"configure", application, 2, with(topics, either, amounts), func(w *world, a arguments) {
+			w.setRetention(a.topic(), a.site(), strconv.Itoa((a.number(2)+1)*1_000_000_000))
+		}},
+		{"grant", application, 2, with(topics, mostly, principals, operations), func(w *world, a arguments) {
+			w.grant(a.topic(), a.site(), a.values[2], a.values[3])
+		}},
+		{"revoke", application, 4, with(topics, mostly, principals, operations), func(w *world, a arguments) {
+			w.revoke(a.topic(), a.site(), a.values[2], a.values[3])
+		}},
+
+		{"outage", fault, 2, with(topics, either, links), func(w *world, a arguments) { w.outage(a.site(), a.link()) }},
+		{"cut", fault, 4, with(topics, either, links, []string{"all", "all", "m0", "m1", "m2"}), func(w *world, a arguments) {
+			for _, p := range w.processes {
+				if a.is("all") || p == a.process(3) {
+					w.breakLink(p.host, a.site().name, a.link())
+				}
+			}
+		}},
+		{"kill", fault, 3, with(processes, []string{"restart", "stay-down"}), func(w *world, a arguments) { w.kill(a.process(0), a.is("restart")) }},
+		{"freeze", fault, 3, with(processes), func(w *world, a arguments) { w.freeze(a.process(0)) }},
+		{"offline", fault, 3, with(topics, either, partitions), func(w *world, a arguments) { w.takeOffline(a.topic(), a.site(), a.partition(2)) }},
+		{"lose-newest", fault, 3, with(topics, either, []string{"x1", "x2"}), func(w *world, a arguments) { w.loseNewest(a.topic(), a.site(), a.number(2)) }},
+		{"replace", fault, 1, with(topics, standby), func(w *world, a arguments) { w.replace(a.site()) }},
+		{"compact", fault, 3, with([]string{"t1"}, either), func(w *world, a arguments) { w.compact(a.topic(), a.site()) }},
+		{"heal", fault, 2, nil, func(w *world, _ arguments) { w.heal() }},
+	}
+}

@@ -1,0 +1,303 @@
+package lifecycle
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+var (
+	groups = []string{"g1", "g2"}
+	// Each principal gets its access from one kind of ACL. The ACLs of "group" are on the consumer groups.
+	principals = []string{"literal", "prefixed", "wildcard", "group"}
+	operations = map[string]kmsg.ACLOperation{"read": kmsg.ACLOperationRead, "write": kmsg.ACLOperationWrite}
+)
+
+func (w *world) newClient(s *site, more ...kgo.Opt) *kgo.Client {
+	client, err := kgo.NewClient(append(more, kgo.SeedBrokers(s.address), kgo.Dialer(w.net.dialer(apps)), kgo.ClientID(apps),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0),
+		kgo.MetadataMinAge(10*time.Millisecond), kgo.RecordDeliveryTimeout(time.Minute), kgo.DisableClientMetrics())...)
+	require.NoError(w.t, err)
+	return client
+}
+
+// retry repeats a request of an application until it succeeds. A real broker applies a change with a delay.
+func (w *world) retry(request func(ctx context.Context) error) {
+	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
+	defer cancel()
+	for err := request(ctx); err != nil; err = request(ctx) {
+		require.NoError(w.t, ctx.Err(), "%v\n%s", err, strings.Join(w.trace, "\n"))
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
+// await waits until the oracle sees the effect of a request.
+func (w *world) await(t *topic, s *site, done func(*replica) bool) {
+	for deadline := time.Now().Add(2 * time.Second); !done(w.readReplica(t, s, w.readSettings(s))) && time.Now().Before(deadline); {
+		time.Sleep(50 * time.Millisecond) // the mirror may also have undone the change, so a timeout is not an error
+	}
+}
+
+// usable reports whether applications can use a topic on a cluster. They do not know where to go during a cutover, unless
+// they have missed it.
+func (w *world) usable(t *topic, s *site) bool {
+	return !s.down && !t.offline[s] && t.on[s].exists() && !t.moving
+}
+
+// write produces a batch to each partition. The value of a record is its ID.
+func (w *world) write(client *kgo.Client, t *topic, s *site, count int) (written []*record) {
+	var batch []*kgo.Record
+	for p := range t.on[s].partitions {
+		for range count {
+			r := &record{id: w.unique("r"), origin: s, stray: s != t.active, aborted: true, partition: p, generation: t.generation}
+			r.key = fmt.Sprint("k", w.serial%4)
+			w.records[r.id], written = r, append(written, r)
+			batch = append(batch, &kgo.Record{Topic: w.nameOn(s, t), Partition: int32(p), Key: []byte(r.key), Value: []byte(r.id)})
+		}
+	}
+	require.NoError(w.t, client.ProduceSync(w.t.Context(), batch...).FirstErr())
+	return written
+}
+
+func (w *world) acknowledge(t *topic, written []*record) {
+	for _, r := range written {
+		r.aborted, r.at = false, time.Now()
+		for _, g := range t.groups {
+			g.unread[r] = g.started && !r.stray
+		}
+	}
+}
+
+func (w *world) produce(t *topic, s *site, count int) {
+	if w.usable(t, s) {
+		client := w.newClient(s)
+		defer client.Close()
+		if w.acknowledge(t, w.write(client, t, s, count)); s != t.active {
+			t.note("written", s)
+		}
+	}
+}
+
+// transaction is an open transaction.
+type transaction struct {
+	client  *kgo.Client
+	topic   *topic
+	site    *site
+	written []*record
+}
+
+// transact writes a transaction. If end is "open", the next transaction or heal commits it.
+func (w *world) transact(t *topic, end string) {
+	if w.endTransaction("commit"); w.transaction != nil || !w.usable(t, t.active) {
+		return
+	}
+	client := w.newClient(t.active, kgo.TransactionalID(w.unique("tx")), kgo.TransactionTimeout(15*time.Minute))
+	require.NoError(w.t, client.BeginTransaction())
+	w.transaction = &transaction{client, t, t.active, w.write(client, t, t.active, 2)}
+	if t.transactional = true; end != "open" {
+		w.endTransaction(end)
+	}
+}
+
+func (w *world) endTransaction(end string) {
+	tx := w.transaction
+	if tx == nil {
+		return
+	}
+	w.transaction = nil
+	defer tx.client.Close()
+	commit := end == "commit" && tx.site == tx.topic.active && !tx.topic.moving // the producer does not survive a cutover
+	require.NoError(w.t, tx.client.EndTransaction(w.t.Context(), kgo.TransactionEndTry(commit)))
+	if commit {
+		w.acknowledge(tx.topic, tx.written)
+	}
+	w.await(tx.topic, tx.site, func(r *replica) bool {
+		return !slices.ContainsFunc(r.partitions, func(p *partition) bool { return p.stable < p.end })
+	})
+}
+
+// consume lets a group read some records of one partition or of all. Like a Kafka consumer, the group commits only in
+// the partitions from which it has read.
+func (w *world) consume(t *topic, s *site, name, partitions string, count int) {
+	if !w.usable(t, s) {
+		return
+	}
+	g, right, started := t.groups[name], s == t.active, t.groups[name].started
+	for i, p := range t.on[s].partitions {
+		for _, e := range p.entries {
+			if right && !started { // the consumer has been running since the topic was empty
+				g.unread[e.record] = !e.stray && !e.inGap
+			}
+		}
+		from, committed := p.commits[name]
+		if first := slices.IndexFunc(p.entries, func(e entry) bool { return g.unread[e.record] }); right && !committed {
+			if from = p.end; first >= 0 { // the running consumer has its position in memory
+				from = p.entries[first].offset
+			}
+		}
+		batch := slices.DeleteFunc(slices.Clone(p.entries), func(e entry) bool { return e.offset < from })
+		if len(batch) == 0 || partitions != "all" && partitions != fmt.Sprint("p", i) {
+			continue
+		}
+		batch = batch[:min(count, len(batch))]
+		for _, e := range batch {
+			g.unread[e.record] = g.unread[e.record] && !right
+		}
+		if w.commit(t, s, name, i, batch[len(batch)-1].offset+1); !right {
+			t.note("consumed", s)
+		}
+		g.started = g.started || right
+	}
+	if !g.started { // the mirror cannot know a group that has neither members nor commits
+		clear(g.unread)
+	}
+}
+
+// rewind resets a group to the start of each partition, to process the records again.
+func (w *world) rewind(t *topic, name string) {
+	if g := t.groups[name]; g.started && w.usable(t, t.active) {
+		for i, p := range t.on[t.active].partitions {
+			w.commit(t, t.active, name, i, p.start)
+			for _, e := range p.entries {
+				g.unread[e.record] = !e.stray
+			}
+		}
+		t.note("rewound", t.active)
+	}
+}
+
+func (w *world) commit(t *topic, s *site, group string, partition int, offset int64) {
+	var offsets kadm.Offsets
+	offsets.AddOffset(w.nameOn(s, t), int32(partition), offset, -1)
+	w.retry(func(ctx context.Context) error { return s.admin.CommitAllOffsets(ctx, group, offsets) })
+}
+
+func (w *world) compacted(t *topic) bool { return w.has("compacted") && t == w.topics[0] }
+
+func (w *world) create(t *topic, s *site) {
+	if s.down || t.moving || t.on[s].exists() || t == w.topics[2] && !w.has("pattern") {
+		return
+	}
+	partitions, configs := int32(1), map[string]*string{}
+	if w.has("two-partitions") {
+		partitions = 2
+	}
+	if w.compacted(t) {
+		configs["cleanup.policy"], configs["segment.ms"] = new("compact"), new("1000")
+	}
+	_, _ = s.admin.CreateTopic(w.t.Context(), partitions, 1, configs, w.nameOn(s, t)) // the mirror may have been faster
+	w.await(t, s, (*replica).exists)
+	if w.read(true); t == w.topics[2] {
+		t.note("created", s)
+		w.produce(t, s, 1)
+	}
+}
+
+func (w *world) grow(t *topic, s *site) {
+	if count := len(t.on[s].partitions) + 1; w.usable(t, s) && count <= 3 {
+		_, _ = s.admin.UpdatePartitions(w.t.Context(), count, w.nameOn(s, t)) // the mirror may have been faster
+		w.await(t, s, func(r *replica) bool { return len(r.partitions) >= count })
+		t.note("grown", s)
+	}
+}
+
+// purge deletes the oldest records of each partition, as retention does.
+func (w *world) purge(t *topic, s *site, count int) {
+	if !w.usable(t, s) || w.compacted(t) {
+		return
+	}
+	var offsets kadm.Offsets
+	for i, p := range t.on[s].partitions {
+		end := min(p.start+int64(count), p.stable)
+		offsets.AddOffset(w.nameOn(s, t), int32(i), end, -1)
+		for _, e := range p.entries {
+			e.purged = e.purged || e.offset < end
+		}
+	}
+	_, err := s.admin.DeleteRecords(w.t.Context(), offsets)
+	require.NoError(w.t, err)
+	t.note("purged", s)
+}
+
+func (w *world) deleteTopic(t *topic, s *site) bool {
+	if !w.usable(t, s) {
+		return false
+	}
+	w.endTransaction("abort")
+	_, err := s.admin.DeleteTopic(w.t.Context(), w.nameOn(s, t))
+	require.NoError(w.t, err)
+	w.await(t, s, func(r *replica) bool { return !r.exists() })
+	if t.note("deleted", s); s == t.active {
+		t.groups = newGroups()
+	}
+	w.readAfterLoss(t, s)
+	return true
+}
+
+func (w *world) setRetention(t *topic, s *site, value string) {
+	if w.usable(t, s) {
+		_, err := s.admin.AlterTopicConfigs(w.t.Context(), []kadm.AlterConfig{{Name: "retention.ms", Value: &value}}, w.nameOn(s, t))
+		require.NoError(w.t, err)
+		w.await(t, s, func(r *replica) bool { return r.retention == value })
+		t.note("configured", s)
+	}
+}
+
+func (w *world) grant(t *topic, s *site, principal, operation string) {
+	if !w.has("acls") || !w.usable(t, s) || principal == "group" && operation != "read" {
+		return
+	}
+	acl := kmsg.CreateACLsRequestCreation{
+		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: w.nameOn(s, t), ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+		Principal: "User:" + principal, Host: "*", Operation: operations[operation], PermissionType: kmsg.ACLPermissionTypeAllow,
+	}
+	switch principal {
+	case "prefixed":
+		acl.ResourceName, acl.ResourcePatternType = strings.TrimRight(acl.ResourceName, "123"), kmsg.ACLResourcePatternTypePrefixed
+	case "wildcard":
+		acl.ResourceName = "*"
+	case "group":
+		acl.ResourceType, acl.ResourceName = kmsg.ACLResourceTypeGroup, groups[0]
+	}
+	_, err := (&kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{acl}}).RequestWith(w.t.Context(), s.client)
+	require.NoError(w.t, err)
+	access := principal + " " + operation
+	w.await(t, s, func(r *replica) bool { return r.access[access] })
+	for _, each := range w.topics {
+		delete(each.revoked, access)
+		each.ownACLs[access] = each.ownACLs[access] || each.active != s
+	}
+}
+
+// revoke deletes every ACL that gives a principal the access to a topic.
+func (w *world) revoke(t *topic, s *site, principal, operation string) {
+	access := principal + " " + operation
+	if !w.usable(t, s) || !t.on[s].access[access] {
+		return
+	}
+	request := kmsg.NewPtrDeleteACLsRequest()
+	for _, acl := range w.readSettings(s).acls {
+		if acl.Principal == "User:"+principal && acl.Operation == operations[operation] && covers(acl, w.nameOn(s, t)) {
+			request.Filters = append(request.Filters, kmsg.DeleteACLsRequestFilter{
+				ResourceType: acl.Type, ResourceName: &acl.Name, ResourcePatternType: acl.Pattern, Principal: &acl.Principal,
+				Operation: acl.Operation, PermissionType: acl.Permission,
+			})
+		}
+	}
+	_, err := request.RequestWith(w.t.Context(), s.client)
+	require.NoError(w.t, err)
+	w.await(t, s, func(r *replica) bool { return !r.access[access] })
+	if s == t.active {
+		t.revoked[access] = true
+	}
+	for _, each := range w.topics {
+		each.ownACLs[access] = each.ownACLs[access] || each.active != s
+	}
+}

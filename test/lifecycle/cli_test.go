@@ -1,0 +1,484 @@
+package lifecycle
+
+// This file has all command lines, the configuration file, and all parsing of the product's output.
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/cli"
+)
+
+// firstRoute is the name of the route in the file.
+const firstRoute = "default"
+
+// commandTimeout is how long the operator waits for a command. It is far longer than every --timeout.
+const commandTimeout = 90 * time.Second
+
+func (w *world) path(name string) string { return filepath.Join(w.dir, name) }
+
+func (w *world) writeConfig(patterns ...string) {
+	choose := func(option, with, without string) string {
+		if w.has(option) {
+			return with
+		}
+		return without
+	}
+	text := fmt.Sprintf(`route:
+  source: {name: a, bootstrap: [%q]}
+  target: {name: b, bootstrap: [%q]}
+  topics: {include: [%s], rename: %q, discover_interval: 10s}
+  sync: {groups: {include: ["g.*"]}, acls: {enabled: %t}, configs: {include: [segment.ms]}}
+  preserve_offsets: %t
+worker: {memory: 2GiB, commit_interval: %s, streams: 1, fetchers: 1}
+controller: {rebalance: {settle_time: 1s}}
+coordination: {backend: kafka, session_timeout: 10s}
+`, w.sites[0].address, w.sites[1].address, strings.Join(append(patterns, choose("pattern", "t.*", "t1, t2")), ", "),
+		choose("rename", "copy.{topic}", "{topic}"), w.has("acls"), w.has("same-offsets"), choose("slow-commits", "10m", "5s"))
+	require.NoError(w.t, os.WriteFile(w.path("causeway.yaml"), []byte(text), 0o600))
+}
+
+func (w *world) runProcess(ctx context.Context, p *process, logs io.Writer) {
+	level := "info"
+	if logs == io.Discard {
+		level = "off"
+	}
+	cli.Run(ctx, []string{"run", "--config", w.path("causeway.yaml"), "--id", p.id, "--listen", p.address, "--log-level", level}, io.Discard, logs)
+}
+
+// progressLines matches the plan of a cutover, and all retries but the last.
+var progressLines = regexp.MustCompile(`(?s:Cutover: .*?\n\n.*?\n\n)|(retrying: .*\n)+|\[.*: done\n`)
+
+// output is the result of a command.
+type output struct {
+	ok, hung bool
+	stdout   []byte
+	text     string // the command, its exit code and its standard error
+}
+
+// api returns the address of a process that works, if there is one.
+func (w *world) api() string {
+	return "http://" + w.processes[max(0, slices.IndexFunc(w.processes, func(p *process) bool { return p.stop != nil && !p.frozen }))].address
+}
+
+// command returns a function that runs a command. The function may run in another goroutine.
+func (w *world) command(args ...string) func() output {
+	api := w.api()
+	return func() output {
+		ctx, cancel := context.WithTimeout(w.hostContext("operator", nil), commandTimeout)
+		defer cancel()
+		var stdout, stderr bytes.Buffer
+		code := cli.Run(ctx, append(args, "--api", api), &stdout, &stderr)
+		text := fmt.Sprintf("causeway %s: exit code %d\n%s", strings.Join(args, " "), code, progressLines.ReplaceAll(stderr.Bytes(), []byte("$1")))
+		return output{code == 0 && ctx.Err() == nil, ctx.Err() != nil, stdout.Bytes(), strings.TrimSpace(text)}
+	}
+}
+
+func (w *world) causeway(args ...string) output {
+	out := w.command(args...)()
+	if w.logf("%s", out.text); !out.ok {
+		w.lastRefusal = out.text
+	}
+	return out
+}
+
+// get reads from the API, which takes far less CPU time than a command. It returns the HTTP status, or 0.
+func (w *world) get(result any, path, route string) int {
+	client := http.Client{Timeout: 15 * time.Second, Transport: &http.Transport{DialContext: w.net.dialer("operator"), DisableKeepAlives: true}}
+	response, err := client.Get(w.api() + "/api/v1/" + path + "?route=" + route)
+	if err != nil {
+		return 0
+	}
+	defer response.Body.Close()
+	if json.NewDecoder(response.Body).Decode(result) != nil && response.StatusCode == http.StatusOK {
+		return 0
+	}
+	return response.StatusCode
+}
+
+// sourceName is the name by which the route of a topic knows it.
+func (w *world) sourceName(t *topic) string { return w.nameOn(t.source(), t) }
+
+func (w *world) selectionFlags(s selection) []string {
+	if s.whole {
+		return []string{"--route", s.topic.route}
+	}
+	return []string{"--route", s.topic.route, "--topics", w.sourceName(s.topic)}
+}
+
+// refreshReadiness makes the mirror compare the groups and ACLs of the clusters, which it otherwise does once a minute.
+func (w *world) refreshReadiness() { w.command("failover", "--dry-run")() }
+
+func (w *world) caughtUp(within time.Duration) bool {
+	return w.causeway("wait", "--timeout", within.String()).ok
+}
+
+func (w *world) verify(t *topic) (equal bool, text string) {
+	out := w.causeway("verify", "--config", w.path("causeway.yaml"), "--route", t.route, "--topics", w.sourceName(t), "--timeout", "5s")
+	return out.ok, out.text + "\n" + string(out.stdout)
+}
+
+func (w *world) retireTopics(s selection) bool {
+	return w.causeway(append([]string{"cutovers", "retire", "--yes"}, w.selectionFlags(s)...)...).ok
+}
+
+var pauseVerbs = map[bool]string{true: "pause", false: "resume"}
+
+func (w *world) setRoutePaused(route string, paused bool) {
+	w.causeway("routes", pauseVerbs[paused], route)
+}
+
+func (w *world) setTopicPaused(route string, t *topic, paused bool) {
+	w.causeway("topics", pauseVerbs[paused], w.sourceName(t), "--route", route)
+}
+
+func (w *world) selectTopic(t *topic, selected bool) bool {
+	out := w.causeway("topics", map[bool]string{true: "add", false: "remove"}[selected], w.sourceName(t), "--route", t.route)
+	return out.ok || strings.Contains(out.text, "mirrored already")
+}
+
+func (w *world) deleteRoute(route string) { w.causeway("routes", "remove", route) }
+func (w *world) backUp()                  { w.causeway("backup", "--output", w.path("backup.json")) }
+
+func (w *world) restore() {
+	if _, err := os.Stat(w.path("backup.json")); err == nil {
+		w.causeway("restore", w.path("backup.json"))
+		w.settled = false
+	}
+}
+
+func (w *world) syncGroup(t *topic, group string) {
+	w.causeway("groups", "sync", group, "--route", t.route)
+}
+
+func (w *world) resetTo(t *topic, r remedy) bool {
+	args := []string{"partitions", "reset", "--route", r.route, "--topic", w.sourceName(t), "--to", r.position}
+	if r.partition != "" {
+		args = append(args, "--partition", r.partition)
+	}
+	return w.causeway(args...).ok
+}
+
+func (w *world) addRoute(route string, t *topic, from *site) bool {
+	name := w.nameOn(from, t)
+	return w.causeway("routes", "add", route, "--source", from.name, "--target", from.other.name, "--topics", name,
+		"--mapping", name+"="+w.nameOn(from.other, t), "--like", firstRoute).ok
+}
+
+// The codes of the blockers and warnings that announce a loss of records, of a group's position, or of access.
+var (
+	recordBlockers = regexp.MustCompile(`records_missing|log_truncated|recreated|halted|lost|diverged`)
+	groupBlockers  = regexp.MustCompile(`^group_`)
+	accessBlockers = regexp.MustCompile(`^acl_|^access_`)
+)
+
+type condition struct {
+	Code, Severity, Message, Remedy, Failover string
+	Subjects                                  []string
+	Forceable                                 bool
+}
+
+type groupReport struct {
+	Group      string
+	Partitions []struct {
+		Topic, State string
+		Partition    int
+		SourceOffset int64 `json:"source_offset"`
+	}
+}
+
+type plan struct {
+	ID, Kind, State    string
+	ReverseRoute       string `json:"reverse_route"`
+	Topics             []string
+	Blockers, Warnings []condition
+	Groups             []groupReport
+	Partitions         []struct {
+		Topic        string
+		Partition    int
+		SourceOffset int64 `json:"source_offset"`
+		Missing      int64
+	}
+}
+
+type partitionID struct {
+	topic     string // the name on the cluster a
+	partition int
+}
+
+func modelName(topic string) string { return strings.TrimPrefix(topic, "copy.") }
+
+// exactness has the source offsets of the groups and partitions that are reported as exact.
+type exactness map[string]map[partitionID]int64
+
+func (e exactness) add(g groupReport) {
+	e[g.Group] = map[partitionID]int64{}
+	for _, p := range g.Partitions {
+		if p.State == "exact" {
+			e[g.Group][partitionID{modelName(p.Topic), p.Partition}] = p.SourceOffset
+		}
+	}
+}
+
+func (w *world) exactGroups(t *topic) exactness {
+	exact := exactness{}
+	for name, g := range t.groups {
+		if report := (groupReport{}); g.started && w.get(&report, "groups/"+name, t.route) == http.StatusOK {
+			exact.add(report)
+		}
+	}
+	return exact
+}
+
+// cutoverResult is the outcome of a cutover command.
+type cutoverResult struct {
+	done, hung bool
+	disturbed  bool
+	output     string
+	topics     []string // by their names on the old source
+	codes      []string // of the blockers
+	acceptable []string // the codes, if the operator can accept all blockers
+	remedies   []remedy
+	exported   []string // the IDs of the exported records; nil without an export
+}
+
+func (w *world) cutoverCommand(kind string, s selection, accept []string) func() cutoverResult {
+	args, export := append([]string{kind, "--yes", "--timeout", "20s", "-o", "json"}, w.selectionFlags(s)...), w.path(w.unique("export"))
+	preview := w.command(slices.Concat(args, []string{"--dry-run"})...)
+	if kind == failback {
+		args = append(args, "--export-stranded", export)
+	}
+	if len(accept) > 0 {
+		args = append(args, "--force")
+	}
+	command := w.command(args...)
+	route := s.topic.route
+	return func() cutoverResult {
+		out, p := command(), plan{}
+		_ = json.Unmarshal(out.stdout, &p) // a refused command prints no report
+		result := cutoverResult{done: p.State == "done", hung: out.hung, output: strings.ReplaceAll(out.text, w.dir, ""), topics: p.Topics}
+		if !result.done && !out.hung && len(p.Blockers) == 0 {
+			_ = json.Unmarshal(preview().stdout, &p)
+		}
+		for _, b := range p.Blockers {
+			result.codes, result.remedies = append(result.codes, b.Code), append(result.remedies, w.remediesOf(route, b)...)
+		}
+		if !slices.ContainsFunc(p.Blockers, func(b condition) bool { return !b.Forceable }) {
+			result.acceptable = result.codes
+		}
+		if lines, err := os.ReadFile(export); err == nil && out.ok {
+			result.exported = []string{}
+			for line := range bytes.Lines(lines) {
+				var r struct{ Value []byte }
+				_ = json.Unmarshal(line, &r) // the record then counts as missing
+				result.exported = append(result.exported, string(r.Value))
+			}
+		}
+		return result
+	}
+}
+
+// cutover is the report of a finished cutover.
+type cutover struct {
+	pendingCutover
+
+	kind          string
+	topics        []string
+	nextRoute     string // mirrors the topics after a failback
+	gaps          map[partitionID]offsetRange
+	sourceUnknown bool // the source could not be read, so it may also have other topics and partitions
+	warnsOfLoss   bool // the report says that the target may lack other records too
+	exact         exactness
+}
+
+type offsetRange struct{ from, to int64 }
+
+// listCutovers returns the finished cutovers that the model does not include yet. known is false while one is running.
+func (w *world) listCutovers(route string) (finished []cutover, known bool) {
+	var list struct{ Items []plan }
+	if code := w.get(&list, "cutovers", route); code != http.StatusOK {
+		return nil, code == http.StatusNotFound
+	}
+	plans := list.Items
+	for i := range plans {
+		p := &plans[i]
+		if p.State == "running" || p.State == "done" && !w.cutovers[route+p.ID] && w.get(p, "cutovers/"+p.ID, route) != http.StatusOK {
+			return nil, false
+		}
+	}
+	for _, p := range plans {
+		if p.State != "done" || w.cutovers[route+p.ID] {
+			continue
+		}
+		w.cutovers[route+p.ID] = true
+		c := cutover{kind: p.Kind, nextRoute: p.ReverseRoute, gaps: map[partitionID]offsetRange{}, exact: exactness{}}
+		for _, name := range p.Topics {
+			c.topics = append(c.topics, modelName(name))
+		}
+		for _, one := range p.Partitions {
+			gap := offsetRange{one.SourceOffset, one.SourceOffset + one.Missing}
+			if one.Missing < 0 {
+				gap.to, c.sourceUnknown = math.MaxInt64, true
+			}
+			c.gaps[partitionID{modelName(one.Topic), one.Partition}] = gap
+		}
+		for _, g := range p.Groups {
+			c.exact.add(g)
+		}
+		c.warnsOfLoss = slices.ContainsFunc(p.Warnings, func(c condition) bool { return recordBlockers.MatchString(c.Code) })
+		w.logf("report: %+v", p)
+		finished = append(finished, c)
+	}
+	return finished, true
+}
+
+func (w *world) cancelCutovers() {
+	var plans []struct{ ID, State, Route string }
+	_ = json.Unmarshal(w.command("cutovers", "list", "-o", "json")().stdout, &plans) // without a list, nothing is canceled
+	for _, p := range plans {
+		if p.State == "running" {
+			w.causeway("cutovers", "cancel", p.ID, "--route", p.Route)
+		}
+	}
+}
+
+// status is the verdict on the deployment.
+type status struct {
+	w       *world
+	healthy bool
+	routes  map[string]*routeStatus
+}
+
+type routeStatus struct {
+	ready, noLag  bool
+	recoveryPoint time.Duration // negative if it is unknown
+	limits        []string      // the codes that limit the readiness
+	conditions    []condition
+}
+
+func (w *world) status() status {
+	var list struct {
+		Routes []struct {
+			Name   string
+			Status struct {
+				Route struct {
+					Failover      string
+					Conditions    []condition
+					Lag           int64   `json:"lag_records"`
+					HeldBack      int64   `json:"held_back_records"`
+					RecoveryPoint float64 `json:"recovery_point_seconds"`
+					Partitions    map[string]int
+				}
+			}
+		}
+	}
+	out := w.command("status", "-o", "json")()
+	s := status{w, out.ok, map[string]*routeStatus{}}
+	_ = json.Unmarshal(out.stdout, &list) // without a response, there is no verdict on any route
+	for _, one := range list.Routes {
+		r := one.Status.Route
+		route := &routeStatus{
+			ready: r.Failover == "ready", noLag: r.Lag == 0 && r.HeldBack == 0 && len(r.Partitions) > 0, conditions: r.Conditions,
+			recoveryPoint: time.Duration(r.RecoveryPoint * float64(time.Second)),
+		}
+		for _, c := range r.Conditions {
+			if c.Failover != "" {
+				route.limits = append(route.limits, c.Code)
+			}
+		}
+		s.routes[one.Name] = route
+	}
+	w.logf("status: %s", s)
+	return s
+}
+
+func (s status) String() string {
+	text := fmt.Sprint("healthy: ", s.healthy)
+	for _, name := range slices.Sorted(maps.Keys(s.routes)) {
+		text += fmt.Sprintf("\n  route %s: ready: %t, lag 0: %t", name, s.routes[name].ready, s.routes[name].noLag)
+		for _, c := range s.routes[name].conditions {
+			text += fmt.Sprintf("\n    %s %s %v: %s", c.Severity, c.Code, c.Subjects, c.Message)
+		}
+	}
+	return text
+}
+
+// problems returns the first problem of each route.
+func (s status) problems() (codes []string) {
+	if len(s.routes) == 0 {
+		return []string{"no-response"}
+	}
+	for _, r := range s.routes {
+		if i := slices.IndexFunc(r.conditions, func(c condition) bool { return c.Severity != "info" }); i >= 0 {
+			codes = append(codes, r.conditions[i].Code)
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(codes)))
+}
+
+func (s status) remedies() (all []remedy) {
+	for _, name := range slices.Sorted(maps.Keys(s.routes)) {
+		for _, c := range s.routes[name].conditions {
+			if c.Severity != "info" {
+				all = append(all, s.w.remediesOf(name, c)...)
+			}
+		}
+	}
+	return all
+}
+
+var (
+	remedyCommand = regexp.MustCompile("causeway (failback|routes resume|topics resume|topics remove|partitions reset|routes add)")
+	resetPosition = regexp.MustCompile(`--to (target|earliest|latest|\d+)`)
+	subjectName   = regexp.MustCompile(`\b(t\d)(?:-(\d))?\b`)
+)
+
+// remediesOf returns the first command that a condition names, for each of its topics or partitions.
+func (w *world) remediesOf(route string, c condition) (all []remedy) {
+	text := c.Message + "`" + c.Remedy
+	r := remedy{route: route, intent: map[string]string{"config_conflict": alignConfig, "topic_missing": createTopic}[c.Code]}
+	for _, command := range remedyCommand.FindAllStringSubmatch(text, -1) {
+		if r.intent == "" || command[1] == "routes add" { // the way out after a cutover, which a remedy names last
+			r.intent = map[string]string{
+				"failback": failback, "routes resume": resumeRoute, "topics resume": resumeTopic, "topics remove": removeTopic,
+				"partitions reset": reset, "routes add": copyAgain,
+			}[command[1]]
+		}
+	}
+	if r.intent == "" {
+		return nil
+	}
+	if position := resetPosition.FindStringSubmatch(text); r.intent == reset {
+		r.position = "earliest"
+		if position != nil {
+			r.position = position[1]
+		}
+	}
+	subjects := subjectName.FindAllStringSubmatch(cmp.Or(strings.Join(c.Subjects, " "), c.Message), -1)
+	if len(subjects) == 0 || r.intent == failback {
+		return []remedy{r}
+	}
+	for _, subject := range subjects {
+		r.topic = w.topics[slices.IndexFunc(w.topics, func(t *topic) bool { return t.name == subject[1] })]
+		if r.intent == reset && r.position != "target" {
+			r.partition = cmp.Or(subject[2], "0")
+		}
+		all = append(all, r)
+	}
+	return all
+}

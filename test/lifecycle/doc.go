@@ -1,0 +1,58 @@
+// Package lifecycle tests cutovers with generated sequences of operator actions, application actions and faults.
+//
+// A run starts two clusters, a and b, and one or three processes of `causeway run` that mirror a to b. It then executes the
+// steps of a scenario, ends all faults, follows the remedies that the status prints, and promotes each topic once more. The
+// operator uses only the CLI and the API. The oracle knows only what franz-go clients have written and read.
+//
+// # Properties
+//
+//  1. Every acknowledged record is on the active cluster, or in a reported gap, or within the reported recovery point.
+//  2. No record is stored twice, and the mirror writes nothing to the active cluster of a topic.
+//  3. A group that is reported as exact neither skips nor repeats. No group skips a record unless the operator has accepted
+//     a blocker. Only applications change the committed offsets on the active cluster.
+//  4. Every good verdict is true, and a correct, quiet setup gets a good verdict. That covers `wait`, `verify`, healthy,
+//     ready, lag 0, the export, and the ACLs and configs of the active cluster.
+//  5. No command hangs or is refused without a reason. When the faults end, the remedies lead back to a healthy route.
+//
+// Both clusters are read after every step. The status may be some seconds old, so it is checked in the step `settle`.
+//
+// # Scenarios
+//
+// A scenario is a list of options, followed by steps:
+//
+//	acls latest; produce t1 active x3; outage t1 active hang; failover all careful; heal; failback all accept
+//
+// Each topic has an active cluster, which its applications use, and a standby. A step names a cluster by its role for a
+// topic. A careful operator gives up when a command is refused; with `accept`, the operator accepts the blockers. The step
+// `during 2s` postpones the next fault or application step until 2 s after the start of the next cutover command.
+//
+// # Search, replay and shrink
+//
+//	go test ./test/lifecycle -timeout 1h -seeds 1-1000                   # search, and shrink the first scenario of each class
+//	go test ./test/lifecycle -seeds 1-1000 -shrink 0 -known 'no-way-out' # skip classes, and print scenarios in full
+//	go test ./test/lifecycle -v -scenario '...'                          # replay; -log adds the logs of the processes
+//	go test ./test/lifecycle -timeout 1h -run Real -real-for 30m         # real brokers; also takes -seeds and -scenario
+//
+// A seed determines the scenario, but not the order in which goroutines run. A violation that needs a race may therefore
+// need several replays.
+//
+// # The simulation
+//
+// All processes run in the test's process, on a network in memory (see program.Host). With embedded clusters, a run is a
+// testing/synctest bubble, so timeouts take no time. That needs a linker flag (see clock_test.go), so TestLifecycle runs
+// `go test` again. To save that step or to use a debugger, pass -tags simulatedclock -ldflags=-checklinkname=0 yourself.
+//
+// A killed process is cut off and then stopped. A frozen process is cut off by links that deliver its bytes later, but its
+// timers still run. Each cluster has one broker, so on real brokers the step `offline` does nothing. Consumers commit their
+// offsets without being members of their group.
+//
+// # Files
+//
+//	scenario_test.go  the generator and the shrinker
+//	actions_test.go   the table of actions, which operator_test.go, apps_test.go and faults_test.go implement
+//	cli_test.go       all command lines, and all parsing of output
+//	model_test.go     what the clients know, and how they read the clusters
+//	oracle_test.go    the properties
+//	world_test.go     one run, with its processes
+//	network_test.go, embedded_test.go, log_test.go, real_test.go  the network and the two kinds of clusters
+package lifecycle

@@ -1,0 +1,443 @@
+package lifecycle
+
+import (
+	"encoding/binary"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// cluster is a Kafka cluster with one broker. Its methods are the faults that no client can cause.
+type cluster interface {
+	// loseNewest removes the last batches of each partition of a topic, as an unclean leader election does.
+	loseNewest(topic string, batches int)
+	// compact runs the log cleaner on a topic.
+	compact(topic string)
+	// setOffline takes away or restores the leader of a partition. It reports whether the cluster can do that.
+	setOffline(topic string, partition int32, offline bool) bool
+	close()
+}
+
+// latency is the duration of a request of the mirror. Without it, no fault could happen between the steps of a cutover.
+const latency = 2 * time.Millisecond
+
+// embedded is a cluster in this process. kfake serves topics, groups, configs and ACLs. The logs are partitionLogs, because
+// kfake has no leaderless partitions, cannot truncate a log, and tracks a producer's epoch for all partitions together.
+type embedded struct {
+	fake     *kfake.Cluster
+	listener net.Listener
+	private  *network // connects to kfake
+
+	mu       sync.Mutex
+	appended chan struct{} // closed and replaced after each write
+	ids      map[string][16]byte
+	logs     map[[16]byte][]*partitionLog
+}
+
+func startEmbedded(t *testing.T, n *network, s *site, id string) cluster {
+	t.Helper()
+	e := &embedded{private: newNetwork(), appended: make(chan struct{}), ids: map[string][16]byte{}, logs: map[[16]byte][]*partitionLog{}}
+	var err error
+	e.fake, err = kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id),
+		kfake.ListenFn(func(_, _ string) (net.Listener, error) { return e.private.listen(apps, s.address), nil }))
+	require.NoError(t, err)
+	e.listener = n.listen(s.name, s.address)
+	go serve(e.listener, func(client net.Conn) {
+		if fake, err := e.private.dialer(apps)(t.Context(), "tcp", s.address); err == nil {
+			defer fake.Close()
+			for e.serveRequest(client, fake) == nil {
+			}
+		}
+	})
+	return e
+}
+
+func (e *embedded) close() {
+	e.listener.Close()
+	e.fake.Close()
+	e.private.reset("*")
+}
+
+func (e *embedded) each(topic string, change func(int32, *partitionLog)) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for p, l := range e.logs[e.ids[topic]] {
+		change(int32(p), l)
+	}
+}
+
+func (e *embedded) loseNewest(topic string, batches int) {
+	e.each(topic, func(_ int32, l *partitionLog) { l.elect(batches) })
+}
+
+func (e *embedded) compact(topic string) {
+	e.each(topic, func(_ int32, l *partitionLog) { l.compact() })
+}
+
+func (e *embedded) setOffline(topic string, partition int32, offline bool) bool {
+	e.each(topic, func(p int32, l *partitionLog) {
+		if p == partition && l.offline != offline {
+			l.offline = offline
+			l.elect(0)
+		}
+	})
+	return true
+}
+
+func readFrame(r io.Reader) ([]byte, error) {
+	frame := make([]byte, 4)
+	if _, err := io.ReadFull(r, frame); err != nil {
+		return nil, err
+	}
+	frame = append(frame, make([]byte, binary.BigEndian.Uint32(frame))...)
+	_, err := io.ReadFull(r, frame[4:])
+	return frame, err
+}
+
+func (e *embedded) serveRequest(client, fake net.Conn) error {
+	frame, err := readFrame(client)
+	if err != nil {
+		return err
+	}
+	r := kbin.Reader{Src: frame[4:]}
+	request := kmsg.RequestForKey(r.Int16())
+	request.SetVersion(r.Int16())
+	header := kbin.AppendInt32(make([]byte, 4), r.Int32())
+	if id := r.NullableString(); id == nil || !strings.HasPrefix(*id, apps) {
+		time.Sleep(latency)
+	}
+	if request.IsFlexible() {
+		kmsg.SkipTags(&r)
+		header = append(header, 0)
+	}
+	if err = request.ReadFrom(r.Src); err != nil {
+		return err
+	}
+	response := e.handle(request)
+	if response == nil {
+		_, _ = fake.Write(frame) // an error also fails the read
+		if frame, err = readFrame(fake); err != nil {
+			return err
+		}
+		response = e.observe(request, frame[len(header):])
+	}
+	if response != nil {
+		response.SetVersion(request.GetVersion())
+		frame = response.AppendTo(header)
+		binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
+	}
+	_, err = client.Write(frame)
+	return err
+}
+
+// observe keeps the logs in line with kfake's topics. It returns the response to send instead of kfake's, or nil.
+func (e *embedded) observe(request kmsg.Request, body []byte) kmsg.Response {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	switch request := request.(type) {
+	case *kmsg.CreateTopicsRequest:
+		for _, t := range request.Topics {
+			e.refreshLocked(t.Topic)
+		}
+	case *kmsg.CreatePartitionsRequest, *kmsg.DeleteTopicsRequest:
+		for topic := range e.ids {
+			e.refreshLocked(topic)
+		}
+	case *kmsg.MetadataRequest:
+		response := &kmsg.MetadataResponse{Version: request.Version}
+		_ = response.ReadFrom(body) // kfake has encoded it
+		for _, t := range response.Topics {
+			for i := range t.Partitions {
+				p := &t.Partitions[i]
+				if l, code := e.logLocked(*t.Topic, t.TopicID, p.Partition, -1); code == 0 {
+					p.LeaderEpoch = l.epoch()
+				} else if l != nil {
+					p.ErrorCode, p.Leader, p.LeaderEpoch, p.ISR = kerr.LeaderNotAvailable.Code, -1, l.epoch(), nil
+				}
+			}
+		}
+		return response
+	}
+	return nil
+}
+
+func (e *embedded) refreshLocked(topic string) {
+	info := e.fake.TopicInfo(topic)
+	if info == nil {
+		delete(e.logs, e.ids[topic])
+		delete(e.ids, topic)
+		return
+	}
+	e.ids[topic] = info.TopicID
+	for range len(e.fake.PartitionInfos(topic)) - len(e.logs[info.TopicID]) {
+		e.logs[info.TopicID] = append(e.logs[info.TopicID], &partitionLog{epochStarts: []int64{0}})
+	}
+}
+
+// logLocked finds a partition by the name or the ID of its topic, and checks the client's leader epoch unless it is -1.
+func (e *embedded) logLocked(topic string, id [16]byte, partition, epoch int32) (*partitionLog, int16) {
+	if topic != "" {
+		id = e.ids[topic]
+	} else if e.logs[id] == nil {
+		return nil, kerr.UnknownTopicID.Code
+	}
+	if int(partition) >= len(e.logs[id]) {
+		return nil, kerr.UnknownTopicOrPartition.Code
+	}
+	switch l := e.logs[id][partition]; {
+	case l.offline:
+		return l, kerr.NotLeaderForPartition.Code
+	case epoch >= 0 && epoch < l.epoch():
+		return l, kerr.FencedLeaderEpoch.Code
+	case epoch > l.epoch():
+		return l, kerr.UnknownLeaderEpoch.Code
+	default:
+		return l, 0
+	}
+}
+
+// handle serves the requests that concern logs, and returns nil for all others.
+func (e *embedded) handle(request kmsg.Request) kmsg.Response {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	switch request := request.(type) {
+	case *kmsg.FetchRequest:
+		return e.awaitFetch(request)
+	case *kmsg.ListOffsetsRequest:
+		return e.listOffsets(request)
+	case *kmsg.OffsetForLeaderEpochRequest:
+		return e.offsetForLeaderEpoch(request)
+	case *kmsg.DescribeProducersRequest:
+		return e.describeProducers(request)
+	case *kmsg.DeleteRecordsRequest:
+		return e.deleteRecords(request)
+	case *kmsg.ProduceRequest:
+		defer e.wakeFetches()
+		return e.produce(request)
+	case *kmsg.WriteTxnMarkersRequest:
+		defer e.wakeFetches()
+		return e.writeMarkers(request)
+	case *kmsg.EndTxnRequest:
+		defer e.wakeFetches()
+		return e.endTransaction(request)
+	}
+	return nil
+}
+
+func (e *embedded) wakeFetches() {
+	close(e.appended)
+	e.appended = make(chan struct{})
+}
+
+func (e *embedded) awaitFetch(request *kmsg.FetchRequest) kmsg.Response {
+	deadline := time.Now().Add(time.Duration(request.MaxWaitMillis) * time.Millisecond)
+	for {
+		response, ready := e.fetch(request)
+		if ready || request.MinBytes == 0 || !time.Now().Before(deadline) {
+			return response
+		}
+		appended := e.appended
+		e.mu.Unlock()
+		select {
+		case <-appended:
+		case <-time.After(time.Until(deadline)):
+		}
+		e.mu.Lock()
+	}
+}
+
+// fetch creates no fetch session, like a broker whose session cache is full.
+func (e *embedded) fetch(request *kmsg.FetchRequest) (response *kmsg.FetchResponse, ready bool) {
+	response = kmsg.NewPtrFetchResponse()
+	for _, t := range request.Topics {
+		topic := kmsg.FetchResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
+		for _, p := range t.Partitions {
+			out := kmsg.NewFetchResponseTopicPartition()
+			l, code := e.logLocked(t.Topic, t.TopicID, p.Partition, p.CurrentLeaderEpoch)
+			if out.Partition, out.ErrorCode, out.HighWatermark, out.RecordBatches = p.Partition, code, -1, []byte{}; code == 0 {
+				l.fetch(&p, request.IsolationLevel == 1, &out)
+			}
+			ready = ready || out.ErrorCode != 0 || len(out.RecordBatches) > 0 || out.DivergingEpoch.EndOffset >= 0
+			topic.Partitions = append(topic.Partitions, out)
+		}
+		response.Topics = append(response.Topics, topic)
+	}
+	return response, ready
+}
+
+func (l *partitionLog) fetch(p *kmsg.FetchRequestTopicPartition, committed bool, out *kmsg.FetchResponseTopicPartition) {
+	stable, aborted := l.transactions(p.FetchOffset)
+	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = l.end, stable, l.start
+	switch {
+	case p.LastFetchedEpoch >= 0 && p.FetchOffset >= l.start && l.endOfEpoch(p.LastFetchedEpoch) < p.FetchOffset:
+		out.DivergingEpoch.Epoch, out.DivergingEpoch.EndOffset = p.LastFetchedEpoch, l.endOfEpoch(p.LastFetchedEpoch)
+		return
+	case p.FetchOffset < l.start || p.FetchOffset > l.end:
+		out.ErrorCode = kerr.OffsetOutOfRange.Code
+		return
+	case committed:
+		out.AbortedTransactions = aborted
+	default:
+		stable = l.end
+	}
+	for i := range l.batches {
+		if b := &l.batches[i]; nextOffset(b) > p.FetchOffset && max(b.FirstOffset, p.FetchOffset) < stable {
+			if out.RecordBatches = b.AppendTo(out.RecordBatches); len(out.RecordBatches) >= int(p.PartitionMaxBytes) {
+				return
+			}
+		}
+	}
+}
+
+func (e *embedded) produce(request *kmsg.ProduceRequest) kmsg.Response {
+	response := kmsg.NewPtrProduceResponse()
+	for _, t := range request.Topics {
+		topic := kmsg.ProduceResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
+		for _, p := range t.Partitions {
+			out := kmsg.NewProduceResponseTopicPartition()
+			l, code := e.logLocked(t.Topic, t.TopicID, p.Partition, -1)
+			var b kmsg.RecordBatch
+			if code == 0 && b.ReadFrom(p.Records) != nil {
+				code = kerr.CorruptMessage.Code
+			}
+			if code == 0 {
+				out.BaseOffset, code = l.append(b)
+				out.LogStartOffset = l.start
+			}
+			out.Partition, out.ErrorCode = p.Partition, code
+			topic.Partitions = append(topic.Partitions, out)
+		}
+		response.Topics = append(response.Topics, topic)
+	}
+	return response
+}
+
+func (e *embedded) listOffsets(request *kmsg.ListOffsetsRequest) kmsg.Response {
+	response := kmsg.NewPtrListOffsetsResponse()
+	for _, t := range request.Topics {
+		topic := kmsg.ListOffsetsResponseTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			l, code := e.logLocked(t.Topic, [16]byte{}, p.Partition, p.CurrentLeaderEpoch)
+			out := kmsg.ListOffsetsResponseTopicPartition{Partition: p.Partition, ErrorCode: code, Offset: -1, Timestamp: -1, LeaderEpoch: -1}
+			switch {
+			case code != 0:
+			case p.Timestamp == -2:
+				out.Offset = l.start
+			case p.Timestamp == -1 && request.IsolationLevel == 1:
+				out.Offset, _ = l.transactions(l.end)
+			case p.Timestamp == -1:
+				out.Offset = l.end
+			default:
+				out.Offset, out.Timestamp = l.offsetAt(p.Timestamp)
+			}
+			for out.Offset >= 0 && out.LeaderEpoch < l.epoch() && l.epochStarts[out.LeaderEpoch+1] <= out.Offset {
+				out.LeaderEpoch++
+			}
+			topic.Partitions = append(topic.Partitions, out)
+		}
+		response.Topics = append(response.Topics, topic)
+	}
+	return response
+}
+
+func (e *embedded) offsetForLeaderEpoch(request *kmsg.OffsetForLeaderEpochRequest) kmsg.Response {
+	response := kmsg.NewPtrOffsetForLeaderEpochResponse()
+	for _, t := range request.Topics {
+		topic := kmsg.OffsetForLeaderEpochResponseTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			l, code := e.logLocked(t.Topic, [16]byte{}, p.Partition, p.CurrentLeaderEpoch)
+			out := kmsg.OffsetForLeaderEpochResponseTopicPartition{Partition: p.Partition, ErrorCode: code, LeaderEpoch: -1, EndOffset: -1}
+			if code == 0 && p.LeaderEpoch >= 0 && p.LeaderEpoch <= l.epoch() {
+				out.LeaderEpoch, out.EndOffset = p.LeaderEpoch, l.endOfEpoch(p.LeaderEpoch)
+			}
+			topic.Partitions = append(topic.Partitions, out)
+		}
+		response.Topics = append(response.Topics, topic)
+	}
+	return response
+}
+
+func (e *embedded) describeProducers(request *kmsg.DescribeProducersRequest) kmsg.Response {
+	response := kmsg.NewPtrDescribeProducersResponse()
+	for _, t := range request.Topics {
+		topic := kmsg.DescribeProducersResponseTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			l, code := e.logLocked(t.Topic, [16]byte{}, p, -1)
+			out := kmsg.DescribeProducersResponseTopicPartition{Partition: p, ErrorCode: code}
+			if code == 0 {
+				for _, producer := range l.producers() {
+					out.ActiveProducers = append(out.ActiveProducers, producer)
+				}
+			}
+			topic.Partitions = append(topic.Partitions, out)
+		}
+		response.Topics = append(response.Topics, topic)
+	}
+	return response
+}
+
+func (e *embedded) deleteRecords(request *kmsg.DeleteRecordsRequest) kmsg.Response {
+	response := kmsg.NewPtrDeleteRecordsResponse()
+	for _, t := range request.Topics {
+		topic := kmsg.DeleteRecordsResponseTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			l, code := e.logLocked(t.Topic, [16]byte{}, p.Partition, -1)
+			out := kmsg.DeleteRecordsResponseTopicPartition{Partition: p.Partition, ErrorCode: code, LowWatermark: -1}
+			switch {
+			case code != 0:
+			case p.Offset > l.end:
+				out.ErrorCode = kerr.OffsetOutOfRange.Code
+			case p.Offset == -1:
+				l.start, out.LowWatermark = l.end, l.end
+			default:
+				l.start = max(l.start, p.Offset)
+				out.LowWatermark = l.start
+			}
+			topic.Partitions = append(topic.Partitions, out)
+		}
+		response.Topics = append(response.Topics, topic)
+	}
+	return response
+}
+
+func (e *embedded) writeMarkers(request *kmsg.WriteTxnMarkersRequest) kmsg.Response {
+	response := kmsg.NewPtrWriteTxnMarkersResponse()
+	for _, m := range request.Markers {
+		marker := kmsg.WriteTxnMarkersResponseMarker{ProducerID: m.ProducerID}
+		for _, t := range m.Topics {
+			topic := kmsg.WriteTxnMarkersResponseMarkerTopic{Topic: t.Topic}
+			for _, p := range t.Partitions {
+				l, code := e.logLocked(t.Topic, [16]byte{}, p, -1)
+				if code == 0 {
+					code = l.appendMarker(m.ProducerID, m.ProducerEpoch, m.Committed)
+				}
+				topic.Partitions = append(topic.Partitions, kmsg.WriteTxnMarkersResponseMarkerTopicPartition{Partition: p, ErrorCode: code})
+			}
+			marker.Topics = append(marker.Topics, topic)
+		}
+		response.Markers = append(response.Markers, marker)
+	}
+	return response
+}
+
+// endTransaction writes the markers with the next epoch (KIP-890).
+func (e *embedded) endTransaction(request *kmsg.EndTxnRequest) kmsg.Response {
+	for _, logs := range e.logs {
+		for l := range slices.Values(logs) {
+			if p, ok := l.producers()[request.ProducerID]; ok && p.CurrentTxnStartOffset >= 0 {
+				l.appendMarker(request.ProducerID, request.ProducerEpoch+1, request.Commit)
+			}
+		}
+	}
+	return &kmsg.EndTxnResponse{ProducerID: request.ProducerID, ProducerEpoch: request.ProducerEpoch + 1}
+}

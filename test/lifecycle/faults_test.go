@@ -1,0 +1,146 @@
+package lifecycle
+
+import (
+	"slices"
+	"time"
+)
+
+func (w *world) addFault(kind string, repair func()) {
+	w.faults, w.repairs = append(w.faults, kind), append(w.repairs, repair)
+}
+
+// heal ends all faults, and the open transaction.
+func (w *world) heal() {
+	for _, repair := range w.repairs {
+		repair()
+	}
+	w.faults, w.repairs = nil, nil
+	w.endTransaction("commit")
+}
+
+// outage loses a cluster, which returns with its data at the next heal.
+func (w *world) outage(s *site, state linkState) {
+	s.down = true
+	w.net.set(s.name, "*", state)
+	w.addFault("outage-"+s.name, func() {
+		s.down = false
+		w.net.set(s.name, "*", up)
+	})
+}
+
+func (w *world) breakLink(a, b string, state linkState) {
+	w.net.set(a, b, state)
+	w.addFault("link", func() { w.net.set(a, b, up) })
+}
+
+// freeze holds all bytes from and to a process. Its timers still run, unlike those of a process that has got SIGSTOP.
+func (w *world) freeze(p *process) {
+	if host := p.host; p.stop != nil {
+		p.frozen = true
+		w.net.set(host, "*", hanging)
+		w.addFault("freeze", func() {
+			if p.host == host && p.stop != nil {
+				p.frozen = false
+				w.net.set(host, "*", up)
+			}
+		})
+	}
+}
+
+// kill cuts a process off for good before it is stopped, so its shutdown has no effect.
+func (w *world) kill(p *process, restart bool) {
+	if p.stop == nil {
+		return
+	}
+	w.net.set(p.host, "*", refused)
+	p.stop()
+	if p.stop, w.crashed = nil, true; restart {
+		w.launch(p)
+	} else {
+		w.addFault("kill", func() { w.launch(p) })
+	}
+}
+
+func (w *world) takeOffline(t *topic, s *site, partition int32) {
+	name := w.nameOn(s, t)
+	if int(partition) < len(t.on[s].partitions) && s.cluster.setOffline(name, partition, true) {
+		t.offline[s] = true
+		w.addFault("offline", func() {
+			s.cluster.setOffline(name, partition, false)
+			t.offline[s] = false
+		})
+	}
+}
+
+// loseNewest lets a cluster lose the newest records of a topic. If the cluster is down, it returns without them.
+func (w *world) loseNewest(t *topic, s *site, batches int) {
+	if t.on[s].exists() && !t.offline[s] && !t.moving {
+		w.endTransaction("commit")
+		s.cluster.loseNewest(w.nameOn(s, t), batches)
+		w.net.reset(s.name)
+		t.note("lost-newest", s)
+		w.readAfterLoss(t, s)
+	}
+}
+
+// readAfterLoss excuses the records that the active cluster itself has lost. A standby must get its records again.
+func (w *world) readAfterLoss(t *topic, s *site) {
+	before := t.on[s]
+	w.read(true)
+	for i, p := range before.partitions {
+		for _, e := range p.entries {
+			switch {
+			case t.on[s].partition(i).has(e.record):
+			case s == t.active:
+				e.inGap = true
+				for _, g := range t.groups {
+					delete(g.unread, e.record)
+				}
+			case t.phase == mirroring:
+				e.copied = false
+			}
+		}
+	}
+}
+
+// replace loses a standby for good. An empty cluster gets its address.
+func (w *world) replace(s *site) {
+	if slices.ContainsFunc(w.topics, func(t *topic) bool { return t.moving || t.active == s && t.on[s].exists() }) {
+		return
+	}
+	w.endTransaction("abort")
+	s.client.Close()
+	s.cluster.close()
+	w.net.reset(s.name)
+	w.startSite(s)
+	for _, t := range w.topics {
+		t.note("replaced", s)
+	}
+}
+
+func (w *world) compact(t *topic, s *site) {
+	if w.compacted(t) {
+		s.cluster.compact(w.nameOn(s, t))
+	}
+}
+
+// settleTime covers a session timeout, the discovery of topics, and a round of each sync and measurement.
+const settleTime = 25 * time.Second
+
+// settle lets time pass, after which the status must be up to date.
+func (w *world) settle() status {
+	time.Sleep(settleTime)
+	if w.settled = len(w.faults) == 0; w.settled {
+		w.refreshReadiness()
+	}
+	w.observe()
+	status := w.status()
+	w.checkStatus(status)
+	w.aclsSynced = w.aclsSynced || w.settled
+	for _, t := range w.topics {
+		for _, g := range t.groups {
+			g.known = g.known || g.started && w.settled
+		}
+	}
+	return status
+}

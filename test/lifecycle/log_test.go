@@ -1,0 +1,195 @@
+package lifecycle
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Attributes of a record batch.
+const (
+	codecBits        = 0x07
+	transactionalBit = 0x10
+	controlBit       = 0x20
+)
+
+// partitionLog is a partition of an embedded cluster.
+type partitionLog struct {
+	batches     []kmsg.RecordBatch
+	start, end  int64
+	epochStarts []int64 // the first offset of each leader epoch
+	offline     bool
+}
+
+func nextOffset(b *kmsg.RecordBatch) int64 { return b.FirstOffset + int64(b.LastOffsetDelta) + 1 }
+
+func (l *partitionLog) epoch() int32 { return int32(len(l.epochStarts) - 1) }
+
+// endOfEpoch returns the offset at which a leader epoch ended (KIP-101).
+func (l *partitionLog) endOfEpoch(epoch int32) int64 {
+	if epoch >= l.epoch() {
+		return l.end
+	}
+	return l.epochStarts[epoch+1]
+}
+
+// elect starts a leader epoch on a replica that lacks the given number of batches.
+func (l *partitionLog) elect(lost int) {
+	for ; lost > 0 && len(l.batches) > 0; lost-- {
+		l.end, l.batches = max(l.start, l.batches[len(l.batches)-1].FirstOffset), l.batches[:len(l.batches)-1]
+	}
+	for i := range l.epochStarts {
+		l.epochStarts[i] = min(l.epochStarts[i], l.end)
+	}
+	l.epochStarts = append(l.epochStarts, l.end)
+}
+
+// producers returns the state of each producer (KIP-664). It is derived from the batches, so it follows a truncation.
+// A broker keeps the state of a producer whose batches were deleted, so the log keeps the batches below its start offset.
+func (l *partitionLog) producers() map[int64]kmsg.DescribeProducersResponseTopicPartitionActiveProducer {
+	all := map[int64]kmsg.DescribeProducersResponseTopicPartitionActiveProducer{}
+	for _, b := range l.batches {
+		p, known := all[b.ProducerID]
+		if !known || p.ProducerEpoch != int32(b.ProducerEpoch) {
+			p.LastSequence = -1
+		}
+		if !known || b.Attributes&controlBit != 0 {
+			p.CurrentTxnStartOffset = -1
+		}
+		if b.Attributes&controlBit == 0 {
+			p.LastSequence = b.FirstSequence + b.LastOffsetDelta
+			if b.Attributes&transactionalBit != 0 && p.CurrentTxnStartOffset < 0 {
+				p.CurrentTxnStartOffset = b.FirstOffset
+			}
+		}
+		p.ProducerID, p.ProducerEpoch, p.LastTimestamp, p.CoordinatorEpoch = b.ProducerID, int32(b.ProducerEpoch), b.MaxTimestamp, -1
+		all[b.ProducerID] = p
+	}
+	delete(all, -1)
+	return all
+}
+
+// transactions returns the last stable offset, and the aborted transactions that end at or after an offset.
+func (l *partitionLog) transactions(from int64) (stable int64, aborted []kmsg.FetchResponseTopicPartitionAbortedTransaction) {
+	open := map[int64]int64{}
+	for i := range l.batches {
+		b := &l.batches[i]
+		first, isOpen := open[b.ProducerID]
+		if b.Attributes&controlBit != 0 {
+			if records, _ := kfake.BatchRecords(*b); isOpen && b.FirstOffset >= from && records[0].Key[3] == 0 {
+				aborted = append(aborted, kmsg.FetchResponseTopicPartitionAbortedTransaction{ProducerID: b.ProducerID, FirstOffset: first})
+			}
+			delete(open, b.ProducerID)
+		} else if b.Attributes&transactionalBit != 0 && !isOpen {
+			open[b.ProducerID] = b.FirstOffset
+		}
+	}
+	stable = l.end
+	for _, first := range open {
+		stable = max(l.start, min(stable, first))
+	}
+	return stable, aborted
+}
+
+// append checks the epoch and the sequence of a batch as a broker does, and returns its offset or an error code.
+func (l *partitionLog) append(b kmsg.RecordBatch) (offset int64, code int16) {
+	p, known := l.producers()[b.ProducerID]
+	if known && int32(b.ProducerEpoch) < p.ProducerEpoch {
+		return -1, kerr.InvalidProducerEpoch.Code
+	}
+	if known && b.Attributes&controlBit == 0 {
+		for i, recent := len(l.batches)-1, 0; i >= 0 && recent < 5; i-- {
+			if old := &l.batches[i]; old.ProducerID == b.ProducerID && old.ProducerEpoch == b.ProducerEpoch {
+				if recent++; old.FirstSequence == b.FirstSequence && old.LastOffsetDelta == b.LastOffsetDelta {
+					return old.FirstOffset, 0
+				}
+			}
+		}
+		if int32(b.ProducerEpoch) > p.ProducerEpoch {
+			p.LastSequence = -1
+		}
+		if b.FirstSequence != p.LastSequence+1 {
+			return -1, kerr.OutOfOrderSequenceNumber.Code
+		}
+	}
+	b.FirstOffset, b.PartitionLeaderEpoch = l.end, l.epoch()
+	l.batches, l.end = append(l.batches, b), nextOffset(&b)
+	return b.FirstOffset, 0
+}
+
+// appendMarker ends the transaction of a producer, and fences its older epochs.
+func (l *partitionLog) appendMarker(producer int64, epoch int16, commit bool) (code int16) {
+	marker := kmsg.Record{Key: make([]byte, 4), Value: make([]byte, 6)}
+	if commit {
+		marker.Key[3] = 1
+	}
+	marker.Length = int32(len(marker.AppendTo(nil)) - 1)
+	now := time.Now().UnixMilli()
+	_, code = l.append(withRecords(kmsg.RecordBatch{
+		Magic: 2, Attributes: transactionalBit | controlBit, ProducerID: producer, ProducerEpoch: epoch, FirstSequence: -1,
+		FirstTimestamp: now, MaxTimestamp: now,
+	}, []kmsg.Record{marker}))
+	return code
+}
+
+// compact removes each record whose key has a later record. Like the log cleaner, it keeps the offsets and sequences of a
+// batch, and the last batch of each producer. It does not clean transactional batches.
+func (l *partitionLog) compact() {
+	keys, producers := map[string]bool{}, map[int64]bool{}
+	for i, b := range slices.Backward(slices.Clone(l.batches)) {
+		if b.Attributes&transactionalBit != 0 {
+			continue
+		}
+		records, _ := kfake.BatchRecords(b)
+		var kept []kmsg.Record
+		for _, r := range slices.Backward(records) {
+			if !keys[string(r.Key)] {
+				kept = slices.Insert(kept, 0, r)
+			}
+			keys[string(r.Key)] = true
+		}
+		if l.batches[i] = withRecords(b, kept); len(kept) == 0 && producers[b.ProducerID] {
+			l.batches = slices.Delete(l.batches, i, i+1)
+		}
+		producers[b.ProducerID] = true
+	}
+}
+
+// withRecords returns the batch with other records, without compression.
+func withRecords(b kmsg.RecordBatch, records []kmsg.Record) kmsg.RecordBatch {
+	const lengthEnd, crcEnd = 12, 21
+	b.Attributes, b.NumRecords, b.Records = b.Attributes&^codecBits, int32(len(records)), nil
+	for _, r := range records {
+		b.Records = r.AppendTo(b.Records)
+	}
+	raw := b.AppendTo(nil)
+	b.Length, b.CRC = int32(len(raw)-lengthEnd), int32(crc32.Checksum(raw[crcEnd:], crc32.MakeTable(crc32.Castagnoli)))
+	return b
+}
+
+// offsetAt returns the first record that has at least the given timestamp, or -1.
+func (l *partitionLog) offsetAt(timestamp int64) (offset, found int64) {
+	for _, b := range l.batches {
+		records, _ := kfake.BatchRecords(b)
+		for _, r := range records {
+			if offset, found = b.FirstOffset+int64(r.OffsetDelta), b.FirstTimestamp+r.TimestampDelta64; offset >= l.start && found >= timestamp {
+				return offset, found
+			}
+		}
+	}
+	return -1, -1
+}
+
+// withoutLastBatches returns the length of a segment file without its last batches.
+func withoutLastBatches(segment []byte, lost int) int {
+	ends := []int{0}
+	for at := 0; at+12 <= len(segment); ends = append(ends, at) {
+		at += 12 + int(binary.BigEndian.Uint32(segment[at+8:]))
+	}
+	return ends[max(0, len(ends)-1-lost)]
+}

@@ -1,0 +1,290 @@
+package lifecycle
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// model is what the applications and the operator know.
+type model struct {
+	topics      []*topic
+	records     map[string]*record
+	cutovers    map[string]bool // the IDs of the finished cutovers that the model includes
+	accepted    []string        // the blockers of the latest cutover that the operator has accepted
+	settled     bool            // nothing has changed and nothing has failed for settleTime
+	aclsSynced  bool            // the mirror has settled since the last change of an ACL or a topic, and since the last cutover
+	pending     pendingCutover
+	lastRefusal string // the output of the latest command that has failed
+	racing      bool   // a step is running within a cutover
+	crashed     bool   // a process was killed
+}
+
+// record is a record that an application has produced.
+type record struct {
+	id, key    string
+	partition  int
+	origin     *site
+	generation int // of its topic, when the record was produced
+	at         time.Time
+	aborted    bool // its transaction has not committed
+	stray      bool // it was produced to the standby
+	purged     bool // an application or retention has deleted it on a cluster
+	inGap      bool // the mirror has reported that it does not copy the record, or the operator has skipped it
+	copied     bool // both clusters have had it
+}
+
+type phase int
+
+const (
+	mirroring phase = iota
+	promoted
+	retired
+)
+
+// topic is a topic with its copy.
+type topic struct {
+	name       string // on the cluster a
+	route      string // mirrors the topic, or has promoted it
+	active     *site  // the cluster that applications must use
+	phase      phase
+	generation int  // the number of cutovers
+	moving     bool // a cutover command has ended without a result, so the active cluster is not known
+	on         map[*site]*replica
+	offline    map[*site]bool
+	groups     map[string]*group
+
+	removed, paused bool // by the operator
+	recopied        bool // the operator has asked for records to be copied again
+	transactional   bool
+	revoked         map[string]bool // access that was revoked on the active cluster
+	ownACLs         map[string]bool // access that was changed on the standby
+	history         []string        // the unusual events, which the class of a violation names
+}
+
+// group is a consumer group in one topic.
+type group struct {
+	started bool // it has committed an offset
+	known   bool // the mirror had the time to see that
+	unread  map[*record]bool
+}
+
+func newGroups() map[string]*group {
+	all := map[string]*group{}
+	for _, name := range groups {
+		all[name] = &group{unread: map[*record]bool{}}
+	}
+	return all
+}
+
+func newModel(active *site) model {
+	m := model{records: map[string]*record{}, cutovers: map[string]bool{}}
+	for _, name := range []string{"t1", "t2", "t3"} {
+		m.topics = append(m.topics, &topic{
+			name: name, route: firstRoute, active: active, groups: newGroups(), on: map[*site]*replica{active: {}, active.other: {}},
+			offline: map[*site]bool{}, revoked: map[string]bool{}, ownACLs: map[string]bool{},
+		})
+	}
+	return m
+}
+
+// note adds an event to the history, with the role that the cluster had then.
+func (t *topic) note(event string, s *site) {
+	switch {
+	case s == t.active:
+		event += "-active"
+	case t.phase == mirroring:
+		event += "-standby"
+	default:
+		event += "-old-source"
+	}
+	t.history = append(t.history, event)
+}
+
+// had reports whether the history has an event with one of the prefixes.
+func (t *topic) had(prefixes ...string) bool {
+	return slices.ContainsFunc(t.history, func(event string) bool {
+		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(event, prefix) })
+	})
+}
+
+// source returns the cluster from which the route of the topic copies, or has copied before the cutover.
+func (t *topic) source() *site {
+	if t.phase == mirroring {
+		return t.active
+	}
+	return t.active.other
+}
+
+// replicated reports whether the operator expects the topic to be mirrored.
+func (t *topic) replicated() bool {
+	return t.phase == mirroring && !t.removed && !t.moving && t.on[t.active].exists()
+}
+
+func (w *world) nameOn(s *site, t *topic) string {
+	if w.has("rename") && s == w.sites[1] {
+		return "copy." + t.name
+	}
+	return t.name
+}
+
+// replica is a topic as a client has read it from one cluster.
+type replica struct {
+	partitions []*partition
+	retention  string
+	access     map[string]bool // by "PRINCIPAL OPERATION"
+}
+
+func (r *replica) exists() bool { return len(r.partitions) > 0 }
+
+// partition returns an empty partition if the topic does not have that many.
+func (r *replica) partition(i int) *partition {
+	if i < len(r.partitions) {
+		return r.partitions[i]
+	}
+	return &partition{}
+}
+
+type partition struct {
+	start, stable, end int64
+	entries            []entry // the committed records
+	commits            map[string]int64
+}
+
+type entry struct {
+	*record
+
+	offset int64
+}
+
+func (e entry) String() string { return fmt.Sprintf("%s@%d", e.id, e.offset) }
+
+func (p *partition) find(r *record) (entry, bool) {
+	if i := slices.IndexFunc(p.entries, func(e entry) bool { return e.record == r }); i >= 0 {
+		return p.entries[i], true
+	}
+	return entry{}, false
+}
+
+func (p *partition) has(r *record) bool {
+	_, found := p.find(r)
+	return found
+}
+
+// settings are the committed offsets and the ACLs of a cluster.
+type settings struct {
+	commits map[string]kadm.OffsetResponses
+	acls    []kadm.DescribedACL
+}
+
+func (w *world) readSettings(s *site) settings {
+	all := settings{commits: map[string]kadm.OffsetResponses{}}
+	for _, name := range groups {
+		w.retry(func(ctx context.Context) (err error) {
+			if all.commits[name], err = s.admin.FetchOffsets(ctx, name); errors.Is(err, kerr.GroupIDNotFound) {
+				return nil
+			}
+			return err
+		})
+	}
+	if w.has("acls") {
+		filter := kadm.NewACLs().AnyResource().Allow().AllowHosts().Operations().ResourcePatternType(kadm.ACLPatternAny)
+		w.retry(func(ctx context.Context) error {
+			results, err := s.admin.DescribeACLs(ctx, filter)
+			for _, r := range results {
+				all.acls, err = r.Described, cmp.Or(err, r.Err)
+			}
+			return err
+		})
+	}
+	return all
+}
+
+// covers reports whether an ACL applies to a topic, or to the first group.
+func covers(acl kadm.DescribedACL, name string) bool {
+	if acl.Type == kmsg.ACLResourceTypeGroup {
+		name = groups[0]
+	}
+	return acl.Name == name || acl.Name == "*" || acl.Pattern == kadm.ACLPatternPrefixed && strings.HasPrefix(name, acl.Name)
+}
+
+func (w *world) readReplica(t *topic, s *site, all settings) *replica {
+	name, r := w.nameOn(s, t), &replica{access: map[string]bool{}}
+	for _, acl := range all.acls {
+		for operation, code := range operations {
+			if covers(acl, name) && (acl.Operation == code || acl.Operation == kadm.OpAll) {
+				r.access[strings.TrimPrefix(acl.Principal, "User:")+" "+operation] = true
+			}
+		}
+	}
+	w.retry(func(ctx context.Context) error {
+		r.partitions = nil
+		metadata, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}).RequestWith(ctx, s.client)
+		if err != nil || metadata.Topics[0].ErrorCode == kerr.UnknownTopicOrPartition.Code {
+			return err
+		}
+		for i := range metadata.Topics[0].Partitions {
+			p, err := w.readPartition(ctx, s, name, metadata.Topics[0].TopicID, int32(i))
+			if err != nil && !t.offline[s] {
+				return err
+			} else if err != nil {
+				p = new(*t.on[s].partition(i)) // it cannot change while it is offline
+			}
+			p.commits, r.partitions = map[string]int64{}, append(r.partitions, p)
+			for group, offsets := range all.commits {
+				if o, ok := offsets.Lookup(name, int32(i)); ok && o.At >= 0 {
+					p.commits[group] = o.At
+				}
+			}
+		}
+		configs, err := s.admin.DescribeTopicConfigs(ctx, name)
+		for _, resource := range configs {
+			if i := slices.IndexFunc(resource.Configs, func(c kadm.Config) bool { return c.Key == "retention.ms" }); i >= 0 {
+				r.retention = resource.Configs[i].MaybeValue()
+			}
+		}
+		return err
+	})
+	return r
+}
+
+// readPartition reads a whole partition with the isolation level read_committed.
+func (w *world) readPartition(ctx context.Context, s *site, name string, id [16]byte, number int32) (*partition, error) {
+	broker, p := s.client.SeedBrokers()[0], &partition{}
+	earliest, err := (&kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{
+		Topic: name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: number, CurrentLeaderEpoch: -1, Timestamp: -2}},
+	}}}).RequestWith(ctx, broker)
+	if err != nil {
+		return nil, err
+	}
+	p.start = earliest.Topics[0].Partitions[0].Offset
+	for next := p.start; ; {
+		request, from := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+		from.Partition, from.FetchOffset, from.PartitionMaxBytes, request.IsolationLevel = number, next, 1<<20, 1
+		request.Topics = []kmsg.FetchRequestTopic{{Topic: name, TopicID: id, Partitions: []kmsg.FetchRequestTopicPartition{from}}}
+		response, err := request.RequestWith(ctx, broker)
+		if err != nil || len(response.Topics) == 0 {
+			return nil, cmp.Or(err, errors.New("the fetch response has no topic"))
+		}
+		options := kgo.ProcessFetchPartitionOpts{Offset: next, IsolationLevel: kgo.ReadCommitted(), Topic: name, Partition: number}
+		fetched, after := kgo.ProcessFetchPartition(options, &response.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
+		for _, r := range fetched.Records {
+			if known := w.records[string(r.Value)]; known != nil { // other records are fillers
+				p.entries = append(p.entries, entry{known, r.Offset})
+			}
+		}
+		if p.stable, p.end = fetched.LastStableOffset, fetched.HighWatermark; fetched.Err != nil || after >= p.stable || after == next {
+			return p, fetched.Err
+		}
+		next = after
+	}
+}

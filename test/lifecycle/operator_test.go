@@ -1,0 +1,310 @@
+package lifecycle
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// The kinds of cutovers.
+const (
+	promote  = "promote"
+	failover = "failover"
+	failback = "failback"
+)
+
+// selection is one topic, or the whole route of that topic.
+type selection struct {
+	topic *topic
+	whole bool
+}
+
+func (w *world) selected(s selection) []*topic {
+	return slices.DeleteFunc(slices.Clone(w.topics), func(t *topic) bool { return t != s.topic && (!s.whole || t.route != s.topic.route) })
+}
+
+// cutOver runs a cutover. With accept, the operator repeats a refused command and accepts its blockers. It returns the
+// last result.
+func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverResult) {
+	if slices.ContainsFunc(w.topics, func(t *topic) bool { return t.moving }) {
+		return result // the operator waits for the running cutover
+	}
+	synced := len(w.faults) <= 1 && w.aclsSynced
+	if kind == failover && len(w.faults) > 0 {
+		time.Sleep(15 * time.Second) // nobody decides on a failover at once
+		w.observe()
+	}
+	expected, source, mirrored := w.mustSucceed(kind, s), s.topic.active, s.topic.phase == mirroring
+	w.accepted = nil
+	if result = w.attempt(kind, s, nil, synced); accept && len(result.acceptable) > 0 {
+		w.accepted = result.acceptable
+		result = w.attempt(kind, s, result.acceptable, synced)
+	}
+	// A topic may wait for a leader on the target, but it must not hold back the other topics.
+	free := slices.ContainsFunc(w.selected(s), func(t *topic) bool { return t.on[source].exists() && !t.offline[source.other] })
+	otherFaults := slices.ContainsFunc(w.faults, func(f string) bool { return f != "offline" && f != "outage-"+source.name })
+	switch {
+	case result.hung && mirrored && free && !otherFaults && !s.topic.had("replaced"):
+		w.violate(5, "hangs/"+kind+"/"+strings.Join(slices.Compact(slices.Sorted(slices.Values(w.faults))), "+"), s.topic, "%s", result.output)
+	case expected && !result.done && len(result.acceptable) == 0 && !result.disturbed:
+		w.violate(5, "refused/"+kind+"/"+strings.Join(result.codes, "+"), s.topic, "%s", result.output)
+	}
+	return result
+}
+
+func (w *world) hasAccepted(blockers *regexp.Regexp) bool {
+	return slices.ContainsFunc(w.accepted, blockers.MatchString)
+}
+
+// mustSucceed reports whether nothing stands in the way of a cutover, except blockers that the operator can accept.
+func (w *world) mustSucceed(kind string, s selection) bool {
+	for _, t := range w.selected(s) {
+		if t == s.topic && !t.on[t.active].exists() || (t.phase == mirroring) == (kind == failback) || t.active != s.topic.active ||
+			t.removed || t.paused && kind == promote || t.had("lost", "deleted", "replaced", "created-standby", "created-old") {
+			return false
+		}
+	}
+	if kind == failover { // it needs only the target
+		return slices.Equal(w.faults, []string{"outage-" + s.topic.active.name}) && w.aclsSynced
+	}
+	return w.settled && w.transaction == nil
+}
+
+// attempt runs a cutover command once, with the postponed step in it.
+func (w *world) attempt(kind string, s selection, accept []string, synced bool) (result cutoverResult) {
+	w.pending = pendingCutover{s, synced, w.postponed != nil, time.Now()}
+	command, finished := w.cutoverCommand(kind, s, accept), make(chan struct{})
+	go func() {
+		defer close(finished)
+		result = command()
+	}()
+	if st := w.postponed; st != nil {
+		time.Sleep(w.delay)
+		w.postponed, w.delay, w.racing = nil, 0, true
+		w.perform(st)
+		w.racing = false
+	}
+	<-finished
+	if w.logf("%s", result.output); !result.done {
+		w.lastRefusal = result.output
+	}
+	for _, t := range w.selected(s) {
+		t.moving = true
+	}
+	w.settled, result.disturbed = false, w.pending.disturbed
+	w.aclsSynced = w.aclsSynced && !result.done
+	if w.observe(); result.done && kind == failback && !result.disturbed {
+		for _, t := range w.selected(s) {
+			if slices.Contains(result.topics, w.nameOn(t.active.other, t)) && result.exported != nil {
+				w.checkExport(t, result.exported)
+			}
+		}
+	}
+	return result
+}
+
+// pendingCutover describes the latest cutover command.
+type pendingCutover struct {
+	selection
+
+	synced    bool // the mirror had the time to sync the ACLs
+	disturbed bool // a step has happened within the command
+	started   time.Time
+}
+
+// learnCutovers moves the applications as the finished cutovers say. They stay stopped while a cutover is running.
+func (w *world) learnCutovers() {
+	finished, known := w.listCutovers(w.pending.topic.route)
+	if !known {
+		return
+	}
+	w.read(false)
+	all := w.selected(w.pending.selection)
+	for _, t := range all {
+		t.moving = false
+	}
+	for _, c := range finished {
+		c.pendingCutover = w.pending
+		for _, t := range all {
+			// A cutover of a whole route also covers the topics that do not exist yet.
+			if !slices.Contains(c.topics, t.name) && (!c.whole || t.removed || t.phase == retired && c.kind != failback) {
+				continue
+			}
+			if c.kind == failback && t.phase != mirroring {
+				t.phase, t.route, t.paused, t.removed = mirroring, c.nextRoute, false, false
+				for _, e := range w.unmirrored(t) { // the old source has lost them
+					e.inGap = w.hasAccepted(recordBlockers) && e.generation < t.generation
+				}
+			} else if c.kind != failback && t.phase == mirroring {
+				if len(w.unmirrored(t)) > 0 {
+					t.note("stranded", t.active)
+				}
+				w.checkCutover(t, &c)
+			}
+		}
+	}
+}
+
+func (w *world) retire(s selection) {
+	if all := w.selected(s); !s.topic.moving && w.retireTopics(s) {
+		for _, t := range all {
+			if t.phase == promoted {
+				t.phase = retired
+			}
+		}
+	}
+}
+
+func (w *world) pause(s selection, paused bool) {
+	if s.whole {
+		w.setRoutePaused(s.topic.route, paused)
+	} else {
+		w.setTopicPaused(s.topic.route, s.topic, paused)
+	}
+	for _, t := range w.selected(s) {
+		t.paused = t.paused || paused // a topic can be paused in several ways
+	}
+	w.settled = false
+}
+
+// removeTopic ends the oracle's expectations even if the command fails, because it may still have had its effect.
+func (w *world) removeTopic(t *topic) {
+	if !t.moving && (t.on[t.active].exists() || t.had("deleted")) {
+		t.removed, w.settled = true, false
+		t.note("removed", t.active)
+		w.selectTopic(t, false)
+	}
+}
+
+func (w *world) addTopic(t *topic) {
+	if t.moving || !t.on[t.active].exists() {
+		return
+	}
+	if w.selectTopic(t, true) || t.had("route-removed") && w.addRoute(t.route, t, t.source()) {
+		t.removed, w.settled = false, false
+	}
+}
+
+func (w *world) removeRoute(t *topic) {
+	if !t.moving && t.route != firstRoute {
+		w.deleteRoute(t.route)
+		for _, each := range w.selected(selection{t, true}) {
+			each.removed, w.settled = true, false
+			each.note("route-removed", each.active)
+		}
+	}
+}
+
+// followRemedies does what the status tells the operator to do.
+func (w *world) followRemedies() {
+	status := w.status()
+	var done []remedy
+	for _, r := range status.remedies() {
+		if !slices.Contains(done, r) {
+			done = append(done, r)
+			w.follow(r, true)
+		}
+	}
+	w.settled = false
+}
+
+// remedy is an instruction that the product has printed.
+type remedy struct {
+	intent    string
+	topic     *topic // nil for a whole route
+	route     string
+	partition string
+	position  string
+}
+
+// The intents of remedies, in addition to failback.
+const (
+	resumeRoute = "resume route"
+	resumeTopic = "resume topic"
+	removeTopic = "remove topic"
+	reset       = "reset"
+	copyAgain   = "copy again"
+	alignConfig = "align config"
+	createTopic = "create topic"
+)
+
+// follow carries out a remedy. If a failback is refused, the operator follows the remedies of its blockers.
+func (w *world) follow(r remedy, nested bool) {
+	if r.intent == resumeRoute {
+		w.setRoutePaused(r.route, false)
+	}
+	for _, t := range w.topics {
+		if r.topic != nil && t != r.topic || r.topic == nil && t.route != r.route || t.moving {
+			continue
+		}
+		switch r.intent {
+		case resumeTopic:
+			w.setTopicPaused(r.route, t, false)
+		case removeTopic:
+			w.removeTopic(t)
+		case reset:
+			w.resetPartition(t, r)
+		case alignConfig:
+			w.setRetention(t, t.active.other, t.on[t.active].retention)
+		case createTopic:
+			w.create(t, t.active)
+		case copyAgain:
+			w.copyAgain(t)
+		case failback:
+			if t.phase != promoted || !nested || !t.on[t.active].exists() && !t.had("deleted") {
+				continue
+			}
+			whole := r.topic == nil && !slices.ContainsFunc(w.selected(selection{t, true}), func(t *topic) bool { return t.phase != promoted })
+			result := w.cutOver(failback, selection{t, whole}, true)
+			if whole && !result.done {
+				result = w.cutOver(failback, selection{t, false}, true)
+			}
+			for _, next := range result.remedies {
+				w.follow(next, false)
+			}
+		}
+	}
+}
+
+// resetPartition accepts what the position implies: records are copied again, or are skipped.
+func (w *world) resetPartition(t *topic, r remedy) {
+	if !t.on[t.active].exists() {
+		w.removeTopic(t) // the alternative that the remedy names for a deleted topic
+		return
+	}
+	t.note("reset", t.active)
+	for i, p := range t.on[t.active].partitions { // see "Copying lost records again" in guarantees.md
+		for _, missing := range w.lacking(t, t.active, i) {
+			t.recopied = t.recopied || slices.ContainsFunc(p.entries, func(e entry) bool {
+				return e.offset > missing.offset && t.on[t.active.other].partition(i).has(e.record)
+			})
+		}
+	}
+	if r.position != "target" {
+		t.recopied = true
+		for _, e := range w.unmirrored(t) {
+			e.inGap = e.inGap || r.position != "earliest"
+		}
+	}
+	if !w.resetTo(t, r) && r.position == "target" { // the error asks the operator to choose an offset
+		for i := range t.on[t.active].partitions {
+			w.resetPartition(t, remedy{route: r.route, partition: strconv.Itoa(i), position: "earliest"})
+		}
+	}
+}
+
+// copyAgain replaces the topic on the old source with a new copy.
+func (w *world) copyAgain(t *topic) {
+	if t.phase != promoted || !t.on[t.active].exists() {
+		w.retire(selection{t, false}) // nothing is left to copy
+		return
+	}
+	w.deleteTopic(t, t.active.other)
+	if route := w.unique("copy"); w.addRoute(route, t, t.active) {
+		w.retire(selection{t, false})
+		t.phase, t.route, t.removed = mirroring, route, false
+		t.note("copied-again", t.active)
+	}
+}

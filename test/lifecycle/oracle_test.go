@@ -1,0 +1,410 @@
+package lifecycle
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// violation is a broken property; see the package documentation.
+type violation struct {
+	property int
+	class    string // stays the same while the scenario is shrunk
+	detail   string
+	history  []string // of the topic, which tells different faults of one class apart
+}
+
+func (w *world) violate(property int, class string, t *topic, format string, args ...any) {
+	v := violation{property: property, class: class, detail: fmt.Sprintf(format, args...)}
+	if t != nil {
+		v.detail, v.history = t.name+": "+v.detail, slices.Compact(slices.Sorted(slices.Values(t.history)))
+	}
+	if !slices.ContainsFunc(w.violations, func(old violation) bool { return old.class == class }) {
+		w.logf("!! property %d, %s: %s", property, class, v.detail)
+		w.violations = append(w.violations, v)
+	}
+}
+
+// observe updates the model after time has passed, and checks the properties that always hold.
+func (w *world) observe() {
+	w.supervise()
+	w.read(false)
+	if slices.ContainsFunc(w.topics, func(t *topic) bool { return t.moving }) {
+		w.learnCutovers()
+	}
+}
+
+// read reads both clusters. If an application has just acted, changes of the active cluster are expected.
+func (w *world) read(byApplication bool) {
+	for _, s := range w.sites {
+		all := w.readSettings(s)
+		for _, t := range w.topics {
+			before := t.on[s]
+			t.on[s] = w.readReplica(t, s, all)
+			w.checkLog(t, s)
+			if s == t.active && !t.moving && !w.racing {
+				w.checkActive(t, before, byApplication)
+			}
+		}
+	}
+}
+
+// checkLog checks that a cluster stores only committed records, and each of them once.
+func (w *world) checkLog(t *topic, s *site) {
+	unverifiable := w.crashed && (w.compacted(t) || t.had("purged")) // see "Not guaranteed" in guarantees.md
+	for i, p := range t.on[s].partitions {
+		for _, e := range p.entries {
+			e.copied = e.copied || e.origin != s
+			if first, _ := p.find(e.record); first != e && !t.recopied && (!unverifiable || e.origin == s) {
+				w.violate(2, "duplicate", t, "partition %d on %s has %v", i, s.name, p.entries)
+			}
+			if e.aborted || e.partition != i {
+				w.violate(2, "wrong-record", t, "partition %d on %s has %v, which was not committed to that partition", i, s.name, e)
+			}
+		}
+	}
+}
+
+// checkActive checks that only applications change the active cluster.
+func (w *world) checkActive(t *topic, before *replica, byApplication bool) {
+	now := t.on[t.active]
+	for i, p := range now.partitions {
+		old := before.partition(i)
+		for _, e := range p.entries {
+			if e.origin != t.active && !old.has(e.record) {
+				w.violate(2, "mirrored-to-active", t, "%v of partition %d has arrived on the active cluster %s", e, i, t.active.name)
+			}
+		}
+		if !byApplication && !maps.Equal(old.commits, p.commits) {
+			w.violate(3, "commit-changed-on-active", t, "partition %d on %s: %v became %v", i, t.active.name, old.commits, p.commits)
+		}
+	}
+	if byApplication || !before.exists() || !now.exists() {
+		return
+	}
+	if before.retention != now.retention {
+		w.violate(4, "config-changed-on-active", t, "retention.ms on %s: %s became %s", t.active.name, before.retention, now.retention)
+	}
+	for _, access := range w.accesses() {
+		if before.access[access] && !now.access[access] {
+			w.violate(4, "access-removed-on-active/"+access, t, "the access has ended on %s", t.active.name)
+		} else if !before.access[access] && now.access[access] {
+			w.violate(4, "access-added-on-active/"+access, t, "the access has appeared on %s", t.active.name)
+		}
+	}
+}
+
+// accesses lists the access to check. A group has no single active cluster while only some topics are cut over.
+func (w *world) accesses() (all []string) {
+	for _, principal := range principals[:3] {
+		all = append(all, principal+" read", principal+" write")
+	}
+	if !slices.ContainsFunc(w.topics, func(t *topic) bool { return t.moving || t.generation != w.topics[0].generation }) {
+		all = append(all, "group read")
+	}
+	return all
+}
+
+// lacking returns the records of a partition that the other cluster lacks, although it should have them.
+func (w *world) lacking(t *topic, s *site, i int) (missing []entry) {
+	entries, copied := t.on[s].partition(i).entries, t.on[s.other].partition(i)
+	for at, e := range entries {
+		cleaned := w.compactable(t, entries[at:]) || e.copied && w.compactable(t, append([]entry{e}, copied.entries...))
+		if !copied.has(e.record) && !cleaned && !e.purged {
+			missing = append(missing, e)
+		}
+	}
+	return missing
+}
+
+// compactable reports whether the log cleaner may remove the first of some entries.
+func (w *world) compactable(t *topic, entries []entry) bool {
+	return w.compacted(t) && slices.ContainsFunc(entries[1:], func(later entry) bool { return later.key == entries[0].key })
+}
+
+// unmirrored returns the records of the active cluster that the standby lacks, and that are in no reported gap.
+func (w *world) unmirrored(t *topic) (missing []entry) {
+	for i := range t.on[t.active].partitions {
+		missing = append(missing, w.lacking(t, t.active, i)...)
+	}
+	return slices.DeleteFunc(missing, func(e entry) bool { return e.inGap || e.stray })
+}
+
+// resume returns the records that a group would skip and repeat in a partition if it moved to the standby now.
+func (w *world) resume(t *topic, name string, i int) (skipped, repeated []entry, committed bool) {
+	from, to, g := t.on[t.active].partition(i), t.on[t.active.other].partition(i), t.groups[name]
+	position, committed := to.commits[name]
+	if (!committed || position < to.start || position > to.end) && w.has("latest") {
+		position = to.end
+	} else if !committed || position > to.end {
+		position = to.start
+	}
+	for at, e := range to.entries {
+		original, onActive := from.find(e.record)
+		passed := onActive && original.offset < from.commits[name]
+		again := slices.ContainsFunc(to.entries, func(later entry) bool { return later.record == e.record && later.offset >= position })
+		if e.offset < position && g.unread[e.record] && !passed && !again && !e.purged && !w.compactable(t, to.entries[at:]) {
+			skipped = append(skipped, e)
+		} else if e.offset >= position && passed && !e.stray {
+			repeated = append(repeated, e)
+		}
+	}
+	return skipped, repeated, committed
+}
+
+// checkCutover compares the report of a promote or a failover with the clusters, and moves the applications.
+func (w *world) checkCutover(t *topic, c *cutover) {
+	from, to := t.on[t.active], t.on[t.active.other]
+	if from.exists() && !to.exists() && !c.warnsOfLoss && !w.hasAccepted(recordBlockers) && !c.sourceUnknown && !c.disturbed {
+		w.violate(1, c.kind+"-without-topic", t, "the new active cluster does not have the topic")
+	}
+	for i := range from.partitions {
+		gap, listed := c.gaps[partitionID{t.name, i}]
+		for _, e := range w.lacking(t, t.active, i) {
+			// The report cannot include a write or a loss that happens during the command.
+			late := !e.at.Before(c.started) || c.disturbed && t.had("lost", "deleted", "replaced")
+			reported := e.offset >= gap.from && e.offset < gap.to || c.warnsOfLoss || !listed && c.sourceUnknown
+			if !reported && !late && !e.inGap && !e.stray {
+				w.violate(1, c.kind+"-lost-record", t, "%v of partition %d is not on the new active cluster; the reported gap is %v", e, i, gap)
+			}
+			e.inGap = true
+		}
+		for name, g := range t.groups {
+			w.checkGroupMove(t, c, name, i)
+			for _, e := range from.partition(i).entries { // after a truncation, the group may have passed records without reading them
+				g.unread[e.record] = g.unread[e.record] && e.offset >= from.partition(i).commits[name]
+			}
+			for _, e := range to.partition(i).entries { // a skip is reported once
+				if position, ok := to.partition(i).commits[name]; ok && e.offset < position || !ok && w.has("latest") {
+					g.unread[e.record] = false
+				}
+			}
+		}
+	}
+	for _, access := range w.accesses() {
+		if !from.exists() || !to.exists() || t.ownACLs[access] || w.hasAccepted(accessBlockers) || c.disturbed || t.had("deleted", "replaced") ||
+			c.kind == failover && !c.synced {
+			t.ownACLs[access] = t.ownACLs[access] || from.access[access] != to.access[access]
+			continue
+		}
+		if from.access[access] && !to.access[access] {
+			w.violate(4, "locked-out/"+access, t, "the %s has not granted the access on %s", c.kind, t.active.other.name)
+		} else if t.revoked[access] && to.access[access] && !from.access[access] {
+			w.violate(4, "revoked-access-returns/"+access, t, "%s allows the access after the %s", t.active.other.name, c.kind)
+		}
+	}
+	for name := range t.groups {
+		if !slices.ContainsFunc(to.partitions, func(p *partition) bool { _, ok := p.commits[name]; return ok }) {
+			t.groups[name] = newGroups()[name] // the new active cluster does not know the group
+		}
+	}
+	t.active, t.phase, t.generation = t.active.other, promoted, t.generation+1
+}
+
+func (w *world) checkGroupMove(t *topic, c *cutover, name string, i int) {
+	skipped, repeated, committed := w.resume(t, name, i)
+	reported, exact := c.exact[name][partitionID{t.name, i}]
+	// After a failover, exact refers to the last commit that the mirror has seen.
+	current := reported == t.on[t.active].partition(i).commits[name] || c.kind == promote && !c.disturbed
+	switch {
+	case c.disturbed && t.had("consumed"): // the consumer may have moved before the command has ended
+	case len(skipped) > 0 && exact && current:
+		w.violate(3, "exact-group-skips", t, "after the %s, %s skips %v of partition %d", c.kind, name, skipped, i)
+	case len(repeated) > 0 && exact && current && !t.recopied:
+		w.violate(3, "exact-group-repeats", t, "after the %s, %s repeats %v of partition %d", c.kind, name, repeated, i)
+	case len(skipped) == 0 || w.hasAccepted(groupBlockers) || c.disturbed || c.kind == failover && !t.groups[name].known:
+	case committed && (c.kind == promote || !t.had("rewound")):
+		w.violate(3, "group-skips/"+c.kind, t, "%s skips %v of partition %d, and no blocker was accepted", name, skipped, i)
+	case !committed:
+		w.violate(3, "group-without-commit-skips/"+c.kind, t, "%s skips %v of partition %d, and no blocker was accepted", name, skipped, i)
+	}
+}
+
+// checkExport checks that an export has the records that only the old source has, and no others.
+func (w *world) checkExport(t *topic, ids []string) {
+	old := t.active.other
+	for i, p := range t.on[old].partitions {
+		for _, e := range w.lacking(t, old, i) {
+			// An earlier cutover has reported the records that are older than the last period in which the cluster was active.
+			if !slices.Contains(ids, e.id) && !e.copied && (e.generation == t.generation || e.generation == t.generation-1 && !e.stray) {
+				w.violate(4, "export-incomplete", t, "the export lacks %v of partition %d, which only %s has", e, i, old.name)
+			}
+		}
+		for _, e := range p.entries {
+			if slices.Contains(ids, e.id) && t.on[t.active].partition(i).has(e.record) {
+				w.violate(4, "export-has-mirrored-record", t, "the export has %v of partition %d, which both clusters have", e, i)
+			}
+		}
+	}
+}
+
+// checkCopied checks a claim that the standby has all records of a topic.
+func (w *world) checkCopied(claim string, t *topic) {
+	if missing := w.unmirrored(t); t.replicated() && len(missing) > 0 {
+		w.violate(4, claim+"-but-not-copied", t, "%s lacks %v", t.active.other.name, missing)
+	}
+}
+
+func (w *world) checkWait() {
+	if w.caughtUp(5 * time.Second) {
+		w.observe()
+		for _, t := range w.topics {
+			w.checkCopied("caught-up", t)
+		}
+	}
+}
+
+// checkVerify checks the result of a comparison. If the mirror has caught up, a correct copy must compare as equal.
+func (w *world) checkVerify(t *topic, caughtUp bool) {
+	if t.moving || t.removed || !t.on[t.active].exists() {
+		return
+	}
+	equal, output := w.verify(t)
+	if w.observe(); equal {
+		w.checkCopied("equal", t)
+	} else if caughtUp && (len(w.unmirrored(t)) == 0 || t.phase == promoted) && t.phase != retired && !w.mayDiffer(t) {
+		w.violate(4, fmt.Sprint("verify-rejects-correct-copy/", min(t.generation, 3), "-cutovers"), t, "%s", output)
+	}
+}
+
+// checkStatus checks the good verdicts. Nothing may have changed for settleTime.
+func (w *world) checkStatus(status status) {
+	for _, t := range w.topics {
+		if status.healthy && t.phase == promoted && !t.moving && !t.removed && t.on[t.active].exists() {
+			w.violate(4, "healthy-but-promoted", t, "nothing copies the topic")
+		}
+		if status.healthy {
+			w.checkCopied("healthy", t)
+		}
+		if route := status.routes[t.route]; t.replicated() && route != nil {
+			w.checkRoute(t, route)
+		}
+	}
+}
+
+func (w *world) checkRoute(t *topic, route *routeStatus) {
+	missing := w.unmirrored(t)
+	if route.noLag {
+		w.checkCopied("lag-0", t)
+	}
+	for _, e := range missing {
+		if route.recoveryPoint >= 0 && time.Since(e.at) > route.recoveryPoint+settleTime && e.origin == t.active && !t.had("lost", "deleted", "replaced") {
+			w.violate(1, "older-than-recovery-point", t, "%v is not copied, but the recovery point is %v", e, route.recoveryPoint)
+		}
+	}
+	exact := w.exactGroups(t)
+	for name := range t.groups {
+		for i, p := range t.on[t.active].partitions {
+			skipped, repeated, _ := w.resume(t, name, i)
+			if at, ok := exact[name][partitionID{t.name, i}]; ok && at == p.commits[name] && (len(skipped) > 0 || len(repeated) > 0 && !t.recopied) {
+				w.violate(3, "exact-status-wrong", t, "%s would skip %v and repeat %v of partition %d", name, skipped, repeated, i)
+			}
+			if route.ready && w.settled && len(skipped) > 0 {
+				w.violate(4, "ready-but-group-skips", t, "%s would skip %v of partition %d", name, skipped, i)
+			}
+		}
+	}
+	if !route.ready {
+		return
+	}
+	w.checkCopied("ready", t)
+	for _, g := range t.groups {
+		for r, unread := range g.unread {
+			if unread && r.purged && !r.copied && !r.inGap && !t.on[t.active].partition(r.partition).has(r) {
+				w.violate(1, "ready-despite-truncation", t, "%s was deleted before it was copied or read, and the status shows no gap", r.id)
+			}
+		}
+	}
+	for i, p := range t.on[t.active].partitions {
+		for _, e := range p.entries {
+			if copied, ok := t.on[t.active.other].partition(i).find(e.record); ok && copied != e && w.has("same-offsets") {
+				w.violate(4, "ready-but-offsets-differ", t, "%v of partition %d is %v on the standby", e, i, copied)
+			}
+		}
+	}
+	for _, access := range w.accesses() {
+		if w.settled && strings.HasSuffix(access, "read") && t.on[t.active].access[access] && !t.on[t.active.other].access[access] {
+			w.violate(4, "ready-but-locked-out/"+access, t, "%s does not allow the access", t.active.other.name)
+		}
+	}
+}
+
+// checkRecovery ends the faults and follows the remedies. The mirror must then be healthy.
+func (w *world) checkRecovery() {
+	w.logf("== the faults end")
+	w.heal()
+	w.observe()
+	for _, t := range w.topics {
+		if t.removed {
+			w.addTopic(t)
+		}
+	}
+	const rounds = 5
+	for round := range rounds + 1 {
+		status := w.settle()
+		if w.over() {
+			return
+		} else if status.healthy {
+			break
+		}
+		if round == rounds {
+			w.violate(5, "no-way-out/"+strings.Join(status.problems(), "+"), w.mostEventful(), "%s\n%s", status, w.lastRefusal)
+			return
+		}
+		if w.followRemedies(); round == rounds/2 {
+			w.restart() // the runbook's repair after the loss of a state topic
+		}
+	}
+	w.checkCorrectSetup()
+}
+
+// checkCorrectSetup uses each topic normally, which must get good verdicts.
+func (w *world) checkCorrectSetup() {
+	for _, t := range w.topics {
+		w.produce(t, t.active, 1)
+		w.read(true)
+		for name, g := range t.groups {
+			if g.started {
+				w.consume(t, t.active, name, "all", 1000)
+			}
+		}
+	}
+	w.read(true)
+	status := w.settle()
+	for _, t := range w.topics {
+		w.checkVerify(t, true)
+	}
+	for _, t := range w.topics {
+		if route := status.routes[t.route]; t.replicated() && route != nil && !route.ready && !slices.ContainsFunc(w.topics, w.mayLimitReadiness) {
+			w.violate(4, "correct-but-not-ready/"+strings.Join(route.limits, "+"), t, "%s", status)
+		}
+	}
+	for _, t := range w.topics { // a last cutover shows where the groups and the ACLs are
+		if t.replicated() {
+			w.cutOver(promote, selection{t, false}, false)
+			w.checkVerify(t, true)
+		}
+	}
+}
+
+// mayDiffer reports whether an application or a fault may have made the copy differ from the topic, other than by a stranded tail.
+func (w *world) mayDiffer(t *topic) bool {
+	return w.offsetsMayDiffer(t) || t.had("written", "lost", "deleted", "purged", "reset", "grown-standby", "grown-old",
+		"configured-standby", "configured-old", "created-standby", "created-old")
+}
+
+func (w *world) mayLimitReadiness(t *topic) bool {
+	return w.mayDiffer(t) || t.removed || w.crashed && w.compacted(t) || t.had("consumed", "replaced", "configured", "stranded") ||
+		slices.Contains(slices.Collect(maps.Values(t.ownACLs)), true)
+}
+
+// offsetsMayDiffer reports whether identical offsets are wanted, but the topic has a gap that prevents them.
+func (w *world) offsetsMayDiffer(t *topic) bool {
+	return w.has("same-offsets") && (t.transactional || w.compacted(t) || t.had("stranded"))
+}
+
+func (w *world) mostEventful() *topic {
+	return slices.MaxFunc(w.topics, func(a, b *topic) int { return len(a.history) - len(b.history) })
+}

@@ -1,0 +1,75 @@
+package lifecycle
+
+import (
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+// realCluster is a real broker that is connected to the test's network.
+type realCluster struct {
+	t         *testing.T
+	kafka     *kafkatest.Cluster
+	listeners []net.Listener
+}
+
+func startReal(t *testing.T, n *network, s *site, _ string) cluster {
+	t.Helper()
+	r := &realCluster{t: t, kafka: kafkatest.Start(t, kafkatest.Options{Heap: "256m", Config: map[string]string{
+		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
+		"broker.session.timeout.ms": "15000", // a busy machine must not fence the only broker
+	}})}
+	advertised := r.kafka.Broker(0).Addr()
+	for _, address := range []string{s.address, advertised} {
+		l := n.listen(s.name, address)
+		r.listeners = append(r.listeners, l)
+		go serve(l, func(client net.Conn) {
+			broker, err := net.Dial("tcp", advertised)
+			if err != nil {
+				return
+			}
+			defer broker.Close()
+			go func() {
+				io.Copy(client, broker)
+				client.Close()
+			}()
+			io.Copy(broker, client)
+		})
+	}
+	return r
+}
+
+func (r *realCluster) close() {
+	for _, l := range r.listeners {
+		l.Close()
+	}
+	require.NoError(r.t, r.kafka.Broker(0).Kill())
+}
+
+// loseNewest truncates the last segments while the broker is down, as a power failure does. The broker then recovers
+// its indexes and producer snapshots, and starts a new leader epoch.
+func (r *realCluster) loseNewest(topic string, batches int) {
+	broker := r.kafka.Broker(0)
+	require.NoError(r.t, broker.Kill())
+	dirs, _ := filepath.Glob(filepath.Join(broker.Dir, "data", topic+"-[0-9]"))
+	for _, dir := range dirs {
+		segments, _ := filepath.Glob(filepath.Join(dir, "*.log"))
+		content, err := os.ReadFile(segments[len(segments)-1])
+		require.NoError(r.t, err)
+		require.NoError(r.t, os.Truncate(segments[len(segments)-1], int64(withoutLastBatches(content, batches))))
+	}
+	require.NoError(r.t, broker.Start(r.t.Context()))
+}
+
+// compact only waits, because the log cleaner runs by itself. The oracle accepts compaction at any time.
+func (*realCluster) compact(string) { time.Sleep(2 * time.Second) }
+
+// setOffline is impossible with one broker.
+func (*realCluster) setOffline(string, int32, bool) bool { return false }

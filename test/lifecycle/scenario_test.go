@@ -1,0 +1,181 @@
+package lifecycle
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+)
+
+// step is the name of an action and its arguments.
+type step []string
+
+// scenario is everything that a run needs. Its text is "OPTION...; STEP; STEP...".
+type scenario struct {
+	options []string
+	steps   []step
+}
+
+// options change the deployment or the applications. Without options, one process mirrors the topics t1 and t2 by their
+// names, with group sync, and each topic has one partition.
+var options = []struct {
+	name    string
+	percent int
+}{
+	{"three-processes", 30},
+	{"pattern", 50},        // the route selects t.*, and so the topic t3, which does not exist at the start
+	{"two-partitions", 60}, // of every new topic
+	{"compacted", 25},      // the topic t1
+	{"acls", 30},           // ACL sync is on, and each principal starts with Read and Write
+	{"same-offsets", 15},   // route.preserve_offsets
+	{"rename", 15},         // the topics have a prefix on the cluster b
+	{"latest", 50},         // auto.offset.reset of the groups
+	{"slow-commits", 30},   // checkpoints are minutes older than the target
+}
+
+// needs names the option without which an action has little or no effect.
+var needs = map[string]string{"grant": "acls", "revoke": "acls", "compact": "compacted", "create": "pattern", "freeze": "three-processes"}
+
+func (s scenario) has(option string) bool { return slices.Contains(s.options, option) }
+
+func (s scenario) String() string {
+	parts := []string{strings.Join(s.options, " ")}
+	for _, st := range s.steps {
+		parts = append(parts, strings.Join(st, " "))
+	}
+	return strings.Join(parts, "; ")
+}
+
+func parseScenario(text string) (scenario, error) {
+	parts := strings.Split(text, ";")
+	s := scenario{options: strings.Fields(parts[0])}
+	for _, part := range parts[1:] {
+		st := step(strings.Fields(part))
+		if len(st) == 0 || actionNamed(st[0]) == nil || len(st)-1 != len(actionNamed(st[0]).params) {
+			return s, fmt.Errorf("%q is not an action with its arguments", part)
+		}
+		s.steps = append(s.steps, st)
+	}
+	return s, nil
+}
+
+// generator builds a scenario from a seed.
+type generator struct {
+	*rand.Rand
+	scenario
+
+	enabled []*action
+	focus   string // the topic that most steps use, so that they affect each other
+}
+
+// generate returns a few cutovers with random actions before, within and after them. Independent random steps would
+// rarely complete a round trip. Each seed uses only a few of the actions (swarm testing), so that a rare action is
+// frequent in some scenarios, and an action that hides a fault is absent from others.
+func generate(seed uint64) scenario {
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0))}
+	for _, o := range options {
+		if g.chance(o.percent) {
+			g.options = append(g.options, o.name)
+		}
+	}
+	var unusual []*action
+	for _, a := range actions() {
+		if a.weight >= commonWeight {
+			g.enabled = append(g.enabled, &a)
+		} else {
+			unusual = append(unusual, slices.Repeat([]*action{&a}, a.weight)...)
+		}
+	}
+	for range 1 + g.IntN(6) {
+		a := unusual[g.IntN(len(unusual))]
+		if g.enabled = append(g.enabled, a); needs[a.name] != "" && !g.has(needs[a.name]) {
+			g.options = append(g.options, needs[a.name])
+		}
+	}
+	g.focus = g.pick([]string{"t1", "t1", "t2"})
+	g.add("produce", g.focus)
+	g.maybe(60, "consume", g.focus)
+	for range g.IntN(3) {
+		g.add("failback", g.cutover())
+	}
+	g.cutover() // the repair at the end of each run fails back
+	return g.scenario
+}
+
+// cutover adds a promote or a failover, and returns its topics.
+func (g *generator) cutover() (topics string) {
+	topics = g.pick([]string{"all", "all", g.focus})
+	g.noise(4)
+	g.maybe(50, "settle")
+	g.noise(2)
+	if g.chance(50) {
+		g.maybeDuring()
+		g.add("promote", topics)
+	} else {
+		g.maybe(50, "produce", g.focus)
+		g.noise(1)
+		g.maybe(85, "outage", g.focus, "active")
+		g.maybeDuring()
+		g.add("failover", topics)
+	}
+	g.noise(2)
+	g.maybe(30, "produce", g.focus)
+	g.maybe(90, "heal")
+	g.noise(3)
+	g.maybeDuring()
+	return topics
+}
+
+// maybeDuring lets a random action happen within the next cutover.
+func (g *generator) maybeDuring() {
+	if a := g.enabled[g.IntN(len(g.enabled))]; a.canInterrupt() && g.chance(25) {
+		g.add("during")
+		g.add(a.name)
+	}
+}
+
+func (g *generator) noise(most int) {
+	for range g.IntN(most + 1) {
+		g.add(g.enabled[g.IntN(len(g.enabled))].name)
+	}
+}
+
+// add appends a step, and chooses the arguments that are not given.
+func (g *generator) add(name string, args ...string) {
+	for _, choices := range actionNamed(name).params[len(args):] {
+		if slices.Contains(choices, g.focus) && g.chance(50) {
+			choices = []string{g.focus}
+		}
+		args = append(args, g.pick(choices))
+	}
+	g.steps = append(g.steps, append(step{name}, args...))
+}
+
+func (g *generator) maybe(percent int, name string, args ...string) {
+	if g.chance(percent) {
+		g.add(name, args...)
+	}
+}
+
+func (g *generator) chance(percent int) bool      { return g.IntN(100) < percent }
+func (g *generator) pick(choices []string) string { return choices[g.IntN(len(choices))] }
+
+// shrink removes steps and options for as long as the scenario fails. An action does nothing if it does not apply, so
+// every subsequence is a valid scenario.
+func shrink(s scenario, fails func(*scenario) bool) scenario {
+	try := func(smaller scenario) {
+		if fails(&smaller) { // it also removes the steps after the violation
+			s = smaller
+		}
+	}
+	try(scenario{nil, s.steps})
+	for i := range slices.Backward(s.options) {
+		try(scenario{slices.Concat(s.options[:i], s.options[i+1:]), s.steps})
+	}
+	for _, size := range []int{len(s.steps) / 2, 4, 1} {
+		for end := len(s.steps); end > 0 && size > 0; end = min(end-size, len(s.steps)) {
+			try(scenario{s.options, slices.Concat(s.steps[:max(0, end-size)], s.steps[end:])})
+		}
+	}
+	return s
+}

@@ -1,0 +1,231 @@
+package lifecycle
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/internal/program"
+)
+
+// site is one of the two clusters.
+type site struct {
+	name, address string
+	other         *site
+	cluster       cluster
+	client        *kgo.Client
+	admin         *kadm.Client
+	down          bool // no application can use the cluster; the oracle can still read it
+}
+
+// process is a `causeway run`.
+type process struct {
+	id, address string
+	host        string // changes at each start, so that a killed process stays cut off
+	hangups     chan os.Signal
+	stop        context.CancelFunc // nil if the process is killed
+	exited      chan struct{}
+	frozen      bool
+}
+
+// world is the state of one run.
+type world struct {
+	scenario
+	model
+
+	t            *testing.T
+	dir          string
+	start        time.Time
+	net          *network
+	startCluster func(t *testing.T, n *network, s *site, id string) cluster
+	sites        [2]*site
+	processes    []*process
+	running      sync.WaitGroup // the processes, including the killed ones
+	serial       int            // makes names unique
+
+	faults      []string // the kinds of the faults since the last heal
+	repairs     []func() // end those faults
+	transaction *transaction
+	delay       time.Duration // set by the action `during`
+	postponed   step          // runs within the next cutover, after the delay
+	violations  []violation
+	last        func(violation) bool
+	trace       []string
+}
+
+// run executes a scenario. It stops after a violation that leaves the model in doubt, or one for which last is true.
+func run(t *testing.T, s scenario, startCluster func(*testing.T, *network, *site, string) cluster, last func(violation) bool) *world {
+	t.Helper()
+	w := &world{scenario: s, t: t, dir: t.TempDir(), start: time.Now(), net: newNetwork(), startCluster: startCluster}
+	defer w.close()
+	w.open()
+	w.last = last
+	for i, st := range s.steps {
+		if w.delay > 0 && w.postponed == nil && actionNamed(st[0]).canInterrupt() {
+			w.postponed = st
+			continue
+		}
+		w.perform(st)
+		time.Sleep(stepPause)
+		if w.observe(); w.over() {
+			w.steps = s.steps[:i+1]
+			return w
+		}
+	}
+	w.postponed = nil
+	w.checkRecovery()
+	return w
+}
+
+func (w *world) over() bool {
+	return slices.ContainsFunc(w.violations, func(v violation) bool { return v.property == 2 || w.last(v) })
+}
+
+// stepPause is enough for the mirror to copy a record, but not to sync a group.
+const stepPause = 300 * time.Millisecond
+
+func (w *world) perform(st step) {
+	w.logf("== %s", strings.Join(st, " "))
+	a := actionNamed(st[0])
+	if a.do(w, arguments{w, st[1:]}); a.actor != operator {
+		w.settled = false
+		w.aclsSynced = w.aclsSynced && slices.Contains([]string{"produce", "consume", "transact", "outage"}, a.name)
+		w.read(a.actor == application)
+	}
+}
+
+func (w *world) logf(format string, args ...any) {
+	line := fmt.Sprintf("%8.3f ", time.Since(w.start).Seconds()) + fmt.Sprintf(format, args...)
+	if w.trace = append(w.trace, line); *showLogs {
+		fmt.Println(line)
+	}
+}
+
+func (w *world) unique(prefix string) string {
+	w.serial++
+	return fmt.Sprint(prefix, w.serial)
+}
+
+func (w *world) open() {
+	a, b := &site{name: "a", address: "127.0.1.1:9092"}, &site{name: "b", address: "127.0.1.2:9092"}
+	a.other, b.other, w.sites = b, a, [2]*site{a, b}
+	w.startSite(a)
+	w.startSite(b)
+	w.model = newModel(a)
+	w.read(true)
+	for _, t := range w.topics[:2] {
+		w.create(t, a)
+	}
+	for _, principal := range principals {
+		for _, t := range w.topics[:2] {
+			w.grant(t, a, principal, "read")
+			w.grant(t, a, principal, "write")
+		}
+	}
+	w.read(true)
+	w.writeConfig()
+	for i := range 3 {
+		if i == 0 || w.has("three-processes") {
+			w.processes = append(w.processes, &process{id: fmt.Sprint("m", i), address: fmt.Sprintf("127.0.0.1:%d", 8080+i)})
+			w.launch(w.processes[i])
+		}
+	}
+	time.Sleep(time.Second)
+	require.True(w.t, w.caughtUp(time.Minute), "the mirror has not started:\n%s", strings.Join(w.trace, "\n"))
+	w.observe()
+}
+
+func (w *world) close() {
+	w.endTransaction("abort")
+	for _, p := range w.processes {
+		w.kill(p, false)
+	}
+	w.running.Wait()
+	for _, s := range w.sites {
+		if s.client != nil {
+			s.client.Close()
+			s.cluster.close()
+		}
+	}
+	w.net.reset("*")
+}
+
+func (w *world) startSite(s *site) {
+	s.cluster = w.startCluster(w.t, w.net, s, w.unique("cluster-"))
+	s.client = w.newClient(s)
+	s.admin = kadm.NewClient(s.client)
+}
+
+func (w *world) hostContext(host string, hangups chan os.Signal) context.Context {
+	return program.WithHost(context.Background(), program.Host{
+		Dial: w.net.dialer(host),
+		Listen: func(_ context.Context, _, address string) (net.Listener, error) {
+			return w.net.listen(host, address), nil
+		},
+		Hangups: func() <-chan os.Signal { return hangups },
+	})
+}
+
+func (w *world) launch(p *process) {
+	p.host, p.hangups, p.frozen = w.unique(p.id+"-"), make(chan os.Signal, 1), false
+	ctx, stop := context.WithCancel(w.hostContext(p.host, p.hangups))
+	exited, logs, started := make(chan struct{}), io.Discard, *p
+	if p.stop, p.exited = stop, exited; *showLogs {
+		logs = os.Stdout
+	}
+	w.running.Go(func() {
+		defer close(exited)
+		w.runProcess(ctx, &started, logs)
+	})
+}
+
+// supervise restarts the processes that have exited by themselves.
+func (w *world) supervise() {
+	for _, p := range w.processes {
+		select {
+		case <-p.exited:
+			if p.stop != nil && !p.frozen {
+				w.logf("%s has exited", p.id)
+				p.stop()
+				w.launch(p)
+			}
+		default:
+		}
+	}
+}
+
+// restart stops each process with SIGTERM, and starts it again.
+func (w *world) restart() {
+	for _, p := range w.processes {
+		if p.stop != nil && !p.frozen {
+			p.stop()
+			<-p.exited
+			w.launch(p)
+		}
+	}
+	w.settled = false
+	time.Sleep(time.Second)
+}
+
+// reload adds a pattern that matches nothing to the file, and sends SIGHUP.
+func (w *world) reload() {
+	w.writeConfig(w.unique("unused") + ".*")
+	for _, p := range w.processes {
+		if len(p.hangups) == 0 {
+			p.hangups <- syscall.SIGHUP
+		}
+	}
+	w.settled = false
+}
