@@ -44,7 +44,7 @@ func (a arguments) topic() *topic {
 	return a.w.topics[a.number(0)-1]
 }
 
-func (a arguments) selection() selection { return selection{a.topic(), a.values[0] == "all"} }
+func (a arguments) selection() selection { return a.topic().selection(a.values[0] == "all") }
 
 func (a arguments) site() *site {
 	if a.values[1] == "standby" {
@@ -97,18 +97,24 @@ func actions() []action {
 	with := func(params ...[]string) [][]string { return params }
 	produce := func(w *world, a arguments) { w.produce(a.topic(), a.site(), a.number(2)) }
 	consume := func(w *world, a arguments) { w.consume(a.topic(), a.site(), a.values[2], a.values[3], a.number(4)) }
+	cutOver := func(kind string) func(*world, arguments) {
+		return func(w *world, a arguments) { w.cutOver(kind, a.selection(), a.is("accept")) }
+	}
 	consumer := with(groups, []string{"all", "all", "p0", "p1"}, amounts)
 	return []action{
-		{"promote", operator, 1, with(some, accept), func(w *world, a arguments) { w.cutOver(promote, a.selection(), a.is("accept")) }},
-		{"failover", operator, 1, with(some, accept), func(w *world, a arguments) { w.cutOver(failover, a.selection(), a.is("accept")) }},
-		{"failback", operator, 1, with(some, accept), func(w *world, a arguments) { w.cutOver(failback, a.selection(), a.is("accept")) }},
-		{"retire", operator, 1, with(some), func(w *world, a arguments) { w.retire(a.selection()) }},
+		{"promote", operator, 1, with(some, accept), cutOver(promote)},
+		{"reverse", operator, 1, with(some, accept), cutOver(reverse)},
+		{"failover", operator, 1, with(some, accept), cutOver(failover)},
+		{"failback", operator, 1, with(some, accept), cutOver(failback)},
+		{"rebuild", operator, 1, with(some, accept), cutOver(rebuild)},
+		{"undo", operator, 1, with(some, accept), cutOver(undo)},
+		{"retire", operator, 1, with(some), cutOver(retire)},
+		{"accept-gaps", operator, 2, with(some), func(w *world, a arguments) { w.acceptGaps(a.selection()) }},
 		{"cancel", operator, 1, nil, func(w *world, _ arguments) { w.cancelCutovers() }},
 		{"pause", operator, 2, with(some), func(w *world, a arguments) { w.pause(a.selection(), true) }},
 		{"resume", operator, 1, with(some), func(w *world, a arguments) { w.pause(a.selection(), false) }},
 		{"remove", operator, 1, with(topics), func(w *world, a arguments) { w.removeTopic(a.topic()) }},
 		{"add", operator, 1, with(topics), func(w *world, a arguments) { w.addTopic(a.topic()) }},
-		{"remove-route", operator, 1, with(topics), func(w *world, a arguments) { w.removeRoute(a.topic()) }},
 		{"reload", operator, 1, nil, func(w *world, _ arguments) { w.reload() }},
 		{"restart", operator, 2, nil, func(w *world, _ arguments) { w.restart() }},
 		{"backup", operator, 1, nil, func(w *world, _ arguments) { w.backUp() }},

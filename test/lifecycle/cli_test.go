@@ -24,8 +24,19 @@ import (
 	"github.com/causeway-mirror/causeway/internal/cli"
 )
 
-// firstRoute is the name of the route in the file.
-const firstRoute = "default"
+// The name of the route selects the direction that has the topics. The other two names always select the same direction.
+const (
+	routeName = "default"
+	forward   = routeName + ".forward"
+	backward  = routeName + ".reverse"
+)
+
+func opposite(direction string) string {
+	if direction == forward {
+		return backward
+	}
+	return forward
+}
 
 // commandTimeout is how long the operator waits for a command. It is far longer than every --timeout.
 const commandTimeout = 90 * time.Second
@@ -114,11 +125,15 @@ func (w *world) get(result any, path, route string) int {
 // sourceName is the name by which the route of a topic knows it.
 func (w *world) sourceName(t *topic) string { return w.nameOn(t.source(), t) }
 
-func (w *world) selectionFlags(s selection) []string {
-	if s.whole {
-		return []string{"--route", s.topic.route}
+// selectionFlags omits --route if the operator knows of only one direction.
+func (w *world) selectionFlags(s selection) (flags []string) {
+	if s.route != s.topic.route || slices.ContainsFunc(w.topics, func(t *topic) bool { return t.route != s.route || t.removed }) || !w.settled {
+		flags = []string{"--route", s.route}
 	}
-	return []string{"--route", s.topic.route, "--topics", w.sourceName(s.topic)}
+	if source := w.sites[slices.Index([]string{forward, backward}, s.route)]; !s.whole {
+		flags = append(flags, "--topics", w.nameOn(source, s.topic))
+	}
+	return flags
 }
 
 // refreshReadiness makes the mirror compare the groups and ACLs of the clusters, which it otherwise does once a minute.
@@ -133,8 +148,44 @@ func (w *world) verify(t *topic) (equal bool, text string) {
 	return out.ok, out.text + "\n" + string(out.stdout)
 }
 
-func (w *world) retireTopics(s selection) bool {
-	return w.causeway(append([]string{"cutovers", "retire", "--yes"}, w.selectionFlags(s)...)...).ok
+// exportAndAccept returns the IDs of the exported records, or nil if the export has failed.
+func (w *world) exportAndAccept(s selection) (exported []string) {
+	if file := w.path(w.unique("export")); w.causeway(append([]string{"gaps", "export", file}, w.selectionFlags(s)...)...).ok {
+		exported = readExport(file)
+	}
+	w.causeway(append([]string{"gaps", "accept", "--yes"}, w.selectionFlags(s)...)...)
+	return exported
+}
+
+func readExport(file string) []string {
+	lines, err := os.ReadFile(file)
+	if err != nil {
+		return nil
+	}
+	ids := []string{}
+	for line := range bytes.Lines(lines) {
+		var r struct{ Value []byte }
+		_ = json.Unmarshal(line, &r) // the record then counts as missing
+		ids = append(ids, string(r.Value))
+	}
+	return ids
+}
+
+type knownGap struct {
+	Topic, Cluster string
+	Partition      int
+	From, To       int64
+	Inexact        bool
+}
+
+func (g knownGap) has(t *topic, s *site, e entry) bool {
+	return modelName(g.Topic) == t.name && g.Cluster == s.name && g.Partition == e.partition && g.From <= e.offset && (e.offset < g.To || g.To < 0)
+}
+
+func (w *world) listGaps(route string) (gaps []knownGap, known bool) {
+	var list struct{ Items []knownGap }
+	known = w.get(&list, "gaps", route) == http.StatusOK
+	return list.Items, known
 }
 
 var pauseVerbs = map[bool]string{true: "pause", false: "resume"}
@@ -152,8 +203,7 @@ func (w *world) selectTopic(t *topic, selected bool) bool {
 	return out.ok || strings.Contains(out.text, "mirrored already")
 }
 
-func (w *world) deleteRoute(route string) { w.causeway("routes", "remove", route) }
-func (w *world) backUp()                  { w.causeway("backup", "--output", w.path("backup.json")) }
+func (w *world) backUp() { w.causeway("backup", "--output", w.path("backup.json")) }
 
 func (w *world) restore() {
 	if _, err := os.Stat(w.path("backup.json")); err == nil {
@@ -174,15 +224,10 @@ func (w *world) resetTo(t *topic, r remedy) bool {
 	return w.causeway(args...).ok
 }
 
-func (w *world) addRoute(route string, t *topic, from *site) bool {
-	name := w.nameOn(from, t)
-	return w.causeway("routes", "add", route, "--source", from.name, "--target", from.other.name, "--topics", name,
-		"--mapping", name+"="+w.nameOn(from.other, t), "--like", firstRoute).ok
-}
-
 // The codes of the blockers and warnings that announce a loss of records, of a group's position, or of access.
 var (
 	recordBlockers = regexp.MustCompile(`records_missing|log_truncated|recreated|halted|lost|diverged`)
+	gapBlockers    = regexp.MustCompile(`stranded_records|known_gaps`)
 	groupBlockers  = regexp.MustCompile(`^group_`)
 	accessBlockers = regexp.MustCompile(`^acl_|^access_`)
 )
@@ -190,7 +235,7 @@ var (
 type condition struct {
 	Code, Severity, Message, Remedy, Failover string
 	Subjects                                  []string
-	Forceable                                 bool
+	Acceptable                                bool
 }
 
 type groupReport struct {
@@ -204,8 +249,9 @@ type groupReport struct {
 
 type plan struct {
 	ID, Kind, State    string
-	ReverseRoute       string `json:"reverse_route"`
-	Topics             []string
+	Reverse, Rebuild   bool
+	WholeRoute         bool `json:"whole_route"`
+	Topics, Remaining  []string
 	Blockers, Warnings []condition
 	Groups             []groupReport
 	Partitions         []struct {
@@ -216,12 +262,31 @@ type plan struct {
 	}
 }
 
+func (p *plan) command() string {
+	switch {
+	case p.Reverse:
+		return reverse
+	case p.Rebuild:
+		return rebuild
+	case p.Kind == "undo", p.Kind == "retire":
+		return "cutovers " + p.Kind
+	}
+	return p.Kind
+}
+
 type partitionID struct {
 	topic     string // the name on the cluster a
 	partition int
 }
 
 func modelName(topic string) string { return strings.TrimPrefix(topic, "copy.") }
+
+func modelNames(topics []string) (names []string) {
+	for _, topic := range topics {
+		names = append(names, modelName(topic))
+	}
+	return names
+}
 
 // exactness has the source offsets of the groups and partitions that are reported as exact.
 type exactness map[string]map[partitionID]int64
@@ -250,7 +315,7 @@ type cutoverResult struct {
 	done, hung bool
 	disturbed  bool
 	output     string
-	topics     []string // by their names on the old source
+	topics     []string // by their names in the model
 	codes      []string // of the blockers
 	acceptable []string // the codes, if the operator can accept all blockers
 	remedies   []remedy
@@ -258,36 +323,30 @@ type cutoverResult struct {
 }
 
 func (w *world) cutoverCommand(kind string, s selection, accept []string) func() cutoverResult {
-	args, export := append([]string{kind, "--yes", "--timeout", "20s", "-o", "json"}, w.selectionFlags(s)...), w.path(w.unique("export"))
-	preview := w.command(slices.Concat(args, []string{"--dry-run"})...)
-	if kind == failback {
+	args := slices.Concat(strings.Fields(kind), []string{"--yes", "--timeout", "20s", "-o", "json"}, w.selectionFlags(s))
+	preview, export := w.command(slices.Concat(args, []string{"--dry-run"})...), w.path(w.unique("export"))
+	if kind == failback || kind == rebuild {
 		args = append(args, "--export-stranded", export)
 	}
 	if len(accept) > 0 {
-		args = append(args, "--force")
+		args = append(args, "--accept", strings.Join(accept, ","))
 	}
 	command := w.command(args...)
-	route := s.topic.route
 	return func() cutoverResult {
 		out, p := command(), plan{}
 		_ = json.Unmarshal(out.stdout, &p) // a refused command prints no report
-		result := cutoverResult{done: p.State == "done", hung: out.hung, output: strings.ReplaceAll(out.text, w.dir, ""), topics: p.Topics}
+		result := cutoverResult{done: p.State == "done", hung: out.hung, output: strings.ReplaceAll(out.text, w.dir, ""), topics: modelNames(p.Topics)}
 		if !result.done && !out.hung && len(p.Blockers) == 0 {
 			_ = json.Unmarshal(preview().stdout, &p)
 		}
 		for _, b := range p.Blockers {
-			result.codes, result.remedies = append(result.codes, b.Code), append(result.remedies, w.remediesOf(route, b)...)
+			result.codes, result.remedies = append(result.codes, b.Code), append(result.remedies, w.remediesOf(s.route, b)...)
 		}
-		if !slices.ContainsFunc(p.Blockers, func(b condition) bool { return !b.Forceable }) {
+		if !slices.ContainsFunc(p.Blockers, func(b condition) bool { return !b.Acceptable }) {
 			result.acceptable = result.codes
 		}
-		if lines, err := os.ReadFile(export); err == nil && out.ok {
-			result.exported = []string{}
-			for line := range bytes.Lines(lines) {
-				var r struct{ Value []byte }
-				_ = json.Unmarshal(line, &r) // the record then counts as missing
-				result.exported = append(result.exported, string(r.Value))
-			}
+		if out.ok {
+			result.exported = readExport(export)
 		}
 		return result
 	}
@@ -299,7 +358,9 @@ type cutover struct {
 
 	kind          string
 	topics        []string
-	nextRoute     string // mirrors the topics after a failback
+	remaining     []string // the topics for which the cutover has ended early
+	promoted      []string // the remaining topics of a `promote --reverse` that are promoted
+	patterns      bool     // it also covers the topics that do not exist yet
 	gaps          map[partitionID]offsetRange
 	sourceUnknown bool // the source could not be read, so it may also have other topics and partitions
 	warnsOfLoss   bool // the report says that the target may lack other records too
@@ -311,24 +372,35 @@ type offsetRange struct{ from, to int64 }
 // listCutovers returns the finished cutovers that the model does not include yet. known is false while one is running.
 func (w *world) listCutovers(route string) (finished []cutover, known bool) {
 	var list struct{ Items []plan }
-	if code := w.get(&list, "cutovers", route); code != http.StatusOK {
-		return nil, code == http.StatusNotFound
+	code := w.get(&list, "cutovers", route)
+	if code == http.StatusNotFound { // a reverse direction is removed when it has returned all topics
+		route = opposite(route)
+		code = w.get(&list, "cutovers", route)
 	}
-	plans := list.Items
+	if code != http.StatusOK {
+		return nil, false
+	}
+	var promotions struct {
+		Items []struct{ Topic, Plan string }
+	}
+	plans := slices.DeleteFunc(list.Items, func(p plan) bool { return w.cutovers[p.ID] })
 	for i := range plans {
 		p := &plans[i]
-		if p.State == "running" || p.State == "done" && !w.cutovers[route+p.ID] && w.get(p, "cutovers/"+p.ID, route) != http.StatusOK {
+		if p.State == "running" || w.get(p, "cutovers/"+p.ID, route) != http.StatusOK ||
+			p.Reverse && len(p.Remaining) > 0 && w.get(&promotions, "promotions", route) != http.StatusOK {
 			return nil, false
 		}
 	}
 	for _, p := range plans {
-		if p.State != "done" || w.cutovers[route+p.ID] {
-			continue
+		w.cutovers[p.ID] = true
+		c := cutover{
+			kind: p.command(), topics: modelNames(p.Topics), remaining: modelNames(p.Remaining), patterns: p.WholeRoute,
+			gaps: map[partitionID]offsetRange{}, exact: exactness{},
 		}
-		w.cutovers[route+p.ID] = true
-		c := cutover{kind: p.Kind, nextRoute: p.ReverseRoute, gaps: map[partitionID]offsetRange{}, exact: exactness{}}
-		for _, name := range p.Topics {
-			c.topics = append(c.topics, modelName(name))
+		for _, one := range promotions.Items {
+			if one.Plan == p.ID {
+				c.promoted = append(c.promoted, modelName(one.Topic))
+			}
 		}
 		for _, one := range p.Partitions {
 			gap := offsetRange{one.SourceOffset, one.SourceOffset + one.Missing}
@@ -374,8 +446,8 @@ type routeStatus struct {
 func (w *world) status() status {
 	var list struct {
 		Routes []struct {
-			Name   string
-			Status struct {
+			Direction string
+			Status    struct {
 				Route struct {
 					Failover      string
 					Conditions    []condition
@@ -401,7 +473,7 @@ func (w *world) status() status {
 				route.limits = append(route.limits, c.Code)
 			}
 		}
-		s.routes[one.Name] = route
+		s.routes[one.Direction] = route
 	}
 	w.logf("status: %s", s)
 	return s
@@ -434,7 +506,7 @@ func (s status) problems() (codes []string) {
 func (s status) remedies() (all []remedy) {
 	for _, name := range slices.Sorted(maps.Keys(s.routes)) {
 		for _, c := range s.routes[name].conditions {
-			if c.Severity != "info" {
+			if c.Severity != "info" || c.Code == "known_gaps" {
 				all = append(all, s.w.remediesOf(name, c)...)
 			}
 		}
@@ -443,7 +515,7 @@ func (s status) remedies() (all []remedy) {
 }
 
 var (
-	remedyCommand = regexp.MustCompile("causeway (failback|routes resume|topics resume|topics remove|partitions reset|routes add)")
+	remedyCommand = regexp.MustCompile("causeway (failback --rebuild|failback|routes resume|topics resume|topics remove|partitions reset|gaps accept)")
 	resetPosition = regexp.MustCompile(`--to (target|earliest|latest|\d+)`)
 	subjectName   = regexp.MustCompile(`\b(t\d)(?:-(\d))?\b`)
 )
@@ -452,13 +524,8 @@ var (
 func (w *world) remediesOf(route string, c condition) (all []remedy) {
 	text := c.Message + "`" + c.Remedy
 	r := remedy{route: route, intent: map[string]string{"config_conflict": alignConfig, "topic_missing": createTopic}[c.Code]}
-	for _, command := range remedyCommand.FindAllStringSubmatch(text, -1) {
-		if r.intent == "" || command[1] == "routes add" { // the way out after a cutover, which a remedy names last
-			r.intent = map[string]string{
-				"failback": failback, "routes resume": resumeRoute, "topics resume": resumeTopic, "topics remove": removeTopic,
-				"partitions reset": reset, "routes add": copyAgain,
-			}[command[1]]
-		}
+	if command := remedyCommand.FindStringSubmatch(text); r.intent == "" && command != nil {
+		r.intent = command[1]
 	}
 	if r.intent == "" {
 		return nil

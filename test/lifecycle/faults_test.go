@@ -136,6 +136,7 @@ func (w *world) settle() status {
 	w.observe()
 	status := w.status()
 	w.checkStatus(status)
+	w.checkGaps(status)
 	w.aclsSynced = w.aclsSynced || w.settled
 	for _, t := range w.topics {
 		for _, g := range t.groups {

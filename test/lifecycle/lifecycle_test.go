@@ -29,10 +29,6 @@ var (
 	showLogs     = flag.Bool("log", false, "print the steps, the commands and the logs of the processes")
 )
 
-// quickSeeds are the seeds of a run without flags. THE PRODUCT HAS KNOWN FAULTS, which about a third of all seeds find, so these
-// are seeds that pass. When -seeds 1-1000 passes, replace them with the first seeds.
-var quickSeeds = []uint64{1, 2, 3, 4, 6, 9, 10, 11, 12, 13}
-
 // simulatedClock is true in a binary that was built with clock_test.go.
 var simulatedClock bool
 
@@ -47,9 +43,9 @@ func TestLifecycle(t *testing.T) {
 		runWithSimulatedClock(t)
 		return
 	}
-	seeds := quickSeeds
+	seeds := seedsFrom(1, 10)
 	if testing.Short() {
-		seeds = seeds[:4]
+		seeds = seedsFrom(1, 4)
 	} else if testkit.Long() {
 		seeds = seedsFrom(1, 1000)
 	}

@@ -54,18 +54,19 @@ const (
 // topic is a topic with its copy.
 type topic struct {
 	name       string // on the cluster a
-	route      string // mirrors the topic, or has promoted it
+	route      string // the direction that mirrors the topic, or has promoted it
 	active     *site  // the cluster that applications must use
 	phase      phase
 	generation int  // the number of cutovers
 	moving     bool // a cutover command has ended without a result, so the active cluster is not known
-	on         map[*site]*replica
+	on         replicas
 	offline    map[*site]bool
 	groups     map[string]*group
 
 	removed, paused bool // by the operator
 	recopied        bool // the operator has asked for records to be copied again
 	transactional   bool
+	stranded        []entry         // the records that the latest promotion has left behind
 	revoked         map[string]bool // access that was revoked on the active cluster
 	ownACLs         map[string]bool // access that was changed on the standby
 	history         []string        // the unusual events, which the class of a violation names
@@ -90,7 +91,7 @@ func newModel(active *site) model {
 	m := model{records: map[string]*record{}, cutovers: map[string]bool{}}
 	for _, name := range []string{"t1", "t2", "t3"} {
 		m.topics = append(m.topics, &topic{
-			name: name, route: firstRoute, active: active, groups: newGroups(), on: map[*site]*replica{active: {}, active.other: {}},
+			name: name, route: forward, active: active, groups: newGroups(), on: map[*site]*replica{active: {}, active.other: {}},
 			offline: map[*site]bool{}, revoked: map[string]bool{}, ownACLs: map[string]bool{},
 		})
 	}
@@ -136,6 +137,8 @@ func (w *world) nameOn(s *site, t *topic) string {
 	}
 	return t.name
 }
+
+type replicas map[*site]*replica
 
 // replica is a topic as a client has read it from one cluster.
 type replica struct {

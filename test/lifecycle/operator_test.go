@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -8,18 +9,27 @@ import (
 	"time"
 )
 
-// The kinds of cutovers.
+// The kinds of cutovers, as their commands.
 const (
 	promote  = "promote"
+	reverse  = "promote --reverse"
 	failover = "failover"
 	failback = "failback"
+	rebuild  = "failback --rebuild"
+	undo     = "cutovers undo"
+	retire   = "cutovers retire"
 )
 
-// selection is one topic, or the whole route of that topic.
+func promotes(kind string) bool { return kind == promote || kind == reverse || kind == failover }
+
+// selection is one topic, or all topics of its direction.
 type selection struct {
 	topic *topic
 	whole bool
+	route string // the direction to which the command is sent
 }
+
+func (t *topic) selection(whole bool) selection { return selection{t, whole, t.route} }
 
 func (w *world) selected(s selection) []*topic {
 	return slices.DeleteFunc(slices.Clone(w.topics), func(t *topic) bool { return t != s.topic && (!s.whole || t.route != s.topic.route) })
@@ -31,6 +41,9 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	if slices.ContainsFunc(w.topics, func(t *topic) bool { return t.moving }) {
 		return result // the operator waits for the running cutover
 	}
+	if kind == rebuild && s.topic.phase == mirroring && s.topic.generation > 0 { // it repeats the failback
+		s.route = opposite(s.route)
+	}
 	synced := len(w.faults) <= 1 && w.aclsSynced
 	if kind == failover && len(w.faults) > 0 {
 		time.Sleep(15 * time.Second) // nobody decides on a failover at once
@@ -39,7 +52,9 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	expected, source, mirrored := w.mustSucceed(kind, s), s.topic.active, s.topic.phase == mirroring
 	w.accepted = nil
 	if result = w.attempt(kind, s, nil, synced); accept && len(result.acceptable) > 0 {
-		w.accepted = result.acceptable
+		if w.accepted = result.acceptable; w.hasAccepted(gapBlockers) {
+			w.giveUpGaps(w.selected(s))
+		}
 		result = w.attempt(kind, s, result.acceptable, synced)
 	}
 	// A topic may wait for a leader on the target, but it must not hold back the other topics.
@@ -61,8 +76,8 @@ func (w *world) hasAccepted(blockers *regexp.Regexp) bool {
 // mustSucceed reports whether nothing stands in the way of a cutover, except blockers that the operator can accept.
 func (w *world) mustSucceed(kind string, s selection) bool {
 	for _, t := range w.selected(s) {
-		if t == s.topic && !t.on[t.active].exists() || (t.phase == mirroring) == (kind == failback) || t.active != s.topic.active ||
-			t.removed || t.paused && kind == promote || t.had("lost", "deleted", "replaced", "created-standby", "created-old") {
+		if t == s.topic && !t.on[t.active].exists() || (t.phase == mirroring) != promotes(kind) || t.active != s.topic.active ||
+			t.removed || t.paused && (kind == promote || kind == reverse) || kind == undo && w.hasOwnRecords(t) || t.had("lost", "deleted", "replaced", "created-standby", "created-old") {
 			return false
 		}
 	}
@@ -75,6 +90,10 @@ func (w *world) mustSucceed(kind string, s selection) bool {
 // attempt runs a cutover command once, with the postponed step in it.
 func (w *world) attempt(kind string, s selection, accept []string, synced bool) (result cutoverResult) {
 	w.pending = pendingCutover{s, synced, w.postponed != nil, time.Now()}
+	before := map[*topic]replicas{} // a rebuild deletes the exported records
+	for _, t := range w.selected(s) {
+		before[t] = maps.Clone(t.on)
+	}
 	command, finished := w.cutoverCommand(kind, s, accept), make(chan struct{})
 	go func() {
 		defer close(finished)
@@ -95,13 +114,15 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	}
 	w.settled, result.disturbed = false, w.pending.disturbed
 	w.aclsSynced = w.aclsSynced && !result.done
-	if w.observe(); result.done && kind == failback && !result.disturbed {
-		for _, t := range w.selected(s) {
-			if slices.Contains(result.topics, w.nameOn(t.active.other, t)) && result.exported != nil {
-				w.checkExport(t, result.exported)
-			}
+	for t, on := range before {
+		if result.done && !result.disturbed && slices.Contains(result.topics, t.name) && result.exported != nil {
+			now := t.on
+			t.on = on
+			w.checkExport(t, result.exported)
+			t.on = now
 		}
 	}
+	w.observe()
 	return result
 }
 
@@ -116,43 +137,82 @@ type pendingCutover struct {
 
 // learnCutovers moves the applications as the finished cutovers say. They stay stopped while a cutover is running.
 func (w *world) learnCutovers() {
-	finished, known := w.listCutovers(w.pending.topic.route)
+	finished, known := w.listCutovers(w.pending.route)
 	if !known {
 		return
 	}
 	w.read(false)
-	all := w.selected(w.pending.selection)
-	for _, t := range all {
+	selected, all := w.selected(w.pending.selection), w.selected(w.pending.topic.selection(true))
+	for _, t := range selected {
 		t.moving = false
 	}
 	for _, c := range finished {
 		c.pendingCutover = w.pending
 		for _, t := range all {
 			// A cutover of a whole route also covers the topics that do not exist yet.
-			if !slices.Contains(c.topics, t.name) && (!c.whole || t.removed || t.phase == retired && c.kind != failback) {
-				continue
-			}
-			if c.kind == failback && t.phase != mirroring {
-				t.phase, t.route, t.paused, t.removed = mirroring, c.nextRoute, false, false
-				for _, e := range w.unmirrored(t) { // the old source has lost them
-					e.inGap = w.hasAccepted(recordBlockers) && e.generation < t.generation
-				}
-			} else if c.kind != failback && t.phase == mirroring {
-				if len(w.unmirrored(t)) > 0 {
-					t.note("stranded", t.active)
-				}
+			unnamed := (c.patterns || c.whole && promotes(c.kind) && c.route == forward && w.topics[2].route == forward) &&
+				len(c.remaining) < len(c.topics) && !t.removed && (t.phase != retired || !promotes(c.kind))
+			switch {
+			case slices.Contains(c.remaining, t.name) && slices.Contains(c.promoted, t.name):
 				w.checkCutover(t, &c)
+			case slices.Contains(c.remaining, t.name):
+			case slices.Contains(c.topics, t.name) || unnamed:
+				w.applyCutover(t, &c)
 			}
 		}
 	}
+	// An undo of the last promoted topic also resumes the discovery.
+	if future := w.topics[2]; future.phase == promoted && !future.on[w.sites[0]].exists() && !future.on[w.sites[1]].exists() &&
+		!slices.ContainsFunc(w.topics[:2], func(t *topic) bool { return t.phase == promoted && t.route == future.route }) {
+		future.active, future.phase, future.generation = future.active.other, mirroring, future.generation+1
+	}
 }
 
-func (w *world) retire(s selection) {
-	if all := w.selected(s); !s.topic.moving && w.retireTopics(s) {
-		for _, t := range all {
-			if t.phase == promoted {
-				t.phase = retired
+// applyCutover checks a cutover that has finished for a topic, and updates the model.
+func (w *world) applyCutover(t *topic, c *cutover) {
+	if promotes(c.kind) && t.phase == mirroring {
+		w.checkCutover(t, c)
+	}
+	switch {
+	case c.kind == retire && t.phase == promoted:
+		t.phase = retired
+		w.giveUpGaps([]*topic{t})
+	case c.kind == undo && t.phase != mirroring:
+		w.checkUndo(t, c)
+	case c.kind == rebuild:
+		t.phase, t.route, t.paused, t.removed = mirroring, opposite(c.route), false, false
+		for _, p := range t.on[t.active].partitions {
+			for _, e := range p.entries {
+				e.inGap, e.copied = false, false
 			}
+		}
+		t.note("rebuilt", t.active.other)
+	case (c.kind == failback || c.kind == reverse) && t.phase != mirroring:
+		t.phase, t.route, t.paused, t.removed = mirroring, opposite(c.route), false, false
+	}
+}
+
+// acceptGaps saves the records of the known gaps, and accepts the gaps.
+func (w *world) acceptGaps(s selection) {
+	all := w.selected(s)
+	if slices.ContainsFunc(all, func(t *topic) bool { return t.moving }) {
+		return
+	}
+	exported := w.exportAndAccept(s)
+	for _, t := range all {
+		if exported != nil && t.phase == promoted {
+			w.checkExport(t, exported)
+		}
+	}
+	w.giveUpGaps(all)
+	w.settled = false
+}
+
+// giveUpGaps lets the groups skip the records that are in gaps.
+func (w *world) giveUpGaps(topics []*topic) {
+	for _, t := range topics {
+		for _, g := range t.groups {
+			maps.DeleteFunc(g.unread, func(r *record, _ bool) bool { return r.inGap || !t.on[t.active].partition(r.partition).has(r) })
 		}
 	}
 }
@@ -182,18 +242,8 @@ func (w *world) addTopic(t *topic) {
 	if t.moving || !t.on[t.active].exists() {
 		return
 	}
-	if w.selectTopic(t, true) || t.had("route-removed") && w.addRoute(t.route, t, t.source()) {
+	if w.selectTopic(t, true) {
 		t.removed, w.settled = false, false
-	}
-}
-
-func (w *world) removeRoute(t *topic) {
-	if !t.moving && t.route != firstRoute {
-		w.deleteRoute(t.route)
-		for _, each := range w.selected(selection{t, true}) {
-			each.removed, w.settled = true, false
-			each.note("route-removed", each.active)
-		}
 	}
 }
 
@@ -219,13 +269,13 @@ type remedy struct {
 	position  string
 }
 
-// The intents of remedies, in addition to failback.
+// The intents of remedies, in addition to failback and rebuild. Most are the commands that the remedies name.
 const (
-	resumeRoute = "resume route"
-	resumeTopic = "resume topic"
-	removeTopic = "remove topic"
-	reset       = "reset"
-	copyAgain   = "copy again"
+	resumeRoute = "routes resume"
+	resumeTopic = "topics resume"
+	removeTopic = "topics remove"
+	reset       = "partitions reset"
+	acceptGaps  = "gaps accept"
 	alignConfig = "align config"
 	createTopic = "create topic"
 )
@@ -236,7 +286,7 @@ func (w *world) follow(r remedy, nested bool) {
 		w.setRoutePaused(r.route, false)
 	}
 	for _, t := range w.topics {
-		if r.topic != nil && t != r.topic || r.topic == nil && t.route != r.route || t.moving {
+		if r.topic != nil && t != r.topic || r.topic == nil && t.route != r.route && r.intent != rebuild || t.moving {
 			continue
 		}
 		switch r.intent {
@@ -250,16 +300,20 @@ func (w *world) follow(r remedy, nested bool) {
 			w.setRetention(t, t.active.other, t.on[t.active].retention)
 		case createTopic:
 			w.create(t, t.active)
-		case copyAgain:
-			w.copyAgain(t)
-		case failback:
-			if t.phase != promoted || !nested || !t.on[t.active].exists() && !t.had("deleted") {
+		case acceptGaps:
+			w.acceptGaps(t.selection(false))
+		case failback, rebuild:
+			if r.intent == failback && (t.phase != promoted || !nested) || !t.on[t.active].exists() && !t.had("deleted") ||
+				t.phase == mirroring && t.route == r.route {
 				continue
 			}
-			whole := r.topic == nil && !slices.ContainsFunc(w.selected(selection{t, true}), func(t *topic) bool { return t.phase != promoted })
-			result := w.cutOver(failback, selection{t, whole}, true)
+			whole := r.topic == nil && !slices.ContainsFunc(w.selected(t.selection(true)), func(t *topic) bool { return t.phase != promoted })
+			result := w.cutOver(r.intent, t.selection(whole), true)
 			if whole && !result.done {
-				result = w.cutOver(failback, selection{t, false}, true)
+				result = w.cutOver(r.intent, t.selection(false), true)
+			}
+			if !nested {
+				continue
 			}
 			for _, next := range result.remedies {
 				w.follow(next, false)
@@ -292,19 +346,5 @@ func (w *world) resetPartition(t *topic, r remedy) {
 		for i := range t.on[t.active].partitions {
 			w.resetPartition(t, remedy{route: r.route, partition: strconv.Itoa(i), position: "earliest"})
 		}
-	}
-}
-
-// copyAgain replaces the topic on the old source with a new copy.
-func (w *world) copyAgain(t *topic) {
-	if t.phase != promoted || !t.on[t.active].exists() {
-		w.retire(selection{t, false}) // nothing is left to copy
-		return
-	}
-	w.deleteTopic(t, t.active.other)
-	if route := w.unique("copy"); w.addRoute(route, t, t.active) {
-		w.retire(selection{t, false})
-		t.phase, t.route, t.removed = mirroring, route, false
-		t.note("copied-again", t.active)
 	}
 }

@@ -157,6 +157,9 @@ func (w *world) resume(t *topic, name string, i int) (skipped, repeated []entry,
 // checkCutover compares the report of a promote or a failover with the clusters, and moves the applications.
 func (w *world) checkCutover(t *topic, c *cutover) {
 	from, to := t.on[t.active], t.on[t.active.other]
+	if t.stranded = w.unmirrored(t); len(t.stranded) > 0 {
+		t.note("stranded", t.active)
+	}
 	if from.exists() && !to.exists() && !c.warnsOfLoss && !w.hasAccepted(recordBlockers) && !c.sourceUnknown && !c.disturbed {
 		w.violate(1, c.kind+"-without-topic", t, "the new active cluster does not have the topic")
 	}
@@ -195,19 +198,55 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 			w.violate(4, "revoked-access-returns/"+access, t, "%s allows the access after the %s", t.active.other.name, c.kind)
 		}
 	}
+	t.move(promoted)
+}
+
+// move moves the applications to the other cluster.
+func (t *topic) move(next phase) {
+	t.active, t.phase, t.generation = t.active.other, next, t.generation+1
 	for name := range t.groups {
-		if !slices.ContainsFunc(to.partitions, func(p *partition) bool { _, ok := p.commits[name]; return ok }) {
+		if !slices.ContainsFunc(t.on[t.active].partitions, func(p *partition) bool { _, ok := p.commits[name]; return ok }) {
 			t.groups[name] = newGroups()[name] // the new active cluster does not know the group
 		}
 	}
-	t.active, t.phase, t.generation = t.active.other, promoted, t.generation+1
+}
+
+// hasOwnRecords reports whether applications have written to the active cluster since the latest cutover.
+func (w *world) hasOwnRecords(t *topic) bool {
+	return slices.ContainsFunc(t.on[t.active].partitions, func(p *partition) bool {
+		return slices.ContainsFunc(p.entries, func(e entry) bool { return e.origin == t.active && e.generation == t.generation })
+	}) || t.transactional || t.had("written", "purged")
+}
+
+// checkUndo checks that an undo leaves no record behind, and moves the applications back.
+func (w *world) checkUndo(t *topic, c *cutover) {
+	for _, e := range w.unmirrored(t) {
+		if e.origin == t.active && e.generation == t.generation && e.at.Before(c.started) {
+			w.violate(1, "undo-lost-record", t, "only %s has %v", t.active.name, e)
+		}
+		e.stray = true
+	}
+	for _, e := range t.stranded { // they are mirrored now
+		e.inGap = false
+	}
+	from, to := t.on[t.active], t.on[t.active.other]
+	t.move(mirroring)
+	// The changes that applications have made in between are now changes of a standby.
+	for _, access := range w.accesses() {
+		t.ownACLs[access] = t.ownACLs[access] || from.access[access] != to.access[access]
+	}
+	for _, event := range t.history {
+		if kind, _, _ := strings.Cut(event, "-"); kind == "grown" || kind == "configured" || kind == "created" {
+			t.note(kind, t.active.other)
+		}
+	}
 }
 
 func (w *world) checkGroupMove(t *topic, c *cutover, name string, i int) {
 	skipped, repeated, committed := w.resume(t, name, i)
 	reported, exact := c.exact[name][partitionID{t.name, i}]
 	// After a failover, exact refers to the last commit that the mirror has seen.
-	current := reported == t.on[t.active].partition(i).commits[name] || c.kind == promote && !c.disturbed
+	current := reported == t.on[t.active].partition(i).commits[name] || c.kind != failover && !c.disturbed
 	switch {
 	case c.disturbed && t.had("consumed"): // the consumer may have moved before the command has ended
 	case len(skipped) > 0 && exact && current:
@@ -215,7 +254,7 @@ func (w *world) checkGroupMove(t *topic, c *cutover, name string, i int) {
 	case len(repeated) > 0 && exact && current && !t.recopied:
 		w.violate(3, "exact-group-repeats", t, "after the %s, %s repeats %v of partition %d", c.kind, name, repeated, i)
 	case len(skipped) == 0 || w.hasAccepted(groupBlockers) || c.disturbed || c.kind == failover && !t.groups[name].known:
-	case committed && (c.kind == promote || !t.had("rewound")):
+	case committed && (c.kind != failover || !t.had("rewound")):
 		w.violate(3, "group-skips/"+c.kind, t, "%s skips %v of partition %d, and no blocker was accepted", name, skipped, i)
 	case !committed:
 		w.violate(3, "group-without-commit-skips/"+c.kind, t, "%s skips %v of partition %d, and no blocker was accepted", name, skipped, i)
@@ -235,6 +274,39 @@ func (w *world) checkExport(t *topic, ids []string) {
 		for _, e := range p.entries {
 			if slices.Contains(ids, e.id) && t.on[t.active].partition(i).has(e.record) {
 				w.violate(4, "export-has-mirrored-record", t, "the export has %v of partition %d, which both clusters have", e, i)
+			}
+		}
+	}
+}
+
+// checkGaps checks that the known gaps include the records that a cutover has left behind, and no record that both clusters have.
+func (w *world) checkGaps(status status) {
+	for _, route := range []string{forward, backward} {
+		if !w.settled || status.routes[route] == nil {
+			continue
+		}
+		gaps, known := w.listGaps(route)
+		for _, t := range w.topics {
+			if known && t.route == route && t.phase != retired && !t.moving && !t.removed && !t.had("replaced") {
+				w.checkGapsOn(t, t.active, gaps)
+				w.checkGapsOn(t, t.active.other, gaps)
+			}
+		}
+	}
+}
+
+func (w *world) checkGapsOn(t *topic, s *site, gaps []knownGap) {
+	for i, p := range t.on[s].partitions {
+		for _, e := range w.lacking(t, s, i) {
+			leftBehind := e.inGap && e.generation < t.generation || s != t.active && t.phase == promoted && e.generation == t.generation
+			if leftBehind && !e.copied && !slices.ContainsFunc(gaps, func(g knownGap) bool { return g.has(t, s, e) }) {
+				w.violate(1, "gap-not-listed", t, "only %s has %v of partition %d, and the gaps are %+v", s.name, e, i, gaps)
+			}
+		}
+		for _, e := range p.entries { // the offsets of a gap refer to the log that the cluster had at that time
+			exact := slices.ContainsFunc(gaps, func(g knownGap) bool { return g.has(t, s, e) && !g.Inexact && g.To >= 0 })
+			if exact && t.on[s.other].partition(i).has(e.record) && !t.had("deleted", "rebuilt", "lost", "reset") {
+				w.violate(4, "gap-has-mirrored-record", t, "both clusters have %v of partition %d on %s, and the gaps are %+v", e, i, s.name, gaps)
 			}
 		}
 	}
@@ -346,7 +418,7 @@ func (w *world) checkRecovery() {
 		status := w.settle()
 		if w.over() {
 			return
-		} else if status.healthy {
+		} else if status.healthy && len(status.remedies()) == 0 {
 			break
 		}
 		if round == rounds {
@@ -383,7 +455,7 @@ func (w *world) checkCorrectSetup() {
 	}
 	for _, t := range w.topics { // a last cutover shows where the groups and the ACLs are
 		if t.replicated() {
-			w.cutOver(promote, selection{t, false}, false)
+			w.cutOver(promote, t.selection(false), false)
 			w.checkVerify(t, true)
 		}
 	}
@@ -396,7 +468,7 @@ func (w *world) mayDiffer(t *topic) bool {
 }
 
 func (w *world) mayLimitReadiness(t *topic) bool {
-	return w.mayDiffer(t) || t.removed || w.crashed && w.compacted(t) || t.had("consumed", "replaced", "configured", "stranded") ||
+	return w.mayDiffer(t) || t.removed || w.crashed && w.compacted(t) || t.had("consumed", "replaced", "configured") ||
 		slices.Contains(slices.Collect(maps.Values(t.ownACLs)), true)
 }
 

@@ -96,21 +96,27 @@ func generate(seed uint64) scenario {
 	g.add("produce", g.focus)
 	g.maybe(60, "consume", g.focus)
 	for range g.IntN(3) {
-		g.add("failback", g.cutover())
+		if topics, mirrored := g.cutover(); !mirrored {
+			g.add(g.pick([]string{"failback", "failback", "failback", "failback", "rebuild", "undo"}), topics)
+		}
 	}
 	g.cutover() // the repair at the end of each run fails back
 	return g.scenario
 }
 
-// cutover adds a promote or a failover, and returns its topics.
-func (g *generator) cutover() (topics string) {
+// cutover adds a promote or a failover, and returns its topics and whether they are mirrored afterwards.
+func (g *generator) cutover() (topics string, mirrored bool) {
 	topics = g.pick([]string{"all", "all", g.focus})
 	g.noise(4)
 	g.maybe(50, "settle")
 	g.noise(2)
 	if g.chance(50) {
 		g.maybeDuring()
-		g.add("promote", topics)
+		if mirrored = g.chance(35); mirrored {
+			g.add("reverse", topics)
+		} else {
+			g.add("promote", topics)
+		}
 	} else {
 		g.maybe(50, "produce", g.focus)
 		g.noise(1)
@@ -123,7 +129,7 @@ func (g *generator) cutover() (topics string) {
 	g.maybe(90, "heal")
 	g.noise(3)
 	g.maybeDuring()
-	return topics
+	return topics, mirrored
 }
 
 // maybeDuring lets a random action happen within the next cutover.
