@@ -60,7 +60,13 @@ test-short: ## run the quick tests: no JVM, little randomness
 
 test-long: kafka-if-possible ## run the tests of all tiers at full length
 	CAUSEWAY_LONG=1 $(GO) test -shuffle=on -count=1 -timeout 2h -p 1 $(PKG)
-	$(if $(filter ./...,$(PKG)),CAUSEWAY_LONG=1 $(MAKE) api-fuzz)
+	$(if $(filter ./...,$(PKG)),CAUSEWAY_LONG=1 $(MAKE) api-fuzz lifecycle lifecycle-real)
+
+lifecycle: ## run the lifecycle test on embedded clusters, with LIFECYCLE_SEEDS (1-1000)
+	$(GO) test -run '^TestLifecycle$$' -count=1 -timeout 24h ./test/lifecycle -regressions -seeds $(or $(LIFECYCLE_SEEDS),1-1000)
+
+lifecycle-real: kafka-if-possible ## run the lifecycle test on real brokers for LIFECYCLE_FOR (15m), first with one process and then with three
+	for n in 1 3; do $(GO) test -run OnRealBrokers -count=1 -timeout 24h ./test/lifecycle -processes $$n -real-for $(or $(LIFECYCLE_FOR),15m) || exit 1; done
 
 # The same seed gives the same fault schedule, but the exact timing depends on the machine.
 chaos: kafka-if-possible ## run a cluster under random faults for CHAOS_FOR (10m), with CHAOS_BACKEND (zookeeper or kafka) and optional CHAOS_SEED; logs go to bin/chaos

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"maps"
+	"os"
 	"os/exec"
 	"regexp"
 	"runtime/debug"
@@ -17,15 +18,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 var (
 	seedRange    = flag.String("seeds", "", "run the seeds `FIRST-LAST`, or one seed")
 	scenarioText = flag.String("scenario", "", "replay a printed `scenario`")
+	regressions  = flag.Bool("regressions", false, "run the scenarios of testdata/regressions.txt")
 	shrinkLimit  = flag.Int("shrink", 1, "shrink this many scenarios of each class of violations")
 	knownClasses = flag.String("known", "^$", "ignore the classes of violations that this `regexp` matches")
 	realFor      = flag.Duration("real-for", 0, "run scenarios on real brokers for this long")
+	processCount = flag.Int("processes", 0, "run every scenario with 1 or 3 processes (default: the seed decides)")
 	showLogs     = flag.Bool("log", false, "print the steps, the commands and the logs of the processes")
 )
 
@@ -46,9 +48,8 @@ func TestLifecycle(t *testing.T) {
 	seeds := seedsFrom(1, 10)
 	if testing.Short() {
 		seeds = seedsFrom(1, 4)
-	} else if testkit.Long() {
-		seeds = seedsFrom(1, 1000)
 	}
+	*regressions = *regressions || !testing.Short() && *seedRange == ""
 	search(t, seeds, func() bool { return true }, func(s scenario, last func(violation) bool) (w *world) {
 		synctest.Test(t, func(t *testing.T) {
 			w = run(t, s, startEmbedded, last)
@@ -73,13 +74,10 @@ func runWithSimulatedClock(t *testing.T) {
 }
 
 func TestLifecycleOnRealBrokers(t *testing.T) {
-	duration := *realFor
-	if duration == 0 && testkit.Long() {
-		duration = 30 * time.Minute
-	} else if duration == 0 {
-		t.Skip("needs -real-for or CAUSEWAY_LONG=1")
+	if *realFor == 0 {
+		t.Skip("needs -real-for; see `make lifecycle-real`")
 	}
-	first, end := uint64(time.Now().Unix()), time.Now().Add(duration)
+	first, end := uint64(time.Now().Unix()), time.Now().Add(*realFor)
 	search(t, seedsFrom(first, first+10_000), func() bool { return time.Now().Before(end) }, func(s scenario, last func(violation) bool) (w *world) {
 		if !t.Run("scenario", func(t *testing.T) { w = run(t, s, startReal, last) }) || w == nil {
 			t.FailNow()
@@ -93,6 +91,25 @@ func seedsFrom(first, last uint64) (seeds []uint64) {
 		seeds = append(seeds, seed)
 	}
 	return seeds
+}
+
+type namedScenario struct {
+	name     string
+	scenario scenario
+}
+
+func readRegressions(t *testing.T) (all []namedScenario) {
+	t.Helper()
+	text, err := os.ReadFile("testdata/regressions.txt")
+	require.NoError(t, err)
+	for i, line := range strings.Split(string(text), "\n") {
+		if line != "" && line[0] != '#' {
+			s, err := parseScenario(line)
+			require.NoError(t, err)
+			all = append(all, namedScenario{fmt.Sprint("regressions.txt:", i+1), s})
+		}
+	}
+	return all
 }
 
 // search runs the scenarios that the flags select, or else the given seeds, while there is time.
@@ -114,12 +131,19 @@ func search(t *testing.T, seeds []uint64, inTime func() bool, execute func(s sce
 		require.False(t, slices.ContainsFunc(w.violations, isNew), "the scenario violates a property")
 		return
 	}
+	var all []namedScenario
+	if *regressions {
+		all = readRegressions(t)
+	}
 	for _, seed := range seeds {
+		all = append(all, namedScenario{fmt.Sprint("seed ", seed), generate(seed)})
+	}
+	for _, s := range all {
 		if !inTime() {
 			break
 		}
-		t.Log("seed", seed) // a panic does not name the seed
-		w := execute(generate(seed), isNew)
+		t.Log(s.name) // a panic does not name the scenario
+		w := execute(s.scenario, isNew)
 		for _, v := range w.violations {
 			if counts[v.class]++; !isNew(v) {
 				continue
@@ -139,7 +163,7 @@ func search(t *testing.T, seeds []uint64, inTime func() bool, execute func(s sce
 					return i >= 0
 				})
 			}
-			t.Errorf("seed %d violates property %d: %s %v\n%s\n-scenario '%s'", seed, v.property, v.class, v.history, v.detail, small)
+			t.Errorf("%s violates property %d: %s %v\n%s\n-scenario '%s'", s.name, v.property, v.class, v.history, v.detail, small)
 			break // the other violations usually have the same cause
 		}
 	}

@@ -92,6 +92,12 @@ func generate(seed uint64) scenario {
 			g.options = append(g.options, needs[a.name])
 		}
 	}
+	if *processCount > 0 {
+		g.options = slices.DeleteFunc(g.options, func(o string) bool { return o == "three-processes" })
+	}
+	if *processCount > 1 {
+		g.options = append(g.options, "three-processes")
+	}
 	g.focus = g.pick([]string{"t1", "t1", "t2"})
 	g.add("produce", g.focus)
 	g.maybe(60, "consume", g.focus)
