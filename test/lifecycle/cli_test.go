@@ -150,7 +150,7 @@ func (w *world) verify(t *topic) (equal bool, text string) {
 
 // exportAndAccept returns the IDs of the exported records, or nil if the export has failed.
 func (w *world) exportAndAccept(s selection) (exported []string) {
-	if file := w.path(w.unique("export")); w.causeway(append([]string{"gaps", "export", file}, w.selectionFlags(s)...)...).ok {
+	if file := w.path(w.unique("export")); w.causeway(append([]string{"gaps", "export", "--all", file}, w.selectionFlags(s)...)...).ok {
 		exported = readExport(file)
 	}
 	w.causeway(append([]string{"gaps", "accept", "--yes"}, w.selectionFlags(s)...)...)
