@@ -143,6 +143,9 @@ func (d *decision) seekAfterTarget(ctx context.Context) (searchResult, error) {
 func (a *attempt) startResumeSearch(ctx context.Context, p *Partition, producerID int64) {
 	a.startSearch(ctx, p, searchResume, func(ctx context.Context, s *targetSearcher) (searchResult, error) {
 		if producerID >= 0 {
+			if !s.twoWay { // after a round trip, the records that follow those of an earlier producer ID are on the source too
+				clear(s.ours)
+			}
 			s.ours[producerID] = true
 		}
 		return s.resumePosition(ctx)

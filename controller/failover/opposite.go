@@ -52,6 +52,12 @@ func (t *term) promotedBack(target string, since time.Time) bool {
 	return one != nil && one.Failback == "" && one.At.After(since)
 }
 
+// MirroredBack reports whether the opposite direction is known to mirror a source topic. It does no I/O.
+func (m *Manager) MirroredBack(topic string) bool {
+	t := m.loadedTerm()
+	return t != nil && t.mirrorsBack(m.deps.TargetName(topic))
+}
+
 func cannotReverse() rule {
 	return rule{
 		code: status.FailbackImpossible, effect: fails, summary: "the topics cannot be mirrored from {target} to {source}",

@@ -170,7 +170,7 @@ func (v *verifyCommand) settings(ctx context.Context) ([]*config.File, error) {
 
 // history sets the direction, the cutovers and the known gaps of a comparison from the running mirror.
 func (v *verifyCommand) history(ctx context.Context, cfg *verify.Config) {
-	name, r := routeName(cfg.File), &cfg.File.Route
+	name, r := cmp.Or(v.routes.api.route, routeName(cfg.File)), &cfg.File.Route
 	var info api.RouteInfo
 	var promoted []failover.Promotion
 	var gaps []failover.Gap

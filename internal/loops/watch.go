@@ -322,11 +322,14 @@ func (w *Watch) Preview(ctx context.Context, ends Identity, topics map[string]st
 	}
 	// The route does not copy a promoted topic, so the reverse route of a failback forms no loop with it. The cluster ID is
 	// not compared, because the source may have been replaced since the promotion.
-	maps.DeleteFunc(w.topics, func(topic string, c *watchedTopic) bool {
-		return slices.ContainsFunc(w.stored[c.target].Promoted, func(p Promotion) bool { return p.Topic == topic && !p.Ended })
-	})
+	maps.DeleteFunc(w.topics, func(topic string, c *watchedTopic) bool { return w.isPromoted(topic, c.target) })
 	w.evaluate()
 	return w.Rejected(), nil
+}
+
+// isPromoted reports whether the route's loop marker lists a source topic as promoted.
+func (w *Watch) isPromoted(topic, target string) bool {
+	return slices.ContainsFunc(w.stored[target].Promoted, func(p Promotion) bool { return p.Topic == topic && !p.Ended })
 }
 
 // readOwnMarkersIfAny reads the route's own loop markers, if the route's consumer group exists. It checks that with
@@ -447,8 +450,10 @@ func (w *Watch) restoreFromMarker(topic string, c *watchedTopic) {
 func (w *Watch) changedMarkers(topics map[string]string) map[string]string {
 	rejected := w.Rejected()
 	hops := map[string][]Hop{}
-	for _, target := range topics {
-		hops[target] = nil
+	for topic, target := range topics {
+		if !w.isPromoted(topic, target) { // a worker that has missed a failback would otherwise halt the opposite direction
+			hops[target] = nil
+		}
 	}
 	for target := range hops {
 		for _, h := range fresh(w.stored[target].Hops) {

@@ -144,7 +144,7 @@ func (w *world) caughtUp(within time.Duration) bool {
 }
 
 func (w *world) verify(t *topic) (equal bool, text string) {
-	out := w.causeway("verify", "--config", w.path("causeway.yaml"), "--route", t.route, "--topics", w.sourceName(t), "--timeout", "5s")
+	out := w.causeway("verify", "--config", w.path("causeway.yaml"), "--route", t.route, "--topics", t.name, "--timeout", "5s")
 	return out.ok, out.text + "\n" + string(out.stdout)
 }
 
