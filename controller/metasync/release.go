@@ -37,7 +37,7 @@ type Released struct {
 	Changes []Change
 	// Unapplied are the changes that an operator has to make. Each has a Reason.
 	Unapplied []Change
-	// Warnings have the codes no_writer, extra_writer, access_restored and access_revoked. Their subjects are source
+	// Warnings have the codes no_writer, extra_access, access_restored and access_revoked. Their subjects are source
 	// topics, or the names in group ACLs.
 	Warnings []status.Condition
 
@@ -170,7 +170,7 @@ func (r *releaseRound) apply(ctx context.Context) error {
 	return cmp.Or(r.storeHistory(ctx), r.storeReleases(ctx, promoted, r.rows), r.applyChanges(ctx))
 }
 
-// warnings adds to the warnings about recent revocations those about the principals that can write afterwards.
+// warnings adds to the warnings about recent revocations those about the principals that have access afterwards.
 func (r *releaseRound) warnings(dryRun bool) []status.Condition {
 	var created []cluster.Binding
 	deleted := map[cluster.Binding]bool{}
@@ -188,9 +188,12 @@ func (r *releaseRound) warnings(dryRun bool) []status.Condition {
 		if len(allowed(acls, writes, r.in.principal)) == 0 {
 			found = append(found, status.NoWriter.Of(status.ScopeTopic, topic, "no principal has WRITE on topic "+m.name))
 		}
-		before := allowed(source.On(kmsg.ACLResourceTypeTopic, topic), writes, "")
-		if extra := allowed(slices.DeleteFunc(acls, isAdmin), writes, r.in.principal).without(before); len(extra) > 0 && !before[cluster.AnyPrincipal] {
-			found = append(found, status.ExtraWriter.Of(status.ScopeTopic, topic, describeAccess(writes, status.ScopeTopic, m.name, extra)))
+		acls = slices.DeleteFunc(acls, isAdmin)
+		for _, op := range []kmsg.ACLOperation{writes, kmsg.ACLOperationRead} {
+			before := allowed(source.On(kmsg.ACLResourceTypeTopic, topic), op, "")
+			if extra := allowed(acls, op, r.in.principal).without(before); len(extra) > 0 && !before[cluster.AnyPrincipal] {
+				found = append(found, status.ExtraAccess.Of(status.ScopeTopic, topic, describeAccess(op, status.ScopeTopic, m.name, extra)))
+			}
 		}
 	}
 	return found

@@ -1001,9 +1001,9 @@
   summary: the cutover does not grant access that was revoked on the source in the last 24 hours
   remedy: >-
     If the access was revoked only to stop these clients for the cutover, grant it on the target. Otherwise do nothing.
-- code: extra_writer
+- code: extra_access
   severity: warning
-  summary: the target's own ACLs allow a principal to write that may not write on the source
+  summary: the target's own ACLs allow access that a principal does not have on the source
   remedy: >-
     If the principal's access was revoked on the source, revoke it on the target too. Causeway deletes only the ACLs
     that it has created.

@@ -63,7 +63,7 @@ const (
 	NoWriter             Code = "no_writer"
 	AccessRestored       Code = "access_restored"
 	AccessRevoked        Code = "access_revoked"
-	ExtraWriter          Code = "extra_writer"
+	ExtraAccess          Code = "extra_access"
 )
 
 // Halted partitions.

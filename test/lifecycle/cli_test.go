@@ -325,7 +325,8 @@ type cutoverResult struct {
 func (w *world) cutoverCommand(kind string, s selection, accept []string) func() cutoverResult {
 	args := slices.Concat(strings.Fields(kind), []string{"--yes", "--timeout", "20s", "-o", "json"}, w.selectionFlags(s))
 	preview, export := w.command(slices.Concat(args, []string{"--dry-run"})...), w.path(w.unique("export"))
-	if kind == failback || kind == rebuild {
+	// An export fails if records of a gap were deleted, and the operator then has to do without it.
+	if (kind == failback || kind == rebuild) && !strings.Contains(w.lastRefusal, "has already deleted") {
 		args = append(args, "--export-stranded", export)
 	}
 	if len(accept) > 0 {
@@ -365,6 +366,13 @@ type cutover struct {
 	sourceUnknown bool // the source could not be read, so it may also have other topics and partitions
 	warnsOfLoss   bool // the report says that the target may lack other records too
 	exact         exactness
+	extraAccess   []string // the messages about the ACLs that an operator must delete on the target
+}
+
+// warnsOfAccess reports whether the report says that the target's own ACLs allow an access to a topic.
+func (c *cutover) warnsOfAccess(t *topic, access string) bool {
+	principal, operation, _ := strings.Cut(access, " ")
+	return slices.ContainsFunc(c.extraAccess, regexp.MustCompile(`(?i)`+operation+` on topic \S*`+t.name+` for [^)]*User:`+principal).MatchString)
 }
 
 type offsetRange struct{ from, to int64 }
@@ -413,6 +421,11 @@ func (w *world) listCutovers(route string) (finished []cutover, known bool) {
 			c.exact.add(g)
 		}
 		c.warnsOfLoss = slices.ContainsFunc(p.Warnings, func(c condition) bool { return recordBlockers.MatchString(c.Code) })
+		for _, warning := range p.Warnings {
+			if warning.Code == "extra_access" {
+				c.extraAccess = append(c.extraAccess, warning.Message)
+			}
+		}
 		w.logf("report: %+v", p)
 		finished = append(finished, c)
 	}

@@ -194,6 +194,8 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 		}
 		if from.access[access] && !to.access[access] {
 			w.violate(4, "locked-out/"+access, t, "the %s has not granted the access on %s", c.kind, t.active.other.name)
+		} else if c.warnsOfAccess(t, access) { // the mirror deletes only the ACLs that it has created
+			t.ownACLs[access] = true
 		} else if t.revoked[access] && to.access[access] && !from.access[access] {
 			w.violate(4, "revoked-access-returns/"+access, t, "%s allows the access after the %s", t.active.other.name, c.kind)
 		}
@@ -358,7 +360,7 @@ func (w *world) checkStatus(status status) {
 
 func (w *world) checkRoute(t *topic, route *routeStatus) {
 	missing := w.unmirrored(t)
-	if route.noLag {
+	if route.noLag && (!t.paused || !t.had("lost", "deleted", "replaced")) { // a paused partition does not read the logs
 		w.checkCopied("lag-0", t)
 	}
 	for _, e := range missing {
