@@ -52,10 +52,10 @@ func (t *term) promotedBack(target string, since time.Time) bool {
 	return one != nil && one.Failback == "" && one.At.After(since)
 }
 
-// MirroredBack reports whether the opposite direction is known to mirror a source topic. It does no I/O.
-func (m *Manager) MirroredBack(topic string) bool {
+// MirroredBack reports whether the opposite direction is known to mirror a target topic. It does no I/O.
+func (m *Manager) MirroredBack(target string) bool {
 	t := m.loadedTerm()
-	return t != nil && t.mirrorsBack(m.deps.TargetName(topic))
+	return t != nil && t.mirrorsBack(target)
 }
 
 func cannotReverse() rule {

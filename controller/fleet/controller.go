@@ -139,7 +139,7 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 		inputs.Promoted = func(ctx context.Context, topics []string) (map[string]bool, error) {
 			promoted, err := failover.Promoted(ctx, deps.Store, f.RouteName(), topics)
 			for _, name := range topics { // applications write such a topic on the target, also if this direction has never had it
-				if err == nil && c.cutovers.MirroredBack(name) {
+				if err == nil && c.cutovers.MirroredBack(c.targetName(name)) {
 					promoted.Topics[name] = true
 				}
 			}

@@ -100,6 +100,7 @@ func (c *Controller) newConfigSync() *metasync.Syncer {
 	deps := metasync.Deps{
 		Log: c.deps.Log.Named("sync"), Events: c.deps.Events, Registerer: c.deps.Registry, Route: c.file.RouteName(),
 		Source: c.deps.Source, Target: c.deps.Target, Store: c.deps.Store, TargetName: c.targetName, Topics: c.syncedTopics,
+		MirroredBack: func(target string) bool { return c.cutovers.MirroredBack(target) },
 	}
 	if route.IsReverse(deps.Route.Key()) {
 		deps.Forward = forwardDocuments{opposite{c}}

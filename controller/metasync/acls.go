@@ -117,6 +117,9 @@ func (s *Syncer) newACLRound(ctx context.Context, now *snapshot, source *sourceA
 	for name := range r.history.releases {
 		r.in.released[name] = true
 	}
+	for name := range r.in.origins { // applications may have created the topic after a cutover
+		r.in.released[name] = r.in.released[name] || s.deps.MirroredBack != nil && s.deps.MirroredBack(name)
+	}
 	return r, nil
 }
 

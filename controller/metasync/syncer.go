@@ -57,6 +57,8 @@ type Deps struct {
 	Route          route.Route
 	Source, Target *clients.Set
 	Store          Store
+	// MirroredBack reports whether the opposite direction of the route mirrors a target topic. It may be nil.
+	MirroredBack func(target string) bool
 	// Forward is set only if this Syncer mirrors topics back to the cluster that they came from. It is the Store of the
 	// Syncer that has released them, and it is read only together with the source.
 	Forward offsets.DocumentStore

@@ -367,7 +367,10 @@ func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Clie
 		// The tail of this cutover is included although it is accepted, so that a repeated command writes the same file.
 		start, known := tails[route.Partition{Topic: g.ClusterTopic, Partition: g.Partition}]
 		tail := g.Kind == offsets.GapStranded && known && g.To > start
-		lost := g.To < 0 && plan.Rebuild // with a replaced cluster or topic; a rebuild waits for a partition that is only offline
+		// The tail of a replaced cluster or topic is never read. A rebuild waits for a partition that is only offline.
+		lost := g.To < 0 && (plan.Rebuild || slices.ContainsFunc(plan.Warnings, func(f failover.Finding) bool {
+			return f.Code == status.TopicMissing && slices.Contains(f.Subjects, g.ClusterTopic)
+		}))
 		return g.Cluster == plan.Source && slices.Contains(plan.Topics, g.ClusterTopic) && (g.Accepted.IsZero() || tail) && !lost
 	})
 	if err != nil {

@@ -398,8 +398,8 @@ func (w *world) checkRoute(t *topic, route *routeStatus) {
 			}
 		}
 	}
-	for _, access := range w.accesses() {
-		if w.settled && strings.HasSuffix(access, "read") && t.on[t.active].access[access] && !t.on[t.active.other].access[access] {
+	for _, access := range w.accesses() { // a reverse direction withholds all access until the cutover, where checkCutover checks it
+		if w.settled && t.route == forward && strings.HasSuffix(access, "read") && t.on[t.active].access[access] && !t.on[t.active.other].access[access] {
 			w.violate(4, "ready-but-locked-out/"+access, t, "%s does not allow the access", t.active.other.name)
 		}
 	}
