@@ -319,6 +319,7 @@ type cutoverResult struct {
 	codes      []string // of the blockers
 	acceptable []string // the codes, if the operator can accept all blockers
 	remedies   []remedy
+	inexact    []string // the topics for which a blocker announces duplicates
 	exported   []string // the IDs of the exported records; nil without an export
 }
 
@@ -342,6 +343,9 @@ func (w *world) cutoverCommand(kind string, s selection, accept []string) func()
 		}
 		for _, b := range p.Blockers {
 			result.codes, result.remedies = append(result.codes, b.Code), append(result.remedies, w.remediesOf(s.route, b)...)
+			if b.Code == "cutover_offsets_inexact" {
+				result.inexact = topicName.FindAllString(strings.Join(b.Subjects, " "), -1)
+			}
 		}
 		if !slices.ContainsFunc(p.Blockers, func(b condition) bool { return !b.Acceptable }) {
 			result.acceptable = result.codes
@@ -530,6 +534,7 @@ func (s status) remedies() (all []remedy) {
 var (
 	remedyCommand = regexp.MustCompile("causeway (failback --rebuild|failback|routes resume|topics resume|topics remove|partitions reset|gaps accept)")
 	resetPosition = regexp.MustCompile(`--to (target|earliest|latest|\d+)`)
+	topicName     = regexp.MustCompile(`\bt\d`)
 	subjectName   = regexp.MustCompile(`\b(t\d)(?:-(\d))?\b`)
 )
 

@@ -11,7 +11,7 @@
 //  3. A group that is reported as exact neither skips nor repeats. No group skips a record unless the operator has accepted
 //     a blocker. Only applications change the committed offsets on the active cluster.
 //  4. Every good verdict is true, and a correct, quiet setup gets a good verdict. That covers `wait`, `verify`, healthy,
-//     ready, lag 0, the export, and the ACLs and configs of the active cluster.
+//     ready, lag 0, the gaps, the export, and the ACLs and configs of the active cluster.
 //  5. No command hangs or is refused without a reason. When the faults end, the remedies lead back to a healthy route.
 //
 // Both clusters are read after every step. The status may be some seconds old, so it is checked in the step `settle`.
@@ -24,14 +24,18 @@
 //
 // Each topic has an active cluster, which its applications use, and a standby. A step names a cluster by its role for a
 // topic. A careful operator gives up when a command is refused; with `accept`, the operator accepts the blockers. The step
-// `during 2s` postpones the next fault or application step until 2 s after the start of the next cutover command.
+// `reverse` is `promote --reverse`, and `rebuild` is `failback --rebuild`. The step `during 2s`
+// postpones the next fault or application step until 2 s after the start of the next cutover command.
 //
 // # Search, replay and shrink
 //
 //	go test ./test/lifecycle -timeout 1h -seeds 1-1000                   # search, and shrink the first scenario of each class
 //	go test ./test/lifecycle -seeds 1-1000 -shrink 0 -known 'no-way-out' # skip classes, and print scenarios in full
+//	go test ./test/lifecycle -regressions -seeds 1                       # also the scenarios that once failed
 //	go test ./test/lifecycle -v -scenario '...'                          # replay; -log adds the logs of the processes
 //	go test ./test/lifecycle -timeout 1h -run Real -real-for 30m         # real brokers; also takes -seeds and -scenario
+//
+// `make lifecycle` and `make lifecycle-real` are the long runs. To shard a search, give each machine another range of seeds.
 //
 // A seed determines the scenario, but not the order in which goroutines run. A violation that needs a race may therefore
 // need several replays.

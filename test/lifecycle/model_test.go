@@ -65,6 +65,7 @@ type topic struct {
 
 	removed, paused bool // by the operator
 	recopied        bool // the operator has asked for records to be copied again
+	inexact         bool // the mirror has reported that a gap may include mirrored records
 	transactional   bool
 	stranded        []entry         // the records that the latest promotion has left behind
 	revoked         map[string]bool // access that was revoked on the active cluster

@@ -55,6 +55,11 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 		if w.accepted = result.acceptable; w.hasAccepted(gapBlockers) {
 			w.giveUpGaps(w.selected(s))
 		}
+		for _, t := range w.selected(s) {
+			if slices.Contains(result.inexact, t.name) {
+				t.inexact, t.recopied = true, true
+			}
+		}
 		result = w.attempt(kind, s, result.acceptable, synced)
 	}
 	// A topic may wait for a leader on the target, but it must not hold back the other topics.

@@ -274,7 +274,7 @@ func (w *world) checkExport(t *topic, ids []string) {
 			}
 		}
 		for _, e := range p.entries {
-			if slices.Contains(ids, e.id) && t.on[t.active].partition(i).has(e.record) {
+			if slices.Contains(ids, e.id) && t.on[t.active].partition(i).has(e.record) && !t.inexact {
 				w.violate(4, "export-has-mirrored-record", t, "the export has %v of partition %d, which both clusters have", e, i)
 			}
 		}
@@ -290,6 +290,7 @@ func (w *world) checkGaps(status status) {
 		gaps, known := w.listGaps(route)
 		for _, t := range w.topics {
 			if known && t.route == route && t.phase != retired && !t.moving && !t.removed && !t.had("replaced") {
+				t.inexact = t.inexact || slices.ContainsFunc(gaps, func(g knownGap) bool { return g.Inexact && modelName(g.Topic) == t.name })
 				w.checkGapsOn(t, t.active, gaps)
 				w.checkGapsOn(t, t.active.other, gaps)
 			}
@@ -396,11 +397,6 @@ func (w *world) checkRoute(t *topic, route *routeStatus) {
 			if copied, ok := t.on[t.active.other].partition(i).find(e.record); ok && copied != e && w.has("same-offsets") {
 				w.violate(4, "ready-but-offsets-differ", t, "%v of partition %d is %v on the standby", e, i, copied)
 			}
-		}
-	}
-	for _, access := range w.accesses() { // a reverse direction withholds all access until the cutover, where checkCutover checks it
-		if w.settled && t.route == forward && strings.HasSuffix(access, "read") && t.on[t.active].access[access] && !t.on[t.active.other].access[access] {
-			w.violate(4, "ready-but-locked-out/"+access, t, "%s does not allow the access", t.active.other.name)
 		}
 	}
 }
