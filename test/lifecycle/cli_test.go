@@ -227,7 +227,7 @@ func (w *world) resetTo(t *topic, r remedy) bool {
 // The codes of the blockers and warnings that announce a loss of records, of a group's position, or of access.
 var (
 	recordBlockers = regexp.MustCompile(`records_missing|log_truncated|recreated|halted|lost|diverged`)
-	gapBlockers    = regexp.MustCompile(`stranded_records|known_gaps`)
+	gapBlockers    = regexp.MustCompile(`stranded_records|known_gaps|log_truncated`)
 	groupBlockers  = regexp.MustCompile(`^group_`)
 	accessBlockers = regexp.MustCompile(`^acl_|^access_`)
 )
