@@ -27,7 +27,7 @@ try {
   await button("Show the plan").click();
   await page.getByLabel("Token").fill(token);
   await button("Sign in").click();
-  await panel("Plan").getByText("source_reachable").waitFor();
+  await panel("Plan").getByText("source_reachable", { exact: true }).waitFor();
   assert.ok(await button("Fail over 1 topic").isDisabled());
   await button("Accept source_reachable").click();
   await button("Fail over 1 topic").click({ trial: true }); // waits until the button is enabled
