@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -46,8 +47,19 @@ func NewCluster(ctx context.Context, opts ...kfake.Opt) (*kfake.Cluster, error) 
 		c.SleepControl(func() { resp = logs.describe(ctx, request) }) // lets the cluster serve the fetches of the log scan
 		return resp, nil, true
 	})
+	c.ControlKey(int16(kmsg.Fetch), limitByPartition)
 	logs.enforceMarkers(ctx)
 	return c, nil
+}
+
+// limitByPartition moves the size limit of a Fetch request for one partition to that partition. If kfake reaches the limit of
+// the whole request, it omits the aborted transactions from the response, and their records would count as committed.
+func limitByPartition(req kmsg.Request) (kmsg.Response, error, bool) { //nolint:revive,staticcheck // kfake's signature
+	if f, ok := req.(*kmsg.FetchRequest); ok && f.SessionEpoch < 0 && len(f.Topics) == 1 && len(f.Topics[0].Partitions) == 1 {
+		p := &f.Topics[0].Partitions[0]
+		p.PartitionMaxBytes, f.MaxBytes = min(p.PartitionMaxBytes, f.MaxBytes), math.MaxInt32
+	}
+	return nil, nil, false
 }
 
 // enforceMarkers rejects the batches of a producer epoch that a WriteTxnMarkers request has fenced. kfake appends such a
