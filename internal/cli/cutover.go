@@ -175,8 +175,8 @@ func (c *cutoverCommand) run(ctx context.Context, all *client.Client) error {
 func (c *cutoverCommand) outcome(p *failover.Plan) error {
 	switch {
 	case !p.State.Finished():
-		return fmt.Errorf("the %s is not finished for %s after its timeout, and continues on the server; run the command again to follow it",
-			p.Kind, firstNames(p.Remaining))
+		return fmt.Errorf("the %s is not finished for %s after its timeout, and continues on the server; see `causeway cutovers describe %s`",
+			p.Kind, firstNames(p.Remaining), p.ID)
 	case p.State != failover.Done:
 		return fmt.Errorf("%s: %s", p.Kind, p.Reason)
 	case c.request.Kind == failover.Promote && p.Totals.Missing != 0:
@@ -465,13 +465,14 @@ func (c *cutoverCommand) follow(ctx context.Context, mirror *client.Client, star
 		rejected, ok := errors.AsType[*client.Error](err)
 		permanent := ok && rejected.Status < http.StatusInternalServerError && !client.Retriable(err)
 		if permanent || time.Since(responded) > leaderChangeTimeout {
-			return plan, fmt.Errorf("failed to read the progress of %s %s, which may still be running; run the command again to follow it: %w", started.Kind, started.ID, err)
+			return plan, fmt.Errorf("failed to read the progress of %s %s, which may still be running; see `causeway cutovers list`: %w", started.Kind, started.ID, err)
 		}
 		if ctx.Err() == nil {
 			progress.note("retrying: "+err.Error(), time.Now())
 		}
 	}
-	fmt.Fprintf(c.stderr, "The %s continues on the server. Run the command again to follow it, or stop it with: causeway cutovers cancel %s\n", started.Kind, started.ID)
+	// Repeating the command is not safe advice: after `promote --reverse` has finished, it would move the topics back.
+	fmt.Fprintf(c.stderr, "The %s continues on the server. Follow it with `causeway cutovers list`, or stop it with: causeway cutovers cancel %s\n", started.Kind, started.ID)
 	return failover.Plan{}, ctx.Err()
 }
 
