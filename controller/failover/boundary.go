@@ -274,15 +274,22 @@ func findBoundaries(ctx context.Context, source, target *Cluster, parts []cutPar
 		if s.target, err = targetLogs.Log(p.Target, false); err != nil && !logscan.IsMissing(err) {
 			return b, fmt.Errorf("target partition %s: %w", p.Target, err)
 		}
-		if logscan.IsMissing(err) || c.TargetTopicID.Differs(s.target.TopicID) {
+		if source.Records != nil {
+			s.source.Records = source.Records(c.Partition.Topic)
+		}
+		if logscan.IsMissing(err) {
 			s.Ending = ending{}
 			return s.at(s.source.Start, 0, offsets.MapBuilder{}, "", false), nil
+		} else if c.TargetTopicID.Differs(s.target.TopicID) { // a recreated topic accepts the next batches of a running worker
+			s.Ending = ending{}
+			b = s.at(s.source.Start, 0, offsets.MapBuilder{}, "", false)
+			if b.Inexact, err = s.overlap(ctx); b.Inexact {
+				b.Reason = "the recreated target topic has some of the source's records"
+			}
+			return b, err
 		}
 		if err = s.recheckEnding(ctx); err != nil && !readDenied(err) {
 			return b, fmt.Errorf("target partition %s: %w", p.Target, err)
-		}
-		if source.Records != nil {
-			s.source.Records = source.Records(c.Partition.Topic)
 		}
 		limit := min(c.SourceOffset, s.source.End)
 		if epoch, known := epochs[c.Partition]; known && epoch.End >= 0 {

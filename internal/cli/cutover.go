@@ -339,7 +339,7 @@ func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, pla
 	}
 	exported, err := c.exportStranded(ctx, mirror, plan)
 	if err != nil {
-		return shown, fmt.Errorf("%w; nothing was changed", err)
+		return shown, fmt.Errorf("%w; nothing was changed. To continue without a complete export, omit --export-stranded", err)
 	}
 	return shown, acceptGaps(ctx, mirror, slices.DeleteFunc(exported, func(g routed[failover.Gap]) bool { return !c.acceptsExported(g.item.Code) }))
 }

@@ -319,6 +319,7 @@ type cutoverResult struct {
 	codes      []string // of the blockers
 	acceptable []string // the codes, if the operator can accept all blockers
 	remedies   []remedy
+	purged     bool     // the export has failed, because records of a gap were deleted
 	inexact    []string // the topics for which a blocker announces duplicates
 	exported   []string // the IDs of the exported records; nil without an export
 }
@@ -326,8 +327,7 @@ type cutoverResult struct {
 func (w *world) cutoverCommand(kind string, s selection, accept []string) func() cutoverResult {
 	args := slices.Concat(strings.Fields(kind), []string{"--yes", "--timeout", "20s", "-o", "json"}, w.selectionFlags(s))
 	preview, export := w.command(slices.Concat(args, []string{"--dry-run"})...), w.path(w.unique("export"))
-	// An export fails if records of a gap were deleted, and the operator then has to do without it.
-	if (kind == failback || kind == rebuild) && !strings.Contains(w.lastRefusal, "has already deleted") {
+	if (kind == failback || kind == rebuild) && !w.withoutExport {
 		args = append(args, "--export-stranded", export)
 	}
 	if len(accept) > 0 {
@@ -350,7 +350,7 @@ func (w *world) cutoverCommand(kind string, s selection, accept []string) func()
 		if !slices.ContainsFunc(p.Blockers, func(b condition) bool { return !b.Acceptable }) {
 			result.acceptable = result.codes
 		}
-		if out.ok {
+		if result.purged = strings.Contains(out.text, "has already deleted"); out.ok {
 			result.exported = readExport(export)
 		}
 		return result

@@ -17,16 +17,17 @@ import (
 
 // model is what the applications and the operator know.
 type model struct {
-	topics      []*topic
-	records     map[string]*record
-	cutovers    map[string]bool // the IDs of the finished cutovers that the model includes
-	accepted    []string        // the blockers of the latest cutover that the operator has accepted
-	settled     bool            // nothing has changed and nothing has failed for settleTime
-	aclsSynced  bool            // the mirror has settled since the last change of an ACL or a topic, and since the last cutover
-	pending     pendingCutover
-	lastRefusal string // the output of the latest command that has failed
-	racing      bool   // a step is running within a cutover
-	crashed     bool   // a process was killed
+	topics        []*topic
+	records       map[string]*record
+	cutovers      map[string]bool // the IDs of the finished cutovers that the model includes
+	accepted      []string        // the blockers of the latest cutover that the operator has accepted
+	settled       bool            // nothing has changed and nothing has failed for settleTime
+	aclsSynced    bool            // the mirror has settled since the last change of an ACL or a topic, and since the last cutover
+	pending       pendingCutover
+	lastRefusal   string // the output of the latest command that has failed
+	racing        bool   // a step is running within a cutover
+	withoutExport bool   // the operator repeats a failback without --export-stranded
+	crashed       bool   // a process was killed
 }
 
 // record is a record that an application has produced.

@@ -50,7 +50,7 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 		w.observe()
 	}
 	expected, source, mirrored := w.mustSucceed(kind, s), s.topic.active, s.topic.phase == mirroring
-	w.accepted = nil
+	w.accepted, w.withoutExport = nil, false
 	if result = w.attempt(kind, s, nil, synced); accept && len(result.acceptable) > 0 {
 		if w.accepted = result.acceptable; w.hasAccepted(gapBlockers) {
 			w.giveUpGaps(w.selected(s))
@@ -61,6 +61,11 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 			}
 		}
 		result = w.attempt(kind, s, result.acceptable, synced)
+	}
+	if result.purged && slices.ContainsFunc(w.selected(s), func(t *topic) bool { return t.had("purged", "deleted", "replaced", "lost") }) {
+		w.withoutExport, w.accepted = true, append(w.accepted, "stranded_records", "known_gaps")
+		w.giveUpGaps(w.selected(s))
+		result = w.attempt(kind, s, w.accepted, synced)
 	}
 	// A topic may wait for a leader on the target, but it must not hold back the other topics.
 	free := slices.ContainsFunc(w.selected(s), func(t *topic) bool { return t.on[source].exists() && !t.offline[source.other] })

@@ -168,7 +168,8 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 		for _, e := range w.lacking(t, t.active, i) {
 			// The report cannot include a write or a loss that happens during the command.
 			late := !e.at.Before(c.started) || c.disturbed && t.had("lost", "deleted", "replaced")
-			reported := e.offset >= gap.from && e.offset < gap.to || c.warnsOfLoss || !listed && c.sourceUnknown
+			reported := e.offset >= gap.from && e.offset < gap.to || c.warnsOfLoss ||
+				c.sourceUnknown && (!listed || t.had("deleted-active", "lost-newest-active")) // checkGaps checks them when the source is back
 			if !reported && !late && !e.inGap && !e.stray {
 				w.violate(1, c.kind+"-lost-record", t, "%v of partition %d is not on the new active cluster; the reported gap is %v", e, i, gap)
 			}
