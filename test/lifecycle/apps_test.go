@@ -47,7 +47,7 @@ func (w *world) await(t *topic, s *site, done func(*replica) bool) {
 
 // usable reports whether applications can use a topic on a cluster. They do not know where to go during a cutover, unless
 // they have missed it.
-func (w *world) usable(t *topic, s *site) bool {
+func usable(t *topic, s *site) bool {
 	return !s.down && !t.offline[s] && t.on[s].exists() && !t.moving
 }
 
@@ -66,7 +66,7 @@ func (w *world) write(client *kgo.Client, t *topic, s *site, count int) (written
 	return written
 }
 
-func (w *world) acknowledge(t *topic, written []*record) {
+func acknowledge(t *topic, written []*record) {
 	for _, r := range written {
 		r.aborted, r.at = false, time.Now()
 		for _, g := range t.groups {
@@ -76,10 +76,10 @@ func (w *world) acknowledge(t *topic, written []*record) {
 }
 
 func (w *world) produce(t *topic, s *site, count int) {
-	if w.usable(t, s) {
+	if usable(t, s) {
 		client := w.newClient(s)
 		defer client.Close()
-		if w.acknowledge(t, w.write(client, t, s, count)); s != t.active {
+		if acknowledge(t, w.write(client, t, s, count)); s != t.active {
 			t.note("written", s)
 		}
 	}
@@ -95,7 +95,7 @@ type transaction struct {
 
 // transact writes a transaction. If end is "open", the next transaction or heal commits it.
 func (w *world) transact(t *topic, end string) {
-	if w.endTransaction("commit"); w.transaction != nil || !w.usable(t, t.active) {
+	if w.endTransaction("commit"); w.transaction != nil || !usable(t, t.active) {
 		return
 	}
 	client := w.newClient(t.active, kgo.TransactionalID(w.unique("tx")), kgo.TransactionTimeout(15*time.Minute))
@@ -116,7 +116,7 @@ func (w *world) endTransaction(end string) {
 	commit := end == "commit" && tx.site == tx.topic.active && !tx.topic.moving // the producer does not survive a cutover
 	require.NoError(w.t, tx.client.EndTransaction(w.t.Context(), kgo.TransactionEndTry(commit)))
 	if commit {
-		w.acknowledge(tx.topic, tx.written)
+		acknowledge(tx.topic, tx.written)
 	}
 	w.await(tx.topic, tx.site, func(r *replica) bool {
 		return !slices.ContainsFunc(r.partitions, func(p *partition) bool { return p.stable < p.end })
@@ -126,7 +126,7 @@ func (w *world) endTransaction(end string) {
 // consume lets a group read some records of one partition or of all. Like a Kafka consumer, the group commits only in
 // the partitions from which it has read.
 func (w *world) consume(t *topic, s *site, name, partitions string, count int) {
-	if !w.usable(t, s) {
+	if !usable(t, s) {
 		return
 	}
 	g, right, started := t.groups[name], s == t.active, t.groups[name].started
@@ -162,7 +162,7 @@ func (w *world) consume(t *topic, s *site, name, partitions string, count int) {
 
 // rewind resets a group to the start of each partition, to process the records again.
 func (w *world) rewind(t *topic, name string) {
-	if g := t.groups[name]; g.started && w.usable(t, t.active) {
+	if g := t.groups[name]; g.started && usable(t, t.active) {
 		for i, p := range t.on[t.active].partitions {
 			w.commit(t, t.active, name, i, p.start)
 			for _, e := range p.entries {
@@ -201,7 +201,7 @@ func (w *world) create(t *topic, s *site) {
 }
 
 func (w *world) grow(t *topic, s *site) {
-	if count := len(t.on[s].partitions) + 1; w.usable(t, s) && count <= 3 {
+	if count := len(t.on[s].partitions) + 1; usable(t, s) && count <= 3 {
 		_, _ = s.admin.UpdatePartitions(w.t.Context(), count, w.nameOn(s, t)) // the mirror may have been faster
 		w.await(t, s, func(r *replica) bool { return len(r.partitions) >= count })
 		t.note("grown", s)
@@ -210,7 +210,7 @@ func (w *world) grow(t *topic, s *site) {
 
 // purge deletes the oldest records of each partition, as retention does.
 func (w *world) purge(t *topic, s *site, count int) {
-	if !w.usable(t, s) || w.compacted(t) {
+	if !usable(t, s) || w.compacted(t) {
 		return
 	}
 	var offsets kadm.Offsets
@@ -227,7 +227,7 @@ func (w *world) purge(t *topic, s *site, count int) {
 }
 
 func (w *world) deleteTopic(t *topic, s *site) bool {
-	if !w.usable(t, s) {
+	if !usable(t, s) {
 		return false
 	}
 	w.endTransaction("abort")
@@ -242,7 +242,7 @@ func (w *world) deleteTopic(t *topic, s *site) bool {
 }
 
 func (w *world) setRetention(t *topic, s *site, value string) {
-	if w.usable(t, s) {
+	if usable(t, s) {
 		_, err := s.admin.AlterTopicConfigs(w.t.Context(), []kadm.AlterConfig{{Name: "retention.ms", Value: &value}}, w.nameOn(s, t))
 		require.NoError(w.t, err)
 		w.await(t, s, func(r *replica) bool { return r.retention == value })
@@ -251,7 +251,7 @@ func (w *world) setRetention(t *topic, s *site, value string) {
 }
 
 func (w *world) grant(t *topic, s *site, principal, operation string) {
-	if !w.has("acls") || !w.usable(t, s) || principal == "group" && operation != "read" {
+	if !w.has("acls") || !usable(t, s) || principal == "group" && operation != "read" {
 		return
 	}
 	acl := kmsg.CreateACLsRequestCreation{
@@ -279,7 +279,7 @@ func (w *world) grant(t *topic, s *site, principal, operation string) {
 // revoke deletes every ACL that gives a principal the access to a topic.
 func (w *world) revoke(t *topic, s *site, principal, operation string) {
 	access := principal + " " + operation
-	if !w.usable(t, s) || !t.on[s].access[access] {
+	if !usable(t, s) || !t.on[s].access[access] {
 		return
 	}
 	request := kmsg.NewPtrDeleteACLsRequest()

@@ -497,14 +497,15 @@ func (w *world) status() status {
 }
 
 func (s status) String() string {
-	text := fmt.Sprint("healthy: ", s.healthy)
+	var text strings.Builder
+	fmt.Fprint(&text, "healthy: ", s.healthy)
 	for _, name := range slices.Sorted(maps.Keys(s.routes)) {
-		text += fmt.Sprintf("\n  route %s: ready: %t, lag 0: %t", name, s.routes[name].ready, s.routes[name].noLag)
+		fmt.Fprintf(&text, "\n  route %s: ready: %t, lag 0: %t", name, s.routes[name].ready, s.routes[name].noLag)
 		for _, c := range s.routes[name].conditions {
-			text += fmt.Sprintf("\n    %s %s %v: %s", c.Severity, c.Code, c.Subjects, c.Message)
+			fmt.Fprintf(&text, "\n    %s %s %v: %s", c.Severity, c.Code, c.Subjects, c.Message)
 		}
 	}
-	return text
+	return text.String()
 }
 
 // problems returns the first problem of each route.

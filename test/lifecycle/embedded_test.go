@@ -55,7 +55,8 @@ func startEmbedded(t *testing.T, n *network, s *site, id string) cluster {
 	go serve(e.listener, func(client net.Conn) {
 		if fake, err := e.private.dialer(apps)(t.Context(), "tcp", s.address); err == nil {
 			defer fake.Close()
-			for e.serveRequest(client, fake) == nil {
+			for err == nil {
+				err = e.serveRequest(client, fake)
 			}
 		}
 	})
@@ -99,7 +100,7 @@ func readFrame(r io.Reader) ([]byte, error) {
 	if _, err := io.ReadFull(r, frame); err != nil {
 		return nil, err
 	}
-	frame = append(frame, make([]byte, binary.BigEndian.Uint32(frame))...)
+	frame = slices.Concat(frame, make([]byte, binary.BigEndian.Uint32(frame)))
 	_, err := io.ReadFull(r, frame[4:])
 	return frame, err
 }

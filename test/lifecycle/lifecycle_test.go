@@ -35,7 +35,7 @@ var (
 var simulatedClock bool
 
 func TestMain(m *testing.M) {
-	metrics.UseNilMetrics = true //nolint:reassign // sarama's meters share a ticker, which belongs to no synctest bubble
+	metrics.UseNilMetrics = true // sarama's meters share a ticker, which belongs to no synctest bubble
 	debug.SetGCPercent(400)
 	kafkatest.Main(m)
 }

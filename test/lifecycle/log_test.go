@@ -103,12 +103,8 @@ func (l *partitionLog) append(b kmsg.RecordBatch) (offset int64, code int16) {
 		return -1, kerr.InvalidProducerEpoch.Code
 	}
 	if known && b.Attributes&controlBit == 0 {
-		for i, recent := len(l.batches)-1, 0; i >= 0 && recent < 5; i-- {
-			if old := &l.batches[i]; old.ProducerID == b.ProducerID && old.ProducerEpoch == b.ProducerEpoch {
-				if recent++; old.FirstSequence == b.FirstSequence && old.LastOffsetDelta == b.LastOffsetDelta {
-					return old.FirstOffset, 0
-				}
-			}
+		if offset, duplicate := l.findRecent(&b); duplicate {
+			return offset, 0
 		}
 		if int32(b.ProducerEpoch) > p.ProducerEpoch {
 			p.LastSequence = -1
@@ -120,6 +116,18 @@ func (l *partitionLog) append(b kmsg.RecordBatch) (offset int64, code int16) {
 	b.FirstOffset, b.PartitionLeaderEpoch = l.end, l.epoch()
 	l.batches, l.end = append(l.batches, b), nextOffset(&b)
 	return b.FirstOffset, 0
+}
+
+// findRecent looks for a batch among the last five batches of its producer.
+func (l *partitionLog) findRecent(b *kmsg.RecordBatch) (offset int64, found bool) {
+	for i, recent := len(l.batches)-1, 0; i >= 0 && recent < 5; i-- {
+		if old := &l.batches[i]; old.ProducerID == b.ProducerID && old.ProducerEpoch == b.ProducerEpoch {
+			if recent++; old.FirstSequence == b.FirstSequence && old.LastOffsetDelta == b.LastOffsetDelta {
+				return old.FirstOffset, true
+			}
+		}
+	}
+	return 0, false
 }
 
 // appendMarker ends the transaction of a producer, and fences its older epochs.

@@ -53,7 +53,7 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	w.accepted, w.withoutExport = nil, false
 	if result = w.attempt(kind, s, nil, synced); accept && len(result.acceptable) > 0 {
 		if w.accepted = result.acceptable; w.hasAccepted(gapBlockers) {
-			w.giveUpGaps(w.selected(s))
+			giveUpGaps(w.selected(s))
 		}
 		for _, t := range w.selected(s) {
 			if slices.Contains(result.inexact, t.name) {
@@ -64,7 +64,7 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	}
 	if result.purged && slices.ContainsFunc(w.selected(s), func(t *topic) bool { return t.had("purged", "deleted", "replaced", "lost") }) {
 		w.withoutExport, w.accepted = true, append(w.accepted, "stranded_records", "known_gaps")
-		w.giveUpGaps(w.selected(s))
+		giveUpGaps(w.selected(s))
 		result = w.attempt(kind, s, w.accepted, synced)
 	}
 	// A topic may wait for a leader on the target, but it must not hold back the other topics.
@@ -87,7 +87,7 @@ func (w *world) hasAccepted(blockers *regexp.Regexp) bool {
 func (w *world) mustSucceed(kind string, s selection) bool {
 	for _, t := range w.selected(s) {
 		if t == s.topic && !t.on[t.active].exists() || (t.phase == mirroring) != promotes(kind) || t.active != s.topic.active ||
-			t.removed || t.paused && (kind == promote || kind == reverse) || kind == undo && w.hasOwnRecords(t) || t.had("lost", "deleted", "replaced", "created-standby", "created-old") {
+			t.removed || t.paused && (kind == promote || kind == reverse) || kind == undo && hasOwnRecords(t) || t.had("lost", "deleted", "replaced", "created-standby", "created-old") {
 			return false
 		}
 	}
@@ -186,7 +186,7 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 	switch {
 	case c.kind == retire && t.phase == promoted:
 		t.phase = retired
-		w.giveUpGaps([]*topic{t})
+		giveUpGaps([]*topic{t})
 	case c.kind == undo && t.phase != mirroring:
 		w.checkUndo(t, c)
 	case c.kind == rebuild:
@@ -214,12 +214,12 @@ func (w *world) acceptGaps(s selection) {
 			w.checkExport(t, exported)
 		}
 	}
-	w.giveUpGaps(all)
+	giveUpGaps(all)
 	w.settled = false
 }
 
 // giveUpGaps lets the groups skip the records that are in gaps.
-func (w *world) giveUpGaps(topics []*topic) {
+func giveUpGaps(topics []*topic) {
 	for _, t := range topics {
 		for _, g := range t.groups {
 			maps.DeleteFunc(g.unread, func(r *record, _ bool) bool { return r.inGap || !t.on[t.active].partition(r.partition).has(r) })

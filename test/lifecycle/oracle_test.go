@@ -193,11 +193,12 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 			t.ownACLs[access] = t.ownACLs[access] || from.access[access] != to.access[access]
 			continue
 		}
-		if from.access[access] && !to.access[access] {
+		switch {
+		case from.access[access] && !to.access[access]:
 			w.violate(4, "locked-out/"+access, t, "the %s has not granted the access on %s", c.kind, t.active.other.name)
-		} else if c.warnsOfAccess(t, access) { // the mirror deletes only the ACLs that it has created
+		case c.warnsOfAccess(t, access): // the mirror deletes only the ACLs that it has created
 			t.ownACLs[access] = true
-		} else if t.revoked[access] && to.access[access] && !from.access[access] {
+		case t.revoked[access] && to.access[access] && !from.access[access]:
 			w.violate(4, "revoked-access-returns/"+access, t, "%s allows the access after the %s", t.active.other.name, c.kind)
 		}
 	}
@@ -215,7 +216,7 @@ func (t *topic) move(next phase) {
 }
 
 // hasOwnRecords reports whether applications have written to the active cluster since the latest cutover.
-func (w *world) hasOwnRecords(t *topic) bool {
+func hasOwnRecords(t *topic) bool {
 	return slices.ContainsFunc(t.on[t.active].partitions, func(p *partition) bool {
 		return slices.ContainsFunc(p.entries, func(e entry) bool { return e.origin == t.active && e.generation == t.generation })
 	}) || t.transactional || t.had("written", "purged")
