@@ -413,7 +413,7 @@ func (w *world) checkRecovery() {
 			w.addTopic(t)
 		}
 	}
-	const rounds = 5
+	const rounds = 10 // a partition waits two minutes for the records that its target has lost, and again after the restart
 	for round := range rounds + 1 {
 		status := w.settle()
 		if w.over() {
@@ -425,7 +425,7 @@ func (w *world) checkRecovery() {
 			w.violate(5, "no-way-out/"+strings.Join(status.problems(), "+"), w.mostEventful(), "%s\n%s", status, w.lastRefusal)
 			return
 		}
-		if w.followRemedies(); round == rounds/2 {
+		if w.followRemedies(); round == 2 {
 			w.restart() // the runbook's repair after the loss of a state topic
 		}
 	}
