@@ -62,7 +62,8 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 		}
 		result = w.attempt(kind, s, result.acceptable, synced)
 	}
-	if result.purged && slices.ContainsFunc(w.selected(s), func(t *topic) bool { return t.had("purged", "deleted", "replaced", "lost") }) {
+	purged := func(t *topic) bool { return w.compacted(t) || t.had("purged", "deleted", "replaced", "lost") }
+	if result.purged && slices.ContainsFunc(w.selected(s), purged) {
 		w.withoutExport, w.accepted = true, append(w.accepted, "stranded_records", "known_gaps")
 		giveUpGaps(w.selected(s))
 		result = w.attempt(kind, s, w.accepted, synced)
