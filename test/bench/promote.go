@@ -70,7 +70,8 @@ func (l *testEnv) promote(ctx context.Context) (rep *report, err error) {
 			}
 		}
 	}
-	rep = newReport(fmt.Sprintf("%d topics with %s partitions, and %[1]d groups that each read one topic. One `causeway run` process, and one broker in each cluster. "+
+	rep = newReport(fmt.Sprintf("%d topics with %s partitions, and %[1]d groups that each read one topic. "+
+		"One `causeway run` process, and one broker in each cluster. "+
 		"The lag is 0 and the producers have stopped. Every group commits new offsets just before the command. The time is that of the whole command. "+
 		"Before a failover, these offsets are synced, and then the source refuses connections or stops responding. "+
 		"For the fence, the process is also killed, and the command starts when a new process leads.",
@@ -128,7 +129,8 @@ func (l *testEnv) cutOverOnce(ctx context.Context, c cutoverCase, name string, t
 		return r.Totals == want && r.RecoveryPointRecords == 0, err
 	})
 	if err = errors.Join(err, l.commitOwnTopics(ctx, name, topics, promoteRecords/2)); err == nil && c.lose != nil {
-		want.Missing, want.UnknownPartitions = -1, want.Partitions
+		// Without the source, it is unknown whether the logs have grown and whether the groups have advanced.
+		want.Missing, want.UnknownPartitions, want.ExactGroups, want.Repeats = -1, want.Partitions, 0, -1
 		err = l.loseSource(ctx, c, m, name+"-"+topics[0])
 	}
 	if err != nil {
