@@ -126,6 +126,10 @@ func (g *generator) cutover() (topics string, mirrored bool) {
 	} else {
 		g.maybe(50, "produce", g.focus)
 		g.noise(1)
+		if len(g.steps)%3 == 0 { // the mirror is otherwise too fast to leave a stranded tail
+			g.add("cut", g.focus, "active", "refuse", "all")
+			g.add("produce", g.focus, "active", "x3")
+		}
 		g.maybe(85, "outage", g.focus, "active")
 		g.maybeDuring()
 		g.add("failover", topics)
