@@ -341,7 +341,7 @@ func (d *draft) check(ctx context.Context) (err error) {
 	}
 	if len(a.Progress) > 0 && (a.Kind == Failback || a.Reverse) {
 		if err := d.deps.Opposite.Check(ctx, a.topics()); err != nil {
-			d.notes.add(cannotReverse(), err.Error())
+			a.add(cannotReverse(), err.Error()) // after the other findings, because an unreachable cluster may be the cause
 		}
 	}
 	all := slices.Concat(d.notes, a.findings)
