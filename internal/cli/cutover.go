@@ -140,7 +140,22 @@ func (c *cutoverCommand) run(ctx context.Context, all *client.Client) error {
 	if c.request.DryRun && c.request.Kind == failover.Failover && c.reportFile == "" && severalRoutes(&list) {
 		return c.dryRunOfAll(ctx, all, &list)
 	}
-	mirror, err := c.direction(ctx, all, &list)
+	// A process that starts during an outage lists the forward direction until it has found a stored reverse one. The forward
+	// direction may never get a leader, so the choice is repeated until the chosen direction has one.
+	mirror, err := retryUnavailable(ctx, c.stderr, func() (one *client.Client, err error) {
+		if one, err = c.direction(ctx, all, &list); err == nil && one != all {
+			_, probe := one.Promotions(ctx) // only a leader responds; the cutover's own request reports any other error
+			if rejected, ok := errors.AsType[*client.Error](probe); ok && rejected.Status == http.StatusServiceUnavailable {
+				err = probe
+			}
+		}
+		if err != nil {
+			if newer, listErr := selectedRoutes(ctx, all); listErr == nil {
+				list = newer
+			}
+		}
+		return one, err
+	})
 	if err != nil {
 		return err
 	}
