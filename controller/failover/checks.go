@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -289,9 +290,9 @@ func notCompared() rule {
 // checkBoundaries checks that the cutover offsets of the observed partitions are proven.
 func (f *findings) checkBoundaries(m *measurement, plan *Plan) {
 	for _, p := range m.parts {
-		switch b, err := m.boundaries[p], m.failed[p]; {
-		case err != nil:
-			f.addPartition(notCompared(), p, err.Error())
+		switch b, found := m.boundaries[p]; {
+		case !found:
+			f.addPartition(notCompared(), p, cmp.Or(m.failed[p], errSourceReplaced).Error())
 		case b.Inexact:
 			f.addPartition(rule{code: status.CutoverInexact, effect: fails, acceptable: true}, p, b.Reason)
 		case b.Reason != "":

@@ -4,8 +4,8 @@
 // "target" always mean the clusters of that direction, also in a failback, which starts the opposite direction.
 //
 // Each cutover is a stored plan of idempotent steps, which the leading controller runs. Each topic has its own position in
-// the plan, and the next leader repeats the step at that position. A step that changes nothing can time out or be canceled.
-// The other steps are retried until they are done.
+// the plan, and the next leader repeats the step at that position. A step that changes which topics are promoted is
+// retried until it is done. The other steps can time out or be canceled.
 //
 // The package guarantees the following (docs/adr/030-cutover.md):
 //

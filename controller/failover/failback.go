@@ -144,7 +144,8 @@ func (t *term) checkTopics(a *attempt, b *failback) {
 		if b.state.promoted[name] == nil {
 			a.addTopic(rule{code: status.TopicCreatedOnTarget}, name, "")
 		}
-		switch omitted[name] = true; {
+		omitted[name] = true
+		switch {
 		case sources[target] > 1:
 			a.addTopic(cannotReverse(), name, "it shares its target topic with another topic")
 		case b.target.missing(route.Partition{Topic: target}):

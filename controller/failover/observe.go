@@ -133,6 +133,14 @@ func (o *observation) started(p route.Partition) (offsets.Checkpoint, bool) {
 	return c, stored && c.SourceOffset >= 0
 }
 
+// checkpointOf returns the checkpoint of a partition, which has no offsets if none is stored or readable.
+func (o *observation) checkpointOf(p route.Partition) offsets.Checkpoint {
+	if c, stored := o.checkpoints[p]; stored {
+		return c
+	}
+	return offsets.NotStarted(p)
+}
+
 // targetOf returns the target partition of a source partition.
 func (o *observation) targetOf(p route.Partition) route.Partition {
 	target := route.Partition{Topic: o.topics[p.Topic].Target, Partition: p.Partition}

@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -318,20 +319,23 @@ func (t *term) fenceWorkers(ctx context.Context, a *attempt, o *observation) (pa
 	o.omit(a.delayed(&a.Plan))
 	targets := map[route.Partition]route.Partition{}
 	for _, p := range o.parts {
-		targets[p] = o.targetOf(p)
+		if to := o.targetOf(p); t.deps.Mirror.Permit(p.Topic, to.Topic) == nil { // stored state must not fence the producers of other topics
+			targets[p] = to
+		}
 	}
 	results, unfenced := fence(ctx, t.deps.Store, t.deps.Target, targets), map[string]string{}
 	for _, p := range o.parts {
-		result := results[p]
-		if errors.Is(result.Err, offsets.ErrCorrupt) { // no retry can repair it, and no worker can start from it
-			result = fenced{Checkpoint: offsets.NotStarted(p), Unfenced: []string{"of partition " + p.String()}, Reason: result.Err.Error()}
+		result, permitted := results[p]
+		if !permitted || errors.Is(result.Err, offsets.ErrCorrupt) { // no retry can help, and no worker can start the partition
+			reason := cmp.Or(result.Err, control.ErrNotAllowed).Error()
+			result = fenced{Checkpoint: o.checkpointOf(p), Unfenced: []string{"of partition " + p.String()}, Reason: reason}
 		} else if result.Err != nil {
 			a.addPartition(cannotRecord(), p, result.Err.Error())
 		}
 		for _, worker := range result.Unfenced {
 			unfenced[worker] = result.Reason
 		}
-		parts = append(parts, cutPartition{Checkpoint: result.Checkpoint, Target: targets[p]})
+		parts = append(parts, cutPartition{Checkpoint: result.Checkpoint, Target: o.targetOf(p)})
 	}
 	if len(unfenced) > 0 { // the end of a worker's session is then the best evidence that it has stopped
 		if err = t.deps.Mirror.Stopped(ctx, a.names()); err != nil {

@@ -132,19 +132,24 @@ func (p *storedPlan) setStates(now time.Time) {
 	}
 }
 
-// end ends the plan for the topics at a step that does not commit. It reports whether there are such topics.
+// end ends the plan for the topics at a step that does not commit. It reports whether there are such topics. An operator can
+// also cancel an overdue step "start", which would otherwise wait for ever for a cluster that is lost.
 func (p *storedPlan) end(position int, outcome State, reason string) bool {
 	steps, ended := p.steps(), 0
+	givenUp := steps[position].name == "start" && outcome == Canceled && time.Now().After(p.Deadline)
 	for name, at := range p.Progress {
-		if p.active(name) && at.Step == position && !steps[position].commits {
+		if p.active(name) && at.Step == position && (!steps[position].commits || givenUp) {
 			at.Ended, ended = true, ended+1
 			p.Progress[name] = at
 		}
 	}
 	changes := "nothing was changed"
-	if slices.ContainsFunc(steps[:position], func(s step) bool { return s.commits }) {
+	switch {
+	case givenUp:
+		changes = "the topics may be mirrored in neither direction; `causeway topics add` starts such a topic"
+	case slices.ContainsFunc(steps[:position], func(s step) bool { return s.commits }):
 		changes = "the topics are promoted, and are not mirrored until you run `causeway failback`"
-	} else if p.Rebuild && position >= slices.IndexFunc(steps, func(s step) bool { return s.name == "delete" }) {
+	case p.Rebuild && position >= slices.IndexFunc(steps, func(s step) bool { return s.name == "delete" }):
 		changes = "the topics may be deleted on " + p.Source + ", and may not be mirrored until you run `causeway failback --rebuild` again"
 	}
 	if ended < len(p.Progress) {
@@ -250,6 +255,9 @@ func (r *run) try(ctx context.Context, position int) bool {
 	if moved {
 		if err = r.replace(ctx, p, next); err == nil {
 			w.attempts = 0
+			if following := r.waiting[position+1]; following != nil { // more topics have arrived there
+				following.since = time.Now()
+			}
 			r.deps.Log.Info("cutover step finished", "plan", r.id, "step", name, "state", next.State, "reason", next.Reason)
 			return true
 		}
@@ -348,15 +356,17 @@ func (r *run) show(old, next *storedPlan) {
 // nextStep returns Plan.Next.
 func (t *term) nextStep(p *storedPlan) string {
 	key, s, options := t.deps.Route.Key(), t.state.Load(), ""
-	if reverses := p.Kind == Failback || p.Reverse; reverses {
+	renamed := false // the patterns then select other names in the opposite direction
+	if p.Kind == Failback || p.Reverse {
 		key = route.Opposite(key)
+		renamed = slices.ContainsFunc(p.Topics, func(name string) bool { return p.Progress[name].Target != name })
 	}
 	if opposite := t.oppositeTerm(); opposite != nil && !t.idle(s) && !opposite.idle(opposite.state.Load()) {
 		options = " --route " + route.Direction(key)
 	} else {
 		options = " --route " + route.NameOf(key)
 	}
-	if !p.WholeRoute && len(p.Patterns) > 0 {
+	if !p.WholeRoute && len(p.Patterns) > 0 && !renamed {
 		options += " --topics '" + strings.Join(p.Patterns, ",") + "'"
 	}
 	stranded := slices.ContainsFunc(p.Topics, func(name string) bool { return hasStranded(t.knownGaps()[name]) })

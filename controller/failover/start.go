@@ -397,7 +397,7 @@ func (d *draft) submit(ctx context.Context) (Plan, error) {
 	return p.Plan, nil
 }
 
-// Cancel ends a plan for the topics that are at a step that changes nothing. It continues for the other topics. Errors:
+// Cancel ends a plan for the topics that are at a step that does not commit. It continues for the other topics. Errors:
 // *control.NotFoundError and *RefusedError.
 func (m *Manager) Cancel(ctx context.Context, id string) (Plan, error) {
 	t, err := m.leading(ctx)

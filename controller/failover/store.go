@@ -215,6 +215,7 @@ func (t *term) readRows(ctx context.Context) (map[string]row, error) {
 	rows, err := cutovers(t.deps.Store).Load(ctx)
 	s := new(state).with(rows)
 	for id, p := range s.plans {
+		p.Chunks = min(p.Chunks, maxStoredChunks)
 		stored, err := t.loadDetails(ctx, p)
 		if err != nil && !errors.Is(err, offsets.ErrCorrupt) {
 			return nil, err
@@ -336,6 +337,9 @@ func Promoted(ctx context.Context, store offsets.DocumentStore, direction route.
 
 // chunkBytes is the size of a chunk. The details can have millions of lines, so they are compressed and split.
 const chunkBytes = 32 << 10
+
+// maxStoredChunks is more than a table can hold. A forged number must not exhaust the memory of the leader.
+const maxStoredChunks = 1000
 
 func (t *term) reports() offsets.Table[[]byte] {
 	return offsets.Table[[]byte]{Store: t.deps.Store, Name: "cutover-reports"}

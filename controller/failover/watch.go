@@ -218,10 +218,7 @@ func (m *measurement) prepare(name string, why purpose) (unproven []cutPartition
 		if c.Measured = readable && log.Err == nil; !c.Measured || why == forGrowth && c.Proven && log.End >= c.End {
 			continue
 		}
-		part := cutPartition{Checkpoint: offsets.NotStarted(p), Target: route.Partition{Topic: one.Target, Partition: c.TargetPartition}, Ending: c.Ending}
-		if stored, exists := m.checkpoints[p]; exists {
-			part.Checkpoint = stored
-		}
+		part := cutPartition{Checkpoint: m.checkpointOf(p), Target: route.Partition{Topic: one.Target, Partition: c.TargetPartition}, Ending: c.Ending}
 		if end := part.Checkpoint.TargetOffset; !part.Checkpoint.Sealed && part.Checkpoint.IsSeed() && end >= 0 { // of an interrupted undo
 			part.Ending = ending{Checkpoint: end, End: end, Next: end}
 		}
