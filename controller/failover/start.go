@@ -385,7 +385,9 @@ func (d *draft) submit(ctx context.Context) (Plan, error) {
 	if p.Kind != Retire { // the steps of the other kinds repeat the checks
 		p.Report, p.Warnings = Report{}, d.notes.list(&p.Plan, warns, waits)
 	}
+	forecast := p.Totals // the response shows it, because the steps have no results yet
 	p.setStates(now)
+	p.Totals = forecast
 	// The write is finished even if the client has disconnected. Otherwise it is unknown whether the plan is stored.
 	writing, cancel := context.WithTimeout(context.WithoutCancel(ctx), attemptTimeout)
 	defer cancel()
@@ -432,7 +434,7 @@ func (t *term) cancel(ctx context.Context, id, reason string) (plan Plan, err er
 	})
 	// An attempt that continued could replace the checkpoints of a topic that the next plan has started.
 	if stop, running := t.attempts.Load(id); running && err == nil {
-		stop.(context.CancelFunc)() //nolint:forcetypeassert // see term.attempts
+		stop.(context.CancelFunc)() //nolint:errcheck,forcetypeassert // see term.attempts
 	}
 	return plan, err
 }

@@ -99,10 +99,10 @@ type routed[T any] struct {
 	item    T
 }
 
-func withRoute[T any](route string, partial bool, items []T) []routed[T] {
+func withRoute[T any](name string, partial bool, items []T) []routed[T] {
 	all := make([]routed[T], len(items))
 	for i := range items {
-		all[i] = routed[T]{route, partial, items[i]}
+		all[i] = routed[T]{name, partial, items[i]}
 	}
 	return all
 }

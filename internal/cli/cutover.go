@@ -391,7 +391,7 @@ func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Clie
 	if err != nil {
 		return nil, err
 	}
-	return exportGaps(ctx, mirror, gaps, "--export-stranded", c.exportFile, c.stderr)
+	return exportGaps(ctx, mirror, gaps, c.exportFile, c.stderr)
 }
 
 // prompt asks for the confirmation of a command.

@@ -119,7 +119,7 @@ func newGapsExport(stderr io.Writer) *cobra.Command {
 		}
 		gaps, err := s.read(ctx, c)
 		if err == nil {
-			_, err = exportGaps(ctx, c, gaps, "FILE", args[0], stderr)
+			_, err = exportGaps(ctx, c, gaps, args[0], stderr)
 		}
 		return err
 	})
@@ -195,9 +195,9 @@ func acceptGaps(ctx context.Context, c *client.Client, gaps []routed[failover.Ga
 	return nil
 }
 
-// exportGaps writes the records of gaps to the file that a flag names, with one JSON object for each record. It returns the gaps
+// exportGaps writes the records of gaps to a file, with one JSON object for each record. It returns the gaps
 // that the file covers. The file appears only after all pages have been read.
-func exportGaps(ctx context.Context, c *client.Client, gaps []routed[failover.Gap], flag, path string, messages io.Writer) ([]routed[failover.Gap], error) {
+func exportGaps(ctx context.Context, c *client.Client, gaps []routed[failover.Gap], path string, messages io.Writer) ([]routed[failover.Gap], error) {
 	gaps = slices.DeleteFunc(gaps, func(one routed[failover.Gap]) bool {
 		g := &one.item
 		if g.Kind == offsets.GapTruncated {
@@ -208,7 +208,7 @@ func exportGaps(ctx context.Context, c *client.Client, gaps []routed[failover.Ga
 	})
 	file, err := createBeside(path)
 	if err != nil {
-		return nil, writeError(flag, path, err)
+		return nil, writeError("export file", path, err)
 	}
 	defer func() { _ = os.Remove(file.Name()) }() // fails after the rename
 	buffer := bufio.NewWriter(file)
@@ -232,7 +232,7 @@ func exportGaps(ctx context.Context, c *client.Client, gaps []routed[failover.Ga
 		return gaps, nil
 	}
 	if err = os.Rename(file.Name(), path); err != nil {
-		return nil, writeError(flag, path, err)
+		return nil, writeError("export file", path, err)
 	}
 	fmt.Fprintf(messages, "%s: %s written\n", path, human.Plural(records, "record"))
 	return gaps, incomplete

@@ -49,7 +49,6 @@ func TestLifecycle(t *testing.T) {
 	if testing.Short() {
 		seeds = seedsFrom(1, 4)
 	}
-	*regressions = *regressions || !testing.Short() && *seedRange == ""
 	search(t, seeds, func() bool { return true }, func(s scenario, last func(violation) bool) (w *world) {
 		synctest.Test(t, func(t *testing.T) {
 			w = run(t, s, startEmbedded, last)

@@ -100,7 +100,8 @@ func TestVerifyFindsEveryDifferenceOutsideGeneratedGaps(t *testing.T) {
 		r, topic := rand.New(rand.NewPCG(seed, 1)), fmt.Sprint("seed", seed)
 		logs, compacted, cfg := generateLogs(r), r.IntN(4) == 0, Config{Reversed: r.IntN(2) == 0}
 		damaged := seed%2 == 1
-		for damaged && !damage(r, &logs, compacted) {
+		for intact := damaged; intact; {
+			intact = !damage(r, &logs, compacted)
 		}
 		var shared, unshared int64
 		for side, log := range logs {

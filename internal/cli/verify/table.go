@@ -164,8 +164,8 @@ func (t *tableComparison) sides() (active, standby *partitionReader) {
 
 // updated returns a differing key and its row as it is after a newer record. The row is nil for other keys.
 func (t *tableComparison) updated(from *partitionReader, rec *kgo.Record) (key keyHash, next *row, err error) {
-	keep := true
 	if from == t.from {
+		var keep bool
 		if rec, keep, err = t.handle(rec); err != nil || !keep {
 			return key, nil, err
 		}

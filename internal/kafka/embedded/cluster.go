@@ -54,7 +54,7 @@ func NewCluster(ctx context.Context, opts ...kfake.Opt) (*kfake.Cluster, error) 
 
 // limitByPartition moves the size limit of a Fetch request for one partition to that partition. If kfake reaches the limit of
 // the whole request, it omits the aborted transactions from the response, and their records would count as committed.
-func limitByPartition(req kmsg.Request) (kmsg.Response, error, bool) { //nolint:revive,staticcheck // kfake's signature
+func limitByPartition(req kmsg.Request) (kmsg.Response, error, bool) { //nolint:revive // kfake's signature
 	if f, ok := req.(*kmsg.FetchRequest); ok && f.SessionEpoch < 0 && len(f.Topics) == 1 && len(f.Topics[0].Partitions) == 1 {
 		p := &f.Topics[0].Partitions[0]
 		p.PartitionMaxBytes, f.MaxBytes = min(p.PartitionMaxBytes, f.MaxBytes), math.MaxInt32
@@ -65,27 +65,9 @@ func limitByPartition(req kmsg.Request) (kmsg.Response, error, bool) { //nolint:
 // enforceMarkers rejects the batches of a producer epoch that a WriteTxnMarkers request has fenced. kfake appends such a
 // marker, but keeps the producer's epoch. The log decides, because the cluster may have rejected the request.
 func (s *scannedLogs) enforceMarkers(ctx context.Context) {
-	type producer struct {
-		partition route.Partition
-		id        int64
-	}
-	var marked sync.Map // its keys are producers
-	checkProduce := func(req kmsg.Request) (kmsg.Response, error, bool) {
-		var suspects []wire.Marker
-		for _, t := range req.(*kmsg.ProduceRequest).Topics { //nolint:errcheck,forcetypeassert // the key determines the type
-			if info := s.cluster.TopicIDInfo(t.TopicID); info != nil {
-				t.Topic = info.Topic
-			}
-			for _, part := range t.Partitions {
-				p := route.Partition{Topic: t.Topic, Partition: part.Partition}
-				if b, _, err := batch.Next(part.Records); err == nil {
-					if _, found := marked.Load(producer{p, b.ProducerID()}); found {
-						suspects = append(suspects, wire.Marker{Partition: p, ProducerID: b.ProducerID(), ProducerEpoch: b.ProducerEpoch()})
-					}
-				}
-			}
-		}
-		if len(suspects) > 0 {
+	var marked sync.Map // its keys are markedProducers
+	checkProduce := func(req kmsg.Request) (kmsg.Response, error, bool) { //nolint:unparam // kfake's signature
+		if suspects := s.markedBatches(req, &marked); len(suspects) > 0 {
 			s.cluster.SleepControl(func() { s.rejectFenced(ctx, req, suspects) })
 		}
 		return nil, nil, false
@@ -96,7 +78,7 @@ func (s *scannedLogs) enforceMarkers(ctx context.Context) {
 			for _, t := range m.Topics {
 				for _, n := range t.Partitions {
 					if m.ProducerEpoch > 0 {
-						marked.Store(producer{route.Partition{Topic: t.Topic, Partition: n}, m.ProducerID}, true)
+						marked.Store(markedProducer{route.Partition{Topic: t.Topic, Partition: n}, m.ProducerID}, true)
 						first.Do(func() { s.cluster.ControlKey(int16(kmsg.Produce), checkProduce) })
 					}
 				}
@@ -104,6 +86,30 @@ func (s *scannedLogs) enforceMarkers(ctx context.Context) {
 		}
 		return nil, nil, false
 	})
+}
+
+// markedProducer is a producer ID for which a partition may have a fence marker.
+type markedProducer struct {
+	partition route.Partition
+	id        int64
+}
+
+// markedBatches describes the batches of a Produce request whose producers are marked.
+func (s *scannedLogs) markedBatches(req kmsg.Request, marked *sync.Map) (found []wire.Marker) {
+	for _, t := range req.(*kmsg.ProduceRequest).Topics { //nolint:errcheck,forcetypeassert // the key determines the type
+		if info := s.cluster.TopicIDInfo(t.TopicID); info != nil {
+			t.Topic = info.Topic
+		}
+		for _, part := range t.Partitions {
+			p := route.Partition{Topic: t.Topic, Partition: part.Partition}
+			if b, _, err := batch.Next(part.Records); err == nil {
+				if _, isMarked := marked.Load(markedProducer{p, b.ProducerID()}); isMarked {
+					found = append(found, wire.Marker{Partition: p, ProducerID: b.ProducerID(), ProducerEpoch: b.ProducerEpoch()})
+				}
+			}
+		}
+	}
+	return found
 }
 
 // rejectFenced makes one Produce request fail for each partition whose log has a higher epoch of the batch's producer ID.

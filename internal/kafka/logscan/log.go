@@ -147,16 +147,14 @@ func (r *scanner) scan(records []byte, at route.Offset) (route.Offset, error) {
 			continue
 		}
 		r.hasGaps = r.hasGaps || b.BaseOffset() > at || !b.Control() && !b.Dense()
-		if !keep && r.log.Skipped != nil && b.BaseOffset() < r.to {
+		switch {
+		case b.BaseOffset() >= r.to:
+		case !keep && r.log.Skipped != nil:
 			r.log.Skipped(b)
-		}
-		if keep && b.Records() > 0 && b.BaseOffset() < r.to {
+		case keep && b.Records() > 0:
 			more, err := r.visit(b)
-			if err != nil {
+			if r.stopped = !more; err != nil || r.stopped {
 				return at, err
-			}
-			if r.stopped = !more; r.stopped {
-				return at, nil
 			}
 		}
 		at = b.NextOffset()
