@@ -80,7 +80,7 @@ func TestLostStateTopicWithOnlyRunTimeRoutesIsRepaired(t *testing.T) {
 	r := newDistinctRig(t, "kafka", "orders", "clicks", "secret")
 	r.write(r.a, "orders")
 	r.start()
-	r.run("wait", "promote --yes --topics orders", "failback --yes", "wait --route target-source", "backup -o "+r.file)
+	r.run("wait", "promote --yes --topics orders", "failback --yes", "wait --route default.reverse", "backup -o "+r.file)
 	lose := func() {
 		r.stop()
 		_, err := r.admin(r.a).DeleteTopic(t.Context(), stateTopic)
