@@ -107,7 +107,7 @@ func TestEverythingSurvivesARoundTripThroughKafkaAndAnInterruption(t *testing.T)
 func TestRoutesThatWereAddedAtRunTimeAreMigratedToo(t *testing.T) {
 	t.Parallel()
 	from, to, log := directory(t), directory(t), hclog.NewNullLogger()
-	back := &control.RouteSpec{Name: "back", Source: "target", Target: "source"}
+	back := &control.RouteSpec{Name: "default.reverse", Source: "target", Target: "source"}
 	writeCatalog(t, from, map[string]any{"v": 1, "routes": []any{back}})
 	old, err := from.ForRoute(back)
 	require.NoError(t, err)
@@ -199,7 +199,7 @@ func stateOf(t *testing.T, f *config.File, spec *control.RouteSpec) (got *state)
 func TestRouteWithoutCheckpointsKeepsItsTopicsAndItsPause(t *testing.T) {
 	t.Parallel()
 	from, to, paused := directory(t), directory(t), example(t)
-	spec := &control.RouteSpec{Name: "back", Source: "target", Target: "source"}
+	spec := &control.RouteSpec{Name: "default.reverse", Source: "target", Target: "source"}
 	paused.checkpoints = nil
 	storeRoutes(t, from, "routes", map[*control.RouteSpec]*state{spec: paused})
 	_, err := Run(t.Context(), from, to, hclog.NewNullLogger())
@@ -216,7 +216,7 @@ func TestRouteWithoutCheckpointsKeepsItsTopicsAndItsPause(t *testing.T) {
 func TestRemovedRouteKeepsItsCheckpoints(t *testing.T) {
 	t.Parallel()
 	from, to := directory(t), directory(t)
-	spec := &control.RouteSpec{Name: "back", Source: "target", Target: "source"}
+	spec := &control.RouteSpec{Name: "default.reverse", Source: "target", Target: "source"}
 	fill(t, from, example(t))
 	storeRoutes(t, from, "removed", map[*control.RouteSpec]*state{spec: example(t)})
 	_, err := Run(t.Context(), from, to, hclog.NewNullLogger())
@@ -233,7 +233,7 @@ func TestRemovedRouteKeepsItsCheckpoints(t *testing.T) {
 func TestRouteWithAnOffsetsGroupCanLeaveZooKeeper(t *testing.T) {
 	t.Parallel()
 	zookeeper, to := config.Default(), directory(t)
-	spec := control.RouteSpec{Name: "back", Source: "target", Target: "source", OffsetsGroup: "ureplicator-back"}
+	spec := control.RouteSpec{Name: "more", Source: "source", Target: "target", OffsetsGroup: "ureplicator-more"}
 	p, err := pairRoute(&zookeeper, to, spec)
 	require.NoError(t, err)
 	require.Equal(t, spec.OffsetsGroup, p.from.Group())
