@@ -28,8 +28,8 @@ const reasonMarked = "the route's loop marker on the target shows that it was pr
 	"undo a rename of the route, restore a later backup with `causeway restore`, or run `causeway failover --accept source_reachable --topics TOPIC` " +
 	"if the topic still has checkpoints; otherwise " + ExcludeRemedy
 
-// ExcludeRemedy is the last resort for a lost promotion.
-const ExcludeRemedy = "add the topic to route.topics.exclude"
+// ExcludeRemedy is the last resort for a lost promotion. Both directions of a route share their exclude patterns.
+const ExcludeRemedy = "add the topic to route.topics.exclude, or if it was failed back, add the clusters of that direction to runtime_routes.allow"
 
 // markerTimeout limits how long an unavailable group coordinator delays a term or a discovery.
 const markerTimeout = 2 * time.Second

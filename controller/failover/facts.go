@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -85,6 +86,9 @@ func (t *term) failoverRefusal(s *state) string {
 // outcome returns what has become of a promoted topic, as a condition of the route.
 func (t *term) outcome(p *Promotion, s *state) status.Condition {
 	switch {
+	case p.Retired.IsZero() && t.dropped(p.Topic, s):
+		return status.FailedOver.OfRoute(fmt.Sprintf("topic %s was failed back, but is mirrored in neither direction; if its clients use %s, run "+
+			"`causeway topics add %s --route %s`", p.Topic, t.deps.Route.Target, p.TargetTopic, route.Direction(route.Opposite(t.deps.Route.Key()))))
 	case t.handedOver(s.promoted[p.Topic]):
 		return status.FailedBack.OfRoute("")
 	case !p.Retired.IsZero():

@@ -31,6 +31,17 @@ func (t *term) handedOver(p *promotion) bool {
 	return exists
 }
 
+// dropped reports whether the opposite direction has stopped a topic that was failed back, without promoting it. An operator,
+// a rebuild that ended early, or the restore of an old backup can cause that.
+func (t *term) dropped(name string, s *state) bool {
+	opposite, one := t.oppositeTerm(), s.promoted[name]
+	if opposite == nil || one.Failback == "" || s.busy(name) || opposite.state.Load().busy(one.Target) {
+		return false
+	}
+	back := opposite.state.Load().promoted[one.Target]
+	return (back == nil || back.Failback != "") && opposite.deps.Mirror.Excluded(one.Target)
+}
+
 // mirrorsBack reports whether the opposite direction is known to mirror a target topic.
 func (t *term) mirrorsBack(target string) bool {
 	opposite := t.oppositeTerm()

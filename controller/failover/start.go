@@ -182,7 +182,7 @@ func (d *draft) selectTopics(ctx context.Context) (err error) {
 			d.notes.addTopic(rule{code: status.NotPromoted, effect: refuses}, name, "")
 		case kind == Failover && !one.Recorded && !d.now.state.busy(name): // its plan was lost, for example with a restored backup
 			d.plan.include(name, Topic{Target: one.Target, Partitions: int32(len(one.Partitions))})
-		case one.Failback != "" && !d.repeatsFailback(one):
+		case one.Failback != "" && !d.repeatsFailback(name, one):
 			returned.addTopic(d.returnedRule(), name, "")
 		case kind.promotes() && !d.req.Reverse, kind == Retire && !one.Retired.IsZero(), kind == Failback && one.Failback != "" && !d.req.Rebuild:
 			d.finished[name] = one
@@ -209,14 +209,14 @@ func (d *draft) selectTopics(ctx context.Context) (err error) {
 
 // repeatsFailback reports whether the request applies to a topic that was failed back. An operator moves applications after
 // a cutover that is done, so an earlier report must not be the response if the opposite direction has changed since.
-func (d *draft) repeatsFailback(one *promotion) bool {
+func (d *draft) repeatsFailback(name string, one *promotion) bool {
 	_, exists := d.deps.Opposite.Manager()
 	switch d.req.Kind {
 	case Failback:
 		// A rebuild that has ended early leaves the topic stopped in the opposite direction.
 		return d.mirrorsBack(one.Target) || d.req.Rebuild && (!exists || d.oppositeTerm() != nil && !d.promotedBack(one.Target, one.At))
 	case Retire:
-		return !exists
+		return !exists || d.dropped(name, d.now.state)
 	default:
 		return false
 	}

@@ -73,9 +73,8 @@ func TestRestoreOmitsAPromotionThatHasEnded(t *testing.T) {
 				r.start("--await-restore")
 			}
 			r.run("restore " + r.file)
-			r.try("failback --dry-run --route default") // the route lists its topics now, so the status is final
-			_, output := r.try("status -o json --route default.reverse")
-			require.Contains(t, output, `"code": "`+string(status.FailedOver), "no route mirrors the topic")
+			code, output := r.try("status --route default.forward")
+			require.Equal(t, exitFailure, code, "no direction mirrors the topic: %s", output)
 			if marker == "deleted" {
 				return
 			}
@@ -128,8 +127,9 @@ func TestReverseRouteContinuesAfterTheRemedyForALostPromotion(t *testing.T) {
 	r.run("wait", "promote --yes --topics orders", "failback --yes", "wait --route default.reverse")
 	r.loseState()
 	r.start("--start", "target")
-	r.await(string(status.TopicMissing), "status -o json --route default")
-	require.Contains(t, r.run("events -o json --route default"), "runtime_routes.allow")
+	r.await(string(status.TopicNotAllowed), "status -o json --route default.reverse")
+	_, output := r.try("status")
+	require.Contains(t, output, "runtime_routes.allow")
 	r.stop()
 
 	r.start("--config", writeFile(t, "runtime_routes: {allow: [{source: target, target: source, topics: [orders]}]}"))

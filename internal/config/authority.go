@@ -103,6 +103,8 @@ func (f *File) restrict(one *File, spec *control.RouteSpec) error {
 	reason := "it has no entry from " + spec.Source + " to " + spec.Target
 	for _, g := range f.grants() {
 		switch byDefault := f.RuntimeRoutes.Allow == nil; {
+		case byDefault && g.Source == spec.Target && g.Target == spec.Source && one.copiesNothing() && spec.OffsetsGroup == "":
+			one.granted = append(one.granted, AllowedRoute{Exclude: []string{".*"}}) // it can replace a lost state topic after a failback
 		case g.Source != spec.Source || g.Target != spec.Target:
 		case one.Route.Sync.ACLs.Enabled && !g.SyncACLs && !syncsACLs:
 			reason = "ACL sync from " + g.Source + " to " + g.Target + " needs an entry with sync_acls: true"
@@ -159,6 +161,11 @@ func (f *File) inherit(one *File, like string) (excluded []string, syncsACLs boo
 		return nil
 	})
 	return excluded, syncsACLs
+}
+
+func (f *File) copiesNothing() bool {
+	r := &f.Route
+	return len(r.Topics.Include)+len(r.Topics.Mapping)+len(r.Sync.Groups.Include) == 0 && !r.Sync.ACLs.Enabled && !r.Topics.Reversed
 }
 
 // SameAuthority reports whether a run-time route has the same grants and the same inherited settings with both files.

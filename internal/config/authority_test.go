@@ -58,6 +58,8 @@ func TestFileDecidesWhichStoredRoutesAreAllowed(t *testing.T) {
 		"failback of no route":       {"", spec{Name: "x.reverse", Source: "b", Target: "a", Topics: list(".*")}, false},
 		"failback, entry":            {entry, spec{Name: "a-c.reverse", Source: "c", Target: "a"}, false},
 		"other route to the source":  {"", spec{Source: "b", Target: "a", Like: "a-b", Mapping: to("a.orders", "orders")}, false},
+		"empty route to the source":  {"", spec{Source: "b", Target: "a"}, true},
+		"groups to the source":       {"", spec{Source: "b", Target: "a", Groups: list(".*")}, false},
 		"entry":                      {entry, spec{Source: "b", Target: "a", Topics: list("replies", "r.*")}, true},
 		"entry replaces the default": {entry, spec{Source: "a", Target: "b"}, false},
 		"entry, other topic":         {entry, spec{Source: "b", Target: "a", Topics: list("clicks")}, false},
