@@ -141,7 +141,7 @@ func TestRunSyncsGroupsAndTranslatesOffsetsWithoutTheSource(t *testing.T) {
 	second := d.start(t, "causeway", "run")
 	for path, want := range map[string]string{
 		fmt.Sprintf("offsets/translate?topic=%s&partition=0&offset=%d", d.topic, offset): fmt.Sprintf(`"target_offset":%d,"exact":true`, record),
-		"groups/" + d.group: `"exact_count":1`,
+		"groups/" + d.group: fmt.Sprintf(`"target_offset":%d,"state":"earlier","skips":0`, record), // the group may have read further
 	} {
 		awaitNoError(t, func() error {
 			_, body := get(t, second.base+"/api/v1/"+path)
