@@ -206,5 +206,5 @@ func TestOldSourceHasNoItemsThatItCannotList(t *testing.T) {
 	t.Parallel()
 	topic, old := kafkatest.Name(t, ""), kafkatest.Shared(t, kafkatest.Kafka0)
 	old.CreateTopic(t, topic, 1, nil)
-	await(t, newJob(t, old.Bootstrap(), old.Bootstrap(), topic), true)
+	await(t, newJob(t, old.Bootstrap(), old.Bootstrap(), topic), true, "fence_unavailable:fence") // Kafka 0.10 has no transaction markers
 }
