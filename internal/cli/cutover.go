@@ -140,22 +140,7 @@ func (c *cutoverCommand) run(ctx context.Context, all *client.Client) error {
 	if c.request.DryRun && c.request.Kind == failover.Failover && c.reportFile == "" && severalRoutes(&list) {
 		return c.dryRunOfAll(ctx, all, &list)
 	}
-	// A process that starts during an outage lists the forward direction until it has found a stored reverse one. The forward
-	// direction may never get a leader, so the choice is repeated until the chosen direction has one.
-	mirror, err := retryUnavailable(ctx, c.stderr, func() (one *client.Client, err error) {
-		if one, err = c.direction(ctx, all, &list); err == nil && one != all {
-			_, probe := one.Promotions(ctx) // only a leader responds; the cutover's own request reports any other error
-			if rejected, ok := errors.AsType[*client.Error](probe); ok && rejected.Status == http.StatusServiceUnavailable {
-				err = probe
-			}
-		}
-		if err != nil {
-			if newer, listErr := selectedRoutes(ctx, all); listErr == nil {
-				list = newer
-			}
-		}
-		return one, err
-	})
+	mirror, err := c.directionWithLeader(ctx, all, list)
 	if err != nil {
 		return err
 	}
@@ -184,6 +169,25 @@ func (c *cutoverCommand) run(ctx context.Context, all *client.Client) error {
 		return err
 	}
 	return errors.Join(c.outcome(&plan), c.report(&cutoverReport{Plan: plan}))
+}
+
+// directionWithLeader repeats the choice of a direction until the chosen one has a leader. A process that starts during an
+// outage lists the forward direction until it has found a stored reverse one, and the forward direction may never get a leader.
+func (c *cutoverCommand) directionWithLeader(ctx context.Context, all *client.Client, list api.RouteList) (*client.Client, error) {
+	return retryUnavailable(ctx, c.stderr, func() (one *client.Client, err error) {
+		if one, err = c.direction(ctx, all, &list); err == nil && one != all {
+			_, probe := one.Promotions(ctx) // only a leader responds; the cutover's own request reports any other error
+			if rejected, ok := errors.AsType[*client.Error](probe); ok && rejected.Status == http.StatusServiceUnavailable {
+				err = probe
+			}
+		}
+		if err != nil {
+			if newer, listErr := selectedRoutes(ctx, all); listErr == nil {
+				list = newer
+			}
+		}
+		return one, err
+	})
 }
 
 // outcome returns an error unless a plan has done all that the command stands for.
