@@ -49,8 +49,13 @@ func Gaps(s DocumentStore) Table[[]Gap] { return Table[[]Gap]{Store: s, Name: "g
 
 // AddGaps stores gaps, by source topic. It is idempotent.
 func AddGaps(ctx context.Context, s DocumentStore, found map[string][]Gap) error {
-	err := Gaps(s).Update(ctx, slices.Collect(maps.Keys(found)), func(topic string, known []Gap, _ bool) ([]Gap, bool) {
-		known = WithGaps(known, found[topic]...)
+	return ChangeGaps(ctx, s, slices.Collect(maps.Keys(found)), func(topic string, known []Gap) []Gap { return WithGaps(known, found[topic]...) })
+}
+
+// ChangeGaps replaces the gaps of some source topics. It calls change again after a concurrent update.
+func ChangeGaps(ctx context.Context, s DocumentStore, topics []string, change func(topic string, known []Gap) []Gap) error {
+	err := Gaps(s).Update(ctx, topics, func(topic string, known []Gap, _ bool) ([]Gap, bool) {
+		known = change(topic, known)
 		return known, len(known) > 0
 	})
 	if err != nil {

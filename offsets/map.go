@@ -333,10 +333,13 @@ func (c Checkpoint) NextForeign(from route.Offset) route.Offset {
 }
 
 // ForeignRanges returns the ranges of target offsets, at or after from, that lie between mirrored records and are known to
-// hold something else. Only From, To and Inexact are set. The offsets before the first mirrored record are omitted.
+// hold something else. Only From, To and Inexact are set.
+//
+// The offsets before the first mirrored record are omitted if that record is not the source's first one, because they may
+// hold the copies of an earlier mirror. Otherwise they are one inexact range, because that mirror's records were copied again.
 func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []Gap) {
 	_, encoded := c.CurrentMap().split()
-	at, start, begun := int64(0), int64(from), false
+	at, start, passed, begun := int64(0), int64(from), int64(0), false // passed counts the source offsets before the first record
 	add := func(from, to int64, inexact bool) {
 		if from = max(from, start); from < to {
 			ranges = append(ranges, Gap{From: route.Offset(from), To: route.Offset(to), Inexact: inexact})
@@ -344,8 +347,14 @@ func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []Gap) {
 	}
 	for r := range decodeSeries(encoded) {
 		gap, end := r.target-r.records, at+r.target*r.count
-		if !begun {
-			start, begun = max(start, at+gap), r.records > 0
+		if !begun && r.records == 0 {
+			at, passed = end, passed+r.source*r.count
+			continue
+		} else if !begun {
+			if passed+r.source == r.records {
+				add(0, at+gap, true)
+			}
+			start, begun = max(start, at+gap), true
 		}
 		switch {
 		case r.exact && gap > 0 && r.count <= maxGaps:

@@ -37,7 +37,15 @@ func TestForeignRangesLieBetweenMirroredRecords(t *testing.T) {
 	b.MoveTo(15, 124) // at most 2 of these 6 records were mirrored
 	c := Checkpoint{SourceOffset: 15, TargetOffset: 124}.WithMap(&b)
 	all := []Gap{{From: 109, To: 111}, {From: 112, To: 114}, {From: 115, To: 117}, {From: 118, To: 124, Inexact: true}}
-	require.Equal(t, all, c.ForeignRanges(0))
+	require.Equal(t, append([]Gap{{From: 0, To: 100, Inexact: true}}, all...), c.ForeignRanges(0))
+	require.Equal(t, all, c.ForeignRanges(100))
 	require.Equal(t, append([]Gap{{From: 113, To: 114}}, all[2:]...), c.ForeignRanges(113))
 	require.Empty(t, c.ForeignRanges(124))
+}
+
+func TestForeignRangesOmitTheCopiesOfAnEarlierMirror(t *testing.T) {
+	t.Parallel()
+	var b MapBuilder
+	b.Add(90, 100, 5)
+	require.Empty(t, Checkpoint{SourceOffset: 95, TargetOffset: 105}.WithMap(&b).ForeignRanges(0))
 }

@@ -283,7 +283,7 @@ func findBoundaries(ctx context.Context, source, target *Cluster, parts []cutPar
 		} else if c.TargetTopicID.Differs(s.target.TopicID) { // a recreated topic accepts the next batches of a running worker
 			s.Ending = ending{}
 			b = s.at(s.source.Start, 0, offsets.MapBuilder{}, "", false)
-			if b.Inexact, err = s.overlap(ctx); b.Inexact {
+			if b.Inexact, err = s.overlap(ctx, s.source.Start); b.Inexact {
 				b.Reason = "the recreated target topic has some of the source's records"
 			}
 			return b, err
@@ -295,7 +295,12 @@ func findBoundaries(ctx context.Context, source, target *Cluster, parts []cutPar
 		if epoch, known := epochs[c.Partition]; known && epoch.End >= 0 {
 			limit = min(limit, epoch.End)
 		}
-		if b, err = s.find(ctx, limit); err != nil {
+		if b, err = s.find(ctx, limit); err == nil && !b.Inexact && len(c.Owners.List()) > 0 { // the fence has left these owners
+			if b.Inexact, err = s.overlap(ctx, b.Checkpoint.SourceOffset); b.Inexact {
+				b.Reason = reasonUnfenced
+			}
+		}
+		if err != nil {
 			return b, fmt.Errorf("compare %s with target partition %s: %w", c.Partition, p.Target, err)
 		}
 		return b, nil
@@ -339,6 +344,7 @@ const (
 	reasonLost      = "one of the logs has lost mirrored records"
 	reasonRemoved   = "compaction or retention has removed the records that would show where the copy ends"
 	reasonNoHistory = "the partition had no checkpoint, and both logs may have the same records"
+	reasonUnfenced  = "a worker that was not fenced may have written stranded records to the target after the cutover"
 	// maxCompared limits the source records that one comparison holds in memory.
 	maxCompared = 1 << 20
 )
@@ -365,11 +371,11 @@ func (s *comparison) recheckEnding(ctx context.Context) error {
 	return err
 }
 
-// overlap reports whether the target's records after the ending may include a record of the source. Two copies of one log
-// that overlap have a common record near the start of one of them.
-func (s *comparison) overlap(ctx context.Context) (found bool, err error) {
+// overlap reports whether the target's records after the ending may include a source record from an offset on. Two copies
+// of one log that overlap have a common record near the start of one of them.
+func (s *comparison) overlap(ctx context.Context, from route.Offset) (found bool, err error) {
 	originals, compared := map[uint64]int64{}, 0 // the timestamps, by digest
-	_, err = s.source.EachRecord(ctx, s.source.Start, s.source.End, func(r *batch.Record) bool {
+	_, err = s.source.EachRecord(ctx, from, s.source.End, func(r *batch.Record) bool {
 		originals[r.Digest()] = r.Timestamp
 		return len(originals) < maxCompared
 	})
@@ -393,7 +399,7 @@ func (s *comparison) find(ctx context.Context, limit route.Offset) (b boundary, 
 	if c.SourceOffset < 0 { // nothing was mirrored, unless the checkpoint was lost
 		b = s.at(min(max(s.source.Start, c.Padding.To), s.source.End), e.Next, offsets.MapBuilder{}, "", false)
 		if !c.Padding.Active() && s.target.End > e.Next {
-			if b.Inexact, err = s.overlap(ctx); b.Inexact {
+			if b.Inexact, err = s.overlap(ctx, s.source.Start); b.Inexact {
 				b.Reason = reasonNoHistory
 			}
 		}

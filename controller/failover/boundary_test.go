@@ -232,3 +232,23 @@ func TestExportCountsEveryRemovedRecord(t *testing.T) {
 	require.Len(t, page.Records, 3)
 	require.EqualValues(t, 4, page.Deleted, "one deleted, one compacted and two truncated records")
 }
+
+// A failback would copy the late record to the source, which has it already.
+func TestBoundaryIsInexactAfterAWriteOfAnUnfencedWorker(t *testing.T) {
+	t.Parallel()
+	source, target, p := embeddedLogs(t, 1), embeddedLogs(t, 1), numbered(0)
+	stranded := testRecord{1, 1}
+	require.NoError(t, source.send(p, noProducer, stranded))
+	parts := []cutPartition{{Target: p, Checkpoint: offsets.Checkpoint{
+		Partition: p, ProducerID: 7, Sealed: true, Owners: offsets.Owners{}.With(offsets.Owner{Worker: "w1", ProducerID: 7}),
+	}}}
+	inexact := func() bool {
+		found, failed := findBoundaries(t.Context(), source.Cluster, target.Cluster, parts)
+		require.Empty(t, failed)
+		return found[p].Inexact
+	}
+	require.NoError(t, target.send(p, noProducer, testRecord{2, 2}))
+	require.False(t, inexact(), "only an application has written to the target")
+	require.NoError(t, target.send(p, batch.Producer{ID: 7}, stranded))
+	require.True(t, inexact())
+}

@@ -80,7 +80,7 @@ type failback struct {
 
 // checkFailback checks that the opposite direction can start without losing or duplicating a record, and sets the report. It
 // returns nil if a cluster is unreachable. With errWatching, the source has not been observed for long enough.
-func (t *term) checkFailback(ctx context.Context, a *attempt, growth *activity) (*failback, error) {
+func (t *term) checkFailback(ctx context.Context, a *attempt) (*failback, error) {
 	o, err := t.observePromoted(ctx, a)
 	if err != nil {
 		return nil, err
@@ -114,7 +114,7 @@ func (t *term) checkFailback(ctx context.Context, a *attempt, growth *activity) 
 	a.setPartitions(b.promoted)
 	// A source that has not grown since the cutover needs no further observation.
 	unchanged := !slices.ContainsFunc(partitionsOf(b.promoted), func(p Partition) bool { return p.Missing != 0 && !o.source.empty(p.Topic) })
-	if !growth.check(&a.findings, o, time.Now(), t.cfg.Quiet, true) && !unchanged {
+	if !a.activity.check(&a.findings, o, time.Now(), t.cfg.Quiet, true) && !unchanged {
 		err = errWatching
 	}
 	if !a.Rebuild {
@@ -331,7 +331,7 @@ func (b *failback) deletes(name string) bool {
 func (r *run) awaitSource(ctx context.Context, a *attempt) error {
 	err := r.includeNewTopics(ctx, a)
 	if err == nil {
-		_, err = r.checkFailback(ctx, a, &r.activity)
+		_, err = r.checkFailback(ctx, a)
 	}
 	return err
 }
@@ -365,7 +365,7 @@ func (r *run) deleteTopics(ctx context.Context, a *attempt) error {
 	if err = opposite.deps.Mirror.Stop(ctx, targets); err != nil {
 		return err
 	}
-	if err = cmp.Or(r.deps.Mirror.Rebind(ctx), opposite.deps.Mirror.Rebind(ctx), opposite.deps.Mirror.Stopped(ctx, targets)); err != nil {
+	if err = errors.Join(r.deps.Mirror.Rebind(ctx), opposite.deps.Mirror.Rebind(ctx), opposite.deps.Mirror.Stopped(ctx, targets)); err != nil {
 		return err
 	}
 	// Kafka forgets a fence together with the topic. The seal at least keeps a late worker from starting again.
@@ -391,12 +391,12 @@ func (r *run) seedOpposite(ctx context.Context, a *attempt) error {
 	opposite, err := r.opposite(ctx, a)
 	if err == nil && a.Reverse {
 		r.discover(ctx)
-		err = cmp.Or(r.promoteUnmirrored(ctx), r.includeNewTopics(ctx, a))
+		err = errors.Join(r.promoteUnmirrored(ctx), r.includeNewTopics(ctx, a))
 	}
 	if err != nil {
 		return err
 	}
-	b, err := r.checkFailback(ctx, a, &r.activity)
+	b, err := r.checkFailback(ctx, a)
 	if err != nil || a.blocks(&a.Plan) {
 		return err
 	}
@@ -511,8 +511,11 @@ func (r *run) startOpposite(ctx context.Context, a *attempt) error {
 	if err = r.deps.Mirror.DeleteLoopMarkers(ctx, targetsOf(topics)); err != nil {
 		return err
 	}
-	// These rows come first. Otherwise the records of the opposite direction would count as stranded.
-	if err = cmp.Or(r.deps.Mirror.Stop(ctx, a.names()), r.put(ctx, failedBack)); err != nil {
+	if err = r.deps.Mirror.Stop(ctx, a.names()); err != nil {
+		return err
+	}
+	// These rows are stored before the opposite direction starts. Otherwise its records would count as stranded.
+	if err = r.put(ctx, failedBack); err != nil {
 		return err
 	}
 	if opposite.idle(opposite.state.Load()) { // a direction is listed before it writes

@@ -80,21 +80,13 @@ func (p *promotion) abandonedTails() []offsets.Gap {
 // knownGaps returns the gaps as of the latest read, by source topic. The caller must not change them.
 func (t *term) knownGaps() map[string][]offsets.Gap { return *t.watch.gaps.Load() }
 
-// changeGaps replaces the gaps of some topics, and then reads the whole table, to which the workers add too.
-func (t *term) changeGaps(ctx context.Context, topics []string, change func(topic string, known []offsets.Gap) []offsets.Gap) error {
-	table := offsets.Gaps(t.deps.Store)
-	err := table.Update(ctx, topics, func(topic string, known []offsets.Gap, _ bool) ([]offsets.Gap, bool) {
-		known = change(topic, known)
-		return known, len(known) > 0
-	})
-	if err != nil {
-		return fmt.Errorf("store the known gaps: %w", err)
-	}
-	if err = t.watch.readingGaps.Lock(ctx); err != nil {
+// readGaps reads the whole table, to which the workers add too.
+func (t *term) readGaps(ctx context.Context) error {
+	if err := t.watch.readingGaps.Lock(ctx); err != nil {
 		return err
 	}
 	defer t.watch.readingGaps.Unlock()
-	all, err := table.Load(ctx)
+	all, err := offsets.Gaps(t.deps.Store).Load(ctx)
 	if err != nil {
 		return fmt.Errorf("read the known gaps from the checkpoint store: %w", err)
 	}
@@ -102,6 +94,15 @@ func (t *term) changeGaps(ctx context.Context, topics []string, change func(topi
 	return nil
 }
 
+// changeGaps replaces the gaps of some topics.
+func (t *term) changeGaps(ctx context.Context, topics []string, change func(topic string, known []offsets.Gap) []offsets.Gap) error {
+	if err := offsets.ChangeGaps(ctx, t.deps.Store, topics, change); err != nil {
+		return err
+	}
+	return t.readGaps(ctx)
+}
+
+// addGaps stores gaps, by source topic. A gap without a time gets the current one.
 func (t *term) addGaps(ctx context.Context, found map[string][]offsets.Gap) error {
 	if maps.DeleteFunc(found, func(_ string, gaps []offsets.Gap) bool { return len(gaps) == 0 }); len(found) == 0 {
 		return nil
@@ -111,9 +112,10 @@ func (t *term) addGaps(ctx context.Context, found map[string][]offsets.Gap) erro
 			gaps[i].At = cmp.Or(gaps[i].At, time.Now().UTC())
 		}
 	}
-	return t.changeGaps(ctx, slices.Collect(maps.Keys(found)), func(topic string, known []offsets.Gap) []offsets.Gap {
-		return offsets.WithGaps(known, found[topic]...)
-	})
+	if err := offsets.AddGaps(ctx, t.deps.Store, found); err != nil {
+		return err
+	}
+	return t.readGaps(ctx)
 }
 
 // acceptGaps accepts those gaps of some topics that match.
@@ -143,7 +145,7 @@ func (m *Manager) Gaps(ctx context.Context) (all []Gap, err error) {
 		return nil, err
 	}
 	s := t.state.Load() // before the gaps, which are stored before the rows
-	if err = t.changeGaps(ctx, nil, nil); err != nil {
+	if err = t.readGaps(ctx); err != nil {
 		return nil, err
 	}
 	gaps := t.ownGaps(s)

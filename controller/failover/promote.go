@@ -34,7 +34,7 @@ func (d *draft) checkPromotion(ctx context.Context) error {
 	}
 	d.deps.Mirror.CommitCheckpoints(ctx)
 	o, err := d.observe(ctx, a.topics(), true)
-	if err = cmp.Or(err, d.changeGaps(ctx, nil, nil)); err != nil {
+	if err = cmp.Or(err, d.readGaps(ctx)); err != nil {
 		return err
 	}
 	o.gaps, a.WithSource = d.knownGaps(), o.source.err == nil
@@ -42,6 +42,7 @@ func (d *draft) checkPromotion(ctx context.Context) error {
 	if a.Kind == Failover {
 		a.findings = *checkFailover(o, &a.Plan)
 	} else {
+		a.activity.check(new(findings), o, time.Now(), d.cfg.Quiet, false)
 		a.findings = *checkPromote(o, &a.Plan)
 		d.checkStalledTransactions(ctx, &a.findings, openTransactions(o))
 		if missing, found := status.Find(o.status.Route.Conditions, status.TopicMissing); found {
@@ -109,7 +110,7 @@ func (r *run) checkDrained(ctx context.Context, a *attempt) (*observation, error
 		return nil, err
 	}
 	f := checkPromote(o, &a.Plan)
-	if !r.activity.check(&a.findings, o, time.Now(), r.cfg.Quiet, false) {
+	if !a.activity.check(&a.findings, o, time.Now(), r.cfg.Quiet, false) {
 		err = errWatching
 	}
 	a.findings = append(a.findings, *f...) // the producers come first, because they are the cause of the other findings
@@ -244,8 +245,8 @@ func (r *run) stop(ctx context.Context, a *attempt) error {
 // record fences the workers, and stores where the mirrored records end. With the source, it also proves the cutover offsets.
 func (r *run) record(ctx context.Context, a *attempt) error {
 	// A worker that confirms its stop needs no fence, which would take a target offset.
-	if patience := time.Until(r.waiting[a.position].since.Add(r.cfg.StopTimeout)); patience > 0 {
-		limited, cancel := context.WithTimeout(ctx, patience)
+	if remaining := time.Until(r.waiting[a.position].since.Add(r.cfg.StopTimeout)); remaining > 0 {
+		limited, cancel := context.WithTimeout(ctx, remaining)
 		defer cancel()
 		if err := r.deps.Mirror.Stopped(limited, a.names()); err != nil && limited.Err() == nil {
 			return err

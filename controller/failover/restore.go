@@ -123,7 +123,7 @@ func (t *term) restoreDocuments(ctx context.Context, documents offsets.Documents
 		delete(rows, keyPlan+p.ID)
 	}
 	t.state.Store(s.with(rows))
-	return t.changeGaps(ctx, nil, nil)
+	return t.readGaps(ctx)
 }
 
 // restoreCheckpoints stores the checkpoints that are missing and safe, and returns the partitions of the unsafe ones.

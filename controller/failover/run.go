@@ -199,10 +199,9 @@ const attemptTimeout = 2 * time.Minute
 type run struct {
 	*term
 
-	id       string
-	waiting  map[int]*wait // by the position of a step
-	activity activity
-	fetched  map[route.Partition]route.Offset // see flush
+	id      string
+	waiting map[int]*wait                    // by the position of a step
+	fetched map[route.Partition]route.Offset // see flush
 }
 
 // wait describes the failed attempts at a step.

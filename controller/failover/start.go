@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -47,10 +46,7 @@ func match(patterns, names []string) ([]string, error) {
 	}
 	var selected []string
 	for _, pattern := range patterns {
-		re, err := regexp.Compile(pattern) // on its own, so that the pattern cannot close the group below
-		if err == nil {
-			re, err = regexp.Compile(`^(?:` + pattern + `)$`)
-		}
+		re, err := selection.Compile(pattern)
 		if err != nil {
 			return nil, &control.InvalidError{Key: "topics", Value: pattern, Reason: err.Error()}
 		}
@@ -143,7 +139,7 @@ type draft struct {
 }
 
 func (t *term) newPlan(req *Request) *storedPlan {
-	p := &storedPlan{Patterns: req.Topics, Progress: map[string]progress{}, Plan: Plan{
+	p := &storedPlan{Patterns: req.Topics, Progress: map[string]progress{}, activity: new(activity), Plan: Plan{
 		Options: req.Options, State: Planned, Source: t.deps.Route.Source, Target: t.deps.Route.Target, Blockers: []Finding{}, Warnings: []Finding{},
 	}}
 	names := strings.NewReplacer("{source}", p.Source, "{target}", p.Target)
@@ -329,7 +325,7 @@ func (d *draft) check(ctx context.Context) (err error) {
 		err = d.checkPromotion(ctx)
 	case a.Kind == Failback:
 		if err = d.includeNewTopics(ctx, a); err == nil {
-			_, err = d.checkFailback(ctx, a, new(activity))
+			_, err = d.checkFailback(ctx, a)
 		}
 	case a.Kind == Undo:
 		_, err = d.checkUndo(ctx, a)

@@ -74,6 +74,10 @@ type storedPlan struct {
 	// Details and Chunks locate the details. Each revision has a new name, so that the stored plan changes atomically.
 	Details string `json:"details"`
 	Chunks  int    `json:"chunks"`
+
+	// activity starts with the check of the request, so that the first step need not wait for a whole quiet period. It
+	// is shared by all copies of the plan, and is not stored.
+	activity *activity
 }
 
 // progress is the position of a topic in a plan.
@@ -215,7 +219,7 @@ func (t *term) readRows(ctx context.Context) (map[string]row, error) {
 	rows, err := cutovers(t.deps.Store).Load(ctx)
 	s := new(state).with(rows)
 	for id, p := range s.plans {
-		p.Chunks = min(p.Chunks, maxStoredChunks)
+		p.Chunks, p.activity = min(p.Chunks, maxStoredChunks), new(activity)
 		stored, err := t.loadDetails(ctx, p)
 		if err != nil && !errors.Is(err, offsets.ErrCorrupt) {
 			return nil, err
@@ -240,7 +244,7 @@ func (t *term) readRows(ctx context.Context) (map[string]row, error) {
 
 func (t *term) load(ctx context.Context) error {
 	rows, err := t.readRows(ctx)
-	if err = cmp.Or(err, t.changeGaps(ctx, nil, nil)); err != nil {
+	if err = cmp.Or(err, t.readGaps(ctx)); err != nil {
 		return err
 	}
 	if len(rows) > 0 { // the first status after a cutover needs the topics

@@ -3,6 +3,7 @@ package failover
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -117,7 +118,7 @@ func (r *run) resume(ctx context.Context, a *attempt) error {
 			return g.Kind == offsets.GapStranded && !g.OnTarget && (g.To < 0 || g.To > starts[route.Partition{Topic: topic, Partition: g.Partition}])
 		})
 	})
-	if err = cmp.Or(err, r.resumeDiscovery(ctx, nil)); err == nil {
+	if err = errors.Join(err, r.resumeDiscovery(ctx, nil)); err == nil {
 		r.refreshVerdict(ctx)
 	}
 	return err
@@ -155,7 +156,7 @@ func (r *run) retire(ctx context.Context, a *attempt) error {
 		one := s.promoted[name].clone()
 		one.Retired, rows[keyPromoted+name], tails[name] = cmp.Or(one.Retired, time.Now().UTC()), row{Promoted: one}, one.abandonedTails()
 	}
-	err := cmp.Or(r.addGaps(ctx, tails), r.acceptGaps(ctx, a.names(), func(*offsets.Gap) bool { return true }), r.promotePatterns(ctx, &a.Plan))
+	err := errors.Join(r.addGaps(ctx, tails), r.acceptGaps(ctx, a.names(), func(*offsets.Gap) bool { return true }), r.promotePatterns(ctx, &a.Plan))
 	if err != nil {
 		return err
 	}

@@ -67,7 +67,7 @@ func (t *term) runWatcher(ctx context.Context) {
 	reported := map[string]report{}
 	for more := true; more; more = backoff.SleepOrWake(ctx, t.cfg.WatchInterval, t.watch.wake) {
 		_, err := t.topics(ctx)
-		if err = errors.Join(err, t.changeGaps(ctx, nil, nil), t.tidyDirections(ctx), t.checkSource(ctx)); err != nil {
+		if err = errors.Join(err, t.readGaps(ctx), t.tidyDirections(ctx), t.checkSource(ctx)); err != nil {
 			t.deps.Log.Debug("failed to check the promoted topics; retrying", "error", err)
 		}
 		for name, one := range t.state.Load().promoted {

@@ -183,18 +183,28 @@ func (r *releaseRound) warnings(dryRun bool) []status.Condition {
 	}
 	after := cluster.NewIndex(slices.DeleteFunc(slices.Concat(r.in.target, created), func(b cluster.Binding) bool { return deleted[b] }))
 	source, found := cluster.NewIndex(r.chosen.acls), r.chosen.warnings
+	compare := func(kind kmsg.ACLResourceType, scope status.Scope, sourceName, targetName string, op kmsg.ACLOperation) {
+		before := allowed(source.On(kind, sourceName), op, "")
+		extra := allowed(slices.DeleteFunc(after.On(kind, targetName), isAdmin), op, r.in.principal).without(before)
+		extra = slices.DeleteFunc(extra, func(principal string) bool { return !r.chosen.clients.overlaps(principal) })
+		if len(extra) > 0 && !before[cluster.AnyPrincipal] {
+			found = append(found, status.ExtraAccess.Of(scope, sourceName, describeAccess(op, scope, targetName, extra)))
+		}
+	}
 	for _, m := range r.now.topics {
-		topic, acls := m.sources[0].Source, after.On(kmsg.ACLResourceTypeTopic, m.name)
-		if len(allowed(acls, writes, r.in.principal)) == 0 {
+		topic := m.sources[0].Source
+		if len(allowed(after.On(kmsg.ACLResourceTypeTopic, m.name), writes, r.in.principal)) == 0 {
 			found = append(found, status.NoWriter.Of(status.ScopeTopic, topic, "no principal has WRITE on topic "+m.name))
 		}
-		acls = slices.DeleteFunc(acls, isAdmin)
-		for _, op := range []kmsg.ACLOperation{writes, kmsg.ACLOperationRead} {
-			before := allowed(source.On(kmsg.ACLResourceTypeTopic, topic), op, "")
-			if extra := allowed(acls, op, r.in.principal).without(before); len(extra) > 0 && !before[cluster.AnyPrincipal] {
-				found = append(found, status.ExtraAccess.Of(status.ScopeTopic, topic, describeAccess(op, status.ScopeTopic, m.name, extra)))
-			}
-		}
+		compare(kmsg.ACLResourceTypeTopic, status.ScopeTopic, topic, m.name, writes)
+		compare(kmsg.ACLResourceTypeTopic, status.ScopeTopic, topic, m.name, reads)
+	}
+	groups := map[string]bool{}
+	for _, b := range r.chosen.targetGroups {
+		groups[b.Name] = true
+	}
+	for _, name := range slices.Sorted(maps.Keys(groups)) {
+		compare(kmsg.ACLResourceTypeGroup, status.ScopeGroup, name, name, reads)
 	}
 	return found
 }

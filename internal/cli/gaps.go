@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -31,10 +32,7 @@ type gapSelection struct {
 func (s *gapSelection) filter() (func(*failover.Gap) bool, error) {
 	var patterns []*regexp.Regexp
 	for _, pattern := range splitAll(s.topics) {
-		re, err := regexp.Compile(pattern) // on its own, so that the pattern cannot close the group below
-		if err == nil {
-			re, err = regexp.Compile(`^(?:` + pattern + `)$`)
-		}
+		re, err := selection.Compile(pattern)
 		if err != nil {
 			return nil, config.InvalidValue("--topics", pattern, err.Error())
 		}

@@ -168,51 +168,56 @@ func (v *verifyCommand) settings(ctx context.Context) ([]*config.File, error) {
 	return routes, nil
 }
 
-// history sets the direction, the cutovers and the known gaps of a comparison from the running mirror.
+// history sets the directions, the cutovers and the known gaps of a comparison from the running mirror.
 func (v *verifyCommand) history(ctx context.Context, cfg *verify.Config) {
-	name, r := cmp.Or(v.routes.api.route, routeName(cfg.File)), &cfg.File.Route
-	var info api.RouteInfo
-	var promoted []failover.Promotion
-	var gaps []failover.Gap
-	err := v.routes.queryMirror(ctx, v.flags.config, func(ctx context.Context, c *client.Client) (err error) {
-		list, err := selectedRoutes(ctx, c.ForRoute(cmp.Or(c.Route, name)))
-		if err != nil {
-			return err
-		}
-		if info = list.Routes[0]; len(list.Routes) > 1 {
-			fmt.Fprintf(v.stderr, "warning: route %s has topics in both directions, and is compared as from %s to %s; "+
-				"compare the other topics with --route %s --topics\n", name, info.Source, info.Target, info.Opposite)
-		}
-		if promoted, err = c.ForRoute(info.Direction).Promotions(ctx); err == nil {
-			gaps, err = c.ForRoute(info.Direction).Gaps(ctx)
+	name, known := nameOfSelector(cmp.Or(v.routes.api.route, routeName(cfg.File))), *cfg
+	known.Promotions = map[string]verify.Promotion{}
+	err := v.routes.queryMirror(ctx, v.flags.config, func(ctx context.Context, c *client.Client) error {
+		list, err := selectedRoutes(ctx, c.ForRoute(name))
+		for i := len(list.Routes) - 1; i >= 0 && err == nil; i-- { // the first direction sets Reversed last
+			err = v.addDirection(ctx, c.ForRoute(list.Routes[i].Direction), &list.Routes[i], &known)
 		}
 		return err
 	})
-	if err != nil {
-		if cfg.GapsUnknown = "the known gaps and the cutovers were not read: " + redact.Text(err.Error()); !errors.Is(err, errNoMirror) {
-			fmt.Fprintf(v.stderr, "warning: route %s: %s\n", name, cfg.GapsUnknown)
-		}
-		return
+	if err == nil {
+		*cfg = known
+	} else if cfg.GapsUnknown = "the known gaps and the cutovers were not read: " + redact.Text(err.Error()); !errors.Is(err, errNoMirror) {
+		fmt.Fprintf(v.stderr, "warning: route %s: %s\n", name, cfg.GapsUnknown)
 	}
-	cfg.Gaps, cfg.Reversed = gaps, info.Source == r.Target.Name && info.Target == r.Source.Name
+}
+
+// addDirection adds the promotions and the known gaps of one direction of a route to a comparison.
+func (v *verifyCommand) addDirection(ctx context.Context, c *client.Client, info *api.RouteInfo, cfg *verify.Config) error {
+	promoted, err := c.Promotions(ctx)
+	if err != nil {
+		return err
+	}
+	gaps, err := c.Gaps(ctx)
+	r, count := &cfg.File.Route, 0
+	cfg.Gaps, cfg.Reversed = append(cfg.Gaps, gaps...), info.Source == r.Target.Name && info.Target == r.Source.Name
 	if !cfg.Reversed && (info.Source != r.Source.Name || info.Target != r.Target.Name) {
 		fmt.Fprintf(v.stderr, "warning: route %s mirrors from %s to %s, but the clusters are called %s and %s here; assuming the same direction\n",
-			name, info.Source, info.Target, r.Source.Name, r.Target.Name)
+			info.Name, info.Source, info.Target, r.Source.Name, r.Target.Name)
 	}
-	cfg.Cutovers = map[string]map[int32]route.Offset{}
 	for i := range promoted {
-		if promoted[i].FailedBack { // both clusters should have all records again
-			continue
+		one, topic := &promoted[i], promoted[i].Topic
+		if cfg.Reversed {
+			topic = one.TargetTopic
 		}
-		ends := map[int32]route.Offset{}
-		for _, p := range promoted[i].Partitions {
-			ends[p.TargetPartition] = p.TargetOffset
+		if !one.FailedBack {
+			ends := map[int32]route.Offset{}
+			for _, p := range one.Partitions {
+				ends[p.TargetPartition] = p.TargetOffset
+			}
+			cfg.Promotions[topic], count = verify.Promotion{Reversed: cfg.Reversed, Offsets: ends}, count+1
+		} else if cfg.Promotions[topic].Offsets == nil { // the opposite direction may have promoted the topic since
+			cfg.Promotions[topic] = verify.Promotion{Reversed: !cfg.Reversed}
 		}
-		cfg.Cutovers[promoted[i].TargetTopic] = ends
 	}
-	if n := len(cfg.Cutovers); n > 0 {
-		fmt.Fprintf(v.stderr, "route %s has promoted %s; the records on cluster %s after the cutover are ignored\n", name, human.Plural(n, "topic"), info.Target)
+	if count > 0 {
+		fmt.Fprintf(v.stderr, "route %s has promoted %s; the records on cluster %s after the cutover are ignored\n", info.Name, human.Plural(count, "topic"), info.Target)
 	}
+	return err
 }
 
 // gapNotes lists the known gaps of a result.

@@ -83,11 +83,7 @@ func compilePattern(text string) (pattern, error) {
 	if text == "" {
 		return pattern{}, errors.New("is empty")
 	}
-	// Compile the pattern alone first. Inside the anchoring group, an invalid pattern such as "a)|(b" would compile.
-	if _, err := regexp.Compile(text); err != nil {
-		return pattern{}, fmt.Errorf("invalid regular expression (RE2): %w", err)
-	}
-	re, err := regexp.Compile(`^(?:` + text + `)$`)
+	re, err := selection.Compile(text)
 	if err != nil {
 		return pattern{}, fmt.Errorf("invalid regular expression (RE2): %w", err)
 	}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -51,11 +50,11 @@ func (s *Selection) Matches(topic string) bool {
 		if selection.Reserved(topic) {
 			return selection.Named(pattern, topic)
 		}
-		re, err := regexp.Compile(`^(?:` + pattern + `)$`)
+		re, err := selection.Compile(pattern)
 		return err != nil || re.MatchString(topic)
 	}
 	return slices.ContainsFunc(s.Include, matches) && !slices.ContainsFunc(s.Exclude, func(pattern string) bool {
-		re, err := regexp.Compile(`^(?:` + pattern + `)$`)
+		re, err := selection.Compile(pattern)
 		return err == nil && re.MatchString(topic)
 	})
 }

@@ -25,7 +25,7 @@ type Groups struct {
 func NewGroups(include, exclude []string) Groups {
 	compile := func(patterns []string) (compiled []*regexp.Regexp) {
 		for _, pattern := range patterns {
-			if re, err := regexp.Compile(`^(?:` + pattern + `)$`); err == nil {
+			if re, err := Compile(pattern); err == nil {
 				compiled = append(compiled, re)
 			}
 		}

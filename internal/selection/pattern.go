@@ -96,9 +96,18 @@ func Split(text string, separator byte) (parts []string) {
 	return append(parts, text[start:])
 }
 
+// Compile compiles an RE2 pattern that must match a whole name.
+func Compile(pattern string) (*regexp.Regexp, error) {
+	// Inside the anchoring group, an invalid pattern such as "a)|(b" would compile.
+	if _, err := regexp.Compile(pattern); err != nil {
+		return nil, err
+	}
+	return regexp.Compile(`^(?:` + pattern + `)$`)
+}
+
 // Matching returns the topics whose whole name matches a pattern. An invalid pattern matches nothing.
 func Matching(pattern string, topics []string) (found []string) {
-	re, err := regexp.Compile(`^(?:` + pattern + `)$`)
+	re, err := Compile(pattern)
 	if err != nil {
 		return nil
 	}

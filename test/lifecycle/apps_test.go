@@ -258,15 +258,18 @@ func (w *world) grant(t *topic, s *site, principal, operation string) {
 		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: w.nameOn(s, t), ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
 		Principal: "User:" + principal, Host: "*", Operation: operations[operation], PermissionType: kmsg.ACLPermissionTypeAllow,
 	}
+	var more []kmsg.CreateACLsRequestCreation
 	switch principal {
 	case "prefixed":
 		acl.ResourceName, acl.ResourcePatternType = strings.TrimRight(acl.ResourceName, "123"), kmsg.ACLResourcePatternTypePrefixed
 	case "wildcard":
 		acl.ResourceName = "*"
-	case "group":
+	case "group": // the mirror finds the clients of a topic by their ACLs on that topic
+		more = append(more, acl)
+		more[0].ResourceName, more[0].Operation = "*", kmsg.ACLOperationDescribe
 		acl.ResourceType, acl.ResourceName = kmsg.ACLResourceTypeGroup, groups[0]
 	}
-	_, err := (&kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{acl}}).RequestWith(w.t.Context(), s.client)
+	_, err := (&kmsg.CreateACLsRequest{Creations: append(more, acl)}).RequestWith(w.t.Context(), s.client)
 	require.NoError(w.t, err)
 	access := principal + " " + operation
 	w.await(t, s, func(r *replica) bool { return r.access[access] })

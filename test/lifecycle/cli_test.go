@@ -144,7 +144,7 @@ func (w *world) caughtUp(within time.Duration) bool {
 }
 
 func (w *world) verify(t *topic) (equal bool, text string) {
-	out := w.causeway("verify", "--config", w.path("causeway.yaml"), "--route", t.route, "--topics", t.name, "--timeout", "5s")
+	out := w.causeway("verify", "--config", w.path("causeway.yaml"), "--route", routeName, "--topics", t.name, "--timeout", "5s")
 	return out.ok, out.text + "\n" + string(out.stdout)
 }
 
@@ -376,7 +376,11 @@ type cutover struct {
 // warnsOfAccess reports whether the report says that the target's own ACLs allow an access to a topic.
 func (c *cutover) warnsOfAccess(t *topic, access string) bool {
 	principal, operation, _ := strings.Cut(access, " ")
-	return slices.ContainsFunc(c.extraAccess, regexp.MustCompile(`(?i)`+operation+` on topic \S*`+t.name+` for [^)]*User:`+principal).MatchString)
+	resource := `topic \S*` + t.name
+	if principal == "group" {
+		resource = "group " + groups[0]
+	}
+	return slices.ContainsFunc(c.extraAccess, regexp.MustCompile(`(?i)`+operation+` on `+resource+` for [^)]*User:`+principal).MatchString)
 }
 
 type offsetRange struct{ from, to int64 }

@@ -38,17 +38,25 @@ func (s *side) gapsOf(known []failover.Gap, p route.Partition, end int64, found 
 	return gaps
 }
 
+func (v *verification) promotionOf(sourceTopic string) Promotion {
+	if p, found := v.Promotions[sourceTopic]; found {
+		return p
+	}
+	return Promotion{Reversed: v.Reversed}
+}
+
 // applyHistory adds the known gaps and the cutover offset to a pair.
 func (v *verification) applyHistory(source, target *side, p *pair, found *Result) {
 	p.sourceGaps = source.gapsOf(v.Gaps, p.source, p.sourceEnd, found)
 	p.targetGaps = target.gapsOf(v.Gaps, p.target, p.targetEnd, found)
 	standby, from, end, gaps := p.target, p.targetFrom, &p.targetEnd, &p.targetGaps
-	if v.Reversed {
+	latest := v.promotionOf(p.source.Topic)
+	if latest.Reversed {
 		standby, from, end, gaps = p.source, p.sourceFrom, &p.sourceEnd, &p.sourceGaps
 	}
-	switch ends, promoted := v.Cutovers[standby.Topic]; {
-	case !promoted:
-		p.sourceLags = v.Reversed
+	switch ends := latest.Offsets; {
+	case ends == nil:
+		p.sourceLags = latest.Reversed
 	case p.retention.compacted: // compaction deletes mirrored records that applications have replaced, so such a log cannot be cut
 		cutover := int64(ends[standby.Partition])
 		*gaps = append(slices.DeleteFunc(*gaps, func(g gap) bool { return g.from > cutover }), gap{from: cutover, to: noEnd})

@@ -158,7 +158,7 @@ func TestVerifyAfterCutovers(t *testing.T) {
 			require.NoError(t, clusters[side].CreateTopic(topic, 1, configs))
 			writeLog(t, clusters[side], topic, log, at)
 		}
-		cfg := Config{Reversed: row.reversed, Cutovers: map[string]map[int32]route.Offset{topic: {0: route.Offset(row.cutover)}}}
+		cfg := Config{Promotions: map[string]Promotion{topic: {row.reversed, map[int32]route.Offset{0: route.Offset(row.cutover)}}}}
 		if row.reversed {
 			active = 1
 		}

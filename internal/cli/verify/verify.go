@@ -37,12 +37,19 @@ type Config struct {
 	Checkpoints func(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error)
 	// Reversed is true if the route now mirrors from the target of File to its source. The comparison keeps the direction of File.
 	Reversed bool
-	// Cutovers holds the cutover offsets of the promoted topics, by topic and partition of the cluster that the route has
-	// written to. Later records there are from applications, and are not compared.
-	Cutovers map[string]map[int32]route.Offset
-	Gaps     []failover.Gap // the known gaps of the route
+	// Promotions replaces Reversed for the topics that have had a cutover. Its keys are the source topics of File.
+	Promotions map[string]Promotion
+	Gaps       []failover.Gap // the known gaps of the route
 	// GapsUnknown is the reason why Gaps could not be read, or "".
 	GapsUnknown string
+}
+
+// Promotion is the result of the latest cutover of a topic.
+type Promotion struct {
+	Reversed bool // see Config.Reversed
+	// Offsets holds the cutover offsets, by partition of the cluster that the route has written to. Later records there are from
+	// applications, and are not compared. It is nil if the topic is mirrored again.
+	Offsets map[int32]route.Offset
 }
 
 // verification is one run of a comparison.
@@ -243,23 +250,25 @@ func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, 
 	if err != nil {
 		return nil, found, err
 	}
-	names := map[*side][]string{source: slices.Sorted(maps.Keys(topics))}
-	for _, t := range topics {
-		names[target] = append(names[target], t.Target)
-	}
-	active, standby := source, target
-	if v.Reversed {
-		active, standby = target, source
-	}
-	held, err := v.heldBack(ctx, active, names[active])
-	if err != nil {
-		return nil, found, err
-	}
-	found.NotCompared = append(found.NotCompared, held...)
-	listed := map[*side]map[route.Partition]logOffsets{}
-	for _, s := range []*side{standby, active} {
-		if listed[s], err = s.listOffsets(ctx, names[s]); err != nil {
+	listed := map[*side]map[route.Partition]logOffsets{source: {}, target: {}}
+	for active, standby := range map[*side]*side{source: target, target: source} {
+		names := map[*side][]string{}
+		for _, name := range slices.Sorted(maps.Keys(topics)) {
+			if v.promotionOf(name).Reversed == (active == target) {
+				names[source], names[target] = append(names[source], name), append(names[target], topics[name].Target)
+			}
+		}
+		held, err := v.heldBack(ctx, active, names[active])
+		if err != nil {
 			return nil, found, err
+		}
+		found.NotCompared = append(found.NotCompared, held...)
+		for _, s := range []*side{standby, active} {
+			some, err := s.listOffsets(ctx, names[s])
+			if err != nil {
+				return nil, found, err
+			}
+			maps.Copy(listed[s], some)
 		}
 	}
 	var pairs []pair
