@@ -295,12 +295,7 @@ func findBoundaries(ctx context.Context, source, target *Cluster, parts []cutPar
 		if epoch, known := epochs[c.Partition]; known && epoch.End >= 0 {
 			limit = min(limit, epoch.End)
 		}
-		if b, err = s.find(ctx, limit); err == nil && !b.Inexact && len(c.Owners.List()) > 0 { // the fence has left these owners
-			if b.Inexact, err = s.overlap(ctx, b.Checkpoint.SourceOffset); b.Inexact {
-				b.Reason = reasonUnfenced
-			}
-		}
-		if err != nil {
+		if b, err = s.findWithLateRecords(ctx, limit); err != nil {
 			return b, fmt.Errorf("compare %s with target partition %s: %w", c.Partition, p.Target, err)
 		}
 		return b, nil
@@ -391,6 +386,18 @@ func (s *comparison) overlap(ctx context.Context, from route.Offset) (found bool
 		return !found && compared < maxCompared, err
 	})
 	return found || max(len(originals), compared) >= maxCompared, err
+}
+
+// findWithLateRecords is like find, but the boundary is inexact if a worker that the fence could not stop may have written
+// after it. A failback would copy those records to the source, which has them already.
+func (s *comparison) findWithLateRecords(ctx context.Context, limit route.Offset) (boundary, error) {
+	b, err := s.find(ctx, limit)
+	if err == nil && !b.Inexact && len(s.Checkpoint.Owners.List()) > 0 {
+		if b.Inexact, err = s.overlap(ctx, b.Checkpoint.SourceOffset); b.Inexact {
+			b.Reason = reasonUnfenced
+		}
+	}
+	return b, err
 }
 
 // find returns the boundary. The source may have lost the records from the offset limit on.

@@ -491,7 +491,11 @@ func (c *cutoverCommand) follow(ctx context.Context, mirror *client.Client, star
 		}
 	}
 	// Repeating the command is not safe advice: after `promote --reverse` has finished, it would move the topics back.
-	fmt.Fprintf(c.stderr, "The %s continues on the server. Follow it with `causeway cutovers list`, or stop it with: causeway cutovers cancel %s\n", started.Kind, started.ID)
+	cancel := "causeway cutovers cancel " + started.ID
+	if mirror.Route != "" {
+		cancel += " --route " + mirror.Route
+	}
+	fmt.Fprintf(c.stderr, "The %s continues on the server. Follow it with `causeway cutovers list`, or stop it with: %s\n", started.Kind, cancel)
 	return failover.Plan{}, ctx.Err()
 }
 

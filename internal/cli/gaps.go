@@ -3,10 +3,12 @@ package cli
 import (
 	"bufio"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"regexp"
 	"slices"
@@ -228,12 +230,34 @@ func exportGaps(ctx context.Context, c *client.Client, gaps []routed[failover.Ga
 	case records == 0 && err == nil && existing.Size() > 0:
 		fmt.Fprintf(messages, "%s: there are no records to export, so the existing file was kept\n", path)
 		return gaps, nil
+	case err == nil && !hasAllLines(file.Name(), path):
+		return nil, fmt.Errorf("the existing file %s has records that this export lacks, so it was kept; choose another file name", path)
 	}
 	if err = os.Rename(file.Name(), path); err != nil {
 		return nil, writeError("export file", path, err)
 	}
 	fmt.Fprintf(messages, "%s: %s written\n", path, human.Plural(records, "record"))
 	return gaps, incomplete
+}
+
+// hasAllLines reports whether a file is known to have every line of an older file.
+func hasAllLines(path, older string) bool {
+	lacking := map[[sha256.Size]byte]bool{}
+	err := eachLine(older, func(line []byte) { lacking[sha256.Sum256(line)] = true })
+	return err == nil && eachLine(path, func(line []byte) { delete(lacking, sha256.Sum256(line)) }) == nil && len(lacking) == 0
+}
+
+func eachLine(path string, do func(line []byte)) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }() // the file was only read
+	lines := bufio.NewScanner(file)
+	for lines.Buffer(nil, math.MaxInt); lines.Scan(); {
+		do(lines.Bytes())
+	}
+	return lines.Err()
 }
 
 // copyGaps returns the number of written records, and the number of offsets that the clusters no longer have.
