@@ -66,6 +66,8 @@ type cutPartition struct {
 	Checkpoint offsets.Checkpoint // the sealed checkpoint
 	Target     route.Partition
 	Ending     ending // the result of findEndings; only findBoundaries reads it
+	// Gaps holds the source's gaps that were known before the promotion, such as the stranded tails of earlier cutovers.
+	Gaps []offsets.Gap
 }
 
 // firstUnmirrored estimates the source offset at which the stranded tail starts, without reading the source. The true offset
@@ -527,17 +529,25 @@ type pairedRun struct {
 	records        int64
 }
 
+// omitted returns a function that reports whether the route has passed a source record without copying it. The absence of
+// such a record from the target is no sign of a loss. The offset map alone cannot tell it from a record that has replaced
+// a lost transaction marker.
+func (s *comparison) omitted() func(route.Offset) bool {
+	c, unmapped := &s.Checkpoint, slices.Collect(s.Checkpoint.Unmapped())
+	return func(offset route.Offset) bool {
+		inGap := slices.ContainsFunc(s.Gaps, func(g offsets.Gap) bool { return g.From <= offset && offset < g.To })
+		return (inGap || c.TwoWay()) && c.Translate(offset) == c.Translate(offset+1) || slices.ContainsFunc(unmapped, func(span offsets.Span) bool {
+			return span.Source <= offset && offset < span.SourceEnd && (inGap || span.Target == span.TargetEnd)
+		})
+	}
+}
+
 // compare pairs at most limit source records with the target's records, up to the given end offsets.
 func (s *comparison) compare(ctx context.Context, m *pairing, sourceEnd, targetEnd route.Offset, limit int64) (err error) {
-	c, last := &s.Checkpoint, s.Ending.Last
-	var skipped []offsets.Span // by a policy or a reset
-	if m.before {
-		skipped = slices.DeleteFunc(slices.Collect(c.Unmapped()), func(span offsets.Span) bool { return span.Target != span.TargetEnd })
-	}
+	c, last, omitted := &s.Checkpoint, s.Ending.Last, s.omitted()
 	vary := false // the timestamps help to identify a record
 	whole, err := s.source.EachRecord(ctx, m.source, sourceEnd, func(r *batch.Record) bool {
-		looped := m.before && c.TwoWay() && c.Translate(r.Offset) == c.Translate(r.Offset+1)
-		if !looped && !slices.ContainsFunc(skipped, func(span offsets.Span) bool { return span.Source <= r.Offset && r.Offset < span.SourceEnd }) {
+		if !m.before || !omitted(r.Offset) {
 			m.records = append(m.records, recordID{r.Offset, r.Digest(), r.Timestamp})
 			vary = vary || r.Timestamp != m.records[0].Timestamp || r.Timestamp != last.Timestamp
 		}

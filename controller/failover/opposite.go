@@ -69,6 +69,13 @@ func (m *Manager) MirroredBack(target string) bool {
 	return t != nil && t.mirrorsBack(target)
 }
 
+// OppositeHas reports whether the opposite direction is known to mirror a target topic, or to have promoted it last. Only a
+// cutover may then give the topic to this direction. It does no I/O.
+func (m *Manager) OppositeHas(target string) bool {
+	t := m.loadedTerm()
+	return t != nil && (t.mirrorsBack(target) || t.promotedBack(target, time.Time{}))
+}
+
 func cannotReverse() rule {
 	return rule{
 		code: status.FailbackImpossible, effect: fails, summary: "the topics cannot be mirrored from {target} to {source}",

@@ -219,6 +219,7 @@ func (m *measurement) prepare(name string, why purpose) (unproven []cutPartition
 			continue
 		}
 		part := cutPartition{Checkpoint: m.checkpointOf(p), Target: route.Partition{Topic: one.Target, Partition: c.TargetPartition}, Ending: c.Ending}
+		part.Gaps = slices.DeleteFunc(slices.Clone(m.gaps[name]), func(g offsets.Gap) bool { return g.OnTarget || g.Partition != n || !g.At.Before(one.At) })
 		if end := part.Checkpoint.TargetOffset; !part.Checkpoint.Sealed && part.Checkpoint.IsSeed() && end >= 0 { // of an interrupted undo
 			part.Ending = ending{Checkpoint: end, End: end, Next: end}
 		}
@@ -233,8 +234,8 @@ func (t *term) findTails(ctx context.Context, m *measurement, why purpose) map[s
 	for name, one := range m.promoted {
 		for _, p := range m.source.partitions(name) {
 			log, id := m.source.of(p), m.source.topics[name].ID
-			if m.sourceRecreated(name) { // the target has none of the new topic's records
-				ranges[p] = offsets.Gap{TopicID: id, From: log.Start, To: log.End}
+			if m.sourceRecreated(name) { // only the opposite direction can have given the new topic records that the target has
+				ranges[p] = offsets.Gap{TopicID: id, From: log.Start, To: log.End, Inexact: t.mirrorsBack(one.Target)}
 				continue
 			}
 			c := &one.Partitions[p.Partition]

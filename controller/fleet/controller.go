@@ -138,8 +138,8 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 		inputs.Checkpoints = c.workers.withAcked(deps.Store)
 		inputs.Promoted = func(ctx context.Context, topics []string) (map[string]bool, error) {
 			promoted, err := failover.Promoted(ctx, deps.Store, f.RouteName(), topics)
-			for _, name := range topics { // applications write such a topic on the target, also if this direction has never had it
-				if err == nil && c.cutovers.MirroredBack(c.targetName(name)) {
+			for _, name := range topics { // this direction may never have had such a topic
+				if err == nil && c.cutovers.OppositeHas(c.targetName(name)) {
 					promoted.Topics[name] = true
 				}
 			}

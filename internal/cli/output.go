@@ -17,6 +17,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/causeway-mirror/causeway/internal/human"
@@ -75,10 +76,25 @@ func (o *output) flag(cmd *cobra.Command) {
 	choices(cmd, "output", "table", "json", "yaml")
 }
 
-// choices registers the values of a flag for shell completion.
+const choicesAnnotation = "choices"
+
+// choices sets the values of a flag for shell completion.
 func choices(cmd *cobra.Command, flag string, words ...string) {
-	if err := cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)); err != nil {
+	if err := cmd.Flags().SetAnnotation(flag, choicesAnnotation, words); err != nil {
 		panic("BUG: " + err.Error())
+	}
+}
+
+// registerChoices passes the choices of a command and of its subcommands to cobra. Cobra keeps them in a global map, which
+// would keep all commands of every call of Run in memory. Only a completion request may therefore call this function.
+func registerChoices(cmd *cobra.Command) {
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if words := f.Annotations[choicesAnnotation]; words != nil { // the flag exists and is new, so there is no error
+			_ = cmd.RegisterFlagCompletionFunc(f.Name, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
+		}
+	})
+	for _, child := range cmd.Commands() {
+		registerChoices(child)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -50,6 +51,9 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) (code int
 	}()
 	root := newRoot(stdout, stderr)           //nolint:contextcheck // cobra carries ctx to the commands
 	root.SetArgs(append([]string{}, args...)) // with nil, cobra would read os.Args
+	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
+		registerChoices(root)
+	}
 	return report(root.ExecuteContext(ctx), stderr)
 }
 

@@ -1053,7 +1053,7 @@
   remedy: >-
     None. The status of that direction shows whether the topics are replicated.
   state: promoted
-  explains: [failed_back, source_unreachable, source_unknown, source_broker_unreachable, no_worker]
+  explains: [failed_back, source_unreachable, source_unknown, source_broker_unreachable, no_worker, nothing_mirrored]
 - code: worker_view
   severity: info
   summary: this is the status of one worker

@@ -79,8 +79,12 @@ func (w *world) produce(t *topic, s *site, count int) {
 	if usable(t, s) {
 		client := w.newClient(s)
 		defer client.Close()
-		if acknowledge(t, w.write(client, t, s, count)); s != t.active {
+		written := w.write(client, t, s, count)
+		if acknowledge(t, written); s != t.active {
 			t.note("written", s)
+		}
+		if tx := w.transaction; tx != nil && tx.topic == t && tx.site == s {
+			tx.hidden = append(tx.hidden, written...)
 		}
 	}
 }
@@ -91,6 +95,7 @@ type transaction struct {
 	topic   *topic
 	site    *site
 	written []*record
+	hidden  []*record // the later records of other producers, which the oracle cannot read until the transaction ends
 }
 
 // transact writes a transaction. If end is "open", the next transaction or heal commits it.
@@ -100,7 +105,7 @@ func (w *world) transact(t *topic, end string) {
 	}
 	client := w.newClient(t.active, kgo.TransactionalID(w.unique("tx")), kgo.TransactionTimeout(15*time.Minute))
 	require.NoError(w.t, client.BeginTransaction())
-	w.transaction = &transaction{client, t, t.active, w.write(client, t, t.active, 2)}
+	w.transaction = &transaction{client, t, t.active, w.write(client, t, t.active, 2), nil}
 	if t.transactional = true; end != "open" {
 		w.endTransaction(end)
 	}

@@ -370,7 +370,7 @@ type cutover struct {
 	sourceUnknown bool // the source could not be read, so it may also have other topics and partitions
 	warnsOfLoss   bool // the report says that the target may lack other records too
 	exact         exactness
-	extraAccess   []string // the messages about the ACLs that an operator must delete on the target
+	extraAccess   []string // the messages about the ACLs that an operator may have to delete on the target
 }
 
 // warnsOfAccess reports whether the report says that the target's own ACLs allow an access to a topic.
@@ -430,7 +430,8 @@ func (w *world) listCutovers(route string) (finished []cutover, known bool) {
 		}
 		c.warnsOfLoss = slices.ContainsFunc(p.Warnings, func(c condition) bool { return recordBlockers.MatchString(c.Code) })
 		for _, warning := range p.Warnings {
-			if warning.Code == "extra_access" {
+			// The cutover takes the revocation of a group's only principal for the stop of its clients.
+			if warning.Code == "extra_access" || warning.Code == "access_restored" && strings.Contains(warning.Message, "on group") {
 				c.extraAccess = append(c.extraAccess, warning.Message)
 			}
 		}

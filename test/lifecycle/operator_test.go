@@ -162,7 +162,7 @@ func (w *world) learnCutovers() {
 		for _, t := range all {
 			// A cutover of a whole route also covers the topics that do not exist yet.
 			unnamed := (c.patterns || c.whole && promotes(c.kind) && c.route == forward && w.topics[2].route == forward) &&
-				len(c.remaining) < len(c.topics) && !t.removed && (t.phase != retired || !promotes(c.kind))
+				len(c.remaining) < len(c.topics) && !t.removed && (t.phase != retired || !promotes(c.kind) && !t.on[t.active].exists())
 			switch {
 			case slices.Contains(c.remaining, t.name) && slices.Contains(c.promoted, t.name):
 				w.checkCutover(t, &c)

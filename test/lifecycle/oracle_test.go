@@ -160,6 +160,12 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 	if t.stranded = w.unmirrored(t); len(t.stranded) > 0 {
 		t.note("stranded", t.active)
 	}
+	if tx := w.transaction; tx != nil && tx.topic == t && tx.site == t.active {
+		for _, r := range tx.hidden { // checkGaps checks them when the transaction has ended
+			r.inGap, t.stranded = true, append(t.stranded, entry{r, -1})
+			t.note("stranded", t.active)
+		}
+	}
 	if from.exists() && !to.exists() && !c.warnsOfLoss && !w.hasAccepted(recordBlockers) && !c.sourceUnknown && !c.disturbed {
 		w.violate(1, c.kind+"-without-topic", t, "the new active cluster does not have the topic")
 	}

@@ -49,8 +49,8 @@ func expectedCleanup(source, overrides map[string]string, now time.Time) cleanup
 	return r
 }
 
-// checkRetention reports the target topics that will delete data earlier than their source topics. Such a copy can be
-// equal now and incomplete after the target's next retention check. It returns the configs of the selected source
+// checkRetention reports the standby's topics that will delete data earlier than their originals. Such a copy can be
+// equal now and incomplete after the standby's next retention check. It returns the configs of the selected source
 // topics that the principal may describe.
 func (v *verification) checkRetention(ctx context.Context, source, target *side, found *Result) (map[string]map[string]string, error) {
 	var names []string
@@ -77,7 +77,13 @@ func (v *verification) checkRetention(ctx context.Context, source, target *side,
 		} else if err != nil {
 			return nil, err
 		}
-		conflicts := policy.Conflicts(sources, topicconfig.Target{Partitions: target.partitions[name], Configs: targetConfigs[name]})
+		standby := topicconfig.Target{Partitions: target.partitions[name], Configs: targetConfigs[name]}
+		if v.promotionOf(sourcesOf[name][0]).Reversed { // a failback needs a target topic that has only one source topic
+			sources = []topicconfig.Source{{Partitions: standby.Partitions, Configs: standby.Configs}}
+			name = sourcesOf[name][0]
+			standby = topicconfig.Target{Partitions: source.partitions[name], Configs: sourceConfigs[name]}
+		}
+		conflicts := policy.Conflicts(sources, standby)
 		if risk := topicconfig.Describe(name, topicconfig.Deleting(conflicts)); risk != "" {
 			found.AtRisk = append(found.AtRisk, risk)
 		}

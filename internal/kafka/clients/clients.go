@@ -145,6 +145,6 @@ func NewFranz(ctx context.Context, cfg cluster.Config, purpose string, more ...k
 	if mechanism != nil {
 		opts = append(opts, kgo.SASL(mechanism))
 	}
-	opts = append(opts, kgo.WithContext(context.WithoutCancel(ctx)))
+	opts = append(opts, kgo.WithContext(context.WithoutCancel(ctx)), kgo.DisableClientMetrics()) // KIP-714; they describe the data path, which uses other clients
 	return kgo.NewClient(append(opts, more...)...)
 }
