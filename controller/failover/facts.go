@@ -65,6 +65,9 @@ func (t *term) gapConditions(s *state) (all []status.Condition) {
 		}
 		if one := s.promoted[name]; one != nil && one.written() > 0 && hasStranded(gaps[name]) {
 			all = append(all, status.SourceWrittenAfterCutover.Of(status.ScopeTopic, name, fmt.Sprintf("topic %s has %d more offsets", name, one.written())))
+		} else if t.standbyWritten(s, name) {
+			message := fmt.Sprintf("producers have written to topic %s on the standby %s", t.deps.TargetName(name), t.deps.Route.Target)
+			all = append(all, status.SourceWrittenAfterCutover.Of(status.ScopeTopic, name, message))
 		}
 	}
 	return all

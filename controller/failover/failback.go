@@ -233,9 +233,9 @@ func (t *term) gapsOf(name, target string) []offsets.Gap {
 	return slices.Clone(t.knownGaps()[name])
 }
 
-// findForeign stores the records that applications have written to the source since a failback, as gaps of the opposite
-// direction. That direction would find them only at its own promotion, after a rebuild has deleted them.
-func (t *term) findForeign(ctx context.Context, opposite *term, b *failback) error {
+// findForeignOnSource stores the records that applications have written to the source since a failback, as gaps of the
+// opposite direction. That direction may not have found them yet, and a rebuild deletes them.
+func (t *term) findForeignOnSource(ctx context.Context, opposite *term, b *failback) error {
 	back := map[route.Partition]route.Partition{}
 	for name, topic := range b.inFull {
 		if one := b.state.promoted[name]; one != nil && one.Failback != "" && b.deletes(name) && !t.promotedBack(topic.Target, one.At) {
@@ -244,33 +244,12 @@ func (t *term) findForeign(ctx context.Context, opposite *term, b *failback) err
 			}
 		}
 	}
-	if len(back) == 0 {
-		return nil
+	gaps, failed, err := opposite.findForeign(ctx, t.deps.Source, b.source, back)
+	if err != nil {
+		return err
 	}
-	stored, unreadable := loadEach(ctx, opposite.deps.Store, slices.Collect(maps.Keys(back)))
-	var parts []cutPartition
 	for p, to := range back {
-		if err := unreadable[p]; err != nil && !errors.Is(err, offsets.ErrCorrupt) {
-			return fmt.Errorf("read the checkpoint of %s: %w", p, err)
-		}
-		c, exists := stored[p]
-		if !exists { // no record is then known to be a copy
-			c = offsets.NotStarted(p)
-		}
-		parts = append(parts, cutPartition{Checkpoint: c, Target: to})
-	}
-	endings, failed := findEndings(ctx, t.deps.Source, parts)
-	gaps := map[string][]offsets.Gap{}
-	for i := range parts {
-		part, p := &parts[i], parts[i].Checkpoint.Partition
-		log := b.source.of(part.Target)
-		if part.Ending, b.failed[part.Target] = endings[p], failed[p]; failed[p] == nil && log.Err == nil {
-			gaps[p.Topic] = append(gaps[p.Topic], part.foreignGaps(opposite.state.Load(), log.Start)...)
-			gaps[p.Topic] = append(gaps[p.Topic], offsets.Gap{ // the records after the last copy
-				Kind: offsets.GapForeign, OnTarget: true, TopicID: b.source.topics[part.Target.Topic].ID, Partition: p.Partition,
-				From: max(log.Start, part.Ending.Next), To: log.End,
-			})
-		}
+		b.failed[to] = failed[p]
 	}
 	return opposite.addGaps(ctx, gaps)
 }
@@ -279,7 +258,7 @@ func (t *term) findForeign(ctx context.Context, opposite *term, b *failback) err
 func (t *term) checkRebuild(ctx context.Context, a *attempt, b *failback) error {
 	opposite := t.oppositeTerm()
 	if opposite != nil {
-		if err := t.findForeign(ctx, opposite, b); err != nil {
+		if err := t.findForeignOnSource(ctx, opposite, b); err != nil {
 			return err
 		}
 	}

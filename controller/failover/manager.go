@@ -223,6 +223,13 @@ func (t *term) run(ctx context.Context) error {
 	defer watching.Wait()
 	watching.Go(func() { t.runWatcher(ctx) })
 	watching.Go(func() { backoff.Every(ctx, t.cfg.WatchInterval, func() { t.checkTargetID(ctx) }) })
+	watching.Go(func() {
+		backoff.Every(ctx, standbyWatchFactor*t.cfg.WatchInterval, func() {
+			if err := t.checkStandby(ctx, false); err != nil {
+				t.deps.Log.Debug("failed to check the standby for records of applications; retrying", "error", err)
+			}
+		})
+	})
 	for started := map[string]bool{}; ; {
 		for _, plan := range t.state.Load().running() {
 			if !started[plan.ID] {

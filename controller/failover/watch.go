@@ -84,7 +84,8 @@ func (t *term) runWatcher(ctx context.Context) {
 	}
 }
 
-// CheckSource measures the stranded tails now. If the source is unreachable, their size becomes unknown.
+// CheckSource measures the stranded tails now, and the records that applications have written to a former source.
+// If the source is unreachable, their size becomes unknown.
 func (m *Manager) CheckSource(ctx context.Context) error {
 	t, err := m.leading(ctx)
 	if err != nil {
@@ -93,11 +94,11 @@ func (m *Manager) CheckSource(ctx context.Context) error {
 	if t.state.Load().patterns == patternsPromoted {
 		t.discover(ctx)
 	}
-	return t.checkSource(ctx)
+	return errors.Join(t.checkSource(ctx), t.checkStandby(ctx, true))
 }
 
 // checkSource measures the promoted topics. It skips those that were failed back, because the opposite direction writes to
-// them and detects other producers itself.
+// them and runs checkStandby.
 func (t *term) checkSource(ctx context.Context) error {
 	if err := t.promoteUnmirrored(ctx); err != nil {
 		return err

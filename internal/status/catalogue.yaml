@@ -190,11 +190,12 @@
   severity: error
   summary: the old source has more records than the cutover reported
   remedy: >-
-    These records are not mirrored. If producers still write to the old source, move them to the target. Save the
-    records with `causeway gaps export FILE`, and then run `causeway gaps accept`.
+    These records are not mirrored. If producers still write to the old source, move them to the other cluster. Save
+    the records with `causeway gaps export FILE`, and then run `causeway gaps accept`.
   details: >-
     Either a producer still writes there, or the source has returned after a failover with records that the mirror had
-    not seen. Revoke the producers' Write ACL on the old source.
+    not seen. Revoke the producers' Write ACL on the old source. After a failback or an undo, the condition applies to
+    the standby. It is then not reported with at-least-once delivery or with `loops: drop`.
   state: promoted
   records: true
   failover: not ready

@@ -370,17 +370,17 @@ type cutover struct {
 	sourceUnknown bool // the source could not be read, so it may also have other topics and partitions
 	warnsOfLoss   bool // the report says that the target may lack other records too
 	exact         exactness
-	extraAccess   []string // the messages about the ACLs that an operator may have to delete on the target
+	warnings      map[string][]string // the messages, by code
 }
 
-// warnsOfAccess reports whether the report says that the target's own ACLs allow an access to a topic.
-func (c *cutover) warnsOfAccess(t *topic, access string) bool {
+// warnsOfAccess reports whether a warning with a code names an access to a topic.
+func (c *cutover) warnsOfAccess(code string, t *topic, access string) bool {
 	principal, operation, _ := strings.Cut(access, " ")
 	resource := `topic \S*` + t.name
 	if principal == "group" {
 		resource = "group " + groups[0]
 	}
-	return slices.ContainsFunc(c.extraAccess, regexp.MustCompile(`(?i)`+operation+` on `+resource+` for [^)]*User:`+principal).MatchString)
+	return slices.ContainsFunc(c.warnings[code], regexp.MustCompile(`(?i)`+operation+` on `+resource+` for [^)]*User:`+principal).MatchString)
 }
 
 type offsetRange struct{ from, to int64 }
@@ -411,7 +411,7 @@ func (w *world) listCutovers(route string) (finished []cutover, known bool) {
 		w.cutovers[p.ID] = true
 		c := cutover{
 			kind: p.command(), topics: modelNames(p.Topics), remaining: modelNames(p.Remaining), patterns: p.WholeRoute,
-			gaps: map[partitionID]offsetRange{}, exact: exactness{},
+			gaps: map[partitionID]offsetRange{}, exact: exactness{}, warnings: map[string][]string{},
 		}
 		for _, one := range promotions.Items {
 			if one.Plan == p.ID {
@@ -430,10 +430,7 @@ func (w *world) listCutovers(route string) (finished []cutover, known bool) {
 		}
 		c.warnsOfLoss = slices.ContainsFunc(p.Warnings, func(c condition) bool { return recordBlockers.MatchString(c.Code) })
 		for _, warning := range p.Warnings {
-			// The cutover takes the revocation of a group's only principal for the stop of its clients.
-			if warning.Code == "extra_access" || warning.Code == "access_restored" && strings.Contains(warning.Message, "on group") {
-				c.extraAccess = append(c.extraAccess, warning.Message)
-			}
+			c.warnings[warning.Code] = append(c.warnings[warning.Code], warning.Message)
 		}
 		w.logf("report: %+v", p)
 		finished = append(finished, c)
@@ -548,6 +545,9 @@ var (
 func (w *world) remediesOf(route string, c condition) (all []remedy) {
 	text := c.Message + "`" + c.Remedy
 	r := remedy{route: route, intent: map[string]string{"config_conflict": alignConfig, "topic_missing": createTopic}[c.Code]}
+	if strings.Contains(text, "set the config on the target topic manually") {
+		r.intent, c.Subjects = alignConfig, nil
+	}
 	if command := remedyCommand.FindStringSubmatch(text); r.intent == "" && command != nil {
 		r.intent = command[1]
 	}

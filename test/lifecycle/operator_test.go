@@ -159,9 +159,9 @@ func (w *world) learnCutovers() {
 	}
 	for _, c := range finished {
 		c.pendingCutover = w.pending
-		for _, t := range all {
+		for _, t := range w.topics { // a rebuild also covers the topics that were failed back
 			// A cutover of a whole route also covers the topics that do not exist yet.
-			unnamed := (c.patterns || c.whole && promotes(c.kind) && c.route == forward && w.topics[2].route == forward) &&
+			unnamed := slices.Contains(all, t) && (c.patterns || c.whole && promotes(c.kind) && c.route == forward && w.topics[2].route == forward) &&
 				len(c.remaining) < len(c.topics) && !t.removed && (t.phase != retired || !promotes(c.kind) && !t.on[t.active].exists())
 			switch {
 			case slices.Contains(c.remaining, t.name) && slices.Contains(c.promoted, t.name):

@@ -202,13 +202,21 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 		switch {
 		case from.access[access] && !to.access[access]:
 			w.violate(4, "locked-out/"+access, t, "the %s has not granted the access on %s", c.kind, t.active.other.name)
-		case c.warnsOfAccess(t, access): // the mirror deletes only the ACLs that it has created
+		case c.warnsOfAccess("extra_access", t, access): // the mirror deletes only the ACLs that it has created
 			t.ownACLs[access] = true
+		case c.warnsOfAccess("access_restored", t, access) && stopsClients(from, access):
+			delete(t.revoked, access)
 		case t.revoked[access] && to.access[access] && !from.access[access]:
 			w.violate(4, "revoked-access-returns/"+access, t, "%s allows the access after the %s", t.active.other.name, c.kind)
 		}
 	}
 	t.move(promoted)
+}
+
+// stopsClients reports whether no principal is left with the operation of an access. The guides stop the clients in that way.
+func stopsClients(r *replica, access string) bool {
+	principal, operation, _ := strings.Cut(access, " ")
+	return principal == "group" || !slices.ContainsFunc(principals[:3], func(other string) bool { return r.access[other+" "+operation] })
 }
 
 // move moves the applications to the other cluster.
@@ -282,11 +290,19 @@ func (w *world) checkExport(t *topic, ids []string) {
 			}
 		}
 		for _, e := range p.entries {
-			if slices.Contains(ids, e.id) && t.on[t.active].partition(i).has(e.record) && !t.inexact {
+			if slices.Contains(ids, e.id) && t.on[t.active].partition(i).has(e.record) && !w.hasInexactGap(t) {
 				w.violate(4, "export-has-mirrored-record", t, "the export has %v of partition %d, which both clusters have", e, i)
 			}
 		}
 	}
+}
+
+func (w *world) hasInexactGap(t *topic) bool {
+	for _, route := range []string{forward, backward} {
+		gaps, _ := w.listGaps(route)
+		t.inexact = t.inexact || slices.ContainsFunc(gaps, func(g knownGap) bool { return g.Inexact && modelName(g.Topic) == t.name })
+	}
+	return t.inexact
 }
 
 // checkGaps checks that the known gaps include the records that a cutover has left behind, and no record that both clusters have.
@@ -299,18 +315,18 @@ func (w *world) checkGaps(status status) {
 		for _, t := range w.topics {
 			if known && t.route == route && t.phase != retired && !t.moving && !t.removed && !t.had("replaced") {
 				t.inexact = t.inexact || slices.ContainsFunc(gaps, func(g knownGap) bool { return g.Inexact && modelName(g.Topic) == t.name })
-				w.checkGapsOn(t, t.active, gaps)
-				w.checkGapsOn(t, t.active.other, gaps)
+				w.checkGapsOn(t, t.active, gaps, status.healthy)
+				w.checkGapsOn(t, t.active.other, gaps, status.healthy)
 			}
 		}
 	}
 }
 
-func (w *world) checkGapsOn(t *topic, s *site, gaps []knownGap) {
+func (w *world) checkGapsOn(t *topic, s *site, gaps []knownGap, healthy bool) {
 	for i, p := range t.on[s].partitions {
 		for _, e := range w.lacking(t, s, i) {
-			leftBehind := e.inGap && e.generation < t.generation || s != t.active && t.phase == promoted && e.generation == t.generation
-			if leftBehind && !e.copied && !slices.ContainsFunc(gaps, func(g knownGap) bool { return g.has(t, s, e) }) {
+			missedCutover := s != t.active && e.generation == t.generation && (t.phase == promoted || t.generation > 0 && healthy)
+			if leftBehind := e.inGap && e.generation < t.generation || missedCutover; leftBehind && !e.copied && !slices.ContainsFunc(gaps, func(g knownGap) bool { return g.has(t, s, e) }) {
 				w.violate(1, "gap-not-listed", t, "only %s has %v of partition %d, and the gaps are %+v", s.name, e, i, gaps)
 			}
 		}

@@ -332,6 +332,11 @@ func (v *verification) selected(ctx context.Context, source, target *side) (map[
 
 func (v *verification) pairs(t handler.Topic, n, m int32, sources, targets map[route.Partition]logOffsets) ([]pair, error) {
 	align, err := v.handler.Align(t.Source, n, m)
+	// A partition that the mirror had not seen before a cutover exists only on the source. It is paired with an empty one.
+	if latest := v.promotionOf(t.Source); err != nil && (latest.Reversed || latest.Offsets != nil) {
+		m = n
+		align, err = v.handler.Align(t.Source, n, m)
+	}
 	if err != nil {
 		return nil, err
 	}
