@@ -109,7 +109,11 @@ func promoteObstacle(o *observation, p route.Partition) (rule, string) {
 	case changed.code != "":
 		return changed, detail
 	case paused && (!started || c.SourceOffset < log.End):
-		return rule{code: status.PartitionPaused, effect: refuses, summary: "paused partitions have records that are not mirrored"}, ""
+		r := rule{code: status.PartitionPaused, effect: refuses, summary: "paused partitions have records that are not mirrored"}
+		if o.status.Route.Paused {
+			r.remedy = status.RoutePaused.Entry().Remedy
+		}
+		return r, ""
 	case !started || !sending(s) && !paused:
 		return rule{code: status.PartitionNotStarted, effect: waits}, s.Reason
 	case c.SourceOffset < log.End:

@@ -111,7 +111,9 @@ func (t *term) checkFailback(ctx context.Context, a *attempt) (*failback, error)
 	if b.measurement, err = t.measure(ctx, o, forSeeding); err != nil {
 		return nil, err
 	}
-	a.setPartitions(b.promoted)
+	if !a.Rebuild || a.Steps[a.position].Name != "offsets" { // the report keeps the stranded tails that the rebuild has deleted
+		a.setPartitions(b.promoted)
+	}
 	// A source that has not grown since the cutover needs no further observation.
 	unchanged := !slices.ContainsFunc(partitionsOf(b.promoted), func(p Partition) bool { return p.Missing != 0 && !o.source.empty(p.Topic) })
 	if !a.activity.check(&a.findings, o, time.Now(), t.cfg.Quiet, true) && !unchanged {

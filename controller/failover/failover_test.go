@@ -105,6 +105,9 @@ func (*fakeRoute) Marks(context.Context) (map[string]loops.Promotion, error) {
 }
 
 func (*fakeRoute) Permit(string, string) error                       { return nil }
+func (*fakeRoute) Paused() bool                                      { return false }
+func (*fakeRoute) Others() Others                                    { return Others{} }
+func (*fakeRoute) Allows(map[string]Topic) error                     { return nil }
 func (*fakeRoute) Discover(context.Context)                          {}
 func (*fakeRoute) CommitCheckpoints(context.Context)                 {}
 func (*fakeRoute) Stopped(context.Context, []string) error           { return nil }

@@ -70,6 +70,8 @@ type Mirror interface {
 	Unmirrored() []string
 	// Excluded reports whether an operator or a cutover has excluded a source topic from discovery.
 	Excluded(topic string) bool
+	// Paused reports whether an operator has paused the whole direction.
+	Paused() bool
 	// Patterns returns route.topics.include.
 	Patterns() []string
 	// OnlyMarked returns the stopped topics that have checkpoints, and whose promotion only the loop markers show.
@@ -126,8 +128,13 @@ type Inventory interface {
 
 // Opposite is the other direction of the route. A reverse direction exists only while a failback needs it.
 type Opposite interface {
-	// Check returns why the direction cannot mirror topics back. It maps source topics to target topics, and changes nothing.
+	// Allows returns why the configuration or another route keeps the direction from mirroring topics back. It maps source
+	// topics to target topics, and contacts no cluster.
+	Allows(topics map[string]Topic) error
+	// Check is like Allows, but also checks that the direction can be added. It changes nothing.
 	Check(ctx context.Context, topics map[string]Topic) error
+	// Others returns how the other routes of this process use the two clusters. It does no I/O.
+	Others() Others
 	// Select returns the source topic of each of the target topics that the route's patterns select. The name is empty if
 	// another route mirrors the topic.
 	Select(targets []string) (map[string]string, error)
@@ -139,6 +146,18 @@ type Opposite interface {
 	SetShare(ctx context.Context, share control.Share) error
 	// RemoveReverse removes the reverse direction, and keeps its checkpoints.
 	RemoveReverse(ctx context.Context) error
+}
+
+// Others describes the other routes of a process, as seen from one direction. It names them by their keys.
+type Others struct {
+	// Conflicts holds the target topics that cannot be mirrored back because of another route, with the reason.
+	Conflicts map[string]error
+	// Writers holds the target topics that another route also writes, with that route.
+	Writers map[string]string
+	// SameSource lists the routes that mirror topics from the same source.
+	SameSource []string
+	// Unknown is why Conflicts and Writers may be incomplete, or nil.
+	Unknown error
 }
 
 // Deps are the dependencies of a Manager. Groups is nil if group sync is off. Configs and Inventory may be nil.

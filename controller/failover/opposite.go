@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -83,10 +84,70 @@ func cannotReverse() rule {
 	}
 }
 
+// checkOtherDirections adds what the opposite direction and the other routes mean for a new plan.
+func (d *draft) checkOtherDirections(ctx context.Context) {
+	a, refused := d.plan, cannotReverse()
+	switch {
+	case len(a.Progress) == 0:
+	case a.Kind == Failback || a.Reverse:
+		if a.Reverse {
+			refused.remedy += " To move the clients without a standby, omit `--reverse`."
+		} else {
+			refused.remedy += " Instead of a failback, `causeway cutovers undo` resumes mirroring to {target}, " +
+				"and `causeway cutovers retire` makes the move final."
+		}
+		if err := d.deps.Opposite.Check(ctx, a.topics()); err != nil {
+			a.add(refused, err.Error())
+		}
+	case a.Kind.promotes():
+		if err := d.deps.Opposite.Allows(a.topics()); err != nil {
+			d.notes.add(rule{
+				code: status.FailbackImpossible, summary: "a failback to {source} would be refused",
+				remedy: "If {source} is to become the standby, resolve the cause before the failback.",
+			}, err.Error())
+		}
+		if a.Kind == Failover && !a.WithSource {
+			for _, key := range d.deps.Opposite.Others().SameSource {
+				d.notes.add(rule{
+					code: status.SourceUnreachable, summary: "route " + route.NameOf(key) + " also mirrors from {source}, and is not part of this failover",
+					remedy: "To move its clients too, run `causeway failover --route " + route.Direction(key) + "`.",
+				}, "")
+			}
+		}
+	}
+}
+
+// targetWritten returns the rule for a target topic that has new records before an undo. If another route also writes the
+// topic, these records need not come from an application, and a failback is refused.
+func (o *Others) targetWritten(target string) rule {
+	if key := o.Writers[target]; key != "" {
+		return rule{
+			code: status.TargetWritten, effect: fails, acceptable: true, summary: "route " + route.NameOf(key) + " or applications have written to {target}",
+			remedy: "Make sure that no application has written there, because its records would stay only on {target}.",
+		}
+	}
+	return rule{code: status.TargetWritten, effect: fails, summary: "applications have written to {target}"}
+}
+
+// checkUndo adds the topics whose target topic has become the standby of another route. No client would read their records.
+func (o *Others) checkUndo(f *findings, topics map[string]Topic) {
+	if o.Unknown != nil {
+		f.add(rule{code: status.RoutesUnknown, effect: waits, summary: "the topics of another route are unknown", remedy: "Wait."}, o.Unknown.Error())
+	}
+	for _, name := range slices.Sorted(maps.Keys(topics)) {
+		if key := o.Writers[topics[name].Target]; route.IsReverse(key) {
+			f.addTopic(rule{
+				code: status.RouteConflict, effect: fails, summary: "route " + route.NameOf(key) + " has made {target} the standby of the topics",
+				remedy: "First move their clients back to {target} with `causeway promote --reverse --route " + key + "`.",
+			}, name, "")
+		}
+	}
+}
+
 // opposite starts the opposite direction if necessary, and returns its term.
 func (r *run) opposite(ctx context.Context, a *attempt) (*term, error) {
 	// A stored plan can start at any step, and must not change more than the configuration allows.
-	if err := r.deps.Opposite.Check(ctx, a.topics()); err != nil {
+	if err := cmp.Or(r.deps.Opposite.Others().Unknown, r.deps.Opposite.Check(ctx, a.topics())); err != nil {
 		return nil, err
 	}
 	if err := r.deps.Opposite.Prepare(ctx); err != nil {

@@ -356,8 +356,10 @@ func (r *run) show(old, next *storedPlan) {
 func (t *term) nextStep(p *storedPlan) string {
 	key, s, options := t.deps.Route.Key(), t.state.Load(), ""
 	renamed := false // the patterns then select other names in the opposite direction
+	paused := p.Kind == Undo && t.deps.Mirror.Paused()
 	if p.Kind == Failback || p.Reverse {
-		key = route.Opposite(key)
+		opposite := t.oppositeTerm()
+		key, paused = route.Opposite(key), opposite != nil && opposite.deps.Mirror.Paused()
 		renamed = slices.ContainsFunc(p.Topics, func(name string) bool { return p.Progress[name].Target != name })
 	}
 	if opposite := t.oppositeTerm(); opposite != nil && !t.idle(s) && !opposite.idle(opposite.state.Load()) {
@@ -370,6 +372,13 @@ func (t *term) nextStep(p *storedPlan) string {
 	}
 	stranded := slices.ContainsFunc(p.Topics, func(name string) bool { return hasStranded(t.knownGaps()[name]) })
 	switch {
+	case paused:
+		active := p.Target
+		if p.Kind == Undo {
+			active = p.Source
+		}
+		return fmt.Sprintf("Run the clients on %s. The route is paused, so new records have no second copy until you run `causeway routes resume %s`.",
+			active, route.NameOf(key))
 	case p.Reverse:
 		return fmt.Sprintf("Start the clients on %s. Cluster %s is now their standby.", p.Target, p.Source)
 	case p.Kind.promotes():

@@ -335,11 +335,7 @@ func (d *draft) check(ctx context.Context) (err error) {
 	if err != nil && !errors.Is(err, errWatching) {
 		return err
 	}
-	if len(a.Progress) > 0 && (a.Kind == Failback || a.Reverse) {
-		if err := d.deps.Opposite.Check(ctx, a.topics()); err != nil {
-			a.add(cannotReverse(), err.Error()) // after the other findings, because an unreachable cluster may be the cause
-		}
-	}
+	d.checkOtherDirections(ctx) // after the other findings, because an unreachable cluster may be the cause
 	all := slices.Concat(d.notes, a.findings)
 	a.Blockers, a.Warnings = all.list(&a.Plan, refuses, fails), all.list(&a.Plan, warns, waits)
 	a.summarize()

@@ -33,6 +33,8 @@ func (t *term) checkUndo(ctx context.Context, a *attempt) (*measurement, error) 
 	}
 	a.setPartitions(m.promoted)
 	a.checkBoundaries(m, &a.Plan)
+	others := t.deps.Opposite.Others()
+	others.checkUndo(&a.findings, m.topics)
 	unwritten := map[route.Partition]logscan.Range{} // the target ranges that may have only markers
 	for _, name := range slices.Sorted(maps.Keys(m.topics)) {
 		if err := t.deps.Mirror.Permit(name, m.topics[name].Target); err != nil { // the next step would retry it without a limit
@@ -63,7 +65,7 @@ func (t *term) checkUndo(ctx context.Context, a *attempt) (*measurement, error) 
 		if found, read := first[p]; !read {
 			return nil, fmt.Errorf("read partition %s on %s: %w", p, a.Target, cmp.Or[error](err, kerr.LeaderNotAvailable))
 		} else if found.Found {
-			a.addPartition(rule{code: status.TargetWritten, effect: fails, summary: "applications have written to {target}"}, p, fmt.Sprintf("from offset %d", found.Offset))
+			a.addPartition(others.targetWritten(p.Topic), p, fmt.Sprintf("from offset %d", found.Offset))
 		}
 	}
 	return m, nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
@@ -143,6 +144,12 @@ func (m *cutoverMirror) Unmirrored() []string {
 func (m *cutoverMirror) Excluded(topic string) bool {
 	term, err := m.controller.Term()
 	return err != nil || term.State().Excluded[topic]
+}
+
+// Paused implements failover.Mirror.
+func (m *cutoverMirror) Paused() bool {
+	term, err := m.controller.Term()
+	return err == nil && term.State().Paused(control.AllTopics)
 }
 
 // Patterns implements failover.Mirror.

@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -118,48 +119,76 @@ func (o opposite) selection() (config.Filter, *handler.Handler, error) {
 	return filter, h, cmp.Or(filterErr, err)
 }
 
-// otherRoutes returns the target topics that another route of this process writes, or copies to the source, with its name.
-func (o opposite) otherRoutes() map[string]string {
-	own, used, entries := o.file.RouteName(), map[string]string{}, o.deps.Routes.Entries()
+// Others implements failover.Opposite.
+func (o opposite) Others() failover.Others {
+	found := failover.Others{Conflicts: map[string]error{}, Writers: map[string]string{}}
+	if o.deps.Routes == nil {
+		return found
+	}
+	same := func(a, b *cluster.Config) bool {
+		return a.Name == b.Name || config.SameCluster(a.Bootstrap, b.Bootstrap)
+	}
+	own, entries := &o.file.Route, o.deps.Routes.Entries()
 	for i := range entries {
-		e := &entries[i]
-		c, running := o.deps.Routes.Controller(e.Name)
-		if !running || route.NameOf(e.Name) == route.NameOf(own.Key()) {
+		key := entries[i].Name
+		c, running := o.deps.Routes.Controller(key)
+		if !running || route.NameOf(key) == route.NameOf(o.key()) {
 			continue
 		}
-		for _, topic := range c.syncedTopics() {
-			if e.Target == own.Target {
-				used[topic.Target] = e.Name
-			} else if e.Source == own.Target && e.Target == own.Source {
-				used[topic.Source] = e.Name
+		other := &c.file.Route
+		toSource, toTarget := same(&other.Target, &own.Source), same(&other.Target, &own.Target)
+		if _, err := c.Term(); err != nil && (toSource || toTarget) {
+			found.Unknown = fmt.Errorf("route %s may also write the topics on %s: %w", key, other.Target.Name, err)
+		}
+		topics := c.syncedTopics()
+		if len(topics) > 0 && same(&other.Source, &own.Source) {
+			found.SameSource = append(found.SameSource, key)
+		}
+		for _, topic := range topics {
+			conflict := func(target string) {
+				found.Conflicts[target] = fmt.Errorf("route %s writes topic %s on %s; `causeway promote --topics %s --route %s` ends that",
+					route.NameOf(key), topic.Target, other.Target.Name, topic.Source, route.Direction(key))
+			}
+			if toTarget { // the opposite direction would copy the records of that route to the source
+				found.Writers[topic.Target] = key
+				conflict(topic.Target)
+			}
+			if toSource && same(&other.Source, &own.Target) { // a two-way mirror copies the topic to the source already
+				conflict(topic.Source)
+			} else if toSource { // the records of a chain would stay on the source, where no client reads them
+				conflict(o.targetName(topic.Target))
 			}
 		}
 	}
-	return used
+	return found
 }
 
-// Check implements failover.Opposite. The topics come from stored state, so they must not make Causeway write to a topic of
+// Allows implements failover.Opposite. The topics come from stored state, so they must not make Causeway write to a topic of
 // the source that the file does not connect with the route.
-func (o opposite) Check(ctx context.Context, topics map[string]failover.Topic) error {
+func (o opposite) Allows(topics map[string]failover.Topic) error {
 	filter, h, err := o.selection()
 	if err != nil {
 		return err
 	}
-	used := o.otherRoutes()
+	others := o.Others()
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
 		target := topics[name].Target
-		if err := cmp.Or(o.checkMapping(name, target), filter.Permit(target, name)); err != nil {
+		if err := cmp.Or(o.checkMapping(name, target), filter.Permit(target, name), others.Conflicts[target]); err != nil {
 			return err
 		} else if h.TargetName(target) != name {
 			return fmt.Errorf("topic %s shares its target topic %s with another topic", name, target)
-		} else if used[target] != "" {
-			return fmt.Errorf("route %s also mirrors topic %s", used[target], target)
 		}
 	}
-	if spec, exists, _ := o.spec(); !exists {
+	return nil
+}
+
+// Check implements failover.Opposite.
+func (o opposite) Check(ctx context.Context, topics map[string]failover.Topic) error {
+	err := o.Allows(topics)
+	if spec, exists, _ := o.spec(); err == nil && !exists {
 		return o.deps.Routes.Check(ctx, spec)
 	}
-	return nil
+	return err
 }
 
 // Select implements failover.Opposite.
@@ -168,13 +197,13 @@ func (o opposite) Select(targets []string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	used, sources := o.otherRoutes(), map[string]string{}
+	conflicts, sources := o.Others().Conflicts, map[string]string{}
 	for _, target := range targets {
 		name := h.TargetName(target)
 		if filter.SkipReason(target, false) != "" || filter.Permit(target, name) != nil || o.checkMapping(name, target) != nil {
 			continue
 		}
-		if sources[target] = name; used[target] != "" {
+		if sources[target] = name; conflicts[target] != nil {
 			sources[target] = ""
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -83,6 +84,34 @@ func unlistedDirections(list *api.RouteList, name string) (directions []string) 
 func nameOfSelector(selector string) string {
 	return route.NameOf(strings.TrimSuffix(selector, route.ForwardSuffix))
 }
+
+// routeCommand matches the commands in a message that apply to one route.
+var routeCommand = regexp.MustCompile("`causeway (promote|failover|failback|cutovers|gaps|topics|partitions|groups|offsets|routes resume NAME)[^`]*`")
+
+// inRoute makes the commands in a message select a route, so that an operator can paste them. It does nothing if the selector
+// is empty.
+func inRoute(text, selector string) string {
+	return routeCommand.ReplaceAllStringFunc(text, func(command string) string {
+		switch {
+		case selector == "" || strings.Contains(command, "--route "):
+			return command
+		case strings.HasSuffix(command, "resume NAME`"):
+			return strings.Replace(command, "NAME", nameOfSelector(selector), 1)
+		}
+		return strings.TrimSuffix(command, "`") + " --route " + selector + "`"
+	})
+}
+
+// routeError applies inRoute to the message of an error.
+type routeError struct {
+	error
+
+	selector string
+}
+
+func (e routeError) Error() string { return inRoute(e.error.Error(), e.selector) }
+
+func (e routeError) Unwrap() error { return e.error }
 
 // incomplete returns an error if the deployment may have routes that the list lacks. The error is retriable.
 func incomplete(list *api.RouteList) error {
@@ -268,7 +297,8 @@ func sections[T any](rows func(t *table, item *T)) func(t *table, items []routed
 				t.row("")
 			}
 			if !t.oneRoute {
-				t.row("Route " + items[i].route)
+				t.route = items[i].route
+				t.row("Route " + t.route)
 			}
 			rows(t, &items[i].item)
 		}

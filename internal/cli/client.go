@@ -64,7 +64,10 @@ func withClient(cmd *cobra.Command, run func(ctx context.Context, c *client.Clie
 			return withExitCode(cmd.Context(), err)
 		}
 		defer c.Close()
-		return withExitCode(cmd.Context(), run(cmd.Context(), c, args))
+		if err = run(cmd.Context(), c, args); err != nil && c.Route != "" {
+			err = routeError{err, c.Route}
+		}
+		return withExitCode(cmd.Context(), err)
 	}
 }
 
@@ -73,10 +76,13 @@ func (f *apiFlags) open() (*client.Client, error) {
 	isSet, s := f.cmd.Flags().Changed, config.DefaultForRun()
 	address, err := f.address()
 	if f.config != "" {
+		if os.Getenv("CAUSEWAY_API") != "" {
+			s.Server.Listen = "" // the variable takes precedence over the default, but not over an address in the file
+		}
 		if fileErr := s.Load(f.config); fileErr != nil {
 			return nil, fileErr
 		}
-		if !isSet("api") {
+		if !isSet("api") && s.Server.Listen != "" {
 			address, err = localAPI(&s)
 		}
 		if !isSet("token-file") {
@@ -158,7 +164,7 @@ func (q query[T]) command(stdout io.Writer) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err = out.print(stdout, value, func(t *table) { q.table(t, value) }); err != nil || q.verdict == nil {
+			if err = out.print(stdout, value, func(t *table) { t.route = c.Route; q.table(t, value) }); err != nil || q.verdict == nil {
 				return err
 			}
 			return q.verdict(value)

@@ -52,6 +52,7 @@ type cutoverCommand struct {
 	timeout    time.Duration
 	reportFile string
 	exportFile string
+	route      string // the value of --route
 	out        output
 	stdout     io.Writer
 }
@@ -64,6 +65,7 @@ func newCutover(kind failover.Kind, stdout, stderr io.Writer) *cobra.Command {
 		if err := c.parse(); err != nil {
 			return err
 		}
+		c.route = mirror.Route
 		return c.run(ctx, mirror)
 	})
 	c.out.flag(cmd)
@@ -309,7 +311,7 @@ func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, li
 	})}
 	for i := range found.items {
 		if err := found.items[i].item.refusal(); err != nil {
-			errs = append(errs, fmt.Errorf("route %s: %w", found.items[i].route, err))
+			errs = append(errs, fmt.Errorf("route %s: %w", found.items[i].route, routeError{err, found.items[i].route}))
 		}
 	}
 	return errors.Join(errs...)
@@ -436,6 +438,7 @@ func (p *prompt) ask(ctx context.Context, question string) error {
 
 func (c *cutoverCommand) showPlan(plan *failover.Plan) {
 	t := newTable(c.stderr)
+	t.route = c.route
 	planSummary(t, plan)
 	planSteps(t, plan)
 	findingRows(t, "warning", plan.Warnings)
@@ -465,7 +468,7 @@ func retryUnavailable[T any](ctx context.Context, stderr io.Writer, send func() 
 
 // follow prints the progress of a plan until it has finished or is overdue, and returns its report.
 func (c *cutoverCommand) follow(ctx context.Context, mirror *client.Client, started *failover.Plan) (failover.Plan, error) {
-	progress := stepProgress{w: c.stderr}
+	progress := stepProgress{w: c.stderr, route: c.route}
 	progress.show(started, time.Now())
 	for responded := time.Now(); backoff.Sleep(ctx, cutoverPoll); {
 		overdue := !started.Deadline.IsZero() && time.Since(started.Deadline) > deadlineGracePeriod
@@ -516,7 +519,7 @@ func readProgress(ctx context.Context, mirror *client.Client, id string, overdue
 
 // report prints the report and saves it if that was requested.
 func (c *cutoverCommand) report(r *cutoverReport) error {
-	errs := []error{c.out.print(c.stdout, r, r.rows)}
+	errs := []error{c.out.print(c.stdout, r, func(t *table) { t.route = c.route; r.rows(t) })}
 	if c.reportFile != "" {
 		text, err := json.MarshalIndent(r, "", "  ")
 		if err == nil {

@@ -98,14 +98,20 @@ func planSummary(t *table, p *failover.Plan) {
 	default:
 		t.row("State:", withDetail(string(p.State), p.Reason))
 	}
-	t.row("Topics:", fmt.Sprintf("%s (%s)", firstNames(p.Topics), human.Plural(p.Totals.Partitions, "partition")))
+	partitions := "" // a plan lists none before it has recorded cutover offsets, or if it has none to record
+	if p.Totals.Partitions > 0 {
+		partitions = human.Plural(p.Totals.Partitions, "partition")
+	}
+	t.row("Topics:", withDetail(firstNames(p.Topics), partitions))
 	if p.Next != "" && len(p.Remaining) > 0 {
 		t.row("Not finished:", firstNames(p.Remaining))
 	}
 	if p.Kind == failover.Promote || p.Kind == failover.Failover {
 		t.row("Groups:", exactGroups(p.Totals))
 	}
-	t.row(missing, p.Totals.MissingText())
+	if partitions != "" || p.Kind != failover.Failback {
+		t.row(missing, p.Totals.MissingText())
+	}
 }
 
 func planSteps(t *table, p *failover.Plan) {
@@ -252,8 +258,9 @@ func withDetail(text, detail string) string {
 // stepProgress prints one line for each finished step, and what the running step is waiting for.
 type stepProgress struct {
 	w        io.Writer
-	finished int // the number of steps that were printed as done
-	topics   int // the number of topics that were printed as finished
+	route    string // see inRoute
+	finished int    // the number of steps that were printed as done
+	topics   int    // the number of topics that were printed as finished
 	lastNote string
 	notedAt  time.Time
 }
@@ -280,6 +287,6 @@ func (s *stepProgress) show(p *failover.Plan, now time.Time) {
 func (s *stepProgress) note(line string, now time.Time) {
 	if line != s.lastNote && now.Sub(s.notedAt) >= progressPlain {
 		s.lastNote, s.notedAt = line, now
-		fmt.Fprintln(s.w, line)
+		fmt.Fprintln(s.w, inRoute(line, s.route))
 	}
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -14,7 +15,19 @@ func TestCommandsInRemediesHaveTheirRequiredArguments(t *testing.T) {
 		for _, line := range mentionedLines(e.Remedy + e.Details) {
 			require.NoError(t, parseCommand(t, line), "%s: %s", e.Code, line)
 		}
+		for _, line := range mentionedLines(inRoute(e.Remedy, "east")) {
+			require.NoError(t, parseCommand(t, line), "%s: %s", e.Code, line)
+		}
 	}
+}
+
+func TestFileWithoutAListenAddressKeepsTheAddressOfTheEnvironment(t *testing.T) { //nolint:paralleltest // it sets a variable
+	address := func(name string) string {
+		return strings.TrimPrefix(serveRoutes(t, map[string]string{"routes": `{"routes":[{"label":"` + name + `"}]}`}), "--api=http://")
+	}
+	t.Setenv("CAUSEWAY_API", address("of-variable"))
+	require.Contains(t, exits(t, exitOK, "routes list --config", writeFile(t, "log: {level: info}")), "of-variable")
+	require.Contains(t, exits(t, exitOK, "routes list --config", writeFile(t, "server: {listen: '"+address("of-file")+"'}")), "of-file")
 }
 
 func TestHeadlineOfARouteWithSomeHaltedPartitions(t *testing.T) {

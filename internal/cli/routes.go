@@ -53,7 +53,7 @@ func newRoutes(stdout io.Writer) *cobra.Command {
 	return cmd
 }
 
-// inEachDirection returns the function mutation.do that posts an action to the listed directions of a route.
+// inEachDirection returns the function mutation.do that posts an action to both directions of a route.
 func inEachDirection(action, done string) func(context.Context, *client.Client, []string) (string, error) {
 	return func(ctx context.Context, c *client.Client, args []string) (string, error) {
 		list, err := selectedRoutes(ctx, c.ForRoute(args[0]))
@@ -62,6 +62,12 @@ func inEachDirection(action, done string) func(context.Context, *client.Client, 
 		}
 		for i := range list.Routes { // a direction without a leader does not stop the other one
 			err = errors.Join(err, c.Send(ctx, http.MethodPost, routePath(list.Routes[i].Label)+"/"+action, nil, nil))
+		}
+		for _, direction := range unlistedDirections(&list, args[0]) {
+			// This direction has no topics, and its state may be on a lost cluster. A cutover that starts it reports a pause.
+			limited, cancel := context.WithTimeout(ctx, queryTimeout)
+			_ = c.Send(limited, http.MethodPost, routePath(direction)+"/"+action, nil, nil)
+			cancel()
 		}
 		return args[0] + ": " + done, err
 	}

@@ -96,13 +96,16 @@ func statusRows(t *table, view *statusView) {
 	for _, healthy := range []bool{false, true} {
 		for i := range view.Routes {
 			if view.Routes[i].Status.Route.Healthy == healthy {
+				if len(view.Routes) > 1 {
+					t.route = view.Routes[i].Label
+				}
 				verdictRows(t, &view.Routes[i])
 				t.row("")
 			}
 		}
 	}
-	if severalRoutes(&view.RouteList) && !view.Healthy {
-		t.row("note", "with several routes, add `--route NAME` to a command that changes one route")
+	if len(view.Routes) > 1 {
+		t.route = "" // the events belong to different routes
 	}
 	if len(view.Routes) > 0 {
 		process := &view.Routes[0].Status

@@ -19,8 +19,8 @@ import (
 // RuntimeRoutes limits the routes that are added at run time.
 type RuntimeRoutes struct {
 	// The clusters and topics that [routes added at run time](security.md#stored-state) may use. If unset, these are the
-	// directions of the file's routes without their excluded topics, and the failback of their topics. An empty list
-	// allows nothing.
+	// directions of the file's routes without their excluded topics, and the failback of promoted topics. An empty
+	// list allows nothing.
 	Allow AllowList `yaml:"allow,omitempty" reload:"process"`
 }
 
@@ -37,6 +37,8 @@ type AllowedRoute struct {
 	Topics   []string `yaml:"topics,omitempty"`    // patterns (RE2) of the allowed topics; if empty, all topics are allowed
 	Exclude  []string `yaml:"exclude,omitempty"`   // patterns of topics that are not allowed, even if they match topics
 	SyncACLs bool     `yaml:"sync_acls,omitempty"` // whether the routes may sync ACLs
+
+	excludeTargets []string // like Exclude, but for the target topics
 }
 
 const allowKey = "runtime_routes.allow"
@@ -116,8 +118,8 @@ func (f *File) restrict(one *File, spec *control.RouteSpec) error {
 			one.granted = append(one.granted, g)
 		}
 	}
-	if one.NeedsPromotion() && f.HasRoute(route.NameOf(spec.Name)) { // the file has defined all of its settings
-		one.granted = []AllowedRoute{{}}
+	if one.NeedsPromotion() {
+		f.grantFailback(one, excluded)
 	}
 	switch {
 	case f.Server.ReadOnly:
@@ -135,6 +137,23 @@ func (f *File) restrict(one *File, spec *control.RouteSpec) error {
 		}
 	}
 	return nil
+}
+
+// grantFailback adds the default grant of a reverse direction. A route that was added at run time stays within the limits
+// of the file's routes in its forward direction. excluded holds the excluded topics of those in the reverse direction.
+func (f *File) grantFailback(one *File, excluded []string) {
+	if f.HasRoute(route.NameOf(one.RouteName().Key())) { // the file has defined all of its settings
+		one.granted = []AllowedRoute{{}}
+		return
+	}
+	forward := *one
+	r := &forward.Route
+	r.Source, r.Target = r.Target, r.Source
+	originals, syncsACLs := f.inherit(&forward, "")
+	inFile := slices.ContainsFunc(f.grants(), func(g AllowedRoute) bool { return g.Source == r.Source.Name && g.Target == r.Target.Name })
+	if inFile && (syncsACLs || !r.Sync.ACLs.Enabled) {
+		one.granted, one.Route.Sync.Groups = append(one.granted, AllowedRoute{Exclude: excluded, excludeTargets: originals}), r.Sync.Groups
+	}
 }
 
 // inherit copies the filters, transforms and group excludes of the file's routes between the same clusters to the run-time
@@ -181,14 +200,15 @@ type permit func(topic, target string) bool
 
 // compilePermit returns the permit for a route that has the given topic mapping.
 func compilePermit(g *AllowedRoute, mapping map[string]string) permit {
-	var patterns Filter // ValidateRoute has already reported any error
+	var patterns, targets Filter // ValidateRoute has already reported any error
 	patterns.include, _ = compilePatterns("", "", g.Topics)
 	patterns.exclude, _ = compilePatterns("", "", g.Exclude)
+	targets.exclude, _ = compilePatterns("", "", g.excludeTargets)
 	included := func(topic string) bool { return len(g.Topics) == 0 || patterns.included(topic) }
 	// A mapping can name any existing topic, so its target must be an allowed topic too.
 	return func(topic, target string) bool {
 		mapped := mapping[topic] != "" || mapping[target] == topic // a reverse direction reads the mapping backwards
-		return included(topic) && patterns.Exclusion(topic) == "" && (!mapped || included(target))
+		return included(topic) && patterns.Exclusion(topic) == "" && targets.Exclusion(target) == "" && (!mapped || included(target))
 	}
 }
 

@@ -55,7 +55,11 @@ func TestFileDecidesWhichStoredRoutesAreAllowed(t *testing.T) {
 		"offsets group":              {"", spec{Source: "a", Target: "b", OffsetsGroup: "billing"}, false},
 		"failback":                   {"", spec{Name: "a-b.reverse", Source: "b", Target: "a"}, true},
 		"failback with ACL sync":     {"", spec{Name: "a-c.reverse", Source: "c", Target: "a"}, true},
-		"failback of no route":       {"", spec{Name: "x.reverse", Source: "b", Target: "a", Topics: list(".*")}, false},
+		"run-time failback":          {"", spec{Name: "x.reverse", Source: "b", Target: "a", Topics: list(".*")}, true},
+		"run-time failback, ACLs":    {"", spec{Name: "x.reverse", Source: "b", Target: "a", SyncACLs: true}, false},
+		"the same, ACLs of the file": {"", spec{Name: "x.reverse", Source: "c", Target: "a", SyncACLs: true}, true},
+		"failback of no direction":   {"", spec{Name: "x.reverse", Source: "b", Target: "c"}, false},
+		"failback, read-only":        {"server: {read_only: true}", spec{Name: "x.reverse", Source: "b", Target: "a"}, false},
 		"failback, entry":            {entry, spec{Name: "a-c.reverse", Source: "c", Target: "a"}, false},
 		"other route to the source":  {"", spec{Source: "b", Target: "a", Like: "a-b", Mapping: to("a.orders", "orders")}, false},
 		"empty route to the source":  {"", spec{Source: "b", Target: "a"}, true},
@@ -98,6 +102,23 @@ func TestReverseDirectionHasOnlyTheSettingsOfTheFile(t *testing.T) {
 	for topic, allowed := range map[string]bool{"a.orders": true, "orders": false, "evil": false, "a.payouts": false, "a.ordeals": false} {
 		require.Equal(t, allowed, discovery.Permit(topic, h.TargetName(topic)) == nil, topic)
 		require.Equal(t, allowed, discovery.SkipReason(topic) == "", topic)
+	}
+}
+
+func TestReverseDirectionOfAStoredRouteKeepsTheExcludesOfTheFile(t *testing.T) {
+	t.Parallel()
+	one, err := loadText(t, guardedRoutes).ForRoute(&control.RouteSpec{
+		Name: "x.reverse", Source: "b", Target: "a", Topics: []string{".*"}, Groups: []string{".*"}, Rename: "x.{topic}",
+		Mapping: map[string]string{"ordeals": "evil"},
+	})
+	require.NoError(t, err)
+	require.True(t, one.NeedsPromotion())
+	require.Equal(t, []string{"app-secret"}, one.Route.Sync.Groups.Exclude)
+	require.Empty(t, one.Route.Topics.Overrides)
+	h, err := one.Handler()
+	require.NoError(t, err)
+	for topic, allowed := range map[string]bool{"x.payments": true, "x.salaries": false, "evil": false} {
+		require.Equal(t, allowed, one.Discovery(h).Permit(topic, h.TargetName(topic)) == nil, topic)
 	}
 }
 
