@@ -1,7 +1,6 @@
 package failover
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -93,7 +92,7 @@ func (p *cutPartition) foreignGaps(s *state, start route.Offset) (gaps []offsets
 	if c.TwoWay() || !c.Idempotent() { // another route copies those records, or they may be duplicates
 		return nil
 	}
-	gaps = c.ForeignRanges(max(start, cmp.Or(s.returned[c.Partition.Topic], &returned{}).Starts[c.Partition.Partition]))
+	gaps = c.ForeignRanges(max(start, s.returned[c.Partition.Topic].start(c.TargetTopicID, c.Partition.Partition)))
 	for i, r := range p.Ending.Foreign {
 		gaps = append(gaps, offsets.Gap{From: r.From, To: r.To, Inexact: i == maxForeignRanges-1})
 	}
@@ -285,7 +284,7 @@ func findBoundaries(ctx context.Context, source, target *Cluster, parts []cutPar
 		} else if c.TargetTopicID.Differs(s.target.TopicID) { // a recreated topic accepts the next batches of a running worker
 			s.Ending = ending{}
 			b = s.at(s.source.Start, 0, offsets.MapBuilder{}, "", false)
-			if b.Inexact, err = s.overlap(ctx, s.source.Start); b.Inexact {
+			if b.Inexact, err = s.overlap(ctx, s.source.Start, b.Checkpoint.TargetOffset); b.Inexact {
 				b.Reason = "the recreated target topic has some of the source's records"
 			}
 			return b, err
@@ -297,7 +296,7 @@ func findBoundaries(ctx context.Context, source, target *Cluster, parts []cutPar
 		if epoch, known := epochs[c.Partition]; known && epoch.End >= 0 {
 			limit = min(limit, epoch.End)
 		}
-		if b, err = s.findWithLateRecords(ctx, limit); err != nil {
+		if b, err = s.findWithLaterCopies(ctx, limit); err != nil {
 			return b, fmt.Errorf("compare %s with target partition %s: %w", c.Partition, p.Target, err)
 		}
 		return b, nil
@@ -368,9 +367,9 @@ func (s *comparison) recheckEnding(ctx context.Context) error {
 	return err
 }
 
-// overlap reports whether the target's records after the ending may include a source record from an offset on. Two copies
-// of one log that overlap have a common record near the start of one of them.
-func (s *comparison) overlap(ctx context.Context, from route.Offset) (found bool, err error) {
+// overlap reports whether the two logs may have a common record from a pair of offsets on. Two copies of one log that overlap
+// have a common record near the start of one of them.
+func (s *comparison) overlap(ctx context.Context, from, targetFrom route.Offset) (found bool, err error) {
 	originals, compared := map[uint64]int64{}, 0 // the timestamps, by digest
 	_, err = s.source.EachRecord(ctx, from, s.source.End, func(r *batch.Record) bool {
 		originals[r.Digest()] = r.Timestamp
@@ -379,7 +378,7 @@ func (s *comparison) overlap(ctx context.Context, from route.Offset) (found bool
 	if err != nil || len(originals) == 0 {
 		return false, err
 	}
-	err = s.target.Each(ctx, s.Ending.Next, s.target.End, func(b batch.Batch) (bool, error) {
+	err = s.target.Each(ctx, targetFrom, s.target.End, func(b batch.Batch) (bool, error) {
 		err := batch.Each(b, func(r *batch.Record) error {
 			timestamp, equal := originals[r.Digest()]
 			found, compared = found || equal && (b.AppendTime() || timestamp == r.Timestamp), compared+1
@@ -390,12 +389,14 @@ func (s *comparison) overlap(ctx context.Context, from route.Offset) (found bool
 	return found || max(len(originals), compared) >= maxCompared, err
 }
 
-// findWithLateRecords is like find, but the boundary is inexact if a worker that the fence could not stop may have written
-// after it. A failback would copy those records to the source, which has them already.
-func (s *comparison) findWithLateRecords(ctx context.Context, limit route.Offset) (boundary, error) {
+// findWithLaterCopies is like find, but the boundary is inexact if both logs have a record after it. A failback would copy
+// that record to the source a second time. A worker that the fence could not stop can cause that, and so can a worker that has
+// continued after one of the logs had lost records.
+func (s *comparison) findWithLaterCopies(ctx context.Context, limit route.Offset) (boundary, error) {
 	b, err := s.find(ctx, limit)
-	if err == nil && !b.Inexact && len(s.Checkpoint.Owners.List()) > 0 {
-		if b.Inexact, err = s.overlap(ctx, b.Checkpoint.SourceOffset); b.Inexact {
+	unfenced, at := len(s.Checkpoint.Owners.List()) > 0, &b.Checkpoint
+	if err == nil && !b.Inexact && (unfenced || at.TargetOffset < s.Ending.End) {
+		if b.Inexact, err = s.overlap(ctx, at.SourceOffset, at.TargetOffset); b.Inexact && unfenced {
 			b.Reason = reasonUnfenced
 		}
 	}
@@ -408,7 +409,7 @@ func (s *comparison) find(ctx context.Context, limit route.Offset) (b boundary, 
 	if c.SourceOffset < 0 { // nothing was mirrored, unless the checkpoint was lost
 		b = s.at(min(max(s.source.Start, c.Padding.To), s.source.End), e.Next, offsets.MapBuilder{}, "", false)
 		if !c.Padding.Active() && s.target.End > e.Next {
-			if b.Inexact, err = s.overlap(ctx, s.source.Start); b.Inexact {
+			if b.Inexact, err = s.overlap(ctx, s.source.Start, b.Checkpoint.TargetOffset); b.Inexact {
 				b.Reason = reasonNoHistory
 			}
 		}

@@ -39,15 +39,21 @@ func (t *term) includeNewTopics(ctx context.Context, a *attempt) error {
 		return nil
 	}
 	a.WholeRoute = true
-	created, _, err := t.targetTopics(ctx, s)
+	found, err := t.targetTopics(ctx, s)
 	if err != nil { // checkClusters describes an unreachable cluster
 		a.add(rule{code: status.TopicsUnknown, effect: waits, summary: "the topics that were created on {target} are unknown"}, err.Error())
 		return nil
 	}
-	for _, name := range slices.Sorted(maps.Keys(created)) {
+	for _, name := range slices.Sorted(maps.Keys(found.created)) {
 		if _, planned := a.Progress[name]; !planned {
-			a.include(name, created[name])
+			a.include(name, found.created[name])
 		}
+	}
+	for _, name := range found.clashing {
+		a.addTopic(rule{
+			code: status.RouteConflict, summary: "both clusters have topics that were never mirrored, so the route leaves them out",
+			remedy: "To mirror such a topic, delete it on {source}, and run `causeway topics add TOPIC`.",
+		}, name, "")
 	}
 	return nil
 }
@@ -389,6 +395,10 @@ func (r *run) seedOpposite(ctx context.Context, a *attempt) error {
 	for name, topic := range b.topics {
 		gaps[topic.Target] = flipped(offsets.WithGaps(r.gapsOf(name, topic.Target), b.deleted[name]...))
 	}
+	for i := range seeds {
+		topic := seeds[i].Partition.Topic
+		gaps[topic] = withoutCopied(gaps[topic], &seeds[i])
+	}
 	for name, topic := range b.inFull {
 		if delayed[name] {
 			continue
@@ -449,7 +459,8 @@ func (t *term) seed(ctx context.Context, seeds []offsets.Checkpoint) (err error)
 		if parts[i] = p; rows[keyReturned+p.Topic].Returned == nil {
 			rows[keyReturned+p.Topic] = row{Returned: &returned{Starts: map[int32]route.Offset{}}}
 		}
-		rows[keyReturned+p.Topic].Returned.Starts[p.Partition] = seeds[i].TargetOffset
+		one := rows[keyReturned+p.Topic].Returned
+		one.Starts[p.Partition], one.TargetID = seeds[i].TargetOffset, cmp.Or(one.TargetID, seeds[i].TargetTopicID)
 	}
 	stored, unreadable := loadEach(ctx, t.deps.Store, parts)
 	requests := make([]offsets.BeginRequest, len(seeds))

@@ -67,7 +67,7 @@ func (t *term) checkStandby(ctx context.Context, all bool) error {
 func (t *term) standbyWritten(s *state, name string) bool {
 	since := s.returned[name]
 	return since != nil && s.promoted[name] == nil && slices.ContainsFunc(t.knownGaps()[name], func(g offsets.Gap) bool {
-		return g.OnTarget && g.Kind == offsets.GapForeign && g.Accepted.IsZero() && g.To > since.Starts[g.Partition]
+		return g.OnTarget && g.Kind == offsets.GapForeign && g.Accepted.IsZero() && g.To > since.start(g.TopicID, g.Partition)
 	})
 }
 

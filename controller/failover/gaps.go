@@ -53,6 +53,17 @@ func flipped(gaps []offsets.Gap) []offsets.Gap {
 	return gaps
 }
 
+// withoutCopied removes the source offsets that a direction copies if it starts at a seed. An example is the records that
+// producers wrote to a standby after the last mirrored record, before that standby was promoted. It works in place.
+func withoutCopied(gaps []offsets.Gap, seed *offsets.Checkpoint) []offsets.Gap {
+	for i := range gaps {
+		if g := &gaps[i]; !g.OnTarget && g.Partition == seed.Partition.Partition && !g.TopicID.Differs(seed.SourceTopicID) {
+			g.To = min(g.To, max(g.From, seed.SourceOffset))
+		}
+	}
+	return slices.DeleteFunc(gaps, func(g offsets.Gap) bool { return g.From == g.To })
+}
+
 // unknownTails returns a gap without an end for each partition whose source could not be read at the latest attempt. These
 // gaps are stored only if the source is given up.
 func (p *promotion) unknownTails() (gaps []offsets.Gap) {

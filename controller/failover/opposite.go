@@ -174,15 +174,20 @@ func (t *term) holdsPatterns(s *state) bool {
 	return s.patterns == patternsPromoted || s.patterns == patternsOpposite && (opposite == nil || opposite.state.Load().patterns == patternsOpposite)
 }
 
-// targetTopics sorts the target topics that the route's patterns select, and that the direction has not promoted. created
-// holds those that applications have created there, by source topic. The others must stay where they are, because an
-// operator has removed them from the route, another route mirrors them, or the source has another topic with that name.
-func (t *term) targetTopics(ctx context.Context, s *state) (created map[string]Topic, others []string, err error) {
+// unpromoted sorts the target topics that the route's patterns select, and that the direction has not promoted.
+type unpromoted struct {
+	created map[string]Topic // applications have created them on the target; by source topic
+	// others must stay where they are, because an operator has removed them from the route, another route mirrors them, or the
+	// source has another topic with that name. clashing lists those topics of the source, sorted.
+	others, clashing []string
+}
+
+func (t *term) targetTopics(ctx context.Context, s *state) (found unpromoted, err error) {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
 	defer cancel()
 	m, err := t.deps.Target.Client.Metadata(ctx)
 	if err != nil {
-		return nil, nil, fmt.Errorf("list the topics of %s: %w", t.deps.Route.Target, err)
+		return found, fmt.Errorf("list the topics of %s: %w", t.deps.Route.Target, err)
 	}
 	names := slices.Collect(maps.Keys(m.Topics))
 	if opposite := t.oppositeTerm(); opposite != nil { // its promotion must also end if the topic has been deleted since
@@ -193,27 +198,27 @@ func (t *term) targetTopics(ctx context.Context, s *state) (created map[string]T
 		}
 	}
 	sources, err := t.deps.Opposite.Select(names)
-	created = map[string]Topic{}
+	found.created = map[string]Topic{}
 	for target, name := range sources {
 		switch one := s.promoted[name]; {
 		case t.mirrorsBack(target), one != nil && (one.Retired.IsZero() || one.Failback != ""):
 		case name == "" || one != nil || t.deps.Mirror.Excluded(name):
-			others = append(others, target)
+			found.others = append(found.others, target)
 		default:
-			created[name] = Topic{Target: target}
+			found.created[name] = Topic{Target: target}
 		}
 	}
-	if err != nil || len(created) == 0 {
-		return created, others, err
+	if names = slices.Sorted(maps.Keys(found.created)); err != nil || len(names) == 0 {
+		return found, err
 	}
-	source := t.deps.Source.describe(ctx, slices.Collect(maps.Keys(created)), t.cfg.ReadTimeout)
-	for name, topic := range created {
+	source := t.deps.Source.describe(ctx, names, t.cfg.ReadTimeout)
+	for _, name := range names {
 		if !source.empty(name) {
-			others = append(others, topic.Target)
-			delete(created, name)
+			found.others, found.clashing = append(found.others, found.created[name].Target), append(found.clashing, name)
+			delete(found.created, name)
 		}
 	}
-	return created, others, source.err
+	return found, source.err
 }
 
 // resumeDiscovery lets one direction discover topics again, if a failback or an undo has ended the last promotion of a
@@ -226,9 +231,9 @@ func (t *term) resumeDiscovery(ctx context.Context, opposite *term) error {
 	case opposite == nil || !t.mirrorsNothing(s):
 		return t.put(ctx, map[string]row{keyRoute: {Patterns: patternsHere}})
 	}
-	_, others, err := t.targetTopics(ctx, s)
-	if err == nil && len(others) > 0 {
-		err = opposite.deps.Mirror.Stop(ctx, others)
+	found, err := t.targetTopics(ctx, s)
+	if err == nil && len(found.others) > 0 {
+		err = opposite.deps.Mirror.Stop(ctx, found.others)
 	}
 	if err == nil {
 		err = opposite.put(ctx, map[string]row{keyRoute: {Patterns: patternsHere}})

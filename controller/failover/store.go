@@ -155,7 +155,16 @@ type cutover struct {
 type returned struct {
 	// Starts holds the target offsets at which this direction began to write, by partition. The offset map has no
 	// mirrored record for the markers and the known gaps before them.
-	Starts map[int32]route.Offset `json:"starts,omitempty"`
+	Starts   map[int32]route.Offset `json:"starts,omitempty"`
+	TargetID route.TopicID          `json:"target_id,omitzero"` // the topic to which Starts refers
+}
+
+// start returns the offset at which the direction began to write to a partition of a target topic, or 0. r may be nil.
+func (r *returned) start(topic route.TopicID, partition int32) route.Offset {
+	if r == nil || r.TargetID.Differs(topic) {
+		return 0
+	}
+	return r.Starts[partition]
 }
 
 // state is an immutable copy of the table "cutovers".

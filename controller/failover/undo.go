@@ -68,7 +68,29 @@ func (t *term) checkUndo(ctx context.Context, a *attempt) (*measurement, error) 
 			a.addPartition(others.targetWritten(p.Topic), p, fmt.Sprintf("from offset %d", found.Offset))
 		}
 	}
-	return m, nil
+	return m, t.checkCreatedTopics(ctx, a, m.state)
+}
+
+// checkCreatedTopics adds the topics that only the target has, if an undo ends the promotion of a whole route. Nothing would
+// copy their records afterwards. The blocker can be accepted, because the target may have had such topics before the cutover.
+func (t *term) checkCreatedTopics(ctx context.Context, a *attempt, s *state) error {
+	if s.patterns != patternsPromoted || len(slices.DeleteFunc(s.unsettled(), a.active)) > 0 {
+		return nil
+	}
+	found, err := t.targetTopics(ctx, s)
+	if err != nil || len(found.created) == 0 {
+		return err
+	}
+	target := t.deps.Target.describe(ctx, targetsOf(found.created), t.cfg.ReadTimeout)
+	for _, name := range slices.Sorted(maps.Keys(found.created)) {
+		if !target.empty(found.created[name].Target) {
+			a.addTopic(rule{
+				code: status.TargetWritten, effect: fails, acceptable: true, summary: "topics that match the route's patterns exist only on {target}",
+				remedy: "If applications have created them since the cutover, run `causeway failback`, which copies them.",
+			}, name, "")
+		}
+	}
+	return target.err
 }
 
 // seedOwn replaces the sealed checkpoints. The direction mirrors the topics again after the next step.

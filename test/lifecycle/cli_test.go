@@ -203,6 +203,13 @@ func (w *world) selectTopic(t *topic, selected bool) bool {
 	return out.ok || strings.Contains(out.text, "mirrored already")
 }
 
+// giveUp retires a topic that was deleted after its failback.
+func (w *world) giveUp(t *topic, route string) {
+	if t.removed && !t.on[t.active].exists() {
+		w.causeway("cutovers", "retire", "--yes", "--route", route, "--topics", w.nameOn(t.active.other, t))
+	}
+}
+
 func (w *world) backUp() { w.causeway("backup", "--output", w.path("backup.json")) }
 
 func (w *world) restore() {
@@ -371,6 +378,11 @@ type cutover struct {
 	warnsOfLoss   bool // the report says that the target may lack other records too
 	exact         exactness
 	warnings      map[string][]string // the messages, by code
+}
+
+// warnsOf reports whether a warning with a code names a topic.
+func (c *cutover) warnsOf(code string, t *topic) bool {
+	return slices.Contains(topicName.FindAllString(strings.Join(c.warnings[code], " "), -1), t.name)
 }
 
 // warnsOfAccess reports whether a warning with a code names an access to a topic.
@@ -547,6 +559,9 @@ func (w *world) remediesOf(route string, c condition) (all []remedy) {
 	r := remedy{route: route, intent: map[string]string{"config_conflict": alignConfig, "topic_missing": createTopic}[c.Code]}
 	if strings.Contains(text, "set the config on the target topic manually") {
 		r.intent, c.Subjects = alignConfig, nil
+	}
+	if strings.Contains(c.Message, "cutovers retire") { // the operator has tried to add the topic again
+		r.intent = retire
 	}
 	if command := remedyCommand.FindStringSubmatch(text); r.intent == "" && command != nil {
 		r.intent = command[1]

@@ -173,9 +173,16 @@ func (w *world) learnCutovers() {
 		}
 	}
 	// An undo of the last promoted topic also resumes the discovery.
-	if future := w.topics[2]; future.phase == promoted && !future.on[w.sites[0]].exists() && !future.on[w.sites[1]].exists() &&
+	future := w.topics[2]
+	givenUp := slices.ContainsFunc(finished, func(c cutover) bool { return c.kind == undo && c.warnsOf("target_written", future) })
+	if future.phase == promoted && (givenUp || !future.on[future.active].exists()) && !future.on[future.active.other].exists() &&
 		!slices.ContainsFunc(w.topics[:2], func(t *topic) bool { return t.phase == promoted && t.route == future.route }) {
-		future.active, future.phase, future.generation = future.active.other, mirroring, future.generation+1
+		for _, e := range w.unmirrored(future) {
+			e.stray = true
+		}
+		if future.move(mirroring); givenUp {
+			future.note("created", future.active.other)
+		}
 	}
 }
 
@@ -184,6 +191,7 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 	if promotes(c.kind) && t.phase == mirroring {
 		w.checkCutover(t, c)
 	}
+	defer func() { t.removed = t.removed || c.warnsOf("route_conflict", t) }() // the route leaves it out
 	switch {
 	case c.kind == retire && t.phase == promoted:
 		t.phase = retired
@@ -311,6 +319,8 @@ func (w *world) follow(r remedy, nested bool) {
 			w.setRetention(t, t.active.other, t.on[t.active].retention)
 		case createTopic:
 			w.create(t, t.active)
+		case retire:
+			w.giveUp(t, r.route)
 		case acceptGaps:
 			w.acceptGaps(t.selection(false))
 		case failback, rebuild:

@@ -325,7 +325,8 @@ func (w *world) checkGaps(status status) {
 func (w *world) checkGapsOn(t *topic, s *site, gaps []knownGap, healthy bool) {
 	for i, p := range t.on[s].partitions {
 		for _, e := range w.lacking(t, s, i) {
-			missedCutover := s != t.active && e.generation == t.generation && (t.phase == promoted || t.generation > 0 && healthy)
+			returned := t.generation > 0 && healthy && !t.had("created-standby") // a route does not watch other topics of its target
+			missedCutover := s != t.active && e.generation == t.generation && (t.phase == promoted || returned)
 			if leftBehind := e.inGap && e.generation < t.generation || missedCutover; leftBehind && !e.copied && !slices.ContainsFunc(gaps, func(g knownGap) bool { return g.has(t, s, e) }) {
 				w.violate(1, "gap-not-listed", t, "only %s has %v of partition %d, and the gaps are %+v", s.name, e, i, gaps)
 			}
@@ -442,6 +443,8 @@ func (w *world) checkRecovery() {
 			return
 		} else if status.healthy && len(status.remedies()) == 0 {
 			break
+		} else if slices.Equal(status.problems(), []string{"nothing_mirrored"}) && !slices.ContainsFunc(w.topics, (*topic).replicated) {
+			return // all topics were deleted
 		}
 		if round == rounds {
 			w.violate(5, "no-way-out/"+strings.Join(status.problems(), "+"), w.mostEventful(), "%s\n%s", status, w.lastRefusal)
