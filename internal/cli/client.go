@@ -75,10 +75,10 @@ func withClient(cmd *cobra.Command, run func(ctx context.Context, c *client.Clie
 func (f *apiFlags) open() (*client.Client, error) {
 	isSet, s := f.cmd.Flags().Changed, config.DefaultForRun()
 	address, err := f.address()
+	if os.Getenv("CAUSEWAY_API") != "" {
+		s.Server.Listen = "" // the variable takes precedence over the default, but not over an address in the file
+	}
 	if f.config != "" {
-		if os.Getenv("CAUSEWAY_API") != "" {
-			s.Server.Listen = "" // the variable takes precedence over the default, but not over an address in the file
-		}
 		if fileErr := s.Load(f.config); fileErr != nil {
 			return nil, fileErr
 		}

@@ -325,7 +325,8 @@ func (w *world) checkGaps(status status) {
 func (w *world) checkGapsOn(t *topic, s *site, gaps []knownGap, healthy bool) {
 	for i, p := range t.on[s].partitions {
 		for _, e := range w.lacking(t, s, i) {
-			returned := t.generation > 0 && healthy && !t.had("created-standby") // a route does not watch other topics of its target
+			// A route watches only the topics of its target that a cutover has given back to it.
+			returned := t.generation > 0 && healthy && t.on[t.active].exists() && !t.had("created-standby", "created-old")
 			missedCutover := s != t.active && e.generation == t.generation && (t.phase == promoted || returned)
 			if leftBehind := e.inGap && e.generation < t.generation || missedCutover; leftBehind && !e.copied && !slices.ContainsFunc(gaps, func(g knownGap) bool { return g.has(t, s, e) }) {
 				w.violate(1, "gap-not-listed", t, "only %s has %v of partition %d, and the gaps are %+v", s.name, e, i, gaps)
@@ -432,19 +433,19 @@ func (w *world) checkRecovery() {
 	w.heal()
 	w.observe()
 	for _, t := range w.topics {
-		if t.removed {
+		for attempt := 0; attempt < 3 && t.removed; attempt++ { // a cluster that has just returned may still count as unreachable
+			time.Sleep(time.Duration(attempt) * 5 * time.Second)
 			w.addTopic(t)
 		}
 	}
 	const rounds = 10 // a partition waits two minutes for the records that its target has lost, and again after the restart
 	for round := range rounds + 1 {
 		status := w.settle()
-		if w.over() {
+		allDeleted := slices.Equal(status.problems(), []string{"nothing_mirrored"}) && !slices.ContainsFunc(w.topics, (*topic).replicated)
+		if w.over() || allDeleted {
 			return
 		} else if status.healthy && len(status.remedies()) == 0 {
 			break
-		} else if slices.Equal(status.problems(), []string{"nothing_mirrored"}) && !slices.ContainsFunc(w.topics, (*topic).replicated) {
-			return // all topics were deleted
 		}
 		if round == rounds {
 			w.violate(5, "no-way-out/"+strings.Join(status.problems(), "+"), w.mostEventful(), "%s\n%s", status, w.lastRefusal)
