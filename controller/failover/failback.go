@@ -35,10 +35,10 @@ func (t *term) includeNewTopics(ctx context.Context, a *attempt) error {
 			whole = false
 		}
 	}
-	if !whole || !t.holdsPatterns(s) || !t.mirrorsNothing(s) {
+	if !whole || !t.holdsPatterns(s) {
 		return nil
 	}
-	a.WholeRoute = true
+	a.WholeRoute = a.WholeRoute || t.mirrorsNothing(s) // otherwise the cutover has ended early, and discovery stays in this direction
 	found, err := t.targetTopics(ctx, s)
 	if err != nil { // checkClusters describes an unreachable cluster
 		a.add(rule{code: status.TopicsUnknown, effect: waits, summary: "the topics that were created on {target} are unknown"}, err.Error())
@@ -63,7 +63,7 @@ func (t *term) observePromoted(ctx context.Context, a *attempt) (*observation, e
 	s, topics := t.state.Load(), a.topics()
 	for name, topic := range topics {
 		switch one := s.promoted[name]; {
-		case one == nil && a.WholeRoute && t.holdsPatterns(s):
+		case one == nil && (a.WholeRoute || a.Kind == Failback) && t.holdsPatterns(s):
 			topics[name] = Topic{Target: topic.Target}
 		case one == nil || one.Target != topic.Target || !one.Recorded:
 			return nil, refusal(rule{code: status.NotPromoted}, name)
@@ -316,7 +316,7 @@ func (b *failback) deletes(name string) bool {
 
 // awaitSource waits until the stranded tails have stopped growing.
 func (r *run) awaitSource(ctx context.Context, a *attempt) error {
-	err := r.includeNewTopics(ctx, a)
+	err := errors.Join(r.findUnmirrored(ctx), r.includeNewTopics(ctx, a))
 	if err == nil {
 		_, err = r.checkFailback(ctx, a)
 	}
@@ -377,8 +377,7 @@ func (r *run) deleteTopics(ctx context.Context, a *attempt) error {
 func (r *run) seedOpposite(ctx context.Context, a *attempt) error {
 	opposite, err := r.opposite(ctx, a)
 	if err == nil && a.Reverse {
-		r.discover(ctx)
-		err = errors.Join(r.promoteUnmirrored(ctx), r.includeNewTopics(ctx, a))
+		err = errors.Join(r.findUnmirrored(ctx), r.includeNewTopics(ctx, a))
 	}
 	if err != nil {
 		return err
@@ -551,7 +550,7 @@ func (t *term) endPromotions(ctx context.Context, counts map[string]int32) error
 func (t *term) refreshVerdict(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
 	defer cancel()
-	t.deps.Mirror.Discover(ctx)
+	_ = t.deps.Mirror.Discover(ctx)
 	if t.deps.Groups != nil {
 		_, _ = t.deps.Groups.SyncNow(ctx, groupsync.Request{})
 	}

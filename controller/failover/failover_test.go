@@ -108,7 +108,7 @@ func (*fakeRoute) Permit(string, string) error                       { return ni
 func (*fakeRoute) Paused() bool                                      { return false }
 func (*fakeRoute) Others() Others                                    { return Others{} }
 func (*fakeRoute) Allows(map[string]Topic) error                     { return nil }
-func (*fakeRoute) Discover(context.Context)                          {}
+func (*fakeRoute) Discover(context.Context) error                    { return nil }
 func (*fakeRoute) CommitCheckpoints(context.Context)                 {}
 func (*fakeRoute) Stopped(context.Context, []string) error           { return nil }
 func (*fakeRoute) MarkPromoted(context.Context) error                { return nil }

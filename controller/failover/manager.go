@@ -62,8 +62,8 @@ type Topic struct {
 
 // Mirror controls the route's workers. Its methods fail with control.ErrNotLeader after the term of leadership.
 type Mirror interface {
-	// Discover adds the topics and partitions that the source has gained. The verdict reports a failure.
-	Discover(ctx context.Context)
+	// Discover adds the topics and partitions that the source has gained. The verdict also reports a failure.
+	Discover(ctx context.Context) error
 	// Topics returns the mirrored topics. While the source is down, that includes the topics that only have checkpoints.
 	Topics(ctx context.Context) (map[string]Topic, error)
 	// Unmirrored returns the source topics that the latest discovery would have added if the route had not been promoted.

@@ -198,12 +198,14 @@ func (t *term) targetTopics(ctx context.Context, s *state) (found unpromoted, er
 		}
 	}
 	sources, err := t.deps.Opposite.Select(names)
-	found.created = map[string]Topic{}
+	mirrored, unknown := t.topics(ctx)
+	found.created, err = map[string]Topic{}, cmp.Or(err, unknown)
 	for target, name := range sources {
 		switch one := s.promoted[name]; {
 		case t.mirrorsBack(target), one != nil && (one.Retired.IsZero() || one.Failback != ""):
 		case name == "" || one != nil || t.deps.Mirror.Excluded(name):
 			found.others = append(found.others, target)
+		case mirrored[name].Target != "": // a cutover of the whole route has ended before it reached this topic
 		default:
 			found.created[name] = Topic{Target: target}
 		}

@@ -165,7 +165,7 @@ func (r *run) flush(ctx context.Context, a *attempt) error {
 // topics move too, and the topics would otherwise be neither drained nor promoted.
 func (r *run) addNewTopics(ctx context.Context, a *attempt) error {
 	if a.Kind == Promote {
-		r.discover(ctx)
+		_ = r.discover(ctx)
 	}
 	mirrored, err := r.topics(ctx)
 	if err != nil {

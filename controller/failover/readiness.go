@@ -34,7 +34,7 @@ func (m *Manager) Readiness(ctx context.Context, patterns []string) (Readiness, 
 	defer checks.Wait()
 	limited, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
 	defer cancel()
-	checks.Go(func() { t.discover(ctx) })
+	checks.Go(func() { _ = t.discover(ctx) })
 	checks.Go(func() { t.checkTargetID(ctx) })
 	if t.deps.Inventory != nil && len(topics) > 0 {
 		checks.Go(func() {

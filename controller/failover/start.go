@@ -149,19 +149,20 @@ func (t *term) newPlan(req *Request) *storedPlan {
 	return p
 }
 
-// discover looks for new topics on the source. The checks of a cutover report an unreachable source.
-func (t *term) discover(ctx context.Context) {
+// discover looks for new topics on the source. Most callers ignore the error, because their checks report an unreachable source.
+func (t *term) discover(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
 	defer cancel()
-	t.deps.Mirror.Discover(ctx)
+	return t.deps.Mirror.Discover(ctx)
 }
 
 // selectTopics sets the topics of the plan.
 func (d *draft) selectTopics(ctx context.Context) (err error) {
 	kind := d.req.Kind
-	if kind != Failover {
-		d.discover(ctx)
-		err = d.promoteUnmirrored(ctx)
+	if kind != Failover && d.state.Load().patterns == patternsPromoted {
+		err = d.findUnmirrored(ctx)
+	} else if kind != Failover {
+		_ = d.discover(ctx)
 	}
 	if d.finished = map[string]*promotion{}; err == nil {
 		d.now, err = d.selectBy(ctx, d.req.Topics, kind)

@@ -91,10 +91,28 @@ func (m *Manager) CheckSource(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if t.state.Load().patterns == patternsPromoted {
-		t.discover(ctx)
+	return errors.Join(t.findUnmirrored(ctx), t.checkSource(ctx), t.checkStandby(ctx, true))
+}
+
+// rediscoveryTimeout limits the wait for discovery after an outage of the source. It exceeds the longest reconnect backoff.
+const rediscoveryTimeout = 20 * time.Second
+
+// findUnmirrored calls promoteUnmirrored with the source's current topics. If those stay unknown although the source can be
+// read, it fails, because a list of the stranded records would look complete.
+func (t *term) findUnmirrored(ctx context.Context) error {
+	for deadline := time.Now().Add(rediscoveryTimeout); t.state.Load().patterns == patternsPromoted; {
+		failure := t.discover(ctx)
+		if failure == nil {
+			return t.promoteUnmirrored(ctx)
+		}
+		if o, err := t.observeLogs(ctx, nil, true); err != nil || o.source.err != nil { // the callers report an unreachable source
+			return err
+		}
+		if time.Now().After(deadline) || !backoff.Sleep(ctx, t.cfg.Poll) {
+			return fmt.Errorf("list the topics of %s: %w", t.deps.Route.Source, failure)
+		}
 	}
-	return errors.Join(t.checkSource(ctx), t.checkStandby(ctx, true))
+	return nil
 }
 
 // checkSource measures the promoted topics. It skips those that were failed back, because the opposite direction writes to

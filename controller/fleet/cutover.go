@@ -96,10 +96,12 @@ func (m *cutoverMirror) Permit(topic, target string) error {
 }
 
 // Discover implements failover.Mirror.
-func (m *cutoverMirror) Discover(ctx context.Context) {
-	if term, err := m.controller.Term(); err == nil {
-		_ = term.RefreshTopics(ctx) // the verdict reports the error
+func (m *cutoverMirror) Discover(ctx context.Context) error {
+	term, err := m.controller.Term()
+	if err != nil {
+		return err
 	}
+	return term.RefreshTopics(ctx)
 }
 
 // Topics implements failover.Mirror.

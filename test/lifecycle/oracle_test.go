@@ -328,7 +328,9 @@ func (w *world) checkGapsOn(t *topic, s *site, gaps []knownGap, healthy bool) {
 			// A route watches only the topics of its target that a cutover has given back to it.
 			returned := t.generation > 0 && healthy && t.on[t.active].exists() && !t.had("created-standby", "created-old")
 			missedCutover := s != t.active && e.generation == t.generation && (t.phase == promoted || returned)
-			if leftBehind := e.inGap && e.generation < t.generation || missedCutover; leftBehind && !e.copied && !slices.ContainsFunc(gaps, func(g knownGap) bool { return g.has(t, s, e) }) {
+			// A failback copies the records that follow the last mirrored record of the promoted cluster.
+			pending := s == t.active && t.phase == promoted && !slices.ContainsFunc(p.entries, func(later entry) bool { return later.copied && later.offset > e.offset })
+			if leftBehind := e.inGap && e.generation < t.generation && !pending || missedCutover; leftBehind && !e.copied && !slices.ContainsFunc(gaps, func(g knownGap) bool { return g.has(t, s, e) }) {
 				w.violate(1, "gap-not-listed", t, "only %s has %v of partition %d, and the gaps are %+v", s.name, e, i, gaps)
 			}
 		}
