@@ -97,7 +97,7 @@ func (w *world) readAfterLoss(t *topic, s *site) {
 					delete(g.unread, e.record)
 				}
 			case t.phase == mirroring:
-				e.copied = false
+				e.copied, e.inGap = false, e.inGap && !t.on[t.active].partition(i).has(e.record)
 			}
 		}
 	}
