@@ -350,6 +350,7 @@ const (
 func (s *comparison) recheckEnding(ctx context.Context) error {
 	e, log := &s.Ending, s.target
 	lost := log.End < e.End
+	log.Skipped = func(marker batch.Batch) { lost = lost || e.Last.Digest != 0 && marker.BaseOffset() == e.Last.Offset }
 	err := log.Each(ctx, e.End-1, min(e.Next, log.End), func(b batch.Batch) (bool, error) {
 		return true, batch.Each(b, func(r *batch.Record) error {
 			if r.Offset >= e.End {

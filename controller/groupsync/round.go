@@ -413,9 +413,10 @@ func (r *round) findCopies(ctx context.Context) {
 	}
 	r.copies = map[string]bool{}
 	fromTarget := func(h loops.Hop) bool { return h.Cluster == r.target.listing.ClusterID }
+	promoted := func(p loops.Promotion) bool { return p.From(r.target.listing.ClusterID) && !p.Ended } // it is then no longer a copy
 	for _, fetched := range r.deps.Source.Fetch(ctx, names) {
 		for p, committed := range fetched.Offsets {
-			if m, err := loops.Parse(committed.Metadata); err == nil && slices.ContainsFunc(m.Hops, fromTarget) {
+			if m, err := loops.Parse(committed.Metadata); err == nil && slices.ContainsFunc(m.Hops, fromTarget) && !slices.ContainsFunc(m.Promoted, promoted) {
 				r.copies[p.Topic] = true
 			}
 		}

@@ -382,7 +382,9 @@ func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Clie
 	}
 	tails := map[route.Partition]route.Offset{}
 	for _, p := range plan.Partitions {
-		tails[route.Partition{Topic: p.Topic, Partition: p.Partition}] = p.SourceOffset
+		if p.Missing != 0 { // otherwise a gap at these offsets belongs to an earlier topic with this name
+			tails[route.Partition{Topic: p.Topic, Partition: p.Partition}] = p.SourceOffset
+		}
 	}
 	gaps, err := readGaps(ctx, mirror, directions, func(g *failover.Gap) bool {
 		// The tail of this cutover is included although it is accepted, so that a repeated command writes the same file.

@@ -41,6 +41,7 @@ type record struct {
 	stray      bool // it was produced to the standby
 	purged     bool // an application or retention has deleted it on a cluster
 	inGap      bool // the mirror has reported that it does not copy the record, or the operator has skipped it
+	saved      bool // the operator has exported it, and has accepted its gap
 	copied     bool // both clusters have had it
 }
 
@@ -67,6 +68,7 @@ type topic struct {
 	removed, paused bool // by the operator
 	recopied        bool // the operator has asked for records to be copied again
 	inexact         bool // the mirror has reported that a gap may include mirrored records
+	shifted         bool // a cutover has reported that the offsets are no longer identical
 	transactional   bool
 	stranded        []entry         // the records that the latest promotion has left behind
 	revoked         map[string]bool // access that was revoked on the active cluster

@@ -191,6 +191,7 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 	if promotes(c.kind) && t.phase == mirroring {
 		w.checkCutover(t, c)
 	}
+	t.shifted = t.shifted || c.warnsOf("offsets_differ", t)
 	defer func() { t.removed = t.removed || c.warnsOf("route_conflict", t) }() // the route leaves it out
 	switch {
 	case c.kind == retire && t.phase == promoted:
@@ -221,6 +222,11 @@ func (w *world) acceptGaps(s selection) {
 	for _, t := range all {
 		if exported != nil && t.phase == promoted {
 			w.checkExport(t, exported)
+		}
+	}
+	for _, id := range exported {
+		if r := w.records[id]; r != nil {
+			r.saved = true
 		}
 	}
 	giveUpGaps(all)
@@ -318,7 +324,9 @@ func (w *world) follow(r remedy, nested bool) {
 		case alignConfig:
 			w.setRetention(t, t.active.other, t.on[t.active].retention)
 		case createTopic:
-			w.create(t, t.active)
+			if w.create(t, t.active); t.removed {
+				w.addTopic(t)
+			}
 		case retire:
 			w.giveUp(t, r.route)
 		case acceptGaps:

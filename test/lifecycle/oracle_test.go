@@ -285,7 +285,8 @@ func (w *world) checkExport(t *topic, ids []string) {
 	for i, p := range t.on[old].partitions {
 		for _, e := range w.lacking(t, old, i) {
 			// An earlier cutover has reported the records that are older than the last period in which the cluster was active.
-			if !slices.Contains(ids, e.id) && !e.copied && (e.generation == t.generation || e.generation == t.generation-1 && !e.stray) {
+			recent := e.generation == t.generation || e.generation == t.generation-1 && !e.stray
+			if !slices.Contains(ids, e.id) && !e.copied && recent && (!e.saved || t.phase == promoted) {
 				w.violate(4, "export-incomplete", t, "the export lacks %v of partition %d, which only %s has", e, i, old.name)
 			}
 		}
@@ -502,7 +503,7 @@ func (w *world) mayLimitReadiness(t *topic) bool {
 
 // offsetsMayDiffer reports whether identical offsets are wanted, but the topic has a gap that prevents them.
 func (w *world) offsetsMayDiffer(t *topic) bool {
-	return w.has("same-offsets") && (t.transactional || w.compacted(t) || t.had("stranded"))
+	return w.has("same-offsets") && (t.transactional || t.shifted || w.compacted(t) || t.had("stranded"))
 }
 
 func (w *world) mostEventful() *topic {
