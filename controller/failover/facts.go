@@ -91,7 +91,7 @@ func (t *term) outcome(p *Promotion, s *state) status.Condition {
 	switch {
 	case p.Retired.IsZero() && t.dropped(p.Topic, s):
 		return status.FailedOver.OfRoute(fmt.Sprintf("topic %s was failed back, but is mirrored in neither direction; if its clients use %s, run "+
-			"`causeway topics add %s --route %s`; if nobody needs it, run `causeway cutovers retire --topics %[1]s --route %[5]s`",
+			"`causeway topics add %s --route %s`; if no client needs it, run `causeway cutovers retire --topics %[1]s --route %[5]s`",
 			p.Topic, t.deps.Route.Target, p.TargetTopic, route.Direction(route.Opposite(t.deps.Route.Key())), route.Direction(t.deps.Route.Key())))
 	case t.handedOver(s.promoted[p.Topic]):
 		return status.FailedBack.OfRoute("")

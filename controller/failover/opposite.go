@@ -174,7 +174,7 @@ func (t *term) holdsPatterns(s *state) bool {
 	return s.patterns == patternsPromoted || s.patterns == patternsOpposite && (opposite == nil || opposite.state.Load().patterns == patternsOpposite)
 }
 
-// unpromoted sorts the target topics that the route's patterns select, and that the direction has not promoted.
+// unpromoted holds the target topics that the route's patterns select, and that the direction has not promoted.
 type unpromoted struct {
 	created map[string]Topic // applications have created them on the target; by source topic
 	// others must stay where they are, because an operator has removed them from the route, another route mirrors them, or the
@@ -182,6 +182,7 @@ type unpromoted struct {
 	others, clashing []string
 }
 
+// targetTopics lists the topics of the target, and classifies those that are not promoted.
 func (t *term) targetTopics(ctx context.Context, s *state) (found unpromoted, err error) {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
 	defer cancel()

@@ -412,11 +412,9 @@ func (r *round) findCopies(ctx context.Context) {
 		return
 	}
 	r.copies = map[string]bool{}
-	fromTarget := func(h loops.Hop) bool { return h.Cluster == r.target.listing.ClusterID }
-	promoted := func(p loops.Promotion) bool { return p.From(r.target.listing.ClusterID) && !p.Ended } // it is then no longer a copy
 	for _, fetched := range r.deps.Source.Fetch(ctx, names) {
 		for p, committed := range fetched.Offsets {
-			if m, err := loops.Parse(committed.Metadata); err == nil && slices.ContainsFunc(m.Hops, fromTarget) && !slices.ContainsFunc(m.Promoted, promoted) {
+			if m, err := loops.Parse(committed.Metadata); err == nil && m.CopiesFrom(r.target.listing.ClusterID) {
 				r.copies[p.Topic] = true
 			}
 		}

@@ -104,6 +104,15 @@ type Marker struct {
 	Promoted []Promotion `json:"promoted,omitempty"`
 }
 
+// CopiesFrom reports whether the route still copies a topic of a source cluster, which is given by its ID. A promoted topic
+// keeps its hop, but is no longer copied.
+func (m *Marker) CopiesFrom(cluster string) bool {
+	return slices.ContainsFunc(m.Hops, func(h Hop) bool {
+		promoted := slices.ContainsFunc(m.Promoted, func(p Promotion) bool { return p.Topic == h.Topic && p.From(cluster) && !p.Ended })
+		return h.Cluster == cluster && !promoted
+	})
+}
+
 // Promotion is an entry in a loop marker. It records that the route has promoted a source topic.
 type Promotion struct {
 	Cluster string `json:"cluster"` // the ID of the source cluster; empty if unknown

@@ -147,3 +147,14 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestTargetTopicIsACopyUntilAllItsSourceTopicsArePromoted(t *testing.T) {
+	t.Parallel()
+	m := Marker{Hops: []Hop{{Cluster: "a", Topic: "x"}, {Cluster: "a", Topic: "y"}}, Promoted: []Promotion{{Cluster: "a", Topic: "x"}}}
+	require.True(t, m.CopiesFrom("a"))
+	require.False(t, m.CopiesFrom("b"))
+	m.Promoted = append(m.Promoted, Promotion{Cluster: "a", Topic: "y"})
+	require.False(t, m.CopiesFrom("a"))
+	m.Promoted[0].Ended = true
+	require.True(t, m.CopiesFrom("a"))
+}

@@ -553,14 +553,14 @@ var (
 	subjectName   = regexp.MustCompile(`\b(t\d)(?:-(\d))?\b`)
 )
 
-// manualRemedies has the intents of the conditions whose remedies name no command. The operator does not edit the file, and
+// manualFixes has the intents of the conditions whose fixes name no command. The operator does not edit the file, and
 // instead restores a topic that it names.
-var manualRemedies = map[string]string{"config_conflict": alignConfig, "topic_missing": createTopic, "topic_pattern_suspicious": createTopic}
+var manualFixes = map[string]string{"config_conflict": alignConfig, "topic_missing": createTopic, "topic_pattern_suspicious": createTopic}
 
 // remediesOf returns the first command that a condition names, for each of its topics or partitions.
 func (w *world) remediesOf(route string, c condition) (all []remedy) {
 	text := c.Message + "`" + c.Remedy
-	r := remedy{route: route, intent: manualRemedies[c.Code]}
+	r := remedy{route: route, intent: manualFixes[c.Code]}
 	if strings.Contains(text, "set the config on the target topic manually") {
 		r.intent, c.Subjects = alignConfig, nil
 	}

@@ -191,8 +191,6 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 	if promotes(c.kind) && t.phase == mirroring {
 		w.checkCutover(t, c)
 	}
-	t.shifted = t.shifted || c.warnsOf("offsets_differ", t)
-	defer func() { t.removed = t.removed || c.warnsOf("route_conflict", t) }() // the route leaves it out
 	switch {
 	case c.kind == retire && t.phase == promoted:
 		t.phase = retired
@@ -210,6 +208,8 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 	case (c.kind == failback || c.kind == reverse) && t.phase != mirroring:
 		t.phase, t.route, t.paused, t.removed = mirroring, opposite(c.route), false, false
 	}
+	t.shifted = t.shifted || c.warnsOf("offsets_differ", t)
+	t.removed = t.removed || c.warnsOf("route_conflict", t) // the route leaves it out
 }
 
 // acceptGaps saves the records of the known gaps, and accepts the gaps.
