@@ -270,12 +270,27 @@ func (f *findings) checkGroups(synced *groupsync.Status, o *observation, kind Ki
 			f.addSubject(skips, status.ScopeGroup, g.Group, detail)
 		case g.State == groupsync.Failed && (kind == Promote || retriable):
 			f.addSubject(failed, status.ScopeGroup, g.Group, detail)
+		case kind == Promote && g.Held != "":
+			f.addSubject(rule{code: status.GroupRepeatsRecords, effect: waits, acceptable: true}, status.ScopeGroup, g.Group, g.Held)
 		case g.State != groupsync.Exact:
 			f.addSubject(rule{code: status.GroupRepeatsRecords, effect: warns}, status.ScopeGroup, g.Group, detail)
 		}
+		f.addUncovered(g.ApplicationConditions(), kind)
 		if kind == Promote && g.ActiveOnSource && hasUnread(g, o) {
 			f.addSubject(rule{code: status.GroupActive, effect: waits, acceptable: true}, status.ScopeGroup, g.Group, "")
 		}
+	}
+}
+
+// addUncovered reports items that a cutover does not cover. Those that make a route not ready refuse a promote. A failover
+// cannot change what the source has, so it only warns.
+func (f *findings) addUncovered(items []status.Condition, kind Kind) {
+	for i := range items {
+		r := rule{effect: warns}
+		if kind == Promote && items[i].Code.Entry().Failover != status.ReadyWithLimits {
+			r = rule{effect: refuses, acceptable: true}
+		}
+		f.addCondition(r, &items[i])
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -109,22 +108,17 @@ func (c *Cluster) endOfRecords(ctx context.Context, logs *logscan.Set, p route.P
 	return max(first, last.First) + 1, err
 }
 
-// activeProducers returns the producer state of the partitions for which it is available. Brokers before Kafka 2.8 do
-// not report it, and a broker deletes it after producer.id.expiration.ms.
+// activeProducers returns the producer state of the wanted partitions for which it is available.
 func (c *Cluster) activeProducers(ctx context.Context, l *logs, wanted map[route.Partition]bool) map[route.Partition]wire.Producers {
-	byLeader, all := map[int32][]route.Partition{}, map[route.Partition]wire.Producers{}
+	leaders := map[route.Partition]int32{}
 	for name := range l.topics {
 		for _, one := range l.topics[name].Partitions {
 			if p := (route.Partition{Topic: name, Partition: one.Partition}); wanted[p] {
-				byLeader[one.Leader] = append(byLeader[one.Leader], p)
+				leaders[p] = one.Leader
 			}
 		}
 	}
-	for leader, parts := range byLeader {
-		found, _ := c.Client.DescribeProducers(ctx, leader, parts)
-		maps.Copy(all, found)
-	}
-	return all
+	return c.Client.ActiveProducers(ctx, leaders)
 }
 
 // The size of a page of a gap, after which no further batch is added.

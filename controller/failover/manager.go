@@ -124,6 +124,8 @@ type Inventory interface {
 	ReadAt() time.Time
 	// Uncovered returns the groups of the source topics that group sync does not cover, or why they are unknown.
 	Uncovered(topics []string) []status.Condition
+	// ConnectorsAhead returns the source connectors that must be rewound after a failover. It reads only the target.
+	ConnectorsAhead(ctx context.Context, topics []metasync.Topic, complete map[route.Partition]time.Time) []status.Condition
 }
 
 // Opposite is the other direction of the route. A reverse direction exists only while a failback needs it.
@@ -317,9 +319,10 @@ func (m *Manager) GroupRules(ctx context.Context) (groupsync.Cutovers, error) {
 		return groupsync.Cutovers{}, err
 	}
 	s := t.state.Load()
-	rules := groupsync.Cutovers{Ended: t.ended(s), Promoted: map[string]bool{}, FailedBack: map[string]bool{}, Gaps: t.knownGaps()}
-	for name := range s.promoted {
-		rules.Promoted[name] = true
+	rules := groupsync.Cutovers{Ended: t.ended(s), Gaps: t.knownGaps()}
+	rules.Promoted, rules.Settled, rules.FailedBack = map[string]bool{}, map[string]bool{}, map[string]bool{}
+	for name, one := range s.promoted {
+		rules.Promoted[name], rules.Settled[name] = true, one.settled()
 	}
 	for name := range s.returned {
 		rules.FailedBack[name] = true

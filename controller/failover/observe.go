@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -20,6 +21,7 @@ type observation struct {
 	topics         map[string]Topic
 	parts          []route.Partition // sorted
 	status         *status.Status
+	statusAt       time.Time // before the status was read
 	checkpoints    map[route.Partition]offsets.Checkpoint
 	route          offsets.Route
 	source, target *logs
@@ -34,6 +36,7 @@ var errNotRead = errors.New("the source cluster was unreachable when the failove
 // observe reads the workers, the checkpoints and the clusters, in that order. A checkpoint beyond a log end offset is
 // therefore never the result of a race.
 func (t *term) observe(ctx context.Context, topics map[string]Topic, withSource bool) (*observation, error) {
+	start := time.Now()
 	verdict, err := t.deps.Mirror.Status(ctx)
 	if err != nil {
 		return nil, err
@@ -44,7 +47,7 @@ func (t *term) observe(ctx context.Context, topics map[string]Topic, withSource 
 	}
 	o, err := t.observeLogs(ctx, topics, withSource)
 	if err == nil {
-		o.status = verdict
+		o.status, o.statusAt = verdict, start
 	}
 	return o, err
 }
@@ -109,6 +112,17 @@ func find(s *status.Status, p route.Partition) *status.Partition {
 
 // reported returns the status of a partition.
 func (o *observation) reported(p route.Partition) *status.Partition { return find(o.status, p) }
+
+// completeUntil returns the recovery points that are known, as times.
+func (o *observation) completeUntil() map[route.Partition]time.Time {
+	times := map[route.Partition]time.Time{}
+	for _, p := range o.parts {
+		if seconds := o.reported(p).RecoveryPointSeconds; seconds >= 0 {
+			times[p] = o.statusAt.Add(-time.Duration(seconds * float64(time.Second)))
+		}
+	}
+	return times
+}
 
 // sending reports whether a worker has started a partition, and sends the records that it holds. A partition that is
 // degraded, for example by an outage of the source, still does that.

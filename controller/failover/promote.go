@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -59,15 +60,10 @@ func (d *draft) checkPromotion(ctx context.Context) error {
 	a.checkGroups(synced, o, a.Kind)
 	a.addGroups(groupsIn(synced, o.selects, a.Kind == Promote))
 	if reading.Wait(); d.deps.Inventory != nil {
-		uncovered := rule{effect: warns} // a failover cannot change what the source has
-		if a.Kind == Promote {
-			uncovered = rule{effect: refuses, acceptable: true}
-		}
-		for _, c := range d.deps.Inventory.Uncovered(a.names()) {
-			d.notes.addCondition(uncovered, &c)
-		}
+		d.notes.addUncovered(d.deps.Inventory.Uncovered(a.names()), a.Kind)
 	}
 	if d.req.DryRun {
+		d.checkConnectors(ctx, a, o.completeUntil())
 		ctx, cancel := context.WithTimeout(ctx, d.cfg.ReadTimeout)
 		defer cancel()
 		if err := d.applyWithheld(ctx, a, metasync.Request{WithSource: a.WithSource, DryRun: true}); err != nil {
@@ -196,7 +192,7 @@ func (r *run) syncGroups(ctx context.Context, a *attempt) error {
 	if a.Kind == Promote { // a producer may have started again
 		o, err = r.checkDrained(ctx, a)
 	} else if o, err = r.observe(ctx, a.topics(), false); err == nil {
-		a.findings = *checkFailover(o, &a.Plan)
+		a.findings, r.complete = *checkFailover(o, &a.Plan), o.completeUntil()
 	}
 	if err != nil || len(o.topics) == 0 {
 		return err
@@ -411,6 +407,7 @@ func (r *run) release(ctx context.Context, a *attempt) error {
 	case last && a.WithSource:
 		a.add(unapplied(), a.Steps[a.position].Detail)
 	}
+	r.checkConnectors(ctx, a, r.complete)
 	topics := a.topics()
 	for _, name := range a.names() {
 		r.deps.Events.Emit(events.Event{
@@ -419,6 +416,23 @@ func (r *run) release(ctx context.Context, a *attempt) error {
 		})
 	}
 	return nil
+}
+
+// checkConnectors lists the source connectors that must be rewound after a failover. It covers all topics of the plan,
+// because the offsets and the records of a connector may be at different steps.
+func (t *term) checkConnectors(ctx context.Context, a *attempt, complete map[route.Partition]time.Time) {
+	if a.Kind != Failover || t.deps.Inventory == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
+	defer cancel()
+	var topics []metasync.Topic
+	for name, at := range a.Progress {
+		topics = append(topics, metasync.Topic{Source: name, Target: at.Target, Partitions: at.Partitions})
+	}
+	for _, c := range t.deps.Inventory.ConnectorsAhead(ctx, topics, complete) { // one finding each, because a finding omits examples
+		a.addCondition(rule{summary: "source connector " + cmp.Or(strings.Join(c.Subjects, ""), "offsets") + " may be ahead of the mirrored records"}, &c)
+	}
 }
 
 // applyWithheld calls ConfigSyncer.Release for the topics of a step, and adds the result to the plan.

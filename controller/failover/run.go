@@ -199,9 +199,10 @@ const attemptTimeout = 2 * time.Minute
 type run struct {
 	*term
 
-	id      string
-	waiting map[int]*wait                    // by the position of a step
-	fetched map[route.Partition]route.Offset // see flush
+	id       string
+	waiting  map[int]*wait                    // by the position of a step
+	fetched  map[route.Partition]route.Offset // see flush
+	complete map[route.Partition]time.Time    // the recovery points of a failover, from before the workers were stopped
 }
 
 // wait describes the failed attempts at a step.

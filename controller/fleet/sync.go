@@ -75,6 +75,38 @@ func (m mirroredRoute) Topics(names []string, promoted map[string]bool) map[stri
 	return topics
 }
 
+// Selected implements groupsync.Mirror.
+func (m mirroredRoute) Selected(names []string) map[string]bool {
+	selected := map[string]bool{}
+	if term, err := m.controller.Term(); err == nil {
+		state := term.State()
+		for _, name := range names {
+			_, assigned := state.Topics[name]
+			selected[name] = assigned || term.WouldMirror(name) && term.Excluded()[name] == ""
+		}
+		for name := range m.controller.workers.excluded() {
+			delete(selected, name)
+		}
+	}
+	return selected
+}
+
+// Other implements groupsync.Mirror.
+func (m mirroredRoute) Other(name string) (groupsync.Mirror, bool) {
+	routes, own := m.controller.deps.Routes, m.controller.file
+	if routes == nil {
+		return nil, false
+	}
+	entries := routes.Entries()
+	for i := range entries {
+		c, running := routes.Controller(entries[i].Name)
+		if running && c.file.RouteName().String() == name && route.NameOf(entries[i].Name) != route.NameOf(own.RouteName().Key()) {
+			return mirroredRoute{c.deps.Store, c}, true
+		}
+	}
+	return nil, false
+}
+
 // Started implements groupsync.Mirror.
 func (m mirroredRoute) Started(ctx context.Context) []route.Partition {
 	stored, _ := m.controller.deps.Store.Inventory(ctx) // Load reports a store that cannot be read

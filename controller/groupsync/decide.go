@@ -84,7 +84,7 @@ func sameRoute(written, want *marker) bool {
 // rewound reports whether the written offset may skip records that the group now needs. That is the case if a source
 // offset has decreased, or if the written offset did not take a source partition into account.
 func rewound(written, want *marker) bool {
-	return !slices.EqualFunc(written.sources, want.sources, func(before, now sourceOffset) bool {
+	return written.outdated || !slices.EqualFunc(written.sources, want.sources, func(before, now sourceOffset) bool {
 		return before.partition == now.partition && before.topicID == now.topicID && before.offset <= now.offset
 	})
 }

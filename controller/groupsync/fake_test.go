@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -27,18 +29,20 @@ var errDown = errors.New("connection refused")
 
 // fakeCluster is a cluster whose topics have logs from offset 0 to 1000, unless a test changes them.
 type fakeCluster struct {
-	id       string
-	offsets  map[string]groups.Offsets
-	listed   map[string]groups.Listed
-	topics   map[string]groups.Topic
-	assigned map[string][]string
-	hangs    bool // List waits until its context ends
+	id        string
+	offsets   map[string]groups.Offsets
+	listed    map[string]groups.Listed
+	topics    map[string]groups.Topic
+	assigned  map[string][]string
+	producers map[string][]int64
+	hangs     bool // List waits until its context ends
 
-	err       error            // fails all requests
-	groupErrs map[string]error // fails the requests of a group, which is then not listed
-	commitErr error
-	retention time.Duration
-	commits   int // the number of committed offsets
+	err              error            // fails all requests
+	groupErrs        map[string]error // fails the requests of a group, which is then not listed
+	commitErr        error            // fails the commits of the synced groups
+	markerErr        error            // fails the commits of the markers
+	retention        time.Duration
+	commits, markers int // the numbers of committed offsets and markers
 }
 
 func newFakeCluster(id string, partitions int) *fakeCluster {
@@ -108,13 +112,17 @@ func (c *fakeCluster) Commit(_ context.Context, commits map[string]groups.Offset
 	for name, all := range commits {
 		failures[name] = groups.Failures{}
 		for p, committed := range all {
-			if c.commitErr != nil {
-				failures[name][p] = c.commitErr
+			err, count := c.commitErr, &c.commits
+			if strings.HasPrefix(name, loops.SyncPrefix) {
+				err, count = c.markerErr, &c.markers
+			}
+			if err != nil {
+				failures[name][p] = err
 				continue
 			}
 			c.commit(name, p, 0)
 			c.offsets[name][p] = committed
-			c.commits++
+			*count++
 		}
 	}
 	return failures
@@ -122,6 +130,16 @@ func (c *fakeCluster) Commit(_ context.Context, commits map[string]groups.Offset
 
 func (c *fakeCluster) Topics(context.Context, []string) (map[string]groups.Topic, error) {
 	return c.topics, nil
+}
+
+func (c *fakeCluster) TopicNames(context.Context) ([]string, error) {
+	return slices.Sorted(maps.Keys(c.topics)), nil
+}
+
+func (c *fakeCluster) Producers(_ context.Context, topics []string) map[string][]int64 {
+	found := maps.Clone(c.producers)
+	maps.DeleteFunc(found, func(topic string, _ []int64) bool { return !slices.Contains(topics, topic) })
+	return found
 }
 
 func (c *fakeCluster) Retention(context.Context) (time.Duration, error) { return c.retention, nil }
@@ -133,6 +151,9 @@ type rig struct {
 	t              testing.TB
 	source, target *fakeCluster
 	topic          Topic
+	more           map[string]Topic // the other mirrored topics
+	outputs        map[string][]string
+	opposite       *rig // the route "back"
 	checkpoints    map[route.Partition]offsets.Checkpoint
 	uncommitted    map[route.Partition]offsets.Checkpoint // stored by CommitCheckpoints
 	refinements    sync.Map                               // target offset by source offset
@@ -153,7 +174,7 @@ func rigBetween(t testing.TB, source, target *fakeCluster) *rig {
 	t.Helper()
 	r := &rig{
 		t: t, source: source, target: target, checkpoints: map[route.Partition]offsets.Checkpoint{},
-		topic: Topic{Target: "orders", Partitions: int32(len(source.topics["orders"].Logs))},
+		more: map[string]Topic{}, topic: Topic{Target: "orders", Partitions: int32(len(source.topics["orders"].Logs))},
 	}
 	r.restart()
 	return r
@@ -165,7 +186,7 @@ func (r *rig) restart(include ...string) {
 	if include == nil {
 		include = []string{".*"}
 	}
-	cfg.Groups = selection.NewGroups(include, []string{"excluded"})
+	cfg.Groups = selection.NewGroups(include, []string{"excluded"}, r.outputs)
 	reg, id := prometheus.NewRegistry(), route.Route{Source: r.source.id, Target: r.target.id, ID: "1"}
 	r.events = events.NewLog(id, "c1", 100, hclog.NewNullLogger(), reg)
 	r.Syncer = New(cfg, Deps{Log: hclog.NewNullLogger(), Registerer: reg, Route: id, Events: r.events, Source: r.source, Target: r.target, Mirror: r})
@@ -183,16 +204,33 @@ func (r *rig) mirrored(partition int32, source, target route.Offset, n int64) {
 	}.WithMap(&b)
 }
 
-func (r *rig) Topics([]string, map[string]bool) map[string]Topic {
-	return map[string]Topic{"orders": r.topic}
+func (r *rig) Topics(names []string, _ map[string]bool) map[string]Topic {
+	topics := maps.Clone(r.more)
+	topics["orders"] = r.topic
+	maps.DeleteFunc(topics, func(name string, _ Topic) bool { return !slices.Contains(names, name) })
+	return topics
+}
+
+func (r *rig) Selected(names []string) map[string]bool {
+	selected := map[string]bool{}
+	for name := range r.Topics(names, nil) {
+		selected[name] = true
+	}
+	return selected
+}
+
+func (r *rig) Other(name string) (Mirror, bool) {
+	return r.opposite, name == "back" && r.opposite != nil
 }
 
 func (r *rig) Started(context.Context) []route.Partition {
 	return slices.Collect(maps.Keys(r.checkpoints))
 }
 
-func (r *rig) Load(context.Context, []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
-	return maps.Clone(r.checkpoints), nil
+func (r *rig) Load(_ context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
+	found := maps.Clone(r.checkpoints)
+	maps.DeleteFunc(found, func(p route.Partition, _ offsets.Checkpoint) bool { return !slices.Contains(parts, p) })
+	return found, nil
 }
 
 func (r *rig) CommitCheckpoints(context.Context) { maps.Copy(r.checkpoints, r.uncommitted) }

@@ -1,30 +1,48 @@
 package groupsync
 
 import (
+	"cmp"
+	"context"
 	"crypto/sha256"
-	"encoding/base64"
 	"encoding/hex"
-	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// marker is the state that group sync stores in the metadata string of each offset that it commits. A consumer's own
-// commit replaces the string, so an offset with a valid marker is "the offset that group sync wrote last".
-// docs/formats.md describes the encoding.
+// MarkerGroup returns the name of the group that holds the markers of a synced group. The name does not depend on the
+// route, so that other routes, also of other deployments, recognize a synced offset.
+func MarkerGroup(group string) string { return loops.SyncPrefix + group }
+
+// marker is the state that group sync stores for each offset that it commits. It is the metadata string of an offset in
+// the MarkerGroup, because applications parse the metadata of their own offsets. docs/formats.md describes the encoding.
 type marker struct {
-	offset  route.Offset // the committed target offset
-	exact   bool         // the offset was the exact translation, and the target had all records that the group had not read
-	at      time.Time    // when the offset was committed
-	cluster string       // digest of the source cluster's ID
-	origin  string       // digest of the topic on which a consumer committed the offset; see originOf
-	sources []sourceOffset
+	offset route.Offset // the committed target offset
+	id     string       // the identity of that commit
+	// previous is the identity of the commit that this one replaces, if group sync wrote that too. The marker is committed
+	// first, so the group still has the previous commit if the round fails in between.
+	previous string
+	exact    bool      // the offset was the exact translation, and the target had all records that the group had not read
+	reversed bool      // the source topic is a copy of the target topic; see copies.go
+	streams  bool      // the group is a Kafka Streams application, so a leader without the source must not advance the offset
+	at       time.Time // when the offset was committed
+	cluster  string    // digest of the source cluster's ID
+	origin   string    // digest of the topic on which a consumer committed the offset; see originOf
+	sources  []sourceOffset
+
+	// outdated is true if the group has the previous commit, and that is too high for the sources. It is not stored.
+	outdated bool
 }
+
+// markers holds the markers of one group, by target partition.
+type markers map[route.Partition]*marker
 
 // sourceOffset is a committed source offset from which a target offset was translated.
 type sourceOffset struct {
@@ -34,66 +52,141 @@ type sourceOffset struct {
 }
 
 const (
-	// markerPrefix is valid base64, like the rest of the string. Kafka Streams decodes the metadata of its
-	// committed offsets as base64, and ignores content whose first byte is an unknown version.
-	markerPrefix  = "Causeway"
 	markerVersion = "1"
-	// maxMarkerText keeps the encoded marker below the brokers' default offset.metadata.max.bytes of 4096.
-	maxMarkerText = 3000
+	// maxMarkerText is the brokers' default of offset.metadata.max.bytes.
+	maxMarkerText = 4096
 
-	markerFields = 6 // the number of fields before the sources
+	markerFields = 9 // the number of fields before the sources
 	sourceFields = 4
 )
 
-// String encodes the marker. If the sources do not fit, it omits all of them.
-func (m *marker) String() string {
-	head := strings.Join([]string{
-		markerVersion, strconv.FormatInt(int64(m.offset), 10), strconv.FormatBool(m.exact), strconv.FormatInt(m.at.Unix(), 10), m.cluster, m.origin,
-	}, ",")
-	text := []byte(head)
-	for _, s := range m.sources {
-		text = fmt.Appendf(text, ",%s,%s,%d,%d", s.partition.Topic, s.topicID, s.partition.Partition, s.offset)
+// identity identifies a commit by its offset and its metadata.
+func identity(c groups.Committed) string {
+	id := strconv.FormatInt(int64(c.Offset), 10)
+	if c.Metadata != "" {
+		id += "/" + digest(c.Metadata)
 	}
-	if len(text) > maxMarkerText {
-		text = text[:len(head)]
-	}
-	return markerPrefix + base64.StdEncoding.EncodeToString(text)
+	return id
 }
 
-// markerOf returns the marker of a committed offset, or nil if group sync did not commit that offset. It compares the
-// offsets, because some tools keep the metadata string when they change an offset.
-func markerOf(c groups.Committed) *marker {
-	encoded, marked := strings.CutPrefix(c.Metadata, markerPrefix)
-	if !marked {
-		return nil
+// String encodes the marker. If the sources do not fit, it omits all of them.
+func (m *marker) String() string {
+	fields := append(make([]string, 0, markerFields+sourceFields), markerVersion, m.id, m.previous, strconv.FormatBool(m.exact),
+		strconv.FormatBool(m.reversed), strconv.FormatBool(m.streams), strconv.FormatInt(m.at.Unix(), 10), m.cluster, m.origin)
+	for _, s := range m.sources {
+		fields = append(fields, s.partition.Topic, s.topicID, strconv.Itoa(int(s.partition.Partition)), strconv.FormatInt(int64(s.offset), 10))
 	}
-	text, err := base64.StdEncoding.DecodeString(encoded)
-	fields := strings.Split(string(text), ",")
-	if err != nil || len(fields) < markerFields || (len(fields)-markerFields)%sourceFields != 0 || fields[0] != markerVersion {
+	if text := strings.Join(fields, ","); len(text) <= maxMarkerText {
+		return text
+	}
+	return strings.Join(fields[:markerFields], ",")
+}
+
+// parseMarker decodes an offset of a MarkerGroup. It returns nil if the offset is not a marker.
+func parseMarker(c groups.Committed) *marker {
+	fields := strings.Split(c.Metadata, ",")
+	if len(fields) < markerFields || (len(fields)-markerFields)%sourceFields != 0 || fields[0] != markerVersion {
 		return nil
 	}
 	valid := true
-	number := func(field string, bits int) int64 {
+	number := func(field string, bits int, lowest int64) int64 {
 		n, err := strconv.ParseInt(field, 10, bits)
-		valid = valid && err == nil && n >= 0
+		valid = valid && err == nil && n >= lowest
 		return n
 	}
 	m := &marker{
-		offset: route.Offset(number(fields[1], 64)), exact: fields[2] == "true", at: time.Unix(number(fields[3], 64), 0),
-		cluster: fields[4], origin: fields[5],
+		offset: c.Offset, id: fields[1], previous: fields[2], exact: fields[3] == "true", reversed: fields[4] == "true",
+		streams: fields[5] == "true", at: time.Unix(number(fields[6], 64, 0), 0), cluster: fields[7], origin: fields[8],
 	}
 	for f := range slices.Chunk(fields[markerFields:], sourceFields) {
-		p := route.Partition{Topic: f[0], Partition: int32(number(f[2], 32))}
-		offset := route.NoOffset
-		if f[3] != "-1" {
-			offset = route.Offset(number(f[3], 64))
-		}
-		m.sources = append(m.sources, sourceOffset{partition: p, topicID: f[1], offset: offset})
+		p := route.Partition{Topic: f[0], Partition: int32(number(f[2], 32, 0))}
+		m.sources = append(m.sources, sourceOffset{partition: p, topicID: f[1], offset: route.Offset(number(f[3], 64, int64(route.NoOffset)))})
 	}
-	if !valid || m.offset != c.Offset {
+	if !valid {
 		return nil
 	}
 	return m
+}
+
+// of returns the marker as it applies to the group's commit, or nil if group sync did not write that commit. seen is the
+// latest marker that this leader knows to have applied, or nil.
+func (m *marker) of(c groups.Committed, seen *marker) *marker {
+	switch id := identity(c); {
+	case m == nil || id == m.id:
+		return m
+	case id != m.previous || seen != nil && seen.id == m.id: // in the second case, an operator has restored the previous offset
+		return nil
+	}
+	incomplete := *m // without a time, so that the commit is repeated
+	incomplete.offset, incomplete.id, incomplete.exact, incomplete.at = c.Offset, m.previous, false, time.Time{}
+	incomplete.outdated = c.Offset > m.offset
+	return &incomplete
+}
+
+// fetchMarkers sets s.markers. Call it after fetch, because a marker is committed before its offset. It does not read the
+// markers of a group whose offsets all match the markers that seen returns, which halves the reads of a usual round.
+func (s *side) fetchMarkers(ctx context.Context, c Cluster, seen func(group string) markers) {
+	s.markers = make(map[string]markers, len(s.offsets))
+	var names []string
+	for name, fetched := range s.offsets {
+		known := seen(name)
+		s.markers[name] = make(markers, len(fetched.Offsets))
+		for p, committed := range fetched.Offsets {
+			if known[p] == nil || known[p].id != identity(committed) {
+				names = append(names, MarkerGroup(name))
+				break
+			}
+			s.markers[name][p] = known[p]
+		}
+	}
+	if len(names) == 0 {
+		return
+	}
+	for markerGroup, stored := range c.Fetch(ctx, names) {
+		name := strings.TrimPrefix(markerGroup, loops.SyncPrefix)
+		own := s.offsets[name]
+		for p, committed := range own.Offsets {
+			if s.markers[name][p] = parseMarker(stored.Offsets[p]).of(committed, seen(name)[p]); s.markers[name][p] == nil {
+				delete(s.markers[name], p)
+			}
+		}
+		// The workers report that they cannot read the source's markers, and a commit on the target fails for the same reason.
+		if cluster.Classify(stored.Err) != cluster.Authorization {
+			s.offsets[name] = groups.Fetched{Offsets: own.Offsets, Err: cmp.Or(own.Err, stored.Err)}
+		}
+	}
+}
+
+// commit commits the markers and then the offsets of all plans, and returns the failures by group. An offset whose marker
+// has failed is not committed, because it would look like a consumer's.
+func (r *round) commit(ctx context.Context, plans map[string]*plan) map[string]groups.Failures {
+	stored, commits := map[string]groups.Offsets{}, map[string]groups.Offsets{}
+	for name, p := range plans {
+		if len(p.markers) > 0 {
+			stored[MarkerGroup(name)], commits[name] = make(groups.Offsets, len(p.markers)), make(groups.Offsets, len(p.markers))
+		}
+		for target, m := range p.markers {
+			stored[MarkerGroup(name)][target] = groups.Committed{Offset: m.offset, Metadata: m.String()}
+		}
+	}
+	if len(stored) == 0 {
+		return nil
+	}
+	unmarked := r.deps.Target.Commit(ctx, stored)
+	for name := range commits {
+		for target, committed := range plans[name].commits {
+			if unmarked[MarkerGroup(name)][target] == nil {
+				commits[name][target] = committed
+			}
+		}
+	}
+	failures := r.deps.Target.Commit(ctx, commits)
+	for markerGroup, failed := range unmarked {
+		name := strings.TrimPrefix(markerGroup, loops.SyncPrefix)
+		maps.Copy(failed, failures[name])
+		failures[name] = failed
+	}
+	return failures
 }
 
 // digest returns a short hash of text.

@@ -192,6 +192,7 @@ func TestRowsMatchWhatTheGroupWouldRead(t *testing.T) {
 		{"force", 1, func(m *model) { m.sync(Request{Force: "billing"}) }},
 		{"promote", 2, func(m *model) { m.reverse(Request{}) }},
 		{"fail over", 2, func(m *model) { m.reverse(Request{WithoutSource: true}) }},
+		{"fail to commit", 1, func(m *model) { m.to.commitErr = errDown; m.sync(Request{}); m.to.commitErr = nil }},
 		{"restart", 1, func(m *model) { m.restart() }},
 		{"try a consumer", 1, (*model).try},
 		{"accept a gap", 1, (*model).accept},

@@ -75,6 +75,19 @@ func (g *Group) conditions(promoted map[string]bool) (conditions []status.Condit
 			conditions = append(conditions, code.Of(status.ScopeGroup, g.Group, message))
 		}
 	}
+	if slices.ContainsFunc(g.Partitions, func(row Partition) bool { return !promoted[row.Topic] }) {
+		conditions = append(conditions, g.ApplicationConditions()...)
+	}
+	return conditions
+}
+
+// ApplicationConditions returns what a cutover means for the application, apart from the effect of its offsets.
+func (g *Group) ApplicationConditions() []status.Condition {
+	conditions := g.application.conditions(g.Group)
+	if i := slices.IndexFunc(g.Partitions, func(row Partition) bool { return row.dropsMetadata }); i >= 0 {
+		message := fmt.Sprintf("group %s has metadata in %s", g.Group, g.Partitions[i].source())
+		conditions = append(conditions, status.OffsetMetadataDropped.Of(status.ScopeGroup, g.Group, message))
+	}
 	return conditions
 }
 

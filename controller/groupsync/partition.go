@@ -64,8 +64,9 @@ func (r *round) findTarget(p route.Partition, s *sourcePartition) Result {
 	topic, mirrored := r.topics[p.Topic]
 	onTarget := r.target.topics[topic.Target]
 	switch err := cmp.Or(r.target.topicsErr, onTarget.Err); {
-	case !mirrored && r.copies[p.Topic]:
-		return resultOf(CopyOfTarget, fmt.Sprintf("topic %s is a copy of a topic of the target, and its offsets are not translated back", p.Topic))
+	case !mirrored && r.isCopy(p.Topic):
+		return resultOf(CopyOfTarget, fmt.Sprintf("topic %s is a copy of a topic of the target; its offsets are translated back only if another "+
+			"route of this deployment copies each partition of one topic to it, under another name", p.Topic))
 	case !mirrored:
 		return resultOf(TopicNotMirrored, fmt.Sprintf("topic %s is not mirrored", p.Topic))
 	case topic.Target == "":

@@ -33,12 +33,12 @@ type plan struct {
 
 	rows    []Partition
 	commits groups.Offsets
-	markers map[route.Partition]*marker // the markers of the commits
+	markers markers // the markers of the commits
 }
 
 // plan decides about all offsets of a group.
 func (r *round) plan(name string) *plan {
-	p := &plan{round: r, name: name, memory: r.term.groups[name], commits: groups.Offsets{}, markers: map[route.Partition]*marker{}}
+	p := &plan{round: r, name: name, memory: r.term.groups[name], commits: groups.Offsets{}, markers: markers{}}
 	var err error
 	if p.onTarget, err = r.target.group(name); err != nil {
 		p.obstacle = failure(TargetUnavailable, err)
@@ -58,6 +58,7 @@ func (p *plan) addRow(source route.Partition, offset route.Offset, result Result
 	p.rows = append(p.rows, Partition{
 		Topic: source.Topic, Partition: source.Partition, SourceOffset: p.memory.commits[source].offset,
 		TargetTopic: target.Topic, TargetPartition: target.Partition, TargetOffset: offset, Result: result, Effect: effect, before: effect,
+		reversed: p.topics[source.Topic].reversed,
 	})
 }
 
@@ -70,9 +71,11 @@ func (p *plan) byTarget() map[route.Partition][]route.Partition {
 			continue
 		}
 		switch s := p.partition(source); {
+		case c.synced && (p.topics[source.Topic].reversed || s.obstacle.Problem == TopicNotMirrored || s.obstacle.Problem == CopyOfTarget):
+			// The topic is another route's copy, and no consumer has committed the offset.
 		case s.target.Partition >= 0:
 			out[s.target] = append(out[s.target], source)
-		case !c.synced || s.obstacle.Problem != TopicNotMirrored && s.obstacle.Problem != CopyOfTarget: // otherwise the topic is another route's copy
+		case !p.keepReversed(source, c):
 			p.addRow(source, route.NoOffset, s.obstacle, unknownEffect())
 		}
 	}
@@ -86,7 +89,7 @@ func (p *plan) byTarget() map[route.Partition][]route.Partition {
 func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 	s := situation{current: route.NoOffset, refresh: p.term.refresh, force: p.req.forces(p.name, sources[0].Topic)}
 	if current, exists := p.onTarget[target]; exists {
-		if s.current, s.written = current.Offset, markerOf(current); s.written != nil {
+		if s.current, s.written = current.Offset, p.target.markers[p.name][target]; s.written != nil {
 			p.memory.written[target] = s.written
 		}
 	}
@@ -97,7 +100,7 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 	}
 	partition := p.partition(sources[0])
 	position := stopAtOppositeRecords(p.holdForFormerSources(lowest(all), &s), partition, &s)
-	t, log := stopAtTargetGap(position, partition, &s), partition.targetLog
+	t, log := p.stopAtResults(stopAtTargetGap(position, partition, &s), sources, &s), partition.targetLog
 	s.want.offset, s.want.exact = min(max(t.Offset, log.Start), log.End), t.Precision == offsets.Exact
 	s.logEnd, s.lastWritten = log.End, p.memory.written[target]
 
@@ -118,13 +121,13 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 	}
 
 	d, offset, result := decide(&s), s.current, p.obstacle
+	var dropped bool
 	switch {
 	case result.State != "":
 	case d.problem != "":
 		result = resultOf(d.problem, map[Problem]string{TargetOffsetWins: reasonTargetWins, OtherRoute: reasonOtherRoute}[d.problem])
-	case d.commit:
-		offset = d.result.offset
-		p.commits[target], p.markers[target] = groups.Committed{Offset: offset, Metadata: d.result.String()}, new(d.result)
+	default:
+		offset, dropped = d.result.offset, p.addCommit(target, sources, &d, s.written)
 	}
 	// The group may have committed later offsets on the source. It cannot repeat anything at the end of the target's log.
 	if p.stale && position.Precision == offsets.Exact && position.Offset < log.End {
@@ -138,11 +141,26 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 	}
 	for i := range p.rows[rows:] {
 		row := &p.rows[rows+i]
+		row.dropsMetadata = dropped
 		row.TargetOffset, row.before, row.Effect = offset, row.Plus(before), row.Plus(after)
 		if row.State == "" || p.obstacle.State != "" {
 			row.Result = result
 		}
 	}
+}
+
+// addCommit adds the commit of a decision, if the offset or its metadata must change. It reports whether the application
+// loses its metadata.
+func (p *plan) addCommit(target route.Partition, sources []route.Partition, d *decision, written *marker) (dropped bool) {
+	committed := groups.Committed{Offset: d.result.offset}
+	if committed.Metadata, dropped = p.metadataFor(target, sources, committed.Offset); d.commit || written != nil && committed != p.onTarget[target] {
+		m := d.result
+		if m.id, m.reversed, m.streams = identity(committed), p.topics[sources[0].Topic].reversed, p.memory.streams; written != nil {
+			m.previous = written.id
+		}
+		p.commits[target], p.markers[target] = committed, &m
+	}
+	return dropped
 }
 
 // addUntranslated adds the rows of a target partition for which the group's position is not known.

@@ -57,8 +57,12 @@ func (r *round) publish() *Status {
 
 // summarize returns the status of a group, and one example for each of its problems.
 func (r *round) summarize(name string) (Group, map[Problem]Result) {
-	rows := r.term.groups[name].rows
-	g := Group{Group: name, Partitions: rows, ActiveOnSource: r.source.listing.Groups[name].Active()}
+	m := r.term.groups[name]
+	rows := m.rows
+	g := Group{Group: name, Partitions: rows, Outputs: m.outputs, ActiveOnSource: r.source.listing.Groups[name].Active(), application: m.application}
+	if m.stateful() {
+		g.Held = m.results.held
+	}
 	problems := map[Problem]Result{}
 	if _, err := r.source.group(name); err != nil {
 		g.Result, g.Stale = failure(SourceUnavailable, err), true

@@ -21,22 +21,26 @@ import (
 
 // memory is what the syncer remembers about a group between rounds.
 type memory struct {
-	commits  map[route.Partition]commit  // the last known source offsets; nil if they have never been read
-	written  map[route.Partition]*marker // the latest marker that was seen, by target partition
-	current  time.Time                   // when the group was last handled without a failure, or first seen
-	assigned []string                    // the topics of its members, when the group last had members on the source
-	rows     []Partition                 // the latest result
+	application
+
+	commits  map[route.Partition]commit // the last known source offsets; nil if they have never been read
+	written  markers                    // the latest markers that were seen, even if they no longer apply
+	results  results
+	current  time.Time   // when the group was last handled without a failure, or first seen
+	assigned []string    // the topics of its members, when the group last had members on the source
+	rows     []Partition // the latest result
 	reported reported
 }
 
 // commit is a committed offset on the source.
 type commit struct {
-	offset  route.Offset // route.NoOffset if the group reads the topic, but has no commit in the partition
-	cluster string       // digest of the source cluster's ID
-	topicID string       // digest of the topic's ID
-	origin  string       // see originOf
-	synced  bool         // another route's group sync committed the offset
-	beyond  bool         // the offset was beyond the log end offset when that was last known
+	offset   route.Offset // route.NoOffset if the group reads the topic, but has no commit in the partition
+	metadata string
+	cluster  string // digest of the source cluster's ID
+	topicID  string // digest of the topic's ID
+	origin   string // see originOf
+	synced   bool   // another route's group sync committed the offset
+	beyond   bool   // the offset was beyond the log end offset when that was last known
 }
 
 // side is what one round has read from one cluster.
@@ -44,6 +48,7 @@ type side struct {
 	listing   groups.Listing
 	err       error // the cluster is unreachable
 	offsets   map[string]groups.Fetched
+	markers   map[string]markers // by group: the markers of the offsets that group sync has committed
 	topics    map[string]groups.Topic
 	topicsErr error
 }
@@ -92,8 +97,8 @@ type round struct {
 	topics          map[string]Topic // the mirrored topics on which the groups have offsets
 	checkpoints     map[route.Partition]offsets.Checkpoint
 	loadErr         error
-	readsUnmirrored bool            // a group has an offset in a topic that is not mirrored
-	copies          map[string]bool // the source topics that another route copies from the target
+	dependencies    side // the topics on which new commits depend, described before the checkpoints are read
+	applicationsErr error
 	cutovers        Cutovers
 	cutoversErr     error
 	partitions      map[route.Partition]*sourcePartition // filled on demand
@@ -112,12 +117,12 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 	}
 	both(func() { r.source.list(sourceCtx, source) }, func() { r.target.list(ctx, target) })
 	r.names = r.candidates()
-	both(func() { r.readAssignments(sourceCtx); r.source.fetch(sourceCtx, source, r.names) }, func() { r.target.fetch(ctx, target, r.names); r.readRetention(ctx) })
+	both(func() { r.fetchSource(sourceCtx) }, func() { r.fetchTarget(ctx, r.names); r.readRetention(ctx) })
 	r.names = slices.DeleteFunc(r.names, func(name string) bool { return !r.track(name) })
 
-	furthest := r.furthestOffsets(ctx)
-	r.findCopies(sourceCtx)
-	r.loadCheckpoints(ctx, furthest)
+	r.applicationsErr = r.findApplications(sourceCtx)
+	r.readLogEnds(sourceCtx)
+	r.readTopics(ctx, sourceCtx)
 	var sourceTopics, targetTopics []string
 	for name, topic := range r.topics {
 		if sourceTopics = append(sourceTopics, name); topic.Target != "" {
@@ -132,23 +137,40 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 
 	r.partitions, r.inexact = map[route.Partition]*sourcePartition{}, map[refinement]bool{}
 	plans := make(map[string]*plan, len(r.names))
-	commits := map[string]groups.Offsets{}
 	for _, name := range r.names {
 		r.remember(name)
 		r.addUncommitted(r.term.groups[name])
-		if plans[name] = r.plan(name); len(plans[name].commits) > 0 {
-			commits[name] = plans[name].commits
-		}
+		r.release(name)
+		plans[name] = r.plan(name)
 	}
-	var failures map[string]groups.Failures
-	if len(commits) > 0 {
-		failures = target.Commit(ctx, commits)
-	}
+	failures := r.commit(ctx, plans)
 	for name, p := range plans {
 		r.metrics.commits.Add(float64(len(p.commits) - len(failures[name])))
 		p.finish(failures[name])
 	}
 	r.term.refiner.request(r.inexact, r.source.err == nil)
+}
+
+// fetchSource reads the groups on the source. Only the target of another route has markers, and it also has loop markers.
+func (r *round) fetchSource(ctx context.Context) {
+	r.readAssignments(ctx)
+	r.source.fetch(ctx, r.deps.Source, r.names)
+	for name := range r.source.listing.Groups {
+		if strings.HasPrefix(name, loops.GroupPrefix) {
+			r.source.fetchMarkers(ctx, r.deps.Source, func(string) markers { return nil })
+			return
+		}
+	}
+}
+
+func (r *round) fetchTarget(ctx context.Context, names []string) {
+	r.target.fetch(ctx, r.deps.Target, names)
+	r.target.fetchMarkers(ctx, r.deps.Target, func(group string) markers {
+		if m := r.term.groups[group]; m != nil {
+			return m.written
+		}
+		return nil
+	})
 }
 
 // readCutovers sets r.cutovers. After an error, the round translates no offset.
@@ -209,7 +231,8 @@ func (r *round) candidates() []string {
 func (r *round) track(name string) bool {
 	m := r.term.groups[name]
 	if m == nil {
-		m = &memory{current: r.start, written: map[route.Partition]*marker{}, reported: reported{}}
+		m = &memory{current: r.start, written: markers{}, reported: reported{}}
+		m.named = r.cfg.Groups.Outputs(name)
 	}
 	read, err := r.source.group(name)
 	maps.DeleteFunc(read, func(_ route.Partition, c groups.Committed) bool { return lag.IsTag(c.Metadata) })
@@ -244,11 +267,11 @@ func (r *round) restore(name string, m *memory, all bool) {
 		return
 	}
 	onTarget, _ := r.target.group(name)
-	for _, committed := range onTarget {
-		written := markerOf(committed)
-		if written == nil || r.source.err == nil && written.cluster != digest(r.source.listing.ClusterID) {
+	for target, written := range r.target.markers[name] {
+		if r.source.err == nil && written.cluster != digest(r.source.listing.ClusterID) {
 			continue
 		}
+		m.streams = m.streams || written.streams
 		for _, s := range written.sources {
 			if _, known := m.commits[s.partition]; known || !all && !r.cutovers.Promoted[s.partition.Topic] {
 				continue
@@ -256,15 +279,41 @@ func (r *round) restore(name string, m *memory, all bool) {
 			if m.commits == nil {
 				m.commits = map[route.Partition]commit{}
 			}
-			m.commits[s.partition] = commit{offset: s.offset, cluster: written.cluster, topicID: s.topicID, origin: written.origin}
+			m.commits[s.partition] = commit{
+				offset: s.offset, metadata: onTarget[target].Metadata, cluster: written.cluster, topicID: s.topicID, origin: written.origin,
+			}
 			m.rows = append(m.rows, Partition{Topic: s.partition.Topic, Partition: s.partition.Partition, LastSync: written.at})
 		}
 	}
 	slices.SortFunc(m.rows, func(a, b Partition) int { return a.source().Compare(b.source()) })
 }
 
-// furthestOffsets sets r.topics, and returns the highest committed offset in each partition of these topics.
-func (r *round) furthestOffsets(ctx context.Context) map[route.Partition]route.Offset {
+// readTopics sets r.topics and r.checkpoints.
+func (r *round) readTopics(ctx, sourceCtx context.Context) {
+	furthest, names := r.furthestOffsets(), map[string]bool{}
+	for p := range furthest {
+		names[p.Topic] = true
+	}
+	r.topics = r.deps.Mirror.Topics(slices.Collect(maps.Keys(names)), r.cutovers.Promoted)
+	r.countPartitions(ctx)
+	for name, topic := range r.topics {
+		for n := range topic.Partitions {
+			p := route.Partition{Topic: name, Partition: n}
+			furthest[p] = max(furthest[p], 0)
+		}
+	}
+	parts := slices.DeleteFunc(slices.Collect(maps.Keys(furthest)), func(p route.Partition) bool { _, mirrored := r.topics[p.Topic]; return !mirrored })
+	r.checkpoints, r.loadErr = r.loadCheckpoints(ctx, r.deps.Mirror, parts, func(p route.Partition, c *offsets.Checkpoint) bool {
+		return c.SourceOffset < furthest[p]
+	})
+	if len(r.topics) < len(names) {
+		r.readLoopMarkers(sourceCtx)
+		r.addCopies(sourceCtx, furthest)
+	}
+}
+
+// furthestOffsets returns the highest offset that the round must translate or compare in each source partition.
+func (r *round) furthestOffsets() map[route.Partition]route.Offset {
 	furthest := map[route.Partition]route.Offset{}
 	for _, name := range r.names {
 		add := func(p route.Partition, offset route.Offset) {
@@ -272,31 +321,27 @@ func (r *round) furthestOffsets(ctx context.Context) map[route.Partition]route.O
 				furthest[p] = max(furthest[p], offset)
 			}
 		}
+		m := r.term.groups[name]
 		read, err := r.source.group(name)
 		for p, c := range read {
 			add(p, c.Offset)
 		}
-		for p, c := range r.term.groups[name].commits {
+		for p, c := range m.commits {
 			if err != nil || r.cutovers.Promoted[p.Topic] {
 				add(p, c.offset)
 			}
 		}
-		for _, topic := range r.term.groups[name].assigned {
+		for _, topic := range m.assigned {
 			add(route.Partition{Topic: topic}, 0)
 		}
+		for p, end := range m.results.ends {
+			furthest[p] = max(furthest[p], end.offset)
+		}
 	}
-	names := map[string]bool{}
-	for p := range furthest {
-		names[p.Topic] = true
-	}
-	r.topics = r.deps.Mirror.Topics(slices.Collect(maps.Keys(names)), r.cutovers.Promoted)
-	r.readsUnmirrored = len(r.topics) < len(names)
-	maps.DeleteFunc(furthest, func(p route.Partition, _ route.Offset) bool { _, mirrored := r.topics[p.Topic]; return !mirrored })
-	r.countPartitions(ctx)
-	for name, topic := range r.topics {
-		for n := range topic.Partitions {
-			p := route.Partition{Topic: name, Partition: n}
-			furthest[p] = max(furthest[p], 0)
+	for name, topic := range r.dependencies.topics {
+		for n, log := range topic.Logs {
+			p := route.Partition{Topic: name, Partition: int32(n)}
+			furthest[p] = max(furthest[p], log.End)
 		}
 	}
 	return furthest
@@ -318,29 +363,28 @@ func (r *round) countPartitions(ctx context.Context) {
 	}
 }
 
-// loadCheckpoints reads the checkpoints. Workers store them only every few seconds, so a consumer at the end of a
-// partition is usually ahead of the stored checkpoint although the target has its records. In that case the workers
-// are asked to store their checkpoints first.
-func (r *round) loadCheckpoints(ctx context.Context, furthest map[route.Partition]route.Offset) {
-	if len(furthest) == 0 {
-		return
+// loadCheckpoints reads the checkpoints of a route. Workers store them only every few seconds, so a consumer at the end of a
+// partition is usually ahead of the stored checkpoint although the target has its records. If a checkpoint lags, the
+// workers are asked to store their checkpoints first. The result is never nil.
+func (r *round) loadCheckpoints(
+	ctx context.Context, mirror Mirror, parts []route.Partition, lags func(route.Partition, *offsets.Checkpoint) bool,
+) (map[route.Partition]offsets.Checkpoint, error) {
+	checkpoints := map[route.Partition]offsets.Checkpoint{}
+	if len(parts) == 0 {
+		return checkpoints, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.LoadTimeout)
 	defer cancel()
-	parts := slices.Collect(maps.Keys(furthest))
-	r.checkpoints, r.loadErr = r.deps.Mirror.Load(ctx, parts)
-	behind := slices.DeleteFunc(parts, func(p route.Partition) bool {
-		c, stored := r.checkpoints[p]
-		return !stored || c.SourceOffset >= furthest[p]
-	})
-	if len(behind) == 0 {
-		return
+	stored, err := mirror.Load(ctx, parts)
+	maps.Copy(checkpoints, stored)
+	if parts = slices.DeleteFunc(parts, func(p route.Partition) bool { c, found := stored[p]; return !found || !lags(p, &c) }); len(parts) > 0 {
+		committing, stop := context.WithTimeout(ctx, r.cfg.CheckpointTimeout)
+		defer stop()
+		mirror.CommitCheckpoints(committing)
+		newer, _ := mirror.Load(ctx, parts) // after an error, the older checkpoints give earlier offsets
+		maps.Copy(checkpoints, newer)
 	}
-	committing, stop := context.WithTimeout(ctx, r.cfg.CheckpointTimeout)
-	defer stop()
-	r.deps.Mirror.CommitCheckpoints(committing)
-	newer, _ := r.deps.Mirror.Load(ctx, behind) // after an error, the older checkpoints give earlier offsets
-	maps.Copy(r.checkpoints, newer)
+	return checkpoints, err
 }
 
 // readRetention adapts the refresh interval to the target's offset retention. If the retention cannot be read and is
@@ -373,8 +417,8 @@ func (r *round) remember(name string) {
 	}
 	for p, committed := range read {
 		c := r.partition(p).template
-		c.offset = committed.Offset
-		if written := markerOf(committed); written != nil {
+		c.offset, c.metadata = committed.Offset, committed.Metadata
+		if written := r.source.markers[name][p]; written != nil {
 			c.origin, c.synced = written.origin, true
 		}
 		if log, known := r.source.log(p); known {
@@ -396,27 +440,4 @@ func failure(problem Problem, err error) Result {
 		problem = Unauthorized
 	}
 	return resultOf(problem, err.Error())
-}
-
-// findCopies sets r.copies, from the loop markers on the source. A group that reads both sites' topics has offsets in
-// such a copy, and mirroring the copy would be a replication loop. After an error, a copy counts as any other topic that
-// is not mirrored.
-func (r *round) findCopies(ctx context.Context) {
-	var names []string
-	for name := range r.source.listing.Groups {
-		if strings.HasPrefix(name, loops.GroupPrefix) && !loops.IsClaim(name) {
-			names = append(names, name)
-		}
-	}
-	if len(names) == 0 || !r.readsUnmirrored {
-		return
-	}
-	r.copies = map[string]bool{}
-	for _, fetched := range r.deps.Source.Fetch(ctx, names) {
-		for p, committed := range fetched.Offsets {
-			if m, err := loops.Parse(committed.Metadata); err == nil && m.CopiesFrom(r.target.listing.ClusterID) {
-				r.copies[p.Topic] = true
-			}
-		}
-	}
 }

@@ -100,7 +100,9 @@ type Partition struct {
 	Result
 	Effect
 
-	before Effect // the effect of the offset that the group had on the target before the round
+	before        Effect // the effect of the offset that the group had on the target before the round
+	reversed      bool   // the topic is a copy of the target topic
+	dropsMetadata bool   // the target offset lacks the metadata string of the source offset
 
 	// LastSync is when the target offset was last known to correspond to the source offset. It is zero if unknown.
 	LastSync time.Time `json:"last_sync,omitzero"`
@@ -121,11 +123,16 @@ type Group struct {
 	PartitionCount int       `json:"partition_count"`
 	ExactCount     int       `json:"exact_count"`
 	LastSync       time.Time `json:"last_sync,omitzero"` // the latest LastSync of the partitions
+	// Outputs holds the mirrored topics that the group writes. A commit is synced only after they are mirrored up to it.
+	Outputs []string `json:"outputs,omitempty"`
 	// Partitions is sorted. The API omits it from lists.
 	Partitions []Partition `json:"partitions,omitempty"`
 
-	ActiveOnSource bool `json:"-"` // the group has members on the source
-	Stale          bool `json:"-"` // the source offsets are those of an earlier round
+	ActiveOnSource bool   `json:"-"` // the group has members on the source
+	Stale          bool   `json:"-"` // the source offsets are those of an earlier round
+	Held           string `json:"-"` // why the latest commit of a group with outputs is not synced yet; empty if it is
+
+	application application
 }
 
 // summarize sets the fields that follow from the partitions. It keeps a result that is worse than theirs.
@@ -153,16 +160,16 @@ func (g *Group) summarize() {
 }
 
 // In returns the status of the group in the selected source topics, and false if the group does not read them. The result
-// also has the partitions with the problem CopyOfTarget, because they move with the group and no cutover can select
+// also has the partitions of the copies of target topics, because they move with the group and no cutover can select
 // them. Its state is that of the worst partition, even if the group is Stale. A group whose offsets have never been read
 // is returned unchanged, because it may read any topic.
 func (g *Group) In(selected func(topic string) bool) (Group, bool) {
 	if len(g.Partitions) == 0 {
 		return *g, true
 	}
-	part := Group{Group: g.Group, ActiveOnSource: g.ActiveOnSource, Stale: g.Stale}
+	part := Group{Group: g.Group, ActiveOnSource: g.ActiveOnSource, Stale: g.Stale, Held: g.Held, application: g.application}
 	for i := range g.Partitions {
-		if row := &g.Partitions[i]; selected(row.Topic) || row.Problem == CopyOfTarget {
+		if row := &g.Partitions[i]; selected(row.Topic) || row.reversed || row.Problem == CopyOfTarget {
 			part.Partitions = append(part.Partitions, *row)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -53,6 +54,8 @@ type Cluster interface {
 	Fetch(ctx context.Context, names []string) map[string]groups.Fetched
 	Commit(ctx context.Context, commits map[string]groups.Offsets) map[string]groups.Failures
 	Topics(ctx context.Context, names []string) (map[string]groups.Topic, error)
+	TopicNames(ctx context.Context) ([]string, error)
+	Producers(ctx context.Context, topics []string) map[string][]int64
 	Retention(ctx context.Context) (time.Duration, error)
 }
 
@@ -61,6 +64,11 @@ type Mirror interface {
 	// Topics returns the mirrored and the promoted topics among the named source topics. It does no I/O. Group sync does
 	// not change the offsets of a topic that is omitted.
 	Topics(names []string, promoted map[string]bool) map[string]Topic
+	// Selected returns the source topics that the route mirrors, or will mirror after its next discovery. It does no I/O.
+	Selected(names []string) map[string]bool
+	// Other returns another route of the deployment, which is named as in a loop marker. It never returns the opposite
+	// direction of this route. It does no I/O.
+	Other(name string) (Mirror, bool)
 	// Started lists the partitions that have a checkpoint. It returns nil after an error.
 	Started(ctx context.Context) []route.Partition
 	// Load reads the stored checkpoints. It may return some checkpoints together with an error.
@@ -77,12 +85,16 @@ type Topic struct {
 	Partitions int32  // 0 if the topic is promoted, or if the process has started while the source is down
 	// Suspended holds the partitions whose offsets must not be synced now, with the reasons.
 	Suspended map[int32]string
+
+	reversed bool // the topic is a copy of its target; see copies.go
 }
 
 // Cutovers describes how cutovers and known gaps change the sync. The keys are source topics.
 type Cutovers struct {
 	// Promoted holds the topics whose consumers have moved to the target. Only a Request can change their offsets.
 	Promoted map[string]bool
+	// Settled holds the promoted topics that were failed back or retired. A group no longer waits for such an output.
+	Settled map[string]bool
 	// Ended is true if the whole route was cut over, so the source may be gone. A round then contacts no cluster, unless
 	// its Request names a group or topics, and there are no conditions. Promoted must still hold the topics.
 	Ended bool
@@ -128,6 +140,9 @@ type term struct {
 	refiner *refiner
 	// sourceStarts holds the last known log start offsets of the source.
 	sourceStarts map[route.Partition]route.Offset
+
+	loops    map[string]loops.Marker // the last known loop markers on the source, by topic
+	surveyed time.Time               // see surveyInterval
 
 	refresh      time.Duration
 	refreshKnown time.Time // when the target's retention was last requested
@@ -279,7 +294,7 @@ func (s *Syncer) LastKnown(ctx context.Context, group string) (groups.Offsets, e
 		if remembered := s.term.groups[group]; remembered != nil {
 			m.commits = maps.Clone(remembered.commits)
 		}
-		r.target.fetch(ctx, s.deps.Target, []string{group})
+		r.fetchTarget(ctx, []string{group})
 		r.restore(group, m, true)
 		for p, c := range m.commits {
 			if c.offset >= 0 {

@@ -2,7 +2,6 @@ package groupsync
 
 import (
 	"context"
-	"encoding/base64"
 	"fmt"
 	"maps"
 	"testing"
@@ -29,7 +28,7 @@ func TestUnchangedOffsetIsCommittedOnlyBeforeItExpires(t *testing.T) {
 		time.Sleep(59 * time.Second)
 		r.restart()
 		r.expect(50, Exact)
-		require.Equal(t, 1, r.target.commits)
+		require.Equal(t, [2]int{1, 1}, [2]int{r.target.commits, r.target.markers})
 		time.Sleep(time.Second)
 		r.source.err = errDown
 		r.expect(50, SourceUnavailable)
@@ -47,11 +46,11 @@ func TestRewindIsFollowedOnlyWhileTargetHasSyncedOffset(t *testing.T) {
 	r.source.commit("billing", orders(0), 120)
 	r.expect(20, Exact)
 
-	r.target.commit("billing", orders(0), 20) // a consumer has run on the target, and has read nothing
+	r.target.commit("billing", orders(0), 21) // a consumer has run on the target
 	r.source.commit("billing", orders(0), 110)
-	r.expect(20, TargetOffsetWins)
+	r.expect(21, TargetOffsetWins)
 	r.restart()
-	r.expect(20, TargetOffsetWins)
+	r.expect(21, TargetOffsetWins)
 	r.source.commit("billing", orders(0), 130)
 	r.expect(30, Exact)
 }
@@ -61,13 +60,29 @@ func TestResetOnTargetIsKeptUntilGroupMovesOnSource(t *testing.T) {
 	r := newRig(t)
 	r.target.commit("billing", orders(0), 1) // from an earlier tool
 	r.expect(50, Exact)
-	kept := r.target.offsets["billing"][orders(0)]
-	kept.Offset = 5 // this tool keeps the metadata string
-	r.target.offsets["billing"][orders(0)] = kept
+	r.target.commit("billing", orders(0), 5)
 	r.expect(5, TargetOffsetWins)
 	r.expect(5, TargetOffsetWins)
 	r.source.commit("billing", orders(0), 151)
 	r.expect(51, Exact)
+	r.source.commit("billing", orders(0), 152)
+	r.expect(52, Exact)
+	r.target.commit("billing", orders(0), 51) // the marker still names this offset as the previous one
+	r.expect(51, TargetOffsetWins)
+}
+
+func TestOffsetStaysSyncedIfOnlyItsMarkerIsCommitted(t *testing.T) {
+	t.Parallel()
+	for _, next := range []route.Offset{120, 170} {
+		r := newRig(t)
+		r.expect(50, Exact)
+		r.source.commit("billing", orders(0), next)
+		r.target.commitErr = errDown
+		r.expect(50, TargetUnavailable)
+		r.target.commitErr, r.source.err = nil, errDown
+		r.restart()
+		r.expect(next-100, SourceUnavailable)
+	}
 }
 
 func TestGroupWithMembersOnTargetIsNotChanged(t *testing.T) {
@@ -125,6 +140,7 @@ func TestObstaclesLeaveTargetOffsetUnchanged(t *testing.T) {
 		"target without leader":    {func(r *rig) { r.target.topics["orders"].Logs[0].Err = kerr.LeaderNotAvailable }, TargetUnavailable},
 		"target down":              {func(r *rig) { r.target.err = errDown }, TargetUnavailable},
 		"no Read on the target":    {func(r *rig) { r.target.commitErr = kerr.GroupAuthorizationFailed }, Unauthorized},
+		"no Read on the markers":   {func(r *rig) { r.target.markerErr = kerr.GroupAuthorizationFailed }, Unauthorized},
 		"halted":                   {func(r *rig) { r.topic.Suspended = map[int32]string{0: "halted"} }, NotMirroring},
 		"not started":              {func(r *rig) { clear(r.checkpoints) }, NotMirroring},
 		"padding":                  {func(r *rig) { r.checkpoints[orders(0)] = offsets.Checkpoint{SourceOffset: -1, TargetOffset: -1} }, NotMirroring},
@@ -314,13 +330,15 @@ func TestRunSyncsAtEveryIntervalWhileLeader(t *testing.T) {
 // The text of version 1 is stored on target clusters, so it must stay readable.
 func TestMarkerFormat(t *testing.T) {
 	t.Parallel()
-	encode := func(text string) string { return "Causeway" + base64.StdEncoding.EncodeToString([]byte(text)) }
-	m := &marker{offset: 50, exact: true, at: time.Unix(1700000000, 0), cluster: "c", origin: "o", sources: []sourceOffset{{orders(2), 150, "id"}}}
-	text := encode("1,50,true,1700000000,c,o,orders,id,2,150")
+	m := &marker{
+		offset: 50, id: "50/m", previous: "40", exact: true, at: time.Unix(1700000000, 0), cluster: "c", origin: "o",
+		sources: []sourceOffset{{orders(2), 150, "id"}},
+	}
+	const text = "1,50/m,40,true,false,false,1700000000,c,o,orders,id,2,150"
 	require.Equal(t, text, m.String())
-	require.Equal(t, m, markerOf(groups.Committed{Offset: 50, Metadata: text}))
-	for _, other := range []string{"", "Causeway!", encode("1,50"), encode("2,50,true,1,c,o"), encode("1,50,true,1,c,o,orders,id,-1,150")} {
-		require.Nil(t, markerOf(groups.Committed{Offset: 50, Metadata: other}), other)
+	require.Equal(t, m, parseMarker(groups.Committed{Offset: 50, Metadata: text}))
+	for _, other := range []string{"", "1,50", "2,50,,true,false,false,1,c,o", "1,50,,true,false,false,1,c,o,orders,id,-1,150"} {
+		require.Nil(t, parseMarker(groups.Committed{Offset: 50, Metadata: other}), other)
 	}
 	m.sources = make([]sourceOffset, 1000)
 	require.Less(t, len(m.String()), 4096)

@@ -146,7 +146,7 @@ func (r *round) addUncommitted(m *memory) {
 		}
 	}
 	for topic, c := range templates {
-		c.offset, c.beyond = route.NoOffset, false
+		c.offset, c.metadata, c.beyond = route.NoOffset, "", false
 		for n := range r.topics[topic].Partitions {
 			p := route.Partition{Topic: topic, Partition: n}
 			if _, committed := m.commits[p]; !committed {

@@ -88,6 +88,7 @@ func (j *Job) Observation() status.Observation {
 // Uncovered returns what the latest run has found about the groups of the given source topics, without the items of
 // route.readiness.ignore. It does no I/O. The codes are:
 //   - group_not_selected and share_group_not_synced, once for each group that group sync does not cover;
+//   - connect_cluster and outputs_not_mirrored, for the Connect clusters that use one of the topics;
 //   - inventory_incomplete, if the mirror may not list all groups, or if the run did not include one of the topics;
 //   - inventory_unknown, if no run of this term has succeeded within the last three minutes.
 func (j *Job) Uncovered(topics []string) []status.Condition {

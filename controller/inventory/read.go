@@ -46,8 +46,9 @@ type facts struct {
 }
 
 type group struct {
-	share  bool
-	topics []metasync.Topic // the mirrored topics that the group reads
+	share   bool
+	connect *connectCluster  // nil unless the members are Connect workers
+	topics  []metasync.Topic // the mirrored topics that the group reads
 }
 
 type side struct {
@@ -106,9 +107,16 @@ func (r *reader) readGroups(ctx context.Context) {
 	if !r.recordErrorUnlessUnsupported(partGroups, cmp.Or(err, listing.Err)) {
 		return
 	}
+	var workers []string
 	maps.DeleteFunc(listing.Groups, func(name string, l groups.Listed) bool {
+		if l.ProtocolType == "connect" {
+			workers = append(workers, name)
+		}
 		return selection.OwnGroup(name) || !l.Consumes() && !l.Shares()
 	})
+	if len(workers) > 0 {
+		r.readConnectClusters(ctx, workers)
+	}
 	var consumers []string
 	for name, listed := range listing.Groups {
 		if listed.Consumes() {

@@ -43,7 +43,9 @@ func uncoveredGroups(all map[string]group, selected selection.Groups, matters fu
 		if g.share {
 			code = status.ShareGroupNotSynced
 		}
-		if i := slices.IndexFunc(g.topics, matters); i >= 0 && (g.share || !selected.Selects(name)) {
+		if i := slices.IndexFunc(g.topics, matters); i >= 0 && g.connect != nil {
+			found = append(found, g.connect.conditions(name)...)
+		} else if i >= 0 && (g.share || !selected.Selects(name)) {
 			found = append(found, code.Of(status.ScopeGroup, name, fmt.Sprintf("group %s reads topic %s", name, g.topics[i].Source)))
 		}
 	}

@@ -166,7 +166,7 @@ func TestUncoveredItems(t *testing.T) {
 				tc.change(f)
 			}
 			found := uncoveredItems(Config{
-				Groups:  selection.NewGroups([]string{"billing"}, nil),
+				Groups:  selection.NewGroups([]string{"billing"}, nil, nil),
 				Configs: topicconfig.Policy{Exclude: []string{"segment.ms"}, Overrides: map[string]string{"flush.ms": "9"}},
 			}, f)
 			require.ElementsMatch(t, tc.want, items(found))
@@ -188,7 +188,7 @@ func TestUncoveredListsTheGroupsOfSomeTopics(t *testing.T) {
 	t.Parallel()
 	ignore, err := status.ParseIgnore("group_not_selected:ignored")
 	require.NoError(t, err)
-	j := New(Config{Groups: selection.NewGroups([]string{"billing.*"}, nil)}, Deps{Ignored: func() []status.Ignore { return []status.Ignore{ignore} }})
+	j := New(Config{Groups: selection.NewGroups([]string{"billing.*"}, nil, nil)}, Deps{Ignored: func() []status.Ignore { return []status.Ignore{ignore} }})
 	require.True(t, status.Has(j.Uncovered([]string{"orders"}), status.InventoryUnknown))
 
 	j.topics = []metasync.Topic{{Source: "audit"}, {Source: "orders"}}

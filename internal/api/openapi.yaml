@@ -1420,6 +1420,7 @@ components:
         partition_count: {type: integer}
         exact_count: {type: integer, description: The number of partitions whose state is exact.}
         last_sync: {type: string, format: date-time, description: The latest last_sync of the partitions.}
+        outputs: {type: array, description: 'The mirrored topics that the group writes. A commit is synced only after they are mirrored up to it.', items: {type: string}}
         partitions: {type: array, description: Absent in lists., items: {$ref: '#/components/schemas/GroupPartition'}}
     GroupPartition:
       type: object

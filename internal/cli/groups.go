@@ -77,6 +77,9 @@ func groupRows(t *table, g *groupsync.Group) {
 	t.row("Group:", g.Group)
 	t.row("State:", withDetail(string(g.State), g.Reason))
 	t.row("Effect:", cmp.Or(g.Describe(), "skips 0, repeats 0"))
+	if len(g.Outputs) > 0 {
+		t.row("Outputs:", strings.Join(g.Outputs, ", "))
+	}
 	t.row("")
 	t.row("SOURCE", "SOURCE-OFFSET", "TARGET", "TARGET-OFFSET", t.colorize("STATE"), "EFFECT", "LAST-SYNC", "REASON")
 	for i := range g.Partitions {

@@ -132,6 +132,9 @@ type GroupSync struct {
 	Include []string `yaml:"include" flag:"groups REGEX,..." help:"consumer groups whose offsets are synced to the target, as REGEX,... (RE2; must match the whole name)"`
 	// Patterns of groups that are not synced, even if they are included.
 	Exclude []string `yaml:"exclude"`
+	// The topics that groups write, as {GROUP_PATTERN: [TOPIC_PATTERN]}. A commit of such a group is synced only after these
+	// topics are [mirrored up to the time of the commit](consumer-groups.md#groups-that-write-topics).
+	Outputs map[string][]string `yaml:"outputs"`
 	// How often the offsets are synced. The minimum keeps a typo from overloading the group coordinators.
 	Interval conf.Duration `yaml:"interval" default:"5s" min:"100ms" flag:"sync-interval" help:"how often the offsets of consumer groups are synced"`
 }

@@ -56,7 +56,9 @@ func (f *File) Filter() (Filter, error) {
 }
 
 // Selection compiles the group patterns.
-func (g GroupSync) Selection() selection.Groups { return selection.NewGroups(g.Include, g.Exclude) }
+func (g GroupSync) Selection() selection.Groups {
+	return selection.NewGroups(g.Include, g.Exclude, g.Outputs)
+}
 
 // compilePatterns returns the valid patterns of a list, and an error for each other one. noun says what they match.
 func compilePatterns(key, noun string, texts []string) ([]pattern, error) {

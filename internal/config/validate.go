@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -88,11 +89,23 @@ func (f *File) validateCombinations() error {
 func (g GroupSync) validate() error {
 	_, includeErr := compilePatterns("route.sync.groups.include", "groups", g.Include)
 	_, excludeErr := compilePatterns("route.sync.groups.exclude", "groups", g.Exclude)
-	if len(g.Include) == 0 && len(g.Exclude) > 0 {
-		return errors.Join(excludeErr, InvalidValue("route.sync.groups.exclude", strings.Join(g.Exclude, ","),
-			`has no effect, because group sync is off; set route.sync.groups.include (--groups), for example to ".*"`))
+	writers := slices.Sorted(maps.Keys(g.Outputs))
+	_, writersErr := compilePatterns("route.sync.groups.outputs", "groups", writers)
+	errs := []error{includeErr, excludeErr, writersErr}
+	for _, group := range writers {
+		key := "route.sync.groups.outputs." + group
+		_, err := compilePatterns(key, "topics", g.Outputs[group])
+		if errs = append(errs, err); len(g.Outputs[group]) == 0 {
+			errs = append(errs, InvalidValue(key, "[]", "must list the patterns of the topics that the groups write"))
+		}
 	}
-	return errors.Join(includeErr, excludeErr)
+	const off = `has no effect, because group sync is off; set route.sync.groups.include (--groups), for example to ".*"`
+	if len(g.Include) == 0 && len(g.Exclude) > 0 {
+		errs = append(errs, InvalidValue("route.sync.groups.exclude", strings.Join(g.Exclude, ","), off))
+	} else if len(g.Include) == 0 && len(writers) > 0 {
+		errs = append(errs, InvalidValue("route.sync.groups.outputs", strings.Join(writers, ","), off))
+	}
+	return errors.Join(errs...)
 }
 
 // validateProgressGroup rejects names that were probably not meant as a group name, and the names of loop markers.

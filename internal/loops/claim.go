@@ -26,8 +26,14 @@ type claim struct {
 // are never empty.
 const claimSeparator = "@@"
 
-// IsClaim reports whether a consumer group with GroupPrefix stores only a producer ID.
-func IsClaim(group string) bool { return strings.Contains(group, claimSeparator) }
+// SyncPrefix is the prefix of the groups in which group sync stores its state. They share GroupPrefix, so that one ACL
+// covers all groups of the mirror.
+const SyncPrefix = GroupPrefix + claimSeparator
+
+// HoldsMarkers reports whether a consumer group holds the loop markers of a route.
+func HoldsMarkers(group string) bool {
+	return strings.HasPrefix(group, GroupPrefix) && !strings.Contains(group, claimSeparator)
+}
 
 func (c claim) group() string {
 	name := Group(c.route) + claimSeparator + strconv.FormatInt(c.id, 10)

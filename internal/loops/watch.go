@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -362,7 +363,7 @@ func (w *Watch) fetchUpstream(ctx context.Context, requested map[string]map[int6
 	slices.Sort(groups)
 	before := map[string][]Hop{}
 	for _, group := range slices.Compact(groups) {
-		if isUnrequestedClaim(group, requested) {
+		if strings.HasPrefix(group, SyncPrefix) || isUnrequestedClaim(group, requested) {
 			continue
 		}
 		markers, err := w.source.GroupMetadata(ctx, group)

@@ -18,11 +18,12 @@ func OwnGroup(name string) bool {
 type Groups struct {
 	patterns         []string // the include patterns, split into their alternatives
 	include, exclude []*regexp.Regexp
+	outputs          map[*regexp.Regexp][]*regexp.Regexp // the topic patterns for each group pattern
 }
 
 // NewGroups compiles RE2 patterns that must match a whole name. It ignores invalid patterns, which the validation of
-// the configuration reports.
-func NewGroups(include, exclude []string) Groups {
+// the configuration reports. outputs is route.sync.groups.outputs.
+func NewGroups(include, exclude []string, outputs map[string][]string) Groups {
 	compile := func(patterns []string) (compiled []*regexp.Regexp) {
 		for _, pattern := range patterns {
 			if re, err := Compile(pattern); err == nil {
@@ -31,7 +32,12 @@ func NewGroups(include, exclude []string) Groups {
 		}
 		return compiled
 	}
-	g := Groups{include: compile(include), exclude: compile(exclude)}
+	g := Groups{include: compile(include), exclude: compile(exclude), outputs: map[*regexp.Regexp][]*regexp.Regexp{}}
+	for pattern, topics := range outputs {
+		if re, err := Compile(pattern); err == nil {
+			g.outputs[re] = compile(topics)
+		}
+	}
 	for _, pattern := range include {
 		g.patterns = append(g.patterns, alternatives(pattern)...)
 	}
@@ -45,6 +51,16 @@ func (g Groups) Enabled() bool { return len(g.include) > 0 }
 func (g Groups) Selects(group string) bool {
 	matches := func(re *regexp.Regexp) bool { return re.MatchString(group) }
 	return !OwnGroup(group) && slices.ContainsFunc(g.include, matches) && !slices.ContainsFunc(g.exclude, matches)
+}
+
+// Outputs returns the patterns of the topics that a group writes, in any order.
+func (g Groups) Outputs(group string) (topics []*regexp.Regexp) {
+	for re, patterns := range g.outputs {
+		if re.MatchString(group) {
+			topics = append(topics, patterns...)
+		}
+	}
+	return topics
 }
 
 // Names returns the selected groups that a pattern names literally. Brokers do not list a group that the principal may

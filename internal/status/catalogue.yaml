@@ -828,9 +828,19 @@
     with `causeway groups sync GROUP --force --topics TOPIC`. Let the group read a known gap, or run `causeway gaps accept`.
   details: >-
     If the group has moved to the target, promote its topics, or add it to `route.sync.groups.exclude` and add
-    `group_not_selected:GROUP` to `route.readiness.ignore`. With `copy_of_target`,
-    [set the offsets yourself](operations.md#offsets-that-are-not-synced) at a failover, and add the group to
+    `group_not_selected:GROUP` to `route.readiness.ignore`. With `copy_of_target`, run both routes in one
+    deployment, or [set the offsets yourself](operations.md#offsets-that-are-not-synced) at a failover, and add the group to
     `route.readiness.ignore`.
+  failover: not ready
+  ignorable: true
+- code: outputs_not_mirrored
+  severity: info
+  summary: applications keep state or results in topics that this route does not mirror
+  remedy: >-
+    Select these topics with `route.topics.include` (`--topics`), or add the group to `route.readiness.ignore`.
+  details: >-
+    The application would continue on the target after records whose results are only on the source. See
+    [Move applications](applications.md).
   failover: not ready
   ignorable: true
 - code: share_group_not_synced
@@ -874,6 +884,39 @@
     Applications that store offsets outside Kafka must translate them with `causeway offsets translate --topic TOPIC
     --partition N --offset OFFSET`.
   failover: not ready
+  ignorable: true
+- code: stateful_application
+  severity: info
+  summary: >-
+    applications write results; after a failover they repeat work, so outputs can have duplicates and counts can be too
+    high, but a promote repeats nothing
+  remedy: >-
+    Delete the local state directories of a Kafka Streams application whenever it moves to another cluster, also after a
+    promote. If the application writes other topics than the listed ones, add them to `route.sync.groups.outputs`.
+  details: >-
+    A commit is synced only after the listed topics are mirrored up to the time of the commit, so a failover loses no
+    result. It is not exactly-once, whatever the `processing.guarantee`. See [Move applications](applications.md).
+  failover: ready with limits
+  ignorable: true
+- code: connect_cluster
+  severity: info
+  summary: after a failover, the source connectors of Kafka Connect can resume after records that were not mirrored
+  remedy: >-
+    The report of a failover lists these connectors as `connector_ahead`, with the offsets to rewind them to. A promote
+    needs no such step.
+  details: >-
+    See [Move applications](applications.md).
+  failover: ready with limits
+  ignorable: true
+- code: offset_metadata_dropped
+  severity: info
+  summary: consumer groups store metadata with their offsets, and would start on the target without it
+  remedy: >-
+    Make sure that the applications work without it; they may process some records again. With `route.preserve_offsets`,
+    the metadata is copied.
+  details: >-
+    Metadata can refer to offsets, so it is copied [only where that is safe](consumer-groups.md#offset-metadata).
+  failover: ready with limits
   ignorable: true
 - code: group_repeats_records
   severity: info
@@ -978,6 +1021,14 @@
   summary: consumer groups are still reading the source
   remedy: >-
     Stop the consumers or let them catch up. Otherwise they read some records again on the target.
+- code: connector_ahead
+  severity: warning
+  summary: source connectors have stored offsets after records that may not have been mirrored
+  remedy: >-
+    Stop each connector with `PUT /connectors/NAME/stop`, send it the listed request, and resume it. The connector then
+    repeats some records, and misses none.
+  details: >-
+    See [Move applications](applications.md).
 - code: group_sync_off
   severity: warning
   summary: consumer group sync is off, so no group gets offsets on the target

@@ -13,6 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// With the option of that name, the group processor writes a result to t2 for each record that it reads from t1.
+const processor = "g2"
+
 var (
 	groups = []string{"g1", "g2"}
 	// Each principal gets its access from one kind of ACL. The ACLs of "group" are on the consumer groups.
@@ -75,11 +78,11 @@ func acknowledge(t *topic, written []*record) {
 	}
 }
 
-func (w *world) produce(t *topic, s *site, count int) {
+func (w *world) produce(t *topic, s *site, count int) (written []*record) {
 	if usable(t, s) {
 		client := w.newClient(s)
 		defer client.Close()
-		written := w.write(client, t, s, count)
+		written = w.write(client, t, s, count)
 		if acknowledge(t, written); s != t.active {
 			t.note("written", s)
 		}
@@ -87,6 +90,7 @@ func (w *world) produce(t *topic, s *site, count int) {
 			tx.hidden = append(tx.hidden, written...)
 		}
 	}
+	return written
 }
 
 // transaction is an open transaction.
@@ -131,7 +135,8 @@ func (w *world) endTransaction(end string) {
 // consume lets a group read some records of one partition or of all. Like a Kafka consumer, the group commits only in
 // the partitions from which it has read.
 func (w *world) consume(t *topic, s *site, name, partitions string, count int) {
-	if !usable(t, s) {
+	output, processes := w.topics[1], w.has("processor") && name == processor && t == w.topics[0] && s == t.active
+	if !usable(t, s) || processes && (!usable(output, s) || output.active != s) {
 		return
 	}
 	g, right, started := t.groups[name], s == t.active, t.groups[name].started
@@ -155,6 +160,9 @@ func (w *world) consume(t *topic, s *site, name, partitions string, count int) {
 		for _, e := range batch {
 			g.unread[e.record] = g.unread[e.record] && !right
 		}
+		if processes {
+			w.process(batch, output)
+		}
 		if w.commit(t, s, name, i, batch[len(batch)-1].offset+1); !right {
 			t.note("consumed", s)
 		}
@@ -162,6 +170,14 @@ func (w *world) consume(t *topic, s *site, name, partitions string, count int) {
 	}
 	if !g.started { // the mirror cannot know a group that has neither members nor commits
 		clear(g.unread)
+	}
+}
+
+// process writes the results of some records. The mirror can protect them only while it copies the output.
+func (w *world) process(inputs []entry, output *topic) {
+	results := w.produce(output, output.active, 1)
+	for _, e := range inputs {
+		e.results, e.unprotected = append(e.results, results), e.unprotected || !output.replicated()
 	}
 }
 

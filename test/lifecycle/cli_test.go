@@ -54,13 +54,15 @@ func (w *world) writeConfig(patterns ...string) {
   source: {name: a, bootstrap: [%q]}
   target: {name: b, bootstrap: [%q]}
   topics: {include: [%s], rename: %q, discover_interval: 10s}
-  sync: {groups: {include: ["g.*"]}, acls: {enabled: %t}, configs: {include: [segment.ms]}}
+  sync: {groups: {include: ["g.*"], outputs: {%s}}, acls: {enabled: %t}, configs: {include: [segment.ms]}}
   preserve_offsets: %t
+  readiness: {ignore: [%s]}
 worker: {memory: 2GiB, commit_interval: %s, streams: 1, fetchers: 1}
 controller: {rebalance: {settle_time: 1s}}
 coordination: {backend: kafka, session_timeout: 10s}
 `, w.sites[0].address, w.sites[1].address, strings.Join(append(patterns, choose("pattern", "t.*", "t1, t2")), ", "),
-		choose("rename", "copy.{topic}", "{topic}"), w.has("acls"), w.has("same-offsets"), choose("slow-commits", "10m", "5s"))
+		choose("rename", "copy.{topic}", "{topic}"), choose("processor", processor+`: [".*t2"]`, ""), w.has("acls"), w.has("same-offsets"),
+		choose("processor", "stateful_application", ""), choose("slow-commits", "10m", "5s"))
 	require.NoError(w.t, os.WriteFile(w.path("causeway.yaml"), []byte(text), 0o600))
 }
 

@@ -9,7 +9,8 @@
 //  1. Every acknowledged record is on the active cluster, or in a reported gap, or within the reported recovery point.
 //  2. No record is stored twice, and the mirror writes nothing to the active cluster of a topic.
 //  3. A group that is reported as exact neither skips nor repeats. No group skips a record unless the operator has accepted
-//     a blocker. Only applications change the committed offsets on the active cluster.
+//     a blocker. Only applications change the committed offsets on the active cluster. The committed offsets of an
+//     application that reads, processes and writes are never ahead of its results, on either cluster.
 //  4. Every good verdict is true, and a correct, quiet setup gets a good verdict. That covers `wait`, `verify`, healthy,
 //     ready, lag 0, the gaps, the export, and the ACLs and configs of the active cluster.
 //  5. No command hangs or is refused without a reason. When the faults end, the remedies lead back to a healthy route.

@@ -43,6 +43,9 @@ type record struct {
 	inGap      bool // the mirror has reported that it does not copy the record, or the operator has skipped it
 	saved      bool // the operator has exported it, and has accepted its gap
 	copied     bool // both clusters have had it
+
+	results     [][]*record // what the processor has written for it, each time that it has read it
+	unprotected bool        // its results may be lost, because the mirror did not know of them or of the group
 }
 
 type phase int

@@ -48,6 +48,29 @@ func (w *world) read(byApplication bool) {
 				w.checkActive(t, before, byApplication)
 			}
 		}
+		w.checkResults(s)
+	}
+}
+
+// checkResults checks that a cluster has the results of all records that are before the processor's committed offsets there.
+func (w *world) checkResults(s *site) {
+	input, output := w.topics[0], w.topics[1]
+	if input.had("consumed", "lost", "deleted", "replaced", "purged", "reset", "rebuilt") || output.had("lost", "deleted", "replaced", "removed", "reset", "rebuilt") ||
+		w.compacted(input) || output.offline[s] || w.transaction != nil {
+		return
+	}
+	missing := func(r *record) bool { // a failback or a retirement needs the operator to accept the stranded records
+		return r.origin != s && !r.copied && !r.purged && (!r.inGap || output.phase == promoted && r.generation == output.generation-1)
+	}
+	for i, p := range input.on[s].partitions {
+		commit, committed := p.commits[processor]
+		for _, e := range p.entries {
+			e.unprotected = e.unprotected || !committed && s == input.active && e.origin != s
+			complete := slices.ContainsFunc(e.results, func(results []*record) bool { return !slices.ContainsFunc(results, missing) })
+			if e.offset < commit && len(e.results) > 0 && !complete && !e.unprotected {
+				w.violate(3, "progress-ahead-of-results", input, "%s has committed offset %d in partition %d on %s, which lacks the results of %v", processor, commit, i, s.name, e)
+			}
+		}
 	}
 }
 
@@ -498,6 +521,7 @@ func (w *world) mayDiffer(t *topic) bool {
 
 func (w *world) mayLimitReadiness(t *topic) bool {
 	return w.mayDiffer(t) || t.removed || w.crashed && w.compacted(t) || t.had("consumed", "replaced", "configured") ||
+		w.has("processor") && w.topics[0].route != w.topics[1].route ||
 		slices.Contains(slices.Collect(maps.Values(t.ownACLs)), true)
 }
 

@@ -31,6 +31,7 @@ var options = []struct {
 	{"rename", 15},         // the topics have a prefix on the cluster b
 	{"latest", 50},         // auto.offset.reset of the groups
 	{"slow-commits", 30},   // checkpoints are minutes older than the target
+	// withProcessor adds the option "processor".
 }
 
 // needs names the option without which an action has little or no effect.
@@ -107,7 +108,32 @@ func generate(seed uint64) scenario {
 		}
 	}
 	g.cutover() // the repair at the end of each run fails back
+	if g.chance(50) {
+		g.withProcessor()
+	}
 	return g.scenario
+}
+
+// withProcessor lets a group write results, and lets it run before the cutovers, often while its output lags.
+func (g *generator) withProcessor() {
+	steps := g.steps
+	g.options, g.steps = append(g.options, "processor"), nil
+	for i, st := range steps {
+		interrupts := i > 0 && steps[i-1][0] == "during" || i > 1 && steps[i-2][0] == "during"
+		if slices.Contains([]string{"outage", "failover", "promote", "reverse", "failback", "settle"}, st[0]) && !interrupts && g.chance(50) {
+			g.add("produce", "t1")
+			lags := g.chance(50)
+			if lags {
+				g.add("pause", "t2")
+			}
+			g.add("consume", "t1", "active", processor)
+			g.maybe(70, "sync-group", "t1", processor)
+			if lags && st[0] != "outage" && st[0] != "failover" {
+				g.add("resume", "t2")
+			}
+		}
+		g.steps = append(g.steps, st)
+	}
 }
 
 // cutover adds a promote or a failover, and returns its topics and whether they are mirrored afterwards.

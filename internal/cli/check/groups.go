@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
@@ -42,7 +43,11 @@ func (p *checker) checkGroups(ctx context.Context, source, target *clusterInfo) 
 	p.addDeniedGroups(source, "Describe", slices.DeleteFunc(slices.Clone(selected), func(name string) bool {
 		return cluster.Classify(fetched[name].Err) != cluster.Authorization
 	}))
-	p.addDeniedGroups(target, "Read", target.unreadableGroups(ctx, selected))
+	committed := slices.Clone(selected)
+	for _, name := range selected {
+		committed = append(committed, loops.SyncPrefix+name)
+	}
+	p.addDeniedGroups(target, "Read", target.unreadableGroups(ctx, committed))
 	if p.file.Route.Loops == config.LoopsDrop {
 		p.add(result{
 			Warning, selection.GroupsKey, "route.loops: drop",

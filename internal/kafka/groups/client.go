@@ -3,6 +3,7 @@ package groups
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -217,6 +218,36 @@ func (c *Client) Topics(ctx context.Context, names []string) (map[string]Topic, 
 		topics[name] = topic
 	}
 	return topics, ctx.Err()
+}
+
+// TopicNames returns the sorted names of all topics that the principal may describe.
+func (c *Client) TopicNames(ctx context.Context) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*c.timeout)
+	defer cancel()
+	m, err := c.wire.Metadata(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return slices.Sorted(maps.Keys(m.Topics)), nil
+}
+
+// Producers returns the IDs of the idempotent producers that have recently written each topic. It omits the partitions
+// for which they are not available; see wire.Client.ActiveProducers.
+func (c *Client) Producers(ctx context.Context, topics []string) map[string][]int64 {
+	m, err := c.metadata(ctx, topics)
+	if err != nil {
+		return nil
+	}
+	leaders, ids := m.Leaders(topics), map[string][]int64{}
+	c.mu.Lock()
+	maps.DeleteFunc(leaders, func(_ route.Partition, leader int32) bool { return c.unresponsive[leader] != nil })
+	c.mu.Unlock()
+	for p, producers := range c.wire.ActiveProducers(ctx, leaders) {
+		for _, producer := range producers.Active {
+			ids[p.Topic] = append(ids[p.Topic], producer.ID)
+		}
+	}
+	return ids
 }
 
 // Retention returns the offsets.retention.minutes of a broker that responded to the latest List. It returns 0 if the

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"sync"
 
@@ -164,6 +165,22 @@ func (c *Client) DescribeProducers(ctx context.Context, broker int32, parts []ro
 		}
 	}
 	return out, nil
+}
+
+// ActiveProducers returns the producer state of the partitions for which it is available. The argument leaders maps the
+// partitions to broker IDs. Brokers before Kafka 2.8 do not report the state, and a broker deletes it after
+// producer.id.expiration.ms.
+func (c *Client) ActiveProducers(ctx context.Context, leaders map[route.Partition]int32) map[route.Partition]Producers {
+	byLeader, all := map[int32][]route.Partition{}, map[route.Partition]Producers{}
+	for p, leader := range leaders {
+		byLeader[leader] = append(byLeader[leader], p)
+	}
+	delete(byLeader, -1) // the partitions without a leader
+	for leader, parts := range byLeader {
+		found, _ := c.DescribeProducers(ctx, leader, parts)
+		maps.Copy(all, found)
+	}
+	return all
 }
 
 // InitProducerID obtains a new non-transactional producer ID from any broker. It retries a few times on

@@ -1,0 +1,263 @@
+package groupsync
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// streamsMetadata returns the metadata that Kafka Streams commits after it has emitted the windows up to a time.
+func streamsMetadata(time int64) string {
+	data := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64([]byte{2}, uint64(time)), 1)
+	data = append(binary.BigEndian.AppendUint32(data, 5), "store"...)
+	return base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint64(data, uint64(time)))
+}
+
+func (c *fakeCluster) commitWith(group string, p route.Partition, offset route.Offset, metadata string) {
+	c.commit(group, p, offset)
+	c.offsets[group][p] = groups.Committed{Offset: offset, Metadata: metadata}
+}
+
+// setLog sets the log end offset of a topic with one partition on the source, and how far the route has mirrored it.
+func (r *rig) setLog(topic string, end, mirrored route.Offset) {
+	for c, end := range map[*fakeCluster]route.Offset{r.source: end, r.target: mirrored} {
+		c.topics[topic] = groups.Topic{Logs: []wire.LogOffsets{{LogOffsets: route.LogOffsets{End: end}}}}
+	}
+	var b offsets.MapBuilder
+	b.Add(0, 0, int64(mirrored))
+	r.checkpoints[route.Partition{Topic: topic}] = offsets.Checkpoint{SourceOffset: mirrored, TargetOffset: mirrored}.WithMap(&b)
+	r.more[topic] = Topic{Target: topic, Partitions: 1}
+}
+
+func TestStreamsMetadataIsRecognized(t *testing.T) {
+	t.Parallel()
+	for _, metadata := range []string{"AQAAAAAAAAAH", "AgAAAZsAAAAA", streamsMetadata(7)} {
+		require.True(t, isStreamsMetadata(metadata), metadata)
+	}
+	for _, metadata := range []string{"", "host-1", "bgAKAAE=", "AwAAAAAAAAAH", "AQAAAAAAAAAHAAAAAA==", "AgAAAAAAAAAHAA==", streamsMetadata(7)[:36]} {
+		require.False(t, isStreamsMetadata(metadata), metadata)
+	}
+}
+
+func TestMetadataIsCopiedOnlyIfThatIsSafe(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct {
+		metadata       string
+		first, end     route.Offset // of the source; the route has mirrored it up to offset 200
+		copied, listed bool
+	}{
+		"none":                        {"", 100, 200, true, false},
+		"Kafka Streams":               {streamsMetadata(7), 100, 200, true, false},
+		"different offsets":           {"done: 160", 100, 200, false, true},
+		"identical offsets":           {"done: 160", 0, 200, true, false},
+		"later records still missing": {"done: 260", 0, 300, false, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t)
+			r.mirrored(0, row.first, 0, int64(200-row.first))
+			r.source.topics["orders"].Logs[0].End = row.end
+			r.source.commitWith("billing", orders(0), 150, row.metadata)
+			want := groups.Committed{Offset: 150 - row.first}
+			if row.copied {
+				want.Metadata = row.metadata
+			}
+			r.expect(want.Offset, Exact)
+			require.Equal(t, row.listed, slices.Contains(r.codes(), status.OffsetMetadataDropped))
+			for _, r.source.err = range []error{nil, errDown} {
+				r.restart()
+				r.round()
+				require.Equal(t, want, r.target.offsets["billing"][orders(0)])
+			}
+			require.Equal(t, 1, r.target.commits)
+		})
+	}
+}
+
+func TestConsumerOwnsAnOffsetWhoseMetadataItHasChanged(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.expect(50, Exact)
+	r.target.commitWith("billing", orders(0), 50, "done: 60")
+	r.expect(50, Exact)
+	require.Equal(t, "done: 60", r.target.offsets["billing"][orders(0)].Metadata)
+}
+
+func TestStreamsApplicationWaitsOnlyForItsOwnTopics(t *testing.T) {
+	t.Parallel()
+	const mirrorID = 9
+	r := newRig(t)
+	r.source.commit("billing-v2", orders(0), 150)
+	r.source.producers = map[string][]int64{
+		"billing-totals-changelog": {1, mirrorID}, "invoices": {1}, "audit": {1}, "billing-v2-totals-changelog": {2}, "other": {3, mirrorID},
+	}
+	hops, _ := loops.Format([]loops.Hop{{Route: "back", Cluster: "c", Topic: "other", Producers: []int64{mirrorID}}}, loops.MaxBytes)
+	r.source.offsets[loops.Group("back")] = groups.Offsets{{Topic: "other"}: {Metadata: hops}}
+	for topic := range r.source.producers {
+		r.setLog(topic, 10, 10)
+	}
+	delete(r.more, "audit")
+	r.setLog("other", 20, 10)
+	r.expect(50, Exact)
+	require.Equal(t, []string{"billing-totals-changelog", "invoices"}, r.billing(Request{}).Outputs)
+	require.Subset(t, r.codes(), []status.Code{status.StatefulApplication, status.OutputsNotMirrored})
+
+	r.source.commit("billing", orders(0), 160)
+	r.source.commit("billing-v2", orders(0), 160)
+	r.setLog("invoices", 20, 10)
+	r.more["invoices"] = Topic{Target: "invoices", Partitions: 1, Suspended: map[int32]string{0: "halted"}}
+	r.expect(50, Earlier)
+	require.Equal(t, route.Offset(60), r.target.offset("billing-v2"))
+	require.Equal(t, Effect{Repeats: 10}, r.billing(Request{}).Effect)
+	r.setLog("invoices", 30, 20)
+	r.expect(60, Exact)
+}
+
+// The application reads orders, and writes one result for each record to each of its outputs before it commits.
+func TestSyncedOffsetIsNeverAheadOfItsResults(t *testing.T) {
+	t.Parallel()
+	held := 0
+	for seed := range uint64(300) {
+		random, r := rand.New(rand.NewPCG(seed, 1)), rigBetween(t, newFakeCluster("a", 1), newFakeCluster("b", 1))
+		outputs, streams := []string{"billing-totals-changelog", "invoices"}, seed%2 == 0
+		if r.source.producers = map[string][]int64{outputs[0]: {1}, outputs[1]: {1}}; !streams {
+			outputs, r.outputs = []string{"totals", "invoices"}, map[string][]string{"bill.*": {"totals", "inv.*"}}
+		}
+		r.restart()
+		var read, written, input route.Offset
+		mirrored, steps := [2]route.Offset{}, []string{fmt.Sprint("seed ", seed)}
+		between := func(low, high route.Offset) route.Offset { return low + route.Offset(random.IntN(int(high-low)+1)) }
+		commit := func(offset route.Offset) {
+			read, written = offset, max(written, offset)
+			if r.source.commit("billing", orders(0), read); streams {
+				r.source.commitWith("billing", orders(0), read, streamsMetadata(int64(read)))
+			}
+		}
+		sync := func(req Request) {
+			r.mirrored(0, 0, 0, int64(input))
+			for i, topic := range outputs {
+				r.setLog(topic, written, mirrored[i])
+			}
+			_, err := r.SyncNow(t.Context(), req)
+			require.NoError(t, err)
+			synced, safe := r.target.offsets["billing"][orders(0)], min(mirrored[0], mirrored[1])
+			require.LessOrEqual(t, synced.Offset, safe, strings.Join(steps, "\n"))
+			if data, _ := base64.StdEncoding.DecodeString(synced.Metadata); synced.Metadata != "" {
+				require.LessOrEqual(t, route.Offset(binary.BigEndian.Uint64(data[1:])), safe, "the emitted windows, after\n%s", strings.Join(steps, "\n"))
+			}
+			if synced.Offset < min(read, input) {
+				held++
+			}
+		}
+		actions := map[string]func(){
+			"process":            func() { commit(between(read, read+20)) },
+			"rewind":             func() { commit(between(read/2, read)) },
+			"mirror the input":   func() { input = between(input, max(input, written)) },
+			"mirror an output":   func() { i := random.IntN(2); mirrored[i] = between(mirrored[i], written) },
+			"mirror the outputs": func() { mirrored = [2]route.Offset{written, written} },
+			"sync":               func() { sync(Request{}) },
+			"sync without":       func() { sync(Request{WithoutSource: true}) },
+			"force":              func() { sync(Request{Force: "billing"}) },
+			"fail to commit":     func() { r.target.commitErr = errDown; sync(Request{}); r.target.commitErr = nil },
+			"restart":            func() { r.restart() },
+		}
+		names := append(slices.Sorted(maps.Keys(actions)), "process", "process", "sync", "sync", "sync")
+		commit(1)
+		for range 40 {
+			name := names[random.IntN(len(names))]
+			steps = append(steps, fmt.Sprintf("%s (read %d, written %d, mirrored %d %v, synced %d)", name, read, written, input, mirrored, r.target.offset("billing")))
+			actions[name]()
+		}
+		// The outputs always lag, but the offset must still advance.
+		for range 3 {
+			before := written
+			commit(written + 10)
+			input, mirrored = written, [2]route.Offset{before, before}
+			sync(Request{})
+		}
+		require.Equal(t, read-10, r.target.offset("billing"), strings.Join(steps, "\n"))
+		mirrored = [2]route.Offset{written, written}
+		sync(Request{})
+		require.Equal(t, r.source.offsets["billing"], r.target.offsets["billing"], strings.Join(steps, "\n"))
+	}
+	require.Greater(t, held, 300, "the generator rarely holds back a commit")
+}
+
+// twoSites returns the routes from a to b and back. Each copies the topic orders to a topic with a prefix, and has
+// mirrored the offsets 100 to 199 to the offsets 0 to 99.
+func twoSites(t *testing.T) (there, back *rig) {
+	t.Helper()
+	a, b := newFakeCluster("a", 1), newFakeCluster("b", 1)
+	there, back = rigBetween(t, a, b), rigBetween(t, b, a)
+	there.opposite, back.opposite = back, there
+	for _, r := range []*rig{there, back} {
+		r.mirrored(0, 100, 0, 100)
+		r.topic.Target = r.source.id + ".orders"
+		r.target.topics[r.topic.Target] = groups.Topic{ID: r.target.topics["orders"].ID, Logs: []wire.LogOffsets{{LogOffsets: route.LogOffsets{End: 100}}}}
+		hops, _ := loops.Format([]loops.Hop{{Route: "back", Cluster: r.source.id, Topic: "orders"}}, loops.MaxBytes)
+		r.target.offsets[loops.Group("back")] = groups.Offsets{{Topic: r.topic.Target}: {Metadata: hops}}
+	}
+	return there, back
+}
+
+func TestGroupMovesBetweenTwoSitesInBothDirections(t *testing.T) {
+	t.Parallel()
+	from, to := twoSites(t)
+	for read := route.Offset(10); read < 100; read += 20 {
+		from.source.commit("billing", orders(0), 100+read)
+		from.source.commit("billing", route.Partition{Topic: to.topic.Target}, read)
+		for range 2 {
+			g := from.billing(Request{})
+			part, _ := g.In(func(topic string) bool { return topic == "orders" })
+			require.Equal(t, [2]any{Exact, 2}, [2]any{part.State, part.ExactCount})
+			to.round()
+			require.Empty(t, to.codes())
+		}
+		want := groups.Offsets{orders(0): {Offset: 100 + read}, {Topic: from.topic.Target}: {Offset: read}}
+		require.Equal(t, want, from.target.offsets["billing"])
+		require.Equal(t, route.Offset(100+read), from.source.offset("billing"))
+		from, to = to, from
+	}
+}
+
+func TestOffsetInACopyStaysTranslatedWithoutTheSource(t *testing.T) {
+	t.Parallel()
+	r, _ := twoSites(t)
+	r.source.commit("billing", route.Partition{Topic: "b.orders"}, 70)
+	r.expect(170, Exact)
+	r.source.err = errDown
+	for range 2 {
+		g := r.billing(Request{})
+		part, reads := g.In(func(string) bool { return false })
+		require.True(t, reads)
+		require.Equal(t, Effect{Repeats: Unknown}, part.Effect)
+		r.restart()
+	}
+}
+
+func TestOffsetInAStandbyIsNotTranslatedBack(t *testing.T) {
+	t.Parallel()
+	r, back := twoSites(t)
+	r.source.topics["payments"], r.target.topics["payments"] = r.source.topics["b.orders"], r.target.topics["orders"]
+	payments := route.Partition{Topic: "payments"}
+	back.checkpoints[payments] = back.checkpoints[orders(0)]
+	hops, _ := loops.Format([]loops.Hop{{Route: "back", Cluster: "b", Topic: "payments"}}, loops.MaxBytes)
+	r.source.offsets[loops.Group("back")][payments] = groups.Committed{Metadata: hops}
+	r.source.commit("billing", payments, 70)
+	r.expect(route.NoOffset, CopyOfTarget)
+	require.Zero(t, r.target.commits)
+}

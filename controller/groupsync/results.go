@@ -1,0 +1,213 @@
+package groupsync
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// A commit can depend on records that are not before its offset. An application commits after it has written its outputs,
+// and metadata of an unknown format may list later offsets as done. These records are all below the log end offsets that
+// are read after the commit. This file releases a commit when the route has mirrored the logs up to those offsets.
+
+// snapshot holds the commits of a group in one round.
+type snapshot map[route.Partition]commit
+
+// has reports whether the snapshot has all the given commits. A nil snapshot has none.
+func (s snapshot) has(read groups.Offsets) bool {
+	for p, c := range read {
+		if known, found := s[p]; !found || known.offset != c.Offset || known.metadata != c.Metadata {
+			return false
+		}
+	}
+	return s != nil
+}
+
+// follow applies a rewind of the group at once, because a lower offset is never ahead of its results.
+func (s snapshot) follow(now snapshot) {
+	for p, old := range s {
+		if c, found := now[p]; !found || c.topicID != old.topicID {
+			delete(s, p)
+		} else if c.offset < old.offset {
+			s[p] = c
+		}
+	}
+}
+
+// logEnd is the log end offset of a source partition.
+type logEnd struct {
+	offset route.Offset
+	id     route.TopicID
+}
+
+// results tracks which commits of a group are released.
+type results struct {
+	released snapshot // the latest commits whose results are on the target; nil if this leader knows none
+	// waiting is the oldest later snapshot, and ends is how far the route must mirror for it. The latest snapshot must not
+	// replace it, or a mirror that always lags a little would never release a commit.
+	waiting snapshot
+	ends    map[route.Partition]logEnd
+	held    string // why the latest commits are not released; empty if they are
+}
+
+// dependencies returns the source topics that must be mirrored before the given commits of a group are released.
+func (m *memory) dependencies(read groups.Offsets) []string {
+	topics := slices.Clone(m.outputs)
+	for p, c := range read {
+		if c.Metadata != "" && !isStreamsMetadata(c.Metadata) && !slices.Contains(topics, p.Topic) {
+			topics = append(topics, p.Topic)
+		}
+	}
+	return topics
+}
+
+// readLogEnds sets r.dependencies. Call it after reading the commits.
+func (r *round) readLogEnds(ctx context.Context) {
+	var topics []string
+	for _, name := range r.names {
+		if m, read := r.term.groups[name], r.source.offsets[name].Offsets; !m.results.released.has(read) {
+			topics = append(topics, m.dependencies(read)...)
+		}
+	}
+	r.dependencies.err = r.source.err
+	r.dependencies.describe(ctx, r.deps.Source, slices.Compact(slices.Sorted(slices.Values(topics))))
+}
+
+// logEnds returns the log end offsets that the current commits of a group depend on.
+func (r *round) logEnds(name string) (map[route.Partition]logEnd, error) {
+	m, ends := r.term.groups[name], map[route.Partition]logEnd{}
+	read, err := r.source.group(name)
+	if m.stateful() {
+		err = cmp.Or(err, r.applicationsErr)
+	}
+	for _, topic := range m.dependencies(read) {
+		described, found := r.dependencies.topics[topic]
+		_, mirrored := r.topics[topic]
+		if !found {
+			described.Err = cmp.Or(r.dependencies.topicsErr, fmt.Errorf("topic %s has not been described yet", topic))
+		} else if cluster.Classify(described.Err) == cluster.NotFound || !mirrored && !slices.Contains(m.outputs, topic) {
+			continue
+		}
+		err = cmp.Or(err, described.Err)
+		for n, log := range described.Logs {
+			ends[route.Partition{Topic: topic, Partition: int32(n)}], err = logEnd{log.End, described.ID}, cmp.Or(err, log.Err)
+		}
+	}
+	return ends, err
+}
+
+// release updates the released commits of a group. Call it after remember.
+func (r *round) release(name string) {
+	m := r.term.groups[name]
+	res, now := &m.results, snapshot(m.commits)
+	res.released.follow(now)
+	res.waiting.follow(now)
+	read, err := r.source.group(name)
+	if err == nil && res.released.has(read) {
+		res.waiting, res.ends, res.held = nil, nil, ""
+		return
+	}
+	ends, err := r.logEnds(name)
+	if res.waiting != nil {
+		if res.held = r.firstMissing(res.waiting, res.ends); res.held == "" {
+			res.released = res.waiting
+		}
+		if res.held == "" || err == nil && r.obsolete(res, ends) {
+			res.waiting, res.ends = nil, nil
+		}
+	}
+	switch {
+	case maps.Equal(res.released, now) && res.released != nil:
+		res.held = ""
+	case err != nil:
+		res.held = cmp.Or(res.held, "its outputs cannot be read: "+err.Error())
+	default:
+		if res.held = r.firstMissing(now, ends); res.held == "" {
+			res.released, res.waiting, res.ends = maps.Clone(now), nil, nil
+		} else if res.waiting == nil {
+			res.waiting, res.ends = maps.Clone(now), ends
+		}
+	}
+}
+
+// obsolete reports whether the waiting commits can never be released, because one of their logs has changed or was purged.
+func (r *round) obsolete(res *results, ends map[route.Partition]logEnd) bool {
+	for p, end := range res.ends {
+		if now, exists := ends[p]; !exists || now.id != end.id || now.offset < end.offset || r.passedUnread(res.waiting, p) {
+			return true
+		}
+	}
+	return false
+}
+
+// passedUnread reports whether the source has deleted records that the group both writes and reads, such as those of a
+// repartition topic, before they were mirrored and although these commits have not read them. Only later commits have their results.
+func (r *round) passedUnread(commits snapshot, p route.Partition) bool {
+	c, reads := commits[p]
+	start := r.term.sourceStarts[p]
+	return reads && c.offset >= 0 && slices.ContainsFunc(r.partition(p).unmapped, func(span offsets.Span) bool {
+		return span.Target == span.TargetEnd && c.offset < min(span.SourceEnd, start)
+	})
+}
+
+// firstMissing describes the first partition that the route has not mirrored up to its log end offset, or returns "".
+func (r *round) firstMissing(commits snapshot, ends map[route.Partition]logEnd) string {
+	for _, p := range slices.SortedFunc(maps.Keys(ends), route.Partition.Compare) {
+		switch s, end := r.partition(p), ends[p]; {
+		case end.offset == 0 || r.cutovers.Settled[p.Topic]:
+		case s.obstacle.State != "":
+			return fmt.Sprintf("its output %s is not mirrored now: %s", p, s.obstacle.Reason)
+		case s.checkpoint.SourceOffset < end.offset || s.checkpoint.SourceTopicID.Differs(end.id) || r.passedUnread(commits, p):
+			return fmt.Sprintf("its output %s is not mirrored up to offset %d yet", p, end.offset)
+		}
+	}
+	return ""
+}
+
+// stopAtResults lowers a translation to that of the released commits. Without them, the offset does not advance.
+func (p *plan) stopAtResults(t offsets.Translation, sources []route.Partition, s *situation) offsets.Translation {
+	res := &p.memory.results
+	if !p.memory.stateful() || res.held == "" {
+		return t
+	}
+	limit := t.Offset
+	for _, source := range sources {
+		if released, found := res.released[source]; !found || released.offset != p.memory.commits[source].offset {
+			limit = min(limit, p.partition(source).checkpoint.Translate(max(0, released.offset)).Offset)
+		}
+	}
+	if !s.force || res.released == nil {
+		limit = max(limit, s.current)
+	}
+	if limit >= t.Offset {
+		return t
+	}
+	// Clamped, because the group is ahead of the mirror in its outputs.
+	return offsets.Translation{Offset: limit, Precision: offsets.Clamped, Reason: "the latest commit of the group is held back, because " + res.held}
+}
+
+// metadataFor returns the metadata string for a target offset, and reports whether the application loses its metadata.
+func (p *plan) metadataFor(target route.Partition, sources []route.Partition, offset route.Offset) (metadata string, dropped bool) {
+	latest, current := p.memory.commits[sources[0]], p.onTarget[target]
+	released, found := p.memory.results.released[sources[0]]
+	switch {
+	case len(sources) > 1:
+		return "", slices.ContainsFunc(sources, func(source route.Partition) bool { return p.memory.commits[source].metadata != "" })
+	case current == groups.Committed{Offset: offset, Metadata: latest.metadata} && (offset == latest.offset || isStreamsMetadata(latest.metadata)):
+		return latest.metadata, false
+	case isStreamsMetadata(latest.metadata) && !found && current.Offset == offset: // the commit is held back
+		return current.Metadata, false
+	case isStreamsMetadata(latest.metadata):
+		return released.metadata, false
+	case latest.metadata != "" && found && released.offset == offset && p.partition(sources[0]).checkpoint.Identical():
+		return released.metadata, false
+	}
+	return "", latest.metadata != ""
+}
