@@ -11,7 +11,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/mirrormaker2"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
 func newConfig(stdout io.Writer) *cobra.Command {
@@ -78,23 +77,22 @@ func newConfigShow(stdout io.Writer) *cobra.Command {
 func newConfigImport(stdout io.Writer) *cobra.Command {
 	var path string
 	cmd := &cobra.Command{
-		Use: "import", Short: "Print the configuration that is equivalent to the properties file of MirrorMaker 2",
+		Use: "import", Short: "Print the configuration that is equivalent to that of MirrorMaker 2",
 		Args: requireFlags(argsFromUsage, "mirrormaker2"),
-		Long: "Print the configuration that is equivalent to the properties file of MirrorMaker 2.\n\n" +
+		Long: "Print the configuration that is equivalent to that of MirrorMaker 2.\n\n" +
+			"The file contains the properties of a dedicated cluster, the JSON of the connectors in Kafka Connect, or Strimzi's\n" +
+			"KafkaMirrorMaker2 resources. For such resources, the output is a values file for the Helm chart, which refers to\n" +
+			"the same Secrets and has the configuration under the key config.\n\n" +
 			"Comments at the top list the properties that have no equivalent. Secrets are replaced with references to\n" +
 			"environment variables or files. The exit code is 1 if the output must be edited before it is used.",
 		RunE: action(func(context.Context) error { return importMirrorMaker(stdout, path) }),
 	}
-	cmd.Flags().StringVar(&path, "mirrormaker2", "", "the properties `FILE` of connect-mirror-maker.sh, such as mm2.properties")
+	cmd.Flags().StringVar(&path, "mirrormaker2", "", "`FILE` with properties, connectors (JSON) or KafkaMirrorMaker2 resources (YAML or JSON)")
 	return cmd
 }
 
 func importMirrorMaker(stdout io.Writer, path string) error {
-	properties, err := cluster.LoadProperties(path)
-	if err != nil {
-		return config.InvalidValue("--mirrormaker2", path, err.Error())
-	}
-	result, err := mirrormaker2.Convert(properties)
+	result, err := mirrormaker2.ConvertFile(path)
 	if err != nil {
 		return config.InvalidValue("--mirrormaker2", path, err.Error())
 	}

@@ -41,7 +41,8 @@ const (
 	golden   = "../deploy/testdata/chart" // the tests in test/deploy also read these files and run their commands
 )
 
-// valueSets returns the chart's defaults, the values files in ci, and the example in docs/deploy.md.
+// valueSets returns the chart's defaults, the values files in ci, the example in docs/deploy.md, and the values that
+// `causeway config import` prints for a resource of Strimzi.
 func valueSets(t *testing.T) map[string]map[string]any {
 	t.Helper()
 	sets := map[string]map[string]any{"default": {}}
@@ -59,6 +60,8 @@ func valueSets(t *testing.T) map[string]map[string]any {
 	require.True(t, ok)
 	text, _, _ = strings.Cut(text, "```")
 	sets["documented"], err = chartutil.ReadValues([]byte(text))
+	require.NoError(t, err)
+	sets["strimzi"], err = chartutil.ReadValuesFile("../../internal/config/mirrormaker2/testdata/strimzi-values.yaml")
 	require.NoError(t, err)
 	return sets
 }

@@ -92,6 +92,7 @@ func (c *clusters) parse(alias string, values, origins map[string]string) cluste
 		c.note(Unneeded, origin(name), "")
 	}
 	config.Ignored = nil
+	c.useFiles(&config.TLS)
 	for i, address := range config.Bootstrap {
 		config.Bootstrap[i] = listenerName.ReplaceAllString(address, "")
 	}
@@ -114,6 +115,17 @@ func (c *clusters) parse(alias string, values, origins map[string]string) cluste
 		}
 	}
 	return config
+}
+
+// useFiles replaces inline PEM with the files that its config provider reads. Causeway reads the files again after the
+// certificates are renewed.
+func (c *clusters) useFiles(tls *cluster.TLS) {
+	if trust := tls.TrustStore; c.isFile(trust.Certificates) {
+		tls.CAFile, tls.TrustStore = c.file(trust.Certificates), cluster.Store{}
+	}
+	if keys := tls.KeyStore; c.isFile(keys.Certificates) && c.isFile(keys.Key.Reveal()) {
+		tls.CertFile, tls.KeyFile, tls.KeyStore = c.file(keys.Certificates), c.file(keys.Key.Reveal()), cluster.Store{}
+	}
 }
 
 // external stands for a value that is not in the properties file. Like a reference to a config provider, it becomes an

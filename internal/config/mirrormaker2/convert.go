@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -15,7 +16,8 @@ import (
 
 // Result is a converted configuration.
 type Result struct {
-	// YAML is the configuration file. It starts with the notes, as comments.
+	// YAML is the configuration file, or the Helm values if the input has a KafkaMirrorMaker2 resource. It starts with the
+	// notes, as comments.
 	YAML []byte
 	// Notes are sorted by kind. If a note has the kind Unconverted, the file must be edited before it is used.
 	Notes []Note
@@ -28,32 +30,74 @@ type file struct {
 	Routes   []route    `yaml:"routes"`
 }
 
+// ConvertFile converts a properties file, or a JSON or YAML file with connectors or Strimzi resources. It detects the
+// format from the content.
+func ConvertFile(path string) (Result, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return Result{}, err
+	}
+	text = bytes.TrimPrefix(text, []byte("\ufeff"))
+	if !jsonStart.Match(text) && !kubernetesKind.Match(text) {
+		properties, loadErr := cluster.LoadProperties(path)
+		if loadErr != nil {
+			return Result{}, loadErr
+		}
+		return Convert(properties)
+	}
+	documents, err := decodeDocuments(text)
+	if err != nil {
+		return Result{}, err
+	}
+	s := newSource(map[string]string{})
+	s.providers = usualProviders()
+	s.findConnectors(documents, "")
+	flows, err := s.connectorFlows()
+	if err != nil {
+		return Result{}, err
+	}
+	return s.convert(flows, func(key string) bool {
+		return slices.ContainsFunc(s.disabled, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+	})
+}
+
 // Convert converts the properties of MirrorMaker 2. It returns an error if they define no replication flow.
 func Convert(properties map[string]string) (Result, error) {
-	s := &source{properties: properties, used: map[string]bool{}}
+	s := newSource(properties)
 	aliases := cluster.SplitList(s.first("", "clusters").value)
 	if len(aliases) == 0 {
 		return Result{}, errors.New("the property clusters is missing; the file must be the mm2.properties of connect-mirror-maker.sh, " +
-			"not the configuration of a single connector")
+			"a KafkaMirrorMaker2 resource of Strimzi, or the JSON of the connectors")
 	}
 	flows := enabledFlows(s, aliases)
 	if len(flows) == 0 {
 		return Result{}, fmt.Errorf("no replication flow is enabled; expected SOURCE->TARGET.enabled = true with two of the aliases %s, "+
 			"and a list of topics that is not empty", strings.Join(aliases, ", "))
 	}
+	return s.convert(flows, func(key string) bool { return disabled(key, aliases, flows) })
+}
+
+// convert converts the enabled flows. disabled reports whether a key belongs to none of them.
+func (s *source) convert(flows []flow, disabled func(key string) bool) (Result, error) {
 	var out file
 	clusters := &clusters{source: s}
 	for _, f := range flows {
 		out.Routes = append(out.Routes, f.route(clusters.add(f.from, f.consumerPrefixes()), clusters.add(f.to, f.producerPrefixes())))
 	}
 	out.Clusters = clusters.node()
-	s.noteUnused(func(key string) bool { return disabled(key, aliases, flows) })
+	s.noteUnused(disabled)
+	document, title := any(out), "Converted from the configuration of MirrorMaker 2."
+	if s.chart != nil {
+		s.keepVolumes()
+		s.chart.Config = out
+		document, title = s.chart, "Values for the Helm chart of Causeway. Install it in the namespace of the Secrets."
+	}
 	slices.SortStableFunc(s.notes, func(a, b Note) int { return cmp.Compare(a.Kind, b.Kind) })
 
-	text := bytes.NewBufferString(header(s.notes))
+	text := bytes.NewBufferString(header(title, s.notes))
 	encoder := yaml.NewEncoder(text)
 	encoder.SetIndent(2)
-	if err := errors.Join(encoder.Encode(out), encoder.Close()); err != nil {
+	if err := errors.Join(encoder.Encode(document), encoder.Close()); err != nil {
 		return Result{}, fmt.Errorf("encode the configuration: %w", err)
 	}
 	return Result{YAML: text.Bytes(), Notes: s.notes}, nil
@@ -87,7 +131,7 @@ func disabled(key string, aliases []string, flows []flow) bool {
 }
 
 // header returns the notes as YAML comments.
-func header(notes []Note) string {
+func header(title string, notes []Note) string {
 	titles := map[Kind]string{
 		Unconverted: "NOT CONVERTED. Edit this file before you use it:",
 		Variable:    "Set these environment variables:",
@@ -95,7 +139,7 @@ func header(notes []Note) string {
 		Unneeded:    "Not needed in Causeway:",
 	}
 	var b strings.Builder
-	b.WriteString("# Converted from the properties of MirrorMaker 2. Stop MirrorMaker 2 before you start Causeway with this file.\n")
+	b.WriteString("# " + title + "\n# Stop MirrorMaker 2 before you start Causeway with this file.\n")
 	for i, n := range notes {
 		if i == 0 || notes[i-1].Kind != n.Kind {
 			b.WriteString("#\n# " + titles[n.Kind] + "\n")

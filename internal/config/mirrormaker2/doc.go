@@ -1,5 +1,9 @@
-// Package mirrormaker2 converts the properties file of a dedicated MirrorMaker 2 cluster (KIP-382) to a Causeway
-// configuration with one route for each enabled replication flow.
+// Package mirrormaker2 converts the configuration of MirrorMaker 2 (KIP-382) to a Causeway configuration with one route
+// for each enabled replication flow.
+//
+// There is one conversion, which reads the properties of a dedicated cluster. The other inputs are translated first:
+// Strimzi's KafkaMirrorMaker2 resource to the connectors that its operator creates (strimzi.go), and connectors to
+// properties (connectors.go). The result for a resource is a values file of the Helm chart (chart.go).
 //
 // The conversion reads no other file and uses no network. Its result never contains a secret: each secret becomes a
 // reference to an environment variable or a file. Every property is either converted or named in a Note.

@@ -53,9 +53,10 @@ type flow struct {
 
 	from, to string
 	aliases  []string // all aliases of the file
+	suffix   string   // distinguishes further connectors between the same two aliases
 }
 
-func (f flow) prefix() string { return f.from + "->" + f.to + "." }
+func (f flow) prefix() string { return f.from + "->" + f.to + f.suffix + "." }
 
 // get returns a connector property. The flow's own property overrides the global one. Further names are
 // deprecated synonyms.
@@ -115,7 +116,7 @@ func (f flow) interval(name string) string {
 
 // route converts the flow. source and target are the names of the two clusters in the new file.
 func (f flow) route(source, target string) route {
-	r := route{Name: f.from + "-" + f.to, Source: source, Target: target, Start: "target", Topics: f.topics(source)}
+	r := route{Name: f.from + "-" + f.to + f.suffix, Source: source, Target: target, Start: "target", Topics: f.topics(source)}
 	isolation := f.consumer("read_uncommitted", "isolation.level")
 	r.Isolation = strings.ToLower(isolation.value)
 	if !isolation.set {
@@ -123,7 +124,8 @@ func (f flow) route(source, target string) route {
 			"change isolation to read_committed after the switch")
 	}
 	if reset := f.consumer("earliest", "auto.offset.reset"); !strings.EqualFold(reset.value, "earliest") {
-		f.note(Difference, reset.key, "a partition whose target has never received a record is copied from its log start offset")
+		f.note(Difference, reset.key, "a partition whose target has never received a record is copied from its log start offset; "+
+			"verify the copy with `--from mirror-start`")
 	}
 	r.Sync.Configs, r.Sync.Groups = f.configSync(), f.groupSync()
 	r.Sync.ACLs.Enabled = f.get("true", "sync.topic.acls.enabled").isTrue()
@@ -157,6 +159,8 @@ func (f flow) topics(source string) topics {
 // internalSuffix matches the topics that MirrorMaker 2 treats as internal up to Kafka 3.9 (KIP-1074).
 const internalSuffix = `.*[\-\.]internal`
 
+const noHeartbeats = "Causeway neither writes nor mirrors heartbeats; monitor the recovery point instead"
+
 // policy converts the replication policy. It returns the template of the target topic names, and the patterns of the
 // topics that the policy excludes regardless of topics.exclude.
 func (f flow) policy(source string) (rename string, exclude []string) {
@@ -171,7 +175,7 @@ func (f flow) policy(source string) (rename string, exclude []string) {
 		exclude = append(exclude, `.*`+quoted+`internal`)
 	}
 	if heartbeats := f.get("true", "emit.heartbeats.enabled"); heartbeats.isTrue() {
-		f.note(Difference, heartbeats.key, "Causeway neither writes nor mirrors heartbeats; monitor the recovery point instead")
+		f.note(Difference, heartbeats.key, noHeartbeats)
 	}
 
 	from, to := f.get(f.from, "source.cluster.alias").value, f.get(f.to, "target.cluster.alias").value

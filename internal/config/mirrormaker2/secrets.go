@@ -1,11 +1,13 @@
 package mirrormaker2
 
 import (
+	"cmp"
 	"maps"
 	"path"
 	"reflect"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -22,6 +24,22 @@ var (
 	notVariable  = regexp.MustCompile(`[^A-Z0-9]+`)
 	leadingDigit = regexp.MustCompile(`^\d`)
 )
+
+// The classes of the config providers whose references are kept.
+const (
+	envProvider       = "EnvVarConfigProvider"
+	directoryProvider = "DirectoryConfigProvider"
+	secretProvider    = "KubernetesSecretConfigProvider" //nolint:gosec // the name of a class
+)
+
+// usualProviders returns the config providers that Strimzi declares, and those of Kafka under their usual names. The
+// configuration of a connector does not contain the declarations of the Connect workers.
+func usualProviders() map[string]string {
+	return map[string]string{
+		"env": envProvider, "dir": directoryProvider, "directory": directoryProvider, "file": "FileConfigProvider",
+		"strimzienv": envProvider, "strimzidir": directoryProvider, "strimzifile": "FileConfigProvider", "strimzisecrets": secretProvider,
+	}
+}
 
 func scalar(value string) *yaml.Node {
 	return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: value}
@@ -42,17 +60,20 @@ func (s *source) encode(v reflect.Value, keys []string) *yaml.Node {
 	case bool:
 		return &yaml.Node{Kind: yaml.ScalarNode, Value: "true"}
 	case string:
-		return s.text(value, keys, false)
+		if lines := strings.Split(value, "\n"); !slices.ContainsFunc(lines, func(line string) bool { return !reference.MatchString(line) }) {
+			return quoted(strings.Join(s.texts(lines, keys), "\n")) // several certificates
+		}
+		return quoted(s.text(value, keys, false))
 	case cluster.Secret:
-		return s.text(value.Reveal(), keys, true)
+		return quoted(s.text(value.Reveal(), keys, true))
 	case []string:
 		n.Kind, n.Style = yaml.SequenceNode, yaml.FlowStyle
-		for _, item := range value {
-			n.Content = append(n.Content, s.text(item, keys, false))
+		for _, item := range s.texts(value, keys) {
+			n.Content = append(n.Content, quoted(item))
 		}
 	case map[string]string: // SASL extensions can hold secrets
 		for _, name := range slices.Sorted(maps.Keys(value)) {
-			n.Content = append(n.Content, scalar(name), s.text(value[name], append(slices.Clip(keys), name), true))
+			n.Content = append(n.Content, scalar(name), quoted(s.text(value[name], append(slices.Clip(keys), name), true)))
 		}
 	default:
 		for i := range v.NumField() {
@@ -69,10 +90,8 @@ func (s *source) field(parent reflect.Value, i int, keys []string) []*yaml.Node 
 	if name == "" || name == "-" || v.IsZero() {
 		return nil
 	}
-	if secret, ok := v.Interface().(cluster.Secret); ok && parent.FieldByName(field.Name+"File").IsValid() {
-		if class, dir, file := s.provider(secret.Reveal()); class == "DirectoryConfigProvider" {
-			return []*yaml.Node{scalar(name + "_file"), quoted(path.Join(dir, file))}
-		}
+	if secret, ok := v.Interface().(cluster.Secret); ok && parent.FieldByName(field.Name+"File").IsValid() && s.isFile(secret.Reveal()) {
+		return []*yaml.Node{scalar(name + "_file"), quoted(s.text(s.file(secret.Reveal()), keys, false))}
 	}
 	return []*yaml.Node{scalar(name), s.encode(v, append(slices.Clip(keys), name))}
 }
@@ -84,24 +103,61 @@ func (s *source) provider(value string) (class, location, key string) {
 	if m == nil {
 		return "", "", ""
 	}
-	return cluster.SimpleName(strings.TrimSpace(s.properties["config.providers."+m[1]+".class"])), m[2], m[3]
+	return cluster.SimpleName(strings.TrimSpace(cmp.Or(s.properties["config.providers."+m[1]+".class"], s.providers[m[1]]))), m[2], m[3]
+}
+
+// isFile reports whether a value refers to the whole content of a file, or of a key of a Secret that the chart can mount.
+func (s *source) isFile(value string) bool {
+	class, _, _ := s.provider(value)
+	return class == directoryProvider || class == secretProvider && s.chart != nil
+}
+
+// file returns the path for a value for which isFile is true.
+func (s *source) file(value string) string {
+	class, dir, name := s.provider(value)
+	if class == secretProvider {
+		dir = s.mountSecret(dir)
+	}
+	return path.Join(dir, name)
+}
+
+// texts calls text for the items of a list. Each item gets its own environment variable.
+func (s *source) texts(items, keys []string) (texts []string) {
+	for i, item := range items {
+		if len(items) > 1 {
+			texts = append(texts, s.text(item, append(slices.Clip(keys), strconv.Itoa(i)), false))
+		} else {
+			texts = append(texts, s.text(item, keys, false))
+		}
+	}
+	return texts
 }
 
 // text returns a string, or a reference to an environment variable if the string is secret or is not in the file.
-func (s *source) text(value string, keys []string, secret bool) *yaml.Node {
+func (s *source) text(value string, keys []string, secret bool) string {
 	if !secret && !strings.Contains(value, "${") && redact.Text(value) == value {
-		return quoted(value)
+		s.values = append(s.values, value)
+		return value
 	}
 	name := leadingDigit.ReplaceAllString(notVariable.ReplaceAllString(strings.ToUpper(strings.Join(keys, "_")), "_"), "_$0")
 	text := "the value of clusters." + strings.Join(keys, ".")
 	switch class, location, key := s.provider(value); {
 	case placeholder.MatchString(value):
 		name = value[2 : len(value)-1]
-	case class == "EnvVarConfigProvider":
+	case class == envProvider:
 		name = key
+	case class == secretProvider && s.chart != nil:
+		from := map[string]any{"secretKeyRef": map[string]any{"name": s.secretName(location), "key": key}}
+		for !s.chart.addEnv(map[string]any{"name": name, "valueFrom": from}) {
+			name += "_" // the aliases a-b and a.b give the same name
+		}
 	case class != "":
 		text += ", which is " + key + " in " + location
 	}
-	s.add(Note{Kind: Variable, Key: name, Text: text})
-	return quoted("${" + name + "}")
+	if s.chart == nil {
+		s.add(Note{Kind: Variable, Key: name, Text: text})
+	} else if s.chart.env(name) == nil {
+		s.add(Note{Kind: Unconverted, Key: name, Text: "add this variable to extraEnv, with a secretKeyRef for " + text})
+	}
+	return "${" + name + "}"
 }

@@ -36,6 +36,18 @@ type source struct {
 	properties map[string]string
 	used       map[string]bool
 	notes      []Note
+	values     []string // the values that were written to the section clusters, except for secrets
+
+	// The remaining fields are only for JSON and YAML files.
+	connectors []connector
+	origins    map[string]string // the path in the file from which each property was translated
+	providers  map[string]string // the classes of the config providers of the Connect workers, by name
+	disabled   []string          // the prefixes of the flows that copy no topics
+	chart      *chartValues      // nil unless the file has a KafkaMirrorMaker2 resource
+}
+
+func newSource(properties map[string]string) *source {
+	return &source{properties: properties, used: map[string]bool{}, origins: map[string]string{}}
 }
 
 // propertyName matches the keys of MirrorMaker 2. If a multi-line value lacks its trailing backslashes, each following
@@ -44,7 +56,9 @@ var propertyName = regexp.MustCompile(`^([\w.-]+->)?[\w-]+(\.[\w-]+)*\.[a-z][a-z
 
 // note adds a note about a property.
 func (s *source) note(kind Kind, key, text string) {
-	if !propertyName.MatchString(key) {
+	if origin := s.origins[key]; origin != "" {
+		key = origin
+	} else if !propertyName.MatchString(key) {
 		key = redact.Mask
 	}
 	s.add(Note{Kind: kind, Key: key, Text: text})
@@ -93,7 +107,7 @@ var unneeded = regexp.MustCompile(`(^|\.)(` +
 func (s *source) noteUnused(disabled func(key string) bool) {
 	for _, key := range slices.Sorted(maps.Keys(s.properties)) {
 		switch {
-		case s.used[key]:
+		case s.used[key], len(s.origins) > 0 && s.origins[key] == "": // a property without an origin is not in the file
 		case disabled(key):
 			s.note(Unneeded, key, "belongs to no enabled flow")
 		case unneeded.MatchString(key):

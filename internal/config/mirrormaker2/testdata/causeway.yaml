@@ -1,4 +1,5 @@
-# Converted from the properties of MirrorMaker 2. Stop MirrorMaker 2 before you start Causeway with this file.
+# Converted from the configuration of MirrorMaker 2.
+# Stop MirrorMaker 2 before you start Causeway with this file.
 #
 # Set these environment variables:
 #   SJC1_TLS_KEY_PASSWORD: the value of clusters.sjc1.tls.key_password, which is key in /etc/kafka/secrets.properties
