@@ -307,3 +307,36 @@ func TestStartTargetSeesRecordsAfterAnOpenTransactionOnTheTarget(t *testing.T) {
 	caughtUp(t, r.c, r.part.Topic)
 	require.Equal(t, 250+1, r.targetEnd())
 }
+
+// The source log is empty, so its end is the only offset at which the partition can resume.
+func TestStartTargetResumesAnIdlePartitionWhoseSourceRecordsWereDeleted(t *testing.T) {
+	t.Parallel()
+	filled := func(topic string) *recoveryFixture {
+		r := newRecovery(t, topic, nil)
+		r.write(0, 10)
+		return r
+	}
+	emptyAndStart := func(r *recoveryFixture) {
+		deleted := kadm.Offsets{}
+		deleted.AddOffset(r.part.Topic, 0, 10, -1)
+		_, err := kadm.NewClient(r.writer).DeleteRecords(t.Context(), deleted)
+		require.NoError(t, err)
+		r.state = t.TempDir()
+		r.start(connector.StartTarget)
+	}
+	r := filled("emptied-idle")
+	r.writeTo(r.part.Topic+"-copy", 0, 10)
+	emptyAndStart(r)
+	require.Eventually(t, func() bool {
+		return slices.Contains([]status.State{status.StateMirroring, status.StateHalted}, stateOf(r.c, r.part).State)
+	}, time.Minute, 5*time.Millisecond)
+	require.Equal(t, status.StateMirroring, stateOf(r.c, r.part).State)
+	r.write(10, 15)
+	r.requireTarget(numbers(0, 15))
+
+	promoted := filled("emptied-promoted")
+	promoted.mirrorOnce(10, 10)
+	promoted.writeTo(promoted.part.Topic+"-copy", 100, 101)
+	emptyAndStart(promoted)
+	promoted.requireCheckpointMissing(11)
+}

@@ -103,8 +103,12 @@ func (d *decision) resumeMissing(ctx context.Context, evidence error) error {
 			"last mirrored record. If the topic was promoted, restore the state, or add the topic to route.topics.exclude. "+
 			"To append the source's records anyway, run %s", evidence, d.target, found.followedBy, route.ResetCommand(d.cfg.Route, d.source, "target"))
 	}
-	d.emitWhenStored(d.event(events.CheckpointOverridden, events.Info, "resumed after the last record of the target partition",
-		"the partition had no checkpoint and route.start is target").Range(d.next.SourceOffset, d.next.SourceOffset))
+	severity, reason := events.Info, "the partition had no checkpoint and route.start is target"
+	if found.unconfirmed {
+		severity, reason = events.Warning, reason+"; the source has deleted all of its records, so it is unknown whether all of them were copied"
+	}
+	d.emitWhenStored(d.event(events.CheckpointOverridden, severity, "resumed after the last record of the target partition",
+		reason).Range(d.next.SourceOffset, d.next.SourceOffset))
 	return d.overrideEpoch(ctx)
 }
 

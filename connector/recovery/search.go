@@ -175,6 +175,8 @@ type searchResult struct {
 	evidence  string // the evidence that the source partition was copied before; empty if there is none
 	resume    route.Offset
 	targetEnd route.Offset
+	// unconfirmed is set if resume is the only offset of an empty source log, so that no record could be compared.
+	unconfirmed bool
 	// followedBy describes what else was written after the tail, unless the route is two-way. It is empty if nothing was.
 	followedBy string
 }
@@ -306,6 +308,15 @@ func (s *targetSearcher) resumePosition(ctx context.Context) (searchResult, erro
 		result.resume = s.source.Start
 		return result, nil
 	}
+	// The same is true if only the source has deleted all of its records. A source that never had a record is not the
+	// original of the target's records.
+	if result.unconfirmed = s.source.Start == s.source.End && s.source.End > 0; result.unconfirmed {
+		result.resume = s.source.End
+		if result.tail.Found {
+			result.followedBy, err = s.followers(ctx, result.tail.Offset+1)
+		}
+		return result, wrap("target", err)
+	}
 	if !result.tail.Found {
 		return result, noMatch("the target partition (log end offset %d) has no record that could be a copy of a source record", s.target.End)
 	}
@@ -314,8 +325,8 @@ func (s *targetSearcher) resumePosition(ctx context.Context) (searchResult, erro
 	case err != nil:
 		return result, fmt.Errorf("source: %w", err)
 	case match.Count == 0:
-		return result, noMatch("no source record equals the record at target offset %d; the source may have deleted the original, or another producer wrote the target record",
-			result.tail.Offset)
+		return result, noMatch("no source record equals the record at target offset %d; either another producer wrote the target record, "+
+			"or the source has deleted the original and copying must resume at its log start offset %d", result.tail.Offset, s.source.Start)
 	case match.Count > 1:
 		return result, noMatch("the match is ambiguous, because several source records equal the record at target offset %d; the first is at source offset %d",
 			result.tail.Offset, match.After-1)
