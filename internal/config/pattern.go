@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
@@ -161,7 +162,7 @@ func (f Filter) Exclusion(topic string) string {
 // SplitPatterns splits a comma-separated list of regular expressions. A comma inside (), [] or {}, or after a
 // backslash, is part of an expression.
 func SplitPatterns(list string) []string {
-	parts := selection.Split(list, ',')
+	parts := conf.Split(list, ',')
 	for i := range parts {
 		parts[i] = strings.TrimSpace(parts[i])
 	}

@@ -28,6 +28,7 @@ const referenceHead = "# Configuration\n\n" +
 	"See the [complete example](cli.md#config). The gateway has [its own file](gateway.md#configuration-file).\n\n" +
 	"- An unknown key is an error.\n" +
 	"- `${NAME}` in a value is replaced with the environment variable `NAME`.\n" +
+	"- A list item that is only `${NAME}` becomes one item for each comma-separated part of the variable, as in a flag.\n" +
 	"- A size is a number of bytes, or a number with a unit, such as `256MiB`. A duration has a unit, such as `30s`.\n" +
 	"- A secret is a string that is masked in all output.\n" +
 	"- If no default is shown, the default is empty.\n" +

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -88,6 +89,7 @@ func (l Lists) Check(source Source) []Problem {
 	for _, e := range l.Include {
 		for _, text := range alternatives(e.Text) {
 			c.include(Entry{Key: e.Key, Text: text})
+			c.wildcard(Entry{Key: e.Key, Text: text}, l.Include, true)
 		}
 	}
 	for _, e := range l.Added {
@@ -96,6 +98,7 @@ func (l Lists) Check(source Source) []Problem {
 	for _, e := range l.Exclude {
 		for _, text := range alternatives(e.Text) {
 			c.exclude(Entry{Key: e.Key, Text: text})
+			c.wildcard(Entry{Key: e.Key, Text: text}, l.Exclude, false)
 		}
 	}
 	for _, e := range l.Settings {
@@ -172,12 +175,32 @@ func (c *checker) exclude(e Entry) {
 	if name, ok := literal(e.Text); ok && c.exists(name) {
 		return
 	}
+	_, isName := literal(strings.TrimSuffix(e.Text, ".*"))
+	_, isGlob := fromGlob(e.Text)
 	switch found := Matching(e.Text, c.Topics); {
 	case len(found) > 0:
 		c.glob(e, found)
-	// An exclude pattern is often a precaution, so it is a problem only if it looks like a mistake.
-	case len(Matching(e.Text, internalTopics())) == 0 && patternHint(e.Text, c.Topics) != "":
+	// An exclude pattern is often a precaution, so it is a problem only if it looks like a glob or a mistyped name.
+	case (isName || isGlob) && len(Matching(e.Text, internalTopics())) == 0 && patternHint(e.Text, c.Topics) != "":
 		c.add(Problem{Entry: e, Reason: reasonNoMatch, NotFound: true}, patternHint)
+	}
+}
+
+// wildcard reports a problem for a topic name such as a.b whose dot also matches another topic, such as a-b. The other
+// topic is not a problem if another entry of the list matches it too, or if the list does not decide whether it is mirrored.
+func (c *checker) wildcard(e Entry, list []Entry, includes bool) {
+	name, isName := literal(e.Text)
+	if !isName || !strings.Contains(strings.TrimRight(strings.ReplaceAll(e.Text, `\.`, "_"), "."), ".") {
+		return // a dot at the end is meant as a wildcard
+	}
+	for _, topic := range Matching(e.Text, c.Topics) {
+		intended := func(text string) bool { return text != e.Text && len(Matching(text, []string{topic})) > 0 }
+		if topic != name && (!includes || c.SkipReason(topic) == "") &&
+			!slices.ContainsFunc(list, func(other Entry) bool { return slices.ContainsFunc(alternatives(other.Text), intended) }) {
+			hint := "a dot matches any character; " + didYouMean(strings.ReplaceAll(name, ".", `\.`))
+			c.add(Problem{Entry: e, Reason: "also matches topic " + topic, Hint: hint}, nil)
+			return
+		}
 	}
 }
 
@@ -257,7 +280,7 @@ func (r *Reporter) Update(log *events.Log, problems []Problem) {
 		emitted++
 		e := events.Event{
 			Type: events.PatternMatchesNothing, Severity: events.Warning,
-			Message: "a topic or pattern is ignored or matches nothing", Reason: p.String(),
+			Message: "a topic or pattern is ignored, or does not match as intended", Reason: p.String(),
 		}
 		if p.Blocking {
 			e.Topic = p.Text

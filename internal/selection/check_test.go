@@ -14,7 +14,7 @@ import (
 
 func testSource() Source {
 	return Source{
-		Topics: []string{"X_Y_A", "X_Y_B", "__connect-offsets", "log1", "orders", "orders-eu", "payments.eu", "secret"},
+		Topics: []string{"X_Y_A", "X_Y_B", "__connect-offsets", "a.b", "aXb", "log1", "orders", "orders-eu", "payments.eu", "secret"},
 		SkipReason: func(topic string) string {
 			return map[string]string{"secret": "excluded", "__connect-offsets": "reserved"}[topic]
 		},
@@ -46,6 +46,9 @@ func TestEntryWithoutEffectIsReported(t *testing.T) {
 		"included and excluded":    {include("secret"), "secret", "", false},
 		"excluded name":            {exclude("secrets"), "secrets", `"secret"`, false},
 		"excluded glob":            {exclude("X_*"), "X_*", `"X_.*"`, false},
+		"name with a wildcard":     {include("a.b"), "a.b", `"a\.b"`, false},
+		"missing name, wildcard":   {include("orders.eu"), "orders.eu", `"orders\.eu"`, false},
+		"excluded name, wildcard":  {exclude("log1|a.b"), "a.b", `"a\.b"`, false},
 		"added topic":              {Lists{Added: Entries("k", "order")}, "order", `"orders"`, true},
 		"included and added":       {Lists{Include: Entries("k", "order"), Added: Entries("a", "order")}, "order", "", true},
 		"setting with a typo":      {Lists{Settings: Entries("k", "order")}, "order", `"orders"`, false},
@@ -67,6 +70,17 @@ func TestEntriesWithAnEffectAreNotReported(t *testing.T) {
 		Added:    Entries("k", "orders"),
 		Settings: Entries("k", "orders"),
 	}.Check(testSource()))
+}
+
+func TestDotThatSelectsNoFurtherTopicIsNotReported(t *testing.T) {
+	t.Parallel()
+	for _, texts := range [][]string{{`a\.b`}, {"payments.eu"}, {"a.b", "aXb"}, {"a.b|a.*"}} {
+		require.Empty(t, Lists{Include: Entries("k", texts...)}.Check(testSource()), texts)
+		require.Empty(t, Lists{Exclude: Entries("k", texts...)}.Check(testSource()), texts)
+	}
+	require.Empty(t, Lists{Include: Entries("k", "se.ret")}.Check(Source{
+		Topics: []string{"se.ret", "secret"}, SkipReason: testSource().SkipReason,
+	}))
 }
 
 func TestPatternWithoutATopicIsAWarningOnlyIfItLooksLikeAMistake(t *testing.T) {

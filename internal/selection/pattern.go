@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/config/conf"
 )
 
 // topicName matches every legal topic name. A pattern that looks like a topic name is treated as a literal name, even
@@ -72,28 +74,7 @@ func alternatives(pattern string) []string {
 	if group := groupOfAlternatives.FindStringSubmatch(pattern); group != nil {
 		pattern = group[1]
 	}
-	return slices.DeleteFunc(Split(pattern, '|'), func(part string) bool { return part == "" })
-}
-
-// Split splits the text of regular expressions at each separator that is neither inside (), [] or {}, nor after a
-// backslash.
-func Split(text string, separator byte) (parts []string) {
-	start, depth := 0, 0
-	for i := 0; i < len(text); i++ {
-		switch text[i] {
-		case '\\':
-			i++
-		case '(', '[', '{':
-			depth++
-		case ')', ']', '}':
-			depth--
-		case separator:
-			if depth == 0 {
-				parts, start = append(parts, text[start:i]), i+1
-			}
-		}
-	}
-	return append(parts, text[start:])
+	return slices.DeleteFunc(conf.Split(pattern, '|'), func(part string) bool { return part == "" })
 }
 
 // Compile compiles an RE2 pattern that must match a whole name.

@@ -585,7 +585,7 @@
   failover: not ready
 - code: topic_pattern_suspicious
   severity: warning
-  summary: a topic pattern or setting has no effect
+  summary: a topic pattern or setting has no effect, or matches unintended topics
   remedy: >-
     Correct it or remove it, or grant Describe on the topics to the principal of the mirror.
   failover: ready with limits

@@ -40,7 +40,7 @@ type Defaulter interface{ SetDefaults() }
 // replaced, and a key without a value keeps its default.
 //
 // ${NAME} in a value is replaced with the result of env, and an unset variable is an error. $${ is the escape for a
-// literal ${.
+// literal ${. A list item that is only ${NAME} becomes one item for each comma-separated part of the variable.
 //
 // Decode returns all errors joined, as *DecodeError values in line order. Valid keys are decoded even if there are
 // errors, so that the caller can validate them and report everything at once.
@@ -103,13 +103,30 @@ func (c *checker) expand(n *yaml.Node) {
 			c.expand(n.Content[i])
 		}
 	case yaml.SequenceNode:
+		var items []*yaml.Node
 		for _, item := range n.Content {
 			c.expand(item)
+			items = append(items, c.split(item)...)
 		}
+		n.Content = items
 	case yaml.ScalarNode:
 		c.expandScalar(n)
 	case yaml.DocumentNode, yaml.AliasNode: // variables in a YAML alias are expanded at the anchor that the alias refers to
 	}
+}
+
+// split returns the items that an expanded list item stands for.
+func (c *checker) split(item *yaml.Node) (items []*yaml.Node) {
+	before, parts := c.expanded[item], Split(item.Value, ',')
+	if len(parts) == 1 || !strings.HasPrefix(before, "${") || placeholder().FindString(before) != before {
+		return []*yaml.Node{item}
+	}
+	for _, part := range parts {
+		one := *item
+		one.Value = strings.TrimSpace(part)
+		items, c.expanded[&one] = append(items, &one), before
+	}
+	return items
 }
 
 func (c *checker) expandScalar(n *yaml.Node) {

@@ -328,3 +328,12 @@ func TestSecret(t *testing.T) {
 	require.ErrorContains(t, err, path)
 	require.NotContains(t, err.Error(), "hunter2")
 }
+
+func TestVariableInAListCanHoldSeveralItems(t *testing.T) {
+	t.Parallel()
+	var s settings
+	env := func(string) (string, bool) { return "a:1, [::1]:2,x{1,3}", true }
+	require.NoError(t, Decode([]byte(`source: {name: "${L}", bootstrap: ["${L}", "b,c", "(${L})", "d${L}"]}`), &s, env))
+	require.Equal(t, "a:1, [::1]:2,x{1,3}", s.Source.Name)
+	require.Equal(t, []string{"a:1", "[::1]:2", "x{1,3}", "b,c", "(" + s.Source.Name + ")", "d" + s.Source.Name}, s.Source.Bootstrap)
+}

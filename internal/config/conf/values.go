@@ -161,3 +161,24 @@ func SecretOr(value, path string) (string, error) {
 	}
 	return value, nil
 }
+
+// Split splits a list, such as regular expressions, at each separator that is neither inside (), [] or {}, nor after a
+// backslash.
+func Split(text string, separator byte) (parts []string) {
+	start, depth := 0, 0
+	for i := 0; i < len(text); i++ {
+		switch text[i] {
+		case '\\':
+			i++
+		case '(', '[', '{':
+			depth++
+		case ')', ']', '}':
+			depth--
+		case separator:
+			if depth == 0 {
+				parts, start = append(parts, text[start:i]), i+1
+			}
+		}
+	}
+	return append(parts, text[start:])
+}
