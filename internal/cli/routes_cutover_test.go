@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -184,4 +185,18 @@ func TestRebuildReportsTheStrandedRecordsThatItHasDeleted(t *testing.T) {
 	s.ok(s.named(s.refused("status"), "failback") + " --dry-run")
 	require.NotRegexp(t, `Stranded on a: +unknown`, s.ok("failback --rebuild --route ab --yes"))
 	require.NotRegexp(t, `unknown|0 partitions`, s.ok("failback --rebuild --route ab --yes"))
+}
+
+func TestPromoteNamesTheRemedyForADeletedSourceTopic(t *testing.T) {
+	t.Parallel()
+	s := newSites(t, "", mirrorOf("ab", "'.*'"))
+	client, err := kgo.NewClient(kgo.SeedBrokers(s.a.ListenAddrs()...))
+	require.NoError(t, err)
+	defer client.Close()
+	_, err = kadm.NewClient(client).DeleteTopic(t.Context(), "audit")
+	require.NoError(t, err)
+	s.named(s.refused("promote --yes"), "topics remove")
+	awaitOutput(t, "source_topic_deleted", "status", "-o", "json", s.at) // the mirror has now noticed the deletion too
+	s.ok(strings.Replace(s.named(s.refused("promote --yes"), "topics remove"), "TOPIC", "audit", 1))
+	s.ok("promote --yes")
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/cli/verify"
@@ -35,6 +34,7 @@ type verifyCommand struct {
 	routes  routeSelector
 	out     output
 	from    string
+	since   time.Time // set if from is a time or a duration
 	sample  float64
 	timeout time.Duration
 	stdout  io.Writer
@@ -55,10 +55,11 @@ func newVerify(stdout, stderr io.Writer) *cobra.Command {
 	cmd.Flag("preserve-offsets").Usage = "also require every record to have the same offset on both clusters"
 	v.routes.register(cmd)
 	v.out.flag(cmd)
-	cmd.Flags().StringVar(&v.from, "from", "earliest", "start `POSITION` of the comparison: earliest or checkpoint")
+	cmd.Flags().StringVar(&v.from, "from", "earliest",
+		"start `POSITION` of the comparison: earliest, mirror-start (the first record that the target has), checkpoint, a time (RFC 3339) or a duration ago (24h)")
 	cmd.Flags().Float64Var(&v.sample, "sample", 1, "fraction of each topic's partitions to compare; at least one partition is compared")
 	cmd.Flags().DurationVar(&v.timeout, "timeout", 30*time.Second, "how long to wait for a record that is missing on the target")
-	choices(cmd, "from", "earliest", "checkpoint")
+	choices(cmd, "from", "earliest", "mirror-start", "checkpoint")
 	return cmd
 }
 
@@ -80,7 +81,7 @@ func (v *verifyCommand) run(ctx context.Context) error {
 	if err != nil {
 		return &exitError{exitIncomparable, fmt.Errorf("could not compare: %w", err)}
 	}
-	if err := v.out.print(v.stdout, found, func(t *table) { t.row(found.String()); gapNotes(t, found.Gaps) }); err != nil {
+	if err := v.out.print(v.stdout, found, func(t *table) { t.row(found.String()); rangeNotes(t, &found) }); err != nil {
 		return err
 	}
 	return verifyExit(routeResult{Result: found})
@@ -116,7 +117,7 @@ func (v *verifyCommand) compareAll(ctx context.Context, routes []*config.File) e
 				t.row(r.Route, "could not compare: "+r.Error)
 			} else {
 				t.row(r.Route, r.String())
-				gapNotes(t, r.Gaps)
+				rangeNotes(t, &r.Result)
 			}
 		}
 	})
@@ -138,7 +139,7 @@ func verifyExit(results ...routeResult) error {
 func (v *verifyCommand) settings(ctx context.Context) ([]*config.File, error) {
 	defaults, _ := v.flags.defaults()
 	s, err := v.flags.loadFor(defaults, validateSettings)
-	errs := []error{err, config.OneOf("--from", v.from, "earliest", "checkpoint"), config.Positive("--timeout", conf.Duration(v.timeout))}
+	errs := []error{err, v.parseFrom(), config.Positive("--timeout", conf.Duration(v.timeout))}
 	if !(v.sample > 0 && v.sample <= 1) {
 		errs = append(errs, config.InvalidValue("--sample", fmt.Sprint(v.sample), "must be more than 0 and at most 1"))
 	}
@@ -166,6 +167,18 @@ func (v *verifyCommand) settings(ctx context.Context) ([]*config.File, error) {
 		}
 	}
 	return routes, nil
+}
+
+// parseFrom validates --from, and sets v.since if it is a time or a duration.
+func (v *verifyCommand) parseFrom() error {
+	if at, err := time.Parse(time.RFC3339, v.from); err == nil {
+		v.since = at
+	} else if ago, err := time.ParseDuration(v.from); err == nil && ago > 0 {
+		v.since = time.Now().Add(-ago)
+	} else if !slices.Contains([]string{"earliest", "mirror-start", "checkpoint"}, v.from) {
+		return config.InvalidValue("--from", v.from, "must be earliest, mirror-start, checkpoint, a time (RFC 3339) or a duration such as 24h")
+	}
+	return nil
 }
 
 // history sets the directions, the cutovers and the known gaps of a comparison from the running mirror.
@@ -220,10 +233,13 @@ func (v *verifyCommand) addDirection(ctx context.Context, c *client.Client, info
 	return err
 }
 
-// gapNotes lists the known gaps of a result.
-func gapNotes(t *table, gaps []failover.Gap) {
-	for i := range gaps {
-		g := &gaps[i]
+// rangeNotes lists the offsets of a result that were not compared: those before the start, and the known gaps.
+func rangeNotes(t *table, found *verify.Result) {
+	for _, r := range found.BeforeStart {
+		t.row(fmt.Sprintf("  not compared: %s-%d, source offsets %d to %d (before the position of --from)", r.Topic, r.Partition, r.From, r.To-1))
+	}
+	for i := range found.Gaps {
+		g := &found.Gaps[i]
 		offsets, notes := fmt.Sprintf("offsets %d to %d", g.From, g.To-1), string(g.Kind)
 		if g.To == route.NoOffset {
 			offsets = fmt.Sprintf("offsets from %d", g.From)
@@ -240,7 +256,7 @@ func gapNotes(t *table, gaps []failover.Gap) {
 }
 
 func (v *verifyCommand) compare(ctx context.Context, s *config.File) (found verify.Result, err error) {
-	cfg := verify.Config{File: s, Timeout: v.timeout, Sample: v.sample}
+	cfg := verify.Config{File: s, Timeout: v.timeout, Sample: v.sample, Since: v.since, MirrorStart: v.from == "mirror-start"}
 	v.history(ctx, &cfg)
 	if v.from == "checkpoint" {
 		if !bolt.Exists(s.Offsets.Dir) {

@@ -53,7 +53,25 @@ func TestVerifyFromCheckpoint(t *testing.T) {
 	require.NoError(t, store.Close())
 	code, stdout, stderr := verify()
 	require.Equal(t, 0, code, stdout+stderr)
-	require.Contains(t, stdout, "equal: 3 records in 2 partitions of 1 topic\n")
+	require.Contains(t, stdout, "equal: 3 records in 2 partitions of 1 topic;")
+	require.Contains(t, stdout, "not compared: orders-0, source offsets 0 to 1 ")
+}
+
+func TestVerifyAPartialCopy(t *testing.T) {
+	t.Parallel()
+	source, target := embedded(t, "orders"), embedded(t, "orders")
+	fill(t, source, "orders", sampleRecords()...)
+	fill(t, target, "orders", sampleRecords()[1:4]...)
+	verify := fmt.Sprintf("verify --source %s --target %s --topics orders --timeout 50ms --from ", source.ListenAddrs()[0], target.ListenAddrs()[0])
+	exits(t, exitFailure, verify+"earliest")
+	for _, from := range []string{"mirror-start", "2023-11-14T22:13:21Z"} {
+		output := exits(t, exitOK, verify+from)
+		require.Contains(t, output, "equal: 3 records")
+		require.Contains(t, output, "not compared: orders-0, source offsets 0 to 0 ")
+		require.Contains(t, output, "not compared: orders-1, source offsets 0 to 0 ")
+	}
+	require.Contains(t, exits(t, exitIncomparable, verify+"1h"), "no records after")
+	require.Contains(t, exits(t, exitIncomparable, verify+"yesterday"), "RFC 3339")
 }
 
 // Regression test: a comparison of zero records must not look like a successful check. This case occurs when verify
@@ -75,7 +93,7 @@ func TestVerifyWithoutRecordsIsNotEqual(t *testing.T) {
 	code, stdout, stderr := command(t.Context(), "verify", "--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0],
 		"--topics", "orders", "--from", "checkpoint", "--state", dir)
 	require.Equal(t, exitIncomparable, code, stdout+stderr)
-	require.Contains(t, stderr, "could not compare: there are no records after the checkpoints of 2 partitions")
+	require.Contains(t, stderr, "could not compare: there are no records after the position of --from in 2 partitions")
 	require.Empty(t, stdout)
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"io"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -23,6 +24,10 @@ type pair struct {
 	// includes the original of every record in the target range.
 	sourceFrom, sourceEnd int64
 	targetFrom, targetEnd int64
+	// sourceStart and targetStart are later offsets at which Config.Since or Config.MirrorStart starts the comparison, or 0.
+	sourceStart, targetStart int64
+	since                    time.Time // Config.Since
+	located                  bool      // the comparison does not start at the log start offsets
 	// sourceLags means that the mirror copies from the target to the source. The end offsets are then queried in the
 	// opposite order, and the comparison stops at targetEnd.
 	sourceLags             bool
@@ -106,9 +111,10 @@ func compare(ctx context.Context, source, target *side, p pair) (outcome, error)
 		return compareTables(ctx, source, target, p)
 	}
 	var best outcome
-	for i, align := range p.alignments() {
+	rest := p.fromStart()
+	for i, align := range rest.alignments() {
 		l := &lockstep{
-			pair: p, align: align, from: source.read(p.source, p.sourceFrom, p.sourceGaps...), to: target.read(p.target, p.targetFrom, p.targetGaps...),
+			pair: rest, align: align, from: source.read(p.source, rest.sourceFrom, p.sourceGaps...), to: target.read(p.target, rest.targetFrom, p.targetGaps...),
 			seed: maphash.MakeSeed(), postponed: map[uint64]int{},
 		}
 		if err := l.run(ctx); err != nil || l.out.difference == "" {
@@ -128,6 +134,9 @@ func compare(ctx context.Context, source, target *side, p pair) (outcome, error)
 		if l.complete {
 			break
 		}
+	}
+	if best.records == 0 && !p.located {
+		best.difference += "; if the mirror started after the log start offset, use --from mirror-start"
 	}
 	return best, nil
 }
@@ -248,7 +257,7 @@ func (l *lockstep) match(ctx context.Context, want *kgo.Record, optional bool) e
 		diff := difference(want, got)
 		older, newer := l.misaligned(want, got, diff)
 		switch {
-		case diff != "" && l.takePostponed(got):
+		case diff != "" && (l.takePostponed(got) || l.out.records == 0 && l.mayPrecedeStart(got)):
 			l.to.skip()
 			continue
 		case diff != "" && optional && spare:
@@ -337,7 +346,7 @@ func (l *lockstep) checkExtraRecords(ctx context.Context) error {
 			return l.to.stalled(l.targetEnd)
 		case err != nil:
 			return err
-		case l.takePostponed(extra):
+		case l.takePostponed(extra), l.out.records == 0 && l.mayPrecedeStart(extra):
 		case spare:
 			l.out.unchecked++
 		default:

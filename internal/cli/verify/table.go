@@ -95,7 +95,7 @@ func (t *tableComparison) addSource(rec *kgo.Record) error {
 	}
 	r := t.row(want)
 	r.source = t.state(want)
-	if r.source.inGap, _ = t.from.inGap(rec.Offset); !r.source.inGap {
+	if r.source.inGap, _ = t.from.inGap(rec.Offset); !r.source.inGap && rec.Offset >= t.sourceStart {
 		t.out.records++
 		t.out.bytes += int64(len(want.Key) + len(want.Value))
 	}
@@ -140,6 +140,8 @@ func (t *tableComparison) keepDifferences() {
 	}
 	for key, r := range t.rows {
 		switch {
+		case r.source.present && r.source.offset < t.sourceStart: // the key was last written before the start of the comparison
+		case !r.source.present && !t.since.IsZero() && r.target.timestamp < t.since.UnixMilli():
 		case r.source.inGap || r.target.inGap:
 			t.out.unchecked++
 		case !r.source.present && t.olderAllowed && r.target.offset < firstTarget:

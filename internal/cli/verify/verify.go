@@ -35,6 +35,10 @@ type Config struct {
 	Sample  float64       // the fraction of each topic's partitions to compare, in (0, 1]
 	// Checkpoints loads the offsets at which the comparison starts. If it is nil, whole logs are compared.
 	Checkpoints func(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error)
+	// Since starts the comparison of each partition at the first source record whose timestamp is not earlier, unless it is zero.
+	Since time.Time
+	// MirrorStart starts the comparison of each partition at the original of the target's first record.
+	MirrorStart bool
 	// Reversed is true if the route now mirrors from the target of File to its source. The comparison keeps the direction of File.
 	Reversed bool
 	// Promotions replaces Reversed for the topics that have had a cutover. Its keys are the source topics of File.
@@ -73,6 +77,8 @@ type Result struct {
 	Expired    int64  `json:"expired_on_target"` // records missing on the target, but tolerated because the source may delete them too
 	Tables     int    `json:"table_partitions"`  // compacted partitions, compared by the latest record per key
 	Difference string `json:"first_difference"`
+	// BeforeStart lists the source offsets that were not compared, because they precede the start of the comparison.
+	BeforeStart []Range `json:"before_start,omitempty"`
 	// Gaps lists the known gaps of the compared partitions. Their records are not differences.
 	Gaps []failover.Gap `json:"known_gaps,omitempty"`
 	// Unchecked counts the records of inexact gaps for which no copy was confirmed. In a compacted partition, it counts the
@@ -137,6 +143,9 @@ func (v Result) compared() string {
 	if v.Unchecked > 0 {
 		text += fmt.Sprintf("; %s in known gaps or after a cutover could not be checked", human.Plural(v.Unchecked, "record"))
 	}
+	if len(v.BeforeStart) > 0 {
+		text += fmt.Sprintf("; the start of %s was not compared", human.Plural(len(v.BeforeStart), "partition"))
+	}
 	if v.Skipped > 0 {
 		text += fmt.Sprintf("; %d more partitions were skipped by --sample", v.Skipped)
 	}
@@ -181,6 +190,12 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 		pairs[i].retention = expectedCleanup(configs[pairs[i].source.Topic], v.File.Route.Sync.Configs.Overrides, time.Now())
 		v.applyHistory(source, target, &pairs[i], &found)
 	}
+	if err = v.findStarts(ctx, source, target, pairs); err != nil {
+		return found, err
+	}
+	for i := range pairs {
+		found.omit(pairs[i].source, pairs[i].sourceFrom, pairs[i].sourceStart)
+	}
 	if found, err = v.compareAll(ctx, source, target, pairs, found); err != nil {
 		return found, err
 	}
@@ -193,8 +208,8 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 	if found.Difference == "" && found.shifted != "" {
 		found.Difference = found.shifted + "; apart from the offsets, the topics are equal: " + found.compared()
 	}
-	if v.Checkpoints != nil && found.Records == 0 && found.Difference == "" && len(found.AtRisk) == 0 {
-		return found, fmt.Errorf("there are no records after the checkpoints of %s, and --from checkpoint ignores earlier records; "+
+	if (v.Checkpoints != nil || len(found.BeforeStart) > 0) && found.Records == 0 && found.Difference == "" && len(found.AtRisk) == 0 {
+		return found, fmt.Errorf("there are no records after the position of --from in %s, and earlier records are ignored; "+
 			"use --from earliest to compare all records", human.Plural(found.Partitions, "partition"))
 	}
 	found.Equal = found.Difference == "" && len(found.NotCompared) == 0 && len(found.AtRisk) == 0
@@ -283,7 +298,8 @@ func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, 
 		pairs = append(pairs, v.extraTargetPartitions(t, source.partitions[name], target.partitions[t.Target], listed[target])...)
 	}
 	found.Partitions = len(pairs)
-	return pairs, found, v.fromCheckpoints(ctx, pairs)
+	err = v.fromCheckpoints(ctx, pairs, &found)
+	return pairs, found, err
 }
 
 // selected returns the topics to compare. It skips topics that cannot be compared or are missing on the target, and
@@ -374,7 +390,7 @@ func (v *verification) extraTargetPartitions(t handler.Topic, n, m int32, target
 
 // fromCheckpoints makes the comparison of each partition start at its checkpoint, which holds a source offset and the
 // matching target offset.
-func (v *verification) fromCheckpoints(ctx context.Context, pairs []pair) error {
+func (v *verification) fromCheckpoints(ctx context.Context, pairs []pair, found *Result) error {
 	if v.Checkpoints == nil {
 		return nil
 	}
@@ -391,8 +407,9 @@ func (v *verification) fromCheckpoints(ctx context.Context, pairs []pair) error 
 		if !ok || c.SourceOffset < 0 || c.TargetOffset < 0 {
 			return fmt.Errorf("%s has no checkpoint with a target offset", pairs[i].source)
 		}
+		found.omit(pairs[i].source, pairs[i].sourceFrom, int64(c.SourceOffset))
 		pairs[i].sourceFrom, pairs[i].targetFrom, pairs[i].olderAllowed = int64(c.SourceOffset), int64(c.TargetOffset), false
-		pairs[i].targetDeleted = false
+		pairs[i].targetDeleted, pairs[i].located = false, true
 	}
 	return nil
 }
