@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/x509"
 	"encoding/pem"
-	"fmt"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -74,14 +73,14 @@ func TestImportedVariableCanHoldSeveralBrokers(t *testing.T) {
 func TestImportedFlowsInBothDirectionsAreHealthy(t *testing.T) {
 	t.Parallel()
 	skipDeployment(t)
-	text := "clusters=a,b\nenabled=true\ntopics=.*\nreplication.factor=1\nsync.topic.acls.enabled=false\n"
+	lines := []string{"clusters=a,b", "enabled=true", "topics=.*", "replication.factor=1", "sync.topic.acls.enabled=false"}
 	for _, alias := range []string{"a", "b"} {
 		c, err := demo.NewCluster(t.Context(), kfake.NumBrokers(1), kfake.ClusterID(alias), kfake.SeedTopics(1, "heartbeats-app", "AUDIT.INTERNAL"))
 		require.NoError(t, err)
 		t.Cleanup(c.Close)
-		text += fmt.Sprintf("%s.bootstrap.servers=%s\n", alias, c.ListenAddrs()[0])
+		lines = append(lines, alias+".bootstrap.servers="+c.ListenAddrs()[0])
 	}
-	at := "--api=" + start(t, "run", "--config", imported(t, text), "--listen", "127.0.0.1:0").api(t)
+	at := "--api=" + start(t, "run", "--config", imported(t, strings.Join(lines, "\n")), "--listen", "127.0.0.1:0").api(t)
 	exits(t, exitOK, "wait --timeout 2m", at)
 	_, stdout, _ := command(t.Context(), "status", "-o", "json", at)
 	require.NotContains(t, stdout, "topic_pattern")

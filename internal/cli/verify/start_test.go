@@ -75,7 +75,7 @@ func TestComparisonStartsAtATimeOrAtTheFirstCopy(t *testing.T) {
 			require.Equal(t, c.start == different, found.Difference != "", found.String())
 			if c.start > 0 {
 				require.Equal(t, []Range{{Topic: "t", To: c.start}}, found.BeforeStart)
-				require.EqualValues(t, int64(len(timed(c.source)))-c.start, found.Records)
+				require.Equal(t, int64(len(timed(c.source)))-c.start, found.Records)
 			} else if c.start == 0 {
 				require.Empty(t, found.BeforeStart)
 			}

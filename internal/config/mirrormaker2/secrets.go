@@ -29,7 +29,7 @@ var (
 const (
 	envProvider       = "EnvVarConfigProvider"
 	directoryProvider = "DirectoryConfigProvider"
-	secretProvider    = "KubernetesSecretConfigProvider" //nolint:gosec // the name of a class
+	secretProvider    = "KubernetesSecretConfigProvider"
 )
 
 // usualProviders returns the config providers that Strimzi declares, and those of Kafka under their usual names. The
