@@ -127,7 +127,7 @@ func (c *Connector) buildDataPath() {
 		Client: c.target, Log: log.Named("producer"), Registerer: registerer, Route: label,
 	})
 	c.fetchers = fetcher.New(c.cfg.fetcher(c.deps.Source.Config.ClientRack), fetcher.Deps{
-		Client: c.source, Pool: c.pool, Log: log.Named("fetcher"), Registerer: registerer, Route: label,
+		Client: c.source, Pool: c.pool, Log: log.Named("fetcher"), Registerer: registerer, Route: label, Purged: c.deps.Source.Groups.Purged,
 	})
 }
 

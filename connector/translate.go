@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -310,9 +311,9 @@ func (l *lookup) locateCheckpoint(ctx context.Context) (route.Offset, error) {
 }
 
 // checkExpired handles a target that has deleted every copied record. That is normal for an idle topic if the source
-// has deleted them too.
+// has deleted them too. It is also normal after a failback, if an application has purged the topic before it moved.
 func (l *lookup) checkExpired(ctx context.Context) error {
-	if l.source == nil {
+	if l.source == nil || groups.IsRepartition(l.from.Partition.Topic) {
 		return nil
 	}
 	first, _, err := l.source.First(ctx, l.source.Start, l.from.SourceOffset)

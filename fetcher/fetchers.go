@@ -22,6 +22,8 @@ type Deps struct {
 	Log        hclog.Logger
 	Registerer prometheus.Registerer // nil disables metrics
 	Route      string                // value of the route label in metrics
+	// Purged is groups.Client.Purged for the source. It is called only for repartition topics.
+	Purged func(ctx context.Context, starts map[route.Partition]route.Offset) (map[route.Partition]bool, error)
 }
 
 // Fetchers fetches a set of partitions, each into its own lane. It is safe for concurrent use.

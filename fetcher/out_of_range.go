@@ -3,9 +3,11 @@ package fetcher
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -38,15 +40,19 @@ func (f *Fetchers) checkOutOfRange(ctx context.Context, ranges []outOfRange) {
 		leaders[r.m.p] = r.broker
 	}
 	ends, err := f.listEnds(ctx, leaders)
+	purged, undecided := f.findPurges(ctx, ranges, &ends)
 	for _, r := range ranges {
 		x, known := ends.of(r.m.p)
-		if err == nil && known && (r.at.Offset < x.Start || r.at.Offset > x.End) {
+		switch {
+		case undecided[r.m.p] != nil:
+			r.m.recordFailure(undecided[r.m.p].Message)
+		case err == nil && known && (r.at.Offset < x.Start || r.at.Offset > x.End):
 			cause := kerr.OffsetOutOfRange
-			failure := r.resolve(x, &route.PartitionError{Class: route.SourceChanged, Code: cause.Message, Err: cause, LogOffsets: x})
+			failure := r.resolve(x, &route.PartitionError{Class: route.SourceChanged, Code: cause.Message, Err: cause, LogOffsets: x, Purged: purged[r.m.p]})
 			if failure != nil && r.m.fail(nil, r.generation, failure) != outdated {
 				continue
 			}
-		} else {
+		default:
 			r.m.recordFailure(kerr.OffsetOutOfRange.Message)
 			if err == nil && known && r.at.LeaderEpoch >= 0 && r.m.failures.Load() >= epochTries {
 				f.deps.Log.Warn("source leader does not know the leader epoch of the last fetched batch; continuing without the divergence check",
@@ -56,6 +62,39 @@ func (f *Fetchers) checkOutOfRange(ctx context.Context, ranges []outOfRange) {
 		}
 		f.router.post(routerMessage{kind: routeRetry, m: r.m})
 	}
+}
+
+// commitDelay is how long the commit that precedes a purge may stay invisible. The offsets of a transaction become visible
+// when its markers are written, which happens after the application has got the EndTxn response.
+const commitDelay = 2 * time.Second
+
+// findPurges returns the partitions whose application has purged the records at the fetch offset. It also returns the
+// partitions for which that is not known yet, with the error that their status shows.
+func (f *Fetchers) findPurges(ctx context.Context, ranges []outOfRange, ends *logEnds) (map[route.Partition]bool, map[route.Partition]*kerr.Error) {
+	starts, undecided := map[route.Partition]route.Offset{}, map[route.Partition]*kerr.Error{}
+	for _, r := range ranges {
+		if x, known := ends.of(r.m.p); known && !r.probe.active && r.at.Offset < x.Start && groups.IsRepartition(r.m.p.Topic) {
+			starts[r.m.p] = x.Start
+			if failing := r.m.retryStatus.Load(); failing == nil || time.Since(failing.Since) < commitDelay {
+				undecided[r.m.p] = kerr.OffsetOutOfRange
+			}
+		}
+	}
+	if len(starts) == 0 {
+		return nil, nil
+	}
+	purged, err := f.deps.Purged(ctx, starts)
+	if err != nil {
+		f.deps.Log.Warn("failed to read the committed offsets that show whether deleted source records were purged; retrying", "error", err)
+	}
+	for p := range starts {
+		if purged[p] {
+			delete(undecided, p)
+		} else if err != nil {
+			undecided[p] = kerr.CoordinatorNotAvailable
+		}
+	}
+	return purged, undecided
 }
 
 // logEnds holds the log start offsets, last stable offsets and high watermarks of some partitions.

@@ -194,7 +194,7 @@ func (l *Lane) Fail(generation uint32, f *route.PartitionError) {
 	// A broker returns OFFSET_OUT_OF_RANGE at both ends of its log. Below the log start offset, the source has deleted
 	// records that were not copied yet. Above the log end offset, it has lost records that were already fetched.
 	if f.Code == CodeOutOfRange && f.LogOffsets.Start > l.in.position && f.LogOffsets.Start >= 0 {
-		l.truncatedLocked(f.LogOffsets)
+		l.truncatedLocked(f.LogOffsets, f.Purged)
 		return
 	}
 	code := haltCode(f)

@@ -18,10 +18,14 @@ import (
 // truncatedLocked handles records that the source deleted before they were fetched. It stops fetching, reports the
 // deleted offsets, and applies the route.on.truncated policy. With every policy, the records that were fetched before
 // the gap are still sent.
-func (l *Lane) truncatedLocked(x route.LogOffsets) {
+//
+// Purged records are not lost, so the lane skips them with every policy, and does not report them. A range that the lane
+// has reported stays a loss, because the application's later commits do not show that it has read the range.
+func (l *Lane) truncatedLocked(x route.LogOffsets, purged bool) {
 	gap, r := span{l.in.position, x.Start}, &l.report
 	l.in.extent = x
-	if l.plan.On.Truncated == Halt {
+	r.purged = purged && r.gap.to <= gap.from
+	if l.plan.On.Truncated == Halt && !r.purged {
 		f := &route.PartitionError{Class: route.SourceChanged, Code: CodeOutOfRange, LogOffsets: x, Err: fmt.Errorf( //nolint:err113 // only displayed
 			"the source deleted offsets %d to %d before they were copied, and route.on.truncated is %s; to skip them, run %s",
 			gap.from, gap.to-1, Halt, route.ResetCommand(l.stream.deps.Route, l.plan.Source, "earliest"))}
@@ -33,8 +37,7 @@ func (l *Lane) truncatedLocked(x route.LogOffsets) {
 	}
 	l.in.gap = gap.to
 	// A repeated fetch can find the same deleted range. Report the range again only if it has grown.
-	if gap.to > r.gap.to || gap.from < r.gap.from {
-		r.gap = gap
+	if !r.purged && (gap.to > r.gap.to || gap.from < r.gap.from) {
 		r.truncated(gap)
 	}
 	l.skipGapLocked()
@@ -74,12 +77,18 @@ func (l *Lane) skipGapLocked() {
 	default: // earlier records are not acknowledged yet, or the target's last sequence is unknown
 		return
 	}
-	gap.Cause, gap.At, gap.Reason = RecordsDeleted, c.SourceOffset, gapNote(c.SourceOffset, gap.To)
+	gap.Cause, gap.At, gap.Reason = RecordsDeleted, c.SourceOffset, l.report.gapNote(c.SourceOffset, gap.To)
+	if l.report.purged {
+		gap.LostOffsets = 0
+	}
 	l.pos.requestBump(gap)
 }
 
-// gapNote returns the status reason of a partition that has skipped deleted source records.
-func gapNote(from, to route.Offset) string {
+// gapNote returns the status reason of a partition that has skipped deleted source records, or "" after a purge.
+func (r *reporter) gapNote(from, to route.Offset) string {
+	if r.purged {
+		return ""
+	}
 	return fmt.Sprintf("offsets %d to %d were skipped: %s", from, to-1, events.SourceTruncated)
 }
 
@@ -97,7 +106,7 @@ func (l *Lane) countOverGapLocked(lost int64) {
 	next := offsets.Plus(o.ready, int32(lost))
 	l.counts.stored(offsets.Ahead(c.Sequence, next))
 	c.Sequence, l.check.shifted = next, true
-	l.report.note = gapNote(l.in.position, l.in.gap)
+	l.report.note = l.report.gapNote(l.in.position, l.in.gap)
 	c.SourceOffset, c.LeaderEpoch, l.in.awaitCommit = l.in.gap, -1, l.in.gap
 	l.pos.moved()
 	l.resetLocked()

@@ -31,6 +31,7 @@ type reporter struct {
 
 	conditions condition
 	gap        span // the range of deleted source offsets in the latest source_truncated event
+	purged     bool // the deleted range at the fetch position was purged, so it is no loss
 	lastError  string
 	note       string // describes the records that the lane has skipped
 
@@ -123,6 +124,7 @@ func (r *reporter) diverged(at route.Offset, f *route.PartitionError) {
 
 // truncated emits the source_truncated event for a range of deleted source offsets.
 func (r *reporter) truncated(gap span) {
+	r.gap = gap
 	r.log.Emit(events.Of(r.source, events.SourceTruncated, events.Error,
 		"the source deleted records before they were copied").Range(gap.from, gap.to-1))
 }
@@ -136,9 +138,11 @@ func (r *reporter) truncated(gap span) {
 // some records just before the source deleted them, so it reports a smaller range. If worker B skips the whole range
 // before A has produced those records, they are lost too.
 func (r *reporter) gapSkipped(topic route.TopicID, gap span, stored int64) {
-	r.log.AddGap(r.source, offsets.Gap{Kind: offsets.GapTruncated, TopicID: topic, From: gap.from + route.Offset(stored), To: gap.to, Inexact: stored > 0})
-	r.log.Emit(events.Of(r.source, events.RangeSkipped, events.Error, "skipped deleted records and resumed at the source's log start offset").
-		Range(gap.from, gap.to-1).Because(string(events.SourceTruncated)))
+	if !r.purged {
+		r.log.AddGap(r.source, offsets.Gap{Kind: offsets.GapTruncated, TopicID: topic, From: gap.from + route.Offset(stored), To: gap.to, Inexact: stored > 0})
+		r.log.Emit(events.Of(r.source, events.RangeSkipped, events.Error, "skipped deleted records and resumed at the source's log start offset").
+			Range(gap.from, gap.to-1).Because(string(events.SourceTruncated)))
+	}
 	if stored > 0 {
 		r.duplicatesPossible(gap.from, gap.to-1,
 			"the source deleted records that were in flight; if the deleted range had offset gaps, the target may store some later records twice", "")

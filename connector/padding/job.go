@@ -208,7 +208,7 @@ func (j *job) extend(ctx context.Context, log targetLog) error {
 
 // deleteRecords returns a *status.HaltError if the target does not allow DeleteRecords.
 func (j *job) deleteRecords(ctx context.Context, log targetLog, before route.Offset) error {
-	err := j.deps.Target.DeleteRecords(ctx, log.Leader(), j.Target, before)
+	err := j.deps.Target.DeleteRecords(ctx, log.Leader(), map[route.Partition]route.Offset{j.Target: before})
 	switch {
 	case errors.Is(err, kerr.PolicyViolation):
 		// Another worker restores the policy when its own partition is done, so this can happen more than once.

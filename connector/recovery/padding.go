@@ -7,6 +7,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector/padding"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
@@ -115,7 +116,8 @@ func (d *decision) finishPadding(ctx context.Context) error {
 		return err
 	}
 	next, again := d.at.EndPadding(result.End), result.Again && cancel == ""
-	if cancel == "" && result.Reason == "" && d.cfg.On.Truncated != mirror.Halt {
+	// Only a lane can tell a purge from a loss. The padding begins again after the lane has skipped the deleted records.
+	if cancel == "" && result.Reason == "" && d.cfg.On.Truncated != mirror.Halt && !groups.IsRepartition(d.source.Topic) {
 		if again, err = d.followLogStart(ctx, &next); err != nil {
 			return err
 		}

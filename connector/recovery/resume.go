@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -156,6 +157,9 @@ func (d *decision) restartSource(ctx context.Context, key, reason string) error 
 	first, err := d.sourceOffset(ctx, wire.AtStart)
 	if err != nil {
 		return err
+	}
+	if groups.IsRepartition(d.source.Topic) { // only a lane can tell a purge from a loss
+		first = 0
 	}
 	d.seek(first)
 	d.next.SourceTopicID, d.sourceReplaced = d.pair.Source.ID, true

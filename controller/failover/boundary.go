@@ -11,6 +11,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -76,13 +77,18 @@ func (p *cutPartition) firstUnmirrored() route.Offset {
 	case c.SourceOffset < 0:
 		return c.Padding.To
 	case p.Ending.End < c.TargetOffset: // the target has lost records
-		reversed := (&boundary{Checkpoint: *c}).reverseSeed(p.Target, 0, c.SourceOffset)
-		return max(0, reversed.Translate(p.Ending.End).Offset)
+		return p.originalOf(p.Ending.End)
 	case c.Idempotent():
 		return c.SourceOffset + route.Offset(p.Ending.Copies)
 	default:
 		return c.SourceOffset
 	}
+}
+
+// originalOf returns the source offset that corresponds to a target offset, or an earlier one.
+func (p *cutPartition) originalOf(target route.Offset) route.Offset {
+	reversed := (&boundary{Checkpoint: p.Checkpoint}).reverseSeed(p.Target, 0, p.Checkpoint.SourceOffset)
+	return max(0, reversed.Translate(target).Offset)
 }
 
 // foreignGaps returns the records that applications have written to the target between mirrored records. A failback starts
@@ -117,7 +123,7 @@ func (c *Cluster) deleteFillers(ctx context.Context, p *cutPartition, permit fun
 	if err != nil {
 		return err
 	}
-	return c.Client.DeleteRecords(ctx, log.Leader(), p.Target, p.Ending.End)
+	return c.Client.DeleteRecords(ctx, log.Leader(), map[route.Partition]route.Offset{p.Target: p.Ending.End})
 }
 
 // eachPartition calls find concurrently. Each source partition gets either a result or an error.
@@ -448,6 +454,16 @@ func (s *comparison) find(ctx context.Context, limit route.Offset) (b boundary, 
 	return s.at(copies.source, copies.target, built, reasonLost, false), nil
 }
 
+// firstComparable returns the source offset before which a record without a copy is no sign of a loss. The two logs of a
+// repartition topic are purged at different times, so they may have no common record. The leader epoch and the log end offset
+// are then the only evidence, unless the ending has saved the last copy.
+func (s *comparison) firstComparable() route.Offset {
+	if saved := s.Checkpoint.Opened && s.Ending.Last.Digest != 0; saved || !groups.IsRepartition(s.Target.Topic) {
+		return s.source.Start
+	}
+	return max(s.source.Start, s.originalOf(s.target.Start))
+}
+
 // rewind compares the records before the checkpoint, in ranges that move backward and grow, until one record is equal.
 // It reports false if the source has no record before the checkpoint that the target may lack.
 func (s *comparison) rewind(ctx context.Context, limit route.Offset) (b boundary, rewound bool, err error) {
@@ -456,9 +472,9 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (b boundary
 		return min(max(0, c.Translate(offset).Offset), s.Ending.Checkpoint)
 	}
 	m := pairing{source: limit, target: translate(limit)}
-	unproven, doubtful := false, false
-	for to, size := limit, route.Offset(1); to > s.source.Start && len(m.runs) == 0; size = min(8*size, maxCompared) {
-		from, end := max(s.source.Start, to-size), s.Ending.Checkpoint
+	unproven, doubtful, start := false, false, s.firstComparable()
+	for to, size := limit, route.Offset(1); to > start && len(m.runs) == 0; size = min(8*size, maxCompared) {
+		from, end := max(start, to-size), s.Ending.Checkpoint
 		if to < c.SourceOffset && c.Translate(to).Precision == offsets.Exact {
 			end = translate(to)
 		}
@@ -566,7 +582,9 @@ func (s *comparison) compare(ctx context.Context, m *pairing, sourceEnd, targetE
 	if err = s.readTarget(ctx, m, targetEnd); m.paired < len(m.records) {
 		m.next = m.records[m.paired].Offset
 	}
-	m.doubtful = m.removed > 0 || m.paired == maxCompared || c.TwoWay()
+	// A purge removes only the start of a log. If the source has any record that was copied, it has the original of the last copy.
+	purged := last.Digest != 0 && groups.IsRepartition(s.Target.Topic)
+	m.doubtful = m.removed > 0 && !purged || m.paired == maxCompared || c.TwoWay()
 	return err
 }
 

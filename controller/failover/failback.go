@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/groupsync"
@@ -196,7 +195,16 @@ func (t *term) seedOf(b *failback, p route.Partition) (seed offsets.Checkpoint, 
 
 // checkPartitions checks the partitions that continue at their cutover offsets.
 func (t *term) checkPartitions(ctx context.Context, a *attempt, b *failback) error {
-	consumed := sync.OnceValues(func() (map[route.Partition]route.Offset, error) { return t.deps.ReadOnTarget(ctx) })
+	starts := map[route.Partition]route.Offset{}
+	for _, p := range b.parts {
+		if to := b.targetOf(p); b.boundaries[p].Checkpoint.TargetOffset < b.target.of(to).Start {
+			starts[to] = b.target.of(to).Start
+		}
+	}
+	purged, err := t.deps.PurgedOnTarget(ctx, starts)
+	if err != nil {
+		return fmt.Errorf("read the committed offsets on %s: %w", a.Target, err)
+	}
 	for _, p := range b.parts {
 		seed, _, exists := t.seedOf(b, p)
 		if seed.Partition.Partition != p.Partition {
@@ -205,21 +213,14 @@ func (t *term) checkPartitions(ctx context.Context, a *attempt, b *failback) err
 		if !exists {
 			continue
 		}
-		if from := b.boundaries[p].Checkpoint.TargetOffset; from < seed.SourceOffset {
-			read, err := consumed()
-			if err != nil {
-				return fmt.Errorf("read the committed offsets on %s: %w", a.Target, err)
-			}
-			// An application may delete the records that it has read, as Kafka Streams does in a repartition topic.
-			if read[seed.Partition] < seed.SourceOffset {
-				g := offsets.Gap{Kind: offsets.GapTruncated, OnTarget: true, TopicID: seed.SourceTopicID, Partition: p.Partition, From: from, To: seed.SourceOffset}
-				g.At, g.Accepted = time.Now().UTC(), time.Now().UTC()
-				b.deleted[p.Topic] = append(b.deleted[p.Topic], g)
-				a.addPartition(rule{
-					code: status.LogTruncated, effect: fails, acceptable: true, summary: "{target} has deleted records that {source} lacks",
-					remedy: "They cannot be copied.",
-				}, p, fmt.Sprintf("offsets %d to %d", g.From, g.To-1))
-			}
+		if from := b.boundaries[p].Checkpoint.TargetOffset; from < seed.SourceOffset && !purged[seed.Partition] {
+			g := offsets.Gap{Kind: offsets.GapTruncated, OnTarget: true, TopicID: seed.SourceTopicID, Partition: p.Partition, From: from, To: seed.SourceOffset}
+			g.At, g.Accepted = time.Now().UTC(), time.Now().UTC()
+			b.deleted[p.Topic] = append(b.deleted[p.Topic], g)
+			a.addPartition(rule{
+				code: status.LogTruncated, effect: fails, acceptable: true, summary: "{target} has deleted records that {source} lacks",
+				remedy: "They cannot be copied.",
+			}, p, fmt.Sprintf("offsets %d to %d", g.From, g.To-1))
 		}
 		if t.cfg.PreserveOffsets && seed.SourceOffset != seed.TargetOffset {
 			a.addPartition(rule{

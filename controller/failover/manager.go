@@ -177,8 +177,8 @@ type Deps struct {
 	TargetName func(topic string) string
 	// Uncompacted returns those of the source topics that are known not to be compacted.
 	Uncompacted func(ctx context.Context, topics []string) map[string]bool
-	// ReadOnTarget returns the lowest committed offset of all groups on the target, for each partition that has one.
-	ReadOnTarget func(ctx context.Context) (map[route.Partition]route.Offset, error)
+	// PurgedOnTarget is groups.Client.Purged for the target.
+	PurgedOnTarget func(ctx context.Context, starts map[route.Partition]route.Offset) (map[route.Partition]bool, error)
 	// DeleteOnSource deletes a topic of the source.
 	DeleteOnSource func(ctx context.Context, topic string) error
 }

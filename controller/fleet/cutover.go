@@ -13,9 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
-	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -33,7 +31,7 @@ func (c *Controller) newCutovers() *failover.Manager {
 		Source:    &failover.Cluster{Name: name.Source, Client: c.deps.Source.Unbound, ReadCommitted: c.readCommitted(), Records: records},
 		Target:    &failover.Cluster{Name: name.Target, Client: c.deps.Target.Control, ReadCommitted: c.readCommitted()},
 		Inventory: c.inventory, Mirror: &cutoverMirror{c}, Opposite: opposite{c},
-		TargetName: c.targetName, Uncompacted: c.uncompacted, ReadOnTarget: c.readOnTarget, DeleteOnSource: c.deps.Source.Admin.DeleteTopic,
+		TargetName: c.targetName, Uncompacted: c.uncompacted, PurgedOnTarget: c.deps.Target.Groups.Purged, DeleteOnSource: c.deps.Source.Admin.DeleteTopic,
 	}
 	if c.groups != nil {
 		deps.Groups = c.groups
@@ -54,27 +52,6 @@ func (c *Controller) failedBack(ctx context.Context) ([]string, error) {
 func (c *Controller) discovers(ctx context.Context) (discovers, idle bool, err error) {
 	a, err := c.cutovers.Activity(ctx)
 	return a.Discovers, a.Idle, err
-}
-
-// readOnTarget implements failover.Deps.ReadOnTarget.
-func (c *Controller) readOnTarget(ctx context.Context) (map[route.Partition]route.Offset, error) {
-	listing, err := c.deps.Target.Groups.List(ctx)
-	if err = cmp.Or(err, listing.Err); err != nil {
-		return nil, err
-	}
-	maps.DeleteFunc(listing.Groups, func(name string, g groups.Listed) bool { return !g.Consumes() || selection.OwnGroup(name) })
-	lowest := map[route.Partition]route.Offset{}
-	for name, fetched := range c.deps.Target.Groups.Fetch(ctx, slices.Collect(maps.Keys(listing.Groups))) {
-		if fetched.Err != nil {
-			return nil, fmt.Errorf("group %s: %w", name, fetched.Err)
-		}
-		for p, committed := range fetched.Offsets {
-			if known, exists := lowest[p]; !exists || committed.Offset < known {
-				lowest[p] = committed.Offset
-			}
-		}
-	}
-	return lowest, nil
 }
 
 // uncompacted implements failover.Deps.Uncompacted.

@@ -32,6 +32,8 @@ func (c *Controller) newGroupSync() *groupsync.Syncer {
 		Log: c.deps.Log.Named("groups"), Registerer: c.deps.Registry, Route: c.file.RouteName(), Events: c.deps.Events,
 		Source: c.deps.Source.GroupSync, Target: c.deps.Target.GroupSync, Mirror: mirroredRoute{c.deps.Store, c},
 		Cutovers: func(ctx context.Context) (groupsync.Cutovers, error) { return c.cutovers.GroupRules(ctx) },
+
+		DeleteRecords: c.deps.Target.GroupSync.DeleteRecords,
 	})
 }
 

@@ -12,6 +12,7 @@
 //     this process's memory, because each commit carries the source offsets in its metadata string (see marker).
 //   - An offset that came from the target through another route is not copied back.
 //   - A round in which nothing has changed commits nothing, apart from refreshing offsets before they expire.
+//   - The copy of a repartition topic is purged only below the application's offset on the target (purge.go).
 //   - A failure affects only the groups and partitions that it concerns.
 //
 // A round reads both clusters (round.go), decides for each target partition (decide.go, which does no I/O), commits,

@@ -44,6 +44,9 @@ func (r *round) observe(result *Status) {
 	for _, pattern := range t.unmatched {
 		conditions = append(conditions, status.GroupPatternUnmatched.Of(status.ScopeGroup, pattern.Text, pattern.String()))
 	}
+	if t.purgeErr != nil {
+		conditions = append(conditions, status.CopiesNotPurged.OfRoute(t.purgeErr.Error()))
+	}
 	if failing {
 		t.failingSince, result.unsettled = cmp.Or(t.failingSince, r.start), true
 	} else {

@@ -148,6 +148,7 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 		r.metrics.commits.Add(float64(len(p.commits) - len(failures[name])))
 		p.finish(failures[name])
 	}
+	r.purgeCopies(ctx, commits)
 	r.term.refiner.request(r.inexact, r.source.err == nil)
 }
 

@@ -103,6 +103,8 @@ type Deps struct {
 	Mirror         Mirror
 	// Cutovers is called at the start of each round. It may be nil.
 	Cutovers func(ctx context.Context) (Cutovers, error)
+	// DeleteRecords is groups.Client.DeleteRecords for the target.
+	DeleteRecords func(ctx context.Context, before map[route.Partition]route.Offset) error
 }
 
 // Syncer syncs the consumer groups of one route. Its methods are safe for concurrent use.
@@ -134,6 +136,7 @@ type term struct {
 
 	listing   reported // the failures to list the groups
 	unmatched []selection.Problem
+	purgeErr  error // of the latest attempt to purge copies
 
 	tracker      status.Tracker
 	failingSince time.Time // the start of the first of the consecutive rounds with a transient failure

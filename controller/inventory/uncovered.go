@@ -11,6 +11,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
@@ -24,6 +25,11 @@ func uncoveredItems(cfg Config, f *facts) []status.Condition {
 	isClient := f.mayUseMirroredTopics(acls)
 	found := slices.Concat(uncoveredGroups(f.groups, cfg.Groups, func(metasync.Topic) bool { return true }), f.uncoveredConfigs(cfg.Configs),
 		f.uncoveredACLs(acls, isClient), f.deniedOnTarget(acls, isClient), f.uncoveredUsers(isClient))
+	for _, t := range f.topics {
+		if names := groups.PurgingGroups(t.Source); len(names) > 0 && !slices.ContainsFunc(names, cfg.Groups.Selects) {
+			found = append(found, status.CopiesNotPurged.Of(status.ScopeTopic, t.Source, "group sync does not select the application of topic "+t.Source))
+		}
+	}
 	if f.noFence != "" {
 		found = append(found, status.FenceUnavailable.Of(status.ScopeResource, partFence, f.noFence))
 	}

@@ -41,6 +41,8 @@ type PartitionError struct {
 	// LogOffsets holds the offsets of the partition's log if the error included them (OFFSET_OUT_OF_RANGE). Otherwise
 	// all its offsets are NoOffset.
 	LogOffsets LogOffsets
+	// Purged is true if an application has read the records before LogOffsets.Start, and has then deleted them.
+	Purged bool
 }
 
 // Error returns the code and the cause. The code is not repeated if the cause starts with it.

@@ -922,6 +922,16 @@
     Set the quotas on the target with `kafka-configs.sh`, or add them to `route.readiness.ignore`.
   failover: ready with limits
   ignorable: true
+- code: copies_not_purged
+  severity: info
+  summary: the copies of repartition topics are not purged, so they grow without a limit
+  remedy: >-
+    Add the `application.id` of the Kafka Streams application to `route.sync.groups.include` (`--groups`), and grant the
+    mirror `Delete` on the repartition topics of the target. Then wait for the next round of group sync.
+  details: >-
+    A repartition topic has `retention.ms=-1`, because its application deletes the records that it has read. Group sync
+    repeats that deletion on the target. Mirroring and cutovers work without it.
+  ignorable: true
 
 # Blockers and warnings that only the plan of a cutover has. A plan also uses some of the codes above.
 - code: source_still_written

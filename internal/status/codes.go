@@ -158,6 +158,7 @@ const (
 	GroupReadsOtherTopics Code = "group_reads_other_topics"
 	AccessNotRestricted   Code = "access_not_restricted"
 	QuotaMissing          Code = "quota_missing"
+	CopiesNotPurged       Code = "copies_not_purged"
 )
 
 // Facts that need no action.

@@ -254,29 +254,6 @@ func TestCutoverOfTheWholeRouteCoversNewTopicsOnBothSites(t *testing.T) {
 	require.Nil(t, w.a.fake.TopicInfo("other"))
 }
 
-// Kafka Streams deletes the records of a repartition topic that it has processed.
-func TestFailbackIsBlockedOnlyByDeletedRecordsThatAGroupHasNotRead(t *testing.T) {
-	w := newWorld(t)
-	w.a.create("purged", 1)
-	w.a.create("expired", 1)
-	m := w.run()
-	m.failOverEarly()
-	left := map[string][]string{}
-	for topic, read := range map[string]int{"purged": 4, "expired": 3} {
-		left[topic] = w.b.produce(topic, 6)[4:]
-		w.b.consume(topic, read)
-		require.NoError(t, w.b.fake.DeleteRecords(topic, 0, 4))
-	}
-	m.refused(status.LogTruncated, failover.Failback, "expired")
-	require.Empty(t, m.do(failover.Failback, "purged").Warnings)
-	w.a.await("purged", left["purged"])
-	require.Empty(t, m.on(reverse).gaps())
-
-	m.complete(accepting(failover.Failback, status.LogTruncated))
-	w.a.await("expired", left["expired"])
-	require.Len(t, m.on(reverse).gaps(), 1)
-}
-
 func TestRebuildFillsAReplacedSourceAndTheClientsMoveBack(t *testing.T) {
 	w := newWorld(t)
 	w.extra = "coordination: {backend: kafka}"

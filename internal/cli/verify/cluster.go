@@ -27,7 +27,7 @@ type side struct {
 	codecs    kgo.Decompressor
 	admin     *kadm.Client
 	client    *kgo.Client
-	// explain reads topic configs and denied topics, with an error for each topic. It reads no records and no offsets.
+	// explain reads topic configs, denied topics and committed offsets. It reads no records and no log offsets.
 	explain *clients.Set
 
 	partitions map[string]int32 // by topic; set by listTopics

@@ -32,6 +32,7 @@ type pair struct {
 	olderAllowed bool
 	// targetDeleted means that the target has deleted a prefix of its log.
 	targetDeleted bool
+	purged        bool    // an application has deleted that prefix after a cutover, so the source may still have it
 	sameOffsets   bool    // every record must have the same offset on both clusters
 	retention     cleanup // which records the target must retain
 	filter        func(*batch.Record) (batch.Verdict, error)
@@ -101,6 +102,9 @@ func (p *pair) alignments() []alignment {
 func compare(ctx context.Context, source, target *side, p pair) (outcome, error) {
 	if p.sameOffsets && p.sourceFrom == p.sourceEnd && p.targetEnd < p.sourceEnd { // there is no record to compare
 		return outcome{shifted: p.describe("the next record gets source offset %d, but the target ends at offset %d", p.sourceEnd, p.targetEnd)}, nil
+	}
+	if p.purged && p.targetFrom == p.targetEnd {
+		return outcome{}, nil
 	}
 	if p.retention.compacted {
 		return compareTables(ctx, source, target, p)
@@ -298,7 +302,9 @@ func (l *lockstep) misaligned(want, got *kgo.Record, diff string) (older, newer 
 }
 
 func (l *lockstep) skipSource(want *kgo.Record) {
-	l.out.expired++
+	if l.out.expired++; l.purged {
+		return
+	}
 	l.skipped = cmp.Or(l.skipped, want)
 	if !l.retention.expires(want.Timestamp.UnixMilli()) {
 		l.retained = cmp.Or(l.retained, want)

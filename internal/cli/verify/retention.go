@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
@@ -47,6 +48,24 @@ func expectedCleanup(source, overrides map[string]string, now time.Time) cleanup
 		r.bytes = bytes
 	}
 	return r
+}
+
+// findPurged sets pair.purged. Before a cutover, the target must have every record that the source has not purged.
+func (v *verification) findPurged(ctx context.Context, target *side, pairs []pair) error {
+	starts := map[route.Partition]route.Offset{}
+	for i := range pairs {
+		if latest := v.promotionOf(pairs[i].source.Topic); pairs[i].targetDeleted && (latest.Reversed || latest.Offsets != nil) {
+			starts[pairs[i].target] = route.Offset(pairs[i].targetFrom)
+		}
+	}
+	purged, err := target.explain.Groups.Purged(ctx, starts)
+	if err != nil {
+		return fmt.Errorf("failed to read the committed offsets on the target: %w", err)
+	}
+	for i := range pairs {
+		pairs[i].purged = purged[pairs[i].target]
+	}
+	return nil
 }
 
 // checkRetention reports the standby's topics that will delete data earlier than their originals. Such a copy can be

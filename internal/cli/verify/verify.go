@@ -177,6 +177,9 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 	if err != nil {
 		return found, err
 	}
+	if err = v.findPurged(ctx, target, pairs); err != nil {
+		return found, err
+	}
 	for i := range pairs {
 		pairs[i].retention = expectedCleanup(configs[pairs[i].source.Topic], v.File.Route.Sync.Configs.Overrides, time.Now())
 		v.applyHistory(source, target, &pairs[i], &found)

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -220,10 +222,10 @@ func (c *Client) Write(ctx context.Context, broker int32, p route.Partition, rec
 	return fmt.Errorf("write to %s: %w", p, err)
 }
 
-// DeleteRecords deletes the records of a partition below the given offset, which becomes the log start offset
+// DeleteRecords deletes the records of partitions below the given offsets, which become the log start offsets
 // (KIP-107). The request has its own connection to the given leader, because the broker responds only after all
 // replicas have deleted the records.
-func (c *Client) DeleteRecords(ctx context.Context, leader int32, p route.Partition, before route.Offset) error {
+func (c *Client) DeleteRecords(ctx context.Context, leader int32, before map[route.Partition]route.Offset) error {
 	conn, err := c.Dial(ctx, leader)
 	if err != nil {
 		return err
@@ -231,9 +233,13 @@ func (c *Client) DeleteRecords(ctx context.Context, leader int32, p route.Partit
 	defer conn.Close()
 	req := kmsg.NewPtrDeleteRecordsRequest()
 	req.TimeoutMillis = clampMillis(c.cfg.RequestTimeout / 2)
-	req.Topics = []kmsg.DeleteRecordsRequestTopic{{
-		Topic: p.Topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: p.Partition, Offset: int64(before)}},
-	}}
+	for _, p := range slices.SortedFunc(maps.Keys(before), route.Partition.Compare) {
+		if len(req.Topics) == 0 || req.Topics[len(req.Topics)-1].Topic != p.Topic {
+			req.Topics = append(req.Topics, kmsg.DeleteRecordsRequestTopic{Topic: p.Topic})
+		}
+		topic := &req.Topics[len(req.Topics)-1]
+		topic.Partitions = append(topic.Partitions, kmsg.DeleteRecordsRequestTopicPartition{Partition: p.Partition, Offset: int64(before[p])})
+	}
 	r, err := conn.Call(ctx, req)
 	resp, ok := r.(*kmsg.DeleteRecordsResponse)
 	if err != nil || !ok {
@@ -241,8 +247,9 @@ func (c *Client) DeleteRecords(ctx context.Context, leader int32, p route.Partit
 	}
 	for _, t := range resp.Topics {
 		for _, result := range t.Partitions {
-			if err := kerr.ErrorForCode(result.ErrorCode); err != nil {
-				return fmt.Errorf("delete records of %s before offset %d: %w", p, before, err)
+			if err := c.topicError("Delete", t.Topic, result.ErrorCode); err != nil {
+				p := route.Partition{Topic: t.Topic, Partition: result.Partition}
+				return fmt.Errorf("delete records of %s before offset %d: %w", p, before[p], err)
 			}
 		}
 	}

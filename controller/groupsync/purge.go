@@ -1,0 +1,71 @@
+package groupsync
+
+import (
+	"context"
+	"maps"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// A repartition topic has no retention limit, because its application deletes the records that it has read. This file
+// repeats that deletion on the target, so that the copy does not grow without a limit.
+
+// purgeCopies deletes the copies of the records that applications have purged on the source. commits holds the offsets that
+// the round has tried to commit, by group.
+//
+// It runs inside the round, because a cutover waits for earlier rounds, and must not be followed by a deletion. It does
+// nothing in the rounds that a cutover requests.
+func (r *round) purgeCopies(ctx context.Context, commits map[string]groups.Offsets) {
+	if r.req.Force != "" || len(r.req.Topics) > 0 || r.req.WithoutSource {
+		return
+	}
+	before := map[route.Partition]route.Offset{} // by target partition, which several source partitions may share
+	for name, topic := range r.topics {
+		names := groups.PurgingGroups(name)
+		for n := int32(0); n < topic.Partitions && len(names) > 0; n++ {
+			source := route.Partition{Topic: name, Partition: n}
+			target := r.partition(source).target
+			limit := min(r.purgeLimit(source), r.readOnTarget(names, target, commits))
+			if other, shared := before[target]; !shared || limit < other {
+				before[target] = limit
+			}
+		}
+	}
+	maps.DeleteFunc(before, func(target route.Partition, offset route.Offset) bool {
+		return offset <= 0 || offset <= r.target.topics[target.Topic].Logs[target.Partition].Start
+	})
+	if r.term.purgeErr = nil; len(before) > 0 {
+		r.term.purgeErr = r.deps.DeleteRecords(ctx, before)
+	}
+}
+
+// purgeLimit returns the target offset below which the mirror needs no record of a partition, or 0.
+func (r *round) purgeLimit(source route.Partition) route.Offset {
+	s := r.partition(source)
+	c := &s.checkpoint
+	log, known := r.source.log(source)
+	// The target partition of a two-way route also has records that the opposite route may not have copied yet.
+	if !known || s.obstacle.State != "" || s.topicID != s.template.topicID || r.cutovers.Promoted[source.Topic] || c.Sealed || c.TwoWay() {
+		return 0
+	}
+	// The last copy stays. A takeover and a cutover read it to prove that the target has not lost records.
+	limit := min(c.Translate(log.Start).Offset, c.TargetOffset-1)
+	if first, n := s.gaps.onTarget.within(s.targetLog.Start, limit); n != 0 { // the operator may still export the gap
+		return first
+	}
+	return limit
+}
+
+// readOnTarget returns the offset below which the application does not need a target partition after a failover, or 0.
+// names holds the groups that may be the application's.
+func (r *round) readOnTarget(names []string, target route.Partition, commits map[string]groups.Offsets) (read route.Offset) {
+	for _, name := range names {
+		offset := r.target.offsets[name].Offsets[target].Offset
+		if next, changed := commits[name][target]; changed { // the commit may have failed, or may have rewound the group
+			offset = min(offset, next.Offset)
+		}
+		read = max(read, offset)
+	}
+	return read
+}

@@ -1,0 +1,294 @@
+package cutover
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// The repartition topics of a Kafka Streams application whose application.id is the group of the tests.
+const (
+	repartition = group + "-count-repartition"
+	subscribers = group + "-KTABLE-FK-JOIN-SUBSCRIPTION-REGISTRATION-0000000006-topic"
+	responses   = group + "-join-subscription-response-topic"
+)
+
+// process lets the group read up to n records, and purges them as Kafka Streams does. If the group has read all records,
+// it commits the log end offset, which follows the transaction marker.
+func (s *site) process(topic string, n int) []string {
+	s.t.Helper()
+	values := s.consume(topic, n)
+	if n == all {
+		ends, err := s.admin.ListEndOffsets(s.t.Context(), topic)
+		require.NoError(s.t, err)
+		var offsets kadm.Offsets
+		offsets.AddOffset(topic, 0, ends[topic][0].Offset, -1)
+		require.NoError(s.t, s.admin.CommitAllOffsets(s.t.Context(), group, offsets))
+	}
+	require.NoError(s.t, s.fake.DeleteRecords(topic, 0, s.committed(topic)))
+	return values
+}
+
+// awaitCondition waits until the route has a condition, or until it no longer has it.
+func (p *process) awaitCondition(code status.Code, present bool) {
+	p.t.Helper()
+	await(p.t, func() error {
+		var s api.Status
+		err := p.Get(p.t.Context(), "/api/v1/status", nil, &s)
+		if err == nil && status.Has(s.Route.Conditions, code) != present {
+			err = fmt.Errorf("the conditions are %+v", s.Route.Conditions)
+		}
+		return err
+	})
+}
+
+// requireNoLoss requires that the route is healthy and ready, has reported no loss, and passes `causeway verify`.
+func (w *world) requireNoLoss(m *process) {
+	w.t.Helper()
+	m.caughtUp()
+	m.awaitProblems()
+	require.False(w.t, status.Has(m.awaitStatus(status.StateMirroring, 0).Conditions, status.RecordsSkipped))
+	m.requireNoSurprise()
+	require.Zero(w.t, m.count(events.SourceTruncated))
+	require.Empty(w.t, m.gaps())
+	w.requireEqualTopics(m)
+}
+
+func (w *world) requireEqualTopics(m *process) {
+	w.t.Helper()
+	out, err := w.cli(m, "verify")
+	require.NoError(w.t, err, out)
+}
+
+func TestRecordsThatArePurgedDuringAnOutageAreNoLoss(t *testing.T) {
+	for _, policy := range []string{"continue", "halt"} {
+		t.Run(policy, func(t *testing.T) {
+			w := newWorld(t)
+			w.route = "on: {truncated: " + policy + "}"
+			topics := []string{repartition, subscribers, responses}
+			for _, topic := range topics {
+				w.a.create(topic, 1)
+				w.a.transact(topic)
+				w.a.process(topic, 2) // before the route exists
+			}
+			m := w.run()
+			w.requireNoLoss(m)
+			require.NoError(t, m.run.Stop())
+
+			unread := map[string][]string{repartition: w.a.transact(repartition)[4:]}
+			w.a.process(repartition, 8)
+			w.a.transact(subscribers)
+			w.a.process(subscribers, all)
+			_, err := w.a.admin.DeleteTopic(t.Context(), responses)
+			require.NoError(t, err)
+			w.a.create(responses, 1) // as after a reset of the application
+			unread[responses] = w.a.produce(responses, 5)[3:]
+			var first kadm.Offsets
+			first.AddOffset(responses, 0, 0, -1)
+			require.NoError(t, w.a.admin.CommitAllOffsets(t.Context(), group, first))
+			w.a.process(responses, 3)
+
+			// An unavailable coordinator is no evidence of a loss.
+			loading := w.a.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetFetch}, Group: group, Err: kerr.CoordinatorLoadInProgress, Count: -1})
+			m = w.run()
+			m.awaitCondition(status.SourceFailing, true)
+			loading.Remove()
+			w.requireNoLoss(m)
+
+			plan := m.do(failover.Promote)
+			require.Empty(t, plan.Warnings)
+			require.Equal(t, 1, plan.Totals.ExactGroups)
+			for _, topic := range topics {
+				require.Equal(t, unread[topic], w.b.consume(topic, all), topic)
+			}
+		})
+	}
+}
+
+// deleteFour writes 6 records to each topic, and deletes 4 of them. Only repartition is purged: the group has not read all
+// deleted records of subscribers, orders is an ordinary topic, and the last topic belongs to another application.
+func (s *site) deleteFour() (left map[string][]string) {
+	left = map[string][]string{}
+	for topic, read := range readBeforeDeletion() {
+		left[topic] = s.produce(topic, 6)[4:]
+		s.consume(topic, read)
+		require.NoError(s.t, s.fake.DeleteRecords(topic, 0, 4))
+	}
+	return left
+}
+
+func readBeforeDeletion() map[string]int {
+	return map[string]int{repartition: 4, subscribers: 3, "orders": 4, "other-count-repartition": 4}
+}
+
+func topicsOf(gaps []failover.Gap) (topics []string) {
+	for i := range gaps {
+		topics = append(topics, gaps[i].Topic)
+	}
+	return topics
+}
+
+func TestOtherDeletionsDuringAnOutageAreLoss(t *testing.T) {
+	w := newWorld(t)
+	for topic := range readBeforeDeletion() {
+		w.a.create(topic, 1)
+	}
+	m := w.run()
+	m.caughtUp()
+	require.NoError(t, m.run.Stop())
+	left := w.a.deleteFour()
+	m = w.run()
+	for topic, values := range left {
+		w.b.await(topic, values)
+	}
+	require.Equal(t, []string{subscribers, "orders", "other-count-repartition"}, topicsOf(m.gaps()))
+	m.awaitEvent(events.SourceTruncated)
+	m.awaitCondition(status.CopiesNotPurged, true) // group sync does not select the other application
+}
+
+func TestFailbackIsBlockedByDeletedRecordsUnlessTheyWerePurged(t *testing.T) {
+	w := newWorld(t)
+	for topic := range readBeforeDeletion() {
+		w.a.create(topic, 1)
+	}
+	m := w.run()
+	m.failOverEarly()
+	left, lost := w.b.deleteFour(), []string{subscribers, "orders", "other-count-repartition"}
+	for _, topic := range lost {
+		m.refused(status.LogTruncated, failover.Failback, topic)
+	}
+	require.Empty(t, m.do(failover.Failback, repartition).Warnings)
+	w.a.await(repartition, left[repartition])
+	require.Empty(t, m.on(reverse).gaps())
+
+	m.complete(accepting(failover.Failback, status.LogTruncated))
+	w.a.await("orders", left["orders"])
+	require.Equal(t, lost, topicsOf(m.on(reverse).gaps()))
+}
+
+// The application reads all records of subscribers before each move, and only some of repartition. The records of
+// responses are written once, and are read after the second move.
+func TestApplicationThatPurgesMovesBackAndForth(t *testing.T) {
+	w := newWorld(t)
+	written, read := map[string][]string{}, map[string][]string{}
+	for _, topic := range []string{repartition, subscribers, responses} {
+		w.a.create(topic, 2)
+		written[topic], read[topic] = w.a.transact(topic), w.a.process(topic, 1)
+	}
+	m := w.run()
+	work := func(s *site, move int) {
+		for topic, n := range map[string]int{repartition: 6, subscribers: all} {
+			if move != 1 { // otherwise the direction mirrors no record before the next move
+				written[topic] = append(written[topic], s.transact(topic)...)
+				read[topic] = append(read[topic], s.process(topic, n)...)
+			}
+		}
+		if move == 2 {
+			read[responses] = append(read[responses], s.process(responses, all)...)
+		}
+	}
+	from, to := w.a, w.b
+	work(from, 0)
+	for move := 1; move <= 4; move++ {
+		w.requireNoLoss(m)
+		reversed := move == 3
+		plan := m.complete(request{Kind: failover.Promote, Reverse: reversed})
+		require.Empty(t, plan.Warnings, move)
+		require.Equal(t, 1, plan.Totals.ExactGroups, move)
+		work(to, move)
+		if work(to, move); !reversed {
+			w.requireEqualTopics(m)
+			require.Empty(t, m.do(failover.Failback).Warnings, move)
+		}
+		from, to = to, from
+	}
+	w.requireNoLoss(m)
+	require.Empty(t, m.do(failover.Promote).Warnings)
+	for topic := range written {
+		require.Equal(t, written[topic], append(read[topic], to.consume(topic, all)...), topic)
+	}
+}
+
+// The checkpoint is older than the copies, and both sites purge records after it.
+func TestFailbackAfterACrashAndAPurgeOnBothSites(t *testing.T) {
+	w := newWorld(t)
+	w.a.create(repartition, 1)
+	w.a.produce(repartition, 2)
+	w.a.consume(repartition, 1)
+	m := w.run()
+	m.caughtUp()
+	awaitSync(w.b, repartition, 1)
+	w.a.transact(repartition)
+	w.b.await(repartition, w.a.values(repartition))
+	require.NoError(t, m.run.Kill())
+	w.a.process(repartition, all)
+	stranded := w.a.produce(repartition, 2)
+	w.a.down.Store(true)
+
+	m = w.run()
+	m.do(failover.Failover)
+	w.b.produce(repartition, 1)
+	w.b.process(repartition, all)
+	w.a.down.Store(false)
+	require.Equal(t, []status.Code{status.StrandedRecords}, codes(m.do(failover.Failback).Warnings))
+	require.Equal(t, stranded, m.stranded(repartition))
+}
+
+func TestUndoAfterTheApplicationHasPurgedTheSource(t *testing.T) {
+	w := newWorld(t)
+	w.route = "on: {truncated: halt}"
+	w.a.create(repartition, 1)
+	w.a.transact(repartition)
+	w.a.process(repartition, all)
+	m := w.run()
+	for range 2 { // the target is empty at the first cutover
+		w.requireNoLoss(m)
+		m.failOverEarly()
+		w.a.transact(repartition)
+		w.a.process(repartition, all)
+		w.a.produce(repartition, 1)
+		require.Empty(t, m.do(failover.Undo).Warnings)
+	}
+	w.requireNoLoss(m)
+	m.do(failover.Promote)
+	require.Equal(t, w.a.consume(repartition, all), w.b.consume(repartition, all))
+}
+
+func TestCopiesArePurged(t *testing.T) {
+	w := newWorld(t)
+	denied := w.b.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DeleteRecords}, Err: kerr.TopicAuthorizationFailed, Count: -1})
+	w.a.create(repartition, 1)
+	w.a.create("orders", 1)
+	written, orders := w.a.transact(repartition), w.a.produce("orders", 3)
+	m := w.run()
+	m.caughtUp()
+	w.a.process("orders", all)
+	w.a.process(repartition, 4)
+	m.awaitCondition(status.CopiesNotPurged, true)
+	w.requireNoLoss(m)
+	denied.Remove()
+	w.b.await(repartition, written[4:])
+	m.awaitCondition(status.CopiesNotPurged, false)
+	w.requireNoLoss(m)
+
+	w.a.process(repartition, all)
+	w.b.await(repartition, written[5:])
+	w.requireNoLoss(m)
+	require.NoError(t, m.run.Kill())
+	fresh := w.a.produce(repartition, 2)
+	m = w.run()
+	w.b.await(repartition, slices.Concat(written[5:], fresh))
+	w.requireNoLoss(m)
+	require.Equal(t, orders, w.b.values("orders"))
+}
