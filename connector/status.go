@@ -41,7 +41,8 @@ func (c *Connector) Partitions() []status.Partition {
 			s.Copying = true
 		}
 		c.addSpill(s, parts[i])
-		if s.Copying && !sourceDown { // the outage of the whole source is one condition, not one for each partition
+		// The outage of the whole source is one condition, not one for each partition.
+		if (s.Copying || status.Has(s.Conditions, status.PartitionNotStarted)) && !sourceDown {
 			c.addFetchError(s)
 		}
 		if c.cfg.readCommitted() {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/controller/failover"
@@ -71,33 +72,45 @@ func (w *world) requireEqualTopics(m *process) {
 	require.NoError(w.t, err, out)
 }
 
+// Each case has only one topic. A skip bumps the producer epoch of a partition, but kfake has one epoch for all partitions.
 func TestRecordsThatArePurgedDuringAnOutageAreNoLoss(t *testing.T) {
-	for _, policy := range []string{"continue", "halt"} {
-		t.Run(policy, func(t *testing.T) {
+	some := func(s *site) []string {
+		unread := s.transact(repartition)[4:]
+		s.process(repartition, 8)
+		return unread
+	}
+	for name, row := range map[string]struct {
+		policy string
+		outage func(*site) (unread []string)
+	}{
+		"continue": {"continue", some},
+		"halt":     {"halt", some},
+		"all records": {"halt", func(s *site) []string {
+			s.transact(repartition)
+			s.process(repartition, all)
+			return nil
+		}},
+		"after a reset of the application": {"halt", func(s *site) []string {
+			_, err := s.admin.DeleteTopic(s.t.Context(), repartition)
+			require.NoError(s.t, err)
+			s.create(repartition, 1)
+			s.transact(repartition)
+			s.process(repartition, all)
+			unread, end := s.begin(repartition, 2)
+			end(kgo.TryCommit)
+			return unread
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			w.route = "on: {truncated: " + policy + "}"
-			topics := []string{repartition, subscribers, responses}
-			for _, topic := range topics {
-				w.a.create(topic, 1)
-				w.a.transact(topic)
-				w.a.process(topic, 2) // before the route exists
-			}
+			w.route = "on: {truncated: " + row.policy + "}"
+			w.a.create(repartition, 1)
+			w.a.transact(repartition)
+			w.a.process(repartition, 2) // before the route exists
 			m := w.run()
 			w.requireNoLoss(m)
 			require.NoError(t, m.run.Stop())
-
-			unread := map[string][]string{repartition: w.a.transact(repartition)[4:]}
-			w.a.process(repartition, 8)
-			w.a.transact(subscribers)
-			w.a.process(subscribers, all)
-			_, err := w.a.admin.DeleteTopic(t.Context(), responses)
-			require.NoError(t, err)
-			w.a.create(responses, 1) // as after a reset of the application
-			unread[responses] = w.a.produce(responses, 5)[3:]
-			var first kadm.Offsets
-			first.AddOffset(responses, 0, 0, -1)
-			require.NoError(t, w.a.admin.CommitAllOffsets(t.Context(), group, first))
-			w.a.process(responses, 3)
+			unread := row.outage(w.a)
 
 			// An unavailable coordinator is no evidence of a loss.
 			loading := w.a.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetFetch}, Group: group, Err: kerr.CoordinatorLoadInProgress, Count: -1})
@@ -109,11 +122,32 @@ func TestRecordsThatArePurgedDuringAnOutageAreNoLoss(t *testing.T) {
 			plan := m.do(failover.Promote)
 			require.Empty(t, plan.Warnings)
 			require.Equal(t, 1, plan.Totals.ExactGroups)
-			for _, topic := range topics {
-				require.Equal(t, unread[topic], w.b.consume(topic, all), topic)
-			}
+			require.Equal(t, unread, w.b.consume(repartition, all))
 		})
 	}
+}
+
+// The target has records after the checkpoint, and the source has purged their originals.
+func TestRecordsThatArePurgedAfterACrashAreNoLoss(t *testing.T) {
+	w := newWorld(t)
+	w.a.create(repartition, 1)
+	w.a.produce(repartition, 2)
+	m := w.run()
+	m.caughtUp()
+	w.a.transact(repartition)
+	w.b.await(repartition, w.a.values(repartition))
+	require.NoError(t, m.run.Kill())
+	w.a.transact(repartition)
+	w.a.process(repartition, all)
+	unread := w.a.produce(repartition, 2)
+
+	m = w.run()
+	m.caughtUp()
+	m.awaitProblems()
+	require.Zero(t, m.count(events.SourceTruncated)+m.count(events.RangeSkipped))
+	w.requireEqualTopics(m)
+	require.Empty(t, m.do(failover.Promote).Warnings)
+	require.Equal(t, unread, w.b.consume(repartition, all))
 }
 
 // deleteFour writes 6 records to each topic, and deletes 4 of them. Only repartition is purged: the group has not read all
@@ -188,9 +222,12 @@ func TestApplicationThatPurgesMovesBackAndForth(t *testing.T) {
 	}
 	m := w.run()
 	work := func(s *site, move int) {
+		mirrored := move == 0 || move == 3
 		for topic, n := range map[string]int{repartition: 6, subscribers: all} {
 			if move != 1 { // otherwise the direction mirrors no record before the next move
-				written[topic] = append(written[topic], s.transact(topic)...)
+				if written[topic] = append(written[topic], s.transact(topic)...); mirrored {
+					m.caughtUp() // a skip would bump the producer epoch, which kfake does not track by partition
+				}
 				read[topic] = append(read[topic], s.process(topic, n)...)
 			}
 		}

@@ -87,7 +87,7 @@ func (p *pair) alignments() []alignment {
 		return []alignment{sameOffset, skipTarget, skipSource}
 	case p.targetDeleted && !p.olderAllowed:
 		return []alignment{skipSource, sameOffset}
-	case p.targetDeleted && p.targetFrom > p.sourceFrom:
+	case p.purged, p.targetDeleted && p.targetFrom > p.sourceFrom:
 		return []alignment{skipSource, skipTarget, sameOffset}
 	case p.targetDeleted:
 		return []alignment{skipTarget, skipSource, sameOffset}
@@ -102,9 +102,6 @@ func (p *pair) alignments() []alignment {
 func compare(ctx context.Context, source, target *side, p pair) (outcome, error) {
 	if p.sameOffsets && p.sourceFrom == p.sourceEnd && p.targetEnd < p.sourceEnd { // there is no record to compare
 		return outcome{shifted: p.describe("the next record gets source offset %d, but the target ends at offset %d", p.sourceEnd, p.targetEnd)}, nil
-	}
-	if p.purged && p.targetFrom == p.targetEnd {
-		return outcome{}, nil
 	}
 	if p.retention.compacted {
 		return compareTables(ctx, source, target, p)
@@ -233,7 +230,8 @@ func (l *lockstep) hash(rec *kgo.Record) uint64 {
 // clusters are in such gaps, it is unknown which of them has no copy, so the source's record is postponed.
 func (l *lockstep) match(ctx context.Context, want *kgo.Record, optional bool) error {
 	end := int64(noEnd)
-	if optional {
+	purgeable := l.purged && l.align == skipSource && l.out.records == 0
+	if optional || purgeable {
 		end = l.targetEnd // the copy may never arrive, so do not wait for it
 	}
 	for {
@@ -241,6 +239,9 @@ func (l *lockstep) match(ctx context.Context, want *kgo.Record, optional bool) e
 		switch {
 		case optional && errors.Is(err, io.EOF):
 			return l.postpone(want)
+		case purgeable && errors.Is(err, io.EOF):
+			l.skipSource(want)
+			return nil
 		case optional && errors.Is(err, errIdle):
 			return l.to.stalled(end)
 		case errors.Is(err, errIdle):
@@ -332,7 +333,7 @@ func (l *lockstep) finish(ctx context.Context) error {
 
 // checkExtraRecords reports a record on the target that has no source record.
 func (l *lockstep) checkExtraRecords(ctx context.Context) error {
-	if l.out.records == 0 && l.olderAllowed {
+	if l.out.records == 0 && l.olderAllowed && l.out.expired == 0 {
 		return nil // all records on the target predate the source's log start offset
 	}
 	for ; ; l.to.skip() {
