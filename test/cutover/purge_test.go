@@ -289,15 +289,18 @@ func TestUndoAfterTheApplicationHasPurgedTheSource(t *testing.T) {
 	w.a.transact(repartition)
 	w.a.process(repartition, all)
 	m := w.run()
+	m.awaitProblems()
 	for range 2 { // the target is empty at the first cutover
-		w.requireNoLoss(m)
 		m.failOverEarly()
 		w.a.transact(repartition)
 		w.a.process(repartition, all)
 		w.a.produce(repartition, 1)
 		require.Empty(t, m.do(failover.Undo).Warnings)
+		m.caughtUp()
+		m.awaitProblems()
 	}
-	w.requireNoLoss(m)
+	require.Zero(t, m.count(events.SourceTruncated))
+	require.Empty(t, m.gaps())
 	m.do(failover.Promote)
 	require.Equal(t, w.a.consume(repartition, all), w.b.consume(repartition, all))
 }

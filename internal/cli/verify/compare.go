@@ -173,7 +173,8 @@ func (l *lockstep) run(ctx context.Context) error {
 func (l *lockstep) expected(ctx context.Context) (want *kgo.Record, optional bool, err error) {
 	for {
 		rec, optional, err := l.from.peekShared(ctx, l.sourceEnd)
-		if errors.Is(err, io.EOF) && l.sourceLags {
+		emptied := l.purged && l.olderAllowed && l.sourceFrom == l.sourceEnd // the target may keep records that will never be copied back
+		if errors.Is(err, io.EOF) && l.sourceLags && !emptied {
 			rec, optional, err = l.awaitSource(ctx)
 		}
 		if errors.Is(err, errIdle) {
