@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -162,6 +163,8 @@ func (p *pair) start(ctx context.Context) *sync.WaitGroup {
 	manage := func(name string, r, other *fakeRoute, source, target *Cluster) {
 		log, reg := hclog.NewNullLogger(), prometheus.NewRegistry()
 		r.manager = New(cfg, Deps{
+			PurgedOnTarget: new(groups.Client).Purged, // it sends no request without a repartition topic
+
 			Log: log, Registerer: reg, Events: events.NewLog(route.Route{}, "", 10, log, reg),
 			Route: route.Route{Name: name}, Store: r, Mirror: r, Opposite: other, Source: source, Target: target,
 			DeleteOnSource: func(context.Context, string) error { return kerr.TopicAuthorizationFailed },
