@@ -49,8 +49,7 @@ func isStreamsMetadata(metadata string) bool {
 // ownerOf returns the Kafka Streams application that has created an internal topic, or "". The name of such a topic starts
 // with the application.id, which is also the name of the group. The longest match wins, because "app" and "app-v2" may both exist.
 func ownerOf(topic string, isGroup func(name string) bool) string {
-	suffixes := []string{"-changelog", "-repartition", "-subscription-registration-topic", "-subscription-response-topic"}
-	if !slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(topic, suffix) }) {
+	if !groups.IsRepartition(topic) && !strings.HasSuffix(topic, "-changelog") {
 		return ""
 	}
 	for end := strings.LastIndexByte(topic, '-'); end > 0; end = strings.LastIndexByte(topic[:end], '-') {

@@ -3,7 +3,6 @@ package groupsync
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
@@ -208,8 +207,11 @@ func (p *plan) translate(sources []route.Partition, s *situation) ([]offsets.Tra
 // finish applies the result of the commits to the rows, and stores the rows in the group's memory.
 func (p *plan) finish(failures groups.Failures) {
 	m := p.memory
-	maps.DeleteFunc(p.markers, func(target route.Partition, _ *marker) bool { return failures[target] != nil })
-	maps.Copy(m.written, p.markers)
+	for target, written := range p.markers {
+		if failures[target] == nil {
+			m.written[target] = written
+		}
+	}
 	slices.SortFunc(p.rows, func(a, b Partition) int { return a.source().Compare(b.source()) })
 	for i := range p.rows {
 		row := &p.rows[i]

@@ -37,6 +37,7 @@ type pair struct {
 	olderAllowed bool
 	// targetDeleted means that the target has deleted a prefix of its log.
 	targetDeleted bool
+	purged        bool    // an application has deleted that prefix after a cutover, so the source may still have it
 	sameOffsets   bool    // every record must have the same offset on both clusters
 	retention     cleanup // which records the target must retain
 	filter        func(*batch.Record) (batch.Verdict, error)
@@ -91,7 +92,7 @@ func (p *pair) alignments() []alignment {
 		return []alignment{sameOffset, skipTarget, skipSource}
 	case p.targetDeleted && !p.olderAllowed:
 		return []alignment{skipSource, sameOffset}
-	case p.targetDeleted && p.targetFrom > p.sourceFrom:
+	case p.purged, p.targetDeleted && p.targetFrom > p.sourceFrom:
 		return []alignment{skipSource, skipTarget, sameOffset}
 	case p.targetDeleted:
 		return []alignment{skipTarget, skipSource, sameOffset}
@@ -181,7 +182,8 @@ func (l *lockstep) run(ctx context.Context) error {
 func (l *lockstep) expected(ctx context.Context) (want *kgo.Record, optional bool, err error) {
 	for {
 		rec, optional, err := l.from.peekShared(ctx, l.sourceEnd)
-		if errors.Is(err, io.EOF) && l.sourceLags {
+		emptied := l.purged && l.olderAllowed && l.sourceFrom == l.sourceEnd // the target may keep records that will never be copied back
+		if errors.Is(err, io.EOF) && l.sourceLags && !emptied {
 			rec, optional, err = l.awaitSource(ctx)
 		}
 		if errors.Is(err, errIdle) {
@@ -238,7 +240,8 @@ func (l *lockstep) hash(rec *kgo.Record) uint64 {
 // clusters are in such gaps, it is unknown which of them has no copy, so the source's record is postponed.
 func (l *lockstep) match(ctx context.Context, want *kgo.Record, optional bool) error {
 	end := int64(noEnd)
-	if optional {
+	purgeable := l.purged && l.align == skipSource && l.out.records == 0
+	if optional || purgeable {
 		end = l.targetEnd // the copy may never arrive, so do not wait for it
 	}
 	for {
@@ -246,6 +249,9 @@ func (l *lockstep) match(ctx context.Context, want *kgo.Record, optional bool) e
 		switch {
 		case optional && errors.Is(err, io.EOF):
 			return l.postpone(want)
+		case purgeable && errors.Is(err, io.EOF):
+			l.skipSource(want)
+			return nil
 		case optional && errors.Is(err, errIdle):
 			return l.to.stalled(end)
 		case errors.Is(err, errIdle):
@@ -307,7 +313,9 @@ func (l *lockstep) misaligned(want, got *kgo.Record, diff string) (older, newer 
 }
 
 func (l *lockstep) skipSource(want *kgo.Record) {
-	l.out.expired++
+	if l.out.expired++; l.purged {
+		return
+	}
 	l.skipped = cmp.Or(l.skipped, want)
 	if !l.retention.expires(want.Timestamp.UnixMilli()) {
 		l.retained = cmp.Or(l.retained, want)
@@ -335,7 +343,7 @@ func (l *lockstep) finish(ctx context.Context) error {
 
 // checkExtraRecords reports a record on the target that has no source record.
 func (l *lockstep) checkExtraRecords(ctx context.Context) error {
-	if l.out.records == 0 && l.olderAllowed {
+	if l.out.records == 0 && l.olderAllowed && l.out.expired == 0 {
 		return nil // all records on the target predate the source's log start offset
 	}
 	for ; ; l.to.skip() {
