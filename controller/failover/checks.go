@@ -260,7 +260,7 @@ func (f *findings) checkGroups(synced *groupsync.Status, o *observation, kind Ki
 		detail := strings.TrimPrefix(g.Describe()+"; "+g.Reason, "; ")
 		retriable := g.Problem == groupsync.TargetUnavailable || g.Problem == groupsync.CheckpointsUnavailable
 		// A promote waits until the partitions have started and have caught up, which may resolve the other causes.
-		resolvable := kind == Promote && (g.Problem == "" || g.Problem == groupsync.NotMirroring || g.Stale)
+		resolvable := kind == Promote && (g.Problem == "" || g.Problem == groupsync.NotMirroring || g.Problem == groupsync.CopyOfTarget || g.Stale)
 		skips := rule{code: status.GroupSkipsRecords, effect: fails, acceptable: true}
 		if retriable || resolvable {
 			skips.effect = waits

@@ -93,20 +93,14 @@ func (m mirroredRoute) Selected(names []string) map[string]bool {
 	return selected
 }
 
-// Other implements groupsync.Mirror.
-func (m mirroredRoute) Other(name string) (groupsync.Mirror, bool) {
-	routes, own := m.controller.deps.Routes, m.controller.file
-	if routes == nil {
-		return nil, false
-	}
-	entries := routes.Entries()
-	for i := range entries {
-		c, running := routes.Controller(entries[i].Name)
-		if running && c.file.RouteName().String() == name && route.NameOf(entries[i].Name) != route.NameOf(own.RouteName().Key()) {
-			return mirroredRoute{c.deps.Store, c}, true
+// Originals implements groupsync.Mirror.
+func (m mirroredRoute) Originals(targets map[string]bool) (names []string) {
+	for _, t := range m.controller.syncedTopics() {
+		if targets[t.Target] && t.Target != t.Source {
+			names = append(names, t.Source)
 		}
 	}
-	return nil, false
+	return names
 }
 
 // Started implements groupsync.Mirror.

@@ -203,7 +203,6 @@ func twoSites(t *testing.T) (there, back *rig) {
 	t.Helper()
 	a, b := newFakeCluster("a", 1), newFakeCluster("b", 1)
 	there, back = rigBetween(t, a, b), rigBetween(t, b, a)
-	there.opposite, back.opposite = back, there
 	for _, r := range []*rig{there, back} {
 		r.mirrored(0, 100, 0, 100)
 		r.topic.Target = r.source.id + ".orders"
@@ -220,6 +219,7 @@ func TestGroupMovesBetweenTwoSitesInBothDirections(t *testing.T) {
 	for read := route.Offset(10); read < 100; read += 20 {
 		from.source.commit("billing", orders(0), 100+read)
 		from.source.commit("billing", route.Partition{Topic: to.topic.Target}, read)
+		to.round() // publishes the offset map
 		for range 2 {
 			g := from.billing(Request{})
 			part, _ := g.In(func(topic string) bool { return topic == "orders" })
@@ -236,8 +236,10 @@ func TestGroupMovesBetweenTwoSitesInBothDirections(t *testing.T) {
 
 func TestOffsetInACopyStaysTranslatedWithoutTheSource(t *testing.T) {
 	t.Parallel()
-	r, _ := twoSites(t)
+	r, back := twoSites(t)
 	r.source.commit("billing", route.Partition{Topic: "b.orders"}, 70)
+	r.expect(route.NoOffset, CopyOfTarget)
+	back.round()
 	r.expect(170, Exact)
 	r.source.err = errDown
 	for range 2 {
@@ -252,12 +254,35 @@ func TestOffsetInACopyStaysTranslatedWithoutTheSource(t *testing.T) {
 func TestOffsetInAStandbyIsNotTranslatedBack(t *testing.T) {
 	t.Parallel()
 	r, back := twoSites(t)
-	r.source.topics["payments"], r.target.topics["payments"] = r.source.topics["b.orders"], r.target.topics["orders"]
-	payments := route.Partition{Topic: "payments"}
-	back.checkpoints[payments] = back.checkpoints[orders(0)]
-	hops, _ := loops.Format([]loops.Hop{{Route: "back", Cluster: "b", Topic: "payments"}}, loops.MaxBytes)
-	r.source.offsets[loops.Group("back")][payments] = groups.Committed{Metadata: hops}
-	r.source.commit("billing", payments, 70)
+	back.deps.Route.Name = route.Opposite(r.deps.Route.Key())
+	r.source.commit("billing", route.Partition{Topic: "b.orders"}, 70)
+	back.round()
 	r.expect(route.NoOffset, CopyOfTarget)
-	require.Zero(t, r.target.commits)
+}
+
+func TestCommitIsNotReleasedIfItsUnreadRecordsWerePurged(t *testing.T) {
+	t.Parallel()
+	const changelog = "billing-count-changelog"
+	r, p := newRig(t), route.Partition{Topic: repartitionTopic}
+	r.setLog(changelog, 0, 0)
+	r.setLog(p.Topic, 0, 0)
+	r.source.commit("billing", p, 0)
+	r.expect(50, Exact)
+	r.setLog(changelog, 5, 0)
+	r.setLog(p.Topic, 10, 0)
+	r.source.commit("billing", orders(0), 160)
+	r.source.commit("billing", p, 5)
+	r.expect(50, Earlier)
+
+	// The application reads and purges the other five records. Their results are at the end of the changelog.
+	r.source.commit("billing", p, 10)
+	r.source.topics[p.Topic].Logs[0].Start = 10
+	var skipped offsets.MapBuilder
+	skipped.MoveTo(10, 0)
+	r.checkpoints[p] = offsets.Checkpoint{SourceOffset: 10}.WithMap(&skipped)
+	r.setLog(changelog, 10, 5)
+	r.round()
+	require.Equal(t, route.Offset(50), r.target.offset("billing"))
+	r.setLog(changelog, 10, 10)
+	r.expect(60, Exact)
 }

@@ -2,9 +2,10 @@ package groupsync
 
 import (
 	"context"
+	"encoding/json"
 	"maps"
-	"slices"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -12,7 +13,15 @@ import (
 
 // If two sites mirror to each other under prefixed names, a group reads the local topic and the copy of the other site's
 // topic. Mirroring that copy would be a replication loop. This file lets a round treat the copy as a source topic whose
-// target is the original, with the reversed offset map of the route that writes the copy.
+// target is the original. The route that writes the copy may belong to another deployment, so it publishes its offset maps in
+// a group next to the copy.
+
+const (
+	// mapsGroup has an offset for each partition of a copy. Its metadata is a checkpoint of the route that writes the copy.
+	mapsGroup = loops.SyncPrefix + "@maps"
+	// maxPublishedMap keeps such a checkpoint within maxMarkerText, in which the map is in base64.
+	maxPublishedMap = 2400
+)
 
 // readLoopMarkers sets term.loops. A marker that cannot be read keeps its previous value.
 func (r *round) readLoopMarkers(ctx context.Context) {
@@ -46,62 +55,77 @@ func (r *round) isCopy(topic string) bool {
 	return m.CopiesFrom(r.target.listing.ClusterID)
 }
 
-// addCopies adds the copies in which a group has an offset to r.topics and r.checkpoints. It omits a copy that has the name
-// of its original: that is a standby, and a consumer that is tried there must not move the group on the original.
-func (r *round) addCopies(ctx context.Context, furthest map[route.Partition]route.Offset) {
-	if r.source.err != nil { // the source has the state of the other routes
-		return
-	}
-	byRoute := map[string]map[string]string{} // the name of the copy, by the name of the original
-	for p := range furthest {
-		_, mirrored := r.topics[p.Topic]
-		if hops := r.term.loops[p.Topic].Hops; !mirrored && len(hops) == 1 && hops[0].Topic != p.Topic && r.isCopy(p.Topic) {
-			if byRoute[hops[0].Route] == nil {
-				byRoute[hops[0].Route] = map[string]string{}
+// consumedCopies returns the source topics whose copies consumers read under another name, and the highest offset that a
+// consumer has committed in each target partition.
+func (r *round) consumedCopies() (originals []string, furthest map[route.Partition]route.Offset) {
+	furthest, copies := map[route.Partition]route.Offset{}, map[string]bool{}
+	for name, fetched := range r.target.offsets {
+		for p, c := range fetched.Offsets {
+			if r.target.markers[name][p] == nil {
+				furthest[p], copies[p.Topic] = max(furthest[p], c.Offset), true
 			}
-			byRoute[hops[0].Route][hops[0].Topic] = p.Topic
 		}
 	}
-	for name, copies := range byRoute {
-		if other, found := r.deps.Mirror.Other(name); found {
-			r.addCopiesOf(ctx, other, copies, furthest)
+	if len(copies) > 0 {
+		originals = r.deps.Mirror.Originals(copies)
+	}
+	return originals, furthest
+}
+
+// publishMaps stores the checkpoints of r.originals in the mapsGroup of the target. The other route reports a failure.
+func (r *round) publishMaps(ctx context.Context) {
+	t, changed := r.term, groups.Offsets{}
+	if r.start.Sub(t.publishedAt) >= t.refresh {
+		t.published, t.publishedAt = groups.Offsets{}, r.start
+	}
+	for _, name := range r.originals {
+		for n := range r.topics[name].Partitions {
+			s := r.partition(route.Partition{Topic: name, Partition: n})
+			if s.obstacle.State != "" || s.target.Partition != n || s.checkpoint.Foreign || s.checkpoint.TargetOffset < 0 {
+				continue
+			}
+			c, thinned := &s.checkpoint, s.checkpoint.MapBuilder()
+			thinned.Thin(maxPublishedMap)
+			short := offsets.NotStarted(route.Partition{Topic: name, Partition: n})
+			short.SourceOffset, short.TargetOffset, short.SourceTopicID, short.TargetTopicID = c.SourceOffset, c.TargetOffset, c.SourceTopicID, c.TargetTopicID
+			short.Writer = r.deps.Route.Key()
+			text, _ := json.Marshal(short.WithMap(&thinned)) //nolint:errchkjson // a checkpoint can always be encoded
+			if next := (groups.Committed{Offset: c.TargetOffset, Metadata: string(text)}); t.published[s.target] != next {
+				changed[s.target] = next
+			}
 		}
+	}
+	if len(changed) > 0 && len(r.deps.Target.Commit(ctx, map[string]groups.Offsets{mapsGroup: changed})[mapsGroup]) == 0 {
+		maps.Copy(t.published, changed)
 	}
 }
 
-func (r *round) addCopiesOf(ctx context.Context, other Mirror, copies map[string]string, furthest map[route.Partition]route.Offset) {
-	ctx, cancel := context.WithTimeout(ctx, r.cfg.LoadTimeout)
-	defer cancel()
-	copyOf := func(p route.Partition) route.Partition {
-		return route.Partition{Topic: copies[p.Topic], Partition: p.Partition}
-	}
-	originals := slices.DeleteFunc(other.Started(ctx), func(p route.Partition) bool { return copies[p.Topic] == "" })
-	loaded, err := r.loadCheckpoints(ctx, other, originals, func(p route.Partition, c *offsets.Checkpoint) bool {
-		return c.TargetOffset < furthest[copyOf(p)]
+// addCopies adds those of the named topics that are copies to r.topics and r.checkpoints. It omits a copy that the opposite
+// direction of this route writes: that is a standby, and a consumer that is tried there must not move the group on the original.
+func (r *round) addCopies(ctx context.Context, names map[string]bool) {
+	maps.DeleteFunc(names, func(name string, _ bool) bool {
+		_, mirrored := r.topics[name]
+		return mirrored || !r.isCopy(name) || len(r.term.loops[name].Hops) > 1
 	})
-	if err != nil {
+	if len(names) == 0 || r.source.err != nil {
 		return
 	}
-	for p, c := range loaded {
-		if c.TargetPartition() != p.Partition { // one offset in the copy cannot describe several partitions of the original
-			delete(copies, p.Topic)
+	for p, published := range r.deps.Source.Fetch(ctx, []string{mapsGroup})[mapsGroup].Offsets {
+		var c offsets.Checkpoint
+		if !names[p.Topic] || json.Unmarshal([]byte(published.Metadata), &c) != nil || c.Writer == route.Opposite(r.deps.Route.Key()) ||
+			c.Partition.Topic != r.term.loops[p.Topic].Hops[0].Topic {
+			continue
 		}
-	}
-	maps.DeleteFunc(loaded, func(p route.Partition, _ offsets.Checkpoint) bool { return copies[p.Topic] == "" })
-	for p, c := range loaded {
-		to := copyOf(p)
-		r.topics[to.Topic] = Topic{Target: p.Topic, Partitions: max(r.topics[to.Topic].Partitions, p.Partition+1), reversed: true}
-		if c.SourceOffset >= 0 && c.TargetOffset >= 0 && !c.Foreign {
-			reversed := c.ReversedMap(c.SourceOffset, c.TargetOffset)
-			r.checkpoints[to] = offsets.Checkpoint{
-				Partition: to, SourceOffset: c.TargetOffset, TargetOffset: c.SourceOffset, SourceTopicID: c.TargetTopicID, TargetTopicID: c.SourceTopicID,
-			}.WithMap(&reversed)
-		}
+		r.topics[p.Topic] = Topic{Target: c.Partition.Topic, Partitions: max(r.topics[p.Topic].Partitions, p.Partition+1), reversed: true}
+		reversed := c.ReversedMap(c.SourceOffset, c.TargetOffset)
+		r.checkpoints[p] = offsets.Checkpoint{
+			Partition: p, SourceOffset: c.TargetOffset, TargetOffset: c.SourceOffset, SourceTopicID: c.TargetTopicID, TargetTopicID: c.SourceTopicID,
+		}.WithMap(&reversed)
 	}
 }
 
-// keepReversed adds the row for an offset in a copy that cannot be translated now, if an earlier translation is still on the
-// target and skips nothing. That is the case in every failover, because the other route's checkpoints are on the source.
+// keepReversed adds the row for an offset in a copy while the source is down, if an earlier translation is still on the
+// target and skips nothing. The offset maps are on the source, so the offset cannot be translated again.
 func (p *plan) keepReversed(source route.Partition, c commit) bool {
 	for target, m := range p.target.markers[p.name] {
 		if m.reversed && len(m.sources) == 1 && m.sources[0].partition == source && m.sources[0].offset <= c.offset && !m.outdated {

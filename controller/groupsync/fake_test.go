@@ -153,7 +153,6 @@ type rig struct {
 	topic          Topic
 	more           map[string]Topic // the other mirrored topics
 	outputs        map[string][]string
-	opposite       *rig // the route "back"
 	checkpoints    map[route.Partition]offsets.Checkpoint
 	uncommitted    map[route.Partition]offsets.Checkpoint // stored by CommitCheckpoints
 	refinements    sync.Map                               // target offset by source offset
@@ -219,8 +218,11 @@ func (r *rig) Selected(names []string) map[string]bool {
 	return selected
 }
 
-func (r *rig) Other(name string) (Mirror, bool) {
-	return r.opposite, name == "back" && r.opposite != nil
+func (r *rig) Originals(targets map[string]bool) (names []string) {
+	if targets[r.topic.Target] && r.topic.Target != "orders" {
+		names = append(names, "orders")
+	}
+	return names
 }
 
 func (r *rig) Started(context.Context) []route.Partition {

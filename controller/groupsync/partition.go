@@ -64,9 +64,9 @@ func (r *round) findTarget(p route.Partition, s *sourcePartition) Result {
 	topic, mirrored := r.topics[p.Topic]
 	onTarget := r.target.topics[topic.Target]
 	switch err := cmp.Or(r.target.topicsErr, onTarget.Err); {
-	case !mirrored && r.isCopy(p.Topic):
-		return resultOf(CopyOfTarget, fmt.Sprintf("topic %s is a copy of a topic of the target; its offsets are translated back only if another "+
-			"route of this deployment copies each partition of one topic to it, under another name", p.Topic))
+	case !mirrored && r.isCopy(p.Topic), topic.reversed && len(onTarget.Logs) > int(topic.Partitions):
+		return resultOf(CopyOfTarget, fmt.Sprintf("topic %s is a copy of a topic of the target; its offsets are translated back only if the route "+
+			"that writes it syncs the group too, and copies each partition of one topic to it, under another name", p.Topic))
 	case !mirrored:
 		return resultOf(TopicNotMirrored, fmt.Sprintf("topic %s is not mirrored", p.Topic))
 	case topic.Target == "":

@@ -74,7 +74,7 @@ func (p *plan) byTarget() map[route.Partition][]route.Partition {
 			// The topic is another route's copy, and no consumer has committed the offset.
 		case s.target.Partition >= 0:
 			out[s.target] = append(out[s.target], source)
-		case !p.keepReversed(source, c):
+		case !p.stale || !p.keepReversed(source, c):
 			p.addRow(source, route.NoOffset, s.obstacle, unknownEffect())
 		}
 	}

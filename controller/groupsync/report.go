@@ -71,6 +71,9 @@ func (r *round) summarize(name string) (Group, map[Problem]Result) {
 	g.summarize()
 	for i := range rows {
 		row := &rows[i]
+		if row.reversed && row.ahead {
+			g.Held = fmt.Sprintf("the route that writes %s has not published its latest offsets yet", row.source())
+		}
 		if _, seen := problems[row.Problem]; !seen && row.Problem != "" {
 			problems[row.Problem] = resultOf(row.Problem, row.source().String()+": "+row.Reason)
 		}

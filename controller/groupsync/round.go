@@ -99,6 +99,7 @@ type round struct {
 	loadErr         error
 	dependencies    side // the topics on which new commits depend, described before the checkpoints are read
 	applicationsErr error
+	originals       []string // see consumedCopies
 	cutovers        Cutovers
 	cutoversErr     error
 	partitions      map[route.Partition]*sourcePartition // filled on demand
@@ -148,6 +149,7 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 		r.metrics.commits.Add(float64(len(p.commits) - len(failures[name])))
 		p.finish(failures[name])
 	}
+	r.publishMaps(ctx)
 	r.purgeCopies(ctx, plans)
 	r.term.refiner.request(r.inexact, r.source.err == nil)
 }
@@ -295,6 +297,11 @@ func (r *round) readTopics(ctx, sourceCtx context.Context) {
 	for p := range furthest {
 		names[p.Topic] = true
 	}
+	var onTarget map[route.Partition]route.Offset
+	r.originals, onTarget = r.consumedCopies()
+	for _, name := range r.originals {
+		names[name] = true
+	}
 	r.topics = r.deps.Mirror.Topics(slices.Collect(maps.Keys(names)), r.cutovers.Promoted)
 	r.countPartitions(ctx)
 	for name, topic := range r.topics {
@@ -304,12 +311,13 @@ func (r *round) readTopics(ctx, sourceCtx context.Context) {
 		}
 	}
 	parts := slices.DeleteFunc(slices.Collect(maps.Keys(furthest)), func(p route.Partition) bool { _, mirrored := r.topics[p.Topic]; return !mirrored })
-	r.checkpoints, r.loadErr = r.loadCheckpoints(ctx, r.deps.Mirror, parts, func(p route.Partition, c *offsets.Checkpoint) bool {
-		return c.SourceOffset < furthest[p]
+	r.loadCheckpoints(ctx, parts, func(p route.Partition, c *offsets.Checkpoint) bool {
+		target := route.Partition{Topic: r.topics[p.Topic].Target, Partition: p.Partition}
+		return c.SourceOffset < furthest[p] || slices.Contains(r.originals, p.Topic) && c.TargetOffset < onTarget[target]
 	})
 	if len(r.topics) < len(names) {
 		r.readLoopMarkers(sourceCtx)
-		r.addCopies(sourceCtx, furthest)
+		r.addCopies(sourceCtx, names)
 	}
 }
 
@@ -364,28 +372,30 @@ func (r *round) countPartitions(ctx context.Context) {
 	}
 }
 
-// loadCheckpoints reads the checkpoints of a route. Workers store them only every few seconds, so a consumer at the end of a
+// loadCheckpoints reads the checkpoints. Workers store them only every few seconds, so a consumer at the end of a
 // partition is usually ahead of the stored checkpoint although the target has its records. If a checkpoint lags, the
-// workers are asked to store their checkpoints first. The result is never nil.
-func (r *round) loadCheckpoints(
-	ctx context.Context, mirror Mirror, parts []route.Partition, lags func(route.Partition, *offsets.Checkpoint) bool,
-) (map[route.Partition]offsets.Checkpoint, error) {
-	checkpoints := map[route.Partition]offsets.Checkpoint{}
-	if len(parts) == 0 {
-		return checkpoints, nil
+// workers are asked to store their checkpoints first.
+func (r *round) loadCheckpoints(ctx context.Context, parts []route.Partition, lags func(route.Partition, *offsets.Checkpoint) bool) {
+	if r.checkpoints = map[route.Partition]offsets.Checkpoint{}; len(parts) == 0 {
+		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.LoadTimeout)
 	defer cancel()
-	stored, err := mirror.Load(ctx, parts)
-	maps.Copy(checkpoints, stored)
-	if parts = slices.DeleteFunc(parts, func(p route.Partition) bool { c, found := stored[p]; return !found || !lags(p, &c) }); len(parts) > 0 {
-		committing, stop := context.WithTimeout(ctx, r.cfg.CheckpointTimeout)
-		defer stop()
-		mirror.CommitCheckpoints(committing)
-		newer, _ := mirror.Load(ctx, parts) // after an error, the older checkpoints give earlier offsets
-		maps.Copy(checkpoints, newer)
+	stored, err := r.deps.Mirror.Load(ctx, parts)
+	maps.Copy(r.checkpoints, stored)
+	r.loadErr = err
+	behind := slices.DeleteFunc(parts, func(p route.Partition) bool {
+		c, found := stored[p]
+		return !found || !lags(p, &c)
+	})
+	if len(behind) == 0 {
+		return
 	}
-	return checkpoints, err
+	committing, stop := context.WithTimeout(ctx, r.cfg.CheckpointTimeout)
+	defer stop()
+	r.deps.Mirror.CommitCheckpoints(committing)
+	newer, _ := r.deps.Mirror.Load(ctx, behind) // after an error, the older checkpoints give earlier offsets
+	maps.Copy(r.checkpoints, newer)
 }
 
 // readRetention adapts the refresh interval to the target's offset retention. If the retention cannot be read and is

@@ -130,7 +130,7 @@ type Group struct {
 
 	ActiveOnSource bool   `json:"-"` // the group has members on the source
 	Stale          bool   `json:"-"` // the source offsets are those of an earlier round
-	Held           string `json:"-"` // why the latest commit of a group with outputs is not synced yet; empty if it is
+	Held           string `json:"-"` // why the latest commit of the group is not synced yet; empty if it is
 
 	application application
 }

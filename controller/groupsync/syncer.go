@@ -66,9 +66,9 @@ type Mirror interface {
 	Topics(names []string, promoted map[string]bool) map[string]Topic
 	// Selected returns the source topics that the route mirrors, or will mirror after its next discovery. It does no I/O.
 	Selected(names []string) map[string]bool
-	// Other returns another route of the deployment, which is named as in a loop marker. It never returns the opposite
-	// direction of this route. It does no I/O.
-	Other(name string) (Mirror, bool)
+	// Originals returns the mirrored source topics that have one of the given target topics, unless both have the same name.
+	// It does no I/O.
+	Originals(targets map[string]bool) []string
 	// Started lists the partitions that have a checkpoint. It returns nil after an error.
 	Started(ctx context.Context) []route.Partition
 	// Load reads the stored checkpoints. It may return some checkpoints together with an error.
@@ -145,6 +145,9 @@ type term struct {
 
 	loops    map[string]loops.Marker // the last known loop markers on the source, by topic
 	surveyed time.Time               // see surveyInterval
+
+	published   groups.Offsets // what this leader has stored in the mapsGroup since publishedAt
+	publishedAt time.Time
 
 	refresh      time.Duration
 	refreshKnown time.Time // when the target's retention was last requested

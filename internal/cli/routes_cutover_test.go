@@ -200,3 +200,44 @@ func TestPromoteNamesTheRemedyForADeletedSourceTopic(t *testing.T) {
 	s.ok(strings.Replace(s.named(s.refused("promote --yes"), "topics remove"), "TOPIC", "audit", 1))
 	s.ok("promote --yes")
 }
+
+func TestGroupMovesBetweenTwoSitesThatHaveTheirOwnDeployments(t *testing.T) {
+	t.Parallel()
+	renamed := func(name string) string {
+		return strings.Replace(mirrorOf(name, "orders"), "]}", "], rename: '{source}.{topic}'}, sync: {groups: {include: [billing], interval: 200ms}}", 1)
+	}
+	s := newSites(t, "", renamed("ab"))
+	clusters := map[string]*kfake.Cluster{"a": s.a, "b": s.b}
+	admins := map[string]*kadm.Client{}
+	for name, c := range clusters {
+		client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
+		require.NoError(t, err)
+		t.Cleanup(client.Close)
+		admins[name] = kadm.NewClient(client)
+	}
+	// The copy at the site a starts at offset 4 of its original.
+	fill(t, s.b, "orders", make([]kgo.Record, 4)...)
+	var deleted kadm.Offsets
+	deleted.AddOffset("orders", 0, 4, -1)
+	_, err := admins["b"].DeleteRecords(t.Context(), deleted)
+	require.NoError(t, err)
+	fill(t, s.a, "orders", make([]kgo.Record, 10)...)
+	fill(t, s.b, "orders", make([]kgo.Record, 10)...)
+	file := writeFile(t, fmt.Sprintf("clusters: {a: {bootstrap: [%q]}, b: {bootstrap: [%q]}}\nroutes: [%s]", s.a.ListenAddrs()[0], s.b.ListenAddrs()[0], renamed("ba")))
+	back := "--api=" + start(t, "run", "--config", file, "--state", t.TempDir(), "--listen", "127.0.0.1:0").api(t)
+	exits(t, exitOK, "wait", back)
+	move := func(from, to string, commits, want map[string]int64) {
+		var offsets kadm.Offsets
+		for topic, offset := range commits {
+			offsets.AddOffset(topic, 0, offset, -1)
+		}
+		require.NoError(t, admins[from].CommitAllOffsets(t.Context(), "billing", offsets))
+		require.True(t, eventually(func() bool {
+			synced, _ := admins[to].FetchOffsets(t.Context(), "billing")
+			return synced["orders"][0].At == want["orders"] && synced[from+".orders"][0].At == want[from+".orders"]
+		}, deploymentTimeout))
+	}
+	move("a", "b", map[string]int64{"orders": 6, "b.orders": 3}, map[string]int64{"a.orders": 6, "orders": 7})
+	awaitOutput(t, "1 of 1 exact", "failover", "--dry-run", s.at)
+	move("b", "a", map[string]int64{"a.orders": 8, "orders": 9}, map[string]int64{"orders": 8, "b.orders": 5})
+}

@@ -828,8 +828,8 @@
     with `causeway groups sync GROUP --force --topics TOPIC`. Let the group read a known gap, or run `causeway gaps accept`.
   details: >-
     If the group has moved to the target, promote its topics, or add it to `route.sync.groups.exclude` and add
-    `group_not_selected:GROUP` to `route.readiness.ignore`. With `copy_of_target`, run both routes in one
-    deployment, or [set the offsets yourself](operations.md#offsets-that-are-not-synced) at a failover, and add the group to
+    `group_not_selected:GROUP` to `route.readiness.ignore`. With `copy_of_target`, select the group in both
+    routes, or [set the offsets yourself](operations.md#offsets-that-are-not-synced) at a failover, and add the group to
     `route.readiness.ignore`.
   failover: not ready
   ignorable: true
