@@ -519,6 +519,9 @@ func (r *run) startOpposite(ctx context.Context, a *attempt) error {
 	if len(counts) == 0 {
 		return r.updateShare(ctx, opposite)
 	}
+	if err = r.reclaim(ctx, a, opposite, counts); err != nil {
+		return err
+	}
 	if err = opposite.endPromotions(ctx, counts); err != nil {
 		return err
 	}

@@ -116,6 +116,7 @@ type GroupSyncer interface {
 type ConfigSyncer interface {
 	Plan(ctx context.Context) metasync.Plan
 	Release(ctx context.Context, req metasync.Request) (metasync.Released, error)
+	Reclaim(ctx context.Context, topics []metasync.Topic) ([]metasync.Change, error)
 }
 
 // Inventory is the route's inventory of the source. The verdict includes its result.

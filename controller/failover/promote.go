@@ -427,6 +427,7 @@ func (t *term) applyWithheld(ctx context.Context, a *attempt, req metasync.Reque
 		return nil
 	}
 	topics := a.topics()
+	req.WholeRoute = a.WholeRoute
 	for _, name := range a.names() {
 		if err := t.deps.Mirror.Permit(name, topics[name].Target); err != nil {
 			a.add(unapplied(), err.Error())
@@ -438,11 +439,43 @@ func (t *term) applyWithheld(ctx context.Context, a *attempt, req metasync.Reque
 	for i := range released.Changes {
 		a.Changes = append(a.Changes, differenceOf(&released.Changes[i]))
 	}
-	for i := range released.Unapplied {
-		a.add(unapplied(), released.Unapplied[i].String()+" ("+released.Unapplied[i].Reason+")")
-	}
+	a.addUnapplied(unapplied(), released.Unapplied)
 	for i := range released.Warnings {
 		a.addCondition(rule{}, &released.Warnings[i])
 	}
 	return err
+}
+
+func (f *findings) addUnapplied(r rule, changes []metasync.Change) {
+	for i := range changes {
+		f.add(r, changes[i].String()+" ("+changes[i].Reason+")")
+	}
+}
+
+// reclaim prepares the target topics of a direction that is about to mirror the given source topics again. Like the release
+// step, it continues with a warning after several errors.
+func (r *run) reclaim(ctx context.Context, a *attempt, direction *term, counts map[string]int32) error {
+	if direction.deps.Configs == nil {
+		return nil
+	}
+	var topics []metasync.Topic
+	for name := range counts {
+		if target := direction.deps.TargetName(name); target != "" && direction.deps.Mirror.Permit(name, target) == nil {
+			topics = append(topics, metasync.Topic{Source: name, Target: target})
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadTimeout)
+	defer cancel()
+	blocked, err := direction.deps.Configs.Reclaim(ctx, topics)
+	if err != nil && r.waiting[a.position].attempts < releaseAttempts-1 {
+		return err
+	}
+	limits := rule{
+		code: status.ConfigDiffers, summary: "the timestamp configs of the new standby could not be reset, so it may reject mirrored records",
+		remedy: "`causeway sync plan` shows the configs that need a change.",
+	}
+	if a.addUnapplied(limits, blocked); err != nil {
+		a.add(limits, err.Error())
+	}
+	return nil
 }

@@ -134,6 +134,9 @@ func (r *run) resume(ctx context.Context, a *attempt) error {
 			counts[p.Topic], starts[p.source()] = max(counts[p.Topic], p.Partition+1), p.SourceOffset
 		}
 	}
+	if err := r.reclaim(ctx, a, r.term, counts); err != nil {
+		return err
+	}
 	if err := r.endPromotions(ctx, counts); err != nil {
 		return err
 	}

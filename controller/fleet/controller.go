@@ -109,7 +109,7 @@ type Controller struct {
 	since         status.Tracker
 	leader        atomic.Pointer[leaderLookup]    // never nil
 	ignored       atomic.Pointer[[]status.Ignore] // never nil
-	patterns      atomic.Pointer[[]string]        // route.topics.include; never nil
+	topicKeys     atomic.Pointer[config.Topics]   // route.topics after the latest reload; never nil
 	draining      atomic.Bool
 	pollSoon      atomic.Bool // the last status had starting or moving partitions, so the workers are polled every second
 	lastVerdict   atomic.Pointer[completeVerdict]
@@ -120,7 +120,7 @@ type Controller struct {
 func New(f *config.File, deps Deps) (*Controller, error) {
 	c := &Controller{file: f, deps: deps, stateOnSource: f.StateOnSource(), created: time.Now()}
 	c.leader.Store(&leaderLookup{})
-	c.patterns.Store(&f.Route.Topics.Include)
+	c.topicKeys.Store(&f.Route.Topics)
 	c.reload = config.Hooks(config.InController, c.reloadHooks()...)
 	cfg := f.ControllerConfig(deps.Handler)
 	cfg.ResetError = deps.ResetError
@@ -229,7 +229,7 @@ func (c *Controller) Reconfigure(f *config.File) { c.reload(f) }
 func (c *Controller) reloadHooks() []config.Hook {
 	return []config.Hook{
 		{Keys: config.TopicKeys(), Apply: func(f *config.File) {
-			c.patterns.Store(&f.Route.Topics.Include)
+			c.topicKeys.Store(&f.Route.Topics)
 			c.SetDiscovery(f.ControllerConfig(c.deps.Handler).Discovery)
 		}},
 		{Keys: []string{"route.readiness.ignore"}, Apply: c.ignoreItems},

@@ -155,7 +155,7 @@ func (m *cutoverMirror) Paused() bool {
 }
 
 // Patterns implements failover.Mirror.
-func (m *cutoverMirror) Patterns() []string { return *m.controller.patterns.Load() }
+func (m *cutoverMirror) Patterns() []string { return m.controller.topicKeys.Load().Include }
 
 // Rebind implements failover.Mirror.
 func (m *cutoverMirror) Rebind(ctx context.Context) error { return m.controller.Rebind(ctx) }

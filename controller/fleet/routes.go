@@ -119,14 +119,15 @@ func (o opposite) selection() (config.Filter, *handler.Handler, error) {
 	return filter, h, cmp.Or(filterErr, err)
 }
 
+func sameCluster(a, b *cluster.Config) bool {
+	return a.Name == b.Name || config.SameCluster(a.Bootstrap, b.Bootstrap)
+}
+
 // Others implements failover.Opposite.
 func (o opposite) Others() failover.Others {
 	found := failover.Others{Conflicts: map[string]error{}, Writers: map[string]string{}}
 	if o.deps.Routes == nil {
 		return found
-	}
-	same := func(a, b *cluster.Config) bool {
-		return a.Name == b.Name || config.SameCluster(a.Bootstrap, b.Bootstrap)
 	}
 	own, entries := &o.file.Route, o.deps.Routes.Entries()
 	for i := range entries {
@@ -136,12 +137,12 @@ func (o opposite) Others() failover.Others {
 			continue
 		}
 		other := &c.file.Route
-		toSource, toTarget := same(&other.Target, &own.Source), same(&other.Target, &own.Target)
+		toSource, toTarget := sameCluster(&other.Target, &own.Source), sameCluster(&other.Target, &own.Target)
 		if _, err := c.Term(); err != nil && (toSource || toTarget) {
 			found.Unknown = fmt.Errorf("route %s may also write the topics on %s: %w", key, other.Target.Name, err)
 		}
 		topics := c.syncedTopics()
-		if len(topics) > 0 && same(&other.Source, &own.Source) {
+		if len(topics) > 0 && sameCluster(&other.Source, &own.Source) {
 			found.SameSource = append(found.SameSource, key)
 		}
 		for _, topic := range topics {
@@ -153,7 +154,7 @@ func (o opposite) Others() failover.Others {
 				found.Writers[topic.Target] = key
 				conflict(topic.Target)
 			}
-			if toSource && same(&other.Source, &own.Target) { // a two-way mirror copies the topic to the source already
+			if toSource && sameCluster(&other.Source, &own.Target) { // a two-way mirror copies the topic to the source already
 				conflict(topic.Source)
 			} else if toSource { // the records of a chain would stay on the source, where no client reads them
 				conflict(o.targetName(topic.Target))

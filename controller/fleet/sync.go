@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -20,6 +21,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -100,12 +102,72 @@ func (c *Controller) newConfigSync() *metasync.Syncer {
 	deps := metasync.Deps{
 		Log: c.deps.Log.Named("sync"), Events: c.deps.Events, Registerer: c.deps.Registry, Route: c.file.RouteName(),
 		Source: c.deps.Source, Target: c.deps.Target, Store: c.deps.Store, TargetName: c.targetName, Topics: c.syncedTopics,
-		MirroredBack: func(target string) bool { return c.cutovers.MirroredBack(target) },
+		MirroredBack: func(target string) bool { return c.cutovers.MirroredBack(target) }, MayMirror: c.mayMirror,
 	}
 	if route.IsReverse(deps.Route.Key()) {
 		deps.Forward = forwardDocuments{opposite{c}}
 	}
 	return metasync.New(metaSyncConfig(c.file), deps)
+}
+
+// mayMirror implements metasync.Deps.MayMirror. It assumes the worst about a route into the same target that this process does
+// not lead.
+func (c *Controller) mayMirror(ctx context.Context, req *metasync.Request) func(prefix string) bool {
+	var names []string // of the target topics that other routes write
+	var discoveries []func(prefix string) bool
+	if !req.WholeRoute {
+		discoveries = append(discoveries, c.mayDiscover(ctx, req.Topics))
+	}
+	own, unknown := &c.file.Route.Target, false
+	if c.deps.Routes != nil {
+		unknown = c.deps.Routes.CatalogProblem(own.Name) != nil
+		entries := c.deps.Routes.Entries()
+		for i := range entries {
+			switch other, running := c.deps.Routes.Controller(entries[i].Name); {
+			case !running:
+				unknown = unknown || entries[i].Target == own.Name
+			case other != c && sameCluster(&other.file.Route.Target, own):
+				discoveries = append(discoveries, other.mayDiscover(ctx, nil))
+				for _, t := range other.syncedTopics() {
+					names = append(names, t.Target)
+				}
+			}
+		}
+	}
+	return func(prefix string) bool {
+		return unknown || slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, prefix) }) ||
+			slices.ContainsFunc(discoveries, func(may func(string) bool) bool { return may(prefix) })
+	}
+}
+
+// mayDiscover returns a function that reports whether discovery may select a topic whose target topic has a prefix. The topics
+// of a cutover are not discovered again.
+func (c *Controller) mayDiscover(ctx context.Context, cutover []metasync.Topic) func(prefix string) bool {
+	term, err := c.Term()
+	activity, activityErr := c.cutovers.Activity(ctx)
+	if unknown := err != nil || activityErr != nil || c.deps.Handler == nil; unknown || !activity.Discovers {
+		return func(string) bool { return unknown }
+	}
+	topics, rename := c.topicKeys.Load(), c.targetName
+	if topics.Reversed { // the patterns match the names on the target
+		rename = func(name string) string { return name }
+	}
+	named := map[string]bool{} // the target topics of the names in the configuration
+	for _, name := range slices.Concat(selection.Literals(topics.Include), slices.Collect(maps.Keys(topics.Mapping)), topics.MappingFileTopics()) {
+		mapped, renamed := c.deps.Handler.Sources(rename(name))
+		named[rename(name)] = slices.ContainsFunc(append(mapped, renamed...), term.WouldMirror)
+	}
+	for _, t := range cutover {
+		delete(named, t.Target)
+	}
+	return func(prefix string) bool {
+		for name, selected := range named {
+			if selected && strings.HasPrefix(name, prefix) {
+				return true
+			}
+		}
+		return selection.MayMatch(topics.Include, topics.Exclude, rename, prefix)
+	}
 }
 
 // forwardDocuments lets a reverse direction read the documents of the forward direction, which may restart at any time.
@@ -143,7 +205,7 @@ func (c *Controller) newInventory() *inventory.Job {
 	deps.TopicsGrew = func() { c.DiscoverSoon() } // a method value would bind the embedded controller, which is still nil
 	deps.Ignored = func() []status.Ignore { return *c.ignored.Load() }
 	if c.configs != nil {
-		deps.ACLsAfterFailover = c.configs.AfterFailover
+		deps.AfterFailover = c.configs.AfterFailover
 	}
 	return inventory.New(inventory.Config{
 		Groups: c.file.Route.Sync.Groups.Selection(), Configs: c.file.Route.Sync.Configs, AtLeastOnce: c.file.AtLeastOnce(),

@@ -12,7 +12,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -48,8 +47,8 @@ type Deps struct {
 	TopicsGrew func()
 	// Ignored returns the entries of route.readiness.ignore. It may be nil.
 	Ignored func() []status.Ignore
-	// ACLsAfterFailover returns the ACLs that the target need not have before a failover of the topics. It may be nil.
-	ACLsAfterFailover func(ctx context.Context, topics []metasync.Topic) ([]cluster.Binding, error)
+	// AfterFailover returns the ACLs and the configs that a failover of the topics would apply. It may be nil.
+	AfterFailover func(ctx context.Context, topics []metasync.Topic) (metasync.Forecast, error)
 }
 
 // Job keeps the inventory of one route. Its methods are safe for concurrent use.

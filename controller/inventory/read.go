@@ -38,7 +38,7 @@ type facts struct {
 	groups map[string]group // the groups that read a mirrored topic
 	// source and target hold the other items. Apart from the ACLs, the target is read only if the source has such items.
 	source, target side
-	withheld       []cluster.Binding // see Deps.ACLsAfterFailover
+	failover       metasync.Forecast
 	// principal and clientID identify the mirror on the source. The target needs other ACLs and quotas for the mirror.
 	principal, clientID string
 	unread              map[string]error // by part
@@ -73,7 +73,7 @@ func read(ctx context.Context, cfg Config, deps Deps, topics []metasync.Topic) (
 		principal: deps.Source.Config.Identity().Principal, clientID: deps.Source.Config.EffectiveClientID(),
 	}}
 	readFence := func(ctx context.Context) { r.readFence(ctx, cfg.AtLeastOnce) }
-	for _, part := range []func(context.Context){r.readGroups, readFence, r.readConfigs, r.readACLs, r.readUsers} {
+	for _, part := range []func(context.Context){r.readGroups, readFence, r.readConfigs, r.readACLs, r.readForecast, r.readUsers} {
 		if len(topics) > 0 && r.err == nil {
 			part(ctx)
 		}
@@ -170,15 +170,21 @@ func (r *reader) readACLs(ctx context.Context) {
 	if !r.source.noAuthorizer && !r.recordError(partACLs, err) {
 		return
 	}
-	if r.ACLsAfterFailover != nil && len(source.All) > 0 {
-		r.withheld, err = r.ACLsAfterFailover(ctx, r.topics)
-		r.recordError(partACLs, err)
-	}
 	target, err := r.Target.Admin.Bindings(ctx)
 	r.target.acls = target.All
 	r.target.noAuthorizer = errors.Is(err, cluster.ErrNoAuthorizer) || errors.Is(err, cluster.ErrUnsupported) && len(source.All) == 0
 	if !r.target.noAuthorizer {
 		r.recordError(partACLs, err)
+	}
+}
+
+// readForecast reads what a failover would apply. After an error, the configs that it would set are listed as differences.
+func (r *reader) readForecast(ctx context.Context) {
+	if r.AfterFailover != nil {
+		var err error
+		if r.failover, err = r.AfterFailover(ctx, r.topics); len(r.source.acls) > 0 {
+			r.recordError(partACLs, err)
+		}
 	}
 }
 

@@ -23,7 +23,7 @@ func uncoveredItems(cfg Config, f *facts) []status.Condition {
 	acls := cluster.NewIndex(f.source.acls)
 	isClient := f.mayUseMirroredTopics(acls)
 	found := slices.Concat(uncoveredGroups(f.groups, cfg.Groups, func(metasync.Topic) bool { return true }), f.uncoveredConfigs(cfg.Configs),
-		f.uncoveredACLs(acls, isClient), f.deniedOnTarget(acls, isClient), f.uncoveredUsers(isClient))
+		f.uncoveredACLs(acls, isClient), f.deniedOnTarget(acls, isClient), f.uncoveredUsers(isClient), f.failover.Limits)
 	if f.noFence != "" {
 		found = append(found, status.FenceUnavailable.Of(status.ScopeResource, partFence, f.noFence))
 	}
@@ -60,6 +60,7 @@ func (f *facts) uncoveredConfigs(policy topicconfig.Policy) (found []status.Cond
 		if target.Configs == nil { // the source topic has only defaults, or the part is incomplete
 			continue
 		}
+		target.Configs = topicconfig.With(target.Configs, f.failover.Configs[t.Target])
 		if differences := policy.Differences(f.source.configs[t.Source].Overrides, sources[t.Target], target); len(differences) > 0 {
 			found = append(found, status.ConfigDiffers.Of(status.ScopeTopic, t.Source, "topic "+t.Source+" has "+strings.Join(differences, ", ")))
 		}
@@ -91,7 +92,7 @@ func (f *facts) uncoveredACLs(source cluster.Index, isClient func(string) bool) 
 	if f.unread[partACLs] != nil {
 		return nil
 	}
-	target := cluster.NewIndex(slices.Concat(f.target.acls, f.withheld))
+	target := cluster.NewIndex(slices.Concat(f.target.acls, f.failover.ACLs))
 	check := func(b, needed cluster.Binding) {
 		switch {
 		case f.target.noAuthorizer:

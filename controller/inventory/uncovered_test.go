@@ -93,7 +93,18 @@ func TestUncoveredItems(t *testing.T) {
 		"share group that a pattern selects": {change: reads("billing", true), want: []string{item(status.ShareGroupNotSynced, "billing")}},
 		"selected group":                     {change: reads("billing", false)},
 
-		"config that is not copied":          {change: sets("min.insync.replicas", "2", "1"), want: differs},
+		"config that is not copied": {change: sets("min.insync.replicas", "2", "1"), want: differs},
+		"timestamp limit":           {change: sets("message.timestamp.after.max.ms", "5", topicconfig.Unlimited), want: differs},
+		"config that a failover sets": {change: func(f *facts) {
+			sets("min.insync.replicas", "2", "1")(f)
+			f.failover.Configs = map[string]map[string]string{"copy": {"min.insync.replicas": "2"}}
+		}},
+		"limit of a failover": {
+			change: func(f *facts) {
+				f.failover.Limits = []status.Condition{status.PrefixNotReleased.Of(status.ScopeResource, "acl", "")}
+			},
+			want: []string{item(status.PrefixNotReleased, "acl")},
+		},
 		"config that is copied":              {change: sets("retention.ms", "5", "9"), want: differs},
 		"timestamp type":                     {change: sets("message.timestamp.type", "LogAppendTime", "CreateTime"), want: differs},
 		"excluded config":                    {change: sets("segment.ms", "5", "9")},
@@ -160,7 +171,7 @@ func TestUncoveredItems(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := &facts{topics: topics, principal: "User:mirror", clientID: "causeway", withheld: acls(tc.withheld...)}
+			f := &facts{topics: topics, principal: "User:mirror", clientID: "causeway", failover: metasync.Forecast{ACLs: acls(tc.withheld...)}}
 			f.source.acls, f.target.acls = acls(tc.source...), acls(tc.target...)
 			if tc.change != nil {
 				tc.change(f)

@@ -25,7 +25,32 @@ func marker(clusterID string) cluster.Binding {
 	}
 }
 
-func isMarker(b cluster.Binding) bool { return strings.HasPrefix(b.Name, markerPrefix) }
+func isMarker(b cluster.Binding) bool {
+	return b.Resource == kmsg.ACLResourceTypeGroup && strings.HasPrefix(b.Name, markerPrefix)
+}
+
+// clientOperation returns the operation that the clients of topics need on another type of resource, or 0.
+func clientOperation(kind kmsg.ACLResourceType) kmsg.ACLOperation {
+	switch kind {
+	case kmsg.ACLResourceTypeGroup:
+		return reads
+	case kmsg.ACLResourceTypeTransactionalId:
+		return writes
+	case kmsg.ACLResourceTypeCluster:
+		return kmsg.ACLOperationIdempotentWrite
+	default:
+		return 0
+	}
+}
+
+// isClientACL reports whether an ACL belongs to a principal, and not to a topic: it is on a group or on a transactional ID,
+// or it decides on IdempotentWrite. ALLOW All on the cluster is an administrator's ACL, which is not synced.
+func isClientACL(b cluster.Binding) bool {
+	if b.Resource == kmsg.ACLResourceTypeCluster {
+		return b.Operation == kmsg.ACLOperationIdempotentWrite || b.Deny && b.Operation == kmsg.ACLOperationAll
+	}
+	return clientOperation(b.Resource) != 0
+}
 
 // aclInput is the input for planning ACLs.
 type aclInput struct {
@@ -47,8 +72,10 @@ type aclInput struct {
 	reverse  bool // see Deps.Forward
 	// sourceHasACLs is true if the source lists ACLs, although source may be empty because it is only a selection.
 	sourceHasACLs bool
-	// clients is nil in a round. In a Release, it has the principals that use the topics. Only their group ACLs change.
+	// clients is nil in a round. In a Release, it has the principals that use the topics. Only their client ACLs change.
 	clients principals
+	// wholePrefixes has the prefixed ACLs that a Release may create in place of literal ACLs.
+	wholePrefixes []cluster.Binding
 }
 
 // aclPlanner collects the ACLs that the target should have.
@@ -84,7 +111,8 @@ func (set principals) overlaps(principal string) bool {
 	return set[principal] || set[cluster.AnyPrincipal] || principal == cluster.AnyPrincipal && len(set) > 0
 }
 
-// planACLs returns the ACLs to create and to delete, and those that are skipped.
+// planACLs returns the ACLs to create and to delete, and those that are skipped. It omits the Withheld ones, which only the
+// plan of a Release knows exactly.
 func planACLs(in *aclInput) []Change {
 	p := &aclPlanner{
 		aclInput: in, present: map[cluster.Binding]bool{}, wanted: map[cluster.Binding]Change{}, bySource: cluster.NewIndex(in.source),
@@ -101,7 +129,7 @@ func planACLs(in *aclInput) []Change {
 				p.prefixed[b] = p.staysPrefixed(b)
 			}
 		}
-		p.planGroups()
+		p.planClientACLs()
 	}
 	if !reversed || !p.dropLoops { // with `loops: drop`, the opposite route may mirror the same topics
 		for _, m := range p.topics {
@@ -112,11 +140,18 @@ func planACLs(in *aclInput) []Change {
 		p.want(marker(p.sourceID), Pending, "")
 	}
 	kept := p.planOwnedPrefixes()
+	if !reversed {
+		kept = append(kept, p.planWholePrefixes()...)
+	}
+	prefixed := cluster.NewIndex(kept)
+	for _, b := range kept {
+		p.want(b, Pending, "")
+	}
 	// A copy beside an ACL of the target's owner would still grant the access after the owner has revoked that ACL.
 	foreign := p.foreign()
 	maps.DeleteFunc(p.wanted, func(b cluster.Binding, _ Change) bool { return foreign.Covers(b) })
 	for b, c := range p.wanted {
-		if !p.present[b] && !kept.Covers(b) {
+		if !p.present[b] && c.Status != Withheld && (b.Prefixed || !prefixed.Covers(b)) {
 			changes = append(changes, c)
 		}
 	}
@@ -142,19 +177,22 @@ func (p *aclPlanner) index() {
 	}
 	target := cluster.NewIndex(p.target)
 	for name, sources := range p.origins {
-		if p.planned[name] || sources == nil && !p.released[name] {
+		// Only a Release creates a prefixed ACL that is not read-only. Applications may have created topics with it.
+		released := p.released[name] || sources == nil && slices.ContainsFunc(target.On(kmsg.ACLResourceTypeTopic, name),
+			func(b cluster.Binding) bool { return p.owned[b] && b.Prefixed && !b.Deny && !readOnly(b.Operation) })
+		if p.planned[name] || sources == nil && !released {
 			continue
 		}
 		p.former = append(p.former, name)
 		// For a Release, the other topics may still be mirrored, or may belong to the same cutover. A round cannot tell
 		// whether a topic is about to be released.
-		if p.released[name] || !p.releasing() {
+		if released || !p.releasing() {
 			p.moved.add(target.On(kmsg.ACLResourceTypeTopic, name), p.principal)
 		}
 	}
 }
 
-// frozen reports whether the source no longer decides on a group ACL, because its principal has moved to the target. The
+// frozen reports whether the source no longer decides on a client ACL, because its principal has moved to the target. The
 // principal identifies the moved groups: a group's name may be unknown, and one prefixed ACL can serve many groups.
 func (p *aclPlanner) frozen(b cluster.Binding) bool {
 	if isMarker(b) {
@@ -222,24 +260,30 @@ func (p *aclPlanner) locksOut(b cluster.Binding) bool {
 }
 
 func (p *aclPlanner) locksOutMoved(b cluster.Binding) bool {
-	return b.Deny && b.Resource == kmsg.ACLResourceTypeGroup && !isMarker(b) && p.frozen(b) && !p.present[b]
+	return b.Deny && isClientACL(b) && !isMarker(b) && p.frozen(b) && !p.present[b]
 }
 
-// unsupported reports whether the target cannot store a group ACL. A prefixed topic ACL becomes literal ACLs instead.
+// unsupported reports whether the target cannot store a client ACL. A prefixed topic ACL becomes literal ACLs instead.
 func (p *aclPlanner) unsupported(b cluster.Binding) bool {
-	return p.literalOnly && b.Prefixed && b.Resource == kmsg.ACLResourceTypeGroup
+	return p.literalOnly && b.Prefixed && isClientACL(b)
 }
 
-// planGroups copies the group ACLs unchanged, because consumer groups keep their names. The markers of other routes
-// are copied too, so that a ring of three clusters is also detected.
-func (p *aclPlanner) planGroups() {
+// planClientACLs copies the client ACLs unchanged, because consumer groups and transactional IDs keep their names. Only
+// producers need the ACLs that are not on groups, so those are withheld like Write. The markers of other routes are copied
+// too, so that a ring of three clusters is also detected.
+func (p *aclPlanner) planClientACLs() {
 	for _, b := range p.source {
+		if !isClientACL(b) {
+			continue
+		} else if b.Resource == kmsg.ACLResourceTypeCluster { // the rest of a DENY All is not synced
+			b.Operation = kmsg.ACLOperationIdempotentWrite
+		}
 		internal := strings.HasPrefix(b.Name, internalGroups) && !isMarker(b)
 		switch {
-		case b.Resource != kmsg.ACLResourceTypeGroup, internal, b == marker(p.targetID):
+		case internal, b == marker(p.targetID), !p.releasing() && b.Resource != kmsg.ACLResourceTypeGroup:
 		case isMarker(b) && (p.releasing() || p.reverse):
 		case !p.releasing() && !p.present[b] && (p.reverse || p.frozen(b)):
-			p.want(b, Withheld, "the principal may be using the target already; a promote or a failover of one of its topics creates this ACL")
+			p.want(b, Withheld, "") // the principal may be using the target already
 		default:
 			p.wantUnlessUnsafe(b, p.overlappingDenies(b), "")
 		}
@@ -280,11 +324,11 @@ func (p *aclPlanner) planTopic(m *mirrored) {
 			case readOnly(op) && renamed.Prefixed:
 				p.wantUnlessUnsafe(renamed, nil, "") // staysPrefixed has checked the DENY ACLs and the waiting topics
 			case readOnly(op) && p.reverse && !m.promoted() && !p.present[literal]:
-				p.want(literal, Withheld, "the ACL may have been revoked on the target; a promote or a failover creates it")
+				p.want(literal, Withheld, "") // the ACL may have been revoked on the target
 			case readOnly(op) || m.promoted():
 				p.wantUnlessUnsafe(literal, denies, m.waiting)
-			default: // listed with the prefix, so that the plan has one line for it
-				p.want(renamed, Withheld, "only the mirror may change the target topic while it is mirrored; a promote or a failover creates this ACL")
+			default: // only the mirror may change the target topic while it is mirrored
+				p.want(literal, Withheld, "")
 			}
 		}
 	}
@@ -294,8 +338,8 @@ func (p *aclPlanner) planTopic(m *mirrored) {
 // ACLs, and keeps a prefixed ACL if it wants the same for each of its topics. planOwnedPrefixes returns those. Any other
 // prefixed ACL is deleted, so the former topics get a literal copy. Their clients would otherwise lose an ALLOW, or gain
 // access because a DENY is gone.
-func (p *aclPlanner) planOwnedPrefixes() cluster.Index {
-	var kept, replaced []cluster.Binding
+func (p *aclPlanner) planOwnedPrefixes() (kept []cluster.Binding) {
+	var replaced []cluster.Binding
 	for b := range p.owned {
 		if b.Resource != kmsg.ACLResourceTypeTopic || !b.Prefixed || !p.present[b] || p.stays(b) || !p.coversMirrored(b) {
 			continue
@@ -306,9 +350,6 @@ func (p *aclPlanner) planOwnedPrefixes() cluster.Index {
 			replaced = append(replaced, b)
 		}
 	}
-	for _, b := range kept {
-		p.want(b, Pending, "")
-	}
 	for _, b := range replaced {
 		for _, name := range p.former {
 			if b.Matches(name) {
@@ -316,7 +357,14 @@ func (p *aclPlanner) planOwnedPrefixes() cluster.Index {
 			}
 		}
 	}
-	return cluster.NewIndex(kept)
+	return kept
+}
+
+// planWholePrefixes returns those of the wholePrefixes that grant on each of the topics only what a literal ACL would grant now.
+func (p *aclPlanner) planWholePrefixes() []cluster.Binding {
+	return slices.DeleteFunc(slices.Clone(p.wholePrefixes), func(b cluster.Binding) bool {
+		return slices.ContainsFunc(p.topics, func(m *mirrored) bool { return b.Matches(m.name) && p.wanted[literalOn(b, m.name)].Status != Pending })
+	})
 }
 
 // stays reports whether the target should keep an ACL that it has.
@@ -377,11 +425,11 @@ func (p *aclPlanner) staysPrefixed(b cluster.Binding) bool {
 }
 
 // deletions returns the ACLs that the route has created and that the target should no longer have. The ACLs of former
-// topics and of their clients' groups are kept.
+// topics and the client ACLs of their clients are kept.
 func (p *aclPlanner) deletions() (changes []Change) {
 	for b := range p.owned {
 		synced := p.planned[b.Name] || b.Prefixed && p.coversMirrored(b)
-		if b.Resource == kmsg.ACLResourceTypeGroup { // a DENY that the source has dropped must not lock out the clients of a Release
+		if isClientACL(b) { // a DENY that the source has dropped must not lock out the clients of a Release
 			synced = !p.frozen(b) || b.Deny && !isMarker(b) && p.clients.overlaps(b.Principal)
 		}
 		if !synced || p.stays(b) {

@@ -63,13 +63,12 @@ func TestACLPlan(t *testing.T) {
 			want:   "pending create allow u read topic a.orders",
 		},
 		"writes are withheld": {
-			source: "allow u all topic orders; allow v write topic ord+",
-			want: `pending create allow u read topic a.orders; pending create allow u describeconfigs topic a.orders;
-				withheld create allow u all topic a.orders; withheld create allow v write topic a.ord+`,
+			source: "allow u all topic orders; allow v write topic ord+; allow u write transactionalid tx",
+			want:   `pending create allow u read topic a.orders; pending create allow u describeconfigs topic a.orders`,
 		},
 		"promotion releases the writes of its own topic only": {
 			source: "allow v write topic ord+", change: func(in *aclInput) { in.topics[0].sources[0].Promoted = true },
-			want: "pending create allow v write topic a.orders; withheld create allow v write topic a.ord+",
+			want: "pending create allow v write topic a.orders",
 		},
 		"a prefix and a wildcard get the prefix of the rename": {
 			source: "allow u read topic ord+; deny v read topic *",

@@ -51,7 +51,7 @@ func (s *Syncer) readOwned(ctx context.Context) (map[cluster.Binding]bool, error
 			return nil, fmt.Errorf("read which ACLs the route created: %w", err)
 		}
 		// ACL sync creates no other ACL. Without this check, a forged row could get any ACL of the target deleted.
-		if b.Resource == kmsg.ACLResourceTypeTopic || b.Resource == kmsg.ACLResourceTypeGroup {
+		if b.Resource == kmsg.ACLResourceTypeTopic || isClientACL(b) && (b.Resource != kmsg.ACLResourceTypeCluster || b.Operation != kmsg.ACLOperationAll) {
 			owned[b] = true
 		}
 	}
@@ -74,12 +74,13 @@ func (s *Syncer) setOwned(ctx context.Context, bindings []cluster.Binding, owned
 type aclRound struct {
 	*Syncer
 
-	now     *snapshot
-	in      *aclInput
-	source  *sourceACLs
-	history history
-	changes []Change
-	failed  map[string]bool // the principals for which a change has failed
+	now      *snapshot
+	in       *aclInput
+	source   *sourceACLs
+	history  history
+	prefixes map[string]string // see aclInput.prefixes; it covers the whole history
+	changes  []Change
+	failed   map[string]bool // the principals for which a change has failed
 }
 
 // errNoACLs means that the source has never had ACLs. The plan shows this error, but a round has nothing to do and
@@ -120,7 +121,10 @@ func (s *Syncer) newACLRound(ctx context.Context, now *snapshot, source *sourceA
 	for name := range r.in.origins { // applications may have created the topic after a cutover
 		r.in.released[name] = r.in.released[name] || s.deps.MirroredBack != nil && s.deps.MirroredBack(name)
 	}
-	return r, nil
+	if !target.LiteralOnly {
+		r.prefixes, err = s.targetPrefixes(ctx, slices.Collect(maps.Keys(r.history.spans)))
+	}
+	return r, err
 }
 
 // planAllACLs reads the ACLs of both clusters and plans the changes.
@@ -131,13 +135,62 @@ func (s *Syncer) planAllACLs(ctx context.Context, now *snapshot) (round, error) 
 	}
 	if r.in.source = r.source.all; r.in.reverse {
 		r.in.source = r.choose(func(string) time.Time { return r.history.now }).acls
-	} else if !r.in.literalOnly {
-		if r.in.prefixes, err = s.targetPrefixes(ctx, r.source.all); err != nil {
-			return nil, err
-		}
+	} else {
+		r.in.prefixes = r.prefixes
 	}
 	r.changes = planACLs(r.in)
+	r.changes = append(r.changes, r.withheld(ctx)...)
+	sortChanges(r.changes)
 	return r, nil
+}
+
+// withheld returns the changes of a Release of the whole route that follows the round.
+func (r *aclRound) withheld(ctx context.Context) (changes []Change) {
+	if len(r.now.topics) == 0 {
+		return nil
+	}
+	next, now, in := *r, *r.now, *r.in
+	next.now, next.in = &now, &in
+	req, listed := &Request{WholeRoute: true}, map[string]bool{}
+	for _, m := range r.now.topics {
+		req.Topics = append(req.Topics, m.sources...)
+	}
+	now.topics, in.target, in.owned = make([]*mirrored, len(r.now.topics)), r.targetAfter(Pending), maps.Clone(in.owned)
+	for i, m := range r.now.topics {
+		now.topics[i] = &mirrored{name: m.name, sources: asPromoted(m.sources)}
+	}
+	for _, c := range pointers(r.changes) {
+		if listed[c.ID()] = true; c.Status == Pending {
+			in.owned[c.binding] = c.Action == Create
+		}
+	}
+	maps.DeleteFunc(in.owned, func(_ cluster.Binding, owned bool) bool { return !owned })
+	in.topics = now.topics
+	for _, c := range pointers(next.planRelease(ctx, req, nil).changes) {
+		switch {
+		case listed[c.ID()], c.Status == Skipped && !c.lost:
+			continue
+		case c.Status == Pending:
+			c.withhold()
+		default:
+			c.lose(c.Reason)
+		}
+		changes = append(changes, *c)
+	}
+	return changes
+}
+
+// targetAfter returns the ACLs that the target has after the changes with a status.
+func (r *aclRound) targetAfter(status Status) []cluster.Binding {
+	all, deleted := slices.Clone(r.in.target), map[cluster.Binding]bool{}
+	for _, c := range pointers(r.changes) {
+		if c.Status == status && c.Action == Create {
+			all = append(all, c.binding)
+		} else if c.Status == status {
+			deleted[c.binding] = true
+		}
+	}
+	return slices.DeleteFunc(all, func(b cluster.Binding) bool { return deleted[b] })
 }
 
 // origins returns aclInput.origins. A stored source topic counts only if the configuration maps it to the target topic.

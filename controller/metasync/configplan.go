@@ -16,10 +16,11 @@ import (
 type topicConfigs struct {
 	*mirrored
 
-	from      []topicconfig.Source
+	from      []topicconfig.Source // nil if the source is not read
 	sourceIDs map[string]route.TopicID
 	target    topicconfig.Target
 	targetID  route.TopicID
+	replicas  int               // the lowest replication factor of the target's partitions
 	overrides map[string]string // the topic-level configs of the target topic
 	record    topicconfig.Record
 }
@@ -27,7 +28,14 @@ type topicConfigs struct {
 // planConfigs returns the config changes of one target topic, and the topic's next record.
 func planConfigs(cfg Config, t *topicConfigs) ([]Change, topicconfig.Record) {
 	created := t.record.Owns(t.targetID, t.overrides)
-	desired := t.desired(cfg.Configs, created)
+	synced := created || cfg.Configs.ExistingTopics
+	if t.from == nil {
+		return t.planRemaining(cfg.Configs, synced, t.record.Withheld, t.target.Configs), t.record
+	}
+	desired, remaining := t.desired(cfg.Configs, created), cfg.Configs.Remaining(t.from, t.target)
+	if t.promoted() && synced { // the mirror no longer needs its own values
+		maps.DeleteFunc(desired, func(key, _ string) bool { return remaining[key] != "" && cfg.Configs.Overrides[key] == "" })
+	}
 	replaced := t.replacedSource()
 	var destructive []string
 	if replaced != "" {
@@ -39,26 +47,30 @@ func planConfigs(cfg Config, t *topicConfigs) ([]Change, topicconfig.Record) {
 		afterwards := topicconfig.With(t.target.Configs, map[string]string{key: desired[key]})
 		destructive = append(destructive, topicconfig.Destructive(afterwards, desired)...)
 	}
-	changes := make([]Change, 0, len(desired))
+	changes, afterwards := make([]Change, 0, len(desired)), maps.Clone(t.target.Configs)
 	for _, key := range slices.Sorted(maps.Keys(desired)) {
 		c := t.change(key, Pending, "")
 		c.Current, c.Desired = t.target.Configs[key], desired[key]
 		switch {
-		case !created && !cfg.Configs.ExistingTopics && cfg.Configs.Agrees(t.from, t.target, key):
+		case !synced && cfg.Configs.Agrees(t.from, t.target, key), synced && cfg.keepsSizeLimit(&c):
 			continue
-		case !created && !cfg.Configs.ExistingTopics:
+		case !synced:
 			c.Status, c.Reason = Skipped, notCreated
 		case t.waiting != "":
 			c.Status, c.Reason = Waiting, t.waiting
 		case slices.Contains(destructive, key):
 			c.block(fmt.Sprintf("source topic %s was recreated or is no longer mirrored, and the change could delete its old "+
 				"records from the target; if that is intended, set the config on the target topic manually", replaced))
-		case !t.promoted() && cfg.keepsSizeLimit(&c):
-			c.Status, c.Reason = Withheld, "records that are not mirrored yet may need the higher limit"
 		}
-		changes = append(changes, c)
+		if changes = append(changes, c); synced {
+			afterwards[key] = c.Desired
+		}
 	}
-	return changes, t.nextRecord(created, len(destructive) > 0)
+	withheld, next := t.planRemaining(cfg.Configs, synced, remaining, afterwards), t.nextRecord(created, len(destructive) > 0)
+	if values := valuesOf(pointers(withheld)); !t.promoted() && !maps.Equal(values, next.Withheld) {
+		next.Withheld = values
+	}
+	return append(changes, withheld...), next
 }
 
 const notCreated = "the mirror did not create the target topic; set route.sync.configs.existing_topics to change it"
@@ -67,19 +79,76 @@ func (m *mirrored) change(key string, status Status, reason string) Change {
 	return Change{Kind: Configs, Action: Set, Topic: m.name, Name: key, Status: status, Reason: reason, source: m.sources[0].Source}
 }
 
-// desired returns the configs that should change.
+// desired returns the configs that should change for mirroring.
 func (t *topicConfigs) desired(policy topicconfig.Policy, created bool) map[string]string {
-	const key = topicconfig.TimestampType
-	switch {
-	case policy.Overrides[key] != "", slices.Contains(policy.Exclude, key):
-	case t.promoted():
-		if value := t.from[0].Configs[key]; value != "" {
-			policy.Overrides = topicconfig.With(policy.Overrides, map[string]string{key: value})
-		}
-	case !created: // the owner of an existing topic has chosen its timestamp type
-		policy.Exclude = append(slices.Clone(policy.Exclude), key)
+	changes := policy.Changes(t.from, t.target)
+	if key := topicconfig.TimestampType; !created && policy.Overrides[key] == "" {
+		delete(changes, key) // the owner of an existing topic has chosen its timestamp type
 	}
-	return policy.Changes(t.from, t.target)
+	return changes
+}
+
+const overridden = "route.sync.configs.overrides has another value"
+
+// planRemaining returns the changes that give a promoted topic the remaining configs of its source. The sync plan, a promote
+// and a failover all use it. current has the configs of the target topic.
+func (t *topicConfigs) planRemaining(policy topicconfig.Policy, synced bool, remaining, current map[string]string) (changes []Change) {
+	lifted := t.lifted()
+	remaining = topicconfig.With(remaining, lifted)
+	for _, key := range slices.Sorted(maps.Keys(remaining)) {
+		c := t.change(key, Pending, "")
+		c.Current, c.Desired = current[key], remaining[key]
+		replicas, _ := strconv.Atoi(c.Desired)
+		switch override := policy.Overrides[key]; {
+		case topicconfig.SameValue(c.Current, c.Desired), !synced && key == topicconfig.MaxMessageBytes:
+			continue
+		case override != "" && !topicconfig.SameValue(override, c.Desired):
+			c.Status, c.Reason = Skipped, overridden
+		case !topicconfig.Portable(key): // this also limits what a forged record can change
+			c.lose("the right value depends on the target cluster")
+		case c.Current == "":
+			c.lose("the target does not have this config")
+		case key == topicconfig.MinInsyncReplicas && replicas > t.replicas:
+			c.lose(fmt.Sprintf("the replication factor of the target topic is %d, so it would reject every record with acks=all", t.replicas))
+		case !synced && lifted[key] == "":
+			c.lose(notCreated)
+		case !t.promoted():
+			c.withhold()
+		}
+		changes = append(changes, c)
+	}
+	return changes
+}
+
+// lifted returns the timestamp limits that planStandby has lifted, unless an operator has changed them since.
+func (t *topicConfigs) lifted() map[string]string {
+	lifted := topicconfig.With(t.record.Lifted, nil)
+	maps.DeleteFunc(lifted, func(key, _ string) bool { return t.overrides[key] != topicconfig.Unlimited })
+	return lifted
+}
+
+// planStandby returns the changes without which a topic that applications have used would reject mirrored records or replace
+// their timestamps, and the topic's next record. A topic that is not synced gets its limits back when it is promoted.
+func planStandby(cfg Config, t *topicConfigs) (changes []Change, next topicconfig.Record) {
+	created, lifted := t.record.Owns(t.targetID, t.overrides), t.lifted()
+	for key, value := range t.desired(cfg.Configs, created) {
+		c := t.change(key, Pending, "")
+		c.Current, c.Desired = t.target.Configs[key], value
+		switch {
+		case !topicconfig.ForTimestamps(key):
+			continue
+		case created || cfg.Configs.ExistingTopics:
+		case value != topicconfig.Unlimited, key == topicconfig.TimestampAfterMaxMs && t.overrides[key] == "":
+			continue // a broker's default for future timestamps matters only if a producer's clock is wrong
+		default:
+			lifted[key] = c.Current
+		}
+		changes = append(changes, c)
+	}
+	if next = t.record; !maps.Equal(next.Lifted, lifted) {
+		next.Lifted = lifted
+	}
+	return changes, next
 }
 
 // keepsSizeLimit reports whether a change would lower max.message.bytes although the mirror may need the current value.

@@ -12,9 +12,13 @@ import (
 
 // configs returns the effective configs of a topic with the given key=value overrides.
 func configs(text string) map[string]string {
+	return pairs(`cleanup.policy=delete retention.ms=1000 retention.bytes=-1 max.message.bytes=100
+		message.timestamp.type=CreateTime min.insync.replicas=1 segment.ms=50 min.cleanable.dirty.ratio=0.5 ` + text)
+}
+
+func pairs(text string) map[string]string {
 	all := map[string]string{}
-	for pair := range strings.FieldsSeq(`cleanup.policy=delete retention.ms=1000 retention.bytes=-1 max.message.bytes=100
-		message.timestamp.type=CreateTime min.insync.replicas=1 segment.ms=50 min.cleanable.dirty.ratio=0.5 ` + text) {
+	for pair := range strings.FieldsSeq(text) {
 		key, value, _ := strings.Cut(pair, "=")
 		all[key] = value
 	}
@@ -25,7 +29,7 @@ func createdTopic(source, target string) *topicConfigs {
 	ids := map[string]route.TopicID{"orders": {1}}
 	return &topicConfigs{
 		mirrored: &mirrored{name: "copy", sources: []Topic{{Source: "orders"}}, copied: ids},
-		from:     []topicconfig.Source{{Partitions: 1, Configs: configs(source)}}, sourceIDs: ids,
+		from:     []topicconfig.Source{{Partitions: 1, Configs: configs(source), Set: pairs(source)}}, sourceIDs: ids, replicas: 2,
 		target: topicconfig.Target{Partitions: 1, Configs: configs(target)}, targetID: route.TopicID{2},
 		record: topicconfig.Record{Created: route.TopicID{2}, Sources: ids},
 	}
@@ -52,7 +56,32 @@ func TestConfigPlan(t *testing.T) {
 		cfg                  Config
 		change               func(*topicConfigs)
 	}{
-		"the target's own configs stay":   {source: "segment.ms=7 message.timestamp.type=LogAppendTime", target: "min.insync.replicas=2"},
+		"the target's own configs stay": {target: "min.insync.replicas=2 segment.ms=7"},
+		"the remaining configs are withheld": {
+			source: "segment.ms=7 message.timestamp.type=LogAppendTime min.insync.replicas=2 leader.replication.throttled.replicas=*",
+			want:   "withheld:segment.ms=7 withheld:message.timestamp.type=LogAppendTime withheld:min.insync.replicas=2",
+		},
+		"a higher min.insync.replicas of the source's brokers counts": {
+			source: "min.insync.replicas=2", change: func(t *topicConfigs) { t.from[0].Set = nil }, want: "withheld:min.insync.replicas=2",
+		},
+		"configs that the target cannot have": {
+			source: "min.insync.replicas=3 preallocate=true remote.storage.enable=true", target: "remote.storage.enable=false",
+			want: "skipped:min.insync.replicas=3 skipped:preallocate=true skipped:remote.storage.enable=true",
+		},
+		"an override or an exclusion wins over a remaining config": {
+			source: "segment.ms=7 min.insync.replicas=2", want: "pending:segment.ms=9 skipped:segment.ms=7",
+			cfg: Config{Configs: topicconfig.Policy{Exclude: []string{"min.insync.replicas"}, Overrides: map[string]string{"segment.ms": "9"}}},
+		},
+		"the deprecated timestamp limit becomes the two newer ones": {
+			source: "message.timestamp.difference.max.ms=5", target: kafka4Bounds,
+			want: "pending:message.timestamp.after.max.ms=" + topicconfig.Unlimited +
+				" withheld:message.timestamp.after.max.ms=5 withheld:message.timestamp.before.max.ms=5",
+		},
+		"a forged record deletes no data in a failover": {
+			want: "skipped:retention.ms=5", change: func(t *topicConfigs) {
+				t.from, t.sources[0].Promoted, t.record.Withheld = nil, true, map[string]string{"retention.ms": "5"}
+			},
+		},
 		"a shorter retention is followed": {source: "retention.ms=5", want: "pending:retention.ms=5"},
 		"another spelling is no difference": {
 			source: "cleanup.policy=compact,delete", target: "cleanup.policy=delete,compact",
@@ -75,7 +104,7 @@ func TestConfigPlan(t *testing.T) {
 		},
 		"an existing topic keeps its timestamp type": {
 			source: "retention.ms=5", target: "message.timestamp.type=LogAppendTime", change: creating(nil),
-			cfg: Config{Configs: topicconfig.Policy{ExistingTopics: true}}, want: "pending:retention.ms=5",
+			cfg: Config{Configs: topicconfig.Policy{ExistingTopics: true}}, want: "pending:retention.ms=5 withheld:message.timestamp.type=CreateTime",
 		},
 		"identical topics have no difference, although the mirror prefers other timestamp bounds": {
 			source: kafka4Bounds, target: kafka4Bounds, change: creating(nil),

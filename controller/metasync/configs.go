@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
@@ -30,8 +31,11 @@ type described struct {
 	failed   map[string]error
 }
 
-// planAllConfigs reads the configs of both clusters and plans the changes.
-func (s *Syncer) planAllConfigs(ctx context.Context, now *snapshot) (round, error) {
+// configPlanner returns the changes of one topic, and its next record.
+type configPlanner func(Config, *topicConfigs) ([]Change, topicconfig.Record)
+
+// planAllConfigs reads the configs and plans the changes. It reads the source only if the snapshot includes the source.
+func (s *Syncer) planAllConfigs(ctx context.Context, now *snapshot, plan configPlanner) (*configRound, error) {
 	var sources, targets []string
 	for _, m := range now.topics {
 		if len(now.target.Topics[m.name].Partitions) == 0 {
@@ -45,20 +49,22 @@ func (s *Syncer) planAllConfigs(ctx context.Context, now *snapshot) (round, erro
 	// All configs of the target are read, because a record can list configs that the current policy no longer sets.
 	var to, from described
 	to.settings, to.failed = s.deps.Target.Admin.DescribeTopicSettings(ctx, nil, targets...)
-	if s.cfg.Configs.NeedsSource() {
-		from.settings, from.failed = s.deps.Source.Admin.DescribeTopicSettings(ctx, s.cfg.Configs.Keys(), sources...)
-	}
-	// The topic IDs are read after the configs. Otherwise the configs of a topic that has just been recreated could be
-	// taken for those of the old topic.
-	var err error
-	if now.source, err = Metadata(ctx, s.deps.Source, now.sourceNames()); err != nil {
-		return nil, err
+	if now.source != nil {
+		if s.cfg.Configs.NeedsSource() {
+			from.settings, from.failed = s.deps.Source.Admin.DescribeTopicSettings(ctx, nil, sources...)
+		}
+		// The topic IDs are read after the configs. Otherwise the configs of a topic that has just been recreated could be
+		// taken for those of the old topic.
+		var err error
+		if now.source, err = Metadata(ctx, s.deps.Source, now.sourceNames()); err != nil {
+			return nil, err
+		}
 	}
 	r := &configRound{Syncer: s, now: now, inputs: map[string]*topicConfigs{}, records: map[string]topicconfig.Record{}}
 	for _, m := range now.topics {
 		r.records[m.name] = now.records[m.name]
 		if t := r.input(m, from, to); t != nil {
-			changes, next := planConfigs(s.cfg, t)
+			changes, next := plan(s.cfg, t)
 			r.changes, r.inputs[m.name], r.records[m.name] = append(r.changes, changes...), t, next
 		}
 	}
@@ -78,8 +84,12 @@ func (r *configRound) input(m *mirrored, from, to described) *topicConfigs {
 		r.changes = append(r.changes, m.change("*", Waiting, "the target topic does not exist yet, or the principal may not describe it"))
 		return nil
 	}
+	t.replicas = len(slices.MinFunc(target.Partitions, func(a, b wire.PartitionMetadata) int { return len(a.Replicas) - len(b.Replicas) }).Replicas)
 	err := to.failed[m.name]
 	for _, topic := range m.sources {
+		if r.now.source == nil {
+			break
+		}
 		source := r.now.source.Topics[topic.Source]
 		if len(source.Partitions) == 0 {
 			r.records[m.name] = sourceMissing(t.record, topic.Source)
@@ -91,7 +101,7 @@ func (r *configRound) input(m *mirrored, from, to described) *topicConfigs {
 		t.sourceIDs[topic.Source] = source.ID
 		t.from = append(t.from, topicconfig.Source{
 			Partitions: int32(len(source.Partitions)), Rewritten: topic.Rewritten,
-			Configs: from.settings[topic.Source].Effective,
+			Configs: from.settings[topic.Source].Effective, Set: from.settings[topic.Source].Overrides,
 		})
 	}
 	if err != nil {
@@ -118,31 +128,58 @@ func (r *configRound) unreadable(t *topicConfigs, err error) {
 
 func (r *configRound) plan() []Change { return r.changes }
 
-// apply stores the records and alters the topics. If the target rejects a topic's changes, it applies those that the
-// target accepts.
+// apply stores the records and alters the topics.
 func (r *configRound) apply(ctx context.Context) error {
 	// The records are stored first, so that the ID of a source topic is known before its configs are followed.
 	if err := r.storeRecords(ctx, r.now, r.records); err != nil {
 		return err
 	}
-	pending := map[string][]*Change{}
-	for i := range r.changes {
-		if c := &r.changes[i]; c.Status == Pending {
-			pending[c.Topic] = append(pending[c.Topic], c)
+	r.send(ctx, r.withStatus(Pending), false)
+	return r.err
+}
+
+// validate asks the target whether it would accept the changes with a status, and marks the others as lost.
+func (r *configRound) validate(ctx context.Context, status Status) {
+	changes := r.withStatus(status)
+	r.send(ctx, changes, true)
+	for _, c := range changes {
+		if c.Status == Blocked {
+			c.lose(c.Reason)
+		} else {
+			c.Status = status
 		}
 	}
-	failed := r.alter(ctx, pending, false)
+}
+
+func (r *configRound) withStatus(status Status) []*Change {
+	return slices.DeleteFunc(pointers(r.changes), func(c *Change) bool { return c.Status != status })
+}
+
+func pointers(changes []Change) []*Change {
+	all := make([]*Change, len(changes))
+	for i := range changes {
+		all[i] = &changes[i]
+	}
+	return all
+}
+
+// send alters the topics. If the target rejects a topic's changes, it sends those that the target accepts.
+func (r *configRound) send(ctx context.Context, all []*Change, validateOnly bool) {
+	pending := map[string][]*Change{}
+	for _, c := range all {
+		pending[c.Topic] = append(pending[c.Topic], c)
+	}
+	failed := r.alter(ctx, pending, validateOnly)
 	for topic, changes := range pending {
 		err := failed[topic]
 		if len(changes) > 1 && cluster.Classify(err) == cluster.Invalid {
 			changes = r.accepted(ctx, topic, changes)
-			err = r.alter(ctx, map[string][]*Change{topic: changes}, false)[topic]
+			err = r.alter(ctx, map[string][]*Change{topic: changes}, validateOnly)[topic]
 		}
 		for _, c := range changes {
 			r.err = cmp.Or(r.err, c.finish(err))
 		}
 	}
-	return r.err
 }
 
 // finish records the target's response to a change. It returns the error if the next round should simply retry.

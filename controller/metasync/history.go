@@ -195,6 +195,12 @@ type timed struct {
 	span
 }
 
+// resource is one topic, group, transactional ID or cluster.
+type resource struct {
+	kind kmsg.ACLResourceType
+	name string
+}
+
 // writes and reads are the two kinds of access that an operator revokes to stop clients.
 const (
 	writes = kmsg.ACLOperationWrite
@@ -267,8 +273,10 @@ func recentChanges(acls []timed, at time.Time) (times []time.Time) {
 // operation any more, the operator has stopped the clients for the cutover. undoStop then goes back in time while that
 // only adds principals, and changes the spans, so that these principals have the ACLs of that moment at the time at. It
 // returns these principals as restored, and the others as revoked.
-func undoStop(acls []timed, name string, op kmsg.ACLOperation, at time.Time, mirror string) (restored, revoked []string) {
-	other := func(a timed) bool { return !a.Matches(name) || !concerns(a.Binding, op) }
+func undoStop(acls []timed, what resource, op kmsg.ACLOperation, at time.Time, mirror string) (restored, revoked []string) {
+	other := func(a timed) bool {
+		return a.Resource != what.kind || !a.Matches(what.name) || !concerns(a.Binding, op)
+	}
 	on := slices.DeleteFunc(slices.Clone(acls), other)
 	changes := recentChanges(on, at)
 	if len(changes) == 0 {

@@ -20,7 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-var seeds = flag.Int("seeds", 10, "the number of seeds of TestGeneratedCutovers")
+var seeds = flag.Int("seeds", 10, "the number of seeds of the generated tests")
 
 // The sides of a world. Direction n mirrors from side n to the other side.
 const sideA, sideB = 0, 1
@@ -29,7 +29,11 @@ var (
 	modelTopics = []string{"log", "pay.a", "pay.b"}
 	modelGroups = []string{"g1", "g2", "h"}
 	modelUsers  = []string{"User:u", "User:v", "User:w"}
+	modelIDs    = []string{"g1", "tx"} // transactional IDs; one is also the name of a group
 )
+
+// futureTopic does not exist. An application may create it after a cutover, or a route may discover it before.
+const futureTopic = "pay.new"
 
 // modelTopic is the state of a topic.
 type modelTopic struct {
@@ -52,11 +56,16 @@ type world struct {
 	byUser  [2]map[cluster.Binding]bool // the ACLs that users have created
 	seen    [2][]cluster.Binding        // the ACLs of each side when its direction has last read them
 	steps   []string
+	// patterns is true if the route selects its topics with a pattern. discovers is then true for at most one direction.
+	patterns  bool
+	discovers [2]bool
 }
 
 func newWorld(t *testing.T, seed uint64, prefix string) *world {
 	t.Helper()
 	w := &world{t: t, rng: rand.New(rand.NewPCG(seed, 0)), now: time.Now(), prefix: [2]string{"", prefix}, topics: map[string]*modelTopic{}}
+	w.patterns = seed%4 < 2
+	w.discovers[sideA] = w.patterns
 	for side, id := range []string{"a", "b"} {
 		_, w.sides[side] = connect(t, cluster.RoleTarget, id, nil, w.prefix[side]+"log", w.prefix[side]+"pay.a", w.prefix[side]+"pay.b")
 		w.byUser[side] = map[cluster.Binding]bool{}
@@ -70,6 +79,9 @@ func newWorld(t *testing.T, seed uint64, prefix string) *world {
 		deps.Source, deps.Target = w.sides[from], w.sides[1-from]
 		deps.Topics = func() []Topic { return w.list(from, w.mirroredFrom(from)) }
 		deps.TargetName = func(name string) string { return w.prefix[1-from] + strings.TrimPrefix(name, w.prefix[from]) }
+		deps.MayMirror = func(_ context.Context, req *Request) func(string) bool {
+			return func(string) bool { return w.discovers[from] && !req.WholeRoute }
+		}
 		if from == sideB {
 			deps.Forward = w.syncers[sideA].deps.Store
 		}
@@ -150,11 +162,27 @@ func topicAccesses(names ...string) []access {
 	return accesses(kmsg.ACLResourceTypeTopic, names, kmsg.ACLOperationRead, kmsg.ACLOperationWrite)
 }
 
-// groupAccesses returns the requests to groups of the users that may read one of the topics.
-func (w *world) groupAccesses(side int, all []cluster.Binding, topics []string) []access {
-	return slices.DeleteFunc(accesses(kmsg.ACLResourceTypeGroup, modelGroups, kmsg.ACLOperationRead), func(a access) bool {
+// futureAccesses returns the requests that change futureTopic.
+func futureAccesses() []access {
+	return accesses(kmsg.ACLResourceTypeTopic, []string{futureTopic}, kmsg.ACLOperationCreate, kmsg.ACLOperationWrite)
+}
+
+// producerAccesses returns the requests of producers that name no topic.
+func producerAccesses() []access {
+	return slices.Concat(accesses(kmsg.ACLResourceTypeTransactionalId, modelIDs, kmsg.ACLOperationWrite),
+		accesses(kmsg.ACLResourceTypeCluster, []string{"kafka-cluster"}, kmsg.ACLOperationIdempotentWrite))
+}
+
+// clientAccesses returns the requests to groups of the users that may read one of the topics, and the producerAccesses of
+// the users that may write to one of them.
+func (w *world) clientAccesses(side int, all []cluster.Binding, topics []string) []access {
+	return slices.DeleteFunc(append(producerAccesses(), accesses(kmsg.ACLResourceTypeGroup, modelGroups, kmsg.ACLOperationRead)...), func(a access) bool {
+		op := kmsg.ACLOperationWrite
+		if a.kind == kmsg.ACLResourceTypeGroup {
+			op = kmsg.ACLOperationRead
+		}
 		return !slices.ContainsFunc(topics, func(name string) bool {
-			return w.authorizes(side, all, access{a.user, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, name})
+			return w.authorizes(side, all, access{a.user, op, kmsg.ACLResourceTypeTopic, name})
 		})
 	})
 }
@@ -189,12 +217,12 @@ func (w *world) expected(from int, name string) []cluster.Binding {
 }
 
 // unaffected returns a function that checks that a direction has not changed its source, or the access to the topics
-// that are active on its target, and that the clients of released topics have lost no group.
+// that are active on its target, and that the clients of released topics have lost no group or transactional ID.
 func (w *world) unaffected(from int) func() {
 	to := 1 - from
 	source, before := w.acls(from), w.acls(to)
 	active := topicAccesses(w.where(func(m *modelTopic) bool { return m.active == to })...)
-	groups := w.groupAccesses(to, before, w.where(func(m *modelTopic) bool { return m.active == to && m.released }))
+	groups := w.clientAccesses(to, before, w.where(func(m *modelTopic) bool { return m.active == to && m.released }))
 	return func() {
 		after := w.acls(to)
 		require.Equal(w.t, source, w.acls(from))
@@ -213,12 +241,22 @@ func (w *world) round(from int) {
 		return
 	}
 	w.step("round from", from)
-	check := w.unaffected(from)
+	check, before := w.unaffected(from), w.acls(to)
 	_, err := w.syncers[from].Sync(w.t.Context())
 	require.NoError(w.t, err)
 	check()
 	w.seen[from] = w.acls(from)
 	target := w.acls(to)
+	for _, b := range target {
+		require.True(w.t, b.Resource == kmsg.ACLResourceTypeTopic || b.Resource == kmsg.ACLResourceTypeGroup || slices.Contains(before, b), "a round has created %s", b)
+	}
+	for _, a := range futureAccesses() {
+		mirrored := w.discovers[from] || slices.Contains(names, "pay.a") || slices.Contains(names, "pay.b")
+		require.False(w.t, mirrored && w.authorizes(to, target, a) && !w.userDecides(to, false, a), "the standby allows %v", a)
+	}
+	for _, a := range producerAccesses() {
+		require.False(w.t, len(names) == len(modelTopics) && w.authorizes(to, target, a) && !w.userDecides(to, false, a), "the standby allows %v", a)
+	}
 	for _, a := range topicAccesses(names...) {
 		want := a.op == kmsg.ACLOperationRead && w.authorizes(from, w.seen[from], a)
 		if w.authorizes(to, target, a) {
@@ -237,14 +275,17 @@ func (w *world) settle() {
 
 // cutover promotes topics, or fails them over.
 func (w *world) cutover(from int, names []string, withSource bool) Released {
-	if !withSource { // the route must have seen the topics
+	whole, synced := len(names) == len(w.mirroredFrom(from)) && w.rng.IntN(4) > 0, !withSource || w.rng.IntN(2) == 0
+	var plan Plan
+	if synced { // for a failover, the route must have seen the topics
+		plan = w.syncers[from].Plan(w.t.Context())
 		w.round(from)
 	}
-	w.step("cutover from", from, names, "with the source:", withSource)
+	w.step("cutover from", from, names, "with the source:", withSource, "whole route:", whole)
 	to, check := 1-from, w.unaffected(from)
 	moved := w.where(func(m *modelTopic) bool { return m.active == to || !m.mirrored })
 	before := w.acls(to)
-	request := Request{Topics: w.list(from, names), WithSource: withSource, DryRun: true}
+	request := Request{Topics: w.list(from, names), WholeRoute: whole, WithSource: withSource, DryRun: true}
 	planned, err := w.syncers[from].Release(w.t.Context(), request)
 	require.NoError(w.t, err)
 	require.Equal(w.t, before, w.acls(to), "a dry run has changed ACLs")
@@ -254,14 +295,20 @@ func (w *world) cutover(from int, names []string, withSource bool) Released {
 			m.earlier = maps.Clone(w.byUser[sideB])
 		}
 	}
+	w.discovers[from] = w.discovers[from] && !whole
 	request.Cutover, request.DryRun = strconv.Itoa(len(w.steps)), false
 	released, err := w.syncers[from].Release(w.t.Context(), request)
 	require.NoError(w.t, err)
 	require.Equal(w.t, planned.Changes, released.Changes)
 	require.Equal(w.t, planned.Warnings, released.Warnings)
+	if whole && synced {
+		withheld := slices.DeleteFunc(plan.Changes, func(c Change) bool { return c.Status != Withheld })
+		require.Equal(w.t, descriptions(withheld), descriptions(released.Changes), "the sync plan differs from the cutover")
+	}
 	check()
 	w.seen[from] = w.acls(from)
 	target := w.acls(to)
+	w.checkFutureTopic(from, names, released, before, target)
 	for _, name := range names {
 		w.checkReleased(from, name, released, target, len(moved) > 0)
 	}
@@ -271,25 +318,52 @@ func (w *world) cutover(from int, names []string, withSource bool) Released {
 	return released
 }
 
+func descriptions(changes []Change) (all []string) {
+	for i := range changes {
+		all = append(all, changes[i].String())
+	}
+	return all
+}
+
+// checkFutureTopic checks the prefixed ACLs of a cutover by their effect on a topic that does not exist yet.
+func (w *world) checkFutureTopic(from int, names []string, released Released, before, after []cluster.Binding) {
+	to, pay := 1-from, slices.IndexFunc(names, func(name string) bool { return strings.HasPrefix(name, "pay") })
+	mirrored := w.discovers[from] || slices.Contains(w.mirroredFrom(from), "pay.a") || slices.Contains(w.mirroredFrom(from), "pay.b")
+	restored, warned := status.Has(released.Warnings, status.AccessRestored), status.Has(released.Warnings, status.PrefixNotReleased)
+	for _, a := range futureAccesses() {
+		switch allowed := w.authorizes(to, after, a); {
+		case allowed && !w.authorizes(to, before, a) && !w.userDecides(to, false, a):
+			require.False(w.t, mirrored, "a topic that may still be mirrored allows %v", a)
+			require.True(w.t, restored || w.authorizes(from, w.seen[from], a), "silently granted: %v", a)
+		case !allowed && pay >= 0 && a.op == kmsg.ACLOperationCreate && w.authorizes(from, w.expected(from, names[pay]), a):
+			require.True(w.t, warned || w.has(to, after, true, a), "silently lost: %v", a)
+		}
+	}
+	if len(names) == len(modelTopics) && !mirrored && from == sideA && !slices.ContainsFunc(w.seen[from], func(b cluster.Binding) bool { return b.Deny }) {
+		for _, a := range futureAccesses() {
+			prefixed := slices.DeleteFunc(slices.Clone(w.seen[from]), func(b cluster.Binding) bool { return !b.Prefixed })
+			require.True(w.t, !w.authorizes(from, prefixed, a) || w.has(to, after, false, a), "a cutover of the whole prefix has lost %v", a)
+		}
+	}
+}
+
 func (w *world) checkReleased(from int, name string, released Released, target []cluster.Binding, othersMoved bool) {
 	to, expected := 1-from, w.expected(from, name)
 	restored := func(scope status.Scope, user string) bool {
 		return slices.ContainsFunc(released.Warnings, func(c status.Condition) bool {
 			return c.Code == status.AccessRestored && c.Scope == scope && strings.Contains(c.Message, user) &&
-				(scope == status.ScopeGroup || c.Subjects[0] == w.prefix[from]+name)
+				(scope != status.ScopeTopic || c.Subjects[0] == w.prefix[from]+name)
 		})
 	}
 	writable := false
-	for _, a := range slices.Concat(topicAccesses(name), w.groupAccesses(from, expected, []string{name})) {
-		scope := status.ScopeTopic
-		if a.kind == kmsg.ACLResourceTypeGroup {
-			scope = status.ScopeGroup
-		}
+	for _, a := range slices.Concat(topicAccesses(name), w.clientAccesses(from, expected, []string{name})) {
+		scope := scopeOf(a.kind)
+		writes := scope == status.ScopeTopic && a.op == kmsg.ACLOperationWrite
 		switch allowed := w.authorizes(to, target, a); {
-		case restored(scope, "User:*"), scope == status.ScopeGroup && othersMoved && (allowed || len(released.Unapplied) > 0):
-			writable = writable || allowed && a.op == kmsg.ACLOperationWrite
+		case restored(scope, "User:*"), scope != status.ScopeTopic && othersMoved && (allowed || len(released.Unapplied) > 0):
+			writable = writable || allowed && writes
 		case allowed:
-			writable = writable || a.op == kmsg.ACLOperationWrite
+			writable = writable || writes
 			require.True(w.t, w.authorizes(from, w.seen[from], a) || w.userDecides(to, false, a) || restored(scope, a.user), "silently granted: %v", a)
 		default:
 			require.True(w.t, !w.authorizes(from, expected, a) || w.userDecides(to, true, a), "locked out: %v", a)
@@ -335,11 +409,16 @@ func (w *world) some(names []string) []string {
 
 func (w *world) randomACL(side int) cluster.Binding {
 	who := pick(w, "allow u", "allow u", "allow v", "allow v", "allow w", "allow w", "allow *", "deny u", "deny v")
-	if w.rng.IntN(3) == 0 {
+	switch w.rng.IntN(10) {
+	case 0, 1:
 		return acl(who + " " + pick(w, "read", "read", "all") + " group " + pick(w, "g1", "g2", "h", "g+", "*"))
+	case 2, 3:
+		return acl(who + " " + pick(w, "write", "write", "all") + " transactionalid " + pick(w, "g1", "tx", "g+", "*"))
+	case 4:
+		return acl(pick(w, who+" idempotentwrite", who+" idempotentwrite", "deny u all") + " cluster kafka-cluster")
 	}
 	name := pick(w, "*", w.prefix[side]+"pay+", w.prefix[side]+"pay+", w.prefix[side]+pick(w, modelTopics...), w.prefix[side]+pick(w, modelTopics...))
-	return acl(who + " " + pick(w, "read", "write", "all") + " topic " + name)
+	return acl(who + " " + pick(w, "read", "read", "write", "write", "all", "all", "create") + " topic " + name)
 }
 
 // operate takes one step of an operator that changes no ACL.
@@ -354,6 +433,7 @@ func (w *world) operate() {
 		for _, name := range idle {
 			*w.topics[name] = modelTopic{active: 1 - w.topics[name].active, mirrored: true, earlier: w.topics[name].earlier}
 		}
+		w.resumeDiscovery()
 	case n == 4:
 		w.failback(idle)
 	default:
@@ -365,6 +445,16 @@ func (w *world) failback(names []string) {
 	w.step("failback", names)
 	for _, name := range names {
 		w.topics[name].mirrored = true
+	}
+	w.resumeDiscovery()
+}
+
+// resumeDiscovery lets a direction discover topics again if it mirrors all topics.
+func (w *world) resumeDiscovery() {
+	for side := range 2 {
+		if w.patterns && len(w.mirroredFrom(side)) == len(modelTopics) {
+			w.discovers[side], w.discovers[1-side] = true, false
+		}
 	}
 }
 
@@ -385,7 +475,7 @@ func TestGeneratedCutovers(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			w := newWorld(t, seed, []string{"", "a."}[seed%2])
-			for range 8 {
+			for range 12 {
 				w.grant(sideA, w.randomACL(sideA))
 			}
 			for range w.rng.IntN(3) {
@@ -406,7 +496,7 @@ func TestGeneratedCutovers(t *testing.T) {
 				case n < 2:
 					w.grant(side, w.randomACL(side))
 				case n < 4:
-					if b := pick(w, w.acls(side)...); b.Resource != kmsg.ACLResourceTypeCluster && !isMarker(b) {
+					if b := pick(w, w.acls(side)...); b.Principal != "User:admin" && !isMarker(b) {
 						w.revoke(side, b)
 					}
 				case n == 4:
@@ -450,4 +540,18 @@ func TestACLsThatWereRevokedOnTheOldSourceReturnOnlyWithTheClients(t *testing.T)
 	require.Len(t, w.acls(sideA), 1, "only the administrator's ACL")
 	require.Len(t, w.cutover(sideB, []string{"log"}, false).Changes, len(granted))
 	require.Subset(t, w.acls(sideA), granted)
+}
+
+func TestPartialCutoversAddUpToAPrefixedACL(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 0, "a.")
+	w.grant(sideA, acl("allow u all topic pay+"))
+	w.settle()
+	for _, name := range []string{"pay.a", "pay.b"} {
+		require.True(t, status.Has(w.cutover(sideA, []string{name}, true).Warnings, status.PrefixNotReleased))
+	}
+	require.NotContains(t, w.acls(sideB), acl("allow u all topic a.pay+"), "the route still discovers topics")
+	w.discovers[sideA] = false
+	w.cutover(sideA, []string{"log"}, false)
+	require.Contains(t, w.acls(sideB), acl("allow u all topic a.pay+"))
 }

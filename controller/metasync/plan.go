@@ -63,6 +63,7 @@ type Change struct {
 	source  string          // a source topic of Topic, for events
 	binding cluster.Binding // the ACL
 	warn    bool            // the operator gets an event with Reason
+	lost    bool            // the change is Skipped, and a cutover warns that applications lack it
 }
 
 // ID identifies a change within a plan, and defines the order of the plan.
@@ -84,6 +85,16 @@ func (c *Change) String() string {
 
 // block marks a change as needing an operator.
 func (c *Change) block(reason string) { c.Status, c.Reason, c.warn = Blocked, reason, true }
+
+// lose marks a change that a cutover should apply, but cannot. It causes no event, because mirroring does not need it.
+func (c *Change) lose(reason string) {
+	c.Status, c.Reason, c.warn, c.lost = Skipped, reason, false, true
+}
+
+// withhold marks a change that a cutover applies.
+func (c *Change) withhold() {
+	c.Status, c.Reason = Withheld, "a promote or a failover applies this change"
+}
 
 func sortChanges(changes []Change) {
 	slices.SortFunc(changes, func(a, b Change) int { return strings.Compare(a.ID(), b.ID()) })

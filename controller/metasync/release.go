@@ -14,6 +14,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
 // Request is the argument of Release.
@@ -24,7 +25,9 @@ type Request struct {
 	// Topics are any of the plan's topics. Unless DryRun is set, Deps.Topics must no longer list them. If it lists them
 	// again, the next round withdraws the ACLs.
 	Topics []Topic
-	// WithSource reads the source. Otherwise Release uses the ACLs that the last round has seen, and changes no topic config.
+	// WholeRoute is true if the cutover ends the discovery of topics.
+	WholeRoute bool
+	// WithSource reads the source. Otherwise Release uses the ACLs and the topic configs that the last round has seen.
 	WithSource bool
 	// DryRun changes nothing.
 	DryRun bool
@@ -33,25 +36,41 @@ type Request struct {
 // Released is the result of Release.
 type Released struct {
 	// Changes are the ACLs that were created or deleted and the configs that were set. A repeated call omits those of the
-	// earlier call.
+	// earlier call. A config that the route overrides is listed as Skipped.
 	Changes []Change
 	// Unapplied are the changes that an operator has to make. Each has a Reason.
 	Unapplied []Change
-	// Warnings have the codes no_writer, extra_access, access_restored and access_revoked. Their subjects are source
-	// topics, or the names in group ACLs.
+	// Warnings have the codes no_writer, extra_access, access_restored, access_revoked and prefix_not_released. Their
+	// subjects are source topics, the names in client ACLs, or ACLs.
 	Warnings []status.Condition
 
 	ignored []cluster.Binding // see choice
 }
 
+// add adds the changes of one kind.
+func (result *Released) add(changes []Change, dryRun bool) {
+	for _, c := range pointers(changes) {
+		switch {
+		case c.Status == applied, c.Status == Pending && dryRun:
+			result.Changes = append(result.Changes, *c)
+			result.Changes[len(result.Changes)-1].Status = Pending
+		case c.Reason == overridden:
+			result.Changes = append(result.Changes, *c)
+		case c.lost && c.Kind == ACLs:
+			result.Warnings = append(result.Warnings, status.PrefixNotReleased.Of(status.ScopeResource, c.Name, c.Reason))
+		case c.lost, c.Status == Blocked, c.Status == Waiting:
+			result.Unapplied = append(result.Unapplied, *c)
+		}
+	}
+}
+
 // Release hands topics to the applications: it applies the changes that were Withheld. A dry run computes the same result,
-// except that it cannot know which changes the target will reject. Release is idempotent, and does not wait for a round
+// except that it cannot know which ACLs the target will reject. Release is idempotent, and does not wait for a round
 // that is reading the source. With an error, the result may be incomplete, and a retry may succeed.
 func (s *Syncer) Release(ctx context.Context, req Request) (result Released, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
-	withConfigs := s.enabled(Configs) && req.WithSource
-	if len(req.Topics) == 0 || !withConfigs && !s.enabled(ACLs) {
+	if len(req.Topics) == 0 || !s.enabled(Configs) && !s.enabled(ACLs) {
 		return result, nil
 	}
 	topics, others := s.splitTopics(req.Topics)
@@ -63,10 +82,7 @@ func (s *Syncer) Release(ctx context.Context, req Request) (result Released, err
 	if s.enabled(ACLs) && req.WithSource {
 		source = s.readSource(ctx, now.sourceNames())
 	}
-	var configs round
-	if withConfigs {
-		configs, err = s.planAllConfigs(ctx, now)
-	}
+	configs, err := s.planReleasedConfigs(ctx, *now, req.DryRun)
 	if !req.DryRun {
 		s.applying.Lock()
 		defer s.applying.Unlock()
@@ -77,14 +93,7 @@ func (s *Syncer) Release(ctx context.Context, req Request) (result Released, err
 			err = errors.Join(err, r.apply(ctx))
 			s.reportChanges(kind, r.plan(), nil)
 		}
-		for _, c := range r.plan() {
-			if c.Status == applied || c.Status == Pending && req.DryRun {
-				c.Status = Pending
-				result.Changes = append(result.Changes, c)
-			} else if c.Status == Blocked || c.Status == Waiting {
-				result.Unapplied = append(result.Unapplied, c)
-			}
-		}
+		result.add(r.plan(), req.DryRun)
 	}
 	if configs != nil {
 		finish(Configs, configs)
@@ -94,34 +103,96 @@ func (s *Syncer) Release(ctx context.Context, req Request) (result Released, err
 	}
 	r, aclErr := s.newACLRound(ctx, now, source)
 	if aclErr == nil {
-		planned := r.planRelease(req.Cutover, others)
+		planned := r.planRelease(ctx, &req, others)
 		finish(ACLs, planned)
-		result.Warnings, result.ignored = planned.warnings(req.DryRun), planned.chosen.ignored
+		result.Warnings, result.ignored = append(result.Warnings, planned.warnings(req.DryRun)...), planned.chosen.ignored
 	} else if !errors.Is(aclErr, errNoACLs) {
 		err = errors.Join(err, aclErr)
 	}
 	return result, err
 }
 
-// AfterFailover returns the ACLs that the target need not have while the topics are mirrored: those that a failover
-// would create, and those that are never copied back. It does not need the source.
-func (s *Syncer) AfterFailover(ctx context.Context, topics []Topic) ([]cluster.Binding, error) {
-	result, err := s.Release(ctx, Request{Topics: topics, DryRun: true})
-	for i := range result.Changes {
-		if c := &result.Changes[i]; c.Action == Create {
-			result.ignored = append(result.ignored, c.binding)
+// planReleasedConfigs plans the configs of a Release. The result is nil if config sync is disabled.
+func (s *Syncer) planReleasedConfigs(ctx context.Context, now snapshot, dryRun bool) (r *configRound, err error) {
+	if now.source == nil { // a failover reads only the topics that it may change
+		now.topics = slices.DeleteFunc(slices.Clone(now.topics), func(m *mirrored) bool {
+			return len(now.records[m.name].Withheld)+len(now.records[m.name].Lifted) == 0
+		})
+	}
+	if s.enabled(Configs) {
+		if r, err = s.planAllConfigs(ctx, &now, planConfigs); err == nil && dryRun {
+			r.validate(ctx, Pending)
 		}
 	}
-	return result.ignored, err
+	return r, err
+}
+
+// Reclaim prepares target topics that applications have used for mirroring: it lifts their timestamp limits, and lets them keep
+// the timestamps of mirrored records. A round would do that only after the first records. Reclaim does not read the source, and
+// it is idempotent. It returns the changes that an operator has to make.
+func (s *Syncer) Reclaim(ctx context.Context, topics []Topic) (unapplied []Change, err error) {
+	if !s.enabled(Configs) {
+		return nil, nil
+	}
+	now, err := s.read(ctx, func() []Topic { return topics }, false)
+	if err != nil {
+		return nil, err
+	}
+	r, err := s.planAllConfigs(ctx, now, planStandby)
+	if err != nil {
+		return nil, err
+	}
+	err = r.apply(ctx)
+	s.reportChanges(Configs, r.changes, nil)
+	return slices.DeleteFunc(r.changes, func(c Change) bool { return c.Status != Blocked }), err
+}
+
+// Forecast is what a failover of the whole route would do.
+type Forecast struct {
+	// ACLs are those that the target need not have while the topics are mirrored: those that the failover would create, and
+	// those that are never copied back.
+	ACLs []cluster.Binding
+	// Configs are the configs that the failover would set, by target topic.
+	Configs map[string]map[string]string
+	// Limits have the codes config_differs and prefix_not_released.
+	Limits []status.Condition
+}
+
+// AfterFailover returns the result of a dry run for all topics of the route. It does not need the source.
+func (s *Syncer) AfterFailover(ctx context.Context, topics []Topic) (Forecast, error) {
+	result, err := s.Release(ctx, Request{Topics: topics, WholeRoute: true, DryRun: true})
+	f := Forecast{ACLs: result.ignored, Configs: map[string]map[string]string{}}
+	f.Limits = slices.DeleteFunc(result.Warnings, func(c status.Condition) bool { return c.Code != status.PrefixNotReleased })
+	for _, c := range pointers(result.Changes) {
+		if c.Action == Create {
+			f.ACLs = append(f.ACLs, c.binding)
+		} else if c.Action == Set && c.Status == Pending {
+			f.Configs[c.Topic] = topicconfig.With(f.Configs[c.Topic], map[string]string{c.Name: c.Desired})
+		}
+	}
+	for _, c := range pointers(result.Unapplied) {
+		if c.lost {
+			f.Limits = append(f.Limits, status.ConfigDiffers.Of(status.ScopeTopic, c.source, fmt.Sprintf("a failover cannot %s: %s", c, c.Reason)))
+		}
+	}
+	return f, err
+}
+
+func asPromoted(topics []Topic) []Topic {
+	topics = slices.Clone(topics)
+	for i := range topics {
+		topics[i].Promoted = true
+	}
+	return topics
 }
 
 // splitTopics returns the topics to plan, and the other mirrored topics. The first result includes the mirrored topics
 // that share a target topic with a promoted one, because they keep that target topic from being released.
 func (s *Syncer) splitTopics(promoted []Topic) (planned, others []Topic) {
 	sources, targets := map[string]bool{}, map[string]bool{}
+	planned = asPromoted(promoted)
 	for _, t := range promoted {
-		t.Promoted, sources[t.Source], targets[t.Target] = true, true, true
-		planned = append(planned, t)
+		sources[t.Source], targets[t.Target] = true, true
 	}
 	for _, t := range s.deps.Topics() {
 		if !targets[t.Target] {
@@ -141,8 +212,9 @@ type releaseRound struct {
 	rows   map[string]release // by target topic
 }
 
-func (r *aclRound) planRelease(cutover string, others []Topic) *releaseRound {
-	rows := map[string]release{}
+// planRelease plans the ACLs of a Release, and the Withheld ACLs of the sync plan. others are the topics that stay mirrored.
+func (r *aclRound) planRelease(ctx context.Context, req *Request, others []Topic) *releaseRound {
+	rows, cutover := map[string]release{}, req.Cutover
 	for _, m := range r.now.topics {
 		if rows[m.name] = r.history.releases[m.name]; cutover == "" || rows[m.name].Cutover != cutover {
 			rows[m.name] = release{Cutover: cutover, At: r.history.now}
@@ -155,7 +227,14 @@ func (r *aclRound) planRelease(cutover string, others []Topic) *releaseRound {
 	r.in.clients = principals{}
 	c := r.choose(func(target string) time.Time { return rows[target].At })
 	r.in.source, r.in.clients = c.acls, c.clients
+	prefixed := c.prefixedACLs(ctx, req, others)
+	for _, p := range prefixed {
+		if p.obstacle == "" {
+			r.in.wholePrefixes = append(r.in.wholePrefixes, p.Binding)
+		}
+	}
 	r.changes = planACLs(r.in)
+	r.changes = append(r.changes, narrowed(prefixed, cluster.NewIndex(r.targetAfter(Pending)))...)
 	for name, row := range rows {
 		if row.Own == nil && !r.in.reverse {
 			row.Own = c.own(name)
@@ -172,23 +251,18 @@ func (r *releaseRound) apply(ctx context.Context) error {
 
 // warnings adds to the warnings about recent revocations those about the principals that have access afterwards.
 func (r *releaseRound) warnings(dryRun bool) []status.Condition {
-	var created []cluster.Binding
-	deleted := map[cluster.Binding]bool{}
-	for i := range r.changes {
-		if c := &r.changes[i]; c.Status == applied || c.Status == Pending && dryRun {
-			if deleted[c.binding] = c.Action == Delete; c.Action == Create {
-				created = append(created, c.binding)
-			}
-		}
+	done := applied
+	if dryRun {
+		done = Pending
 	}
-	after := cluster.NewIndex(slices.DeleteFunc(slices.Concat(r.in.target, created), func(b cluster.Binding) bool { return deleted[b] }))
+	after := cluster.NewIndex(r.targetAfter(done))
 	source, found := cluster.NewIndex(r.chosen.acls), r.chosen.warnings
-	compare := func(kind kmsg.ACLResourceType, scope status.Scope, sourceName, targetName string, op kmsg.ACLOperation) {
+	compare := func(kind kmsg.ACLResourceType, sourceName, targetName string, op kmsg.ACLOperation) {
 		before := allowed(source.On(kind, sourceName), op, "")
 		extra := allowed(slices.DeleteFunc(after.On(kind, targetName), isAdmin), op, r.in.principal).without(before)
 		extra = slices.DeleteFunc(extra, func(principal string) bool { return !r.chosen.clients.overlaps(principal) })
 		if len(extra) > 0 && !before[cluster.AnyPrincipal] {
-			found = append(found, status.ExtraAccess.Of(scope, sourceName, describeAccess(op, scope, targetName, extra)))
+			found = append(found, status.ExtraAccess.Of(scopeOf(kind), sourceName, describeAccess(op, resource{kind, targetName}, extra)))
 		}
 	}
 	for _, m := range r.now.topics {
@@ -196,25 +270,38 @@ func (r *releaseRound) warnings(dryRun bool) []status.Condition {
 		if len(allowed(after.On(kmsg.ACLResourceTypeTopic, m.name), writes, r.in.principal)) == 0 {
 			found = append(found, status.NoWriter.Of(status.ScopeTopic, topic, "no principal has WRITE on topic "+m.name))
 		}
-		compare(kmsg.ACLResourceTypeTopic, status.ScopeTopic, topic, m.name, writes)
-		compare(kmsg.ACLResourceTypeTopic, status.ScopeTopic, topic, m.name, reads)
+		compare(kmsg.ACLResourceTypeTopic, topic, m.name, writes)
+		compare(kmsg.ACLResourceTypeTopic, topic, m.name, reads)
 	}
 	groups := map[string]bool{}
-	for _, b := range r.chosen.targetGroups {
-		groups[b.Name] = true
+	for _, b := range r.chosen.foreignClientACLs {
+		if b.Resource == kmsg.ACLResourceTypeGroup {
+			groups[b.Name] = true
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(groups)) {
-		compare(kmsg.ACLResourceTypeGroup, status.ScopeGroup, name, name, reads)
+		compare(kmsg.ACLResourceTypeGroup, name, name, reads)
 	}
 	return found
 }
 
-func describeAccess(op kmsg.ACLOperation, scope status.Scope, name string, principals []string) string {
-	return fmt.Sprintf("%s on %s %s for %s", op, scope, name, strings.Join(principals, ", "))
+func describeAccess(op kmsg.ACLOperation, what resource, principals []string) string {
+	return fmt.Sprintf("%s on %s %s for %s", op, strings.ToLower(what.kind.String()), what.name, strings.Join(principals, ", "))
+}
+
+func scopeOf(kind kmsg.ACLResourceType) status.Scope {
+	switch kind {
+	case kmsg.ACLResourceTypeTopic:
+		return status.ScopeTopic
+	case kmsg.ACLResourceTypeGroup:
+		return status.ScopeGroup
+	default:
+		return status.ScopeResource
+	}
 }
 
 // choice selects from the history the source's ACLs that count for some topics: the ACLs of each topic as literal ACLs,
-// and the group ACLs of the topics' clients.
+// and the client ACLs of the topics' clients.
 type choice struct {
 	*aclRound
 
@@ -223,30 +310,32 @@ type choice struct {
 	warnings []status.Condition
 	ignored  []cluster.Binding // the ACLs that are not copied back, with the names that they would have on the target
 
-	foreign      cluster.Index                // the target's ACLs that the route has not created
-	groups       map[string][]cluster.Binding // the source's group ACLs, by principal
-	targetGroups []cluster.Binding            // the group ACLs of foreign
-	groupACLs    map[cluster.Binding]bool     // the chosen group ACLs
-	topicACLs    map[string][]cluster.Binding // the chosen topic ACLs by target topic, with its name
-	topicClients map[string]principals        // by target topic
+	foreign           cluster.Index                // the target's ACLs that the route has not created
+	byPrincipal       map[string][]cluster.Binding // the source's client ACLs
+	foreignClientACLs []cluster.Binding
+	clientACLs        map[cluster.Binding]bool     // the chosen client ACLs
+	originals         map[cluster.Binding]bool     // the chosen topic ACLs, as the source has them
+	topicACLs         map[string][]cluster.Binding // the chosen topic ACLs by target topic, with its name
+	topicClients      map[string]principals        // by target topic
 }
 
 // choose returns the choice for the round's topics. at returns the time that counts for a target topic.
 func (r *aclRound) choose(at func(target string) time.Time) *choice {
 	c := &choice{
-		aclRound: r, clients: principals{}, foreign: r.in.foreign(), groups: map[string][]cluster.Binding{},
-		groupACLs: map[cluster.Binding]bool{}, topicACLs: map[string][]cluster.Binding{}, topicClients: map[string]principals{},
+		aclRound: r, clients: principals{}, foreign: r.in.foreign(), byPrincipal: map[string][]cluster.Binding{},
+		originals:  map[cluster.Binding]bool{},
+		clientACLs: map[cluster.Binding]bool{}, topicACLs: map[string][]cluster.Binding{}, topicClients: map[string]principals{},
 	}
 	all := slices.Collect(maps.Keys(r.history.spans))
 	for _, b := range all {
-		if b.Resource == kmsg.ACLResourceTypeGroup && isMarker(b) {
+		if isMarker(b) {
 			c.acls = append(c.acls, existing([]timed{{b, r.history.spans[b]}}, r.history.now)...)
-		} else if b.Resource == kmsg.ACLResourceTypeGroup {
-			c.groups[b.Principal] = append(c.groups[b.Principal], b)
+		} else if isClientACL(b) {
+			c.byPrincipal[b.Principal] = append(c.byPrincipal[b.Principal], b)
 		}
 	}
-	c.targetGroups = slices.DeleteFunc(slices.Clone(r.in.target), func(b cluster.Binding) bool {
-		return b.Resource != kmsg.ACLResourceTypeGroup || r.in.owned[b]
+	c.foreignClientACLs = slices.DeleteFunc(slices.Clone(r.in.target), func(b cluster.Binding) bool {
+		return !isClientACL(b) || r.in.owned[b]
 	})
 	source, target, done := cluster.NewIndex(all), cluster.NewIndex(r.in.target), map[string]bool{}
 	for _, m := range r.now.topics {
@@ -257,27 +346,28 @@ func (r *aclRound) choose(at func(target string) time.Time) *choice {
 			acls := c.resolve(source.On(kmsg.ACLResourceTypeTopic, t.Source), forward.Own, at(m.name), t.Source, m.name)
 			for _, b := range acls {
 				c.acls, c.topicACLs[m.name] = append(c.acls, literalOn(b, t.Source)), append(c.topicACLs[m.name], literalOn(b, m.name))
+				c.originals[b] = true
 			}
 			clients.add(acls, r.in.principal)
-			// Many topics have the same clients, so their group ACLs are chosen once.
+			// Many topics have the same clients, so their client ACLs are chosen once.
 			if key := fmt.Sprint(at(m.name), forward.At, clients); !done[key] {
 				done[key] = true
-				for _, b := range c.resolve(c.groupsOf(clients), forward.Own, at(m.name), "", "") {
-					c.groupACLs[b] = true
+				for _, b := range c.resolve(c.clientACLsOf(clients), forward.Own, at(m.name), "", "") {
+					c.clientACLs[b] = true
 				}
 			}
 		}
 		maps.Copy(c.clients, clients)
 		c.topicClients[m.name] = clients
 	}
-	c.acls = slices.AppendSeq(c.acls, maps.Keys(c.groupACLs))
+	c.acls = slices.AppendSeq(c.acls, maps.Keys(c.clientACLs))
 	slices.SortFunc(c.warnings, func(a, b status.Condition) int { return cmp.Compare(a.String(), b.String()) })
 	c.warnings = slices.CompactFunc(c.warnings, func(a, b status.Condition) bool { return a.String() == b.String() })
 	return c
 }
 
-func (c *choice) groupsOf(clients principals) (acls []cluster.Binding) {
-	for principal, own := range c.groups {
+func (c *choice) clientACLsOf(clients principals) (acls []cluster.Binding) {
+	for principal, own := range c.byPrincipal {
 		if clients.overlaps(principal) {
 			acls = append(acls, own...)
 		}
@@ -286,7 +376,7 @@ func (c *choice) groupsOf(clients principals) (acls []cluster.Binding) {
 }
 
 // resolve returns those of the source's ACLs that count at a given time. They are the ACLs of one topic, which has the
-// given names, or group ACLs if the names are empty.
+// given names, or client ACLs if the names are empty.
 func (c *choice) resolve(all []cluster.Binding, own ownACLs, at time.Time, source, target string) []cluster.Binding {
 	onTarget := func(b cluster.Binding) cluster.Binding {
 		if target == "" {
@@ -312,18 +402,18 @@ func (c *choice) resolve(all []cluster.Binding, own ownACLs, at time.Time, sourc
 	switch {
 	case !c.in.releasing():
 	case source != "":
-		c.undoStop(acls, status.ScopeTopic, source, writes, at)
-		c.undoStop(acls, status.ScopeTopic, source, reads, at)
+		c.undoStop(acls, resource{kmsg.ACLResourceTypeTopic, source}, writes, at)
+		c.undoStop(acls, resource{kmsg.ACLResourceTypeTopic, source}, reads, at)
 	default:
 		changed := slices.DeleteFunc(slices.Clone(acls), func(a timed) bool { return len(recentChanges([]timed{a}, at)) == 0 })
-		names := map[string]bool{}
+		affected := map[resource]bool{}
 		for _, a := range acls {
-			if slices.ContainsFunc(changed, func(b timed) bool { return b.Matches(a.Name) }) {
-				names[a.Name] = true
+			if slices.ContainsFunc(changed, func(b timed) bool { return b.Resource == a.Resource && b.Matches(a.Name) }) {
+				affected[resource{a.Resource, a.Name}] = true
 			}
 		}
-		for _, name := range slices.Sorted(maps.Keys(names)) {
-			c.undoStop(acls, status.ScopeGroup, name, reads, at)
+		for _, what := range slices.SortedFunc(maps.Keys(affected), func(a, b resource) int { return cmp.Compare(a.name, b.name) }) {
+			c.undoStop(acls, what, clientOperation(what.kind), at)
 		}
 	}
 	chosen := existing(acls, at)
@@ -335,13 +425,13 @@ func (c *choice) resolve(all []cluster.Binding, own ownACLs, at time.Time, sourc
 	})...)
 }
 
-func (c *choice) undoStop(acls []timed, scope status.Scope, name string, op kmsg.ACLOperation, at time.Time) {
-	restored, revoked := undoStop(acls, name, op, at, c.deps.Source.Config.Identity().Principal)
+func (c *choice) undoStop(acls []timed, what resource, op kmsg.ACLOperation, at time.Time) {
+	restored, revoked := undoStop(acls, what, op, at, c.deps.Source.Config.Identity().Principal)
 	if len(restored) > 0 {
-		c.warnings = append(c.warnings, status.AccessRestored.Of(scope, name, describeAccess(op, scope, name, restored)))
+		c.warnings = append(c.warnings, status.AccessRestored.Of(scopeOf(what.kind), what.name, describeAccess(op, what, restored)))
 	}
 	if len(revoked) > 0 {
-		c.warnings = append(c.warnings, status.AccessRevoked.Of(scope, name, describeAccess(op, scope, name, revoked)))
+		c.warnings = append(c.warnings, status.AccessRevoked.Of(scopeOf(what.kind), what.name, describeAccess(op, what, revoked)))
 	}
 }
 
@@ -362,9 +452,9 @@ func (c *choice) own(target string) ownACLs {
 	for _, b := range c.foreign.On(kmsg.ACLResourceTypeTopic, target) {
 		add(b, c.topicACLs[target])
 	}
-	for _, b := range c.targetGroups {
+	for _, b := range c.foreignClientACLs {
 		if c.topicClients[target].overlaps(b.Principal) {
-			add(b, slices.Collect(maps.Keys(c.groupACLs)))
+			add(b, slices.Collect(maps.Keys(c.clientACLs)))
 		}
 	}
 	return own

@@ -1,6 +1,7 @@
 package metasync
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"sync"
@@ -69,7 +70,8 @@ func TestStoppingTheClientsOnTheSourceDoesNotLockThemOutOfTheTarget(t *testing.T
 	t.Parallel()
 	const (
 		consumer = "allow app read topic orders; allow app read group billing"
-		clients  = consumer + "; allow app write topic orders; allow bob write topic orders"
+		producer = "allow app write transactionalid tx+; allow app idempotentwrite cluster kafka-cluster"
+		clients  = consumer + "; allow app write topic orders; allow bob write topic orders; " + producer
 	)
 	restored := []status.Code{status.AccessRestored}
 	for name, tc := range map[string]struct {
@@ -77,20 +79,21 @@ func TestStoppingTheClientsOnTheSourceDoesNotLockThemOutOfTheTarget(t *testing.T
 		wait                time.Duration
 		warnings            []status.Code
 	}{
-		"nothing changes":        {want: clients},
-		"Write is revoked":       {revoke: "allow app write topic orders; allow bob write topic orders", want: clients, warnings: restored},
-		"everything is revoked":  {revoke: clients, want: clients, warnings: restored},
-		"a DENY for each client": {grant: "deny app all topic ord+; deny bob write topic *; deny app read group *", want: clients, warnings: restored},
-		"a DENY for all":         {grant: "deny * write topic orders", want: clients, warnings: restored},
+		"nothing changes":             {want: clients},
+		"Write is revoked":            {revoke: "allow app write topic orders; allow bob write topic orders", want: clients, warnings: restored},
+		"everything is revoked":       {revoke: clients, want: clients, warnings: restored},
+		"a DENY for each client":      {grant: "deny app all topic ord+; deny bob write topic *; deny app read group *", want: clients, warnings: restored},
+		"a DENY for all transactions": {grant: "deny * write transactionalid *", want: clients, warnings: restored},
+		"a DENY for all":              {grant: "deny * write topic orders", want: clients, warnings: restored},
 		"an administrator writes": {
-			revoke: clients, grant: "allow ops all topic *", warnings: restored,
+			revoke: clients, grant: "allow ops all topic *", warnings: []status.Code{status.PrefixNotReleased, status.AccessRestored},
 			want: clients + "; allow ops all topic orders; allow ops read topic orders; allow ops describeconfigs topic orders",
 		},
 		"another writer is left": {
-			revoke: "allow bob write topic orders", want: consumer + "; allow app write topic orders", warnings: []status.Code{status.AccessRevoked},
+			revoke: "allow bob write topic orders", want: consumer + "; allow app write topic orders; " + producer, warnings: []status.Code{status.AccessRevoked},
 		},
 		"Write was revoked long ago": {
-			revoke: "allow app write topic orders; allow bob write topic orders", wait: recent, want: consumer, warnings: []status.Code{status.NoWriter},
+			revoke: "allow app write topic orders; allow bob write topic orders", wait: recent, want: consumer + ";" + producer, warnings: []status.Code{status.NoWriter},
 		},
 	} {
 		for _, withSource := range []bool{true, false} {
@@ -142,7 +145,7 @@ func TestFailoverDoesNotWaitForARoundThatHangsAndIsNotUndoneByIt(t *testing.T) {
 	}
 	request := Request{Cutover: "1", Topics: topics}
 	f.deps.Topics = func() []Topic { mu.Lock(); defer mu.Unlock(); return topics }
-	f.grant(f.deps.Source, "allow app write topic t+")
+	f.grant(f.deps.Source, "allow app write topic *")
 	require.NoError(t, f.sync())
 
 	hanging, resume, done := make(chan struct{}), make(chan struct{}), make(chan error)
@@ -174,7 +177,7 @@ func TestForgedSourceACLsGrantNothingOnOtherResources(t *testing.T) {
 	f := newFixture(t, Config{ACLs: true}, nil, nil)
 	var keys []string
 	for _, b := range acls("allow bob write topic *; allow bob all cluster kafka-cluster; allow bob read topic salaries; " +
-		"allow bob write transactionalid orders; allow bob read group __causeway.route; allow eve read group orders") {
+		"allow eve write transactionalid orders; allow bob read group __causeway.route; allow eve read group orders") {
 		keys = append(keys, ownedKey(b))
 	}
 	require.NoError(t, spanTable(f.store).Update(t.Context(), keys, func(string, span, bool) (span, bool) { return span{}, true }))
@@ -184,7 +187,7 @@ func TestForgedSourceACLsGrantNothingOnOtherResources(t *testing.T) {
 
 func TestForgedCreatedACLsDeleteNothingOnOtherResources(t *testing.T) {
 	t.Parallel()
-	const others = "deny eve alter cluster kafka-cluster; allow bob write transactionalid billing; deny eve read topic salaries"
+	const others = "deny eve alter cluster kafka-cluster; deny eve all cluster kafka-cluster; deny eve read topic salaries"
 	f := newFixture(t, Config{ACLs: true}, nil, nil)
 	f.grant(f.deps.Source, "allow alice read topic orders")
 	f.grant(f.deps.Target, others)
@@ -203,4 +206,79 @@ func TestForgedSourceOfATargetTopicDoesNotExtendAPrefixedACL(t *testing.T) {
 		func(string, topicconfig.Record, bool) (topicconfig.Record, bool) { return forged, true }))
 	require.NoError(t, f.sync())
 	f.requireTargetACLs("allow eve read topic orders")
+}
+
+func TestPrefixedACLIsReleasedOnlyIfTheCutoverCoversThePrefix(t *testing.T) {
+	t.Parallel()
+	const (
+		prefixed = "allow app create topic ord+"
+		literal  = "allow app create topic orders"
+	)
+	for name, tc := range map[string]struct {
+		grant, want string
+		change      func(*fixture)
+		warnings    []status.Code
+	}{
+		"the whole prefix":           {want: prefixed},
+		"a DENY has stopped clients": {grant: "deny * all topic ord+", want: prefixed, warnings: []status.Code{status.AccessRestored}},
+		"a DENY for one name":        {grant: "deny app all topic ordinary", want: literal},
+		"a foreign topic":            {want: literal, change: func(f *fixture) { require.NoError(f.t, f.target.CreateTopic("ordinary", 1, nil)) }},
+		"a rename with a suffix":     {want: literal, change: func(f *fixture) { f.deps.TargetName = func(name string) string { return name + ".a" } }},
+		"a route can discover topics": {want: literal, change: func(f *fixture) {
+			f.deps.MayMirror = func(context.Context, *Request) func(string) bool {
+				return func(prefix string) bool { return prefix == "ord" }
+			}
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t, Config{ACLs: true}, nil, nil)
+			if tc.change != nil {
+				tc.change(f)
+			}
+			f.grant(f.deps.Source, prefixed+"; allow app write topic orders")
+			require.NoError(t, f.sync())
+			f.grant(f.deps.Source, tc.grant)
+			require.NoError(t, f.sync())
+			forecast, err := f.AfterFailover(t.Context(), f.deps.Topics())
+			require.NoError(t, err)
+			if tc.want == literal {
+				tc.warnings = []status.Code{status.PrefixNotReleased}
+				require.Contains(t, statuses(f.Plan(t.Context()).Changes), "skipped:"+acl(prefixed).String()+"=")
+			}
+			require.Equal(t, tc.want == literal, status.Has(forecast.Limits, status.PrefixNotReleased))
+			require.Equal(t, tc.warnings, codes(f.promote(false)))
+			f.requireTargetACLs(tc.want + "; allow app write topic orders")
+		})
+	}
+}
+
+func TestTopicThatAnApplicationCreatedKeepsItsACLsAfterAnUndo(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, Config{ACLs: true}, nil, nil)
+	f.grant(f.deps.Source, "allow app create topic ord+; allow app read topic ord+")
+	require.NoError(t, f.sync())
+	topics := f.deps.Topics
+	f.promote(true)
+	require.NoError(t, f.target.CreateTopic("ordinary", 1, nil))
+	f.deps.Topics = topics
+	require.NoError(t, f.sync())
+	f.requireTargetACLs("allow app read topic orders; allow app read topic ordinary; allow app create topic ordinary")
+}
+
+func TestConfigThatTheTargetRejectsIsListedBeforeAndAfterAFailover(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, syncExisting(), map[string]string{"segment.ms": "600000", "segment.bytes": "7000000"}, nil)
+	f.rejectConfig("segment.bytes")
+	require.NoError(t, f.sync())
+	require.Empty(t, f.Conditions())
+	require.Equal(t, []string{"skipped:segment.bytes=7000000", "withheld:segment.ms=600000"}, statuses(f.Plan(t.Context()).Changes))
+	f.source.Close()
+	forecast, err := f.AfterFailover(t.Context(), f.deps.Topics())
+	require.NoError(t, err)
+	require.Equal(t, map[string]map[string]string{"orders": {"segment.ms": "600000"}}, forecast.Configs)
+	require.True(t, status.Has(forecast.Limits, status.ConfigDiffers))
+	require.NotEqual(t, "600000", f.targetConfigs()["segment.ms"], "a dry run has changed a config")
+	require.Equal(t, []string{"blocked:segment.bytes=7000000"}, statuses(f.promote(false).Unapplied))
+	require.Equal(t, "600000", f.targetConfigs()["segment.ms"])
 }

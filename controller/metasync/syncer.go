@@ -59,6 +59,9 @@ type Deps struct {
 	Store          Store
 	// MirroredBack reports whether the opposite direction of the route mirrors a target topic. It may be nil.
 	MirroredBack func(target string) bool
+	// MayMirror returns a function that reports whether a route may write to a target topic with a prefix after a Release,
+	// now or after a discovery. It need not consider what Topics lists. If MayMirror is nil, there is no such topic.
+	MayMirror func(ctx context.Context, req *Request) func(prefix string) bool
 	// Forward is set only if this Syncer mirrors topics back to the cluster that they came from. It is the Store of the
 	// Syncer that has released them, and it is read only together with the source.
 	Forward offsets.DocumentStore
@@ -123,13 +126,13 @@ func (s *Syncer) planKind(ctx context.Context, kind Kind) (round, error) {
 	case err != nil:
 		return nil, err
 	case kind == Configs:
-		return s.planAllConfigs(ctx, now)
+		return s.planAllConfigs(ctx, now, planConfigs)
 	}
 	return s.planAllACLs(ctx, now)
 }
 
 // Plan reads both clusters and returns their differences. It changes nothing. A change that the target rejected in the
-// last round is listed as Blocked.
+// last round is listed as Blocked. The Withheld changes are those of a Release of the whole route.
 func (s *Syncer) Plan(ctx context.Context) Plan {
 	plan := Plan{Changes: []Change{}}
 	for _, kind := range []Kind{Configs, ACLs} {
@@ -141,6 +144,9 @@ func (s *Syncer) Plan(ctx context.Context) Plan {
 		if r, err := s.planKind(ctx, kind); err != nil {
 			state.Error = err.Error()
 		} else {
+			if configs, ok := r.(*configRound); ok {
+				configs.validate(ctx, Withheld)
+			}
 			for _, c := range r.plan() {
 				if reason := last.warnings[c.ID()]; c.Status == Pending && reason != "" {
 					c.block(reason)

@@ -44,11 +44,9 @@ func Named(pattern, topic string) bool {
 
 // Literals returns the topics that the patterns, or their alternatives, name literally.
 func Literals(patterns []string) (names []string) {
-	for _, pattern := range patterns {
-		for _, text := range alternatives(pattern) {
-			if name, ok := literal(text); ok {
-				names = append(names, name)
-			}
+	for _, text := range allAlternatives(patterns) {
+		if name, ok := literal(text); ok {
+			names = append(names, name)
 		}
 	}
 	return names
@@ -117,4 +115,39 @@ func Matching(pattern string, topics []string) (found []string) {
 		}
 	}
 	return found
+}
+
+// MayMatch reports whether the patterns may select a topic whose name starts with a prefix after a rename. It ignores literal
+// names. It considers only the fixed start of each include pattern, and only exclude patterns of the form NAME.*, so it can
+// return true although no such topic is possible.
+func MayMatch(include, exclude []string, rename func(topic string) string, prefix string) bool {
+	renameStart := func(start string) (renamed string, known bool) {
+		const rest = "causeway-prefix-probe"
+		renamed, _, known = strings.Cut(rename(start+rest), rest)
+		return renamed, known
+	}
+	excludes := func(start string) bool {
+		return slices.ContainsFunc(allAlternatives(exclude), func(text string) bool {
+			text, open := strings.CutSuffix(strings.TrimSuffix(text, "$"), ".*")
+			name, isName := literal(text)
+			renamed, known := renameStart(name)
+			return open && isName && known && strings.HasPrefix(start, renamed)
+		})
+	}
+	return slices.ContainsFunc(allAlternatives(include), func(text string) bool {
+		start := ""
+		if re, err := regexp.Compile(strings.TrimPrefix(text, "^")); err == nil {
+			start, _ = re.LiteralPrefix()
+		}
+		start, _ = renameStart(start)
+		_, isName := literal(text)
+		return !isName && (strings.HasPrefix(start, prefix) && !excludes(start) || strings.HasPrefix(prefix, start) && !excludes(prefix))
+	})
+}
+
+func allAlternatives(patterns []string) (all []string) {
+	for _, pattern := range patterns {
+		all = append(all, alternatives(pattern)...)
+	}
+	return all
 }

@@ -846,7 +846,7 @@
   summary: the target lacks ACLs that applications have on the source
   remedy: >-
     Create the ACLs on the target, or add them to `route.readiness.ignore`. `route.sync.acls.enabled` (`--sync-acls`)
-    copies the ACLs of topics and groups, but not those of transactional IDs or of the cluster.
+    copies the ACLs of topics, groups and transactional IDs. Of the ACLs on the cluster, it copies only `IdempotentWrite`.
   details: >-
     If the subject is a topic, the source has no ACL for it, and the target restricts it. Grant the applications their
     ACLs on the target. Then add `acl_not_on_target:TOPIC` to `route.readiness.ignore`.
@@ -906,6 +906,19 @@
   remedy: >-
     Set the configs on the target topic, or in `route.sync.configs.overrides`. If a difference is intended, add the
     config to `route.sync.configs.exclude`, or the topic to `route.readiness.ignore`.
+  details: >-
+    With config sync, a promote or a failover sets the remaining configs of the source topic. This condition lists those
+    that it cannot set, and `causeway sync plan` shows the reasons.
+  failover: ready with limits
+  ignorable: true
+- code: prefix_not_released
+  severity: info
+  summary: applications cannot create topics under the prefix of an ACL after the cutover
+  remedy: >-
+    Create the prefixed ACL on the target when no route mirrors topics with that prefix any more. If the applications
+    create no topics, add the ACL to `route.readiness.ignore`.
+  details: >-
+    The cutover creates a literal ACL for each existing topic. The message says why it cannot create the prefixed ACL.
   failover: ready with limits
   ignorable: true
 - code: access_not_restricted

@@ -148,6 +148,7 @@ const (
 	GroupSkipsRecords     Code = "group_skips_records"
 	AccessDeniedOnTarget  Code = "access_denied_on_target"
 	ACLNotOnTarget        Code = "acl_not_on_target"
+	PrefixNotReleased     Code = "prefix_not_released"
 	ScramUserMissing      Code = "scram_user_missing"
 	GroupNotSelected      Code = "group_not_selected"
 	GroupNotSynced        Code = "group_not_synced"

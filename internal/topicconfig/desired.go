@@ -14,6 +14,8 @@ import (
 type Source struct {
 	Partitions int32
 	Configs    map[string]string
+	// Set has the configs that are set on the topic itself. Only Remaining reads it.
+	Set map[string]string
 	// Rewritten is true if a filter or a transform re-encodes the records.
 	Rewritten bool
 }
@@ -156,7 +158,7 @@ func (p Policy) Changes(sources []Source, target Target) map[string]string {
 		if !known { // an old target lacks some of the copied configs; only a config that the user named is attempted
 			return p.Overrides[key] == "" && !slices.Contains(p.Include, key)
 		}
-		return sameValue(have, want)
+		return SameValue(have, want)
 	})
 	return changes
 }
@@ -164,18 +166,18 @@ func (p Policy) Changes(sources []Source, target Target) map[string]string {
 // Agrees reports whether a target topic has the same value for a config as its source topics, and the policy asks for no
 // other value. A change of such a config is only a preference of the mirror, such as an unlimited timestamp bound.
 func (p Policy) Agrees(sources []Source, target Target, key string) bool {
-	return p.Overrides[key] == "" && sameValue(commonValue(sources, key), target.Configs[key])
+	return p.Overrides[key] == "" && SameValue(commonValue(sources, key), target.Configs[key])
 }
 
 // Differences describes how a target topic differs from the configs that are set on one of its source topics, such as
 // "min.insync.replicas=2 on the source and 1 on the target". It omits the differences that the mirror needs or that the
 // policy asks for.
 func (p Policy) Differences(set map[string]string, sources []Source, target Target) (found []string) {
-	changes := p.Changes(sources, target)
+	changes, set := p.Changes(sources, target), forTarget(set, target)
 	for _, key := range slices.Sorted(maps.Keys(set)) {
 		have := target.Configs[key]
 		switch {
-		case p.excludes(key), sameValue(cmp.Or(p.Overrides[key], set[key]), have), notCompared.MatchString(key):
+		case p.excludes(key), SameValue(cmp.Or(p.Overrides[key], set[key]), have):
 		case slices.Contains(CopiedKeys(), key) && changes[key] == "": // several sources share the target topic
 		case key == MaxMessageBytes && limitOrUnlimited(target.Configs, key) > limitOrUnlimited(set, key):
 		default:
@@ -185,12 +187,67 @@ func (p Policy) Differences(set map[string]string, sources []Source, target Targ
 	return found
 }
 
-// notCompared matches the configs of a partition reassignment, and the configs for which the mirror needs its own values.
-var notCompared = regexp.MustCompile(`^((leader|follower)\.replication\..*|message\.timestamp\.\w+\.max\.ms|message\.format\.version)$`)
+// Remaining returns the configs that a target topic should get when it is promoted: those that are set on its source topics
+// and are not synced, and those for which Desired has other values than the source. A config is omitted if the source topics
+// disagree. The result ignores the overrides, except for that of max.message.bytes.
+func (p Policy) Remaining(sources []Source, target Target) map[string]string {
+	sources = slices.Clone(sources)
+	keys, replicas := []string{TimestampType}, int64(0)
+	for i, s := range sources {
+		set := forTarget(s.Set, target)
+		keys, sources[i].Configs = slices.AppendSeq(keys, maps.Keys(set)), With(s.Configs, set)
+		n, _ := limit(s.Configs, MinInsyncReplicas)
+		replicas = max(replicas, n)
+	}
+	remaining := map[string]string{}
+	for _, key := range keys {
+		if !slices.Contains(CopiedKeys(), key) && !slices.Contains(p.Include, key) {
+			remaining[key] = commonValue(sources, key)
+		}
+	}
+	// The durability of a topic often comes from the default of its brokers, so a higher effective value counts too.
+	if _, set := remaining[MinInsyncReplicas]; set || replicas > limitOrUnlimited(target.Configs, MinInsyncReplicas) {
+		remaining[MinInsyncReplicas] = formatLimit(MinInsyncReplicas, replicas)
+	}
+	remaining[MaxMessageBytes] = cmp.Or(p.Overrides[MaxMessageBytes], merge(sources, target.Partitions)[MaxMessageBytes])
+	maps.DeleteFunc(remaining, func(key, value string) bool { return value == "" || p.excludes(key) })
+	return remaining
+}
 
-// sameValue reports whether two spellings mean the same. A broker returns the value that it has parsed, such as 0.5 for
+// forTarget returns the configs that are set on a source topic and that matter to applications, with the target's names for
+// the timestamp limits. An unlimited value is omitted, because a mirror sets that on its own target topics.
+func forTarget(set map[string]string, target Target) map[string]string {
+	set = With(set, nil)
+	if target.Configs[TimestampBeforeMaxMs] != "" && set[TimestampDifferenceMaxMs] != "" {
+		for _, key := range []string{TimestampBeforeMaxMs, TimestampAfterMaxMs} {
+			set[key] = cmp.Or(set[activeBound(set, key)], Unlimited)
+		}
+		delete(set, TimestampDifferenceMaxMs)
+	}
+	maps.DeleteFunc(set, func(key, value string) bool {
+		return notCompared.MatchString(key) || slices.Contains(timestampBounds(), key) && value == Unlimited
+	})
+	return set
+}
+
+// notCompared matches the configs of a partition reassignment, and the message format, for which the mirror needs its own value.
+var notCompared = regexp.MustCompile(`^((leader|follower)\.replication\..*|message\.format\.version)$`)
+
+// Portable reports whether a promoted topic can get a config of Remaining. The right values of a vendor's configs and of those
+// for tiered storage depend on the cluster.
+func Portable(key string) bool {
+	known := ownedByTarget.MatchString(key) && !notCompared.MatchString(key) || key == MaxMessageBytes || ForTimestamps(key)
+	return known && !strings.HasPrefix(key, "remote.") && !strings.HasPrefix(key, "local.retention.")
+}
+
+// ForTimestamps reports whether a config makes a broker replace or reject the timestamps of records.
+func ForTimestamps(key string) bool {
+	return key == TimestampType || slices.Contains(timestampBounds(), key)
+}
+
+// SameValue reports whether two spellings mean the same. A broker returns the value that it has parsed, such as 0.5 for
 // 0.50. Comparing the text would alter such a config again in every round.
-func sameValue(a, b string) bool {
+func SameValue(a, b string) bool {
 	normalize := func(value string) []string {
 		value = strings.ToLower(strings.ReplaceAll(value, " ", ""))
 		if n, err := strconv.ParseInt(value, 10, 64); err == nil {

@@ -19,6 +19,7 @@ const (
 	MaxMessageBytes    = "max.message.bytes"
 	CompressionType    = "compression.type"
 	SegmentBytes       = "segment.bytes"
+	MinInsyncReplicas  = "min.insync.replicas"
 	TimestampType      = "message.timestamp.type"
 	// Kafka 3.6 added TimestampBeforeMaxMs and TimestampAfterMaxMs (KIP-937). Kafka 4.0 removed
 	// TimestampDifferenceMaxMs. In the releases in between, if one of the two newer configs is unlimited, the broker
@@ -66,7 +67,7 @@ func BrokerDefaults(broker map[string]string) map[string]string {
 		MaxMessageBytes: "message.max.bytes", CompressionType: "compression.type", SegmentBytes: "log.segment.bytes",
 		TimestampType: "log." + TimestampType, MessageFormatVersion: "log." + MessageFormatVersion,
 		TimestampBeforeMaxMs: "log." + TimestampBeforeMaxMs, TimestampAfterMaxMs: "log." + TimestampAfterMaxMs,
-		TimestampDifferenceMaxMs: "log." + TimestampDifferenceMaxMs, "min.insync.replicas": "min.insync.replicas",
+		TimestampDifferenceMaxMs: "log." + TimestampDifferenceMaxMs, MinInsyncReplicas: MinInsyncReplicas,
 	} {
 		if value := broker[name]; value != "" {
 			defaults[key] = value

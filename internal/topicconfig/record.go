@@ -19,6 +19,11 @@ type Record struct {
 	Created route.TopicID `json:"created,omitzero"`
 	// Sources are the IDs of the source topics whose records the target topic holds, by name.
 	Sources map[string]route.TopicID `json:"sources,omitempty"`
+	// Withheld has the values of Policy.Remaining that the target topic lacks, so that a failover needs no source.
+	Withheld map[string]string `json:"withheld,omitempty"`
+	// Lifted has the timestamp limits that a topic had before a failback or an undo lifted them. It is set only for a topic
+	// that config sync does not change otherwise.
+	Lifted map[string]string `json:"lifted,omitempty"`
 }
 
 // Records returns the table of a route's records. Its keys are the names of target topics.

@@ -1,0 +1,95 @@
+package metasync
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+)
+
+// This file decides which prefixed topic ACLs a Release may create as prefixed ACLs. Such an ACL also applies to the topics
+// that applications create after the cutover. It must not grant access to any other topic, least of all to a mirrored one.
+
+// prefixedACL is a prefixed or wildcard ALLOW ACL of the source, with the prefix that it has on the target.
+type prefixedACL struct {
+	cluster.Binding
+
+	obstacle string // why the Release must use literal ACLs, or ""
+	earlier  bool   // only topics of earlier cutovers have the ACL
+}
+
+// prefixedACLs returns the prefixed ACLs of the topics, and those for which earlier cutovers have created literal ACLs. The
+// result is sorted.
+func (c *choice) prefixedACLs(ctx context.Context, req *Request, others []Topic) (all []prefixedACL) {
+	mayMirror := sync.OnceValue(func() func(string) bool { return c.deps.MayMirror(ctx, req) })
+	target, denies, mirror := cluster.NewIndex(c.in.target), c.deniesThatCount(), c.deps.Source.Config.Identity().Principal
+	topics := slices.DeleteFunc(slices.Sorted(maps.Keys(c.in.origins)), func(name string) bool { return c.topicClients[name] != nil })
+	for b, span := range c.history.spans {
+		prefix, isPattern := b.Prefix()
+		if !isPattern || b.Deny || b.Resource != kmsg.ACLResourceTypeTopic || b.Principal == c.in.principal || b.Principal == mirror {
+			continue
+		}
+		p := prefixedACL{Binding: b, earlier: !c.originals[b]}
+		if c.prefixes[prefix] != "" {
+			p.Name, p.Prefixed = c.prefixes[prefix], true
+		}
+		if p.earlier && !c.releasedEarlier(p.Binding, span) {
+			continue
+		}
+		foreign := slices.IndexFunc(topics, func(name string) bool { return p.Matches(name) && !target.Covers(literalOn(p.Binding, name)) })
+		denied := slices.IndexFunc(denies, func(d cluster.Binding) bool { return overlap(d, b) && restricts(d, b) })
+		switch {
+		case c.prefixes[prefix] == "":
+			p.obstacle = "the target has no equivalent prefix, or the mirror may not describe all topics with it"
+		case slices.ContainsFunc(others, func(t Topic) bool { return p.Matches(t.Target) }), c.deps.MayMirror != nil && mayMirror()(p.Name):
+			p.obstacle = "a route still mirrors topics with this prefix, or can discover such topics"
+		case foreign >= 0:
+			p.obstacle = "the prefix also matches target topic " + topics[foreign] + ", on which the principal lacks this ACL"
+		case denied >= 0:
+			p.obstacle = "this ACL of the source restricts it: " + denies[denied].String()
+		}
+		all = append(all, p)
+	}
+	slices.SortFunc(all, func(a, b prefixedACL) int { return cmp.Compare(a.String(), b.String()) })
+	return all
+}
+
+// releasedEarlier reports whether an earlier cutover has created a literal ACL in place of a prefixed ACL that the source still has.
+func (c *choice) releasedEarlier(b cluster.Binding, source span) bool {
+	for name, row := range c.history.releases {
+		if b.Matches(name) && c.in.owned[literalOn(b, name)] && source.at(row.At) && source.at(c.history.now) {
+			return true
+		}
+	}
+	return false
+}
+
+// deniesThatCount returns the source's DENY ACLs on topics, sorted. It omits those that only stop the clients of the topics.
+func (c *choice) deniesThatCount() (denies []cluster.Binding) {
+	names := c.now.sourceNames()
+	for b, span := range c.history.spans {
+		if b.Deny && b.Resource == kmsg.ACLResourceTypeTopic && (c.originals[b] || span.at(c.history.now) && !slices.ContainsFunc(names, b.Matches)) {
+			denies = append(denies, b)
+		}
+	}
+	slices.SortFunc(denies, func(a, b cluster.Binding) int { return cmp.Compare(a.String(), b.String()) })
+	return denies
+}
+
+// narrowed returns a change for each prefixed ACL that allows creating topics on the source, but not on the target. after has
+// the target's ACLs after the Release.
+func narrowed(all []prefixedACL, after cluster.Index) (changes []Change) {
+	for _, p := range all {
+		if creates := p.Operation == kmsg.ACLOperationCreate || p.Operation == kmsg.ACLOperationAll; creates && !p.earlier && !after.Covers(p.Binding) {
+			c := Change{Kind: ACLs, Action: Create, Name: p.String(), binding: p.Binding}
+			c.lose("only existing topics get this ACL, because " + cmp.Or(p.obstacle, "it cannot be copied for every topic with the prefix"))
+			changes = append(changes, c)
+		}
+	}
+	return changes
+}
