@@ -335,16 +335,17 @@ func (p *aclPlanner) planTopic(m *mirrored) {
 }
 
 // planOwnedPrefixes decides on the route's prefixed topic ACLs that are not wanted as such. A Release plans only literal
-// ACLs, and keeps a prefixed ACL if it wants the same for each of its topics. planOwnedPrefixes returns those. Any other
-// prefixed ACL is deleted, so the former topics get a literal copy. Their clients would otherwise lose an ALLOW, or gain
-// access because a DENY is gone.
+// ACLs, and keeps a prefixed ACL if it wants the same for each of its topics. An ACL that allows changes must also be one
+// of the wholePrefixes. planOwnedPrefixes returns the kept ACLs. Any other prefixed ACL is deleted, so the former topics get a
+// literal copy. Their clients would otherwise lose an ALLOW, or gain access because a DENY is gone.
 func (p *aclPlanner) planOwnedPrefixes() (kept []cluster.Binding) {
 	var replaced []cluster.Binding
 	for b := range p.owned {
 		if b.Resource != kmsg.ACLResourceTypeTopic || !b.Prefixed || !p.present[b] || p.stays(b) || !p.coversMirrored(b) {
 			continue
 		}
-		if p.releasing() && !slices.ContainsFunc(p.topics, func(m *mirrored) bool { return b.Matches(m.name) && !p.stays(literalOn(b, m.name)) }) {
+		mayStay := p.releasing() && (b.Deny || readOnly(b.Operation) || slices.Contains(p.wholePrefixes, b))
+		if mayStay && !slices.ContainsFunc(p.topics, func(m *mirrored) bool { return b.Matches(m.name) && !p.stays(literalOn(b, m.name)) }) {
 			kept = append(kept, b)
 		} else {
 			replaced = append(replaced, b)

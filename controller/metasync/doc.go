@@ -4,15 +4,19 @@
 // differences and emits an event for each change. The planners (configplan.go and aclplan.go) do no I/O. Syncer.Plan
 // computes the same plan without applying it, also for a feature that is disabled.
 //
+// A client ACL is an ACL on a group or on a transactional ID, or one for IdempotentWrite.
+//
 // The package guarantees the following:
 //   - A failed read changes nothing. ACLs are not deleted either if the source lists no ACL at all.
-//   - Configs change only on topics that the route created, unless topicconfig.Policy.ExistingTopics is set.
+//   - Configs change only on topics that the route created, unless topicconfig.Policy.ExistingTopics is set. The one
+//     exception is the timestamp limits that Reclaim lifts and Release restores.
 //   - Only ACLs that the route created are deleted. An ACL is recorded in the checkpoint store before it is created.
 //   - A target topic does not delete data earlier because its source topic was recreated, or because the target
 //     rejected one of several changes.
 //   - A principal gets no access to a target topic that it lacks on the topic's source, and no write access before the
 //     topic is promoted. The one exception is access that was revoked just before a cutover, which Release reports.
-//   - After Release, the source has no influence on the topic's configs and ACLs, or on the group ACLs of its clients.
+//   - After Release, the source has no influence on the topic's configs and ACLs, or on the client ACLs of its clients.
+//   - Release creates a prefixed ACL only if it gives no new access to a topic that is not promoted, or that a route may discover.
 //   - A round trip without other changes leaves the ACLs of both clusters as they were.
 //
 // docs/adr/023-config-and-acl-sync.md explains the design.

@@ -469,9 +469,17 @@ func (w *world) goHome() {
 	w.settle()
 }
 
+// withSeedsThatFoundFaults returns the seeds that the flag selects, and the given ones.
+func withSeedsThatFoundFaults(all ...uint64) []uint64 {
+	for seed := range uint64(*seeds) {
+		all = append(all, seed)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(all)))
+}
+
 func TestGeneratedCutovers(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(*seeds) {
+	for _, seed := range withSeedsThatFoundFaults(307, 316, 389) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			w := newWorld(t, seed, []string{"", "a."}[seed%2])
@@ -554,4 +562,17 @@ func TestPartialCutoversAddUpToAPrefixedACL(t *testing.T) {
 	w.discovers[sideA] = false
 	w.cutover(sideA, []string{"log"}, false)
 	require.Contains(t, w.acls(sideB), acl("allow u all topic a.pay+"))
+}
+
+func TestPartialCutoverWithdrawsThePrefixedACLOfAnUndoneCutover(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, Config{ACLs: true}, nil, nil)
+	f.grant(f.deps.Source, "allow app write topic ord+")
+	topics := f.deps.Topics
+	f.promote(true)
+	f.requireTargetACLs("allow app write topic ord+")
+	f.deps.Topics = topics // no round follows the undo
+	f.deps.MayMirror = func(context.Context, *Request) func(string) bool { return func(string) bool { return true } }
+	f.promote(true)
+	f.requireTargetACLs("allow app write topic orders")
 }

@@ -59,10 +59,14 @@ func (c *choice) prefixedACLs(ctx context.Context, req *Request, others []Topic)
 	return all
 }
 
-// releasedEarlier reports whether an earlier cutover has created a literal ACL in place of a prefixed ACL that the source still has.
+// releasedEarlier reports whether an earlier cutover has created a literal ACL in place of a prefixed ACL that the source
+// still has. In the reverse direction, that could be an ACL that the standby had of its own, which is not copied back.
 func (c *choice) releasedEarlier(b cluster.Binding, source span) bool {
+	if c.in.reverse || !source.at(c.history.now) {
+		return false
+	}
 	for name, row := range c.history.releases {
-		if b.Matches(name) && c.in.owned[literalOn(b, name)] && source.at(row.At) && source.at(c.history.now) {
+		if c.topicClients[name] == nil && b.Matches(name) && c.in.owned[literalOn(b, name)] && source.at(row.At) {
 			return true
 		}
 	}

@@ -314,7 +314,7 @@ type choice struct {
 	byPrincipal       map[string][]cluster.Binding // the source's client ACLs
 	foreignClientACLs []cluster.Binding
 	clientACLs        map[cluster.Binding]bool     // the chosen client ACLs
-	originals         map[cluster.Binding]bool     // the chosen topic ACLs, as the source has them
+	originals         map[cluster.Binding]bool     // the chosen topic ACLs as the source has them, and its ignored DENY ACLs
 	topicACLs         map[string][]cluster.Binding // the chosen topic ACLs by target topic, with its name
 	topicClients      map[string]principals        // by target topic
 }
@@ -393,6 +393,7 @@ func (c *choice) resolve(all []cluster.Binding, own ownACLs, at time.Time, sourc
 			continue
 		}
 		ignored, c.ignored = append(ignored, a), append(c.ignored, onTarget(b))
+		c.originals[b] = c.originals[b] || b.Deny && a.at(at)
 		for _, key := range standsFor {
 			if original, err := parseKey(key); err == nil && b.Covers(original) { // a forged row must not grant more
 				acls = append(acls, timed{original, a.span})

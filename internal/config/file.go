@@ -122,7 +122,7 @@ func (r Readiness) Ignored() ([]status.Ignore, error) {
 
 // ACLSync configures [ACL sync](acl-sync.md).
 type ACLSync struct {
-	// Whether to copy the ACLs of mirrored topics and of consumer groups to the target.
+	// Whether to copy the ACLs of mirrored topics and of consumer groups to the target. A cutover adds those of transactional IDs.
 	Enabled bool `yaml:"enabled" flag:"sync-acls" help:"copy topic and group ACLs to the target; write permissions are withheld"`
 }
 
