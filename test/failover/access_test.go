@@ -151,7 +151,7 @@ func warning(report *plans.Plan, code status.Code) string {
 	return ""
 }
 
-func TestApplicationWithPrefixedACLsKeepsItsRightsAndItsConfigs(t *testing.T) {
+func TestApplicationWithPrefixedACLsKeepsItsPermissionsAndItsConfigs(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	a, b := startWithAuthorizer(t, 1), startWithAuthorizer(t, 2)
