@@ -24,7 +24,7 @@ func uncoveredItems(cfg Config, f *facts) []status.Condition {
 	acls := cluster.NewIndex(f.source.acls)
 	isClient := f.mayUseMirroredTopics(acls)
 	found := slices.Concat(uncoveredGroups(f.groups, cfg.Groups, func(metasync.Topic) bool { return true }), f.uncoveredConfigs(cfg.Configs),
-		f.uncoveredACLs(acls, isClient), f.deniedOnTarget(acls, isClient), f.uncoveredUsers(isClient))
+		f.uncoveredACLs(acls, isClient), f.deniedOnTarget(acls, isClient), f.uncoveredUsers(isClient), f.failover.Limits)
 	for _, t := range f.topics {
 		if names := groups.PurgingGroups(t.Source); len(names) > 0 && !slices.ContainsFunc(names, cfg.Groups.Selects) {
 			found = append(found, status.CopiesNotPurged.Of(status.ScopeTopic, t.Source, "group sync does not select the application of topic "+t.Source))
@@ -68,6 +68,7 @@ func (f *facts) uncoveredConfigs(policy topicconfig.Policy) (found []status.Cond
 		if target.Configs == nil { // the source topic has only defaults, or the part is incomplete
 			continue
 		}
+		target.Configs = topicconfig.With(target.Configs, f.failover.Configs[t.Target])
 		if differences := policy.Differences(f.source.configs[t.Source].Overrides, sources[t.Target], target); len(differences) > 0 {
 			found = append(found, status.ConfigDiffers.Of(status.ScopeTopic, t.Source, "topic "+t.Source+" has "+strings.Join(differences, ", ")))
 		}
@@ -99,7 +100,7 @@ func (f *facts) uncoveredACLs(source cluster.Index, isClient func(string) bool) 
 	if f.unread[partACLs] != nil {
 		return nil
 	}
-	target := cluster.NewIndex(slices.Concat(f.target.acls, f.withheld))
+	target := cluster.NewIndex(slices.Concat(f.target.acls, f.failover.ACLs))
 	check := func(b, needed cluster.Binding) {
 		switch {
 		case f.target.noAuthorizer:
