@@ -35,7 +35,7 @@ jobs:
       - uses: actions/cache@v4
         with:
           path: ~/.cache/causeway
-          key: kafka-jars-${{ hashFiles('test/kafkatest/libs.go', 'test/kafkatest/*.xml') }}
+          key: kafka-jars-${{ hashFiles('test/kafkatest/libs.go', 'test/kafkatest/*.xml', 'test/applications/pom.xml') }}
       - name: Allow user namespaces # Ubuntu restricts them, so the Kubernetes tests would be skipped
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - name: Run all make targets

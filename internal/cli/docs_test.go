@@ -22,7 +22,7 @@ import (
 // documents lists the documentation files whose example commands are checked against the CLI.
 var documents = []string{
 	"README.md", "docs/cli.md", "docs/events.md", "docs/api.md", "docs/cluster.md", "docs/gateway.md", "docs/migrate-from-ureplicator.md", "docs/migrate-from-mirrormaker2.md",
-	"docs/planned-migration.md", "docs/disaster-recovery.md", "docs/schema-registry.md",
+	"docs/planned-migration.md", "docs/disaster-recovery.md", "docs/schema-registry.md", "docs/applications.md",
 	"docs/acl-sync.md", "docs/topic-configs.md", "docs/run.md", "docs/migrate-state.md",
 	"docs/routes.md",
 	"docs/operations.md", "docs/runbook.md", "docs/troubleshooting.md", "docs/comparison.md", "docs/concepts.md", "docs/deploy.md", "docs/guarantees.md",

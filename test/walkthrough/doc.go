@@ -12,6 +12,7 @@
 // Other packages cover the rest:
 //   - test/deploy runs the commands in docs/runbook.md, and the command lines in the files of docs/deploy.md and in the
 //     Helm chart.
+//   - test/applications runs docs/applications.md with Kafka Streams and Kafka Connect.
 //   - test/gateway runs common Kafka clients through the gateway.
 //   - internal/cli parses every causeway command in every document.
 //   - The tests of internal/cli and internal/api run a few examples with different arguments: `verify --from

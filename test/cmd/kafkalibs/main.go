@@ -1,4 +1,4 @@
-// Command kafkalibs downloads the Kafka and Helix jars that the tests use and prints their directories.
+// Command kafkalibs downloads the jars that the tests use and prints their directories.
 package main
 
 import (
@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/causeway-mirror/causeway/test/applications"
 	"github.com/causeway-mirror/causeway/test/helix/peers"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
@@ -28,6 +29,7 @@ func run(out io.Writer) error {
 		{kafkatest.Libs, kafkatest.Kafka3},
 		{kafkatest.Libs, kafkatest.Kafka4},
 		{kafkatest.MirrorMakerLibs, kafkatest.Kafka3},
+		{applications.Libs, kafkatest.Kafka4},
 		{peers.Libs, peers.Helix06},
 		{peers.Libs, peers.Helix14},
 	} {

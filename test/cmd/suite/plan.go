@@ -23,7 +23,10 @@ const module = "github.com/causeway-mirror/causeway/"
 // integrationPackages lists the packages whose tests are all integration tests. In other packages, an integration test
 // calls testkit.Integration.
 func integrationPackages() []string {
-	return []string{"test/apifuzz", "test/gateway", "test/helix", "test/transcript", "test/ui", "test/versions", "test/walkthrough"}
+	return []string{
+		"test/apifuzz", "test/applications", "test/gateway", "test/helix", "test/transcript", "test/ui", "test/versions",
+		"test/walkthrough",
+	}
 }
 
 // slowPackages start first, in this order, so that no slow package is still running after all others have finished.

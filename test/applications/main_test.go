@@ -1,0 +1,132 @@
+package applications
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
+
+// shared is started by the first test that needs it.
+var shared environment //nolint:gochecknoglobals // TestMain has no other way to share state with the tests
+
+func TestMain(m *testing.M) { testkit.Main(stopShared{m}) }
+
+// stopShared runs the tests and stops the shared processes before the check for leaked goroutines.
+type stopShared struct{ m *testing.M }
+
+func (s stopShared) Run() int {
+	code := s.m.Run()
+	if err := shared.stop(); err != nil {
+		fmt.Fprintln(os.Stderr, "stop the shared processes:", err)
+		code = max(code, 1)
+	}
+	return code
+}
+
+// environment holds the processes that all tests share. kafkatest.Shared has only one broker for each release, but the
+// streams group protocol needs Kafka 4 on both sides.
+type environment struct {
+	once       sync.Once
+	err        error
+	dir        string
+	causeway   string // path of the program
+	sjc1, dca1 *kafkatest.Cluster
+	jvm        *kafkatest.Program
+	jvmAddress string
+	names      atomic.Int64 // makes names unique, also with -count
+}
+
+// use starts the environment if necessary. Like kafkatest.Require, it skips the test if that is impossible.
+func (e *environment) use(t *testing.T) {
+	t.Helper()
+	kafkatest.Require(t)
+	if err := kafkatest.MissingJars(libsName(kafkatest.Kafka4)); err != nil && os.Getenv("CAUSEWAY_REQUIRE_KAFKA") != "1" {
+		t.Skipf("no application libraries: %v", err)
+	}
+	e.once.Do(func() { e.err = e.start(t.Context()) })
+	require.NoError(t, e.err)
+	await(t, "the JVM of the applications to listen", func() bool {
+		require.True(t, e.jvm.Running(), e.jvm.Tail())
+		status, _ := fetch(t.Context(), "GET", e.jvmAddress, "")
+		return status != 0
+	})
+}
+
+func (e *environment) start(ctx context.Context) (err error) {
+	if e.dir, err = os.MkdirTemp("", "causeway-applications-"); err != nil {
+		return err
+	}
+	e.causeway = filepath.Join(e.dir, "causeway")
+	options := kafkatest.Options{Config: map[string]string{
+		"broker.session.timeout.ms":                "60000", // the broker must not lose its session on a busy machine
+		"group.streams.initial.rebalance.delay.ms": "0",
+		"group.streams.assignment.interval.ms":     "0",
+		"group.streams.heartbeat.interval.ms":      "200",
+		"group.streams.min.heartbeat.interval.ms":  "200",
+	}}
+	var (
+		wg   sync.WaitGroup
+		errs [4]error
+	)
+	wg.Go(func() { e.sjc1, errs[0] = kafkatest.Open(ctx, options) })
+	wg.Go(func() { e.dca1, errs[1] = kafkatest.Open(ctx, options) })
+	wg.Go(func() { errs[2] = testkit.Build(ctx, "causeway", e.causeway) })
+	errs[3] = e.startJVM()
+	wg.Wait()
+	return errors.Join(errs[:]...)
+}
+
+func (e *environment) startJVM() error {
+	ports, err := kafkad.FreePorts(1)
+	if err != nil {
+		return err
+	}
+	source, err := filepath.Abs(filepath.Join("java", "Applications.java"))
+	if err != nil {
+		return err
+	}
+	args, err := javaCommand(Libs, e.dir, source, strconv.Itoa(ports[0]))
+	if err != nil {
+		return err
+	}
+	e.jvm, e.jvmAddress = kafkatest.NewProgram("applications", e.dir, args...), kafkad.Loopback(ports[0])
+	return e.jvm.Start()
+}
+
+// javaCommand returns the command line of a Java program that logs to dir. main is a class or a source file.
+func javaCommand(libs func(version string) (string, error), dir, main string, args ...string) ([]string, error) {
+	java, err := kafkatest.JDK("java")
+	if err != nil {
+		return nil, err
+	}
+	jars, err := libs(kafkatest.Kafka4)
+	if err != nil {
+		return nil, err
+	}
+	install := kafkad.Install{Java: java, Libs: jars, LogLevel: os.Getenv("CAUSEWAY_KAFKA_LOG"), ShortLived: true}
+	return install.Command(dir, "768m", main, args...)
+}
+
+func (e *environment) stop() (err error) {
+	if e.jvm != nil {
+		err = e.jvm.Kill()
+	}
+	for _, cluster := range []*kafkatest.Cluster{e.sjc1, e.dca1} {
+		if cluster != nil {
+			err = errors.Join(err, cluster.Close())
+		}
+	}
+	return errors.Join(err, os.RemoveAll(e.dir))
+}

@@ -1,0 +1,319 @@
+package applications
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// streamsApp is a Streams application of Applications.java that moves between the clusters of a site.
+type streamsApp struct {
+	*site
+	*application // the latest instance
+
+	kind, protocol string
+	input, output  string
+}
+
+func newStreamsApp(t *testing.T, kind, protocol string, partitions int) *streamsApp {
+	t.Helper()
+	s := &streamsApp{site: newSite(t), kind: kind, protocol: protocol}
+	s.input, s.output = s.name+"-input", s.name+"-output"
+	s.sjc1.CreateTopic(t, s.input, partitions, nil)
+	s.sjc1.CreateTopic(t, s.output, partitions, nil)
+	s.startMirror(t, "streams-start")
+	return s
+}
+
+// start deletes the state directory as the guide says, and starts an instance.
+func (s *streamsApp) start(t *testing.T, on cluster) {
+	t.Helper()
+	s.step(t, "streams-clean")
+	require.NoDirExists(t, s.stateDir()+"/"+s.name)
+	s.application = startApplication(t, s.kind, map[string]string{
+		"application.id": s.name, "bootstrap.servers": on.address, "state.dir": s.stateDir(),
+		"processing.guarantee": "exactly_once_v2", "group.protocol": s.protocol,
+		"commit.interval.ms": "200", "repartition.purge.interval.ms": "500",
+		"producer.transaction.timeout.ms": "60000", // the default of 10 s is too short for a busy machine
+		// With these two settings, each input record has its output at once.
+		"statestore.cache.max.bytes": "0", "__emit.interval.ms.kstreams.windowed.aggregation__": "0",
+	})
+}
+
+// requireReported requires that a saved report lists the application as stateful.
+func (s *streamsApp) requireReported(t *testing.T, file string) {
+	t.Helper()
+	found := s.findings(t, file, "stateful_application")
+	require.True(t, slices.ContainsFunc(found, func(c status.Condition) bool { return slices.Contains(c.Subjects, s.name) }), found)
+}
+
+const (
+	countPartitions = 2
+	countWords      = 10
+)
+
+// countApp counts words. Each input record has a unique header, which Streams copies to the record's output.
+type countApp struct {
+	*streamsApp
+
+	repartition, changelog string
+	written                atomic.Int64
+}
+
+func newCountApp(t *testing.T, protocol string) *countApp {
+	t.Helper()
+	s := newStreamsApp(t, "count", protocol, countPartitions)
+	return &countApp{streamsApp: s, repartition: s.name + "-words-repartition", changelog: s.name + "-counts-changelog"}
+}
+
+// batch returns one input record for each word and partition.
+func (s *countApp) batch() (records []*kgo.Record) {
+	for i := range countWords * countPartitions {
+		records = append(records, &kgo.Record{
+			Topic: s.input, Partition: int32(i / countWords), Value: fmt.Appendf(nil, "word-%d", i%countWords),
+			Headers: []kgo.RecordHeader{{Key: "id", Value: strconv.AppendInt(nil, s.written.Add(1), 10)}},
+		})
+	}
+	return records
+}
+
+func ids(records []*kgo.Record) (all []string) {
+	for _, r := range records {
+		for _, header := range r.Headers {
+			if header.Key == "id" {
+				all = append(all, string(header.Value))
+			}
+		}
+	}
+	return all
+}
+
+// process produces a batch and waits for its output. The application has then processed all earlier records too,
+// because the records of one word and input partition stay in order.
+func (s *countApp) process(t *testing.T, on cluster) {
+	t.Helper()
+	batch := s.batch()
+	on.produce(t, batch...)
+	s.await(t, "the output of a batch", func() bool { return len(missing(ids(batch), ids(on.records(t, s.output)))) == 0 })
+}
+
+// counts returns the number of input records of each word, and the counts that the application has written for it.
+func (s *countApp) counts(t *testing.T, on cluster) (input map[string]int, output map[string][]string) {
+	t.Helper()
+	input, output = map[string]int{}, map[string][]string{}
+	for _, word := range on.values(t, s.input) {
+		input[word]++
+	}
+	for _, r := range on.records(t, s.output) {
+		output[string(r.Key)] = append(output[string(r.Key)], string(r.Value))
+	}
+	require.Len(t, input, countWords)
+	return input, output
+}
+
+// requireExact requires that the output of each word counts from 1 to the number of its input records.
+func (s *countApp) requireExact(t *testing.T, on cluster) {
+	t.Helper()
+	input, output := s.counts(t, on)
+	for word, n := range input {
+		require.Equal(t, numbers(1, n+1), output[word], word)
+	}
+}
+
+// excess returns for each word by how much its last count exceeds the number of its input records.
+func (s *countApp) excess(t *testing.T, on cluster) (all []int) {
+	t.Helper()
+	input, output := s.counts(t, on)
+	for word, n := range input {
+		last, err := strconv.Atoi(output[word][len(output[word])-1])
+		require.NoError(t, err)
+		all = append(all, last-n)
+	}
+	return all
+}
+
+// purged returns a function that reports whether the repartition topic has deleted all records that it has now, and at
+// least one record in each partition.
+func (s *countApp) purged(t *testing.T, on cluster) func() bool {
+	t.Helper()
+	ends, err := on.admin.ListEndOffsets(t.Context(), s.repartition)
+	require.NoError(t, err)
+	require.NoError(t, ends.Error())
+	require.Len(t, ends[s.repartition], countPartitions)
+	return func() bool {
+		starts, err := on.admin.ListStartOffsets(t.Context(), s.repartition)
+		require.NoError(t, err)
+		done := true
+		ends.Each(func(end kadm.ListedOffset) {
+			done = done && starts[s.repartition][end.Partition].Offset > end.Offset
+		})
+		return done
+	}
+}
+
+// processUntilPurged keeps the application busy, because Streams purges only after a commit. It returns when the
+// repartition topic on the cluster purged has deleted more than its current records.
+func (s *countApp) processUntilPurged(t *testing.T, active, purged cluster) {
+	t.Helper()
+	done := s.purged(t, purged)
+	await(t, "the purge of the repartition topic", func() bool {
+		s.process(t, active)
+		return done()
+	})
+}
+
+// load produces input until the returned function is called.
+func (s *countApp) load(t *testing.T, on cluster) (stop func()) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		ticker := time.NewTicker(pollInterval)
+		defer ticker.Stop()
+		for ; ctx.Err() == nil; <-ticker.C {
+			on.client.ProduceSync(ctx, s.batch()...) // the judge reads the input topic, so a failed record does not matter
+		}
+	})
+	stop = func() {
+		cancel()
+		wg.Wait()
+	}
+	t.Cleanup(stop)
+	return stop
+}
+
+func TestStreamsCountIsExactAfterPromoteAndBack(t *testing.T) {
+	t.Parallel()
+	s := newCountApp(t, "streams")
+	s.start(t, s.sjc1)
+	s.process(t, s.sjc1)
+	s.awaitMirrored(t)
+	s.processUntilPurged(t, s.sjc1, s.sjc1)
+	s.stop(t)
+	s.sjc1.produce(t, s.batch()...) // the group moves with a lag
+	s.step(t, "promote")
+
+	s.start(t, s.dca1)
+	s.processUntilPurged(t, s.dca1, s.dca1)
+	s.stop(t)
+	s.requireExact(t, s.dca1)
+	s.dca1.produce(t, s.batch()...)
+	s.step(t, "failback")
+	s.step(t, "promote-back")
+
+	s.start(t, s.sjc1)
+	s.process(t, s.sjc1)
+	s.requireExact(t, s.sjc1)
+	require.Len(t, s.sjc1.records(t, s.input), int(s.written.Load()))
+	s.requireNoErrorEvents(t)
+
+	s.processUntilPurged(t, s.sjc1, s.dca1) // the standby's copy
+	s.requireNoErrorEvents(t)
+	s.requireReported(t, "promote.json")
+}
+
+func TestStreamsEmitsEachWindowOnceAfterPromoteAndBack(t *testing.T) {
+	t.Parallel()
+	const size, recordsPerWindow = 10 * time.Second, 3
+	s := newStreamsApp(t, "window", "classic", 1)
+	next := time.Now().Add(-time.Hour).Truncate(size)
+	var results []string // of all windows that have records; the last window is still open
+	produce := func(on cluster, windows int) {
+		for range windows {
+			for range recordsPerWindow {
+				on.produce(t, &kgo.Record{Topic: s.input, Key: []byte("key"), Value: []byte("value"), Timestamp: next})
+			}
+			results, next = append(results, fmt.Sprintf("%d=%d", next.UnixMilli(), recordsPerWindow)), next.Add(size)
+		}
+	}
+	run := func(on cluster) {
+		s.start(t, on)
+		produce(on, 5)
+		closed := results[:len(results)-1]
+		emitted := func() (all []string) {
+			for _, r := range on.records(t, s.output) {
+				all = append(all, fmt.Sprintf("%s=%s", r.Key, r.Value))
+			}
+			return all
+		}
+		s.await(t, "the last closed window", func() bool { return slices.Contains(emitted(), closed[len(closed)-1]) })
+		s.stop(t)
+		require.Equal(t, closed, emitted())
+		produce(on, 2) // the group moves with a lag
+	}
+
+	run(s.sjc1)
+	s.step(t, "promote")
+	run(s.dca1)
+	s.step(t, "failback")
+	s.step(t, "promote-back")
+	run(s.sjc1)
+	s.requireNoErrorEvents(t)
+}
+
+// failOver lets one topic lag while the application runs, fails over, and lets the application catch up on dca1.
+func (s *countApp) failOver(t *testing.T, lagging string) {
+	t.Helper()
+	s.start(t, s.sjc1)
+	s.process(t, s.sjc1)
+	s.awaitMirrored(t)
+	await(t, "the first commit to be synced", func() bool {
+		s.syncGroup(t)
+		return s.dca1.committed(t, s.name, s.input).At == countWords
+	})
+
+	s.pause(t, lagging)
+	stopLoad := s.load(t, s.sjc1)
+	s.processUntilPurged(t, s.sjc1, s.sjc1)
+	s.awaitMirrored(t, slices.DeleteFunc([]string{s.input, s.repartition, s.changelog, s.output}, func(topic string) bool {
+		return topic == lagging
+	})...)
+	s.syncGroup(t)
+	s.step(t, "streams-readiness")
+	s.link.Refuse()
+	stopLoad()
+	s.stop(t)
+	s.step(t, "failover")
+	require.Less(t, len(s.dca1.records(t, lagging)), len(s.dca1.records(t, s.input)), "the topic did not lag")
+
+	s.start(t, s.dca1)
+	s.process(t, s.dca1)
+	s.stop(t)
+	require.GreaterOrEqual(t, slices.Min(s.excess(t, s.dca1)), 0, "a count is too low")
+	require.Empty(t, missing(ids(s.dca1.records(t, s.input)), ids(s.dca1.records(t, s.output))), "input records without output")
+	s.requireReported(t, "readiness.json")
+}
+
+func TestStreamsLosesNothingAfterFailoverWithLaggingChangelog(t *testing.T) {
+	t.Parallel()
+	s := newCountApp(t, "streams")
+	s.failOver(t, s.changelog)
+	s.rebuild(t)
+}
+
+func TestStreamsLosesNothingAfterFailoverWithLaggingOutput(t *testing.T) {
+	t.Parallel()
+	s := newCountApp(t, "classic")
+	s.failOver(t, s.output)
+	s.rebuild(t)
+}
+
+// rebuild follows the section "Rebuild the state exactly".
+func (s *countApp) rebuild(t *testing.T) {
+	t.Helper()
+	s.step(t, "streams-reset")
+	s.start(t, s.dca1)
+	s.process(t, s.dca1)
+	require.Equal(t, make([]int, countWords), s.excess(t, s.dca1))
+}
