@@ -74,6 +74,7 @@ func newSite(t *testing.T) *site {
 	files, s.blocks = testkit.CodeBlocks(t, strings.NewReplacer(
 		"kafka-a:9092", s.link.Addr(), "kafka-b:9092", s.dca1.address, "127.0.0.1:8080", s.api, "connect:8083", s.connect,
 		"/var/lib/kafka-streams", s.stateDir(), "app-mirror", "mirror-"+s.name,
+		"sjc1", "sjc1-"+s.name, "dca1", "dca1-"+s.name, // routes between the same names would share their loop markers
 		"wordcount", s.name, "etl-", s.name+"-", "billing", s.name, "payments", s.name+"-input", "invoices", s.name+"-output",
 	).Replace(readGuide(t)))
 	for name, text := range files {

@@ -199,7 +199,9 @@ func TestStreamsCountIsExactAfterPromoteAndBack(t *testing.T) {
 	s.start(t, s.sjc1)
 	s.process(t, s.sjc1)
 	s.awaitMirrored(t)
+	s.pause(t, s.repartition) // Streams purges records before the mirror has read them
 	s.processUntilPurged(t, s.sjc1, s.sjc1)
+	s.run(t, "causeway", "topics", "resume", s.repartition)
 	s.stop(t)
 	s.sjc1.produce(t, s.batch()...) // the group moves with a lag
 	s.step(t, "promote")
