@@ -13,25 +13,15 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// rewindOffsets returns the body of PATCH /connectors/NAME/offsets that the failover's report gives for a connector. It
-// returns "" if the report says to delete the offsets.
+// rewindOffsets returns the body of PATCH /connectors/NAME/offsets that the failover's report gives for a connector.
 func (s *site) rewindOffsets(t *testing.T, connector string) string {
 	t.Helper()
-	var text string
-	for _, finding := range s.findings(t, "failover.json", "connector_ahead") {
-		text += finding.Message + "\n"
-	}
-	require.Contains(t, text, s.connectGroup())
-	_, advice, found := strings.Cut(text, connector)
-	require.True(t, found, "the report does not name %s: %s", connector, text)
-	before, body, found := strings.Cut(advice, `{"offsets"`)
-	if strings.Contains(before, "DELETE") {
-		return ""
-	}
-	require.True(t, found, "the report has no offsets for %s: %s", connector, text)
-	var offsets json.RawMessage
-	require.NoError(t, json.NewDecoder(strings.NewReader(`{"offsets"`+body)).Decode(&offsets))
-	return string(offsets)
+	message := s.finding(t, "failover.json", "connector_ahead", connector).Message
+	_, rest, found := strings.Cut(message, "PATCH /connectors/"+connector+"/offsets ")
+	require.True(t, found, message)
+	var body json.RawMessage
+	require.NoError(t, json.NewDecoder(strings.NewReader(rest)).Decode(&body), message)
+	return string(body)
 }
 
 func (s *site) connectGroup() string { return s.name + "-workers" }
@@ -108,7 +98,7 @@ func TestConnectMissesNoLineAfterFailoverWithLaggingData(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	orders, audit := s.newFileSource(t, "orders"), s.newFileSource(t, "audit")
-	sources, sinkFile := []*fileSource{orders, audit}, filepath.Join(s.dir, "sink.txt")
+	sources, sinkFile := []*fileSource{audit, orders}, filepath.Join(s.dir, "sink.txt")
 	worker := s.startWorker(t, s.sjc1)
 	s.startMirror(t, "connect-start")
 	for _, f := range sources {
@@ -123,25 +113,23 @@ func TestConnectMissesNoLineAfterFailoverWithLaggingData(t *testing.T) {
 		f.copyLines(t, s.sjc1, 100)
 	}
 	s.awaitMirrored(t, s.name+"-configs", s.name+"-offsets", s.name+"-status")
+	s.step(t, "readiness")
 	s.link.Refuse()
 	worker.stop(t)
 	s.step(t, "failover")
 	require.Equal(t, numbers(0, 100), s.dca1.values(t, orders.topic))
 	require.Empty(t, s.dca1.values(t, audit.topic))
 
-	s.writeFile(t, "offsets.json", s.rewindOffsets(t, orders.connector))
-	require.Empty(t, s.rewindOffsets(t, audit.connector))
-	documented := s.name + "-source"
+	documented, offsets := s.name+"-source", map[string]string{}
 	for _, f := range sources {
+		offsets[f.connector] = s.rewindOffsets(t, f.connector)
 		s.step(t, "connect-stop", documented, f.connector)
 	}
 	worker = s.startWorker(t, s.dca1)
 	for _, f := range sources {
 		s.step(t, "connect-stopped", documented, f.connector)
-	}
-	s.step(t, "connect-rewind", documented, orders.connector)
-	s.step(t, "connect-reset", documented, audit.connector)
-	for _, f := range sources {
+		s.writeFile(t, "offsets.json", offsets[f.connector])
+		s.step(t, "connect-rewind", documented, f.connector)
 		s.step(t, "connect-resume", documented, f.connector)
 	}
 	for _, f := range sources {
@@ -156,4 +144,5 @@ func TestConnectMissesNoLineAfterFailoverWithLaggingData(t *testing.T) {
 	sunk, err := os.ReadFile(sinkFile)
 	require.NoError(t, err)
 	require.Empty(t, missing(numbers(0, orders.lines), strings.Fields(string(sunk))), "lines that the sink lacks")
+	s.finding(t, "readiness.json", "connect_cluster", s.connectGroup())
 }

@@ -76,6 +76,8 @@ func TestConsumerSeesNoForeignMetadataBeforeCutover(t *testing.T) {
 		s.awaitSynced(t, topic, offset-10)
 		require.Empty(t, s.dca1.committed(t, s.name, topic).Metadata, "the metadata on the source is %q", metadata)
 	}
+	s.step(t, "readiness")
+	s.finding(t, "readiness.json", "offset_metadata_dropped", s.name)
 }
 
 func TestCommitIsSyncedAfterItsOutputs(t *testing.T) {

@@ -217,8 +217,8 @@ func (s *site) syncGroup(t *testing.T) {
 	_, _ = s.try(t, "causeway", "groups", "sync", s.name)
 }
 
-// findings returns the warnings and the readiness problems with the code, from a report that a command has saved.
-func (s *site) findings(t *testing.T, file string, code status.Code) []status.Condition {
+// finding requires that a saved report has a warning or a readiness problem with the code and the subject, and returns it.
+func (s *site) finding(t *testing.T, file string, code status.Code, subject string) status.Condition {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(s.dir, file))
 	require.NoError(t, err)
@@ -228,9 +228,9 @@ func (s *site) findings(t *testing.T, file string, code status.Code) []status.Co
 	}
 	decode(t, string(text), &report)
 	all := slices.Concat(report.Warnings, report.Readiness.Problems)
-	found := slices.DeleteFunc(slices.Clone(all), func(c status.Condition) bool { return c.Code != code })
-	require.NotEmpty(t, found, "%s lacks the code %s, and has %v", file, code, all)
-	return found
+	i := slices.IndexFunc(all, func(c status.Condition) bool { return c.Code == code && slices.Contains(c.Subjects, subject) })
+	require.NotEqual(t, -1, i, "%s lacks the code %s for %s, and has %v", file, code, subject, all)
+	return all[i]
 }
 
 func (s *site) requireNoErrorEvents(t *testing.T) {

@@ -13,8 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/causeway-mirror/causeway/internal/status"
 )
 
 // streamsApp is a Streams application of Applications.java that moves between the clusters of a site.
@@ -49,13 +47,6 @@ func (s *streamsApp) start(t *testing.T, on cluster) {
 		// With these two settings, each input record has its output at once.
 		"statestore.cache.max.bytes": "0", "__emit.interval.ms.kstreams.windowed.aggregation__": "0",
 	})
-}
-
-// requireReported requires that a saved report lists the application as stateful.
-func (s *streamsApp) requireReported(t *testing.T, file string) {
-	t.Helper()
-	found := s.findings(t, file, "stateful_application")
-	require.True(t, slices.ContainsFunc(found, func(c status.Condition) bool { return slices.Contains(c.Subjects, s.name) }), found)
 }
 
 const (
@@ -143,8 +134,8 @@ func (s *countApp) excess(t *testing.T, on cluster) (all []int) {
 	return all
 }
 
-// purged returns a function that reports whether the repartition topic has deleted all records that it has now, and at
-// least one record in each partition.
+// purged returns a function that reports whether the log start offsets of the repartition topic have passed its current
+// log end offsets.
 func (s *countApp) purged(t *testing.T, on cluster) func() bool {
 	t.Helper()
 	ends, err := on.admin.ListEndOffsets(t.Context(), s.repartition)
@@ -163,10 +154,10 @@ func (s *countApp) purged(t *testing.T, on cluster) func() bool {
 }
 
 // processUntilPurged keeps the application busy, because Streams purges only after a commit. It returns when the
-// repartition topic on the cluster purged has deleted more than its current records.
-func (s *countApp) processUntilPurged(t *testing.T, active, purged cluster) {
+// repartition topic on the watched cluster has been purged beyond its current end.
+func (s *countApp) processUntilPurged(t *testing.T, active, watched cluster) {
 	t.Helper()
-	done := s.purged(t, purged)
+	done := s.purged(t, watched)
 	await(t, "the purge of the repartition topic", func() bool {
 		s.process(t, active)
 		return done()
@@ -222,7 +213,7 @@ func TestStreamsCountIsExactAfterPromoteAndBack(t *testing.T) {
 
 	s.processUntilPurged(t, s.sjc1, s.dca1) // the standby's copy
 	s.requireNoErrorEvents(t)
-	s.requireReported(t, "promote.json")
+	s.finding(t, "promote.json", "stateful_application", s.name) // its remedy says to delete the state directories
 }
 
 func TestStreamsEmitsEachWindowOnceAfterPromoteAndBack(t *testing.T) {
@@ -282,7 +273,7 @@ func (s *countApp) failOver(t *testing.T, lagging string) {
 		return topic == lagging
 	})...)
 	s.syncGroup(t)
-	s.step(t, "streams-readiness")
+	s.step(t, "readiness")
 	s.link.Refuse()
 	stopLoad()
 	s.stop(t)
@@ -294,7 +285,7 @@ func (s *countApp) failOver(t *testing.T, lagging string) {
 	s.stop(t)
 	require.GreaterOrEqual(t, slices.Min(s.excess(t, s.dca1)), 0, "a count is too low")
 	require.Empty(t, missing(ids(s.dca1.records(t, s.input)), ids(s.dca1.records(t, s.output))), "input records without output")
-	s.requireReported(t, "readiness.json")
+	s.finding(t, "readiness.json", "stateful_application", s.name)
 }
 
 func TestStreamsLosesNothingAfterFailoverWithLaggingChangelog(t *testing.T) {
