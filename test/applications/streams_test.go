@@ -306,6 +306,10 @@ func TestStreamsLosesNothingAfterFailoverWithLaggingOutput(t *testing.T) {
 func (s *countApp) rebuild(t *testing.T) {
 	t.Helper()
 	s.step(t, "streams-reset")
+	await(t, "the broker to delete the internal topics", func() bool {
+		topics, err := s.dca1.admin.ListTopics(t.Context())
+		return err == nil && !topics.Has(s.repartition) && !topics.Has(s.changelog)
+	})
 	s.start(t, s.dca1)
 	s.process(t, s.dca1)
 	require.Equal(t, make([]int, countWords), s.excess(t, s.dca1))
