@@ -19,7 +19,7 @@ import (
 )
 
 // shared is started by the first test that needs it.
-var shared environment //nolint:gochecknoglobals // TestMain has no other way to share state with the tests
+var shared environment
 
 func TestMain(m *testing.M) { testkit.Main(stopShared{m}) }
 
