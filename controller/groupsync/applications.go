@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -83,6 +84,7 @@ func (r *round) findApplications(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	topics = slices.DeleteFunc(topics, selection.Internal) // a transactional producer also writes __consumer_offsets
 	owners, selected := map[string]string{}, r.deps.Mirror.Selected(topics)
 	for _, topic := range topics {
 		owner := ownerOf(topic, func(name string) bool { _, listed := r.source.listing.Groups[name]; return listed })

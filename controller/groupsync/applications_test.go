@@ -110,11 +110,13 @@ func TestStreamsApplicationWaitsOnlyForItsOwnTopics(t *testing.T) {
 	for topic := range r.source.producers {
 		r.setLog(topic, 10, 10)
 	}
+	r.source.producers["__consumer_offsets"], r.source.topics["__consumer_offsets"] = []int64{2}, groups.Topic{}
 	delete(r.more, "audit")
 	r.setLog("other", 20, 10)
 	r.expect(50, Exact)
 	require.Equal(t, []string{"billing-totals-changelog", "invoices"}, r.billing(Request{}).Outputs)
 	require.Subset(t, r.codes(), []status.Code{status.StatefulApplication, status.OutputsNotMirrored})
+	require.Empty(t, r.term.groups["billing-v2"].unmirrored)
 
 	r.source.commit("billing", orders(0), 160)
 	r.source.commit("billing-v2", orders(0), 160)

@@ -1048,10 +1048,10 @@
   severity: warning
   summary: source connectors have stored offsets after records that may not have been mirrored
   remedy: >-
-    Stop each connector with `PUT /connectors/NAME/stop`, send it the listed request, and resume it. The connector then
-    repeats some records, and misses none.
+    Before you start the workers, set the connector to STOPPED in their config topic, as docs/applications.md shows. Then
+    start the workers, send the listed request, and resume the connector. It repeats some records, and misses none.
   details: >-
-    See [Move applications](applications.md).
+    See [Move applications](applications.md#rewind-source-connectors-after-a-failover).
 - code: group_sync_off
   severity: warning
   summary: consumer group sync is off, so no group gets offsets on the target

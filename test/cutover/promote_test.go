@@ -1,6 +1,7 @@
 package cutover
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/netip"
@@ -215,6 +216,13 @@ func TestReadinessShowsWhatAFailoverWouldLose(t *testing.T) {
 	require.EqualValues(t, 3, r.RecoveryPointRecords)
 	require.Equal(t, status.NotReady, r.Failover)
 	require.Contains(t, conditionCodes(r.Problems), status.PartitionPaused)
+	await(t, func() error { // the readiness reads the source itself, and the failover knows only what the worker has seen
+		var s api.Status
+		if err := m.Get(t.Context(), "/api/v1/status", nil, &s); err != nil || s.Route.Lag != 3 {
+			return errors.Join(err, fmt.Errorf("the lag is %d", s.Route.Lag))
+		}
+		return nil
+	})
 	w.a.down.Store(true)
 	awaitReadiness(func(r *failover.Readiness) bool {
 		return !r.Ready && r.FailoverPossible && !r.SourceReachable && r.RecoveryPointRecords == -1
