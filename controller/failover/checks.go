@@ -275,10 +275,29 @@ func (f *findings) checkGroups(synced *groupsync.Status, o *observation, kind Ki
 		case g.State != groupsync.Exact:
 			f.addSubject(rule{code: status.GroupRepeatsRecords, effect: warns}, status.ScopeGroup, g.Group, detail)
 		}
-		f.addUncovered(g.ApplicationConditions(), kind)
 		if kind == Promote && g.ActiveOnSource && hasUnread(g, o) {
 			f.addSubject(rule{code: status.GroupActive, effect: waits, acceptable: true}, status.ScopeGroup, g.Group, "")
 		}
+	}
+}
+
+// checkApplications reports what a cutover means for the applications, apart from the effect of their offsets. An application
+// uses one cluster, so its inputs and its outputs must move together.
+func (d *draft) checkApplications(synced *groupsync.Status, o *observation) {
+	for i := 0; synced != nil && i < len(synced.Groups); i++ {
+		g := &synced.Groups[i]
+		topics := slices.Compact(slices.Sorted(slices.Values(slices.Concat(g.Topics, g.Outputs))))
+		if !slices.ContainsFunc(topics, o.selects) {
+			continue
+		}
+		found := g.ApplicationConditions()
+		topics = slices.DeleteFunc(topics, func(name string) bool {
+			return o.selects(name) || o.state.promoted[name] != nil || len(o.status.Of(name)) == 0
+		})
+		if len(g.Outputs) > 0 && len(topics) > 0 {
+			found = append(found, status.ApplicationSplit.Of(status.ScopeGroup, g.Group, "it also uses "+strings.Join(topics, ", ")))
+		}
+		d.notes.addUncovered(slices.DeleteFunc(found, func(c status.Condition) bool { return status.Ignored(d.deps.Ignored(), c) }), d.plan.Kind)
 	}
 }
 

@@ -123,7 +123,8 @@ type ConfigSyncer interface {
 type Inventory interface {
 	Refresh(ctx context.Context) error
 	ReadAt() time.Time
-	// Uncovered returns the groups of the source topics that group sync does not cover, or why they are unknown.
+	// Uncovered returns the groups of the source topics that group sync does not cover, including those of Connect clusters,
+	// or why they are unknown.
 	Uncovered(topics []string) []status.Condition
 	// ConnectorsAhead returns the source connectors that must be rewound after a failover. It reads only the target.
 	ConnectorsAhead(ctx context.Context, topics []metasync.Topic, complete map[route.Partition]time.Time) []status.Condition
@@ -182,6 +183,8 @@ type Deps struct {
 	Uncompacted func(ctx context.Context, topics []string) map[string]bool
 	// PurgedOnTarget is groups.Client.Purged for the target.
 	PurgedOnTarget func(ctx context.Context, starts map[route.Partition]route.Offset) (map[route.Partition]bool, error)
+	// Ignored returns the entries of route.readiness.ignore.
+	Ignored func() []status.Ignore
 	// DeleteOnSource deletes a topic of the source.
 	DeleteOnSource func(ctx context.Context, topic string) error
 }

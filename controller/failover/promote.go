@@ -59,6 +59,7 @@ func (d *draft) checkPromotion(ctx context.Context) error {
 	}
 	a.checkGroups(synced, o, a.Kind)
 	a.addGroups(groupsIn(synced, o.selects, a.Kind == Promote))
+	d.checkApplications(synced, o)
 	if reading.Wait(); d.deps.Inventory != nil {
 		d.notes.addUncovered(d.deps.Inventory.Uncovered(a.names()), a.Kind)
 	}
@@ -426,11 +427,13 @@ func (t *term) checkConnectors(ctx context.Context, a *attempt, complete map[rou
 	}
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
 	defer cancel()
+	times := map[route.Partition]time.Time{}
+	maps.Copy(times, complete)
 	var topics []metasync.Topic
 	for name, at := range a.Progress {
 		topics = append(topics, metasync.Topic{Source: name, Target: at.Target, Partitions: at.Partitions})
 	}
-	for _, c := range t.deps.Inventory.ConnectorsAhead(ctx, topics, complete) { // one finding each, because a finding omits examples
+	for _, c := range t.deps.Inventory.ConnectorsAhead(ctx, topics, times) { // one finding each, because a finding omits examples
 		a.addCondition(rule{summary: "source connector " + cmp.Or(strings.Join(c.Subjects, ""), "offsets") + " may be ahead of the mirrored records"}, &c)
 	}
 }

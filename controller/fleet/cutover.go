@@ -30,7 +30,7 @@ func (c *Controller) newCutovers() *failover.Manager {
 		Log: c.deps.Log.Named("cutover"), Registerer: c.deps.Registry, Events: c.deps.Events, Route: name, Store: c.deps.Store,
 		Source:    &failover.Cluster{Name: name.Source, Client: c.deps.Source.Unbound, ReadCommitted: c.readCommitted(), Records: records},
 		Target:    &failover.Cluster{Name: name.Target, Client: c.deps.Target.Control, ReadCommitted: c.readCommitted()},
-		Inventory: c.inventory, Mirror: &cutoverMirror{c}, Opposite: opposite{c},
+		Inventory: c.inventory, Mirror: &cutoverMirror{c}, Opposite: opposite{c}, Ignored: func() []status.Ignore { return *c.ignored.Load() },
 		TargetName: c.targetName, Uncompacted: c.uncompacted, PurgedOnTarget: c.deps.Target.Groups.Purged, DeleteOnSource: c.deps.Source.Admin.DeleteTopic,
 	}
 	if c.groups != nil {

@@ -1,11 +1,12 @@
 package groupsync
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
-	"regexp"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -17,10 +18,11 @@ import (
 
 // application describes a group that writes the results of its records to other topics.
 type application struct {
-	streams bool             // it is a Kafka Streams application
-	named   []*regexp.Regexp // its topic patterns in route.sync.groups.outputs
+	streams bool     // it is a Kafka Streams application
+	named   []string // its topic patterns in route.sync.groups.outputs
 	// The sorted source topics that it writes. The route mirrors the outputs, or will after its next discovery.
 	outputs, unmirrored []string
+	unknown             string // why it probably writes other topics too; empty if nothing suggests that
 }
 
 func (a *application) stateful() bool { return a.streams || len(a.named) > 0 }
@@ -47,25 +49,39 @@ func isStreamsMetadata(metadata string) bool {
 	return data[0] == 2 && len(data) >= header+length && len(rest) == 0
 }
 
-// ownerOf returns the Kafka Streams application that has created an internal topic, or "". The name of such a topic starts
-// with the application.id, which is also the name of the group. The longest match wins, because "app" and "app-v2" may both exist.
-func ownerOf(topic string, isGroup func(name string) bool) string {
-	if !groups.IsRepartition(topic) && !strings.HasSuffix(topic, "-changelog") {
+// ownerOf returns the Kafka Streams application that has created an internal topic, or "". The groups "app" and "app-v2" may
+// both exist, so the longest name wins, unless only a shorter one is known to be a Streams application.
+func (r *round) ownerOf(ctx context.Context, topic string) string {
+	names := slices.DeleteFunc(groups.StreamsGroups(topic), func(name string) bool { _, listed := r.source.listing.Groups[name]; return !listed })
+	if len(names) == 0 {
 		return ""
 	}
-	for end := strings.LastIndexByte(topic, '-'); end > 0; end = strings.LastIndexByte(topic[:end], '-') {
-		if isGroup(topic[:end]) {
-			return topic[:end]
+	for _, name := range slices.Backward(names) {
+		fetched, selected := r.source.offsets[name]
+		if !selected && len(names) > 1 {
+			fetched = r.deps.Source.Fetch(ctx, []string{name})[name]
+		}
+		if r.isStreams(name, fetched.Offsets) {
+			return name
 		}
 	}
-	return ""
+	return names[len(names)-1]
+}
+
+func (r *round) isStreams(group string, read groups.Offsets) bool {
+	for _, c := range read {
+		if c.Metadata != "" && isStreamsMetadata(c.Metadata) {
+			return true
+		}
+	}
+	return r.source.listing.Groups[group].ProtocolType == "streams"
 }
 
 // surveyInterval is how often the producers of the topics that the route does not mirror are read. They matter only for
 // the verdict, and the source may deny these requests.
 const surveyInterval = time.Minute
 
-// findApplications sets the application of each group. It returns an error if the topics of the source cannot be listed.
+// findApplications sets the application of each group. It returns an error if their outputs may be incomplete.
 //
 // Kafka does not store which topics an application writes. A Streams thread writes its internal topics and its outputs with
 // one producer, so a topic is an output if it shares a producer ID with an internal topic.
@@ -74,8 +90,8 @@ func (r *round) findApplications(ctx context.Context) error {
 	due := false
 	for _, name := range r.names {
 		m, read := r.term.groups[name], r.source.offsets[name].Offsets
-		m.streams = m.streams || r.source.listing.Groups[name].ProtocolType == "streams" || hasStreamsMetadata(read)
-		due = due || m.commits == nil && len(read) > 0 || m.stateful() && (survey || !m.results.released.has(read))
+		m.streams = m.streams || r.isStreams(name, read)
+		due = due || m.commits == nil && len(read) > 0 || m.stateful() && (survey || !m.results.safe.has(read))
 	}
 	if !due || r.source.err != nil {
 		return nil
@@ -87,17 +103,15 @@ func (r *round) findApplications(ctx context.Context) error {
 	topics = slices.DeleteFunc(topics, selection.Internal) // a transactional producer also writes __consumer_offsets
 	owners, selected := map[string]string{}, r.deps.Mirror.Selected(topics)
 	for _, topic := range topics {
-		owner := ownerOf(topic, func(name string) bool { _, listed := r.source.listing.Groups[name]; return listed })
-		if m := r.term.groups[owner]; m != nil {
-			owners[topic], m.streams = owner, true
+		if owner := r.ownerOf(ctx, topic); r.term.groups[owner] != nil {
+			owners[topic], r.term.groups[owner].streams = owner, true
 		}
 	}
 	var writers map[string]map[string]bool
 	if len(owners) > 0 {
 		r.readLoopMarkers(ctx)
-		writers = r.findWriters(ctx, owners, slices.DeleteFunc(slices.Clone(topics), func(topic string) bool {
-			return !survey && !selected[topic] && owners[topic] == ""
-		}))
+		err = r.readProducers(ctx, topics, survey, func(topic string) bool { return selected[topic] || owners[topic] != "" })
+		writers = r.findWriters(owners)
 	}
 	for _, name := range r.names {
 		if m := r.term.groups[name]; m.stateful() {
@@ -107,21 +121,29 @@ func (r *round) findApplications(ctx context.Context) error {
 	if survey {
 		r.term.surveyed = r.start
 	}
-	return nil
+	return err
 }
 
-func hasStreamsMetadata(read groups.Offsets) bool {
-	for _, c := range read {
-		if c.Metadata != "" && isStreamsMetadata(c.Metadata) {
-			return true
+// readProducers updates term.producers for the needed topics, and in a survey for all topics. It returns an error if the
+// producers of a needed topic have never been read, because any application may write that topic.
+func (r *round) readProducers(ctx context.Context, topics []string, survey bool, needed func(topic string) bool) (err error) {
+	t := r.term
+	maps.DeleteFunc(t.producers, func(topic string, _ []int64) bool { _, exists := slices.BinarySearch(topics, topic); return !exists })
+	topics = slices.DeleteFunc(slices.Clone(topics), func(topic string) bool { return !survey && !needed(topic) })
+	found, failed := r.deps.Source.Producers(ctx, topics)
+	for _, topic := range topics {
+		if _, known := t.producers[topic]; failed[topic] == nil {
+			t.producers[topic] = found[topic]
+		} else if !known && needed(topic) {
+			err = cmp.Or(err, fmt.Errorf("read the producers of topic %s: %w", topic, failed[topic]))
 		}
 	}
-	return false
+	return err
 }
 
 // findWriters returns, by topic, the applications whose producers have written it. owners holds the internal topics.
-func (r *round) findWriters(ctx context.Context, owners map[string]string, topics []string) map[string]map[string]bool {
-	producers, applications := r.deps.Source.Producers(ctx, topics), map[int64]string{}
+func (r *round) findWriters(owners map[string]string) map[string]map[string]bool {
+	producers, applications := r.term.producers, map[int64]string{}
 	for topic, owner := range owners {
 		for _, id := range producers[topic] {
 			applications[id] = owner
@@ -148,33 +170,43 @@ func (r *round) findWriters(ctx context.Context, owners map[string]string, topic
 func (r *round) setOutputs(name string, topics []string, selected map[string]bool, found func(topic string) bool) {
 	m := r.term.groups[name]
 	known := slices.Concat(m.outputs, m.unmirrored)
-	m.outputs, m.unmirrored = nil, nil
+	m.outputs, m.unmirrored, m.unknown = nil, nil, "it writes no topic that is known, apart from its internal topics"
+	unmatched := ""
+	for _, pattern := range m.named {
+		named := selection.Matching(pattern, topics)
+		if known = append(known, named...); len(named) == 0 {
+			unmatched = fmt.Sprintf("the pattern %q in route.sync.groups.outputs matches no topic of the source", pattern)
+		}
+	}
 	for _, topic := range topics {
-		switch named := slices.ContainsFunc(m.named, func(re *regexp.Regexp) bool { return re.MatchString(topic) }); {
-		case !found(topic) && !named && !slices.Contains(known, topic), r.cutovers.Settled[topic]:
-		case selected[topic] || r.cutovers.Promoted[topic]: // a failover of only the output may have left results behind
+		switch {
+		case !found(topic) && !slices.Contains(known, topic):
+			continue
+		// A failover of only the output may have left results on the source.
+		case selected[topic] || r.cutovers.Promoted[topic] && !r.cutovers.Settled[topic]:
 			m.outputs = append(m.outputs, topic)
 		default:
 			m.unmirrored = append(m.unmirrored, topic)
 		}
+		if len(m.named) > 0 || !slices.Contains(groups.StreamsGroups(topic), name) {
+			m.unknown = ""
+		}
 	}
+	m.unknown = cmp.Or(unmatched, m.unknown)
 }
 
 // conditions returns what a cutover means for the application.
 func (a *application) conditions(group string) (all []status.Condition) {
-	if !a.stateful() {
-		return nil
+	add := func(applies bool, code status.Code, text string) {
+		if subject := "group " + group; applies && a.stateful() {
+			if a.streams {
+				subject = "Kafka Streams application " + group
+			}
+			all = append(all, code.Of(status.ScopeGroup, group, subject+text))
+		}
 	}
-	writes := "no mirrored topic that is known"
-	if len(a.outputs) > 0 {
-		writes = strings.Join(a.outputs, ", ")
-	}
-	message := fmt.Sprintf("group %s writes %s", group, writes)
-	if a.streams {
-		message = fmt.Sprintf("Kafka Streams application %s writes %s", group, writes)
-	}
-	if len(a.unmirrored) > 0 {
-		all = append(all, status.OutputsNotMirrored.Of(status.ScopeGroup, group, fmt.Sprintf("group %s writes %s", group, strings.Join(a.unmirrored, ", "))))
-	}
-	return append(all, status.StatefulApplication.Of(status.ScopeGroup, group, message))
+	add(len(a.unmirrored) > 0, status.OutputsNotMirrored, " writes "+strings.Join(a.unmirrored, ", ")+", which this route does not mirror")
+	add(a.unknown != "", status.OutputsUnknown, ": "+a.unknown)
+	add(true, status.StatefulApplication, " writes "+cmp.Or(strings.Join(a.outputs, ", "), "results"))
+	return all
 }

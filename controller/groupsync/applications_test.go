@@ -80,7 +80,8 @@ func TestMetadataIsCopiedOnlyIfThatIsSafe(t *testing.T) {
 			require.Equal(t, row.listed, slices.Contains(r.codes(), status.OffsetMetadataDropped))
 			for _, r.source.err = range []error{nil, errDown} {
 				r.restart()
-				r.round()
+				g := r.billing(Request{})
+				require.Equal(t, row.listed, status.Has(g.ApplicationConditions(), status.OffsetMetadataDropped))
 				require.Equal(t, want, r.target.offsets["billing"][orders(0)])
 			}
 			require.Equal(t, 1, r.target.commits)
@@ -129,6 +130,36 @@ func TestStreamsApplicationWaitsOnlyForItsOwnTopics(t *testing.T) {
 	r.expect(60, Exact)
 }
 
+func TestInternalTopicBelongsToTheStreamsApplication(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.source.commitWith("billing", orders(0), 150, streamsMetadata(1))
+	r.source.commit("billing-totals", orders(0), 150)
+	r.setLog("billing-totals-store-changelog", 0, 0)
+	r.setLog("billing-totals-changelog", 0, 0)
+	outputs := map[string]int{}
+	for _, g := range r.round().Groups {
+		outputs[g.Group] = len(g.Outputs)
+	}
+	require.Equal(t, map[string]int{"billing": 2, "billing-totals": 0}, outputs)
+	require.Contains(t, r.codes(), status.OutputsUnknown)
+}
+
+func TestPatternsOfOutputsThatMatchNothingAreReported(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.setLog("invoices", 0, 0)
+	for want, outputs := range map[status.Code]map[string][]string{
+		status.OutputsUnknown:        {"billing": {"invoices", "reciepts"}},
+		status.GroupPatternUnmatched: {"billing": {"invoices"}, "biling": {"invoices"}},
+	} {
+		r.outputs = outputs
+		r.restart()
+		r.round()
+		require.ElementsMatch(t, []status.Code{want, status.StatefulApplication}, r.codes())
+	}
+}
+
 // The application reads orders, and writes one result for each record to each of its outputs before it commits.
 func TestSyncedOffsetIsNeverAheadOfItsResults(t *testing.T) {
 	t.Parallel()
@@ -175,7 +206,12 @@ func TestSyncedOffsetIsNeverAheadOfItsResults(t *testing.T) {
 			"sync without":       func() { sync(Request{WithoutSource: true}) },
 			"force":              func() { sync(Request{Force: "billing"}) },
 			"fail to commit":     func() { r.target.commitErr = errDown; sync(Request{}); r.target.commitErr = nil },
-			"restart":            func() { r.restart() },
+			"fail to describe": func() {
+				r.source.producerErrs = map[string]error{outputs[random.IntN(2)]: errDown}
+				sync(Request{})
+				r.source.producerErrs = nil
+			},
+			"restart": func() { r.restart() },
 		}
 		names := append(slices.Sorted(maps.Keys(actions)), "process", "process", "sync", "sync", "sync")
 		commit(1)
@@ -262,7 +298,7 @@ func TestOffsetInAStandbyIsNotTranslatedBack(t *testing.T) {
 	r.expect(route.NoOffset, CopyOfTarget)
 }
 
-func TestCommitIsNotReleasedIfItsUnreadRecordsWerePurged(t *testing.T) {
+func TestCommitIsHeldBackIfItsUnreadRecordsWerePurged(t *testing.T) {
 	t.Parallel()
 	const changelog = "billing-count-changelog"
 	r, p := newRig(t), route.Partition{Topic: repartitionTopic}

@@ -19,13 +19,13 @@ import (
 const (
 	// mapsGroup has an offset for each partition of a copy. Its metadata is a checkpoint of the route that writes the copy.
 	mapsGroup = loops.SyncPrefix + "@maps"
-	// maxPublishedMap keeps such a checkpoint within maxMarkerText, in which the map is in base64.
+	// maxPublishedMap keeps such a checkpoint within loops.MaxBytes, in which the map is in base64.
 	maxPublishedMap = 2400
 )
 
 // readLoopMarkers sets term.loops. A marker that cannot be read keeps its previous value.
 func (r *round) readLoopMarkers(ctx context.Context) {
-	if r.source.err != nil {
+	if r.source.err != nil || r.source.listing.Err != nil && r.term.loops != nil {
 		return
 	}
 	var names []string

@@ -18,7 +18,7 @@
 //   - The copy of a repartition topic is purged only below the application's offset on the target (purge.go).
 //   - A failure affects only the groups and partitions that it concerns.
 //
-// A round reads both clusters (round.go), decides for each target partition (decide.go, which does no I/O), commits,
-// and publishes the result (report.go) with its conditions (observe.go). Run owns one more goroutine, which refines
-// inexact translations (refine.go).
+// A round reads the groups and their outputs (round.go), decides for each target partition (decide.go, which does no I/O),
+// and commits. It then publishes offset maps, purges copies, and publishes the result (report.go) with its conditions
+// (observe.go). Run owns one more goroutine, which refines inexact translations (refine.go).
 package groupsync

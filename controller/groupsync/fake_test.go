@@ -29,13 +29,14 @@ var errDown = errors.New("connection refused")
 
 // fakeCluster is a cluster whose topics have logs from offset 0 to 1000, unless a test changes them.
 type fakeCluster struct {
-	id        string
-	offsets   map[string]groups.Offsets
-	listed    map[string]groups.Listed
-	topics    map[string]groups.Topic
-	assigned  map[string][]string
-	producers map[string][]int64
-	hangs     bool // List waits until its context ends
+	id           string
+	offsets      map[string]groups.Offsets
+	listed       map[string]groups.Listed
+	topics       map[string]groups.Topic
+	assigned     map[string][]string
+	producers    map[string][]int64
+	producerErrs map[string]error
+	hangs        bool // List waits until its context ends
 
 	err              error            // fails all requests
 	groupErrs        map[string]error // fails the requests of a group, which is then not listed
@@ -136,10 +137,10 @@ func (c *fakeCluster) TopicNames(context.Context) ([]string, error) {
 	return slices.Sorted(maps.Keys(c.topics)), nil
 }
 
-func (c *fakeCluster) Producers(_ context.Context, topics []string) map[string][]int64 {
+func (c *fakeCluster) Producers(_ context.Context, topics []string) (map[string][]int64, map[string]error) {
 	found := maps.Clone(c.producers)
 	maps.DeleteFunc(found, func(topic string, _ []int64) bool { return !slices.Contains(topics, topic) })
-	return found
+	return found, c.producerErrs
 }
 
 func (c *fakeCluster) Retention(context.Context) (time.Duration, error) { return c.retention, nil }

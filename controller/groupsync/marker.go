@@ -32,6 +32,7 @@ type marker struct {
 	exact    bool      // the offset was the exact translation, and the target had all records that the group had not read
 	reversed bool      // the source topic is a copy of the target topic; see copies.go
 	streams  bool      // the group is a Kafka Streams application, so a leader without the source must not advance the offset
+	dropped  bool      // the source offset has metadata that the commit lacks
 	at       time.Time // when the offset was committed
 	cluster  string    // digest of the source cluster's ID
 	origin   string    // digest of the topic on which a consumer committed the offset; see originOf
@@ -53,11 +54,8 @@ type sourceOffset struct {
 
 const (
 	markerVersion = "1"
-	// maxMarkerText is the brokers' default of offset.metadata.max.bytes.
-	maxMarkerText = 4096
-
-	markerFields = 9 // the number of fields before the sources
-	sourceFields = 4
+	markerFields  = 10 // the number of fields before the sources
+	sourceFields  = 4
 )
 
 // identity identifies a commit by its offset and its metadata.
@@ -72,11 +70,12 @@ func identity(c groups.Committed) string {
 // String encodes the marker. If the sources do not fit, it omits all of them.
 func (m *marker) String() string {
 	fields := append(make([]string, 0, markerFields+sourceFields), markerVersion, m.id, m.previous, strconv.FormatBool(m.exact),
-		strconv.FormatBool(m.reversed), strconv.FormatBool(m.streams), strconv.FormatInt(m.at.Unix(), 10), m.cluster, m.origin)
+		strconv.FormatBool(m.reversed), strconv.FormatBool(m.streams), strconv.FormatBool(m.dropped),
+		strconv.FormatInt(m.at.Unix(), 10), m.cluster, m.origin)
 	for _, s := range m.sources {
 		fields = append(fields, s.partition.Topic, s.topicID, strconv.Itoa(int(s.partition.Partition)), strconv.FormatInt(int64(s.offset), 10))
 	}
-	if text := strings.Join(fields, ","); len(text) <= maxMarkerText {
+	if text := strings.Join(fields, ","); len(text) <= loops.MaxBytes {
 		return text
 	}
 	return strings.Join(fields[:markerFields], ",")
@@ -96,7 +95,7 @@ func parseMarker(c groups.Committed) *marker {
 	}
 	m := &marker{
 		offset: c.Offset, id: fields[1], previous: fields[2], exact: fields[3] == "true", reversed: fields[4] == "true",
-		streams: fields[5] == "true", at: time.Unix(number(fields[6], 64, 0), 0), cluster: fields[7], origin: fields[8],
+		streams: fields[5] == "true", dropped: fields[6] == "true", at: time.Unix(number(fields[7], 64, 0), 0), cluster: fields[8], origin: fields[9],
 	}
 	for f := range slices.Chunk(fields[markerFields:], sourceFields) {
 		p := route.Partition{Topic: f[0], Partition: int32(number(f[2], 32, 0))}
@@ -123,8 +122,8 @@ func (m *marker) of(c groups.Committed, seen *marker) *marker {
 	return &incomplete
 }
 
-// fetchMarkers sets s.markers. Call it after fetch, because a marker is committed before its offset. It does not read the
-// markers of a group whose offsets all match the markers that seen returns, which halves the reads of a usual round.
+// fetchMarkers sets s.markers. Call it after fetch: a marker is committed before its offset, so it must be read after the
+// offset. It does not read the markers of a group whose offsets all match the markers that seen returns.
 func (s *side) fetchMarkers(ctx context.Context, c Cluster, seen func(group string) markers) {
 	s.markers = make(map[string]markers, len(s.offsets))
 	var names []string

@@ -116,7 +116,7 @@ func (g *Group) codeOf(row *Partition) status.Code {
 	switch {
 	case row.Skips != 0:
 		return status.GroupSkipsRecords
-	case row.Repeats != 0 && !row.ahead: // the recovery point covers the records that the group has read and the target lacks
+	case row.Repeats != 0 && !row.ahead: // the recovery point covers the records that the target lacks, in the inputs and the outputs
 		return status.GroupRepeatsRecords
 	}
 	return ""

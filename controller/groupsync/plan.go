@@ -65,8 +65,12 @@ func (p *plan) addRow(source route.Partition, offset route.Offset, result Result
 // rows of partitions without a target partition.
 func (p *plan) byTarget() map[route.Partition][]route.Partition {
 	out := make(map[route.Partition][]route.Partition, len(p.memory.commits))
+	moved := false // the group's offsets in the copies have then moved with it
+	for source := range p.memory.commits {
+		moved = moved || p.cutovers.Promoted[source.Topic]
+	}
 	for source, c := range p.memory.commits {
-		if p.ignores(p.name, source.Topic) {
+		if p.ignores(p.name, source.Topic) || moved && p.topics[source.Topic].reversed {
 			continue
 		}
 		switch s := p.partition(source); {
@@ -151,12 +155,13 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 // addCommit adds the commit of a decision, if the offset or its metadata must change. It reports whether the application
 // loses its metadata.
 func (p *plan) addCommit(target route.Partition, sources []route.Partition, d *decision, written *marker) (dropped bool) {
-	committed := groups.Committed{Offset: d.result.offset}
-	if committed.Metadata, dropped = p.metadataFor(target, sources, committed.Offset); d.commit || written != nil && committed != p.onTarget[target] {
-		m := d.result
-		if m.id, m.reversed, m.streams = identity(committed), p.topics[sources[0].Topic].reversed, p.memory.streams; written != nil {
-			m.previous = written.id
-		}
+	committed, m := groups.Committed{Offset: d.result.offset}, d.result
+	committed.Metadata, dropped = p.metadataFor(target, sources, committed.Offset)
+	m.id, m.reversed, m.streams, m.dropped = identity(committed), p.topics[sources[0].Topic].reversed, p.memory.streams, dropped
+	if written != nil {
+		m.previous = written.id
+	}
+	if d.commit || written != nil && (m.id != written.id || m.streams != written.streams || m.dropped != written.dropped) {
 		p.commits[target], p.markers[target] = committed, &m
 	}
 	return dropped

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
@@ -15,7 +16,7 @@ import (
 
 // A commit can depend on records that are not before its offset. An application commits after it has written its outputs,
 // and metadata of an unknown format may list later offsets as done. These records are all below the log end offsets that
-// are read after the commit. This file releases a commit when the route has mirrored the logs up to those offsets.
+// are read after the commit. The commit is safe when the route has mirrored the logs up to those offsets.
 
 // snapshot holds the commits of a group in one round.
 type snapshot map[route.Partition]commit
@@ -30,7 +31,7 @@ func (s snapshot) has(read groups.Offsets) bool {
 	return s != nil
 }
 
-// follow applies a rewind of the group at once, because a lower offset is never ahead of its results.
+// follow lowers the snapshot when the group is rewound, so that the target skips no record.
 func (s snapshot) follow(now snapshot) {
 	for p, old := range s {
 		if c, found := now[p]; !found || c.topicID != old.topicID {
@@ -47,17 +48,18 @@ type logEnd struct {
 	id     route.TopicID
 }
 
-// results tracks which commits of a group are released.
+// results tracks which commits of a group are safe.
 type results struct {
-	released snapshot // the latest commits whose results are on the target; nil if this leader knows none
+	safe snapshot // the latest commits whose results are on the target; nil if this leader knows none
 	// waiting is the oldest later snapshot, and ends is how far the route must mirror for it. The latest snapshot must not
-	// replace it, or a mirror that always lags a little would never release a commit.
-	waiting snapshot
-	ends    map[route.Partition]logEnd
-	held    string // why the latest commits are not released; empty if they are
+	// replace it, or a mirror that always lags a little would never make a commit safe.
+	waiting  snapshot
+	ends     map[route.Partition]logEnd
+	advanced time.Time // when commits last became safe, or the group was first seen
+	held     string    // why the latest commits are not safe; empty if they are
 }
 
-// dependencies returns the source topics that must be mirrored before the given commits of a group are released.
+// dependencies returns the source topics that must be mirrored before the given commits of a group are safe.
 func (m *memory) dependencies(read groups.Offsets) []string {
 	topics := slices.Clone(m.outputs)
 	for p, c := range read {
@@ -72,7 +74,7 @@ func (m *memory) dependencies(read groups.Offsets) []string {
 func (r *round) readLogEnds(ctx context.Context) {
 	var topics []string
 	for _, name := range r.names {
-		if m, read := r.term.groups[name], r.source.offsets[name].Offsets; !m.results.released.has(read) {
+		if m, read := r.term.groups[name], r.source.offsets[name].Offsets; !m.results.safe.has(read) {
 			topics = append(topics, m.dependencies(read)...)
 		}
 	}
@@ -103,41 +105,41 @@ func (r *round) logEnds(name string) (map[route.Partition]logEnd, error) {
 	return ends, err
 }
 
-// release updates the released commits of a group. Call it after remember.
-func (r *round) release(name string) {
+// updateResults updates the safe commits of a group. Call it after remember.
+func (r *round) updateResults(name string) {
 	m := r.term.groups[name]
 	res, now := &m.results, snapshot(m.commits)
-	res.released.follow(now)
+	res.safe.follow(now)
 	res.waiting.follow(now)
 	read, err := r.source.group(name)
-	if err == nil && res.released.has(read) {
-		res.waiting, res.ends, res.held = nil, nil, ""
+	if err == nil && res.safe.has(read) {
+		res.waiting, res.ends, res.held, res.advanced = nil, nil, "", r.start
 		return
 	}
 	ends, err := r.logEnds(name)
 	if res.waiting != nil {
 		if res.held = r.firstMissing(res.waiting, res.ends); res.held == "" {
-			res.released = res.waiting
+			res.safe, res.advanced = res.waiting, r.start
 		}
 		if res.held == "" || err == nil && r.obsolete(res, ends) {
 			res.waiting, res.ends = nil, nil
 		}
 	}
 	switch {
-	case maps.Equal(res.released, now) && res.released != nil:
+	case maps.Equal(res.safe, now) && res.safe != nil:
 		res.held = ""
 	case err != nil:
 		res.held = cmp.Or(res.held, "its outputs cannot be read: "+err.Error())
 	default:
 		if res.held = r.firstMissing(now, ends); res.held == "" {
-			res.released, res.waiting, res.ends = maps.Clone(now), nil, nil
+			res.safe, res.waiting, res.ends, res.advanced = maps.Clone(now), nil, nil, r.start
 		} else if res.waiting == nil {
 			res.waiting, res.ends = maps.Clone(now), ends
 		}
 	}
 }
 
-// obsolete reports whether the waiting commits can never be released, because one of their logs has changed or was purged.
+// obsolete reports whether the waiting commits can never become safe, because one of their logs has changed or was purged.
 func (r *round) obsolete(res *results, ends map[route.Partition]logEnd) bool {
 	for p, end := range res.ends {
 		if now, exists := ends[p]; !exists || now.id != end.id || now.offset < end.offset || r.passedUnread(res.waiting, p) {
@@ -147,8 +149,8 @@ func (r *round) obsolete(res *results, ends map[route.Partition]logEnd) bool {
 	return false
 }
 
-// passedUnread reports whether the source has deleted records that the group both writes and reads, such as those of a
-// repartition topic, before they were mirrored and although these commits have not read them. Only later commits have their results.
+// passedUnread reports whether the source has purged records of p that were not mirrored, and that these commits have not
+// read. Only a later commit includes the results of those records.
 func (r *round) passedUnread(commits snapshot, p route.Partition) bool {
 	c, reads := commits[p]
 	start := r.term.sourceStarts[p]
@@ -163,15 +165,17 @@ func (r *round) firstMissing(commits snapshot, ends map[route.Partition]logEnd) 
 		switch s, end := r.partition(p), ends[p]; {
 		case end.offset == 0 || r.cutovers.Settled[p.Topic]:
 		case s.obstacle.State != "":
-			return fmt.Sprintf("its output %s is not mirrored now: %s", p, s.obstacle.Reason)
+			return fmt.Sprintf("%s is not mirrored now: %s", p, s.obstacle.Reason)
+		case s.checkpoint.SourceOffset < end.offset && r.cutovers.Promoted[p.Topic]:
+			return fmt.Sprintf("%s was promoted with records left on the source; fail over the group's other topics too, or fail it back", p)
 		case s.checkpoint.SourceOffset < end.offset || s.checkpoint.SourceTopicID.Differs(end.id) || r.passedUnread(commits, p):
-			return fmt.Sprintf("its output %s is not mirrored up to offset %d yet", p, end.offset)
+			return fmt.Sprintf("%s is not mirrored up to offset %d yet", p, end.offset)
 		}
 	}
 	return ""
 }
 
-// stopAtResults lowers a translation to that of the released commits. Without them, the offset does not advance.
+// stopAtResults lowers a translation to that of the safe commits. Without them, the offset does not advance.
 func (p *plan) stopAtResults(t offsets.Translation, sources []route.Partition, s *situation) offsets.Translation {
 	res := &p.memory.results
 	if !p.memory.stateful() || res.held == "" {
@@ -179,24 +183,27 @@ func (p *plan) stopAtResults(t offsets.Translation, sources []route.Partition, s
 	}
 	limit := t.Offset
 	for _, source := range sources {
-		if released, found := res.released[source]; !found || released.offset != p.memory.commits[source].offset {
-			limit = min(limit, p.partition(source).checkpoint.Translate(max(0, released.offset)).Offset)
+		if safe, found := res.safe[source]; !found || safe.offset != p.memory.commits[source].offset {
+			limit = min(limit, p.partition(source).checkpoint.Translate(max(0, safe.offset)).Offset)
 		}
 	}
-	if !s.force || res.released == nil {
+	if !s.force || res.safe == nil {
 		limit = max(limit, s.current)
 	}
 	if limit >= t.Offset {
 		return t
 	}
-	// Clamped, because the group is ahead of the mirror in its outputs.
-	return offsets.Translation{Offset: limit, Precision: offsets.Clamped, Reason: "the latest commit of the group is held back, because " + res.held}
+	t = offsets.Translation{Offset: limit, Precision: offsets.Earlier, Reason: "the latest commit of the group is held back, because " + res.held}
+	if p.start.Sub(res.advanced) < p.cfg.Grace { // a short delay is normal under load, and Clamped suppresses group_repeats_records
+		t.Precision = offsets.Clamped
+	}
+	return t
 }
 
 // metadataFor returns the metadata string for a target offset, and reports whether the application loses its metadata.
 func (p *plan) metadataFor(target route.Partition, sources []route.Partition, offset route.Offset) (metadata string, dropped bool) {
 	latest, current := p.memory.commits[sources[0]], p.onTarget[target]
-	released, found := p.memory.results.released[sources[0]]
+	safe, found := p.memory.results.safe[sources[0]]
 	switch {
 	case len(sources) > 1:
 		return "", slices.ContainsFunc(sources, func(source route.Partition) bool { return p.memory.commits[source].metadata != "" })
@@ -204,10 +211,9 @@ func (p *plan) metadataFor(target route.Partition, sources []route.Partition, of
 		return latest.metadata, false
 	case isStreamsMetadata(latest.metadata) && !found && current.Offset == offset: // the commit is held back
 		return current.Metadata, false
-	case isStreamsMetadata(latest.metadata):
-		return released.metadata, false
-	case latest.metadata != "" && found && released.offset == offset && p.partition(sources[0]).checkpoint.Identical():
-		return released.metadata, false
+	case isStreamsMetadata(latest.metadata),
+		latest.metadata != "" && found && safe.offset == offset && p.partition(sources[0]).checkpoint.Identical():
+		return safe.metadata, false
 	}
 	return "", latest.metadata != ""
 }

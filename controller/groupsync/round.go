@@ -141,7 +141,7 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 	for _, name := range r.names {
 		r.remember(name)
 		r.addUncommitted(r.term.groups[name])
-		r.release(name)
+		r.updateResults(name)
 		plans[name] = r.plan(name)
 	}
 	failures := r.commit(ctx, plans)
@@ -234,8 +234,8 @@ func (r *round) candidates() []string {
 func (r *round) track(name string) bool {
 	m := r.term.groups[name]
 	if m == nil {
-		m = &memory{current: r.start, written: markers{}, reported: reported{}}
-		m.named = r.cfg.Groups.Outputs(name)
+		m = &memory{current: r.start, written: markers{}, results: results{advanced: r.start}, reported: reported{}}
+		m.named, m.unknown = r.cfg.Groups.Outputs(name), "its topics have not been read from the source"
 	}
 	read, err := r.source.group(name)
 	maps.DeleteFunc(read, func(_ route.Partition, c groups.Committed) bool { return lag.IsTag(c.Metadata) })
@@ -275,6 +275,10 @@ func (r *round) restore(name string, m *memory, all bool) {
 			continue
 		}
 		m.streams = m.streams || written.streams
+		metadata := onTarget[target].Metadata
+		if written.dropped {
+			metadata = "unknown" // it is never copied, because it has no format that is known
+		}
 		for _, s := range written.sources {
 			if _, known := m.commits[s.partition]; known || !all && !r.cutovers.Promoted[s.partition.Topic] {
 				continue
@@ -282,9 +286,7 @@ func (r *round) restore(name string, m *memory, all bool) {
 			if m.commits == nil {
 				m.commits = map[route.Partition]commit{}
 			}
-			m.commits[s.partition] = commit{
-				offset: s.offset, metadata: onTarget[target].Metadata, cluster: written.cluster, topicID: s.topicID, origin: written.origin,
-			}
+			m.commits[s.partition] = commit{offset: s.offset, metadata: metadata, cluster: written.cluster, topicID: s.topicID, origin: written.origin}
 			m.rows = append(m.rows, Partition{Topic: s.partition.Topic, Partition: s.partition.Partition, LastSync: written.at})
 		}
 	}

@@ -167,7 +167,7 @@ func (g *Group) In(selected func(topic string) bool) (Group, bool) {
 	if len(g.Partitions) == 0 {
 		return *g, true
 	}
-	part := Group{Group: g.Group, ActiveOnSource: g.ActiveOnSource, Stale: g.Stale, Held: g.Held, application: g.application}
+	part := Group{Group: g.Group, ActiveOnSource: g.ActiveOnSource, Stale: g.Stale, Held: g.Held}
 	for i := range g.Partitions {
 		if row := &g.Partitions[i]; selected(row.Topic) || row.reversed || row.Problem == CopyOfTarget {
 			part.Partitions = append(part.Partitions, *row)

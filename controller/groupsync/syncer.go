@@ -55,7 +55,7 @@ type Cluster interface {
 	Commit(ctx context.Context, commits map[string]groups.Offsets) map[string]groups.Failures
 	Topics(ctx context.Context, names []string) (map[string]groups.Topic, error)
 	TopicNames(ctx context.Context) ([]string, error)
-	Producers(ctx context.Context, topics []string) map[string][]int64
+	Producers(ctx context.Context, topics []string) (map[string][]int64, map[string]error)
 	Retention(ctx context.Context) (time.Duration, error)
 }
 
@@ -143,8 +143,9 @@ type term struct {
 	// sourceStarts holds the last known log start offsets of the source.
 	sourceStarts map[route.Partition]route.Offset
 
-	loops    map[string]loops.Marker // the last known loop markers on the source, by topic
-	surveyed time.Time               // see surveyInterval
+	loops     map[string]loops.Marker // the last known loop markers on the source, by topic
+	surveyed  time.Time               // see surveyInterval
+	producers map[string][]int64      // the last known producer IDs, by source topic
 
 	published   groups.Offsets // what this leader has stored in the mapsGroup since publishedAt
 	publishedAt time.Time
@@ -199,8 +200,8 @@ func (s *Syncer) begin(ctx context.Context) *term {
 	now := time.Now()
 	s.term = &term{
 		groups: map[string]*memory{}, listed: now, listing: reported{}, sourceStarts: map[route.Partition]route.Offset{},
-		refiner: newRefiner(s.deps.Mirror, s.cfg.RefineTimeout),
-		atEnd:   func(do func()) func() bool { return context.AfterFunc(ctx, do) },
+		producers: map[string][]int64{}, refiner: newRefiner(s.deps.Mirror, s.cfg.RefineTimeout),
+		atEnd: func(do func()) func() bool { return context.AfterFunc(ctx, do) },
 	}
 	s.status.Store(&Status{Interval: s.cfg.Interval, Current: now})
 	return s.term

@@ -334,10 +334,10 @@ func TestMarkerFormat(t *testing.T) {
 		offset: 50, id: "50/m", previous: "40", exact: true, at: time.Unix(1700000000, 0), cluster: "c", origin: "o",
 		sources: []sourceOffset{{orders(2), 150, "id"}},
 	}
-	const text = "1,50/m,40,true,false,false,1700000000,c,o,orders,id,2,150"
+	const text = "1,50/m,40,true,false,false,false,1700000000,c,o,orders,id,2,150"
 	require.Equal(t, text, m.String())
 	require.Equal(t, m, parseMarker(groups.Committed{Offset: 50, Metadata: text}))
-	for _, other := range []string{"", "1,50", "2,50,,true,false,false,1,c,o", "1,50,,true,false,false,1,c,o,orders,id,-1,150"} {
+	for _, other := range []string{"", "1,50", "2,50,,true,false,false,false,1,c,o", "1,50,,true,false,false,false,1,c,o,orders,id,-1,150"} {
 		require.Nil(t, parseMarker(groups.Committed{Offset: 50, Metadata: other}), other)
 	}
 	m.sources = make([]sourceOffset, 1000)

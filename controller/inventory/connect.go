@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -24,7 +25,7 @@ import (
 var (
 	connectName = regexp.MustCompile(`(?i)connect|config|offset|status`)
 	connectKeys = map[string]*regexp.Regexp{
-		"config.storage.topic": regexp.MustCompile(`^(session-key$|(connector|task|commit|target-state|tasks-fencing)-)`),
+		"config.storage.topic": regexp.MustCompile(`^(session-key|task-.+-\d+|(connector|commit|target-state|tasks-fencing)-.+)$`),
 		offsetsRole:            regexp.MustCompile(`^\["[^"]+",(\{|null)`),
 		statusRole:             regexp.MustCompile(`^status-(connector|task|topic)-`),
 	}
@@ -43,34 +44,35 @@ type connectState struct {
 	topics map[string][]string // by connector: the source topics that it uses
 }
 
-// readConnect finds the internal topics of Connect among the named topics. If offset is not nil, it is called for each
-// record of the offsets topics. A topic that the principal may not read is ignored.
-func readConnect(ctx context.Context, client *wire.Client, names []string, offset func(*batch.Record)) (connectState, error) {
+// readConnect finds the internal topics of Connect among the named topics, and reads the status topics. The result is
+// incomplete after an error.
+func readConnect(ctx context.Context, client *wire.Client, names []string) (connectState, error) {
 	state := connectState{roles: map[string]string{}, topics: map[string][]string{}}
-	if names = slices.DeleteFunc(names, func(name string) bool { return !connectName.MatchString(name) }); len(names) == 0 {
-		return state, nil
-	}
-	m, err := client.Metadata(ctx, names...)
-	if err != nil {
-		return state, err
-	}
-	for p, log := range client.LogOffsets(ctx, m.Leaders(names)) {
-		wantsMore := func() bool {
-			role, known := state.roles[p.Topic]
-			return !known || role == statusRole || role == offsetsRole && offset != nil
-		}
-		if log.Err == nil && log.Start < log.End && wantsMore() {
-			log.Err = scan(ctx, client, p, log.Start, func(r *batch.Record) bool { state.add(p.Topic, r, offset); return wantsMore() })
-		}
-		if cluster.Classify(log.Err) != cluster.Authorization {
-			err = cmp.Or(err, log.Err)
-		}
-	}
+	names = slices.DeleteFunc(names, func(name string) bool { return !connectName.MatchString(name) })
+	err := readTopics(ctx, client, names, func(topic string) bool { role, known := state.roles[topic]; return !known || role == statusRole }, state.add)
 	maps.DeleteFunc(state.roles, func(_, role string) bool { return role == "" })
 	return state, err
 }
 
-func (s *connectState) add(topic string, r *batch.Record, offset func(*batch.Record)) {
+// readTopics calls visit for the committed records of each topic, for as long as the topic is wanted. An error does not end it.
+func readTopics(ctx context.Context, client *wire.Client, names []string, wanted func(topic string) bool, visit func(string, *batch.Record)) error {
+	if len(names) == 0 {
+		return nil
+	}
+	m, err := client.Metadata(ctx, names...)
+	if err != nil {
+		return err
+	}
+	for p, log := range client.LogOffsets(ctx, m.Leaders(names)) {
+		if log.Err == nil && log.Start < log.End && wanted(p.Topic) {
+			log.Err = scan(ctx, client, p, logscan.Unlimited, func(r *batch.Record) bool { visit(p.Topic, r); return wanted(p.Topic) })
+		}
+		err = cmp.Or(err, log.Err)
+	}
+	return err
+}
+
+func (s *connectState) add(topic string, r *batch.Record) {
 	if _, known := s.roles[topic]; !known {
 		s.roles[topic] = ""
 		for role, keys := range connectKeys {
@@ -79,20 +81,21 @@ func (s *connectState) add(topic string, r *batch.Record, offset func(*batch.Rec
 			}
 		}
 	}
-	if match := activeTopic.FindStringSubmatch(string(r.Key)); match != nil && !slices.Contains(s.topics[match[2]], match[1]) {
-		s.topics[match[2]] = append(s.topics[match[2]], match[1])
-	} else if s.roles[topic] == offsetsRole && offset != nil {
-		offset(r)
+	if match := activeTopic.FindStringSubmatch(string(r.Key)); match != nil {
+		used, connector := match[1], match[2]
+		if s.topics[connector] = slices.DeleteFunc(s.topics[connector], func(name string) bool { return name == used }); r.Value != nil {
+			s.topics[connector] = append(s.topics[connector], used)
+		}
 	}
 }
 
-// scan calls visit for the committed records of a partition from an offset on, until visit returns false after a batch.
-func scan(ctx context.Context, client *wire.Client, p route.Partition, from route.Offset, visit func(*batch.Record) bool) error {
+// scan calls visit for the committed records in the last offsets of a partition, until visit returns false after a batch.
+func scan(ctx context.Context, client *wire.Client, p route.Partition, last route.Offset, visit func(*batch.Record) bool) error {
 	log, err := logscan.Open(ctx, client, p, true)
 	if err != nil {
 		return err
 	}
-	return log.Each(ctx, max(from, log.Start), log.End, func(b batch.Batch) (bool, error) {
+	return log.Each(ctx, max(log.End-last, log.Start), log.End, func(b batch.Batch) (bool, error) {
 		more := true
 		err := batch.Each(b, func(r *batch.Record) error { more = visit(r); return nil })
 		return more, err
@@ -105,46 +108,43 @@ func (r *reader) readConnectClusters(ctx context.Context, workers []string) {
 	if !r.recordError(partGroups, err) {
 		return
 	}
-	state, _ := readConnect(ctx, r.Source.Control, names, nil) // an unrelated topic may be offline; the message lists the topics that were found
-	g, mirroredRoles := group{connect: &connectCluster{}}, map[string]bool{}
-	for topic, role := range state.roles {
-		_, mirrored := find(r.topics, topic)
-		mirroredRoles[role] = mirroredRoles[role] || mirrored
+	state, _ := readConnect(ctx, r.Source.Control, slices.Clone(names)) // the condition names the roles whose topics were not found
+	c := &connectCluster{topics: slices.Sorted(maps.Keys(state.roles)), notFound: slices.Sorted(maps.Keys(connectKeys))}
+	c.notFound = slices.DeleteFunc(c.notFound, func(role string) bool { return slices.Contains(slices.Collect(maps.Values(state.roles)), role) })
+	used := slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.topics, slices.Concat(slices.Collect(maps.Values(state.topics))...)))))
+	for _, topic := range used {
+		if _, mirrored := find(r.topics, topic); !mirrored && slices.Contains(names, topic) {
+			c.unmirrored = append(c.unmirrored, topic)
+		}
 	}
-	g.connect.topics = slices.Sorted(maps.Keys(state.roles))
-	g.connect.unmirrored = slices.DeleteFunc(slices.Clone(g.connect.topics), func(topic string) bool { return mirroredRoles[state.roles[topic]] })
-	used := slices.Concat(g.connect.topics, slices.Concat(slices.Collect(maps.Values(state.topics))...))
-	if len(state.roles) == 0 {
-		used = namesOf(r.topics, sourceName)
+	if len(c.unmirrored) == len(used) && slices.Contains(c.notFound, statusRole) { // it is unknown whether the cluster concerns the route
+		used, c.unmirrored = namesOf(r.topics, sourceName), nil
 	}
 	for _, name := range workers {
-		r.addGroup(name, g, used)
+		r.addGroup(name, group{connect: c}, used)
 	}
 }
 
-// connectCluster describes the group of some Connect workers.
+// connectCluster describes the group of some Connect workers. Kafka does not show which of several clusters owns a topic, so
+// the fields cover all Connect clusters of the source.
 type connectCluster struct {
-	topics     []string // the internal topics of all Connect clusters of the source
-	unmirrored []string // those of them for whose role no topic is mirrored
+	topics     []string // the internal topics
+	unmirrored []string // the internal topics and the topics of connectors that the route does not mirror
+	notFound   []string // the roles that no readable topic has
 }
 
 func (c *connectCluster) conditions(name string) []status.Condition {
-	message := "the source has the Connect cluster " + name + ", and the internal topics " + strings.Join(c.topics, ", ")
-	if len(c.topics) == 0 {
-		message = "the topics of Connect cluster " + name + " were not found, so a failover cannot list its connectors; " +
-			"the mirror needs Read on them, and their names must contain connect, config, offset or status"
+	message := "Connect cluster " + name + " stores its state in " + cmp.Or(strings.Join(c.topics, ", "), "unknown topics")
+	if len(c.notFound) > 0 {
+		message += "; its " + strings.Join(c.notFound, ", ") + " was not found, because it is empty, the mirror may not read it, " +
+			"or its name does not contain connect, config, offset or status"
 	}
 	found := []status.Condition{status.ConnectCluster.Of(status.ScopeGroup, name, message)}
 	if len(c.unmirrored) > 0 {
-		found = append(found, status.OutputsNotMirrored.Of(status.ScopeGroup, name, "Connect cluster "+name+" needs "+strings.Join(c.unmirrored, ", ")))
+		message = "Connect cluster " + name + " uses " + strings.Join(c.unmirrored, ", ") + ", which this route does not mirror"
+		found = append(found, status.OutputsNotMirrored.Of(status.ScopeGroup, name, message))
 	}
 	return found
-}
-
-// storedOffset is a record of an offsets topic.
-type storedOffset struct {
-	at    time.Time
-	value json.RawMessage
 }
 
 const (
@@ -156,82 +156,95 @@ const (
 	lastRecords = 100
 )
 
+// connector is the progress of a source connector on the target.
+type connector struct {
+	until time.Time // all of its records before this time are mirrored; the Unix epoch if that is unknown
+	topic string    // the topic that limits until; empty if the connector writes no topic of the failover
+	// Both maps are by the JSON of a source partition. ahead has those with an offset after until, and safe has the last
+	// offset before that.
+	ahead map[string]bool
+	safe  map[string]string
+}
+
 // ConnectorsAhead returns a connector_ahead condition for each source connector that would resume on the target after
-// records that may be missing there. It reads only the target. complete holds, by source partition, a time before which
-// all records are mirrored. Without an entry, the timestamp of the last record on the target is used.
+// records that may be missing there, and one without a subject if the connectors are unknown. It reads only the target.
+//
+// complete holds, by source partition, a time before which all records are mirrored. Without an entry, the timestamp of the
+// last record on the target is used, and is added.
 func (j *Job) ConnectorsAhead(ctx context.Context, topics []metasync.Topic, complete map[route.Partition]time.Time) (found []status.Condition) {
-	stored := map[string]map[string][]storedOffset{} // by connector and by the JSON of its source partition
-	state, err := readConnect(ctx, j.deps.Target.Control, namesOf(topics, targetName), func(r *batch.Record) {
+	client, connectors := j.deps.Target.Control, map[string]*connector{}
+	state, err := readConnect(ctx, client, namesOf(topics, targetName))
+	stores := slices.DeleteFunc(slices.Collect(maps.Keys(state.roles)), func(topic string) bool { return state.roles[topic] != offsetsRole })
+	err = cmp.Or(err, readTopics(ctx, client, stores, func(string) bool { return true }, func(_ string, r *batch.Record) {
 		var name string
 		var partition json.RawMessage
 		if json.Unmarshal(r.Key, &[]any{&name, &partition}) != nil {
 			return
-		} else if stored[name] == nil {
-			stored[name] = map[string][]storedOffset{}
+		} else if connectors[name] == nil {
+			connectors[name] = j.newConnector(ctx, slices.DeleteFunc(slices.Clone(topics), func(t metasync.Topic) bool {
+				return state.roles[t.Target] != "" || len(state.topics[name]) > 0 && !slices.Contains(state.topics[name], t.Source)
+			}), complete)
 		}
-		key := cmp.Or(string(partition), "null")
-		stored[name][key] = append(stored[name][key], storedOffset{time.UnixMilli(r.Timestamp), slices.Clone(r.Value)})
-	})
-	if err != nil && len(state.roles) > 0 {
-		return []status.Condition{status.ConnectorAhead.OfRoute("the offsets of the connectors cannot be read, so rewind all of them: " + err.Error())}
+		c, key := connectors[name], cmp.Or(string(partition), "null")
+		if c.ahead[key] = c.ahead[key] || !time.UnixMilli(r.Timestamp).Before(c.until.Add(-clockSkew)); !c.ahead[key] {
+			c.safe[key] = string(r.Value)
+		}
+	}))
+	for _, name := range slices.Sorted(maps.Keys(connectors)) {
+		if c := connectors[name]; c.topic != "" && slices.Contains(slices.Collect(maps.Values(c.ahead)), true) {
+			found = append(found, status.ConnectorAhead.Of(status.ScopeResource, name, c.describe(name)))
+		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(stored)) {
-		written := slices.DeleteFunc(slices.Clone(topics), func(t metasync.Topic) bool { // if the topics are unknown, any may be written
-			return state.roles[t.Target] != "" || len(state.topics[name]) > 0 && !slices.Contains(state.topics[name], t.Source)
-		})
-		until, topic := j.completeUntil(ctx, written, complete)
-		if request := rewind(name, stored[name], until.Add(-clockSkew)); topic != "" && request != "" {
-			message := fmt.Sprintf("topic %s is complete only until %s; %s", topic, until.UTC().Format(time.RFC3339), request)
-			found = append(found, status.ConnectorAhead.Of(status.ScopeResource, name, message))
-		}
+	names := namesOf(topics, sourceName)
+	if len(stores) == 0 && status.Has(j.Uncovered(names), status.ConnectCluster) {
+		err = cmp.Or(err, errNoOffsetsTopic)
+	}
+	if err != nil && (len(state.roles) > 0 || cluster.Classify(err) != cluster.Authorization || status.Has(j.Uncovered(names), status.ConnectCluster)) {
+		found = append(found, status.ConnectorAhead.OfRoute("the offsets of the source connectors, if there are any, were not checked: "+err.Error()))
 	}
 	return found
 }
 
-// completeUntil returns the time before which all records of some topics are mirrored, and the topic that limits it.
-func (j *Job) completeUntil(ctx context.Context, topics []metasync.Topic, complete map[route.Partition]time.Time) (until time.Time, topic string) {
+var errNoOffsetsTopic = errors.New("the source has a Connect cluster, but its offsets topic was not found among the topics of the failover")
+
+// newConnector returns a connector that may write the given topics.
+func (j *Job) newConnector(ctx context.Context, topics []metasync.Topic, complete map[route.Partition]time.Time) *connector {
+	c := &connector{ahead: map[string]bool{}, safe: map[string]string{}}
 	for _, t := range topics {
 		for n := range t.Partitions {
-			at, known := complete[route.Partition{Topic: t.Source, Partition: n}]
-			if !known {
-				at = j.lastTimestamp(ctx, route.Partition{Topic: t.Target, Partition: n})
+			p := route.Partition{Topic: t.Source, Partition: n}
+			if _, known := complete[p]; !known {
+				complete[p] = time.UnixMilli(0) // it stays so after an error
+				_ = scan(ctx, j.deps.Target.Control, route.Partition{Topic: t.Target, Partition: n}, lastRecords, func(r *batch.Record) bool {
+					complete[p] = time.UnixMilli(r.Timestamp)
+					return true
+				})
 			}
-			if topic == "" || at.Before(until) {
-				until, topic = at, t.Source
+			if c.topic == "" || complete[p].Before(c.until) {
+				c.until, c.topic = complete[p], t.Source
 			}
 		}
 	}
-	return until, topic
+	return c
 }
 
-// lastTimestamp returns the timestamp of the last record of a target partition, or the Unix epoch if it is unknown.
-func (j *Job) lastTimestamp(ctx context.Context, p route.Partition) time.Time {
-	var last int64
-	if log, err := logscan.Open(ctx, j.deps.Target.Control, p, true); err == nil {
-		_ = scan(ctx, j.deps.Target.Control, p, log.End-lastRecords, func(r *batch.Record) bool { last = r.Timestamp; return true })
+// describe returns the request that sets the connector back to its safe offsets (KIP-875).
+func (c *connector) describe(name string) string {
+	text := fmt.Sprintf("topic %s is complete only until %s", c.topic, c.until.UTC().Format(time.RFC3339))
+	if c.until.UnixMilli() <= 0 {
+		text = fmt.Sprintf("it is unknown how far topic %s is complete", c.topic)
 	}
-	return time.UnixMilli(last)
-}
-
-// rewind returns the request that sets a connector back to the offsets that it had before a time (KIP-875), or "" if it
-// has stored none since then. A source partition without an earlier offset starts from its beginning.
-func rewind(connector string, stored map[string][]storedOffset, before time.Time) string {
 	var changes []string
-	for _, partition := range slices.Sorted(maps.Keys(stored)) {
-		history, value := stored[partition], "null"
-		if i := slices.IndexFunc(history, func(o storedOffset) bool { return !o.at.Before(before) }); i > 0 {
-			value = cmp.Or(string(history[i-1].value), value)
-		} else if i < 0 {
-			continue
+	for _, partition := range slices.Sorted(maps.Keys(c.ahead)) {
+		if c.ahead[partition] {
+			changes = append(changes, fmt.Sprintf(`{"partition":%s,"offset":%s}`, partition, cmp.Or(c.safe[partition], "null")))
 		}
-		changes = append(changes, fmt.Sprintf(`{"partition":%s,"offset":%s}`, partition, value))
 	}
-	switch body := strings.Join(changes, ","); {
-	case len(changes) == 0:
-		return ""
-	case len(body) > maxRewindBytes:
-		return "the connector has too many source partitions to list, so take its offsets before that time from the offsets topic"
-	default:
-		return fmt.Sprintf(`PATCH /connectors/%s/offsets {"offsets":[%s]}`, connector, body)
+	body := strings.Join(changes, ",")
+	if len(body) > maxRewindBytes {
+		return text + "; the connector has too many source partitions to list, so take their earlier offsets from the offsets topic"
+	} else if strings.Contains(body, `"offset":null`) {
+		text += "; no earlier offset is known where the offset is null, so the connector starts there as on its first run"
 	}
+	return fmt.Sprintf(`%s; PATCH /connectors/%s/offsets {"offsets":[%s]}`, text, name, body)
 }

@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -59,6 +60,10 @@ func TestOnlyConnectorsWhoseTopicsLagAreRewound(t *testing.T) {
 	}
 	complete[route.Partition{Topic: "lines"}] = time.Unix(40, 0)
 	require.Empty(t, j.ConnectorsAhead(t.Context(), topics, complete))
+
+	expired, cancel := context.WithCancel(t.Context())
+	cancel()
+	require.Len(t, j.ConnectorsAhead(expired, topics, complete), 1, "a check that fails must not look like a check without findings")
 }
 
 func TestConnectClusterIsListedIfItUsesAMirroredTopic(t *testing.T) {
@@ -71,7 +76,8 @@ func TestConnectClusterIsListedIfItUsesAMirroredTopic(t *testing.T) {
 		{[]string{"order-status"}, nil},
 		{[]string{"lines"}, []status.Code{status.ConnectCluster, status.OutputsNotMirrored}},
 		{[]string{"c-configs", "c-status"}, []status.Code{status.ConnectCluster, status.OutputsNotMirrored}},
-		{[]string{"c-configs", "c-offsets", "c-status", "lines"}, []status.Code{status.ConnectCluster}},
+		{[]string{"c-configs", "c-offsets", "c-status", "lines"}, []status.Code{status.ConnectCluster, status.OutputsNotMirrored}},
+		{[]string{"c-configs", "c-offsets", "c-status", "lines", "rows"}, []status.Code{status.ConnectCluster}},
 	} {
 		r := &reader{Deps: j.deps, facts: facts{topics: sameNames(row.mirrored...), groups: map[string]group{}}}
 		r.readConnectClusters(t.Context(), []string{"workers"})

@@ -241,3 +241,32 @@ func TestGroupMovesBetweenTwoSitesThatHaveTheirOwnDeployments(t *testing.T) {
 	awaitOutput(t, "1 of 1 exact", "failover", "--dry-run", s.at)
 	move("b", "a", map[string]int64{"a.orders": 8, "orders": 9}, map[string]int64{"orders": 8, "b.orders": 5})
 }
+
+func TestPromoteChecksTheTopicsOfAnApplication(t *testing.T) {
+	t.Parallel()
+	route := func(topics, more string) string {
+		return strings.Replace(mirrorOf("ab", topics), "]}", "]}, sync: {groups: {include: [billing], outputs: {billing: [audit]}}}"+more, 1)
+	}
+	for _, row := range []struct{ route, command, blocker string }{
+		{route("orders, audit", ""), "promote --topics orders", "application_split"},
+		{route("orders, audit", ""), "promote --topics audit", "application_split"},
+		{route("orders", ""), "promote", "outputs_not_mirrored"},
+		{route("orders", ", readiness: {ignore: [outputs_not_mirrored]}"), "promote", ""},
+	} {
+		t.Run(row.command, func(t *testing.T) {
+			t.Parallel()
+			s := newSites(t, "", row.route)
+			client, err := kgo.NewClient(kgo.SeedBrokers(s.a.ListenAddrs()...))
+			require.NoError(t, err)
+			defer client.Close()
+			var offsets kadm.Offsets
+			offsets.AddOffset("orders", 0, 0, -1)
+			require.NoError(t, kadm.NewClient(client).CommitAllOffsets(t.Context(), "billing", offsets))
+			if row.blocker != "" {
+				require.Contains(t, s.refused(row.command+" --yes"), "--accept "+row.blocker)
+				row.command += " --accept " + row.blocker
+			}
+			require.Contains(t, s.ok(row.command+" --yes"), "stateful_application")
+		})
+	}
+}

@@ -1,6 +1,7 @@
 package selection
 
 import (
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,30 +19,26 @@ func OwnGroup(name string) bool {
 type Groups struct {
 	patterns         []string // the include patterns, split into their alternatives
 	include, exclude []*regexp.Regexp
-	outputs          map[*regexp.Regexp][]*regexp.Regexp // the topic patterns for each group pattern
+	outputs          map[string][]string // the topic patterns for each group pattern
 }
 
 // NewGroups compiles RE2 patterns that must match a whole name. It ignores invalid patterns, which the validation of
 // the configuration reports. outputs is route.sync.groups.outputs.
 func NewGroups(include, exclude []string, outputs map[string][]string) Groups {
-	compile := func(patterns []string) (compiled []*regexp.Regexp) {
-		for _, pattern := range patterns {
-			if re, err := Compile(pattern); err == nil {
-				compiled = append(compiled, re)
-			}
-		}
-		return compiled
-	}
-	g := Groups{include: compile(include), exclude: compile(exclude), outputs: map[*regexp.Regexp][]*regexp.Regexp{}}
-	for pattern, topics := range outputs {
-		if re, err := Compile(pattern); err == nil {
-			g.outputs[re] = compile(topics)
-		}
-	}
+	g := Groups{include: compileAll(include), exclude: compileAll(exclude), outputs: outputs}
 	for _, pattern := range include {
 		g.patterns = append(g.patterns, alternatives(pattern)...)
 	}
 	return g
+}
+
+func compileAll(patterns []string) (compiled []*regexp.Regexp) {
+	for _, pattern := range patterns {
+		if re, err := Compile(pattern); err == nil {
+			compiled = append(compiled, re)
+		}
+	}
+	return compiled
 }
 
 // Enabled reports whether there is an include pattern.
@@ -54,10 +51,10 @@ func (g Groups) Selects(group string) bool {
 }
 
 // Outputs returns the patterns of the topics that a group writes, in any order.
-func (g Groups) Outputs(group string) (topics []*regexp.Regexp) {
-	for re, patterns := range g.outputs {
-		if re.MatchString(group) {
-			topics = append(topics, patterns...)
+func (g Groups) Outputs(group string) (topics []string) {
+	for pattern, outputs := range g.outputs {
+		if len(Matching(pattern, []string{group})) > 0 {
+			topics = append(topics, outputs...)
 		}
 	}
 	return topics
@@ -74,14 +71,17 @@ func (g Groups) Names() (names []string) {
 	return names
 }
 
-// Check returns the include patterns that select none of the given source groups.
+// Check returns the include patterns, and the group patterns of the outputs, that select none of the given source groups.
 func (g Groups) Check(groups []string) (problems []Problem) {
-	for _, pattern := range g.patterns {
+	for i, pattern := range slices.Concat(g.patterns, slices.Sorted(maps.Keys(g.outputs))) {
 		found := Matching(pattern, groups)
 		if slices.ContainsFunc(found, g.Selects) {
 			continue
 		}
 		problem := Problem{Entry: Entry{Key: GroupsKey, Text: pattern}, Reason: "matches only consumer groups that are excluded"}
+		if i >= len(g.patterns) {
+			problem.Key = "route.sync.groups.outputs"
+		}
 		if len(found) == 0 {
 			problem.Reason = "matches no consumer group on the source that the principal may describe"
 			problem.Hint = strings.Replace(patternHint(pattern, groups), "topic names", "group names", 1)

@@ -885,11 +885,20 @@
     --partition N --offset OFFSET`.
   failover: not ready
   ignorable: true
+- code: outputs_unknown
+  severity: info
+  summary: the output topics of applications are not known, so a failover can lose their results
+  remedy: >-
+    List the topics in `route.sync.groups.outputs`. If the application writes no other topic, add it to `route.readiness.ignore`.
+  details: >-
+    Causeway [finds most outputs](consumer-groups.md#groups-that-write-topics) of a Kafka Streams application by itself.
+  failover: ready with limits
+  ignorable: true
 - code: stateful_application
   severity: info
   summary: >-
-    applications write results; after a failover they repeat work, so outputs can have duplicates and counts can be too
-    high, but a promote repeats nothing
+    applications write results to topics; a promote repeats none of their work, but a failover does, so outputs can have
+    duplicates and counts can be too high
   remedy: >-
     Delete the local state directories of a Kafka Streams application whenever it moves to another cluster, also after a
     promote. If the application writes other topics than the listed ones, add them to `route.sync.groups.outputs`.
@@ -913,7 +922,7 @@
   summary: consumer groups store metadata with their offsets, and would start on the target without it
   remedy: >-
     Make sure that the applications work without it; they may process some records again. With `route.preserve_offsets`,
-    the metadata is copied.
+    a promote copies the metadata. A failover under load may not.
   details: >-
     Metadata can refer to offsets, so it is copied [only where that is safe](consumer-groups.md#offset-metadata).
   failover: ready with limits
@@ -1044,12 +1053,17 @@
   summary: consumer groups are still reading the source
   remedy: >-
     Stop the consumers or let them catch up. Otherwise they read some records again on the target.
+- code: application_split
+  severity: warning
+  summary: the cutover has only some of the topics of applications that read and write
+  remedy: >-
+    Add the other topics to `--topics`. An application that moves without them writes to topics that are still mirrored.
 - code: connector_ahead
   severity: warning
   summary: source connectors have stored offsets after records that may not have been mirrored
   remedy: >-
     Before you start the workers, set the connector to STOPPED in their config topic, as docs/applications.md shows. Then
-    start the workers, send the listed request, and resume the connector. It repeats some records, and misses none.
+    start the workers, send the listed request, and resume the connector. The connector repeats some records.
   details: >-
     See [Move applications](applications.md#rewind-source-connectors-after-a-failover).
 - code: group_sync_off

@@ -18,21 +18,26 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-const (
-	groupPartitions = 20
-	copyGroups      = 50 // the number of groups that are synced while the mirror copies a backlog
-)
+const groupPartitions = 20
+
+// syncedGroups returns the number of groups that both benchmarks sync.
+func (l *testEnv) syncedGroups() int {
+	if l.opts.quick {
+		return 50
+	}
+	return 1000
+}
 
 // groups measures how much consumer group sync slows down the data path.
 func (l *testEnv) groups(ctx context.Context) (*report, error) {
-	records := l.records(3_000_000, 200_000)
-	rep := newReport(fmt.Sprintf("%d partitions, lz4, 64 KB batches, %s records of %d bytes. `sync` also syncs %d groups every second, five times as often as the default. The groups are at the end of the source log, so every round asks for checkpoints and commits every offset. The CPU time includes group sync.",
-		groupPartitions, thousands(float64(records)), valueSize, copyGroups))
+	records, groups := l.records(8_000_000, 200_000), l.syncedGroups()
+	rep := newReport(fmt.Sprintf("%d partitions, lz4, 64 KB batches, %s records of %d bytes. `sync` also syncs %s groups at the default interval. The groups are at the end of the source log, so every round asks for checkpoints and commits every offset. The CPU time includes group sync.",
+		groupPartitions, thousands(float64(records)), valueSize, thousands(float64(groups))))
 	synced := candidate{name: "sync", start: func(r jobRun) (*kafkatest.Program, error) {
-		if err := l.commitGroups(ctx, r, copyGroups, r.records/groupPartitions); err != nil {
+		if err := l.commitGroups(ctx, r, groups, r.records/groupPartitions); err != nil {
 			return nil, err
 		}
-		return l.causeway("sync", "", "--groups", r.name+"-.*", "--sync-interval", "1s").start(r)
+		return l.causeway("sync", "", "--groups", r.name+"-.*").start(r)
 	}}
 	s, err := l.runCase(ctx, benchCase{
 		name: "20, lz4, 64 KB", job: l.job("groups", groupPartitions, "lz4", records), batch: 64 << 10, pairs: l.opts.pairs, target: l.target,
@@ -63,10 +68,7 @@ func (l *testEnv) commitGroups(ctx context.Context, r jobRun, n int, offset int6
 
 // groupRounds measures rounds of group sync in which all offsets have changed, and rounds in which none has.
 func (l *testEnv) groupRounds(ctx context.Context) (rep *report, err error) {
-	groups := 1000
-	if l.opts.quick {
-		groups = 50
-	}
+	groups := l.syncedGroups()
 	c := benchCase{job: l.job("group-rounds", groupPartitions, "lz4", 1000*groupPartitions), batch: 4 << 10}
 	r, err := l.newJobRun(c.job)
 	if err != nil {
@@ -120,7 +122,7 @@ func (m syncedMirror) measureRound(ctx context.Context, figures *metricLog, even
 	if err = errors.Join(err, commitsErr, usageErr, afterErr, commitsAfterErr); err != nil {
 		return err
 	}
-	figures.note(metric{event: event, name: "seconds per round", decimals: 2, goal: 5}, took.Seconds())
+	figures.note(metric{event: event, name: "seconds per round", decimals: 2, goal: 1}, took.Seconds())
 	figures.note(metric{event: event, name: "CPU seconds of the mirror", decimals: 2, goal: none}, after.cpu-before.cpu)
 	figures.note(metric{event: event, name: "committed offsets", goal: commitGoal}, commitsAfter-commitsBefore)
 	return nil

@@ -218,8 +218,8 @@ func TestReadinessShowsWhatAFailoverWouldLose(t *testing.T) {
 	require.Contains(t, conditionCodes(r.Problems), status.PartitionPaused)
 	await(t, func() error { // the readiness reads the source itself, and the failover knows only what the worker has seen
 		var s api.Status
-		if err := m.Get(t.Context(), "/api/v1/status", nil, &s); err != nil || s.Route.Lag != 3 {
-			return errors.Join(err, fmt.Errorf("the lag is %d", s.Route.Lag))
+		if err := m.Get(t.Context(), "/api/v1/status", nil, &s); err != nil || s.Route.LagRecords != 3 {
+			return errors.Join(err, fmt.Errorf("the lag is %d", s.Route.LagRecords))
 		}
 		return nil
 	})

@@ -521,7 +521,7 @@ func (w *world) mayDiffer(t *topic) bool {
 
 func (w *world) mayLimitReadiness(t *topic) bool {
 	return w.mayDiffer(t) || t.removed || w.crashed && w.compacted(t) || t.had("consumed", "replaced", "configured") ||
-		w.has("processor") && w.topics[0].route != w.topics[1].route ||
+		w.has("processor") && (w.topics[0].route != w.topics[1].route || !w.topics[1].replicated()) ||
 		slices.Contains(slices.Collect(maps.Values(t.ownACLs)), true)
 }
 

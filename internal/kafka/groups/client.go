@@ -231,23 +231,35 @@ func (c *Client) TopicNames(ctx context.Context) ([]string, error) {
 	return slices.Sorted(maps.Keys(m.Topics)), nil
 }
 
-// Producers returns the IDs of the idempotent producers that have recently written each topic. It omits the partitions
-// for which they are not available; see wire.Client.ActiveProducers.
-func (c *Client) Producers(ctx context.Context, topics []string) map[string][]int64 {
+// Producers returns the IDs of the idempotent producers that have recently written each topic, and the errors that a retry may
+// fix. A topic has no IDs and no error if the brokers are older than Kafka 2.8, or if the principal may not read it.
+func (c *Client) Producers(ctx context.Context, topics []string) (ids map[string][]int64, failed map[string]error) {
+	ids, failed = map[string][]int64{}, map[string]error{}
 	m, err := c.metadata(ctx, topics)
 	if err != nil {
-		return nil
+		for _, topic := range topics {
+			failed[topic] = err
+		}
+		return ids, failed
 	}
-	leaders, ids := m.Leaders(topics), map[string][]int64{}
+	leaders := m.Leaders(topics)
 	c.mu.Lock()
-	maps.DeleteFunc(leaders, func(_ route.Partition, leader int32) bool { return c.unresponsive[leader] != nil })
+	for p, leader := range leaders {
+		if err := c.unresponsive[leader]; err != nil {
+			failed[p.Topic] = err
+			delete(leaders, p)
+		}
+	}
 	c.mu.Unlock()
 	for p, producers := range c.wire.ActiveProducers(ctx, leaders) {
+		if err := producers.Err; err != nil && !errors.Is(err, wire.ErrUnsupported) && cluster.Classify(err) != cluster.Authorization {
+			failed[p.Topic] = err
+		}
 		for _, producer := range producers.Active {
 			ids[p.Topic] = append(ids[p.Topic], producer.ID)
 		}
 	}
-	return ids
+	return ids, failed
 }
 
 // Retention returns the offsets.retention.minutes of a broker that responded to the latest List. It returns 0 if the

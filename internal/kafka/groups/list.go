@@ -48,7 +48,16 @@ func (l Listed) Active() bool { return l.State != "" && l.State != "Empty" && l.
 
 // List lists the groups of every broker, and remembers their coordinators for Fetch and Commit. It returns an error if
 // no broker responds.
-func (c *Client) List(ctx context.Context) (Listing, error) { return c.list(ctx, c.coordinators) }
+func (c *Client) List(ctx context.Context) (Listing, error) {
+	listing, err := c.list(ctx, c.coordinators)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	// Short-lived groups would otherwise stay in the cache for ever. It also has groups that are fetched but do not exist.
+	if err == nil && len(c.coordinators) > 3*len(listing.Groups) {
+		maps.DeleteFunc(c.coordinators, func(group string, _ int32) bool { _, listed := listing.Groups[group]; return !listed })
+	}
+	return listing, err
+}
 
 // Groups returns the sorted names of the groups that start with prefix. It fails unless every broker responds. Brokers
 // silently omit groups that the principal may not describe. If the list is empty, Groups therefore checks the ACL and

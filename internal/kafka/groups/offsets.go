@@ -50,10 +50,6 @@ func (c *Client) Fetch(ctx context.Context, names []string) map[string]Fetched {
 		brokers.Go(func() { c.fetchFrom(ctx, broker, groups, store) })
 	}
 	brokers.Wait()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	// Short-lived groups would otherwise stay in the cache for ever.
-	maps.DeleteFunc(c.coordinators, func(group string, _ int32) bool { _, wanted := out[group]; return !wanted })
 	return out
 }
 

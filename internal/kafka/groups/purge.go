@@ -24,11 +24,22 @@ var repartitionSuffix = regexp.MustCompile(
 // IsRepartition reports whether a topic has the name of a repartition topic.
 func IsRepartition(topic string) bool { return repartitionSuffix.MatchString(topic) }
 
-// PurgingGroups returns the groups that may purge a topic, or nil if it is not a repartition topic. The name of such a
-// topic starts with the application.id and a hyphen. The application.id is also the group ID, and may contain hyphens.
-func PurgingGroups(topic string) (names []string) {
-	if suffix := repartitionSuffix.FindStringIndex(topic); suffix != nil {
-		for i := 1; i <= suffix[0]; i++ {
+// PurgingGroups returns the groups that may purge a topic, or nil if it is not a repartition topic.
+func PurgingGroups(topic string) []string { return prefixesBefore(repartitionSuffix, topic) }
+
+// changelogSuffix includes the end of the store's name, so that the topic orders-changelog belongs to no group.
+var changelogSuffix = regexp.MustCompile(`-[^-]+-changelog$`)
+
+// StreamsGroups returns the groups of the Kafka Streams applications whose internal topic a topic may be, shortest first.
+func StreamsGroups(topic string) []string {
+	return append(PurgingGroups(topic), prefixesBefore(changelogSuffix, topic)...)
+}
+
+// prefixesBefore returns the possible group IDs in a topic name with a suffix. The name of an internal topic starts with the
+// application.id and a hyphen. The application.id is also the group ID, and may contain hyphens.
+func prefixesBefore(suffix *regexp.Regexp, topic string) (names []string) {
+	if found := suffix.FindStringIndex(topic); found != nil {
+		for i := 1; i <= found[0]; i++ {
 			if topic[i] == '-' {
 				names = append(names, topic[:i])
 			}

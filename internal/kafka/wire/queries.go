@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -168,18 +169,19 @@ func (c *Client) DescribeProducers(ctx context.Context, broker int32, parts []ro
 	return out, nil
 }
 
-// ActiveProducers returns the producer state of the partitions for which it is available. The argument leaders maps the
-// partitions to broker IDs. Brokers before Kafka 2.8 do not report the state, and a broker deletes it after
-// producer.id.expiration.ms.
+// ActiveProducers calls DescribeProducers for each leader, and returns an entry for each partition. The argument leaders maps
+// the partitions to broker IDs. A broker deletes the state of a producer after producer.id.expiration.ms.
 func (c *Client) ActiveProducers(ctx context.Context, leaders map[route.Partition]int32) map[route.Partition]Producers {
 	byLeader, all := map[int32][]route.Partition{}, map[route.Partition]Producers{}
 	for p, leader := range leaders {
-		byLeader[leader] = append(byLeader[leader], p)
+		byLeader[leader], all[p] = append(byLeader[leader], p), Producers{Err: kerr.LeaderNotAvailable}
 	}
-	delete(byLeader, -1) // the partitions without a leader
+	delete(byLeader, -1)
 	for leader, parts := range byLeader {
-		found, _ := c.DescribeProducers(ctx, leader, parts)
-		maps.Copy(all, found)
+		found, err := c.DescribeProducers(ctx, leader, parts)
+		for _, p := range parts {
+			all[p] = Producers{Active: found[p].Active, Err: cmp.Or(err, found[p].Err)}
+		}
 	}
 	return all
 }
