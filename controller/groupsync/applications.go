@@ -94,7 +94,7 @@ func (r *round) findApplications(ctx context.Context) error {
 		due = due || m.commits == nil && len(read) > 0 || m.stateful() && (survey || !m.results.safe.has(read))
 	}
 	if !due || r.source.err != nil {
-		return nil
+		return r.source.err
 	}
 	topics, err := r.deps.Source.TopicNames(ctx)
 	if err != nil {

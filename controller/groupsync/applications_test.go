@@ -267,7 +267,7 @@ func TestGroupMovesBetweenTwoSitesInBothDirections(t *testing.T) {
 		}
 		want := groups.Offsets{orders(0): {Offset: 100 + read}, {Topic: from.topic.Target}: {Offset: read}}
 		require.Equal(t, want, from.target.offsets["billing"])
-		require.Equal(t, route.Offset(100+read), from.source.offset("billing"))
+		require.Equal(t, 100+read, from.source.offset("billing"))
 		from, to = to, from
 	}
 }

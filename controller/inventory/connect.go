@@ -24,23 +24,36 @@ import (
 // Kafka does not store which topics belong to a Connect cluster, so they are recognized by their names and their keys.
 var (
 	connectName = regexp.MustCompile(`(?i)connect|config|offset|status`)
-	connectKeys = map[string]*regexp.Regexp{
-		"config.storage.topic": regexp.MustCompile(`^(session-key|task-.+-\d+|(connector|commit|target-state|tasks-fencing)-.+)$`),
-		offsetsRole:            regexp.MustCompile(`^\["[^"]+",(\{|null)`),
-		statusRole:             regexp.MustCompile(`^status-(connector|task|topic)-`),
-	}
+	configKey   = regexp.MustCompile(`^(session-key|task-.+-\d+|(connector|commit|target-state|tasks-fencing)-.+)$`)
+	offsetsKey  = regexp.MustCompile(`^\["[^"]+",(\{|null)`)
+	statusKey   = regexp.MustCompile(`^status-(connector|task|topic)-`)
 	// activeTopic matches the key with which a worker records that a connector uses a topic (KIP-558).
 	activeTopic = regexp.MustCompile(`^status-topic-([^:]+):connector-(.+)$`)
 )
 
+// The roles of the internal topics, which are named after the worker configs.
 const (
+	configRole  = "config.storage.topic"
 	offsetsRole = "offset.storage.topic"
 	statusRole  = "status.storage.topic"
 )
 
+// roleOf returns the role of a topic that has a record with the given key, or "".
+func roleOf(key []byte) string {
+	switch {
+	case configKey.Match(key):
+		return configRole
+	case offsetsKey.Match(key):
+		return offsetsRole
+	case statusKey.Match(key):
+		return statusRole
+	}
+	return ""
+}
+
 // connectState is the content of the internal topics of all Connect clusters that use one Kafka cluster.
 type connectState struct {
-	roles  map[string]string   // by topic: the worker config that names it
+	roles  map[string]string   // by topic
 	topics map[string][]string // by connector: the source topics that it uses
 }
 
@@ -74,12 +87,7 @@ func readTopics(ctx context.Context, client *wire.Client, names []string, wanted
 
 func (s *connectState) add(topic string, r *batch.Record) {
 	if _, known := s.roles[topic]; !known {
-		s.roles[topic] = ""
-		for role, keys := range connectKeys {
-			if keys.Match(r.Key) {
-				s.roles[topic] = role
-			}
-		}
+		s.roles[topic] = roleOf(r.Key)
 	}
 	if match := activeTopic.FindStringSubmatch(string(r.Key)); match != nil {
 		used, connector := match[1], match[2]
@@ -109,7 +117,7 @@ func (r *reader) readConnectClusters(ctx context.Context, workers []string) {
 		return
 	}
 	state, _ := readConnect(ctx, r.Source.Control, slices.Clone(names)) // the condition names the roles whose topics were not found
-	c := &connectCluster{topics: slices.Sorted(maps.Keys(state.roles)), notFound: slices.Sorted(maps.Keys(connectKeys))}
+	c := &connectCluster{topics: slices.Sorted(maps.Keys(state.roles)), notFound: []string{configRole, offsetsRole, statusRole}}
 	c.notFound = slices.DeleteFunc(c.notFound, func(role string) bool { return slices.Contains(slices.Collect(maps.Values(state.roles)), role) })
 	used := slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.topics, slices.Concat(slices.Collect(maps.Values(state.topics))...)))))
 	for _, topic := range used {
