@@ -80,13 +80,14 @@ func (m mirroredRoute) Topics(names []string, promoted map[string]bool) map[stri
 }
 
 // Selected implements groupsync.Mirror.
-func (m mirroredRoute) Selected(names []string) map[string]bool {
-	selected := map[string]bool{}
+func (m mirroredRoute) Selected(names []string) map[string]string {
+	selected := map[string]string{}
 	if term, err := m.controller.Term(); err == nil {
 		state := term.State()
 		for _, name := range names {
-			_, assigned := state.Topics[name]
-			selected[name] = assigned || term.WouldMirror(name) && term.Excluded()[name] == ""
+			if _, assigned := state.Topics[name]; assigned || term.WouldMirror(name) && term.Excluded()[name] == "" {
+				selected[name] = m.controller.targetName(name)
+			}
 		}
 		for name := range m.controller.workers.excluded() {
 			delete(selected, name)

@@ -22,7 +22,10 @@ type application struct {
 	named   []string // its topic patterns in route.sync.groups.outputs
 	// The sorted source topics that it writes. The route mirrors the outputs, or will after its next discovery.
 	outputs, unmirrored []string
-	unknown             string // why it probably writes other topics too; empty if nothing suggests that
+	renamed             []string // the internal topics that have another name on the target, where the application would not use them
+	// suspected holds the mirrored topics that it does not read, if it has no internal topic from which its outputs can be found.
+	suspected []string
+	unknown   string // why it probably writes other topics too; empty if nothing suggests that
 }
 
 func (a *application) stateful() bool { return a.streams || len(a.named) > 0 }
@@ -77,8 +80,8 @@ func (r *round) isStreams(group string, read groups.Offsets) bool {
 	return r.source.listing.Groups[group].ProtocolType == "streams"
 }
 
-// surveyInterval is how often the producers of the topics that the route does not mirror are read. They matter only for
-// the verdict, and the source may deny these requests.
+// surveyInterval is how often scheduled rounds read the producers of the topics that the route does not mirror. They matter
+// only for the verdict, and the source may deny these requests.
 const surveyInterval = time.Minute
 
 // findApplications sets the application of each group. It returns an error if their outputs may be incomplete.
@@ -86,7 +89,7 @@ const surveyInterval = time.Minute
 // Kafka does not store which topics an application writes. A Streams thread writes its internal topics and its outputs with
 // one producer, so a topic is an output if it shares a producer ID with an internal topic.
 func (r *round) findApplications(ctx context.Context) error {
-	survey := r.start.Sub(r.term.surveyed) >= surveyInterval
+	survey := !r.req.scheduled || r.start.Sub(r.term.surveyed) >= surveyInterval
 	due := false
 	for _, name := range r.names {
 		m, read := r.term.groups[name], r.source.offsets[name].Offsets
@@ -107,15 +110,16 @@ func (r *round) findApplications(ctx context.Context) error {
 			owners[topic], r.term.groups[owner].streams = owner, true
 		}
 	}
-	var writers map[string]map[string]bool
 	if len(owners) > 0 {
-		r.readLoopMarkers(ctx)
-		err = r.readProducers(ctx, topics, survey, func(topic string) bool { return selected[topic] || owners[topic] != "" })
-		writers = r.findWriters(owners)
+		err = r.readProducers(ctx, topics, survey, func(topic string) bool { _, mirrored := selected[topic]; return mirrored || owners[topic] != "" })
 	}
 	for _, name := range r.names {
 		if m := r.term.groups[name]; m.stateful() {
-			r.setOutputs(name, topics, selected, func(topic string) bool { return owners[topic] == name || writers[topic][name] })
+			own := r.producersOf(name, owners)
+			r.setOutputs(name, topics, selected, func(topic string) bool {
+				return owners[topic] == name || slices.ContainsFunc(r.term.producers[topic], func(id int64) bool { return own[id] })
+			})
+			r.checkInternalTopics(name, selected, owners)
 		}
 	}
 	if survey {
@@ -141,33 +145,30 @@ func (r *round) readProducers(ctx context.Context, topics []string, survey bool,
 	return err
 }
 
-// findWriters returns, by topic, the applications whose producers have written it. owners holds the internal topics.
-func (r *round) findWriters(owners map[string]string) map[string]map[string]bool {
-	producers, applications := r.term.producers, map[int64]string{}
+// producersOf returns the producer IDs of an application. owners holds the internal topics. It omits an ID that has also
+// written every input: that is a mirror from before a cutover, which has written unrelated topics too.
+func (r *round) producersOf(name string, owners map[string]string) map[int64]bool {
+	producers, own, inputs := r.term.producers, map[int64]bool{}, map[string]bool{}
+	for p := range r.source.offsets[name].Offsets {
+		if owners[p.Topic] != name && len(producers[p.Topic]) > 0 {
+			inputs[p.Topic] = true
+		}
+	}
 	for topic, owner := range owners {
-		for _, id := range producers[topic] {
-			applications[id] = owner
+		for i := 0; owner == name && i < len(producers[topic]); i++ {
+			own[producers[topic][i]] = len(inputs) == 0
 		}
 	}
-	for _, m := range r.term.loops { // a route writes all of its topics with one producer ID
-		for i := range m.Hops {
-			for _, id := range m.Hops[i].Producers {
-				delete(applications, id)
-			}
+	for id := range own {
+		for topic := range inputs {
+			own[id] = own[id] || !slices.Contains(producers[topic], id)
 		}
 	}
-	writers := map[string]map[string]bool{}
-	for topic, ids := range producers {
-		writers[topic] = map[string]bool{}
-		for _, id := range ids {
-			writers[topic][applications[id]] = true
-		}
-	}
-	return writers
+	return own
 }
 
 // setOutputs sets the topics that an application writes. A topic stays an output after its producer IDs have expired.
-func (r *round) setOutputs(name string, topics []string, selected map[string]bool, found func(topic string) bool) {
+func (r *round) setOutputs(name string, topics []string, selected map[string]string, found func(topic string) bool) {
 	m := r.term.groups[name]
 	known := slices.Concat(m.outputs, m.unmirrored)
 	m.outputs, m.unmirrored, m.unknown = nil, nil, "it writes no topic that is known, apart from its internal topics"
@@ -179,11 +180,11 @@ func (r *round) setOutputs(name string, topics []string, selected map[string]boo
 		}
 	}
 	for _, topic := range topics {
-		switch {
+		switch _, mirrored := selected[topic]; {
 		case !found(topic) && !slices.Contains(known, topic):
 			continue
 		// A failover of only the output may have left results on the source.
-		case selected[topic] || r.cutovers.Promoted[topic] && !r.cutovers.Settled[topic]:
+		case mirrored || r.cutovers.Promoted[topic] && !r.cutovers.Settled[topic]:
 			m.outputs = append(m.outputs, topic)
 		default:
 			m.unmirrored = append(m.unmirrored, topic)
@@ -193,6 +194,20 @@ func (r *round) setOutputs(name string, topics []string, selected map[string]boo
 		}
 	}
 	m.unknown = cmp.Or(unmatched, m.unknown)
+}
+
+// checkInternalTopics sets the fields renamed and suspected of an application. Call it after setOutputs.
+func (r *round) checkInternalTopics(name string, selected, owners map[string]string) {
+	m, reads := r.term.groups[name], map[string]bool{}
+	m.renamed = slices.DeleteFunc(slices.Clone(m.outputs), func(topic string) bool { return owners[topic] != name || cmp.Or(selected[topic], topic) == topic })
+	if m.suspected = nil; len(m.named)+len(m.outputs)+len(m.unmirrored) > 0 {
+		return
+	}
+	for p := range r.source.offsets[name].Offsets {
+		reads[p.Topic] = true
+	}
+	m.suspected = slices.DeleteFunc(slices.Sorted(maps.Keys(selected)), func(topic string) bool { return reads[topic] || owners[topic] != "" })
+	m.unknown = "it has no internal topic, so its commits wait for all mirrored topics that it does not read"
 }
 
 // conditions returns what a cutover means for the application.
@@ -206,6 +221,7 @@ func (a *application) conditions(group string) (all []status.Condition) {
 		}
 	}
 	add(len(a.unmirrored) > 0, status.OutputsNotMirrored, " writes "+strings.Join(a.unmirrored, ", ")+", which this route does not mirror")
+	add(len(a.renamed) > 0, status.InternalTopicsRenamed, " needs the same names for "+strings.Join(a.renamed, ", "))
 	add(a.unknown != "", status.OutputsUnknown, ": "+a.unknown)
 	add(true, status.StatefulApplication, " writes "+cmp.Or(strings.Join(a.outputs, ", "), "results"))
 	return all

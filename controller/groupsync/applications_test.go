@@ -106,12 +106,11 @@ func TestStreamsApplicationWaitsOnlyForItsOwnTopics(t *testing.T) {
 	r.source.producers = map[string][]int64{
 		"billing-totals-changelog": {1, mirrorID}, "invoices": {1}, "audit": {1}, "billing-v2-totals-changelog": {2}, "other": {3, mirrorID},
 	}
-	hops, _ := loops.Format([]loops.Hop{{Route: "back", Cluster: "c", Topic: "other", Producers: []int64{mirrorID}}}, loops.MaxBytes)
-	r.source.offsets[loops.Group("back")] = groups.Offsets{{Topic: "other"}: {Metadata: hops}}
 	for topic := range r.source.producers {
 		r.setLog(topic, 10, 10)
 	}
 	r.source.producers["__consumer_offsets"], r.source.topics["__consumer_offsets"] = []int64{2}, groups.Topic{}
+	r.source.producers["orders"] = []int64{4, mirrorID}
 	delete(r.more, "audit")
 	r.setLog("other", 20, 10)
 	r.expect(50, Exact)
@@ -143,6 +142,26 @@ func TestInternalTopicBelongsToTheStreamsApplication(t *testing.T) {
 	}
 	require.Equal(t, map[string]int{"billing": 2, "billing-totals": 0}, outputs)
 	require.Contains(t, r.codes(), status.OutputsUnknown)
+}
+
+func TestRenamedInternalTopicIsReported(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.setLog("billing-totals-changelog", 0, 0)
+	r.target.topics["a.billing-totals-changelog"] = r.target.topics["billing-totals-changelog"]
+	r.more["billing-totals-changelog"] = Topic{Target: "a.billing-totals-changelog", Partitions: 1}
+	r.round()
+	require.Contains(t, r.codes(), status.InternalTopicsRenamed)
+}
+
+func TestStreamsApplicationWithoutInternalTopicsWaitsForAllTopicsThatItDoesNotRead(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.source.commitWith("billing", orders(0), 150, streamsMetadata(1))
+	r.setLog("invoices", 10, 5)
+	r.expect(0, Earlier)
+	r.setLog("invoices", 10, 10)
+	r.expect(50, Exact)
 }
 
 func TestPatternsOfOutputsThatMatchNothingAreReported(t *testing.T) {
@@ -287,6 +306,17 @@ func TestOffsetInACopyStaysTranslatedWithoutTheSource(t *testing.T) {
 		require.Equal(t, Effect{Repeats: Unknown}, part.Effect)
 		r.restart()
 	}
+}
+
+func TestCopyWithoutACommitGetsAnOffsetInTheOriginal(t *testing.T) {
+	t.Parallel()
+	r, back := twoSites(t)
+	r.source.commit("billing", orders(0), 150)
+	r.source.listed["billing"] = groups.Listed{ProtocolType: "consumer", State: "Stable"}
+	r.source.assigned = map[string][]string{"billing": {"orders", "b.orders"}}
+	r.expect(route.NoOffset, CopyOfTarget)
+	back.round()
+	r.expect(100, Exact)
 }
 
 func TestOffsetInAStandbyIsNotTranslatedBack(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
+	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/loops"
@@ -57,14 +58,22 @@ func (r *round) isCopy(topic string) bool {
 
 // consumedCopies returns the source topics whose copies consumers read under another name, and the highest offset that a
 // consumer has committed in each target partition.
-func (r *round) consumedCopies() (originals []string, furthest map[route.Partition]route.Offset) {
+func (r *round) consumedCopies(ctx context.Context) (originals []string, furthest map[route.Partition]route.Offset) {
 	furthest, copies := map[route.Partition]route.Offset{}, map[string]bool{}
+	active := groups.Listing{Groups: map[string]groups.Listed{}}
 	for name, fetched := range r.target.offsets {
+		if listed := r.target.listing.Groups[name]; listed.Active() {
+			active.Groups[name] = listed
+		}
 		for p, c := range fetched.Offsets {
 			if r.target.markers[name][p] == nil {
 				furthest[p], copies[p.Topic] = max(furthest[p], c.Offset), true
 			}
 		}
+	}
+	assigned, _ := r.deps.Target.Assigned(ctx, active) // a member may not have committed yet; the other route reports a missing map
+	for _, topic := range slices.Concat(slices.Collect(maps.Values(assigned))...) {
+		copies[topic] = true
 	}
 	if len(copies) > 0 {
 		originals = r.deps.Mirror.Originals(copies)

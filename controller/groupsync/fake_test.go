@@ -211,10 +211,10 @@ func (r *rig) Topics(names []string, _ map[string]bool) map[string]Topic {
 	return topics
 }
 
-func (r *rig) Selected(names []string) map[string]bool {
-	selected := map[string]bool{}
-	for name := range r.Topics(names, nil) {
-		selected[name] = true
+func (r *rig) Selected(names []string) map[string]string {
+	selected := map[string]string{}
+	for name, topic := range r.Topics(names, nil) {
+		selected[name] = topic.Target
 	}
 	return selected
 }

@@ -159,24 +159,14 @@ func (s *side) fetchMarkers(ctx context.Context, c Cluster, seen func(group stri
 // commit commits the markers and then the offsets of all plans, and returns the failures by group. An offset whose marker
 // has failed is not committed, because it would look like a consumer's.
 func (r *round) commit(ctx context.Context, plans map[string]*plan) map[string]groups.Failures {
-	stored, commits := map[string]groups.Offsets{}, map[string]groups.Offsets{}
+	unmarked := r.commitMarkers(ctx, plans, func(*plan, route.Partition, *marker) bool { return true })
+	commits := map[string]groups.Offsets{}
 	for name, p := range plans {
-		if len(p.markers) > 0 {
-			stored[MarkerGroup(name)], commits[name] = make(groups.Offsets, len(p.markers)), make(groups.Offsets, len(p.markers))
-		}
-		for target, m := range p.markers {
-			stored[MarkerGroup(name)][target] = groups.Committed{Offset: m.offset, Metadata: m.String()}
-		}
-	}
-	if len(stored) == 0 {
-		return nil
-	}
-	unmarked := r.deps.Target.Commit(ctx, stored)
-	for name := range commits {
-		for target, committed := range plans[name].commits {
-			if unmarked[MarkerGroup(name)][target] == nil {
-				commits[name][target] = committed
-			}
+		marked := maps.Clone(p.commits)
+		if maps.DeleteFunc(marked, func(target route.Partition, _ groups.Committed) bool {
+			return unmarked[MarkerGroup(name)][target] != nil
+		}); len(marked) > 0 {
+			commits[name] = marked
 		}
 	}
 	failures := r.deps.Target.Commit(ctx, commits)
@@ -185,7 +175,30 @@ func (r *round) commit(ctx context.Context, plans map[string]*plan) map[string]g
 		maps.Copy(failed, failures[name])
 		failures[name] = failed
 	}
+	// After a rewind, a consumer on the target is likely to reach the previous offset, so the marker must no longer name it.
+	r.commitMarkers(ctx, plans, func(p *plan, target route.Partition, m *marker) bool {
+		rewound := failures[p.name][target] == nil && m.previous != "" && m.offset < p.onTarget[target].Offset
+		m.previous = ""
+		return rewound
+	})
 	return failures
+}
+
+// commitMarkers commits the markers for which wanted returns true, and returns the failures by MarkerGroup.
+func (r *round) commitMarkers(ctx context.Context, plans map[string]*plan, wanted func(*plan, route.Partition, *marker) bool) map[string]groups.Failures {
+	commits := map[string]groups.Offsets{}
+	for name, p := range plans {
+		stored := make(groups.Offsets, len(p.markers))
+		for target, m := range p.markers {
+			if wanted(p, target, m) {
+				stored[target] = groups.Committed{Offset: m.offset, Metadata: m.String()}
+			}
+		}
+		if len(stored) > 0 {
+			commits[MarkerGroup(name)] = stored
+		}
+	}
+	return r.deps.Target.Commit(ctx, commits)
 }
 
 // digest returns a short hash of text.

@@ -60,8 +60,9 @@ type results struct {
 }
 
 // dependencies returns the source topics that must be mirrored before the given commits of a group are safe.
+// The topics that the group writes come first.
 func (m *memory) dependencies(read groups.Offsets) []string {
-	topics := slices.Clone(m.outputs)
+	topics := slices.Concat(m.outputs, m.suspected)
 	for p, c := range read {
 		if c.Metadata != "" && !isStreamsMetadata(c.Metadata) && !slices.Contains(topics, p.Topic) {
 			topics = append(topics, p.Topic)
@@ -89,13 +90,13 @@ func (r *round) logEnds(name string) (map[route.Partition]logEnd, error) {
 	if m.stateful() {
 		err = cmp.Or(err, r.applicationsErr)
 	}
-	for _, topic := range m.dependencies(read) {
+	for i, topic := range m.dependencies(read) {
 		described, found := r.dependencies.topics[topic]
 		_, mirrored := r.topics[topic]
 		if !found {
 			described.Err = cmp.Or(r.dependencies.topicsErr, fmt.Errorf("topic %s has not been described yet", topic))
-		} else if cluster.Classify(described.Err) == cluster.NotFound || !mirrored && !slices.Contains(m.outputs, topic) {
-			continue
+		} else if cluster.Classify(described.Err) == cluster.NotFound || !mirrored && i >= len(m.outputs)+len(m.suspected) {
+			continue // an output that is not mirrored yet will be, but an input may never be
 		}
 		err = cmp.Or(err, described.Err)
 		for n, log := range described.Logs {

@@ -300,7 +300,7 @@ func (r *round) readTopics(ctx, sourceCtx context.Context) {
 		names[p.Topic] = true
 	}
 	var onTarget map[route.Partition]route.Offset
-	r.originals, onTarget = r.consumedCopies()
+	r.originals, onTarget = r.consumedCopies(ctx)
 	for _, name := range r.originals {
 		names[name] = true
 	}

@@ -64,8 +64,9 @@ type Mirror interface {
 	// Topics returns the mirrored and the promoted topics among the named source topics. It does no I/O. Group sync does
 	// not change the offsets of a topic that is omitted.
 	Topics(names []string, promoted map[string]bool) map[string]Topic
-	// Selected returns the source topics that the route mirrors, or will mirror after its next discovery. It does no I/O.
-	Selected(names []string) map[string]bool
+	// Selected returns the source topics that the route mirrors, or will mirror after its next discovery. The values are the
+	// names on the target, or empty if unknown. It does no I/O.
+	Selected(names []string) map[string]string
 	// Originals returns the mirrored source topics that have one of the given target topics, unless both have the same name.
 	// It does no I/O.
 	Originals(targets map[string]bool) []string
@@ -176,7 +177,7 @@ func (s *Syncer) Run(ctx context.Context) {
 	defer refining.Wait()
 	refining.Go(func() { t.refiner.run(ctx) })
 	for retry := firstRetry; ; {
-		result, err := s.SyncNow(ctx, Request{})
+		result, err := s.SyncNow(ctx, Request{scheduled: true})
 		if err != nil { // ctx has ended
 			return
 		}
@@ -233,6 +234,8 @@ type Request struct {
 	// WithoutSource makes the round use the last known source offsets instead of contacting the source. It also ends the
 	// requests of earlier rounds to the source, so a source that hangs causes no delay. All groups are then Stale.
 	WithoutSource bool
+
+	scheduled bool // Run has started the round
 }
 
 func (req Request) forces(group, topic string) bool {

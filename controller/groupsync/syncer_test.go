@@ -71,6 +71,17 @@ func TestResetOnTargetIsKeptUntilGroupMovesOnSource(t *testing.T) {
 	r.expect(51, TargetOffsetWins)
 }
 
+func TestConsumerMayReturnToTheOffsetBeforeARewind(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.expect(50, Exact)
+	r.source.commit("billing", orders(0), 100)
+	r.expect(0, Exact)
+	r.target.commit("billing", orders(0), 50)
+	r.restart()
+	r.expect(50, TargetOffsetWins)
+}
+
 func TestOffsetStaysSyncedIfOnlyItsMarkerIsCommitted(t *testing.T) {
 	t.Parallel()
 	for _, next := range []route.Offset{120, 170} {

@@ -141,17 +141,26 @@ func (r *round) addUncommitted(m *memory) {
 		}
 	}
 	for _, topic := range m.assigned {
-		if _, seen := templates[topic]; !seen && m.commits != nil && r.topics[topic].Partitions > 0 && r.source.err == nil {
+		if _, seen := templates[topic]; !seen && m.commits != nil && r.partitionCount(topic) > 0 && r.source.err == nil {
 			templates[topic] = r.partition(route.Partition{Topic: topic}).template
 		}
 	}
 	for topic, c := range templates {
 		c.offset, c.metadata, c.beyond = route.NoOffset, "", false
-		for n := range r.topics[topic].Partitions {
+		for n := range r.partitionCount(topic) {
 			p := route.Partition{Topic: topic, Partition: n}
 			if _, committed := m.commits[p]; !committed {
 				m.commits[p] = c
 			}
 		}
 	}
+}
+
+// partitionCount returns the number of partitions in which a group needs an offset if it reads a topic. A copy that cannot be
+// translated back counts as one partition, so that the group gets a row that says so.
+func (r *round) partitionCount(topic string) int32 {
+	if _, known := r.topics[topic]; !known && r.isCopy(topic) {
+		return 1
+	}
+	return r.topics[topic].Partitions
 }

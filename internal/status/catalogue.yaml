@@ -833,11 +833,22 @@
     `route.readiness.ignore`.
   failover: not ready
   ignorable: true
+- code: internal_topics_renamed
+  severity: info
+  summary: the route renames the internal topics of Kafka Streams applications, which would start on the target without their state
+  remedy: >-
+    Map each of these topics to its own name in `route.topics.mapping`, or mirror the application with a route that renames
+    nothing.
+  details: >-
+    Kafka Streams derives the names of its internal topics from the `application.id`, which is also the name of its group.
+  failover: not ready
+  ignorable: true
 - code: outputs_not_mirrored
   severity: info
   summary: applications keep state or results in topics that this route does not mirror
   remedy: >-
-    Select these topics with `route.topics.include` (`--topics`), or add the group to `route.readiness.ignore`.
+    Select these topics with `route.topics.include` (`--topics`), or add the group to `route.readiness.ignore`. If another
+    route mirrors them, move them to this route, because a commit waits only for the topics of its own route.
   details: >-
     The application would continue on the target after records whose results are only on the source. See
     [Move applications](applications.md).
@@ -887,7 +898,7 @@
   ignorable: true
 - code: outputs_unknown
   severity: info
-  summary: the output topics of applications are not known, so a failover can lose their results
+  summary: the output topics of applications are not known, so a failover may lose their results
   remedy: >-
     List the topics in `route.sync.groups.outputs`. If the application writes no other topic, add it to `route.readiness.ignore`.
   details: >-

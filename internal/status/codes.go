@@ -155,6 +155,7 @@ const (
 	GroupNotSelected      Code = "group_not_selected"
 	GroupNotSynced        Code = "group_not_synced"
 	OutputsNotMirrored    Code = "outputs_not_mirrored"
+	InternalTopicsRenamed Code = "internal_topics_renamed"
 	OutputsUnknown        Code = "outputs_unknown"
 	StatefulApplication   Code = "stateful_application"
 	ConnectCluster        Code = "connect_cluster"

@@ -2,6 +2,7 @@ package applications
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
@@ -210,6 +211,10 @@ func TestStreamsCountIsExactAfterPromoteAndBack(t *testing.T) {
 	s.requireExact(t, s.sjc1)
 	require.Len(t, s.sjc1.records(t, s.input), int(s.written.Load()))
 	s.requireNoErrorEvents(t)
+	s.syncGroup(t)
+	var described struct{ Outputs []string }
+	require.NoError(t, json.Unmarshal([]byte(s.run(t, "causeway", "groups", "describe", s.name, "-o", "json")), &described))
+	require.ElementsMatch(t, []string{s.changelog, s.repartition, s.output}, described.Outputs, "the mirror's producer ID is not the application's")
 
 	s.processUntilPurged(t, s.sjc1, s.dca1) // the standby's copy
 	s.requireNoErrorEvents(t)

@@ -25,6 +25,14 @@ const (
 	responses   = group + "-join-subscription-response-topic"
 )
 
+// newStreamsWorld returns a world whose route is ready although its group is a Kafka Streams application.
+func newStreamsWorld(t *testing.T) *world {
+	t.Helper()
+	w := newWorld(t)
+	w.route = "readiness: {ignore: [stateful_application, outputs_unknown]}"
+	return w
+}
+
 // process lets the group read up to n records, and purges them as Kafka Streams does. If the group has read all records,
 // it commits the log end offset, which follows the transaction marker.
 func (s *site) process(topic string, n int) []string {
@@ -102,8 +110,8 @@ func TestRecordsThatArePurgedDuringAnOutageAreNoLoss(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
-			w.route = "on: {truncated: " + row.policy + "}"
+			w := newStreamsWorld(t)
+			w.route += "\n  on: {truncated: " + row.policy + "}"
 			w.a.create(repartition, 1)
 			w.a.transact(repartition)
 			w.a.process(repartition, 2) // before the route exists
@@ -129,7 +137,7 @@ func TestRecordsThatArePurgedDuringAnOutageAreNoLoss(t *testing.T) {
 
 // The target has records after the checkpoint, and the source has purged their originals.
 func TestRecordsThatArePurgedAfterACrashAreNoLoss(t *testing.T) {
-	w := newWorld(t)
+	w := newStreamsWorld(t)
 	w.a.create(repartition, 1)
 	w.a.produce(repartition, 2)
 	m := w.run()
@@ -174,7 +182,7 @@ func topicsOf(gaps []failover.Gap) (topics []string) {
 }
 
 func TestOtherDeletionsDuringAnOutageAreLoss(t *testing.T) {
-	w := newWorld(t)
+	w := newStreamsWorld(t)
 	for topic := range readBeforeDeletion() {
 		w.a.create(topic, 1)
 	}
@@ -192,7 +200,7 @@ func TestOtherDeletionsDuringAnOutageAreLoss(t *testing.T) {
 }
 
 func TestFailbackIsBlockedByDeletedRecordsUnlessTheyWerePurged(t *testing.T) {
-	w := newWorld(t)
+	w := newStreamsWorld(t)
 	for topic := range readBeforeDeletion() {
 		w.a.create(topic, 1)
 	}
@@ -214,7 +222,7 @@ func TestFailbackIsBlockedByDeletedRecordsUnlessTheyWerePurged(t *testing.T) {
 // The application reads all records of subscribers before each move, and only some of repartition. The records of
 // responses are written once, and are read after the second move.
 func TestApplicationThatPurgesMovesBackAndForth(t *testing.T) {
-	w := newWorld(t)
+	w := newStreamsWorld(t)
 	written, read := map[string][]string{}, map[string][]string{}
 	for _, topic := range []string{repartition, subscribers, responses} {
 		w.a.create(topic, 2)
@@ -259,7 +267,7 @@ func TestApplicationThatPurgesMovesBackAndForth(t *testing.T) {
 
 // The checkpoint is older than the copies, and both sites purge records after it.
 func TestFailbackAfterACrashAndAPurgeOnBothSites(t *testing.T) {
-	w := newWorld(t)
+	w := newStreamsWorld(t)
 	w.a.create(repartition, 1)
 	w.a.produce(repartition, 2)
 	w.a.consume(repartition, 1)
@@ -283,8 +291,8 @@ func TestFailbackAfterACrashAndAPurgeOnBothSites(t *testing.T) {
 }
 
 func TestUndoAfterTheApplicationHasPurgedTheSource(t *testing.T) {
-	w := newWorld(t)
-	w.route = "on: {truncated: halt}"
+	w := newStreamsWorld(t)
+	w.route += "\n  on: {truncated: halt}"
 	w.a.create(repartition, 1)
 	w.a.transact(repartition)
 	w.a.process(repartition, all)
@@ -306,7 +314,7 @@ func TestUndoAfterTheApplicationHasPurgedTheSource(t *testing.T) {
 }
 
 func TestCopiesArePurged(t *testing.T) {
-	w := newWorld(t)
+	w := newStreamsWorld(t)
 	denied := w.b.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DeleteRecords}, Err: kerr.TopicAuthorizationFailed, Count: -1})
 	w.a.create(repartition, 1)
 	w.a.create("orders", 1)
