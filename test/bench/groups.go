@@ -18,10 +18,13 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-const groupPartitions = 20
+const (
+	groupPartitions = 20
+	fewGroups       = 50
+)
 
-// syncedGroups returns the number of groups that both benchmarks sync.
-func (l *testEnv) syncedGroups() int {
+// manyGroups returns the number of groups of a large deployment.
+func (l *testEnv) manyGroups() int {
 	if l.opts.quick {
 		return 50
 	}
@@ -30,19 +33,21 @@ func (l *testEnv) syncedGroups() int {
 
 // groups measures how much consumer group sync slows down the data path.
 func (l *testEnv) groups(ctx context.Context) (*report, error) {
-	records, groups := l.records(8_000_000, 200_000), l.syncedGroups()
-	rep := newReport(fmt.Sprintf("%d partitions, lz4, 64 KB batches, %s records of %d bytes. `sync` also syncs %s groups at the default interval. The groups are at the end of the source log, so every round asks for checkpoints and commits every offset. The CPU time includes group sync.",
-		groupPartitions, thousands(float64(records)), valueSize, thousands(float64(groups))))
-	synced := candidate{name: "sync", start: func(r jobRun) (*kafkatest.Program, error) {
-		if err := l.commitGroups(ctx, r, groups, r.records/groupPartitions); err != nil {
-			return nil, err
-		}
-		return l.causeway("sync", "", "--groups", r.name+"-.*").start(r)
-	}}
+	records := l.records(8_000_000, 200_000)
+	rep := newReport(fmt.Sprintf("%d partitions, lz4, 64 KB batches, %s records of %d bytes. `few` also syncs %d groups at the default interval, and `many` syncs %s. The groups are at the end of the source log, so every round asks for checkpoints and commits every offset. The CPU time includes group sync.",
+		groupPartitions, thousands(float64(records)), valueSize, fewGroups, thousands(float64(l.manyGroups()))))
+	synced := func(name string, groups int) candidate {
+		return candidate{name: name, start: func(r jobRun) (*kafkatest.Program, error) {
+			if err := l.commitGroups(ctx, r, groups, r.records/groupPartitions); err != nil {
+				return nil, err
+			}
+			return l.causeway(name, "", "--groups", r.name+"-.*").start(r)
+		}}
+	}
 	s, err := l.runCase(ctx, benchCase{
 		name: "20, lz4, 64 KB", job: l.job("groups", groupPartitions, "lz4", records), batch: 64 << 10, pairs: l.opts.pairs, target: l.target,
-		candidates: []candidate{l.causeway("off", ""), synced},
-		compare:    [][2]string{{"sync", "off"}},
+		candidates: []candidate{l.causeway("off", ""), synced("few", fewGroups), synced("many", l.manyGroups())},
+		compare:    [][2]string{{"few", "off"}, {"many", "off"}},
 	})
 	rep.add(s)
 	return rep, err
@@ -68,7 +73,7 @@ func (l *testEnv) commitGroups(ctx context.Context, r jobRun, n int, offset int6
 
 // groupRounds measures rounds of group sync in which all offsets have changed, and rounds in which none has.
 func (l *testEnv) groupRounds(ctx context.Context) (rep *report, err error) {
-	groups := l.syncedGroups()
+	groups := l.manyGroups()
 	c := benchCase{job: l.job("group-rounds", groupPartitions, "lz4", 1000*groupPartitions), batch: 4 << 10}
 	r, err := l.newJobRun(c.job)
 	if err != nil {

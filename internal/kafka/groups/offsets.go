@@ -151,9 +151,9 @@ var ErrActive = errors.New("the group has members")
 // Failures holds the errors of the partitions whose offsets were not committed.
 type Failures map[route.Partition]error
 
-// commitConnections is the number of connections that Commit uses for each coordinator. A broker processes one request
-// of a connection at a time, and a commit waits several milliseconds for the coordinator's batching and replication.
-const commitConnections = 8
+// Commit uses commitConnections connections in total, and at least minCommitConnections for each coordinator. A broker processes
+// one request of a connection at a time, and a commit waits several milliseconds for the coordinator's batching and replication.
+const commitConnections, minCommitConnections = 48, 8
 
 // Commit commits offsets without joining the groups, and returns the failures by group. A coordinator accepts such a
 // commit only while the group has no members; otherwise the error is ErrActive. No leader epoch is committed.
@@ -169,8 +169,10 @@ func (c *Client) Commit(ctx context.Context, commits map[string]Offsets) map[str
 	}
 	fail := func(group string, err error) { store(group, failAll(commits[group], err)) }
 	var senders sync.WaitGroup
-	for broker, groups := range c.locate(ctx, slices.Collect(maps.Keys(commits)), fail) {
-		for share := range slices.Chunk(groups, (len(groups)+commitConnections-1)/commitConnections) {
+	byBroker := c.locate(ctx, slices.Collect(maps.Keys(commits)), fail)
+	for broker, groups := range byBroker {
+		connections := max(minCommitConnections, commitConnections/len(byBroker))
+		for share := range slices.Chunk(groups, (len(groups)+connections-1)/connections) {
 			senders.Go(func() {
 				conn, err := c.acquire(ctx, broker)
 				defer c.release(broker, conn)
