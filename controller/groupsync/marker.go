@@ -149,7 +149,7 @@ func (s *side) fetchMarkers(ctx context.Context, c Cluster, seen func(group stri
 				delete(s.markers[name], p)
 			}
 		}
-		// The workers report that they cannot read the source's markers, and a commit on the target fails for the same reason.
+		// The workers report that they cannot read the source's markers, and tolerateDenial reports the target.
 		if cluster.Classify(stored.Err) != cluster.Authorization {
 			s.offsets[name] = groups.Fetched{Offsets: own.Offsets, Err: cmp.Or(own.Err, stored.Err)}
 		}
@@ -162,6 +162,7 @@ func (r *round) commit(ctx context.Context, plans map[string]*plan) map[string]g
 	unmarked := r.commitMarkers(ctx, plans, func(*plan, route.Partition, *marker) bool { return true })
 	commits := map[string]groups.Offsets{}
 	for name, p := range plans {
+		r.tolerateDenial(p, unmarked[MarkerGroup(name)])
 		marked := maps.Clone(p.commits)
 		if maps.DeleteFunc(marked, func(target route.Partition, _ groups.Committed) bool {
 			return unmarked[MarkerGroup(name)][target] != nil
@@ -182,6 +183,17 @@ func (r *round) commit(ctx context.Context, plans map[string]*plan) map[string]g
 		return rewound
 	})
 	return failures
+}
+
+// tolerateDenial removes the failures that a missing ACL has caused, because an offset without a marker is better than none.
+// The leader still remembers such a marker, and retries it in every round.
+func (r *round) tolerateDenial(p *plan, unmarked groups.Failures) {
+	for target, err := range unmarked {
+		if cluster.Classify(err) == cluster.Authorization {
+			r.markersDenied, p.markers[target].at = err, time.Time{}
+			delete(unmarked, target)
+		}
+	}
 }
 
 // commitMarkers commits the markers for which wanted returns true, and returns the failures by MarkerGroup.

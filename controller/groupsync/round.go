@@ -99,6 +99,7 @@ type round struct {
 	loadErr         error
 	dependencies    side // the topics on which new commits depend, described before the checkpoints are read
 	applicationsErr error
+	markersDenied   error
 	originals       []string // see consumedCopies
 	cutovers        Cutovers
 	cutoversErr     error

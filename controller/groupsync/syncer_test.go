@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -69,6 +70,22 @@ func TestResetOnTargetIsKeptUntilGroupMovesOnSource(t *testing.T) {
 	r.expect(52, Exact)
 	r.target.commit("billing", orders(0), 51) // the marker still names this offset as the previous one
 	r.expect(51, TargetOffsetWins)
+}
+
+func TestOffsetsAreSyncedWithoutTheACLForMarkers(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.target.markerErr = kerr.GroupAuthorizationFailed
+	r.expect(50, Exact)
+	r.source.commit("billing", orders(0), 120)
+	for range 2 {
+		r.expect(20, Exact)
+		require.Equal(t, []status.Code{status.GroupSyncFailed}, r.codes())
+	}
+	r.target.markerErr = nil
+	r.expect(20, Exact)
+	require.Empty(t, r.codes())
+	require.Equal(t, 1, r.target.markers)
 }
 
 func TestConsumerMayReturnToTheOffsetBeforeARewind(t *testing.T) {
@@ -151,7 +168,7 @@ func TestObstaclesLeaveTargetOffsetUnchanged(t *testing.T) {
 		"target without leader":    {func(r *rig) { r.target.topics["orders"].Logs[0].Err = kerr.LeaderNotAvailable }, TargetUnavailable},
 		"target down":              {func(r *rig) { r.target.err = errDown }, TargetUnavailable},
 		"no Read on the target":    {func(r *rig) { r.target.commitErr = kerr.GroupAuthorizationFailed }, Unauthorized},
-		"no Read on the markers":   {func(r *rig) { r.target.markerErr = kerr.GroupAuthorizationFailed }, Unauthorized},
+		"marker not committed":     {func(r *rig) { r.target.markerErr = errDown }, TargetUnavailable},
 		"halted":                   {func(r *rig) { r.topic.Suspended = map[int32]string{0: "halted"} }, NotMirroring},
 		"not started":              {func(r *rig) { clear(r.checkpoints) }, NotMirroring},
 		"padding":                  {func(r *rig) { r.checkpoints[orders(0)] = offsets.Checkpoint{SourceOffset: -1, TargetOffset: -1} }, NotMirroring},

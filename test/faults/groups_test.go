@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -379,5 +380,7 @@ func groupSyncACLs(t *testing.T, g *securedCluster) {
 		g.allow(t, kadm.NewACLs().Groups(group).Allow(principal(missing.principal)).Operations(missing.op))
 	}
 	m.awaitGroup(t, group, "exact", "")
-	require.NotContains(t, check(), "on group "+group)
+	require.Contains(t, check(), "denies Read on group "+loops.SyncPrefix+group)
+	g.allow(t, kadm.NewACLs().Groups(loops.SyncPrefix+group).Allow(principal(writer)).Operations(kadm.OpRead))
+	require.Eventually(t, func() bool { return !strings.Contains(check(), "no Read on groups") }, catchUpTimeout, 50*time.Millisecond)
 }

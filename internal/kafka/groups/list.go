@@ -135,7 +135,8 @@ func (c *Client) listOn(ctx context.Context, broker int32) ([]kmsg.ListGroupsRes
 const maxInFlight = 64
 
 // locate returns the groups of each coordinator. It calls failed, concurrently, for a group without a coordinator.
-func (c *Client) locate(ctx context.Context, names []string, failed func(group string, err error)) map[int32][]string {
+// coordinatorOf explains operation.
+func (c *Client) locate(ctx context.Context, operation string, names []string, failed func(group string, err error)) map[int32][]string {
 	byBroker := map[int32][]string{}
 	var unknown []string
 	c.mu.Lock()
@@ -154,7 +155,7 @@ func (c *Client) locate(ctx context.Context, names []string, failed func(group s
 	lookups.SetLimit(maxInFlight)
 	for _, name := range unknown {
 		lookups.Go(func() error {
-			broker, err := c.coordinatorOf(ctx, "Describe", name)
+			broker, err := c.coordinatorOf(ctx, operation, name)
 			if err != nil {
 				if _, fromBroker := errors.AsType[*kerr.Error](err); !fromBroker {
 					cancel(err)

@@ -46,7 +46,7 @@ func (c *Client) Fetch(ctx context.Context, names []string) map[string]Fetched {
 		out[group] = result
 	}
 	var brokers sync.WaitGroup
-	for broker, groups := range c.locate(ctx, names, func(group string, err error) { store(group, Fetched{Err: err}) }) {
+	for broker, groups := range c.locate(ctx, "Describe", names, func(group string, err error) { store(group, Fetched{Err: err}) }) {
 		brokers.Go(func() { c.fetchFrom(ctx, broker, groups, store) })
 	}
 	brokers.Wait()
@@ -169,7 +169,7 @@ func (c *Client) Commit(ctx context.Context, commits map[string]Offsets) map[str
 	}
 	fail := func(group string, err error) { store(group, failAll(commits[group], err)) }
 	var senders sync.WaitGroup
-	byBroker := c.locate(ctx, slices.Collect(maps.Keys(commits)), fail)
+	byBroker := c.locate(ctx, "Read", slices.Collect(maps.Keys(commits)), fail)
 	for broker, groups := range byBroker {
 		connections := max(minCommitConnections, commitConnections/len(byBroker))
 		for share := range slices.Chunk(groups, (len(groups)+connections-1)/connections) {
