@@ -323,14 +323,14 @@ func TestSelection(t *testing.T) {
 	r.source.groupErrs["hidden"] = kerr.GroupAuthorizationFailed
 	r.restart(".*", "typo.*", "hidden", "connect")
 	r.round()
-	status := r.round()
+	result := r.round()
 	problems := map[string]Problem{}
-	for _, g := range status.Groups {
+	for _, g := range result.Groups {
 		problems[g.Group] = g.Problem
 	}
 	require.Equal(t, map[string]Problem{"billing": "", "partial": TopicNotMirrored, "hidden": Unauthorized}, problems)
 	require.Equal(t, 2, r.target.commits)
-	require.Len(t, status.Unmatched, 2)
+	require.Len(t, result.Unmatched, 2)
 	require.Equal(t, 2, r.count(events.PatternMatchesNothing))
 
 	delete(r.source.offsets, "billing")
@@ -345,9 +345,9 @@ func TestRunSyncsAtEveryIntervalWhileLeader(t *testing.T) {
 		go r.Run(ctx)
 		time.Sleep(2 * r.cfg.Interval)
 		synctest.Wait()
-		status, err := r.Status()
+		result, err := r.Status()
 		require.NoError(t, err)
-		require.Equal(t, time.Now(), status.Round)
+		require.Equal(t, time.Now(), result.Round)
 		resign()
 		synctest.Wait()
 		_, err = r.SyncNow(t.Context(), Request{})
