@@ -116,7 +116,7 @@ func (d *decision) finishPadding(ctx context.Context) error {
 		return err
 	}
 	next, again := d.at.EndPadding(result.End), result.Again && cancel == ""
-	// Only a lane can tell a purge from a loss. The padding begins again after the lane has skipped the deleted records.
+	// Only a lane can distinguish a purge from a loss. The padding begins again after the lane has skipped the deleted records.
 	if cancel == "" && result.Reason == "" && d.cfg.On.Truncated != mirror.Halt && !groups.IsRepartition(d.source.Topic) {
 		if again, err = d.followLogStart(ctx, &next); err != nil {
 			return err

@@ -158,7 +158,7 @@ func (d *decision) restartSource(ctx context.Context, key, reason string) error 
 	if err != nil {
 		return err
 	}
-	if groups.IsRepartition(d.source.Topic) { // only a lane can tell a purge from a loss
+	if groups.IsRepartition(d.source.Topic) { // only a lane can distinguish a purge from a loss
 		first = 0
 	}
 	d.seek(first)

@@ -15,7 +15,7 @@ import (
 // of the plans.
 //
 // It runs inside the round, because a cutover waits for earlier rounds, and must not be followed by a deletion. It does
-// nothing in the rounds that a cutover requests.
+// nothing in the rounds of a failover or of a repair.
 func (r *round) purgeCopies(ctx context.Context, plans map[string]*plan) {
 	if r.req.Force != "" || len(r.req.Topics) > 0 || r.req.WithoutSource {
 		return

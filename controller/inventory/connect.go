@@ -203,11 +203,11 @@ func (j *Job) ConnectorsAhead(ctx context.Context, topics []metasync.Topic, comp
 			found = append(found, status.ConnectorAhead.Of(status.ScopeResource, name, c.describe(name)))
 		}
 	}
-	names := namesOf(topics, sourceName)
-	if len(stores) == 0 && status.Has(j.Uncovered(names), status.ConnectCluster) {
+	hasConnect := status.Has(j.Uncovered(namesOf(topics, sourceName)), status.ConnectCluster)
+	if len(stores) == 0 && hasConnect {
 		err = cmp.Or(err, errNoOffsetsTopic)
 	}
-	if err != nil && (len(state.roles) > 0 || cluster.Classify(err) != cluster.Authorization || status.Has(j.Uncovered(names), status.ConnectCluster)) {
+	if err != nil && (len(state.roles) > 0 || cluster.Classify(err) != cluster.Authorization || hasConnect) {
 		found = append(found, status.ConnectorAhead.OfRoute("the offsets of the source connectors, if there are any, were not checked: "+err.Error()))
 	}
 	return found

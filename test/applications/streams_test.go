@@ -218,7 +218,7 @@ func TestStreamsCountIsExactAfterPromoteAndBack(t *testing.T) {
 
 	s.processUntilPurged(t, s.sjc1, s.dca1) // the standby's copy
 	s.requireNoErrorEvents(t)
-	s.finding(t, "promote.json", "stateful_application", s.name) // its remedy says to delete the state directories
+	s.finding(t, "promote.json", "stateful_application", s.name) // its hint says to delete the state directories
 }
 
 func TestStreamsEmitsEachWindowOnceAfterPromoteAndBack(t *testing.T) {

@@ -11,11 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
-	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
@@ -45,7 +45,7 @@ func (p *checker) checkGroups(ctx context.Context, source, target *clusterInfo) 
 	}))
 	committed := slices.Clone(selected)
 	for _, name := range selected {
-		committed = append(committed, loops.SyncPrefix+name)
+		committed = append(committed, groupsync.MarkerGroup(name))
 	}
 	p.addDeniedGroups(target, "Read", target.unreadableGroups(ctx, committed))
 	if p.file.Route.Loops == config.LoopsDrop {

@@ -193,14 +193,9 @@ func (c *Client) Topics(ctx context.Context, names []string) (map[string]Topic, 
 		return nil, err
 	}
 	leaders, logs := m.Leaders(names), map[route.Partition]wire.LogOffsets{}
-	c.mu.Lock()
-	for p, leader := range leaders {
-		if err := c.unresponsive[leader]; err != nil {
-			logs[p] = wire.LogOffsets{Err: err}
-			delete(leaders, p)
-		}
+	for p, err := range c.removeUnresponsive(leaders) {
+		logs[p] = wire.LogOffsets{Err: err}
 	}
-	c.mu.Unlock()
 	for p, log := range c.wire.LogOffsets(ctx, leaders) {
 		logs[p] = log
 		_ = c.observe(ctx, leaders[p], log.Err)
@@ -218,6 +213,20 @@ func (c *Client) Topics(ctx context.Context, names []string) (map[string]Topic, 
 		topics[name] = topic
 	}
 	return topics, ctx.Err()
+}
+
+// removeUnresponsive removes the partitions whose leader is unresponsive from leaders, and returns the errors of those leaders.
+func (c *Client) removeUnresponsive(leaders map[route.Partition]int32) map[route.Partition]error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	removed := map[route.Partition]error{}
+	for p, leader := range leaders {
+		if err := c.unresponsive[leader]; err != nil {
+			removed[p] = err
+			delete(leaders, p)
+		}
+	}
+	return removed
 }
 
 // TopicNames returns the sorted names of all topics that the principal may describe.
@@ -243,14 +252,9 @@ func (c *Client) Producers(ctx context.Context, topics []string) (ids map[string
 		return ids, failed
 	}
 	leaders := m.Leaders(topics)
-	c.mu.Lock()
-	for p, leader := range leaders {
-		if err := c.unresponsive[leader]; err != nil {
-			failed[p.Topic] = err
-			delete(leaders, p)
-		}
+	for p, err := range c.removeUnresponsive(leaders) {
+		failed[p.Topic] = err
 	}
-	c.mu.Unlock()
 	for p, producers := range c.wire.ActiveProducers(ctx, leaders) {
 		if err := producers.Err; err != nil && !errors.Is(err, wire.ErrUnsupported) && cluster.Classify(err) != cluster.Authorization {
 			failed[p.Topic] = err

@@ -31,14 +31,10 @@ const (
 // The result has an entry for every requested partition, and failures are reported in that entry's Err. The returned
 // error is non-nil only if ctx has ended.
 func (c *Client) ListOffsets(ctx context.Context, leaders map[route.Partition]int32, at int64, committed bool) (map[route.Partition]ListedOffset, error) {
-	byBroker := make(map[int32][]route.Partition)
-	for p, b := range leaders {
-		byBroker[b] = append(byBroker[b], p)
-	}
 	out := make(map[route.Partition]ListedOffset, len(leaders))
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	for broker, parts := range byBroker {
+	for broker, parts := range byLeader(leaders) {
 		wg.Go(func() {
 			got, err := c.listOffsets(ctx, broker, parts, at, committed)
 			if err == nil {
@@ -172,13 +168,13 @@ func (c *Client) DescribeProducers(ctx context.Context, broker int32, parts []ro
 // ActiveProducers calls DescribeProducers for each leader, and returns an entry for each partition. The argument leaders maps
 // the partitions to broker IDs. A broker deletes the state of a producer after producer.id.expiration.ms.
 func (c *Client) ActiveProducers(ctx context.Context, leaders map[route.Partition]int32) map[route.Partition]Producers {
-	byLeader, all := map[int32][]route.Partition{}, map[route.Partition]Producers{}
-	for p, leader := range leaders {
-		byLeader[leader], all[p] = append(byLeader[leader], p), Producers{Err: kerr.LeaderNotAvailable}
-	}
-	delete(byLeader, -1)
-	for leader, parts := range byLeader {
-		found, err := c.DescribeProducers(ctx, leader, parts)
+	all := map[route.Partition]Producers{}
+	for leader, parts := range byLeader(leaders) {
+		var found map[route.Partition]Producers
+		err := error(kerr.LeaderNotAvailable)
+		if leader >= 0 {
+			found, err = c.DescribeProducers(ctx, leader, parts)
+		}
 		for _, p := range parts {
 			all[p] = Producers{Active: found[p].Active, Err: cmp.Or(err, found[p].Err)}
 		}
@@ -251,12 +247,13 @@ func (c *Client) DeleteRecords(ctx context.Context, leader int32, before map[rou
 	defer conn.Close()
 	req := kmsg.NewPtrDeleteRecordsRequest()
 	req.TimeoutMillis = clampMillis(c.cfg.RequestTimeout / 2)
-	for _, p := range slices.SortedFunc(maps.Keys(before), route.Partition.Compare) {
-		if len(req.Topics) == 0 || req.Topics[len(req.Topics)-1].Topic != p.Topic {
-			req.Topics = append(req.Topics, kmsg.DeleteRecordsRequestTopic{Topic: p.Topic})
+	for name, numbers := range byTopic(slices.Collect(maps.Keys(before))) {
+		topic := kmsg.DeleteRecordsRequestTopic{Topic: name}
+		for _, n := range numbers {
+			offset := before[route.Partition{Topic: name, Partition: n}]
+			topic.Partitions = append(topic.Partitions, kmsg.DeleteRecordsRequestTopicPartition{Partition: n, Offset: int64(offset)})
 		}
-		topic := &req.Topics[len(req.Topics)-1]
-		topic.Partitions = append(topic.Partitions, kmsg.DeleteRecordsRequestTopicPartition{Partition: p.Partition, Offset: int64(before[p])})
+		req.Topics = append(req.Topics, topic)
 	}
 	r, err := conn.Call(ctx, req)
 	resp, ok := r.(*kmsg.DeleteRecordsResponse)
@@ -299,6 +296,15 @@ func byTopic(parts []route.Partition) map[string][]int32 {
 	out := make(map[string][]int32)
 	for _, p := range parts {
 		out[p.Topic] = append(out[p.Topic], p.Partition)
+	}
+	return out
+}
+
+// byLeader groups partitions by the IDs of their leaders.
+func byLeader(leaders map[route.Partition]int32) map[int32][]route.Partition {
+	out := make(map[int32][]route.Partition)
+	for p, leader := range leaders {
+		out[leader] = append(out[leader], p)
 	}
 	return out
 }
