@@ -64,8 +64,9 @@ func TestVerifyAPartialCopy(t *testing.T) {
 	fill(t, target, "orders", sampleRecords()[1:4]...)
 	verify := fmt.Sprintf("verify --source %s --target %s --topics orders --timeout 50ms --from ", source.ListenAddrs()[0], target.ListenAddrs()[0])
 	exits(t, exitFailure, verify+"earliest")
-	for _, from := range []string{"mirror-start", "2023-11-14T22:13:21Z"} {
-		output := exits(t, exitOK, verify+from)
+	// The target's partition 1 is empty. Without a time, that cannot be told from a partition whose records were all lost.
+	for from, code := range map[string]int{"mirror-start": exitIncomparable, "2023-11-14T22:13:21Z": exitOK} {
+		output := exits(t, code, verify+from)
 		require.Contains(t, output, "equal: 3 records")
 		require.Contains(t, output, "not compared: orders-0, source offsets 0 to 0 ")
 		require.Contains(t, output, "not compared: orders-1, source offsets 0 to 0 ")

@@ -28,6 +28,9 @@ type pair struct {
 	sourceStart, targetStart int64
 	since                    time.Time // Config.Since
 	located                  bool      // the comparison does not start at the log start offsets
+	// startUnknown means that Config.MirrorStart has found records only on the source. They may all precede the start of
+	// the mirror, or they may all be missing.
+	startUnknown bool
 	// sourceLags means that the mirror copies from the target to the source. The end offsets are then queried in the
 	// opposite order, and the comparison stops at targetEnd.
 	sourceLags             bool

@@ -113,8 +113,9 @@ func (p *pair) findMirrorStart(ctx context.Context, source, target *side) error 
 	r.compacted = p.retention.compacted
 	first, _, err := r.peekShared(ctx, p.targetEnd)
 	if err != nil {
-		p.sourceStart = p.sourceEnd // no record was copied
-		return r.unlessEnd(err, p.targetEnd)
+		expected, sourceErr := p.firstSource(ctx, source, func(*kgo.Record) bool { return true })
+		p.sourceStart, p.startUnknown = p.sourceEnd, expected < p.sourceEnd
+		return cmp.Or(r.unlessEnd(err, p.targetEnd), sourceErr)
 	}
 	start, err := p.firstSource(ctx, source, func(want *kgo.Record) bool { return difference(want, first) == "" })
 	if err == nil && start == p.sourceEnd && p.retention.compacted {

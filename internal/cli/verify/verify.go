@@ -88,7 +88,7 @@ type Result struct {
 	GapsUnknown string `json:"known_gaps_unknown,omitempty"`
 	// IdenticalOffsets is set with route.preserve_offsets if every compared record has the same offset on both clusters.
 	IdenticalOffsets bool `json:"identical_offsets,omitempty"`
-	// NotCompared lists the topics that could not be compared, each with a reason. Equal is false if there are any.
+	// NotCompared lists the topics and partitions that could not be compared, each with a reason. Equal is false if there are any.
 	NotCompared []string `json:"not_compared"`
 	// AtRisk describes the target topics that delete data earlier than their source. Equal is false if there are any.
 	AtRisk []string `json:"at_risk,omitempty"`
@@ -198,6 +198,10 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 	}
 	for i := range pairs {
 		found.omit(pairs[i].source, pairs[i].sourceFrom, pairs[i].sourceStart)
+		if pairs[i].startUnknown {
+			found.NotCompared = append(found.NotCompared, pairs[i].describe(
+				"the target partition is empty, so its start position is unknown (set --from to the time at which the mirror started)"))
+		}
 	}
 	if found, err = v.compareAll(ctx, source, target, pairs, found); err != nil {
 		return found, err
