@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -81,6 +82,7 @@ type Connector struct {
 
 	startRequests chan struct{}                // wakes startLoop
 	drains        sync.WaitGroup               // the partitions that are being drained in the background
+	shutdownStart atomic.Pointer[time.Time]    // nil until BeginShutdown is called
 	waits         *purgatory.Purgatory[string] // callers of WaitCaughtUp, by source topic
 
 	// mu guards the fields below and the partitions. It is taken before the locks of lanes, the fetcher and the producer.

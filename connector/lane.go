@@ -173,10 +173,17 @@ func (c *Connector) stopLooping(ctx context.Context) {
 // time.
 const finalCommitTimeout = 2 * time.Second
 
+// BeginShutdown starts the shutdown timeout for all later drains. A worker first releases its partitions, and then stops
+// Run. If the store is unavailable, each of these steps would otherwise wait for a full timeout of its own.
+func (c *Connector) BeginShutdown() { c.shutdownStart.CompareAndSwap(nil, new(time.Now())) }
+
 // drainDeadlines returns two contexts: one to wait for the batches in flight, and one for the checkpoint commit that
 // follows. The wait gets 80 % of the shutdown timeout, and also ends with ctx.
 func (c *Connector) drainDeadlines(ctx context.Context) (drain, commit context.Context, cancel func()) {
 	timeout := c.cfg.ShutdownTimeout * 8 / 10
+	if start := c.shutdownStart.Load(); start != nil {
+		timeout -= time.Since(*start)
+	}
 	drain, cancelDrain := context.WithTimeout(ctx, timeout)
 	commit, cancelCommit := context.WithTimeout(context.WithoutCancel(ctx), timeout+finalCommitTimeout)
 	return drain, commit, func() { cancelDrain(); cancelCommit() }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -60,6 +61,22 @@ func TestShutdownIsBoundedForAllLanesTogether(t *testing.T) {
 	started := time.Now()
 	require.NoError(t, c.drainAll(t.Context()))
 	require.Less(t, time.Since(started), 2*finalCommitTimeout)
+}
+
+// Regression test: the final commit got a new timeout after the worker had left the cluster.
+func TestDrainsOfAShutdownShareOneDeadline(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := &Connector{cfg: Config{ShutdownTimeout: 30 * time.Second}}
+		started := time.Now()
+		c.BeginShutdown()
+		for range 2 {
+			_, commit, cancel := c.drainDeadlines(t.Context())
+			<-commit.Done()
+			cancel()
+		}
+		require.Less(t, time.Since(started), c.cfg.ShutdownTimeout)
+	})
 }
 
 // A lane that is drained at shutdown must not be drained again by Offline, because the data path and the store are

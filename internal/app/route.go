@@ -224,7 +224,7 @@ func (r *Route) lead(ctx context.Context) error {
 	return err
 }
 
-// setDraining makes the status show that the route is stopping.
+// setDraining makes the status show that the route is stopping, and starts worker.shutdown_timeout.
 func (r *Route) setDraining() {
 	if r.Controller != nil {
 		r.Controller.SetDraining()

@@ -17,6 +17,10 @@ import (
 // storeRetryInterval is the delay before an unreachable event store is tried again.
 const storeRetryInterval = time.Second
 
+// finalFlushTimeout is how long a shutdown waits for the pending events to be stored. They are already logged, and no
+// checkpoint is committed without them.
+const finalFlushTimeout = time.Second
+
 // Feed reads the events that the workers of a route store. The stores of all backends implement it.
 type Feed interface {
 	// EventsAfter returns the events that were stored after the given cursor, oldest first. It also returns the cursor
@@ -81,9 +85,12 @@ func (h *History) LoadWhenAvailable(ctx context.Context, store offsets.EventRead
 
 // Persist writes pending events to the store after each new event, and one last time when ctx ends. A checkpoint commit
 // also writes pending events, but not every error event is followed by a commit. Persist retries if the store is
-// unreachable, and returns any other store error.
+// unreachable, and returns any other store error. It returns at most finalFlushTimeout after ctx ends.
 func (h *History) Persist(ctx context.Context) error {
-	last := context.WithoutCancel(ctx)
+	// The end of ctx does not interrupt a write at once, because the next Flush could then store the event a second time.
+	last, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(finalFlushTimeout, cancel) })()
 	for id := int64(0); ; {
 		found := h.Log.Since(id)
 		err := h.Flush(last)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -53,6 +54,54 @@ func TestErrorsSurviveARestart(t *testing.T) {
 	fresh := <-emitted
 	require.Len(t, found, 1)
 	require.Equal(t, fresh.ID, found[0].ID)
+}
+
+// slowStore returns the result of its fakeStore after a delay, unless the caller cancels the write.
+type slowStore struct {
+	fakeStore
+
+	delay time.Duration
+}
+
+func (s *slowStore) SaveEvent(ctx context.Context, text []byte) error {
+	select {
+	case <-time.After(s.delay):
+		return s.fakeStore.SaveEvent(ctx, text)
+	case <-ctx.Done():
+		return offsets.ErrUnavailable
+	}
+}
+
+// Regression test: the last write of the events added the store's own timeout to a shutdown. The delay depended on
+// whether the shutdown began during a write or between two writes.
+func TestUnreachableStoreDoesNotDelayTheShutdown(t *testing.T) {
+	t.Parallel()
+	const storeTimeout = 10 * time.Second
+	for stopAfter := time.Duration(0); stopAfter < 2*storeTimeout; stopAfter += storeRetryInterval / 3 {
+		synctest.Test(t, func(t *testing.T) {
+			log := newLog()
+			log.SetStore(&slowStore{fakeStore{fail: offsets.ErrUnavailable}, storeTimeout}, 100)
+			log.Emit(Event{Type: RouteDegraded, Severity: Error})
+			stop := time.Now().Add(stopAfter)
+			ctx, cancel := context.WithDeadline(t.Context(), stop)
+			defer cancel()
+			require.ErrorIs(t, NewHistory(log).Persist(ctx), offsets.ErrUnavailable)
+			require.LessOrEqual(t, time.Since(stop), finalFlushTimeout, "stopped after %s", stopAfter)
+		})
+	}
+}
+
+func TestShutdownDoesNotInterruptTheWriteOfAnEvent(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		log, store := newLog(), &slowStore{delay: finalFlushTimeout}
+		log.SetStore(store, 100)
+		e := log.Emit(Event{Type: RouteDegraded, Severity: Error})
+		ctx, cancel := context.WithTimeout(t.Context(), store.delay/2)
+		defer cancel()
+		require.NoError(t, NewHistory(log).Persist(ctx))
+		require.Equal(t, []int64{e.ID}, store.ids)
+	})
 }
 
 // An API client polls for events after the last event ID that it has seen. It must not miss any events when the process

@@ -162,8 +162,9 @@ func (w *Worker) compare(ctx context.Context, change func(*comparison)) {
 // Session returns the ID of the worker's session, or "" while the worker has not joined.
 func (w *Worker) Session() string { return w.deps.Member.Status().Session }
 
-// SetDraining makes the status show that the worker is stopping.
+// SetDraining makes the status show that the worker is stopping, and starts worker.shutdown_timeout.
 func (w *Worker) SetDraining() {
+	w.data.BeginShutdown()
 	w.draining.Store(true)
 	w.deps.Log.Info("draining")
 }

@@ -24,6 +24,8 @@ type manyRoutes struct {
 	*lab
 
 	backend string // the sections coordination and offsets
+	broker  string // the bootstrap address of both clusters
+	worker  string // more keys of the section worker
 	topics  map[string]string
 	started int
 }
@@ -31,6 +33,7 @@ type manyRoutes struct {
 func newManyRoutes(t *testing.T, backend string) *manyRoutes {
 	t.Helper()
 	d := &manyRoutes{lab: &lab{kafka: kafkatest.Shared(t, kafkatest.Kafka4), cluster: kafkatest.Name(t, "mirror")}, topics: map[string]string{}}
+	d.broker = d.kafka.Bootstrap()[0]
 	for _, route := range []string{"one", "two", "added"} {
 		d.topics[route] = kafkatest.Name(t, route)
 		d.kafka.CreateTopic(t, d.topics[route], 2, nil)
@@ -39,8 +42,9 @@ func newManyRoutes(t *testing.T, backend string) *manyRoutes {
 	case "kafka":
 		d.backend = fmt.Sprintf("coordination: {backend: kafka, name: %s, session_timeout: 6s}", d.cluster)
 	case "zookeeper":
+		d.zookeeper = kafkatest.SharedZooKeeper(t)
 		d.backend = fmt.Sprintf("coordination: {zookeeper: %q, cluster: %s, session_timeout: 6s}\noffsets: {group: %[2]s}",
-			kafkatest.SharedZooKeeper(t).Addr(), d.cluster)
+			d.zookeeper.Addr(), d.cluster)
 	default:
 		d.backend = fmt.Sprintf("offsets: {dir: %q}", t.TempDir())
 	}
@@ -52,7 +56,7 @@ func (d *manyRoutes) name(route string) string { return d.topics[route] }
 
 func (d *manyRoutes) config(routes ...string) string {
 	var text strings.Builder
-	fmt.Fprintf(&text, "clusters: {a: {bootstrap: [%q]}, b: {bootstrap: [%[1]q]}}\n%s\nserver: {listen: '127.0.0.1:0'}\nroutes:\n", d.kafka.Bootstrap()[0], d.backend)
+	fmt.Fprintf(&text, "clusters: {a: {bootstrap: [%q]}, b: {bootstrap: [%[1]q]}}\n%s\nserver: {listen: '127.0.0.1:0'}\nroutes:\n", d.broker, d.backend)
 	for _, route := range routes {
 		fmt.Fprintf(&text, "  - {name: %s, source: a, target: b, topics: {include: [%s], rename: '{topic}.copy'}}\n", d.name(route), d.topics[route])
 	}
@@ -63,7 +67,7 @@ func (d *manyRoutes) start(t *testing.T, command ...string) *controllerProcess {
 	t.Helper()
 	d.started++
 	id := fmt.Sprint(command[0], d.started)
-	w := newWorker(t, id, d.config("one", "two")+fmt.Sprintf("worker: {id: %s}\ncontroller: {id: %[1]s, rebalance: {settle_time: 0s}}\n", id))
+	w := newWorker(t, id, d.config("one", "two")+fmt.Sprintf("worker: {id: %s, %s}\ncontroller: {id: %[1]s, rebalance: {settle_time: 0s}}\n", id, d.worker))
 	w.run = kafkatest.NewProgram(w.id, w.dir, slices.Concat([]string{filepath.Join(programs, command[0])}, command[1:], w.args)...)
 	require.NoError(t, w.run.Start())
 	return &controllerProcess{worker: w, base: w.api(t)}
