@@ -20,12 +20,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
-const (
-	// leaderStatusTimeout is how long a process waits for the leader's response to a read, before it serves its own view.
-	leaderStatusTimeout = 3 * time.Second
-	// maxStatusRequests limits the concurrent requests for the status of the routes.
-	maxStatusRequests = 4
-)
+// maxStatusRequests limits the concurrent requests for the status of the routes.
+const maxStatusRequests = 4
 
 // Status returns the verdict on the server's route. A process that is not the leader returns the leader's verdict, or its
 // own partial one if no leader responds. Every endpoint and metric that shows a verdict gets it here.
@@ -70,7 +66,7 @@ func (s *Server) withIdentity(out Status) Status {
 }
 
 func (s *Server) statusOfLeader(ctx context.Context, forSample bool) (out Status, err error) {
-	ctx, cancel := context.WithTimeout(ctx, leaderStatusTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.LeaderTimeout)
 	defer cancel()
 	leader, session, ok := s.leaderURL(ctx)
 	if !ok {
@@ -145,7 +141,7 @@ func (s *Server) routeList(ctx context.Context) RouteList {
 	for _, name := range s.deps.Routes.Clusters() {
 		out.Clusters = append(out.Clusters, ClusterInfo{Name: name})
 	}
-	ctx, cancel := context.WithTimeout(ctx, leaderStatusTimeout) // a hanging leader must not cost the timeout for each route
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.LeaderTimeout) // a hanging leader must not cost the timeout for each route
 	defer cancel()
 	all := Listed(s.deps.Routes.Hosted())
 	out.Routes = make([]RouteInfo, len(all))

@@ -167,6 +167,7 @@ func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *
 	h := newHarness(t)
 	h.log.Emit(events.Of(route.Partition{Topic: "orders", Partition: 3}, events.RangeSkipped, events.Error, "skipped").Range(5, 9).Because("gone"))
 	cfg := DefaultConfig()
+	cfg.LeaderTimeout = time.Minute // with the race detector, the parallel tests can delay a response for several seconds
 	change(&cfg, h.mirror)
 	id := h.server.deps.Identity
 	id.Role = role

@@ -58,7 +58,7 @@ func (s *Server) onLeaderOrLocal(handle http.HandlerFunc) http.HandlerFunc {
 			handle(w, r)
 			return
 		}
-		timeout := leaderStatusTimeout
+		timeout := s.cfg.LeaderTimeout
 		if !wantsStream(r) { // a stream starts with its headers, but a long poll sends nothing until it ends
 			timeout += s.waitTime(r)
 		}

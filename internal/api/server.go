@@ -28,6 +28,7 @@ type Config struct {
 	IdleTimeout   time.Duration // an idle keep-alive connection is closed after this time
 	MaxWait       time.Duration // longest wait time that a client may request
 	DrainTimeout  time.Duration // time that in-flight requests get to finish on shutdown
+	LeaderTimeout time.Duration // time allowed for the leader's response to a read; the process then serves its own view
 
 	Connections       network.Quotas
 	MaxRequests       int    // maximum concurrent requests, excluding long polls
@@ -48,7 +49,7 @@ type Config struct {
 func DefaultConfig() Config {
 	return Config{
 		HeaderTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second, IdleTimeout: 5 * time.Minute,
-		MaxWait: 10 * time.Minute, DrainTimeout: 2 * time.Second,
+		MaxWait: 10 * time.Minute, DrainTimeout: 2 * time.Second, LeaderTimeout: 3 * time.Second,
 		Connections: network.Quotas{PerAddress: 100, Total: 1000}, MaxRequests: 200, MaxWaits: 1000,
 	}
 }
