@@ -291,7 +291,13 @@ func (c *Controller) WaitCaughtUp(ctx context.Context, topic string, limit int64
 	if promoted, err := c.onlyPromoted(ctx, topic); promoted || err != nil {
 		return 0, err == nil, err // the status has the stranded records
 	}
-	if present, ok, err = t.CaughtUp(ctx, topic, limit); ok {
+	waiting, endWait := context.WithCancel(ctx)
+	var commits sync.WaitGroup
+	commits.Go(func() { c.workers.requestCommits(waiting) })
+	present, ok, err = t.CaughtUp(ctx, topic, limit)
+	endWait()
+	commits.Wait()
+	if ok {
 		_ = c.workers.poll(ctx) // the reports show which workers do not respond
 		err = cmp.Or(ctx.Err(), t.MeasureLag(ctx))
 	}

@@ -26,6 +26,8 @@ const (
 	maxConcurrentWorkers = 16
 	// maxReportAge is how long a report counts. It covers the time until the next poll, and the timeouts of that poll.
 	maxReportAge = pollInterval + 2*workerTimeout
+	// The pause of requestCommits grows between these values, so that a long wait causes few additional writes to the store.
+	minCommitPause, maxCommitPause = 250 * time.Millisecond, 5 * time.Second
 )
 
 // workerPool holds the reports of the workers. It polls the workers of other processes over HTTP. It reads the worker of
@@ -299,10 +301,21 @@ func (p *workerPool) Rates(ctx context.Context) (map[route.Partition]controller.
 	return rates, nil
 }
 
-// commitCheckpoints makes all workers commit their checkpoints now. A worker that fails still commits at its own interval.
-func (p *workerPool) commitCheckpoints(ctx context.Context) {
+// commitCheckpoints makes the workers commit their checkpoints now. A worker that fails still commits at its own interval.
+func (p *workerPool) commitCheckpoints(ctx context.Context, except ...string) {
 	clients, _ := p.clients(ctx)
+	for _, id := range except {
+		delete(clients, id)
+	}
 	_ = eachWorker(clients, func(_ string, c workerClient) error { c.CommitCheckpoints(ctx); return nil })
+}
+
+// requestCommits makes the workers of other processes commit their checkpoints repeatedly, until ctx ends. A wait for
+// catch-up reads their progress from the store, so it could otherwise take worker.commit_interval without any lag.
+func (p *workerPool) requestCommits(ctx context.Context) {
+	for pause := minCommitPause; backoff.Sleep(ctx, pause); pause = min(2*pause, maxCommitPause) {
+		p.commitCheckpoints(ctx, p.localID) // withAcked covers the local worker
+	}
 }
 
 // confirmTargets asks each of the given workers to check the target for lost records. It skips workers that serve no API.

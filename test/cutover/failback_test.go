@@ -311,3 +311,19 @@ func TestDrillEndsWhereItBegan(t *testing.T) {
 		return nil
 	})
 }
+
+// Regression test: the leader saw the progress of another process only after worker.commit_interval, unless group sync
+// happened to request a commit.
+func TestWaitDoesNotDependOnTheCommitIntervalOfAnotherProcess(t *testing.T) {
+	w := newWorld(t)
+	w.extra = "coordination: {backend: kafka}"
+	w.a.create("orders", 2)
+	m := w.start("controller")
+	w.start("worker")
+	var written []string
+	for range 2 { // the start of a partition also stores a checkpoint
+		written = append(written, w.a.produce("orders", 4)...)
+		m.caughtUp()
+		require.Equal(t, written, w.b.values("orders"))
+	}
+}
