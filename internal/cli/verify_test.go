@@ -64,7 +64,7 @@ func TestVerifyAPartialCopy(t *testing.T) {
 	fill(t, target, "orders", sampleRecords()[1:4]...)
 	verify := fmt.Sprintf("verify --source %s --target %s --topics orders --timeout 50ms --from ", source.ListenAddrs()[0], target.ListenAddrs()[0])
 	exits(t, exitFailure, verify+"earliest")
-	// The target's partition 1 is empty. Without a time, that cannot be told from a partition whose records were all lost.
+	// The target's partition 1 is empty. Without a time, that cannot be distinguished from a partition whose records were all lost.
 	for from, code := range map[string]int{"mirror-start": exitIncomparable, "2023-11-14T22:13:21Z": exitOK} {
 		output := exits(t, code, verify+from)
 		require.Contains(t, output, "equal: 3 records")
