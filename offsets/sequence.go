@@ -111,3 +111,10 @@ func (r *Run) Add(sequence int32, digest uint64) {
 // NextEpochWithoutID returns the epoch after the given one, for a checkpoint without a producer ID. The store only
 // compares epochs for equality, so they can wrap around.
 func NextEpochWithoutID(epoch int16) int16 { return epoch%math.MaxInt16 + 1 }
+
+// MarkerID returns the producer ID of the abort markers that fill the offset gaps between the records of a producer ID.
+// Kafka allocates IDs upwards from 0, so no client has the result.
+//
+// The markers must not have the ID of the records. If the broker had expired that ID, a marker would create a producer
+// state without a sequence. The broker would then reject the next batch, and accept a repeat of the epoch's first batch.
+func MarkerID(producerID int64) int64 { return producerID ^ 1<<62 }

@@ -23,6 +23,9 @@ type Marker struct {
 	Partition     route.Partition
 	ProducerID    int64
 	ProducerEpoch int16
+	// CoordinatorEpoch must not be lower than that of the producer ID's previous marker in the partition. Otherwise the broker
+	// rejects the marker with TRANSACTION_COORDINATOR_FENCED, whatever its producer epoch is (KIP-98).
+	CoordinatorEpoch int32
 }
 
 // WriteMarkers appends abort markers with one WriteTxnMarkers request to the leader of their partitions, and returns
@@ -53,7 +56,7 @@ func (c *Client) writeMarkers(ctx context.Context, leader int32, markers []Marke
 	req := kmsg.NewPtrWriteTxnMarkersRequest()
 	for _, m := range markers {
 		one := kmsg.NewWriteTxnMarkersRequestMarker()
-		one.ProducerID, one.ProducerEpoch = m.ProducerID, m.ProducerEpoch
+		one.ProducerID, one.ProducerEpoch, one.CoordinatorEpoch = m.ProducerID, m.ProducerEpoch, m.CoordinatorEpoch
 		one.Topics = []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: m.Partition.Topic, Partitions: []int32{m.Partition.Partition}}}
 		req.Markers = append(req.Markers, one)
 	}
