@@ -21,6 +21,7 @@ func (c *Connector) plan(pair *topics.Pair, target topics.Snapshot, p *partition
 		IDExpiration: pair.IDExpiration, Codecs: c.cfg.TargetCodecs, On: c.cfg.On,
 		KeepAppendTime: target.KeepsTimestamps(), MaxBatchBytes: target.BatchLimit(),
 	}
+	plan.Align = c.cfg.PreserveOffsets && !plan.Shared
 	if pair.NoZstd {
 		plan.Codecs = plan.Codecs.WithoutZstd()
 	}

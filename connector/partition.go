@@ -48,8 +48,8 @@ type partition struct {
 	unassigned     bool          // Offline was called, so the partition is removed after its drain
 	removed        chan struct{} // closed when the partition has left this worker
 
-	divergenceReported bool // offsets_diverged was emitted
-	targetCheck        targetCheck
+	reportedShift route.Offset // the end of the range in the last offsets_diverged event; NoOffset if it had not ended
+	targetCheck   targetCheck
 
 	// These fields are used only until the partition is running.
 	resume       recovery.Partition
@@ -87,7 +87,7 @@ func (p *partition) successor() *partition {
 	next := newPartition(p.source, p.removed)
 	next.target, next.reason, next.haltReported = p.target, "restarting", p.lane.Halted()
 	next.resume.Restart, next.resume.HasRun = p.resume.Restart, true
-	next.resume.NotPadded, next.divergenceReported = p.resume.NotPadded, p.divergenceReported
+	next.resume.NotPadded, next.reportedShift = p.resume.NotPadded, p.reportedShift
 	next.resume.Reset.Store(p.resume.Reset.Load())
 	return next
 }

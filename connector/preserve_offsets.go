@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -60,48 +61,65 @@ func (c *Connector) addOffsetsLocked(s *status.Partition, p *partition) {
 	if !c.cfg.PreserveOffsets {
 		return
 	}
-	alignment, _, _ := p.lane.Alignment()
-	if s.Offsets = string(alignment); alignment != mirror.Identical {
-		s.OffsetsReason = offsetsReasonLocked(p)
+	a := p.lane.Alignment()
+	s.ShiftedOffsets = a.Shifted
+	if s.Offsets, s.OffsetsReason = judgeOffsets(a, p.resume.NotPadded); s.Offsets != offsetsIdentical {
 		s.Add(status.OffsetsDiffer, s.OffsetsReason)
 	}
 }
 
-// offsetsReasonLocked returns why the offsets of a running partition are not known to be identical.
-func offsetsReasonLocked(p *partition) string {
-	alignment, source, target := p.lane.Alignment()
-	if alignment != mirror.Different {
-		return "the offset map does not show that all earlier records have the same offsets; `causeway verify --preserve-offsets` compares them"
+// The values of status.Partition.Offsets.
+const (
+	offsetsIdentical = "identical" // every copied record has its source offset, and so has the checkpoint
+	offsetsDifferent = "different"
+	offsetsUnknown   = "unknown"
+)
+
+// judgeOffsets returns whether the offsets of a running partition are identical, and the reason if they are not.
+func judgeOffsets(a mirror.Alignment, notPadded string) (verdict, reason string) {
+	switch {
+	case a.Target >= 0 && a.Target != a.Source && !a.Filling:
+		cause := cmp.Or(notPadded, "the target partition has a surplus marker, records from another producer or source partition, or records that were copied twice")
+		if a.Refusal != "" && a.Target < a.Source {
+			cause = strings.TrimPrefix(notPadded+"; "+a.Refusal, "; ")
+		}
+		return offsetsDifferent, fmt.Sprintf("source offset %d is target offset %d: %s", a.Source, a.Target, cause)
+	case slices.ContainsFunc(a.Shifted, func(s route.Shift) bool { return !s.Inexact }):
+		return offsetsDifferent, route.DescribeShifts(a.Shifted)
+	case len(a.Shifted) > 0:
+		return offsetsUnknown, route.DescribeShifts(a.Shifted) + "; `causeway verify --preserve-offsets` compares them"
+	case a.Target != a.Source:
+		return offsetsUnknown, fmt.Sprintf("the target is not known to have reached offset %d yet", a.Source)
 	}
-	cause := "the source has offsets that are not on the target: transaction markers, aborted, compacted, filtered or skipped records, " +
-		"or a start offset that was not padded"
-	if target > source {
-		cause = "the target partition has records from another producer or another source partition, or records that were copied twice"
-	}
-	return fmt.Sprintf("source offset %d is target offset %d: %s", source, target, cmp.Or(p.resume.NotPadded, cause))
+	return offsetsIdentical, ""
 }
 
-// checkOffsets emits offsets_diverged for the partitions whose offsets are no longer identical. It emits one event for
-// each topic, because a transactional producer makes all partitions diverge at once.
+// checkOffsets emits offsets_diverged for the partitions that have new records with other offsets. It emits one event for
+// each topic, because a missing ACL makes all partitions diverge at once.
 func (c *Connector) checkOffsets(context.Context) {
-	diverged := map[string][]*partition{}
+	diverged, reasons := map[string][]*partition{}, map[*partition]string{}
 	var reports []events.Event
 	c.mu.Lock()
 	for _, p := range c.parts {
 		if p.state != running {
 			continue
 		}
-		switch alignment, _, _ := p.lane.Alignment(); {
-		case alignment == mirror.Identical:
-			p.divergenceReported = false
-		case alignment == mirror.Different && !p.divergenceReported:
-			p.divergenceReported, diverged[p.source.Topic] = true, append(diverged[p.source.Topic], p)
+		// While the checkpoint's offsets differ, the last range keeps growing. It is reported again when it has ended.
+		a, end := p.lane.Alignment(), route.NoOffset
+		if n := len(a.Shifted); n > 0 && a.Source == a.Target {
+			end = a.Shifted[n-1].To
+		}
+		switch verdict, reason := judgeOffsets(a, p.resume.NotPadded); {
+		case verdict == offsetsIdentical:
+			p.reportedShift = 0
+		case verdict == offsetsDifferent && end != p.reportedShift:
+			p.reportedShift, reasons[p], diverged[p.source.Topic] = end, reason, append(diverged[p.source.Topic], p)
 		}
 	}
 	for _, topic := range slices.Sorted(maps.Keys(diverged)) {
 		first := slices.MinFunc(diverged[topic], compareSources)
 		e := events.Of(first.source, events.OffsetsDiverged, events.Warning,
-			"records have different offsets on the target; consumers need translated offsets").Because(offsetsReasonLocked(first))
+			"records have different offsets on the target; consumers need translated offsets").Because(reasons[first])
 		if n := len(diverged[topic]); n > 1 {
 			e.Partition, e.Reason = nil, fmt.Sprintf("%d partitions, such as %s: %s", n, first.source, e.Reason)
 		}

@@ -16,7 +16,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/storetest"
@@ -93,17 +92,17 @@ func (r *paddingRig) awaitPadding(t *testing.T) {
 	})
 }
 
-func (r *paddingRig) awaitCopied(t *testing.T, n int, end route.Offset, want mirror.Alignment) {
+func (r *paddingRig) awaitCopied(t *testing.T, n int, end route.Offset, want string) {
 	t.Helper()
 	r.await(t, n, func(p status.Partition) bool {
-		return p.State == status.StateMirroring && p.Acked == end && p.Offsets == string(want)
+		return p.State == status.StateMirroring && p.Acked == end && p.Offsets == want
 	})
 }
 
 func (r *paddingRig) requireIdentical(t *testing.T, records route.Offset) {
 	t.Helper()
-	r.awaitCopied(t, 0, paddedStart+records, mirror.Identical)
-	r.awaitCopied(t, 1, records, mirror.Identical)
+	r.awaitCopied(t, 0, paddedStart+records, "identical")
+	r.awaitCopied(t, 1, records, "identical")
 	kafkatest.RequireSameOffsets(t, r.k.Bootstrap(), r.k.Bootstrap(), r.topic, r.topic+"-copy")
 }
 
@@ -127,7 +126,7 @@ func TestPaddingResumesAndDelaysNoOtherPartition(t *testing.T) {
 	r.write(t, old)
 	r.restart(t, preserveSlowly)
 	r.awaitPadding(t)
-	r.awaitCopied(t, 1, 10, mirror.Identical)
+	r.awaitCopied(t, 1, 10, "identical")
 	stored, err := r.store.Load(t.Context(), []route.Partition{r.partition(0)})
 	require.NoError(t, err)
 	require.Equal(t, offsets.Unknown, stored[r.partition(0)].Translate(paddedStart).Precision, "groups must not be synced yet")
@@ -143,9 +142,11 @@ func TestPaddingResumesAndDelaysNoOtherPartition(t *testing.T) {
 	require.NoError(t, transactional.BeginTransaction())
 	require.NoError(t, transactional.ProduceSync(t.Context(), &kgo.Record{Topic: r.topic, Value: []byte("x")}).FirstErr())
 	require.NoError(t, transactional.EndTransaction(t.Context(), kgo.TryCommit))
-	r.awaitCopied(t, 0, paddedStart+12, mirror.Different)
-	r.awaitCopied(t, 1, 10, mirror.Identical)
-	require.Eventually(t, func() bool { return r.emitted(events.OffsetsDiverged) }, time.Minute, 10*time.Millisecond)
+	r.awaitCopied(t, 0, paddedStart+12, "identical")
+	r.write(t, time.Now())
+	r.awaitCopied(t, 0, paddedStart+22, "identical")
+	require.EqualValues(t, paddedStart+21, kafkatest.Records(t, r.k.Bootstrap(), r.topic+"-copy")[0][20].Offset)
+	require.Empty(t, r.events.Since(0))
 }
 
 func TestPaddingFollowsTheLogStartOffset(t *testing.T) {
@@ -178,7 +179,7 @@ func TestPaddingSwitchedOffLeavesNoFiller(t *testing.T) {
 	require.True(t, d.Equal(), d.String())
 
 	r.restart(t, preserve) // the partition has records now
-	r.awaitCopied(t, 0, paddedStart+10, mirror.Different)
+	r.awaitCopied(t, 0, paddedStart+10, "different")
 
 	// The documented way to align the topic again.
 	r.stop()
@@ -196,7 +197,7 @@ func TestPaddingSwitchedOnForAnEmptyPartition(t *testing.T) {
 	r.restart(t, nil)
 	r.awaitCopied(t, 0, paddedStart, "")
 	r.restart(t, preserve)
-	r.awaitCopied(t, 0, paddedStart, mirror.Identical)
+	r.awaitCopied(t, 0, paddedStart, "identical")
 	r.write(t, time.Now())
 	r.requireIdentical(t, 10)
 }
@@ -212,7 +213,7 @@ func TestResetDuringPaddingPadsToTheNewOffset(t *testing.T) {
 	require.True(t, r.emitted(events.RangeSkipped))
 	r.await(t, 0, func(p status.Partition) bool { return p.Padding != nil && p.Padding.To == paddedStart+10 })
 	r.restart(t, preserve)
-	r.awaitCopied(t, 0, paddedStart+10, mirror.Identical)
+	r.awaitCopied(t, 0, paddedStart+10, "identical")
 	require.Empty(t, kafkatest.Records(t, r.k.Bootstrap(), r.topic+"-copy")[0])
 }
 
@@ -236,7 +237,7 @@ func TestTargetWithRecordsIsNotPadded(t *testing.T) {
 	require.NoError(t, r.k.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(t.Context(), foreign).FirstErr())
 	r.write(t, time.Now())
 	r.restart(t, preserve)
-	r.awaitCopied(t, 0, paddedStart+10, mirror.Different)
+	r.awaitCopied(t, 0, paddedStart+10, "different")
 	require.Eventually(t, func() bool { return r.emitted(events.OffsetsDiverged) }, time.Minute, 10*time.Millisecond)
 	copied := kafkatest.Records(t, r.k.Bootstrap(), r.topic+"-copy")[0]
 	require.Len(t, copied, 11)
@@ -249,10 +250,10 @@ func TestStartAtLatestPadsACompactedTopicToItsEnd(t *testing.T) {
 	r.k.CreateTopic(t, r.topic, 2, map[string]string{"cleanup.policy": "compact"})
 	r.write(t, time.Now())
 	r.restart(t, func(cfg *connector.Config) { cfg.PreserveOffsets, cfg.Start = true, connector.StartLatest })
-	r.awaitCopied(t, 0, 10, mirror.Identical)
-	r.awaitCopied(t, 1, 10, mirror.Identical)
+	r.awaitCopied(t, 0, 10, "identical")
+	r.awaitCopied(t, 1, 10, "identical")
 	r.write(t, time.Now())
-	r.awaitCopied(t, 0, 20, mirror.Identical)
+	r.awaitCopied(t, 0, 20, "identical")
 	copied := kafkatest.Records(t, r.k.Bootstrap(), r.topic+"-copy")[0]
 	require.Len(t, copied, 10)
 	require.EqualValues(t, 10, copied[0].Offset)

@@ -26,11 +26,12 @@ type stored struct {
 	numbers []int
 	base    route.Offset
 	at      time.Time
-	later   int64 // the records have timestamp 1000 plus this value, in ms
+	markers offsets.Markers // if it is set, a log entry is one of these markers
+	later   int64           // the records have timestamp 1000 plus this value, in ms
 }
 
 func (s *stored) last() int32       { return offsets.Plus(s.seq, int32(len(s.numbers))-1) }
-func (s *stored) end() route.Offset { return s.base + route.Offset(len(s.numbers)) }
+func (s *stored) end() route.Offset { return s.base + route.Offset(max(len(s.numbers), 1)) }
 
 // replica is one simulated broker's copy of the partition.
 type replica struct {
@@ -47,11 +48,12 @@ type replica struct {
 // request is a Produce request that is in transit or waiting for replication.
 type request struct {
 	stored
-	all     bool
-	conn    *conn
-	needs   int // number of batches that must be replicated before the response is sent
-	against *replica
-	result  route.Offset
+	all       bool
+	conn      *conn
+	needs     int // number of batches that must be replicated before the response is sent
+	against   *replica
+	result    route.Offset
+	duplicate bool
 }
 
 // cluster simulates a target partition with three replicas, and records which replica is the current leader.
@@ -70,10 +72,11 @@ type cluster struct {
 	// start is the log start offset. Retention has deleted the batches before it, but not the producer state.
 	start route.Offset
 	// committed counts the batches that every member of the ISR has. No election may lose any of them.
-	committed int
-	respond   func(r *request, base route.Offset, f *route.PartitionError)
-	broken    func(format string, args ...any)
-	rejects   func(number int) bool // selects the records that every broker rejects; may be nil
+	committed   int
+	respond     func(r *request, base route.Offset, f *route.PartitionError)
+	broken      func(format string, args ...any)
+	rejects     func(number int) bool // selects the records that every broker rejects; may be nil
+	markerFault func() bool
 }
 
 func newCluster(rng *rand.Rand, now func() time.Time) *cluster {
@@ -118,6 +121,10 @@ func (c *cluster) produce(r *replica, q *request) {
 		c.respond(q, route.NoOffset, partitionError(route.Moved, "NOT_LEADER_OR_FOLLOWER"))
 		return
 	}
+	if q.markers.Count > 0 {
+		c.writeMarkers(r, q)
+		return
+	}
 	if c.rejects != nil && slices.ContainsFunc(q.numbers, c.rejects) { // records are validated before the sequence is checked
 		c.respond(q, route.NoOffset, partitionError(route.Rejected, "INVALID_TIMESTAMP"))
 		return
@@ -132,6 +139,7 @@ func (c *cluster) produce(r *replica, q *request) {
 		case q.epoch > newest.epoch && q.seq != 0, q.epoch == newest.epoch && q.seq != offsets.Plus(newest.last(), 1):
 			for _, s := range known {
 				if s.epoch == q.epoch && s.seq == q.seq && s.last() == q.last() {
+					q.duplicate = true
 					c.wait(r, q, s)
 					return
 				}
@@ -307,7 +315,10 @@ func (c *cluster) query(r *replica, q offsets.Query) (offsets.QueryResult, *rout
 	if known := r.known(q.ProducerID, c.now()); len(known) > 0 {
 		h.Known, h.Epoch, h.Last, h.Timestamp = true, known[0].epoch, known[0].last(), 1000+known[0].later
 	}
-	if q.Kind != offsets.QueryLog {
+	if q.Markers {
+		h.LogEnd, h.CoordinatorEpoch = r.end(), r.coordinatorEpoch()
+	}
+	if q.Kind != offsets.QueryLog && (r.leads || !q.Markers) { // only a leader lists its high watermark
 		return h, nil
 	}
 	if !r.leads {
@@ -319,6 +330,11 @@ func (c *cluster) query(r *replica, q offsets.Query) (offsets.QueryResult, *rout
 		if s.base < c.start {
 			continue
 		}
+		if s.markers.Count > 0 && s.base >= q.From {
+			h.Markers = h.Markers.With(route.Range{From: s.base, To: s.end()})
+			continue
+		}
+		h.OtherRecords = h.OtherRecords || q.Markers && s.base > q.From && s.id != q.ProducerID
 		if s.base <= q.From && q.From < s.end() && s.id != q.ProducerID {
 			h.Replaced = true
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror/align"
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -34,6 +35,8 @@ type Plan struct {
 	SourceMarks func() route.LogMarks
 	// Shared is true if other source partitions may be copied to the same target partition.
 	Shared bool
+	// Align makes the lane fill offset gaps with abort markers, so that records keep their offsets. It needs a producer ID.
+	Align bool
 	// LoopFilter identifies the batches that the reverse route has written to the source. The lane skips those batches.
 	// LoopFilter is nil if there is no reverse route. If it is set, other producers are expected on the target.
 	LoopFilter LoopFilter
@@ -90,6 +93,7 @@ type Lane struct {
 	check    offsetChecker
 	meter    meter
 	merging  merging
+	align    *aligner
 	counts   *counts
 	limiters limiters // the rate limits that apply to the lane
 
@@ -139,7 +143,10 @@ func newLane(s *Stream, plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 	l.in = newFetchSide(&l.mem, &at, s.cfg.ReadUncommitted)
 	l.out = newSendSide(&l.mem, s, &plan, &at)
 	// Another source partition may have written to the target partition since the checkpoint.
-	l.check = offsetChecker{plan: &l.plan, checkpoint: &l.pos.checkpoint, report: &l.report, shifted: true}
+	l.check = offsetChecker{plan: &l.plan, checkpoint: &l.pos.checkpoint, markers: &l.pos.offsets.markers, report: &l.report, shifted: true}
+	if plan.Align {
+		l.align = &aligner{Machine: align.New(align.Config{LateWriteWindow: s.cfg.LateWriteWindow, Jitter: s.deps.Jitter}, &at)}
+	}
 	return l
 }
 

@@ -60,6 +60,7 @@ func newWorld(t testing.TB, seed uint64, v variant) *world {
 	w.target = newCluster(rng, func() time.Time { return w.clock })
 	w.target.broken, w.target.aged = broken, seed%3 == 1
 	w.target.respond = respond
+	w.target.markerFault = func() bool { return v.markerFaults && rng.IntN(15) == 0 }
 	if v.rejections {
 		w.target.rejects = func(n int) bool { return n%23 == 4 || n%31 > 28 }
 	}
@@ -139,6 +140,9 @@ func (w *world) start(at offsets.Checkpoint) {
 	cfg := DefaultConfig()
 	cfg.Streams = 1
 	plan := Plan{Source: at.Partition, Target: route.Partition{Topic: "u"}, Records: w.filter, On: Policies{Refused: Skip}, IDExpiration: expiration, KeepAppendTime: w.target.aged}
+	if plan.Align = w.variant.aligned; plan.Align && !w.target.aged {
+		plan.KeepAppendTime = true // only a target with CreateTime shows duplicates
+	}
 	if w.rng.IntN(3) == 0 {
 		plan.MaxBatchBytes = batch.HeaderSize + 40
 	} else if w.rng.IntN(2) == 0 {
@@ -155,6 +159,9 @@ func (w *world) start(at offsets.Checkpoint) {
 // check verifies that a commit covers only replicated records.
 func (w *world) check(c offsets.Checkpoint) {
 	w.checkMap(c, c.SourceOffset-2)
+	if w.variant.aligned {
+		w.shiftedRecords(c)
+	}
 	if w.variant.truncates {
 		w.checkGaps(c, false)
 		return
@@ -192,13 +199,21 @@ func respond(q *request, base route.Offset, f *route.PartitionError) {
 		return // the unrelated producer does not wait for responses
 	}
 	q.conn.busy = false
+	if q.markers.ListEnd && f == nil {
+		base = q.against.endAt(q.against.hw)
+	} else if q.markers.Count > 0 {
+		base = route.NoOffset
+	}
 	if q.conn.alive {
-		q.conn.responses = append(q.conn.responses, response{base, f})
+		q.conn.responses = append(q.conn.responses, response{base, f, q.duplicate})
 	}
 }
 
 // foreign writes a record from another producer to the partition.
 func (w *world) foreign() {
+	if w.variant.soleWriter {
+		return
+	}
 	w.foreignWrites++
 	w.target.produce(w.target.leader, &request{stored: stored{id: foreignID, seq: int32(w.rng.IntN(1 << 30)), numbers: []int{-1}}})
 }
@@ -389,7 +404,7 @@ func rejectPending(o *owner) {
 		return
 	}
 	for range o.conn.pending {
-		o.conn.responses = append(o.conn.responses, response{route.NoOffset, partitionError(route.Busy, "NOT_ENOUGH_REPLICAS")})
+		o.conn.responses = append(o.conn.responses, response{base: route.NoOffset, f: partitionError(route.Busy, "NOT_ENOUGH_REPLICAS")})
 	}
 	o.conn.pending = nil
 }

@@ -13,13 +13,14 @@ import (
 // The source offsets of a record are known when its entry leaves the send queue, but its target offset may be known
 // only later. That is the case for records that a takeover finds on the target, and for a duplicate that the broker
 // acknowledges without an offset. Such records are pending until the next known target offset.
-// If they exactly fill the target range up to that offset, their positions are exact.
+// If they and the known markers exactly fill the target range up to that offset, their positions are exact.
 type mapTracker struct {
 	placed offsets.MapBuilder
 	// The pending records follow the end of placed in this order: first the unlisted range, then the runs.
 	unlisted unlistedRange
 	runs     []batch.Run
 	next     route.Offset // the source offset after the pending records
+	markers  route.Ranges // target offsets after the end of placed that are known to hold replicated markers
 	// bumped is true from a producer epoch bump until the target offset of the epoch's first record is known.
 	// Unexpected target records before that record may be copies from the previous epoch.
 	bumped bool
@@ -68,7 +69,7 @@ func (t *mapTracker) add(r batch.Run) {
 		t.runs[n-1].Records += r.Records
 		return
 	}
-	if len(t.runs) == maxPendingRuns {
+	if len(t.runs) >= maxPendingRuns+len(t.markers) {
 		older := t.runs[:maxPendingRuns/4]
 		t.unlisted = unlistedRange{older[len(older)-1].Next(), t.unlisted.records + countRecords(older)}
 		t.runs = slices.Delete(t.runs, 0, len(older))
@@ -87,7 +88,11 @@ func countRecords(runs []batch.Run) (n int64) {
 func (t *mapTracker) place(end route.Offset) {
 	source, target := t.placed.End()
 	records, listed := t.unlisted.records+countRecords(t.runs), t.unlisted.next <= source
-	if target+route.Offset(records) == end || listed && records == 0 {
+	switch filled := t.markers.Count(target, end); {
+	case filled > 0 && listed && target+filled+route.Offset(records) == end:
+		t.placeBetweenMarkers(target, end)
+		target = end
+	case target+route.Offset(records) == end || listed && records == 0:
 		if !listed {
 			target += route.Offset(t.unlisted.records)
 			t.placed.Cover(t.unlisted.next, target, t.unlisted.records)
@@ -97,7 +102,7 @@ func (t *mapTracker) place(end route.Offset) {
 			target += route.Offset(r.Records)
 		}
 		t.placed.Add(t.next, end, 0)
-	} else { // the target range also has records of another producer, or records that the source no longer has
+	default: // the target range also has records of another producer, or records that the source no longer has
 		t.placed.Cover(t.next, end, records)
 	}
 	if t.bumped && end > target {
@@ -107,27 +112,39 @@ func (t *mapTracker) place(end route.Offset) {
 		t.placed.ExpectCopies(t.firstCopy, int64(t.copiedAt-end))
 	}
 	t.unlisted, t.runs = unlistedRange{}, t.runs[:0]
+	t.markers.Skip(end)
 	if cap(t.runs) > maxPendingRuns/32 {
 		t.runs = nil // an idle lane must not keep a large buffer
 	}
+}
+
+// placeBetweenMarkers gives the pending records those offsets of a target range that hold no marker.
+func (t *mapTracker) placeBetweenMarkers(target, end route.Offset) {
+	for _, r := range t.runs {
+		for source := r.First; source < r.Next(); {
+			target = t.markers.Skip(target)
+			n := r.Next() - source
+			if t.markers.Skip(target); len(t.markers) > 0 { // a surplus marker can lie inside the run
+				n = min(n, t.markers[0].From-target)
+			}
+			t.placed.AddFilled(source, target, int64(n))
+			source, target = source+n, target+n
+		}
+	}
+	t.placed.AddFilled(t.next, end, 0)
 }
 
 // acknowledged adds an entry whose batch was stored at the target offset base, which is negative if it is unknown.
 func (t *mapTracker) acknowledged(e *entry, base route.Offset) {
 	// A rebuilt batch ends with the entry's last record, but it starts with another record.
 	if base >= 0 && e.records == e.sourceRecords {
+		if len(t.markers) > 0 {
+			t.next = max(t.next, e.first) // the markers belong to the gap before the entry
+		}
 		t.place(base)
 	}
 	if t.pass(e); base >= 0 {
 		t.place(base + route.Offset(e.records))
-	}
-}
-
-// skipped adds an entry that has no records.
-func (t *mapTracker) skipped(e *entry) {
-	t.pass(e)
-	if source, target := t.placed.End(); len(t.runs) == 0 && t.unlisted.next <= source {
-		t.place(target)
 	}
 }
 

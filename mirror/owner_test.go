@@ -36,6 +36,10 @@ type variant struct {
 	sameEpoch        bool // bug: there is no epoch bump after skipped or deleted records
 	merges           bool // scenario: most workers merge batches, each at different boundaries
 	restores         bool // scenario: the checkpoint is restored from old backups (see restoreModel)
+	aligned          bool // scenario: markers fill the offset gaps
+	soleWriter       bool // scenario: there is no unrelated producer
+	markerFaults     bool // scenario: the broker refuses markers, or appends another number of them
+	hideDuplicates   bool // scenario: responses do not show that a batch was a duplicate
 	from             uint64
 }
 
@@ -55,8 +59,9 @@ type conn struct {
 }
 
 type response struct {
-	base route.Offset
-	f    *route.PartitionError
+	base      route.Offset
+	f         *route.PartitionError
+	duplicate bool
 }
 
 // flight is a batch in flight. Its memory must not change before the response.
@@ -211,12 +216,19 @@ func (o *owner) take() *conn {
 		return nil
 	}
 	b := o.lane.Take()
-	require.Len(o.t, b, n)
 	var opened *conn
 	if o.conn == nil {
 		opened = &conn{owner: o, to: o.broker, alive: true}
 		o.conn = opened
 	}
+	if b == nil {
+		markers := o.lane.TakeMarkers()
+		require.Positive(o.t, markers.Count)
+		o.inFlight = append(o.inFlight, flight{})
+		o.conn.pending = append(o.conn.pending, &request{conn: o.conn, all: true, stored: stored{markers: markers}})
+		return opened
+	}
+	require.Len(o.t, b, n)
 	require.Equal(o.t, route.Offset(0), b.BaseOffset())
 	o.inFlight = append(o.inFlight, flight{b, bytes.Clone(b)})
 	o.conn.pending = append(o.conn.pending, &request{conn: o.conn, all: !o.v.leaderOnly, stored: stored{
@@ -239,6 +251,13 @@ func (o *owner) handleResponse(a response) {
 	f := o.inFlight[0]
 	o.inFlight = o.inFlight[1:]
 	require.Equal(o.t, f.copied, []byte(f.handed), "a batch in flight was overwritten")
+	if f.handed == nil {
+		o.lane.HandleMarkers(a.base, a.f)
+		return
+	}
+	if a.duplicate && a.f == nil && !o.v.hideDuplicates {
+		o.lane.HandleDuplicate()
+	}
 	o.lane.HandleResponse(a.base, a.f)
 }
 
@@ -281,7 +300,7 @@ func (o *owner) kill() {
 	o.disconnect()
 	o.mirror.Remove(o.lane)
 	for _, e := range o.events.Since(0) {
-		if e.Message == messageMissingRecords {
+		if e.Message == messageMissingRecords || o.v.soleWriter && e.Type == events.ForeignWriter {
 			broken("%s: %s", e.Message, e.Reason)
 		}
 	}

@@ -23,7 +23,8 @@ type preparer struct {
 	output   outputBudget
 
 	plan     *Plan
-	maxBytes int // larger batches are split; 0 = unlimited
+	maxBytes int  // larger batches are split; 0 = unlimited
+	keepGaps bool // see mergeRule
 	rejected rejectedRange
 	stats    *rewriteStats
 	from     route.Offset // source offset at which the input batches start
@@ -130,7 +131,7 @@ func total(es []entry) (bytes int64) {
 // h.out. It stops at the first batch that cannot be decoded. It returns the entries that must wait until memory is
 // free.
 func (h *preparer) run(merge mergeRule) ([]entry, *route.PartitionError) {
-	h.out = h.out[:0]
+	h.out, h.keepGaps = h.out[:0], merge.keepGaps
 	for i := 0; i < len(h.in); {
 		n := merge.group(h.in[i:], &h.rejected)
 		h.rewriter.MaxDecoded = merge.maxDecoded(n)
@@ -166,7 +167,7 @@ func (h *preparer) run(merge mergeRule) ([]entry, *route.PartitionError) {
 func (h *preparer) step(es []entry) error {
 	e := &es[0]
 	b := e.batch
-	o := batch.Options{From: h.from, MaxBytes: cmp.Or(h.maxBytes, math.MaxInt32), Map: h.plan.Records}
+	o := batch.Options{From: h.from, MaxBytes: cmp.Or(h.maxBytes, math.MaxInt32), Map: h.plan.Records, SplitAtGaps: h.keepGaps}
 	switch {
 	case len(b) == 0:
 		h.skip(e.first, e)
@@ -273,13 +274,18 @@ func (h *preparer) rewrite(es []entry, o batch.Options) error {
 		}
 		e := entry{batch: p.Batch, first: p.First, next: p.Next, epoch: es[from].epoch, fetched: fetched, charged: int64(p.Size()), runs: p.Runs}
 		e.next = min(e.next, es[from].next) // the leader epoch of the offsets between two source batches is unknown
-		if i == len(pieces)-1 && done == last.next {
+		if h.keepGaps {                     // the checkpoint must not pass a gap with the acknowledgement of the batch before it
+			e.next = p.Last() + 1
+		} else if i == len(pieces)-1 && done == last.next {
 			e.next, e.epoch = last.next, last.epoch
 		}
 		e.merged = len(es) > 1
 		h.output.rewritten.Force(e.charged)
 		h.queued += e.charged
 		h.ready(e)
+	}
+	if next := h.out[len(h.out)-1].next; next < done && done == last.next {
+		h.skip(next, last)
 	}
 	for i := range es {
 		if es[i].next > done {

@@ -53,6 +53,21 @@ func (p *progress) advance(e *entry, targetEnd route.Offset) {
 	c.SourceOffset, c.Sequence, c.LeaderEpoch, c.TargetOffset = e.next, e.end(), e.epoch, targetEnd
 }
 
+// passGap extends the offset map over offsets without records, up to the checkpoint's source offset. The checkpoint's
+// target offset passes the markers that fill them.
+func (p *progress) passGap() {
+	t, c := &p.offsets, &p.checkpoint
+	source, target := t.placed.End()
+	if len(t.runs) > 0 || t.unlisted.next > source { // the target offsets of earlier records are not known yet
+		return
+	}
+	if filled := min(t.markers.Skip(target), c.SourceOffset); filled > target && target == c.TargetOffset {
+		target, c.TargetOffset = filled, filled
+		p.moved()
+	}
+	t.place(target)
+}
+
 // producer returns the producer fields of a batch that starts at the given sequence.
 func (p *progress) producer(sequence int32) batch.Producer {
 	return batch.Producer{ID: p.checkpoint.ProducerID, Epoch: p.checkpoint.ProducerEpoch, Sequence: sequence}

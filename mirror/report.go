@@ -168,6 +168,7 @@ const codeForeign = "FOREIGN_WRITER"
 type offsetChecker struct {
 	plan       *Plan
 	checkpoint *offsets.Checkpoint
+	markers    *route.Ranges // see mapTracker
 	report     *reporter
 	// shifted is true while the checkpoint's target offset may be stale, so that a higher offset does not prove that
 	// there is another producer. The next acknowledgement clears it.
@@ -175,9 +176,10 @@ type offsetChecker struct {
 }
 
 // expected returns the target offset at which a batch should be stored. It assumes that the target has stored every
-// record sent since the checkpoint, and that no other producer has written to the partition.
-func (k *offsetChecker) expected(e *entry) route.Offset {
-	return k.checkpoint.TargetOffset + route.Offset(offsets.Ahead(k.checkpoint.Sequence, e.seq))
+// record sent since the checkpoint, and that no other producer has written to the partition. base is the real offset.
+func (k *offsetChecker) expected(e *entry, base route.Offset) route.Offset {
+	c := k.checkpoint
+	return c.TargetOffset + route.Offset(offsets.Ahead(c.Sequence, e.seq)) + k.markers.Count(c.TargetOffset, base)
 }
 
 // othersExpected reports whether the lane is not meant to be the only producer of the target partition.
@@ -187,7 +189,7 @@ func (k *offsetChecker) othersExpected() bool { return k.plan.Shared || k.plan.L
 // It emits the foreign_writer event once per lane. It does not check the first batch of a producer epoch, because this
 // route may have written the extra records itself in an earlier epoch.
 func (k *offsetChecker) foreignWriter(e *entry, base route.Offset) *route.PartitionError {
-	c, expected := k.checkpoint, k.expected(e)
+	c, expected := k.checkpoint, k.expected(e, base)
 	if base <= expected || k.othersExpected() || k.shifted || !c.Opened || c.TargetOffset < 0 {
 		return nil
 	}
@@ -207,7 +209,7 @@ const messageMissingRecords = "records are missing on the target, although later
 // batch in flight (ADR 10). The order cannot be restored any more, so the lane continues.
 func (k *offsetChecker) missingRecords(e *entry, base route.Offset) {
 	c := k.checkpoint
-	if lack := k.expected(e) - base; lack > 0 && c.Opened && c.TargetOffset >= 0 && base >= 0 {
+	if lack := k.expected(e, base) - base; lack > 0 && c.Opened && c.TargetOffset >= 0 && base >= 0 {
 		k.report.targetChanged(c.SourceOffset, e.next-1, messageMissingRecords, fmt.Sprintf(
 			"records were copied to the target starting at target offset %d, but %d of these records are now missing on the target", c.TargetOffset, lack))
 	}
@@ -225,7 +227,7 @@ func (k *offsetChecker) epochStart(e *entry, base route.Offset) {
 	if c.Opened || k.othersExpected() || c.ProducerEpoch == 0 || c.LeaderEpoch >= 0 && !c.AckedAt.IsZero() || c.TargetOffset < 0 {
 		return
 	}
-	if base > k.expected(e) {
+	if base > k.expected(e, base) {
 		k.report.duplicatesPossible(c.SourceOffset, c.SourceOffset,
 			"unexpected records were found on the target before the first batch of a new producer epoch; if another worker copied them, some records are stored twice", "")
 	}

@@ -5,20 +5,24 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror/align"
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 )
 
 // This file has the methods with which a producer sends batches, and the rules for advancing the checkpoint.
 
 // Next returns the size in bytes of the batch that Take would return, or 0 if there is none. It returns a negative
-// number if the target must first be queried for its last sequence (see NextQuery).
+// number if the target must first be queried for its last sequence (see NextQuery), and 1 if markers are due (see
+// TakeMarkers).
 func (l *Lane) Next() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if i, ok := l.nextLocked(); ok {
+	switch i, step := l.nextLocked(); {
+	case step == align.Send:
 		return len(l.out.queue.at(i).batch)
-	}
-	if l.out.takeover.WantsQuery() && !l.stoppedLocked() {
+	case step == align.Fill:
+		return 1
+	case l.out.takeover.WantsQuery() && !l.stoppedLocked():
 		return -1
 	}
 	return 0
@@ -29,33 +33,43 @@ func (l *Lane) Next() int {
 func (l *Lane) Take() batch.Batch {
 	l.lock()
 	defer l.mu.Unlock()
-	i, ok := l.nextLocked()
-	if !ok {
+	i, step := l.nextLocked()
+	if step != align.Send {
 		return nil
+	}
+	if e := l.out.queue.at(i); l.align != nil {
+		l.align.Sent(e.first, e.records)
 	}
 	b := l.out.send(i)
 	l.resumeMergeLocked()
 	return b
 }
 
-// nextLocked returns the index of the entry to send. It starts a takeover instead if the target may have forgotten the
-// producer ID. That check is made only while no batch is in flight, because a takeover cannot begin before the
-// responses have arrived.
-func (l *Lane) nextLocked() (uint64, bool) {
-	if l.stoppedLocked() {
-		return 0, false
-	}
+// nextLocked returns the index of the next entry with records, and whether to send it, to send markers first, or to wait.
+// It starts a takeover instead if the target may have forgotten the producer ID. That check is made only while nothing is
+// in flight, because a takeover cannot begin before the responses have arrived.
+func (l *Lane) nextLocked() (uint64, align.Step) {
 	o := &l.out
+	if l.stoppedLocked() || !o.takeover.Producing() {
+		return 0, align.Hold
+	}
 	i, ok := o.next()
-	if !ok || o.busy() {
-		return i, ok
+	if ok && !o.busy() {
+		if e := o.queue.at(i); !o.takeover.CheckBeforeSend(l.stream.now(), e.batch.MaxTimestamp(), e.fetched, o.incomplete) {
+			l.rewindLocked()
+			l.activateLocked() // Next does not add the lane to the active set
+			return 0, align.Query
+		}
+		ok = l.holdsLeaseLocked()
 	}
-	if e := o.queue.at(i); o.takeover.CheckBeforeSend(l.stream.now(), e.batch.MaxTimestamp(), e.fetched, o.incomplete) {
-		return i, l.holdsLeaseLocked()
+	step := align.Send
+	if l.align != nil {
+		step = l.alignLocked(i)
 	}
-	l.rewindLocked()
-	l.activateLocked() // Next does not add the lane to the active set
-	return 0, false
+	if step == align.Send && !ok {
+		return 0, align.Hold
+	}
+	return i, step
 }
 
 // rewindLocked restarts sending at the checkpoint. If the queue is incomplete, the records are fetched again.
@@ -74,7 +88,7 @@ func (l *Lane) HandleResponse(base route.Offset, err *route.PartitionError) {
 	l.lock()
 	defer l.mu.Unlock()
 	o, m := &l.out, &l.out.takeover
-	if !o.busy() {
+	if o.inFlight.len() == 0 {
 		panic("BUG: response to a batch that was not sent")
 	}
 	i := o.inFlight.pop()
@@ -92,12 +106,23 @@ func (l *Lane) HandleResponse(base route.Offset, err *route.PartitionError) {
 		// The offsets of a log only grow, so the topic was recreated or has lost acknowledged records. The broker has
 		// returned no error, because it has lost the state of the producer ID too.
 		l.failedLocked(l.targetChangedLocked(base))
+	case l.align != nil && !l.acceptOffsetLocked(o.queue.at(i), base):
+		l.failedLocked(errUnexpectedOffset)
 	default:
 		foreign := l.check.foreignWriter(o.queue.at(i), base)
 		l.ackedLocked(i, base, now) // even with another producer, the batch is stored and must not be sent again
 		if foreign != nil && l.plan.On.ForeignWriter == Halt {
 			l.failedLocked(foreign)
 		}
+	}
+	l.respondedLocked(now)
+}
+
+// respondedLocked runs after every response from the target.
+func (l *Lane) respondedLocked(now time.Time) {
+	o, m := &l.out, &l.out.takeover
+	if l.align != nil {
+		l.align.duplicate = false
 	}
 	if m.State() == takeover.Failing && !o.busy() {
 		o.sent = o.queue.head
@@ -107,7 +132,7 @@ func (l *Lane) HandleResponse(base route.Offset, err *route.PartitionError) {
 	l.checkDrainedLocked()
 	l.freeIfPausedLocked()
 	l.resumeMergeLocked()
-	if m.State() == takeover.Confirming {
+	if m.State() == takeover.Confirming || l.align.active() && !o.busy() {
 		l.wake.Sink()
 	}
 }
@@ -184,10 +209,17 @@ func (l *Lane) trimLocked() {
 		return
 	}
 	for q.len() > 0 && q.at(q.head).records == 0 {
+		if l.align != nil && l.align.Missing(q.at(q.head).next) > 0 {
+			break // the partition is caught up only when the gap is filled
+		}
 		l.pos.checkpoint.SourceOffset, l.pos.checkpoint.LeaderEpoch = q.at(q.head).next, q.at(q.head).epoch
-		l.pos.offsets.skipped(q.at(q.head))
+		l.pos.offsets.pass(q.at(q.head))
+		l.pos.passGap()
 		l.pos.moved()
 		q.pop()
+	}
+	if len(l.pos.offsets.markers) > 0 { // they may fill offsets that the checkpoint has passed, such as a skipped record
+		l.pos.passGap()
 	}
 	l.out.sent = max(l.out.sent, q.head)
 	l.out.confirm = max(l.out.confirm, q.head)
@@ -196,6 +228,9 @@ func (l *Lane) trimLocked() {
 // failedLocked stops sending after a failed batch, until the target has been queried for its last sequence again.
 func (l *Lane) failedLocked(err *route.PartitionError) {
 	l.out.fail(err)
+	if l.align != nil && err.Class == route.Order {
+		l.align.Yield()
+	}
 	l.report.interrupt(l.stream.now())
 	l.check.shifted = l.check.shifted || !l.out.idempotent() // the target may have stored the batch, and will store it again
 	l.report.lastError = err.Error()

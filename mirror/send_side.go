@@ -44,6 +44,7 @@ type sendSide struct {
 	sent     uint64       // index of the next entry to send
 	confirm  uint64       // index of the batch that is sent alone in the state Confirming
 	inFlight ring[uint64] // indexes of the entries that await a response, oldest first
+	marking  bool         // markers await a response; they precede all batches in flight
 	// incomplete is set when a takeover has removed records from the queue because the target reported that it has them.
 	// That report is not verified yet. If it turns out to be wrong, the records must be fetched again.
 	incomplete bool
@@ -57,7 +58,7 @@ func newSendSide(mem *laneMemory, s *Stream, plan *Plan, at *offsets.Checkpoint)
 	cfg := takeover.Config{
 		Route: s.deps.Route, Target: plan.Target, CreateTime: plan.KeepAppendTime, IDExpiration: plan.IDExpiration, RecheckAfter: plan.RecheckAfter,
 		HoldFor: s.cfg.HoldFor, RetryInterval: s.cfg.RetryInterval, DataLossGracePeriod: s.cfg.DataLossGracePeriod,
-		LateWriteWindow: s.cfg.LateWriteWindow, Jitter: s.deps.Jitter,
+		LateWriteWindow: s.cfg.LateWriteWindow, Jitter: s.deps.Jitter, Markers: plan.Align,
 	}
 	if !at.Idempotent() {
 		o.lease, cfg.IDExpiration = &takeover.Lease{}, 0 // there is no producer ID that could expire
@@ -68,8 +69,8 @@ func newSendSide(mem *laneMemory, s *Stream, plan *Plan, at *offsets.Checkpoint)
 
 func (o *sendSide) state() takeover.State { return o.takeover.State() }
 
-// busy reports whether a batch is in flight.
-func (o *sendSide) busy() bool { return o.inFlight.len() > 0 }
+// busy reports whether a batch or markers are in flight.
+func (o *sendSide) busy() bool { return o.inFlight.len() > 0 || o.marking }
 
 // idempotent reports whether the batches have a producer ID, so that several of them may be in flight.
 func (o *sendSide) idempotent() bool { return o.lease == nil }
@@ -169,7 +170,7 @@ func (o *sendSide) slow() bool {
 	if o.state() != takeover.Replicating {
 		return true
 	}
-	return o.busy() && o.now().Sub(o.queue.at(*o.inFlight.at(o.inFlight.head)).sent) > lateAfter
+	return o.inFlight.len() > 0 && o.now().Sub(o.queue.at(*o.inFlight.at(o.inFlight.head)).sent) > lateAfter
 }
 
 // fail enters the state Failing.
@@ -218,7 +219,7 @@ func (o *sendSide) targetSuspect() bool {
 // pop frees the oldest entry.
 func (o *sendSide) pop() {
 	q := &o.queue
-	if o.busy() && *o.inFlight.at(o.inFlight.head) == q.head {
+	if o.inFlight.len() > 0 && *o.inFlight.at(o.inFlight.head) == q.head {
 		panic("BUG: freeing a batch that is in flight")
 	}
 	o.mem.release(q.at(q.head))

@@ -36,6 +36,11 @@ func (l *Lane) Status() status.Partition {
 			s.Add(status.RateLimited, reason)
 		}
 	}
+	if o := &l.out; l.align != nil && o.inFlight.len() == 0 && !l.stoppedLocked() {
+		if delay := l.align.Delay(l.wantedLocked(o.nextWithRecords(o.sent))); delay != "" {
+			s.Add(status.OffsetsAligning, delay)
+		}
+	}
 	if l.report.note != "" {
 		s.Add(status.RecordsSkipped, l.report.note)
 	}
@@ -181,30 +186,6 @@ func (e *entry) firstTime() time.Time {
 		return t
 	}
 	return e.fetched
-}
-
-// Alignment states whether the records of a partition have the same offsets on the source and on the target.
-type Alignment string
-
-// The alignments, as the API and the metrics show them.
-const (
-	Identical Alignment = "identical" // every copied record has its source offset, and the next record will too
-	Different Alignment = "different" // the next record gets another offset on the target
-	Unproven  Alignment = "unknown"   // the offset map has no exact entry for some records, or the offsets differed earlier
-)
-
-// Alignment returns the lane's alignment, and the source offset and the target offset of its checkpoint.
-func (l *Lane) Alignment() (a Alignment, source, target route.Offset) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	c := &l.pos.checkpoint
-	switch source, target = c.SourceOffset, c.TargetOffset; {
-	case source >= 0 && target >= 0 && source != target:
-		return Different, source, target
-	case c.WithMap(&l.pos.offsets.placed).Identical():
-		return Identical, source, target
-	}
-	return Unproven, source, target
 }
 
 // Flow describes the progress and backpressure of a lane. Package spill uses it to decide when to spill to disk.

@@ -40,6 +40,10 @@ func (l *Lane) HandleQueryResult(result offsets.QueryResult, err *route.Partitio
 	if !ok {
 		return
 	}
+	if l.align != nil && (d.Action == takeover.Confirm || d.Action == takeover.Reconcile) {
+		l.align.Queried(now, &result)
+		l.pos.offsets.markers = result.Markers
+	}
 	l.applyLocked(d)
 	if err == nil {
 		l.skipUnsentLocked()

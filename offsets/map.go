@@ -171,19 +171,42 @@ func (c Checkpoint) lookup(encoded string, offset route.Offset) Translation {
 // Identical reports whether every mirrored record has the same offset on the source and on the target, and the next
 // record will too. It is false if that cannot be proven.
 func (c Checkpoint) Identical() bool {
-	if !c.positioned() || c.SourceOffset != c.TargetOffset {
-		return false
-	}
+	return c.positioned() && c.SourceOffset == c.TargetOffset && len(c.Shifted(0)) == 0
+}
+
+// Shifted returns the ranges of source offsets whose records have, or may have, other offsets on the target. It omits the
+// ranges that end at or before from.
+func (c Checkpoint) Shifted(from route.Offset) (shifts []route.Shift) {
 	_, encoded := c.CurrentMap().split()
 	var at position
-	for r := range decodeSeries(encoded) {
-		beforeFirstRecord := at == position{} && r.records == 0
-		if r.source != r.target || !r.exact && !beforeFirstRecord {
-			return false
+	joins := false // no record with an identical offset follows the last range
+	pass := func(r series) {
+		first, begun := at.source, at != position{}
+		if at = at.after(r.total()); r.exact {
+			first += r.source - r.records
 		}
-		at = at.after(r.total())
+		switch end, n := route.Offset(at.source), len(shifts); {
+		case r.count == 0, end <= from, r.records == 0 && (r.exact || !begun || r.source == 0 || r.target == 0):
+		case r.exact && at.source == at.target:
+			joins = false
+		case joins && shifts[n-1].Inexact != r.exact:
+			shifts[n-1].To = end
+		default:
+			shifts, joins = append(shifts, route.Shift{Range: route.Range{From: route.Offset(first), To: end}, Inexact: !r.exact}), true
+		}
 	}
-	return true
+	for r := range decodeSeries(encoded) {
+		// If each segment changes the difference between the offsets, only segment number k can have identical offsets.
+		if step := r.source - r.target; step != 0 {
+			if k := (at.target - at.source) / step; k >= 1 && k <= r.count {
+				pass(series{r.segment, k - 1})
+				pass(series{r.segment, 1})
+				r.count -= k
+			}
+		}
+		pass(r)
+	}
+	return shifts
 }
 
 // positioned reports whether the checkpoint has a pair of corresponding offsets.

@@ -111,6 +111,16 @@ func (b *MapBuilder) Add(source, target route.Offset, records int64) {
 	b.add(segment{to.source - b.end.source + records, to.target - b.end.target + records, records, true})
 }
 
+// AddFilled is like Add, if the target has only markers between the end of the map and its offset. Markers that have the
+// offsets of a source gap count as records. A partition with identical offsets thus needs only one segment, which Thin
+// never makes inexact, and an offset inside a gap is translated to itself.
+func (b *MapBuilder) AddFilled(source, target route.Offset, records int64) {
+	if first := route.Offset(max(b.end.source, b.end.target)); source == target && first < source {
+		source, target, records = first, first, records+int64(source-first)
+	}
+	b.Add(source, target, records)
+}
+
 // MoveTo makes the map end at the given offsets, when nothing is known about the records in between. A lower target
 // offset means that the target was truncated. A lower source offset means that records will be copied again.
 func (b *MapBuilder) MoveTo(source, target route.Offset) { b.Cover(source, target, 0) }

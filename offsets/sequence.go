@@ -39,6 +39,7 @@ type Query struct {
 	ProducerEpoch int16
 	From          route.Offset // first target offset to scan, for QueryLog
 	Sequence      int32        // the checkpoint's sequence number; QueryResult.Stored covers the records from here on
+	Markers       bool         // also get the results for a lane that fills offset gaps
 }
 
 // RecordMark identifies a record without holding its content.
@@ -80,6 +81,20 @@ type QueryResult struct {
 	Replaced bool
 
 	TopicID route.TopicID // current ID of the target topic; zero if the broker does not report one
+
+	// The remaining fields are set only with Query.Markers.
+	LogEnd           route.Offset // the leader's log end offset, which includes unreplicated batches; at most End if unknown
+	CoordinatorEpoch int32        // of the latest marker with the MarkerID; 0 if unknown
+	Markers          route.Ranges // the control batches that the scan found before End; a very long list lacks its end
+	OtherRecords     bool         // the scan found records of another producer or epoch after the query's From offset
+}
+
+// Markers describes the abort markers that a lane appends to its target partition with one request.
+type Markers struct {
+	Count            int
+	ProducerID       int64
+	CoordinatorEpoch int32
+	ListEnd          bool // the result must include the high watermark after the markers
 }
 
 // Run is a hash of a range of consecutive records of one producer epoch. It allows source and target records to be

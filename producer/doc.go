@@ -6,6 +6,7 @@
 // It guarantees the following:
 //   - A lane's batches are sent in order, over one connection at a time.
 //   - Every batch taken from a lane gets exactly one result, in order.
+//   - The abort markers of a lane keep their place between its batches. Those of many lanes share a request.
 //   - A partition with slow responses moves to a dedicated connection, so it does not keep blocking other partitions.
 //
 // The producer never resends a batch and never chooses offsets or sequences. The lanes do that.

@@ -199,3 +199,7 @@ func (r *rig) finish(lanes ...*fakeLane) {
 		require.Empty(r.t, l.violation)
 	}
 }
+
+func (*fakeLane) HandleDuplicate()                                  {}
+func (*fakeLane) TakeMarkers() offsets.Markers                      { return offsets.Markers{} }
+func (*fakeLane) HandleMarkers(route.Offset, *route.PartitionError) {}

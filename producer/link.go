@@ -20,12 +20,13 @@ const busyRequests = 4
 
 // link is a connection to one target broker, with its send queue. It connects when there is something to send.
 type link struct {
-	p      *Producer
-	broker int32
-	kick   chan struct{} // wakes the sender
-	reads  chan struct{} // semaphore for concurrent log scans
-	limit  sizeLimit
-	later  []*Slot // partitions whose next batch is deferred to the next request; used only by the sender
+	p       *Producer
+	broker  int32
+	kick    chan struct{} // wakes the sender
+	reads   chan struct{} // semaphore for concurrent log scans
+	limit   sizeLimit
+	later   []*Slot  // partitions whose next batch is deferred to the next request; used only by the sender
+	markers *request // the markers that precede the latest built request, or nil; used only by the sender
 
 	mu          sync.Mutex // guards the fields below; while it is held, call only the getters of wire.Conn
 	queue       []*Slot    // lanes that may have a batch to send, in FIFO order
@@ -100,7 +101,7 @@ func (l *link) repeatable() bool {
 		return false
 	}
 	return !slices.ContainsFunc(l.requests, func(r *request) bool {
-		return slices.ContainsFunc(r.items, func(i item) bool { return i.batch.ProducerID() < 0 })
+		return slices.ContainsFunc(r.items, func(i item) bool { return i.batch != nil && i.batch.ProducerID() < 0 })
 	})
 }
 
@@ -151,6 +152,8 @@ func (l *link) failQueued(err error) {
 		case n > 0:
 			if b := s.lane.Take(); b != nil {
 				s.lane.HandleResponse(route.NoOffset, f)
+			} else if s.lane.TakeMarkers().Count > 0 { // their outcome is known, because they were never sent
+				s.lane.HandleMarkers(route.NoOffset, &route.PartitionError{Class: route.Unreachable, Code: f.Code, Err: err})
 			}
 		}
 	}
@@ -171,11 +174,16 @@ func (l *link) serve(ctx context.Context, conn *wire.Conn) {
 		gather.wait(ctx, l.p.cfg.Gather)
 		r := l.build(conn)
 		gather.built(len(r.items), r.size)
+		if l.markers != nil {
+			l.markers.sendMarkers(ctx, conn)
+			l.markers, gather.small = nil, false // a lane passes one gap per round trip, so a delay would lower its rate
+		}
 		if len(r.items) == 0 {
 			l.p.recycle(r)
 			continue
 		}
 		if err := conn.Produce(&r.wire, r.done); err != nil {
+			conn.Close() // delivers the results of the earlier requests first
 			r.complete(nil, err)
 			return
 		}
@@ -226,17 +234,19 @@ func (l *link) hasCapacityLocked(now time.Time) bool {
 	return l.bytes < l.window.limit() && len(l.requests) < l.window.maxRequests() && !l.window.stale(now)
 }
 
-// build fills a request with at most one batch from each queued lane, up to the size limit.
+// build fills a request with at most one batch from each queued lane, up to the size limit. The markers that must
+// precede those batches are left in l.markers.
 func (l *link) build(conn *wire.Conn) *request {
 	r := l.p.request(l)
 	header, brokerLimit := l.p.client.ProduceOverhead(), l.limit.bytes()
 	l.mu.Lock()
 	limit := min(brokerLimit, l.p.cfg.MaxRequestBytes, cmp.Or(l.window.quotaBytes, brokerLimit))
+	r.alone = len(l.requests) == 0
 	l.mu.Unlock()
 	r.overhead = header
 	number := l.p.builds.Add(1)
 	var again *Slot
-	for r.size < limit {
+	for markers := 0; r.size < limit && markers < maxMarkers; {
 		s := l.pop()
 		if s == nil {
 			break
@@ -271,31 +281,56 @@ func (l *link) build(conn *wire.Conn) *request {
 			s.build = number
 			r.add(s, b)
 		} else {
-			s.Wake() // the lane's state has changed, and it may need a producer state query
+			markers += l.takeMarkers(s)
+			s.Wake() // a batch may follow the markers, or the lane may need a producer state query
 		}
 	}
 	l.seal(r, again)
 	return r
 }
 
+// maxMarkers is the number of markers from which a request takes no more partitions.
+const maxMarkers = 1000
+
+// takeMarkers adds the due markers of a lane to l.markers, and returns their number.
+func (l *link) takeMarkers(s *Slot) int {
+	m := s.lane.TakeMarkers()
+	if m.Count > 0 {
+		if l.markers == nil {
+			l.markers = &request{link: l}
+		}
+		l.markers.items = append(l.markers.items, item{slot: s, markers: m})
+		s.inFlight.Add(1)
+	}
+	return m.Count
+}
+
+// track records a request as in flight.
+func (l *link) track(r *request) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	r.sent = time.Now()
+	l.requests = append(l.requests, r)
+	l.bytes += int64(r.size)
+	for i := range r.items {
+		s := r.items[i].slot
+		if s.linkBatches == 0 {
+			l.activeSlots++
+		}
+		s.linkBatches++
+	}
+}
+
 // seal records the request as in flight and puts its partitions back into the send queue. If a partition's batch did
 // not fit into the request, the caller passes that partition as the argument "again". That partition goes to the front
 // of the queue.
 func (l *link) seal(r *request, again *Slot) {
+	if l.markers != nil {
+		l.track(l.markers)
+	}
 	if len(r.items) > 0 {
 		r.seal(l.p.cfg)
-		l.mu.Lock()
-		r.alone = len(l.requests) == 0
-		l.requests = append(l.requests, r)
-		l.bytes += int64(r.size)
-		for i := range r.items {
-			s := r.items[i].slot
-			if s.linkBatches == 0 {
-				l.activeSlots++
-			}
-			s.linkBatches++
-		}
-		l.mu.Unlock()
+		l.track(r)
 	}
 	l.mu.Lock()
 	if again != nil && !again.queued.Swap(true) {
@@ -318,7 +353,7 @@ func (l *link) redirect(s *Slot) bool {
 		return true
 	}
 	l.mu.Lock()
-	idle := s.linkBatches == 0
+	idle := s.linkBatches == 0 && s.inFlight.Load() == 0 // the second count includes the request that is being built
 	l.mu.Unlock()
 	if idle && s.fast.Load() && s.dedicated.CompareAndSwap(true, false) {
 		s.link.Store(l.p.link(l.broker))

@@ -94,7 +94,11 @@ func (q query) complete(h offsets.QueryResult, f *route.PartitionError) {
 func (p *Producer) queryLeader(ctx context.Context, leader int32, qs []query) {
 	shared := p.link(leader)
 	parts, leaders := make([]route.Partition, 0, len(qs)), map[route.Partition]int32{}
+	aligned := map[route.Partition]int32{}
 	for _, q := range qs {
+		if q.Markers {
+			aligned[q.slot.target] = leader
+		}
 		if q.Kind != offsets.QueryEnd {
 			parts = append(parts, q.slot.target)
 		}
@@ -112,10 +116,12 @@ func (p *Producer) queryLeader(ctx context.Context, leader int32, qs []query) {
 		}
 		return
 	}
+	logEnds, _ := p.client.ListOffsets(queryCtx, aligned, wire.AtLogEnd, false) // after an error, the high watermark must suffice
 	ends, endsErr := p.client.ListOffsets(queryCtx, leaders, wire.AtEnd, false)
 	var logs []logQuery
 	for _, q := range qs {
 		h, f := newResult(q, known[q.slot.target], ends[q.slot.target], endsErr)
+		h.LogEnd = logEnds[q.slot.target].Offset
 		if f == nil && (q.Kind == offsets.QueryLog || q.Kind == offsets.QueryState && unsupported) {
 			logs = append(logs, logQuery{q, h})
 			continue
@@ -150,6 +156,8 @@ func newResult(q query, known wire.Producers, end wire.ListedOffset, endErr erro
 	for _, a := range known.Active {
 		if a.ID == q.ProducerID && a.LastSequence >= 0 {
 			h.Known, h.Epoch, h.Last, h.Timestamp = true, a.Epoch, a.LastSequence, a.LastTimestamp
+		} else if a.ID == offsets.MarkerID(q.ProducerID) {
+			h.CoordinatorEpoch = a.CoordinatorEpoch
 		}
 	}
 	return h, nil

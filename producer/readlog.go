@@ -16,9 +16,10 @@ import (
 )
 
 const (
-	readLogBytes  = 1 << 20
-	maxReads      = 4               // concurrent log scans per broker; they do not count toward the memory budget
-	scanTimeLimit = 5 * time.Second // time limit for one scan of a log; the next query continues the scan
+	readLogBytes    = 1 << 20
+	maxReads        = 4               // concurrent log scans per broker; they do not count toward the memory budget
+	scanTimeLimit   = 5 * time.Second // time limit for one scan of a log; the next query continues the scan
+	maxMarkerRanges = 1 << 16         // bounds the memory of a scan; a partition passes fewer gaps between two commits
 )
 
 // logQuery is a producer state query that must be answered by scanning the target log. It also holds the partial
@@ -46,6 +47,8 @@ type scanState struct {
 	timestampsVary bool        // the scanned records with this producer epoch have different timestamps
 
 	replaced bool // another producer or an older epoch wrote the record at the scan's start offset
+	others   bool // another producer or an older epoch wrote a later record
+	markers  route.Ranges
 }
 
 // scanKey identifies a scan of the target log. The scan restarts if its key changes.
@@ -61,6 +64,10 @@ func (q query) scanKey() scanKey { return scanKey{q.Query, q.topic, q.leader, q.
 // precedence, because the scan does not see records above the high watermark.
 func (f *scanState) fill(h *offsets.QueryResult) {
 	h.Read, h.FromLogOnly, h.Replaced = true, !h.Known, f.replaced
+	h.OtherRecords = f.others
+	for _, r := range f.markers { // the last fetch can pass the listed high watermark
+		h.Markers = h.Markers.With(route.Range{From: r.From, To: min(r.To, h.End)})
+	}
 	if !f.known {
 		return
 	}
@@ -140,7 +147,9 @@ func (p *Producer) readLog(ctx context.Context, q *logQuery, start route.Offset)
 			return err
 		}
 	}
-	f.fill(&q.result)
+	if f.fill(&q.result); len(f.markers) > 0 {
+		*f = scanState{} // an idle partition must not keep the list
+	}
 	return nil
 }
 
@@ -198,12 +207,18 @@ func (r *logReader) scan(records []byte, at route.Offset) (route.Offset, error) 
 			return at, err
 		}
 		records, at = rest, b.NextOffset()
+		switch f, of := r.state, &r.state.key; {
 		// A marker counts only in a higher epoch. It is the fence of a cutover, which outlasts the broker's producer state.
-		of := &r.state.key
-		if b.Magic() >= 2 && b.ProducerID() == of.ProducerID && (b.ProducerEpoch() > of.ProducerEpoch || b.ProducerEpoch() == of.ProducerEpoch && !b.Control()) {
+		case b.Magic() >= 2 && b.ProducerID() == of.ProducerID && (b.ProducerEpoch() > of.ProducerEpoch || b.ProducerEpoch() == of.ProducerEpoch && !b.Control()):
 			r.note(b)
-		} else if b.BaseOffset() <= of.From && of.From < b.NextOffset() {
-			r.state.replaced = true
+		case b.Control() && (of.Markers || b.ProducerID() == offsets.MarkerID(of.ProducerID)): // a checkpoint can follow a marker
+			if len(f.markers) < maxMarkerRanges {
+				f.markers = f.markers.With(route.Range{From: b.BaseOffset(), To: at})
+			}
+		case b.BaseOffset() <= of.From && of.From < at:
+			f.replaced = true
+		default:
+			f.others = true
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package producer
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"time"
@@ -10,15 +11,18 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
-// item is one lane's batch in a request.
+// item is one lane's part of a request: either a batch or markers.
 type item struct {
-	slot  *Slot
-	batch batch.Batch
+	slot    *Slot
+	batch   batch.Batch
+	markers offsets.Markers
 }
 
-// request holds a Produce request from when it is built until its response arrives. Request objects are reused.
+// request holds a Produce or WriteTxnMarkers request from when it is built until its response arrives.
+// Request objects are reused.
 type request struct {
 	link     *link
 	items    []item
@@ -31,7 +35,7 @@ type request struct {
 }
 
 func (r *request) add(s *Slot, b batch.Batch) {
-	r.items = append(r.items, item{s, b})
+	r.items = append(r.items, item{slot: s, batch: b})
 	r.size += len(b)
 	r.overhead += wire.BatchOverhead(s.target.Topic)
 	s.inFlight.Add(1)
@@ -58,7 +62,6 @@ func (r *request) seal(cfg Config) {
 		t := it.slot.target
 		r.wire.Batches = append(r.wire.Batches, wire.ProduceBatch{Topic: t.Topic, Partition: t.Partition, Records: it.batch})
 	}
-	r.sent = time.Now()
 }
 
 // complete delivers the result of each batch to its partition. It is called exactly once, normally by the connection's
@@ -84,20 +87,59 @@ func (r *request) complete(resp *kmsg.ProduceResponse, err error) {
 			// batch.
 			partitionErr = missingEntry()
 		default:
-			base, partitionErr = a.take(r.link.p.client, it.slot.target)
+			base, partitionErr = a.take(r.link.p.client, it)
 		}
-		if partitionErr != nil {
-			r.link.p.metrics.errors.WithLabelValues(partitionErr.Code).Inc()
-		}
-		it.slot.lane.HandleResponse(base, partitionErr)
-		if it.slot.inFlight.Add(-1) == 0 && it.slot.waitsForResponses.Swap(false) {
-			it.slot.Wake()
-		}
-		if it.slot.dedicated.Load() {
-			it.slot.fast.Store(err == nil && trip < r.link.p.cfg.Late)
-		}
+		r.deliver(it, base, partitionErr, err == nil && trip < r.link.p.cfg.Late)
 	}
 	r.link.p.recycle(r)
+}
+
+// deliver passes the result of an item to its lane. fast is true if the broker has responded in time.
+func (r *request) deliver(it *item, offset route.Offset, f *route.PartitionError, fast bool) {
+	s := it.slot
+	if f != nil {
+		r.link.p.metrics.errors.WithLabelValues(f.Code).Inc()
+	}
+	if it.batch != nil {
+		s.lane.HandleResponse(offset, f)
+	} else {
+		s.lane.HandleMarkers(offset, f)
+	}
+	if s.inFlight.Add(-1) == 0 && s.waitsForResponses.Swap(false) {
+		s.Wake()
+	}
+	if s.dedicated.Load() {
+		s.fast.Store(fast)
+	}
+}
+
+// sendMarkers sends a request whose items are markers, and delivers the results when they arrive.
+func (r *request) sendMarkers(ctx context.Context, conn *wire.Conn) {
+	var all []wire.Marker
+	var list []route.Partition
+	for _, it := range r.items {
+		for range it.markers.Count {
+			all = append(all, wire.Marker{Partition: it.slot.target, ProducerID: it.markers.ProducerID, CoordinatorEpoch: it.markers.CoordinatorEpoch})
+		}
+		if it.markers.ListEnd {
+			list = append(list, it.slot.target)
+		}
+	}
+	conn.WriteMarkers(ctx, all, list, func(failed map[route.Partition]error, ends map[route.Partition]wire.ListedOffset) {
+		now := time.Now()
+		trip := now.Sub(r.sent)
+		r.link.complete(r, now, trip, nil)
+		for i := range r.items {
+			it := &r.items[i]
+			end, f := route.NoOffset, classify(failed[it.slot.target])
+			if f == nil && it.markers.ListEnd {
+				end = ends[it.slot.target].Offset
+			} else if f != nil && wire.MarkersRefused(f.Err) {
+				f.Class = route.Rejected
+			}
+			r.deliver(it, end, f, f == nil && trip < r.link.p.cfg.Late)
+		}
+	})
 }
 
 // batchCount returns the number of batches for a target partition.
@@ -127,8 +169,9 @@ func (a *response) count() {
 // match a second batch.
 const taken = -1
 
-// take returns the base offset and the error of a partition, and marks its entry as used.
-func (a *response) take(client *wire.Client, p route.Partition) (route.Offset, *route.PartitionError) {
+// take returns the base offset and the error of a batch, and marks its entry as used.
+func (a *response) take(client *wire.Client, it *item) (route.Offset, *route.PartitionError) {
+	p := it.slot.target
 	for k := range a.entries {
 		at := (a.next + k) % a.entries
 		t, i := 0, at
@@ -139,6 +182,10 @@ func (a *response) take(client *wire.Client, p route.Partition) (route.Offset, *
 		if e := &a.resp.Topics[t].Partitions[i]; e.Partition == p.Partition && a.resp.Topics[t].Topic == p.Topic {
 			a.next, e.Partition = at+1, taken
 			if e.ErrorCode == 0 {
+				// With CreateTime, this field is -1 after an append. For a duplicate, it is the timestamp of the stored batch.
+				if e.LogAppendTime > 0 && e.LogAppendTime == it.batch.MaxTimestamp() {
+					it.slot.lane.HandleDuplicate()
+				}
 				return route.Offset(e.BaseOffset), nil
 			}
 			return route.Offset(e.BaseOffset), classify(client.ProduceError(p.Topic, e.ErrorCode))

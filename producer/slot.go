@@ -12,7 +12,7 @@ import (
 // Lane is the producer's view of one mirrored partition. Its methods must not block.
 type Lane interface {
 	// Next returns the size in bytes of the batch that Take would return. It returns 0 if no batch is ready, and a
-	// negative value if the target's producer state must be queried first.
+	// negative value if the target's producer state must be queried first. It is also positive if markers are due.
 	Next() int
 	// Take returns the next batch, or nil if no batch is ready any more. HandleResponse is called exactly once for the
 	// batch, and the batch must stay valid until then.
@@ -20,6 +20,12 @@ type Lane interface {
 	// HandleResponse delivers the result of the oldest batch in flight: its base offset (-1 if unknown) or its error.
 	// Every batch is sent with acks=all, so a result without an error means that the batch is replicated.
 	HandleResponse(base route.Offset, f *route.PartitionError)
+	// HandleDuplicate precedes HandleResponse if the broker has probably acknowledged the batch without appending it.
+	HandleDuplicate()
+	// TakeMarkers returns the abort markers to send if Take has returned nil. Unless their Count is 0, HandleMarkers is
+	// called exactly once, with the high watermark (-1 if it was not requested) or the error.
+	TakeMarkers() offsets.Markers
+	HandleMarkers(end route.Offset, f *route.PartitionError)
 	// NextQuery returns the producer state query to send now. If no query is due yet, it returns the time when the next
 	// query is due.
 	NextQuery() (q offsets.Query, due time.Time)

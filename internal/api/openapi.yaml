@@ -1284,6 +1284,16 @@ components:
         risk: {type: string, description: Why data may be missing from the target even if the partition is running. Usually empty.}
         offsets: {type: string, enum: [identical, different, unknown], description: 'With route.preserve_offsets, whether the records of a running partition have the same offsets on the target as on the source.'}
         offsets_reason: {type: string, description: Why the offsets are not identical.}
+        shifted_offsets:
+          type: array
+          description: The ranges of source offsets whose records have other offsets on the target. A range is listed until the source has deleted it.
+          items:
+            type: object
+            required: [from, to]
+            properties:
+              from: {type: integer, format: int64}
+              to: {type: integer, format: int64, description: The offset after the range.}
+              inexact: {type: boolean, description: 'The target offsets are unknown, and may also be identical.'}
         padding:
           type: object
           description: Present while the target partition is padded with filler records up to the source offset at which copying starts.

@@ -1190,6 +1190,11 @@
   summary: a broker quota slows down the route
   remedy: >-
     Raise the quota of the mirror if the lag is too high.
+- code: offsets_aligning
+  severity: info
+  summary: records wait until an offset gap is filled on the target
+  remedy: >-
+    None. If the lag matters more than identical offsets, turn off `route.preserve_offsets`.
 - code: rate_limited
   severity: info
   summary: a rate limit slows down partitions

@@ -177,6 +177,7 @@ const (
 	WorkerView       Code = "worker_view"
 	WorkerWithoutAPI Code = "worker_without_api"
 	Throttled        Code = "throttled"
+	OffsetsAligning  Code = "offsets_aligning"
 	RateLimited      Code = "rate_limited"
 	RecordsSkipped   Code = "records_skipped"
 

@@ -132,9 +132,10 @@ type Partition struct {
 	LastError        string  `json:"last_error"`
 
 	// Offsets is identical, different or unknown. It is empty unless route.preserve_offsets is set and the partition runs.
-	Offsets       string           `json:"offsets,omitempty"`
-	OffsetsReason string           `json:"offsets_reason,omitempty"` // why the offsets are not identical
-	Padding       *PaddingProgress `json:"padding,omitempty"`        // nil unless the target partition is being padded
+	Offsets        string           `json:"offsets,omitempty"`
+	OffsetsReason  string           `json:"offsets_reason,omitempty"` // why the offsets are not identical
+	ShiftedOffsets []route.Shift    `json:"shifted_offsets,omitempty"`
+	Padding        *PaddingProgress `json:"padding,omitempty"` // nil unless the target partition is being padded
 
 	// Evaluate sets these two fields.
 	obstacle *Condition // why the partition is not caught up, whatever its lag

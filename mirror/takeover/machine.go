@@ -39,6 +39,8 @@ type Config struct {
 	Target route.Partition // for error messages
 	// CreateTime is true if the target keeps the timestamps of the records, and false for LogAppendTime.
 	CreateTime bool
+	// Markers is true if the lane fills offset gaps with markers.
+	Markers bool
 	// IDExpiration is the target's producer.id.expiration.ms; 0 = unknown.
 	IDExpiration time.Duration
 	// RecheckAfter is the idle time after which the target is queried before the next batch; 0 = never.
@@ -169,6 +171,9 @@ func (m *Machine) Stuck(now time.Time) bool {
 // Restart returns to the state Querying, in which the worker asks the target for its last sequence number. No batch may
 // be in flight.
 func (m *Machine) Restart(now time.Time) { m.enter(now, Querying) }
+
+// Postpone sets the earliest time of the next query.
+func (m *Machine) Postpone(until time.Time) { m.queryAt = until }
 
 // Halt stops the lane until Retry.
 func (m *Machine) Halt(now time.Time) { m.enter(now, Halted) }

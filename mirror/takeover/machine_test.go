@@ -139,10 +139,10 @@ func TestQueryResults(t *testing.T) {
 
 func TestDroppedRecordsAreRefetchedUnlessTheTargetStillHasThem(t *testing.T) {
 	t.Parallel()
-	for result, refetch := range map[offsets.QueryResult]bool{state(20): false, state(19): true, {}: true, {Known: true, Epoch: 1}: true} {
+	for result, refetch := range map[*offsets.QueryResult]bool{new(state(20)): false, new(state(19)): true, {}: true, {Known: true, Epoch: 1}: true} {
 		r := newRig(t, nil)
 		r.view.Head, r.view.Incomplete = 20, true
-		require.Equal(t, refetch, r.respond(result, nil).Refetch, "%+v", result)
+		require.Equal(t, refetch, r.respond(*result, nil).Refetch, "%+v", result)
 	}
 }
 

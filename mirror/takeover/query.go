@@ -44,7 +44,7 @@ func (m *Machine) NextQuery(now time.Time, c *offsets.Checkpoint) (q offsets.Que
 	}
 	q = offsets.Query{
 		Kind: offsets.QueryState, ProducerID: c.ProducerID, ProducerEpoch: c.ProducerEpoch,
-		From: c.TargetOffset, Sequence: c.Sequence,
+		From: c.TargetOffset, Sequence: c.Sequence, Markers: m.cfg.Markers,
 	}
 	if c.Opened && c.TargetOffset > 0 {
 		q.From-- // also read the last acknowledged record, to check that the target's log still has it
@@ -136,6 +136,9 @@ func (m *Machine) querySucceeded(now time.Time, v *View, r *offsets.QueryResult)
 	case sameEpoch && storedBeforeCheckpoint(c, r):
 		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
 			"the target may have lost records: it stored a new batch below offset %d, although it had already acknowledged all records below that offset", c.TargetOffset))
+	case sameEpoch && m.cfg.Markers && !r.Read && !m.logDenied && mayHaveMarkers(c, r):
+		m.readLog = true // the offset map needs the position of each marker
+		return Decision{}
 	case sameEpoch:
 		return m.sequenceFound(now, v, r)
 	case r.Known && r.Epoch > c.ProducerEpoch: // this may be temporary: an unreplicated epoch bump is lost if the leader fails
@@ -154,6 +157,11 @@ func (m *Machine) querySucceeded(now time.Time, v *View, r *offsets.QueryResult)
 	// the broker would accept them (KIP-360). Only the log can show what was stored.
 	m.readLog = true
 	return Decision{}
+}
+
+// mayHaveMarkers reports whether the replicated log after the checkpoint can hold more than the producer's records.
+func mayHaveMarkers(c *offsets.Checkpoint, r *offsets.QueryResult) bool {
+	return r.End > c.TargetOffset && int64(max(r.End, r.LogEnd)-c.TargetOffset) != offsets.Ahead(c.Sequence, r.Last)+1
 }
 
 // storedBeforeCheckpoint reports whether the target's last batch contradicts the checkpoint. In that case the batch has

@@ -33,6 +33,8 @@ type Options struct {
 	MaxBytes int
 	// MaxOutput ends the rewrite early once the output batches use this many bytes (see Piece.Size). 0 means no limit.
 	MaxOutput int
+	// SplitAtGaps ends an output batch wherever the source offsets of two records are not consecutive.
+	SplitAtGaps bool
 	// AppendTime copies the timestamp of a LogAppendTime batch into its records, so that consumers of the target see
 	// the same timestamps as consumers of the source.
 	AppendTime bool
@@ -156,7 +158,7 @@ func (w *workspace) rewrite(in []Batch, o *Options) (pieces []Piece, next route.
 	return pieces, next, err
 }
 
-// read adds the records of a batch to the output. It calls flush before a record that does not fit the buffer.
+// read adds the records of a batch to the output. It calls flush before a record that needs a new output batch.
 func (w *workspace) read(b Batch, o *Options, flush func(next route.Offset) error) error {
 	r := &w.reader
 	return r.each(b, func(record *Record) error {
@@ -169,7 +171,8 @@ func (w *workspace) read(b Batch, o *Options, flush func(next route.Offset) erro
 		if verdict == Changed || body == nil {
 			body, size = nil, record.bodySize()
 		}
-		if o.MaxBytes > 0 && len(w.marks) > 0 && w.buffered()+size > min(r.limits.buffer, maxSplit*min(o.MaxBytes, r.limits.buffer)) {
+		full := o.MaxBytes > 0 && w.buffered()+size > min(r.limits.buffer, maxSplit*min(o.MaxBytes, r.limits.buffer))
+		if n := len(w.marks); n > 0 && (full || o.SplitAtGaps && offset != w.marks[n-1].offset+1) {
 			if err = flush(offset); err != nil {
 				return err
 			}

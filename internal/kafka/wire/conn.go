@@ -67,6 +67,7 @@ type waiter struct {
 	delayable bool
 
 	produced func(*kmsg.ProduceResponse, error) // Produce only
+	done     func(error)                        // set by Conn.pipeline
 	ready    chan struct{}                      // for requests other than Produce; closed when err and resp are final
 	err      error
 

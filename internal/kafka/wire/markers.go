@@ -32,10 +32,59 @@ type Marker struct {
 // the error of each partition that has failed. Markers are not idempotent, and a failed marker may have been appended.
 // The request has its own connection, because the broker responds only after it has replicated the markers.
 func (c *Client) WriteMarkers(ctx context.Context, leader int32, markers []Marker) map[route.Partition]error {
-	resp, err := c.writeMarkers(ctx, leader, markers)
+	conn, err := c.Dial(ctx, leader)
+	if err != nil {
+		return c.markerErrors(markers, nil, err)
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, conn.Abort)()
+	result := make(chan map[route.Partition]error, 1)
+	conn.WriteMarkers(ctx, markers, nil, func(failed map[route.Partition]error, _ map[route.Partition]ListedOffset) { result <- failed })
+	return <-result
+}
+
+// WriteMarkers pipelines a WriteTxnMarkers request. A ListOffsets request follows it for the high watermarks of the
+// partitions in list, because the response has no offsets. A broker processes the requests of a connection one at a time.
+//
+// done is called exactly once, under the rules of Conn.Produce. If a request cannot be sent, WriteMarkers calls done itself.
+// Every partition in list has either an error or an offset.
+func (c *Conn) WriteMarkers(ctx context.Context, markers []Marker, list []route.Partition, done func(map[route.Partition]error, map[route.Partition]ListedOffset)) {
+	req := kmsg.NewPtrWriteTxnMarkersRequest()
+	for _, m := range markers {
+		one := kmsg.NewWriteTxnMarkersRequestMarker()
+		one.ProducerID, one.ProducerEpoch, one.CoordinatorEpoch = m.ProducerID, m.ProducerEpoch, m.CoordinatorEpoch
+		one.Topics = []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: m.Partition.Topic, Partitions: []int32{m.Partition.Partition}}}
+		req.Markers = append(req.Markers, one)
+	}
+	var failed map[route.Partition]error // only the reader goroutine uses it
+	err := pipeline(ctx, c, req, func(resp *kmsg.WriteTxnMarkersResponse, err error) {
+		if failed = c.client.markerErrors(markers, resp, err); len(list) == 0 {
+			done(failed, nil)
+		}
+	})
+	if err == nil && len(list) > 0 {
+		err = pipeline(ctx, c, c.client.listOffsetsRequest(list, AtEnd, false), func(resp *kmsg.ListOffsetsResponse, err error) {
+			ends := c.client.listedOffsets(resp)
+			for _, p := range list {
+				end, listed := ends[p]
+				if !listed {
+					end.Err = errPartitionMissing
+				}
+				failed[p] = cmp.Or(failed[p], err, end.Err)
+			}
+			done(failed, ends)
+		})
+	}
+	if err != nil {
+		done(c.client.markerErrors(markers, nil, err), nil)
+	}
+}
+
+// markerErrors returns the error of each partition that has failed. If err is not nil, all partitions have failed.
+func (c *Client) markerErrors(markers []Marker, resp *kmsg.WriteTxnMarkersResponse, err error) map[route.Partition]error {
 	failed, answered := map[route.Partition]error{}, map[route.Partition]bool{}
-	for _, m := range resp.Markers {
-		for _, t := range m.Topics {
+	for i := 0; err == nil && i < len(resp.Markers); i++ {
+		for _, t := range resp.Markers[i].Topics {
 			for _, result := range t.Partitions {
 				p := route.Partition{Topic: t.Topic, Partition: result.Partition}
 				if answered[p] = true; result.ErrorCode != 0 {
@@ -50,26 +99,6 @@ func (c *Client) WriteMarkers(ctx context.Context, leader int32, markers []Marke
 		}
 	}
 	return failed
-}
-
-func (c *Client) writeMarkers(ctx context.Context, leader int32, markers []Marker) (resp kmsg.WriteTxnMarkersResponse, err error) {
-	req := kmsg.NewPtrWriteTxnMarkersRequest()
-	for _, m := range markers {
-		one := kmsg.NewWriteTxnMarkersRequestMarker()
-		one.ProducerID, one.ProducerEpoch, one.CoordinatorEpoch = m.ProducerID, m.ProducerEpoch, m.CoordinatorEpoch
-		one.Topics = []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: m.Partition.Topic, Partitions: []int32{m.Partition.Partition}}}
-		req.Markers = append(req.Markers, one)
-	}
-	conn, err := c.Dial(ctx, leader)
-	if err != nil {
-		return resp, err
-	}
-	defer conn.Close()
-	r, err := conn.Call(ctx, req)
-	if typed, ok := r.(*kmsg.WriteTxnMarkersResponse); ok && err == nil {
-		return *typed, nil
-	}
-	return resp, withRequestName(req, err)
 }
 
 // MarkersRefused reports whether an error of WriteMarkers or CheckMarkers means that the cluster accepts no markers from

@@ -22,6 +22,9 @@ import (
 const (
 	AtEnd   int64 = -1 // the high watermark, or the last stable offset
 	AtStart int64 = -2 // the log start offset
+	// AtLogEnd is the log end offset, which includes unreplicated batches. It is not part of the protocol: a broker returns
+	// that offset to the debugging replica ID. Followers respond too, and other Kafka implementations may return an error.
+	AtLogEnd int64 = math.MinInt64
 )
 
 // ListOffsets looks up one offset for each partition. The argument leaders maps the partitions to broker IDs. The
@@ -59,7 +62,19 @@ func (c *Client) listOffsets(ctx context.Context, broker int32, parts []route.Pa
 	if broker < 0 {
 		return nil, kerr.LeaderNotAvailable
 	}
+	resp, err := request[*kmsg.ListOffsetsResponse](ctx, c, broker, c.listOffsetsRequest(parts, at, committed))
+	if err != nil {
+		return nil, err
+	}
+	return c.listedOffsets(resp), nil
+}
+
+func (c *Client) listOffsetsRequest(parts []route.Partition, at int64, committed bool) *kmsg.ListOffsetsRequest {
+	const debuggingReplica = -2
 	req := kmsg.NewPtrListOffsetsRequest()
+	if at == AtLogEnd {
+		req.ReplicaID, at = debuggingReplica, AtEnd
+	}
 	req.TimeoutMillis = clampMillis(c.cfg.RequestTimeout) // applies to lookups in tiered storage
 	if committed {
 		req.IsolationLevel = 1
@@ -74,11 +89,11 @@ func (c *Client) listOffsets(ctx context.Context, broker int32, parts []route.Pa
 		}
 		req.Topics = append(req.Topics, t)
 	}
-	resp, err := request[*kmsg.ListOffsetsResponse](ctx, c, broker, req)
-	if err != nil {
-		return nil, err
-	}
-	out := make(map[route.Partition]ListedOffset, len(parts))
+	return req
+}
+
+func (c *Client) listedOffsets(resp *kmsg.ListOffsetsResponse) map[route.Partition]ListedOffset {
+	out := map[route.Partition]ListedOffset{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			out[route.Partition{Topic: t.Topic, Partition: p.Partition}] = ListedOffset{
@@ -87,7 +102,7 @@ func (c *Client) listOffsets(ctx context.Context, broker int32, parts []route.Pa
 			}
 		}
 	}
-	return out, nil
+	return out
 }
 
 // OffsetsForLeaderEpoch returns the end offsets of leader epochs, which callers use to detect log truncation (KIP-320).
@@ -152,6 +167,7 @@ func (c *Client) DescribeProducers(ctx context.Context, broker int32, parts []ro
 			for _, a := range p.ActiveProducers {
 				active = append(active, ActiveProducer{
 					ID: a.ProducerID, Epoch: int16(a.ProducerEpoch), LastSequence: a.LastSequence, LastTimestamp: a.LastTimestamp,
+					CoordinatorEpoch: a.CoordinatorEpoch,
 				})
 			}
 			out[route.Partition{Topic: t.Topic, Partition: p.Partition}] = Producers{Active: active, Err: c.topicError("Read", t.Topic, p.ErrorCode)}

@@ -188,6 +188,10 @@ func decode(w *waiter, b []byte) error {
 
 // finish delivers the result of a request that has been removed from the queue.
 func (c *Conn) finish(w *waiter, err error) {
+	if w.done != nil {
+		w.done(err)
+		return
+	}
 	if w.produced != nil {
 		if resp, ok := w.resp.(*kmsg.ProduceResponse); ok && err == nil {
 			w.produced(resp, nil)

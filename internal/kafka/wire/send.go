@@ -16,12 +16,30 @@ var errCancelled = errors.New("cancelled")
 // Call sends a request in the highest version that both sides support and waits for the response. If ctx ends first,
 // the connection stays usable and discards the response. The caller must check the error codes in the response.
 func (c *Conn) Call(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if err := c.setVersion(req); err != nil {
+		return nil, err
+	}
+	return c.call(ctx, withoutAutoCreation(req))
+}
+
+func (c *Conn) setVersion(req kmsg.Request) error {
 	v := c.MaxVersion(req.Key())
 	if v < 0 {
-		return nil, fmt.Errorf("cannot send %s request: %w", kmsg.NameForKey(req.Key()), ErrUnsupported)
+		return fmt.Errorf("cannot send %s request: %w", kmsg.NameForKey(req.Key()), ErrUnsupported)
 	}
 	req.SetVersion(v)
-	return c.call(ctx, withoutAutoCreation(req))
+	return nil
+}
+
+// pipeline is like Call, but returns when the request is written. The rules of Conn.Produce apply to done and to the
+// error. The response is never nil.
+func pipeline[R kmsg.Response](ctx context.Context, c *Conn, req kmsg.Request, done func(R, error)) error {
+	if err := c.setVersion(req); err != nil {
+		return err
+	}
+	w := c.newWaiter(req)
+	w.done = func(err error) { done(w.resp.(R), err) } //nolint:errcheck,forcetypeassert // the request determines the type
+	return c.submit(ctx, w, req)
 }
 
 // call is like Call, but uses the version that is set in req.

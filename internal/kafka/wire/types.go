@@ -138,8 +138,9 @@ type Producers struct {
 
 // ActiveProducer describes the last batch that a producer appended. That batch may not be replicated yet.
 type ActiveProducer struct {
-	ID            int64
-	Epoch         int16 // int32 in this response, but int16 everywhere else in the protocol
-	LastSequence  int32
-	LastTimestamp int64 // Unix milliseconds
+	ID               int64
+	Epoch            int16 // int32 in this response, but int16 everywhere else in the protocol
+	CoordinatorEpoch int32 // of the producer's last marker; -1 if there is none
+	LastSequence     int32
+	LastTimestamp    int64 // Unix milliseconds
 }

@@ -1,0 +1,149 @@
+package mirror
+
+import (
+	"errors"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/mirror/align"
+	"github.com/causeway-mirror/causeway/mirror/takeover"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// This file connects a lane to its align.Machine, which fills offset gaps with abort markers.
+
+// aligner is the part of a lane that keeps the offsets identical. It is nil unless Plan.Align is set.
+type aligner struct {
+	*align.Machine
+
+	duplicate bool // HandleDuplicate was called for the next response
+	logReads  int  // takeovers that unexpected offsets have caused since the checkpoint last passed a batch
+}
+
+// maxLogReads limits aligner.logReads. If another producer keeps writing, every batch has an unexpected offset.
+const maxLogReads = 2
+
+// errUnexpectedOffset starts a takeover. Only the log shows whether the cause is a marker or another producer's record.
+var errUnexpectedOffset = &route.PartitionError{
+	Class: route.Order, Code: "UNEXPECTED_OFFSET", Err: errors.New("the target's log does not end at the expected offset; reading the log"),
+}
+
+// active reports whether gaps are being filled. The receiver may be nil.
+func (a *aligner) active() bool { return a != nil && !a.Off() }
+
+// wantedLocked returns the offset at which the target's log must end before entry i is sent. If i is the queue's tail,
+// that is the end of the last gap. Such a gap is filled at once, because consumers store the offset after it.
+func (l *Lane) wantedLocked(i uint64) route.Offset {
+	o := &l.out
+	if i >= o.queue.tail {
+		return l.in.handled
+	}
+	e := o.queue.at(i)
+	if o.state() == takeover.Confirming && (o.takeover.StoredFrom(e.seq) > 0 || e.records != e.sourceRecords) {
+		return 0 // the target has the entry's first record
+	}
+	return e.first
+}
+
+// alignLocked returns the step before entry i, and starts the takeover of the step Query.
+func (l *Lane) alignLocked(i uint64) align.Step {
+	now := l.stream.now()
+	step := l.align.Next(now, l.wantedLocked(i), l.out.busy())
+	if step == align.Query {
+		l.out.takeover.Postpone(l.align.QueryAt(now))
+		l.restartTakeoverLocked()
+		l.activateLocked()
+	}
+	return step
+}
+
+// TakeMarkers returns the markers that must precede the next batch. Unless their Count is 0, the producer calls
+// HandleMarkers once, before it delivers the response to any later batch.
+func (l *Lane) TakeMarkers() offsets.Markers {
+	l.lock()
+	defer l.mu.Unlock()
+	i, step := l.nextLocked()
+	if step != align.Fill {
+		return offsets.Markers{}
+	}
+	m := l.align.Take(l.wantedLocked(i), i < l.out.queue.tail && l.out.state() == takeover.Replicating)
+	m.ProducerID, l.out.marking = offsets.MarkerID(l.pos.checkpoint.ProducerID), true
+	return m
+}
+
+// HandleMarkers processes the response to the markers in flight. end is the high watermark after them, or negative
+// without Markers.ListEnd.
+func (l *Lane) HandleMarkers(end route.Offset, err *route.PartitionError) {
+	now := l.stream.now()
+	l.lock()
+	defer l.mu.Unlock()
+	if l.out.marking = false; err != nil {
+		l.align.Failed(now, err)
+	}
+	switch {
+	case l.out.state() == takeover.Failing:
+	case err != nil: // a marker never halts a partition
+		l.failedLocked(&route.PartitionError{Class: route.Moved, Code: err.Code, Err: err.Err})
+	case end < 0:
+	case l.observeLocked(end):
+		l.skipUnsentLocked()
+		l.pos.updateLag(now, l.in.reportedEnd())
+		l.clearErrorLocked()
+		l.wakeFetcherLocked(now)
+	default:
+		l.failedLocked(errUnexpectedOffset)
+	}
+	l.respondedLocked(now)
+}
+
+// HandleDuplicate is called before HandleResponse if the response shows that the broker already had the batch.
+func (l *Lane) HandleDuplicate() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.align != nil && l.plan.KeepAppendTime { // with LogAppendTime, the sign of a duplicate can be a coincidence
+		l.align.duplicate = true
+	}
+}
+
+// observeLocked is align.Machine.Observe. It passes the proven markers to the offset map.
+func (l *Lane) observeLocked(at route.Offset) bool {
+	markers, ok := l.align.Observe(at)
+	l.pos.offsets.markers = l.pos.offsets.markers.With(markers)
+	return ok
+}
+
+// acceptOffsetLocked processes the base offset of an acknowledged entry. It returns false if the target's log must be read
+// before the checkpoint passes the entry.
+func (l *Lane) acceptOffsetLocked(e *entry, base route.Offset) bool {
+	a := l.align
+	if !l.observeLocked(base) && !l.report.has(condForeign) && a.logReads < maxLogReads {
+		a.logReads++
+		return false
+	}
+	if base >= 0 {
+		base += route.Offset(e.records)
+	}
+	a.Stored(base, a.duplicate)
+	a.logReads = 0
+	return true
+}
+
+// Alignment describes how the target offsets of a lane's records relate to their source offsets.
+type Alignment struct {
+	Source, Target route.Offset  // the checkpoint
+	Shifted        []route.Shift // omits the records that the source has deleted
+	Filling        bool          // markers are about to close the difference between Source and Target
+	Refusal        string        // why gaps are not being filled, or ""
+}
+
+// Alignment returns the lane's alignment.
+func (l *Lane) Alignment() Alignment {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c := l.pos.checkpoint.WithMap(&l.pos.offsets.placed)
+	a := Alignment{Source: c.SourceOffset, Target: c.TargetOffset, Shifted: c.Shifted(l.in.extent.Start)}
+	if l.align != nil {
+		a.Refusal = l.align.Refusal()
+		a.Filling = a.Target < a.Source && l.align.Missing(a.Source) > 0 && a.Refusal == ""
+	}
+	return a
+}

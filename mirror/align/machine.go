@@ -1,0 +1,226 @@
+package align
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+const (
+	// MaxMarkers is the largest number of missing offsets that a lane fills. They take about five minutes and 780 MB on
+	// each replica, and the partition's records wait in the meantime.
+	MaxMarkers = 10_000_000
+	// RetryAfter is how long a lane copies without markers after the target has refused them.
+	RetryAfter = time.Minute
+
+	markersPerRequest = 1000 // a broker needs about 30 ms for them, during which the connection's other requests wait
+	maxFailures       = 5    // consecutive failed requests that count as a refusal; a proxy may just close the connection
+	replicationPoll   = 100 * time.Millisecond
+	// epochOrigin is the Unix time from which the coordinator epoch counts seconds.
+	epochOrigin = 1_700_000_000
+)
+
+// state says whether the lane may append markers.
+//
+//	      ┌────────── the broker appended a batch ───────────┐
+//	      │                                                  ▼
+//	  following ── a gap ──► waiting ── the log is idle ──► starting ── markers stored ──► filling
+//	      ▲                                                  ▲
+//	a sign of another owner,                                 └── RetryAfter ── off ◄── a refusal, or too many offsets
+//	or an unknown outcome
+type state int8
+
+const (
+	following state = iota // markers of another owner, or of a closed connection, may be on their way
+	waiting                // the lane waits for such markers
+	starting               // markers are sent alone: if the broker rejected them, a pipelined batch would take their offsets
+	filling                // the next batch is pipelined after the markers, so that a gap costs one round trip
+	off                    // records are copied without markers
+)
+
+// Step is what a lane must do before it copies the record at a source offset.
+type Step int8
+
+// The results of Machine.Next.
+const (
+	Send  Step = iota // no markers are needed or possible
+	Hold              // wait for the responses to the requests in flight
+	Fill              // send the result of Machine.Take
+	Query             // run a takeover, not before Machine.QueryAt
+)
+
+// Config does not change while a Machine is in use. Its fields are described in takeover.Config.
+type Config struct {
+	LateWriteWindow time.Duration
+	Jitter          func(time.Duration) time.Duration
+}
+
+// Machine is the alignment state of one lane. It is not safe for concurrent use.
+type Machine struct {
+	cfg   Config
+	state state
+	until time.Time // the end of the state waiting or off
+
+	end    route.Offset // the target's log is known to be replicated up to this offset
+	logEnd route.Offset // the leader's log end offset in the latest query; it includes unreplicated markers
+	reach  route.Offset // the highest log end offset that this lane's own requests can explain
+	// unseen counts the markers after end. Only an offset in a later response proves that they are stored: a
+	// WriteTxnMarkers response has no offsets, and only one error code for all markers of a partition.
+	unseen int64
+	// follows is the source offset of a batch that may be pipelined after the latest request, or NoOffset.
+	follows route.Offset
+
+	epoch    int32 // the coordinator epoch
+	failures int
+	refusal  string // why the machine last entered the state off; empty once markers are stored
+}
+
+// New returns a machine for a lane that starts at checkpoint c. Call Queried before Next.
+func New(cfg Config, c *offsets.Checkpoint) *Machine {
+	m := &Machine{cfg: cfg, reach: c.TargetOffset}
+	if c.Clean || !c.Opened { // if an owner has written after such a checkpoint, the first query shows a longer log
+		m.state = starting
+	}
+	return m
+}
+
+// Off reports whether the lane copies without markers at the moment.
+func (m *Machine) Off() bool { return m.state == off }
+
+// Refusal returns why gaps are not being filled, or "".
+func (m *Machine) Refusal() string { return m.refusal }
+
+// Missing returns the number of offsets that the lane has yet to fill before a source offset.
+func (m *Machine) Missing(want route.Offset) int64 {
+	if m.state == off {
+		return 0
+	}
+	return max(0, int64(want-m.end))
+}
+
+// Delay describes a noticeable wait before a source offset, or returns "". No batch may be in flight.
+func (m *Machine) Delay(want route.Offset) string {
+	switch n := m.Missing(want); {
+	case m.state == waiting:
+		return "waiting until the target can no longer append the markers of an earlier request"
+	case n > 0 && m.logEnd > m.end:
+		return "waiting until the end of the target's log is replicated"
+	case n > markersPerRequest && m.state == filling:
+		return human.Count(n) + " markers remain before offset " + human.Count(want)
+	}
+	return ""
+}
+
+// Next returns the step for the source offset of the next batch, or for the end of a gap that no batch follows yet. busy is
+// true if a request of the lane is in flight.
+func (m *Machine) Next(now time.Time, want route.Offset, busy bool) Step {
+	switch missing := want - m.end; {
+	case missing <= 0, want == m.follows && (busy || m.unseen > 0):
+		return Send
+	case m.state == off && (now.Before(m.until) || missing > MaxMarkers):
+		return Send
+	case busy:
+		return Hold
+	case missing > MaxMarkers:
+		m.turnOff(now, fmt.Sprintf("%s offsets are missing, and markers fill at most %s", human.Count(missing), human.Count(MaxMarkers)))
+	case m.state == off:
+		m.state = starting
+	case m.state == following: // the jitter keeps two waiting owners from starting together
+		m.state, m.until = waiting, now.Add(m.cfg.LateWriteWindow+m.cfg.Jitter(m.cfg.LateWriteWindow/5+1))
+	case m.state != waiting && m.logEnd <= m.end && m.unseen == 0:
+		return Fill
+	}
+	return Query
+}
+
+// QueryAt returns the time for the query of the step Query.
+func (m *Machine) QueryAt(now time.Time) time.Time {
+	if m.state == waiting {
+		return m.until
+	}
+	return now.Add(replicationPoll)
+}
+
+// Take returns the markers of the step Fill, without a producer ID. hasBatch is true if a batch starts at want, and the
+// takeover allows the lane to pipeline it.
+func (m *Machine) Take(want route.Offset, hasBatch bool) offsets.Markers {
+	m.unseen, m.follows = min(int64(want-m.end), markersPerRequest), route.NoOffset
+	m.reach = m.end + route.Offset(m.unseen)
+	if hasBatch && m.state == filling && m.reach == want {
+		m.follows = want
+	}
+	return offsets.Markers{Count: int(m.unseen), CoordinatorEpoch: m.epoch, ListEnd: m.follows != want}
+}
+
+// Sent records that a batch is in flight. first is the source offset of its first record.
+func (m *Machine) Sent(first route.Offset, records int32) {
+	m.follows, m.reach = first+route.Offset(records), max(m.reach, m.end)+route.Offset(records)
+}
+
+// Observe processes the base offset of an acknowledged batch, or the high watermark that was listed after markers. It
+// returns the markers that this offset proves, if any. ok is false if the lane's own requests do not explain the offset.
+func (m *Machine) Observe(at route.Offset) (markers route.Range, ok bool) {
+	markers = route.Range{From: m.end, To: m.end + route.Offset(m.unseen)}
+	if m.unseen == 0 {
+		return markers, at <= m.end // a duplicate has a lower offset
+	}
+	if m.unseen = 0; at != markers.To {
+		return route.Range{}, false
+	}
+	m.end, m.state, m.failures, m.refusal = at, filling, 0, ""
+	return markers, true
+}
+
+// Stored processes the target offset after an acknowledged batch, which is negative if it is unknown. duplicate is true if
+// the broker already had the batch.
+func (m *Machine) Stored(end route.Offset, duplicate bool) {
+	switch {
+	case end < 0, end > m.end && duplicate:
+		m.Yield()
+	case end > m.end && m.state < starting:
+		m.state = starting
+	}
+	m.end = max(m.end, end)
+}
+
+// Yield processes a sign that another owner is writing to the partition.
+func (m *Machine) Yield() {
+	if m.state != off {
+		m.state = following
+	}
+}
+
+// Failed processes the error of a request with markers. The lane must run a takeover.
+func (m *Machine) Failed(now time.Time, err *route.PartitionError) {
+	if err.Class == route.Moved || err.Class == route.Busy || err.Class == route.Unreachable {
+		return // no marker is still on its way, so the next query shows all that were appended
+	}
+	if m.failures++; err.Class == route.Rejected || m.failures >= maxFailures {
+		m.turnOff(now, "the target does not accept the abort markers that fill offset gaps: "+err.Error())
+	}
+	m.Yield()
+}
+
+// Queried processes the query result with which a takeover continues.
+func (m *Machine) Queried(now time.Time, r *offsets.QueryResult) {
+	logEnd := max(r.LogEnd, r.End)
+	switch grown := logEnd > m.reach; {
+	case grown && m.state == waiting && r.OtherRecords: // the log may never become idle
+		m.turnOff(now, "another producer is writing to the target partition")
+	case grown:
+		m.Yield()
+	case m.state == filling, m.state == waiting && !now.Before(m.until):
+		m.state = starting
+	}
+	m.end, m.logEnd, m.reach, m.unseen, m.follows = r.End, logEnd, logEnd, 0, route.NoOffset
+	// The clock orders the owners that have not written a marker yet, and those on a broker without DescribeProducers.
+	m.epoch = int32(min(max(int64(r.CoordinatorEpoch)+1, int64(m.epoch)+1, now.Unix()-epochOrigin), math.MaxInt32))
+}
+
+func (m *Machine) turnOff(now time.Time, reason string) {
+	m.state, m.until, m.refusal = off, now.Add(RetryAfter), reason
+}
