@@ -122,7 +122,7 @@ func (l *Lane) acceptOffsetLocked(e *entry, base route.Offset) bool {
 	if base >= 0 {
 		base += route.Offset(e.records)
 	}
-	a.Stored(base, a.duplicate)
+	a.Stored(l.stream.now(), base, a.duplicate)
 	a.logReads = 0
 	return true
 }

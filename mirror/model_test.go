@@ -42,6 +42,7 @@ type world struct {
 	faultFree     bool                                  // no more faults are injected
 	foreignWrites int                                   // number of writes by an unrelated producer
 	starts        int64                                 // number of owners started
+	epochs        int                                   // number of producer epochs in which an owner has started
 	reported      map[events.Type]map[route.Offset]bool // the source offsets that the workers have reported in events
 }
 
@@ -90,7 +91,7 @@ func newWorld(t testing.TB, seed uint64, v variant) *world {
 	}
 	w.store = &store{now: first, history: []offsets.Checkpoint{first}, check: w.check, fails: func() bool { return !w.faultFree && rng.IntN(20) == 0 }}
 	owners := 2 + rng.IntN(2)
-	if w.target.aged && seed%2 == 0 {
+	if w.target.aged && seed%2 == 0 || v.oneOwner {
 		owners = 1 // with one owner at a time, producer IDs may expire at any moment
 	}
 	for range owners {
@@ -575,7 +576,7 @@ func (w *world) simulate() {
 		w.step()
 	}
 	w.drain()
-	if w.rng.IntN(2) == 0 && !w.variant.bumpsEpoch() {
+	if w.rng.IntN(2) == 0 && !w.variant.bumpsEpoch() && !w.variant.oneOwner {
 		w.newEpoch()
 	}
 	for len(w.owners) > 0 {

@@ -37,6 +37,7 @@ type variant struct {
 	merges           bool // scenario: most workers merge batches, each at different boundaries
 	restores         bool // scenario: the checkpoint is restored from old backups (see restoreModel)
 	aligned          bool // scenario: markers fill the offset gaps
+	oneOwner         bool // scenario: an owner starts only after the previous one was killed
 	soleWriter       bool // scenario: there is no unrelated producer
 	markerFaults     bool // scenario: the broker refuses markers, or appends another number of them
 	hideDuplicates   bool // scenario: responses do not show that a batch was a duplicate
@@ -131,6 +132,10 @@ func newOwner(w *world, cfg Config, plan Plan, at offsets.Checkpoint) *owner {
 		at.ProducerID, at.Sequence, at.Opened = foreignID+w.starts, 0, false
 		w.store.now = at
 	}
+	if int(at.ProducerEpoch) < w.epochs { // as the connector does, the earlier owners have listed themselves in the checkpoint
+		at.Owners = at.Owners.With(offsets.Owner{ProducerID: at.ProducerID, ProducerEpoch: at.ProducerEpoch})
+	}
+	w.epochs = max(w.epochs, int(at.ProducerEpoch)+1)
 	o.lane = o.mirror.Add(plan, at, Wakers{Source: func() {}, Sink: func() {}})
 	o.stream = o.lane.stream
 	return o

@@ -181,12 +181,12 @@ func (c Checkpoint) Shifted(from route.Offset) (shifts []route.Shift) {
 	var at position
 	joins := false // no record with an identical offset follows the last range
 	pass := func(r series) {
-		first, begun := at.source, at != position{}
+		first, padding := at.source, at == position{} && r.source == r.target
 		if at = at.after(r.total()); r.exact {
 			first += r.source - r.records
 		}
 		switch end, n := route.Offset(at.source), len(shifts); {
-		case r.count == 0, end <= from, r.records == 0 && (r.exact || !begun || r.source == 0 || r.target == 0):
+		case r.count == 0, end <= from, r.records == 0 && (r.exact || padding || r.source == 0 || r.target == 0):
 		case r.exact && at.source == at.target:
 			joins = false
 		case joins && shifts[n-1].Inexact != r.exact:

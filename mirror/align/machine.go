@@ -3,6 +3,7 @@ package align
 import (
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/human"
@@ -20,6 +21,9 @@ const (
 	markersPerRequest = 1000 // a broker needs about 30 ms for them, during which the connection's other requests wait
 	maxFailures       = 5    // consecutive failed requests that count as a refusal; a proxy may just close the connection
 	replicationPoll   = 100 * time.Millisecond
+	// maxEndAge limits the age of the log end offset for the first markers in a coordinator epoch. Until they are stored,
+	// another owner can choose the same epoch, and would then not fence this one.
+	maxEndAge = 3 * time.Second
 	// epochOrigin is the Unix time from which the coordinator epoch counts seconds.
 	epochOrigin = 1_700_000_000
 )
@@ -67,7 +71,8 @@ type Machine struct {
 
 	end    route.Offset // the target's log is known to be replicated up to this offset
 	logEnd route.Offset // the leader's log end offset in the latest query; it includes unreplicated markers
-	reach  route.Offset // the highest log end offset that this lane's own requests can explain
+	reach  route.Offset // the highest log end offset that this lane's own markers can explain
+	seen   time.Time    // when end was last confirmed
 	// unseen counts the markers after end. Only an offset in a later response proves that they are stored: a
 	// WriteTxnMarkers response has no offsets, and only one error code for all markers of a partition.
 	unseen int64
@@ -82,7 +87,8 @@ type Machine struct {
 // New returns a machine for a lane that starts at checkpoint c. Call Queried before Next.
 func New(cfg Config, c *offsets.Checkpoint) *Machine {
 	m := &Machine{cfg: cfg, reach: c.TargetOffset}
-	if c.Clean || !c.Opened { // if an owner has written after such a checkpoint, the first query shows a longer log
+	sameEpoch := func(o offsets.Owner) bool { return o.ProducerID == c.ProducerID && o.ProducerEpoch == c.ProducerEpoch }
+	if c.Clean || !c.Opened && !slices.ContainsFunc(c.Owners.List(), sameEpoch) { // the previous owner has stopped, or there was none
 		m.state = starting
 	}
 	return m
@@ -131,7 +137,8 @@ func (m *Machine) Next(now time.Time, want route.Offset, busy bool) Step {
 		m.state = starting
 	case m.state == following: // the jitter keeps two waiting owners from starting together
 		m.state, m.until = waiting, now.Add(m.cfg.LateWriteWindow+m.cfg.Jitter(m.cfg.LateWriteWindow/5+1))
-	case m.state != waiting && m.logEnd <= m.end && m.unseen == 0:
+	case m.logEnd > m.end, m.unseen > 0:
+	case m.state == filling, m.state == starting && now.Sub(m.seen) <= maxEndAge:
 		return Fill
 	}
 	return Query
@@ -158,7 +165,7 @@ func (m *Machine) Take(want route.Offset, hasBatch bool) offsets.Markers {
 
 // Sent records that a batch is in flight. first is the source offset of its first record.
 func (m *Machine) Sent(first route.Offset, records int32) {
-	m.follows, m.reach = first+route.Offset(records), max(m.reach, m.end)+route.Offset(records)
+	m.follows = first + route.Offset(records)
 }
 
 // Observe processes the base offset of an acknowledged batch, or the high watermark that was listed after markers. It
@@ -177,12 +184,12 @@ func (m *Machine) Observe(at route.Offset) (markers route.Range, ok bool) {
 
 // Stored processes the target offset after an acknowledged batch, which is negative if it is unknown. duplicate is true if
 // the broker already had the batch.
-func (m *Machine) Stored(end route.Offset, duplicate bool) {
+func (m *Machine) Stored(now time.Time, end route.Offset, duplicate bool) {
 	switch {
 	case end < 0, end > m.end && duplicate:
 		m.Yield()
-	case end > m.end && m.state < starting:
-		m.state = starting
+	case end > m.end:
+		m.state, m.seen = max(m.state, starting), now
 	}
 	m.end = max(m.end, end)
 }
@@ -208,7 +215,7 @@ func (m *Machine) Failed(now time.Time, err *route.PartitionError) {
 // Queried processes the query result with which a takeover continues.
 func (m *Machine) Queried(now time.Time, r *offsets.QueryResult) {
 	logEnd := max(r.LogEnd, r.End)
-	switch grown := logEnd > m.reach; {
+	switch grown := logEnd > max(m.reach, m.end); { // even an unacknowledged batch may have been appended for another owner
 	case grown && m.state == waiting && r.OtherRecords: // the log may never become idle
 		m.turnOff(now, "another producer is writing to the target partition")
 	case grown:
@@ -216,7 +223,7 @@ func (m *Machine) Queried(now time.Time, r *offsets.QueryResult) {
 	case m.state == filling, m.state == waiting && !now.Before(m.until):
 		m.state = starting
 	}
-	m.end, m.logEnd, m.reach, m.unseen, m.follows = r.End, logEnd, logEnd, 0, route.NoOffset
+	m.end, m.logEnd, m.reach, m.unseen, m.follows, m.seen = r.End, logEnd, logEnd, 0, route.NoOffset, now
 	// The clock orders the owners that have not written a marker yet, and those on a broker without DescribeProducers.
 	m.epoch = int32(min(max(int64(r.CoordinatorEpoch)+1, int64(m.epoch)+1, now.Unix()-epochOrigin), math.MaxInt32))
 }
