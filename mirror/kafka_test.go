@@ -3,9 +3,11 @@ package mirror
 import (
 	"math"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	kafkacluster "github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -106,9 +110,52 @@ func TestModelMatchesRealBrokers(t *testing.T) {
 			w.atRandom()
 			w.restarted()
 			w.deleted()
+			w.markers()
 			w.expired()
 		})
 	}
+}
+
+// markers checks the broker behaviour on which package align relies.
+func (w *twins) markers() {
+	t, p := w.t, route.Partition{Topic: "marked"}
+	w.kafka.CreateTopic(t, p.Topic, 1, nil)
+	client, err := wire.NewClient(kafkacluster.Config{Name: "target", Bootstrap: w.kafka.Bootstrap()}, hclog.NewNullLogger())
+	require.NoError(t, err)
+	defer client.Close()
+	m, err := client.Metadata(t.Context(), p.Topic)
+	require.NoError(t, err)
+	leaders := m.Leaders([]string{p.Topic})
+	conn, err := client.Dial(t.Context(), leaders[p])
+	require.NoError(t, err)
+	defer conn.Close()
+
+	now := time.Now().UnixMilli() // with an old timestamp, the producer ID could expire between the two requests
+	pieces, err := new(batch.Rewriter).Rewrite([]batch.Batch{batchSpec{numbers: []int{0}}.bytes()}, batch.Options{
+		Map: func(r *batch.Record) (batch.Verdict, error) { r.Timestamp = now; return batch.Changed, nil },
+	})
+	require.NoError(t, err)
+	pieces[0].Batch.Patch(batch.Producer{ID: 1})
+	for _, want := range []int64{-1, now} {
+		r, err := conn.Call(t.Context(), &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
+			Topic: p.Topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: pieces[0].Batch}},
+		}}})
+		require.NoError(t, err)
+		require.Equal(t, want, r.(*kmsg.ProduceResponse).Topics[0].Partitions[0].LogAppendTime, "only a duplicate has a log append time")
+	}
+
+	write := func(epoch int32) error {
+		return client.WriteMarkers(t.Context(), leaders[p], []wire.Marker{{Partition: p, ProducerID: offsets.MarkerID(1), CoordinatorEpoch: epoch}})[p]
+	}
+	require.NoError(t, write(5))
+	require.NoError(t, write(5))
+	require.ErrorIs(t, write(4), kerr.TransactionCoordinatorFenced)
+	ends, err := client.ListOffsets(t.Context(), leaders, wire.AtLogEnd, false)
+	require.NoError(t, err)
+	require.EqualValues(t, 3, ends[p].Offset)
+	require.True(t, slices.ContainsFunc(client.ActiveProducers(t.Context(), leaders)[p].Active, func(a wire.ActiveProducer) bool {
+		return a.ID == offsets.MarkerID(1) && a.CoordinatorEpoch == 5
+	}))
 }
 
 func (w *twins) rules() {

@@ -1,0 +1,64 @@
+package connector_test
+
+import (
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+// The source deletes the records during the outage, so only the spill files show where the gaps were.
+func TestOffsetsStayIdenticalThroughSpillFilesAndALostRequest(t *testing.T) {
+	t.Parallel()
+	o := newOutage(t)
+	producer, err := kgo.NewClient(kgo.SeedBrokers(o.source.ListenAddrs()...), kgo.DefaultProduceTopic("orders"), kgo.TransactionalID("t"),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))
+	require.NoError(t, err)
+	t.Cleanup(producer.Close)
+	var want []int64
+	transact := func() { // no aborts: kfake omits the aborted transactions from a full Fetch response
+		r := &kgo.Record{Value: make([]byte, 10*outageRecord)}
+		require.NoError(t, producer.BeginTransaction())
+		produce(t, producer, r)
+		require.NoError(t, producer.EndTransaction(t.Context(), kgo.TryCommit))
+		o.produced, want = o.produced+2, append(want, r.Offset)
+	}
+	c, stop := o.start(preserve)
+	awaitIdentical := func() {
+		require.Eventually(t, func() bool {
+			p := c.Shown()[0]
+			return p.Acked == route.Offset(o.produced) && p.Offsets == "identical"
+		}, time.Minute, 10*time.Millisecond)
+	}
+	transact()
+	awaitIdentical()
+
+	o.targetDown.Store(true)
+	for range 20 {
+		transact()
+	}
+	o.produce(1) // this record shows that the last marker is on disk too
+	want = append(want, int64(o.produced-1))
+	o.awaitSpilled(201)
+	stop()
+	o.expire()
+	var requests atomic.Int32
+	o.target.ControlKey(kmsg.WriteTxnMarkers.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		return nil, errors.New("lost"), requests.Add(1) == 5
+	})
+	o.targetDown.Store(false)
+	c, _ = o.start(preserve)
+	awaitIdentical()
+	var got []int64
+	for _, r := range kafkatest.Records(t, o.target.ListenAddrs(), "orders-copy")[0] {
+		got = append(got, r.Offset)
+	}
+	require.Equal(t, want, got)
+}

@@ -1,0 +1,131 @@
+package mirror
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/mirror/align"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// newAlignedRig returns a lane that has copied the offsets 0 and 1, and has sent the marker for offset 2.
+func newAlignedRig(t *testing.T) (*rig, offsets.Markers) {
+	t.Helper()
+	r := newRig(t, firstAt(0), Plan{Align: true, KeepAppendTime: true, Merge: 4 << 10, On: Policies{ForeignWriter: Halt}})
+	r.confirmFirst()
+	r.feed(3)
+	return r, r.takeMarkers(1)
+}
+
+func (r *rig) takeMarkers(count int) offsets.Markers {
+	r.t.Helper()
+	require.Nil(r.t, r.lane.Take())
+	m := r.lane.TakeMarkers()
+	require.Equal(r.t, count, m.Count)
+	return m
+}
+
+// scanned is the result of reading a log that ends at an offset, and whose last record has a sequence number.
+func scanned(last int32, end route.Offset, markers ...route.Range) offsets.QueryResult {
+	h := logShows(last, 0)
+	h.End, h.Markers = end, markers
+	return h
+}
+
+func TestGapsCostOneRoundTripAndBatchesStayRaw(t *testing.T) {
+	t.Parallel()
+	r, _ := newAlignedRig(t)
+	require.EqualValues(t, 1, r.lane.Status().LagRecords, "the partition is caught up before the marker is stored")
+	r.lane.HandleMarkers(3, nil)
+	r.feed(9, batchSpec{base: 3, numbers: []int{3, 4}}, batchSpec{base: 8, numbers: []int{8}})
+	r.take(2, 3, 4)
+	r.takeMarkers(0)
+	r.ok(3)
+	r.takeMarkers(3)
+	r.take(4, 8)
+	r.lane.HandleMarkers(route.NoOffset, nil)
+	r.ok(8)
+	require.Equal(t, "raw", r.lane.Status().Path)
+	require.True(t, r.commit().Identical())
+	r.lane.pos.dirty = true
+	r.requireExact(map[route.Offset]route.Offset{2: 2, 6: 6, 9: 9})
+}
+
+func TestLostMarkerIsSentAgainOnlyAfterTheLogIsIdleAndReplicated(t *testing.T) {
+	t.Parallel()
+	r, first := newAlignedRig(t)
+	lostAt := r.clock
+	r.lane.HandleMarkers(route.NoOffset, partitionError(route.Ambiguous, "LINK"))
+	unreplicated := scanned(1, 2)
+	unreplicated.LogEnd = 3
+	for range 4 {
+		r.respond(unreplicated)
+		r.takeMarkers(0)
+		conditions := r.lane.Status().Conditions
+		require.Equal(t, status.OffsetsAligning, conditions[len(conditions)-1].Code)
+	}
+	r.respond(scanned(1, 2)) // a new leader does not have the marker
+	require.Greater(t, r.takeMarkers(1).CoordinatorEpoch, first.CoordinatorEpoch)
+	require.GreaterOrEqual(t, r.clock.Sub(lostAt), lateWriteWindow)
+	r.lane.HandleMarkers(3, nil)
+	require.True(t, r.commit().Identical())
+}
+
+func TestSurplusMarkerShiftsOnlyTheRecordsBeforeTheNextGap(t *testing.T) {
+	t.Parallel()
+	r, _ := newAlignedRig(t)
+	r.lane.HandleMarkers(4, nil)
+	r.respond(scanned(1, 4, route.Range{From: 2, To: 4}))
+	r.feed(7, batchSpec{base: 3, numbers: []int{3, 4}}, batchSpec{base: 6, numbers: []int{6}})
+	r.take(2, 3, 4)
+	r.ok(4)
+	r.take(4, 6)
+	r.ok(6)
+	require.Equal(t, Alignment{Source: 7, Target: 7, Shifted: []route.Shift{{Range: route.Range{From: 3, To: 5}}}}, r.lane.Alignment())
+	require.Zero(t, r.countEvents(events.ForeignWriter))
+	r.lane.Extent(route.LogOffsets{Start: 5, LastStable: 7, End: 7})
+	require.Empty(t, r.lane.Alignment().Shifted)
+}
+
+func TestRecordOfAnotherProducerIsNotTakenForAMarker(t *testing.T) {
+	t.Parallel()
+	r, _ := newAlignedRig(t)
+	r.lane.HandleMarkers(route.NoOffset, partitionError(route.Ambiguous, "LINK"))
+	r.respond(scanned(1, 3))
+	r.feed(4, batchSpec{base: 3, numbers: []int{3}})
+	r.take(2, 3)
+	r.ok(3)
+	require.Equal(t, 1, r.countEvents(events.ForeignWriter))
+	require.Equal(t, []offsets.Gap{{From: 2, To: 3}}, r.commit().ForeignRanges(0))
+}
+
+func TestRefusedMarkersDoNotStopRecordsAndAreRetried(t *testing.T) {
+	t.Parallel()
+	r, _ := newAlignedRig(t)
+	r.lane.HandleMarkers(route.NoOffset, partitionError(route.Rejected, "CLUSTER_AUTHORIZATION_FAILED"))
+	r.respond(scanned(1, 2))
+	r.feed(6, batchSpec{base: 3, numbers: []int{3}}, batchSpec{base: 5, numbers: []int{5}})
+	r.take(2, 3, 5)
+	r.ok(2)
+	require.NotEmpty(t, r.lane.Alignment().Refusal)
+	r.after(align.RetryAfter)
+	r.respond(scanned(3, 4))
+	r.takeMarkers(2)
+	r.lane.HandleMarkers(6, nil)
+	require.Equal(t, Alignment{Source: 6, Target: 6, Shifted: []route.Shift{{Range: route.Range{From: 3, To: 6}}}}, r.lane.Alignment())
+}
+
+func TestHugeGapIsNotFilled(t *testing.T) {
+	t.Parallel()
+	r, _ := newAlignedRig(t)
+	r.lane.HandleMarkers(3, nil)
+	r.feed(align.MaxMarkers+5, batchSpec{base: align.MaxMarkers + 4, numbers: []int{3}})
+	r.respond(scanned(1, 3))
+	r.take(2, 3)
+	r.ok(3)
+	require.NotEmpty(t, r.lane.Alignment().Refusal)
+}
