@@ -145,7 +145,7 @@ func (c *Connector) buildComponents() {
 	c.conflicts = topics.NewConflictMonitor(c.topics, c.topicAssignment)
 	c.padder = padding.New(cfg.Padding, padding.Deps{
 		Log: deps.Log.Named("padding"), Source: c.source, Target: c.target, Policies: c.topics, Codecs: cfg.TargetCodecs,
-		Held: c.held, Wake: c.requestStart,
+		Held: c.held, Wake: c.requestStart, Limiter: func(p route.Partition) padding.Limiter { return c.mirror.RateLimiter(p) },
 	})
 	c.recovery = recovery.New(cfg.recovery(deps), recovery.Deps{
 		Log: deps.Log, Events: deps.Events, Store: deps.Store, Source: c.source, Target: c.target, Topics: c.topics,

@@ -18,9 +18,11 @@ import (
 
 // held reports whether a partition must not be padded at the moment.
 func (c *Connector) held(source route.Partition) bool {
+	looping := c.loops.Rejected()[source.Topic] != nil
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.suspended || c.pausedLocked(source)
+	p := c.parts[source]
+	return c.suspended || c.pausedLocked(source) || looping || p != nil && len(p.mismatch) > 0
 }
 
 // markWaiting records that partitions wait for a reason that is not a failure.
@@ -40,7 +42,12 @@ func (c *Connector) addPadding(s *status.Partition, paused bool) {
 	if p, ok := c.padder.Progress(s.Source(), time.Now()); ok {
 		s.Padding = &status.PaddingProgress{From: p.From, Reached: p.Reached, To: p.To, SecondsRemaining: -1}
 		message = fmt.Sprintf("padded the target partition to offset %s of %s", human.Count(p.Reached), human.Count(p.To))
-		if p.Remaining >= 0 {
+		switch {
+		case p.Surveying:
+			message = "estimating the offset gaps of the compacted source partition"
+		case p.Cleaning:
+			message += "; waiting for the target's log cleaner to remove the filler records"
+		case p.Remaining >= 0:
 			s.Padding.SecondsRemaining = p.Remaining.Seconds()
 			message += ", about " + p.Remaining.Round(time.Second).String() + " left"
 		}

@@ -237,7 +237,13 @@ type Padding struct {
 	To route.Offset `json:"to"`
 	// ProducerID is used only for fillers, so that they do not affect the sequence numbers of copied records.
 	ProducerID int64 `json:"producer_id"`
+	// CopyTo is set for a compacted partition with From equal to To. The padding itself then copies the source's records
+	// before the offset CopyTo, with ProducerID and with fillers between them. It is -1 until that offset has been chosen.
+	CopyTo route.Offset `json:"copy_to,omitzero"`
 }
+
+// Copies reports whether the batches of the padding's producer ID hold mirrored records as well as fillers.
+func (p Padding) Copies() bool { return p.CopyTo > 0 }
 
 // Active reports whether the partition is being padded.
 func (p Padding) Active() bool { return p != Padding{} }
@@ -246,6 +252,9 @@ func (p Padding) Active() bool { return p != Padding{} }
 // no offsets, so no reader can translate an offset of the partition or take it for caught up.
 func (c Checkpoint) BeginPadding(producerID int64) Checkpoint {
 	c.Padding = Padding{From: c.TargetOffset, To: c.SourceOffset, ProducerID: producerID}
+	if c.TargetOffset == c.SourceOffset { // only the gaps after the start offset are left to pad
+		c.Padding.CopyTo = route.NoOffset
+	}
 	c.SourceOffset, c.TargetOffset, c.Map = route.NoOffset, route.NoOffset, Map{}
 	return c
 }
@@ -260,7 +269,7 @@ func (c Checkpoint) validatePadding() error {
 	switch p := c.Padding; {
 	case !p.Active():
 		return nil
-	case p.From < 0 || p.To <= p.From || p.ProducerID < 0:
+	case p.From < 0 || p.To < p.From || (p.To == p.From) != (p.CopyTo != 0) || p.Copies() && p.CopyTo <= p.To || p.ProducerID < 0:
 		return fmt.Errorf("checkpoint %s: invalid padding from offset %d to offset %d with producer ID %d", c.Partition, p.From, p.To, p.ProducerID)
 	case c.SourceOffset != route.NoOffset:
 		return fmt.Errorf("checkpoint %s: source_offset is %d, must be -1 during padding", c.Partition, c.SourceOffset)

@@ -14,5 +14,8 @@
 //   - The only state is offsets.Padding and the target's log, so any worker can continue after a crash.
 //   - Memory is bounded by Config.Concurrency, and the undeleted fillers of a partition by Config.RoundBytes.
 //
+// A compacted partition with many gaps gets a second padding, which copies its records with fillers between them and
+// waits until the log cleaner has removed the fillers (see copier). That padding never sends DeleteRecords.
+//
 // This package does not write checkpoints. Package recovery decides when padding begins, and stores its result.
 package padding

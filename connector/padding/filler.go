@@ -1,20 +1,17 @@
 package padding
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 )
 
-// fillerHeader is the key of a header on the first record of every filler batch. It identifies the fillers of an earlier
-// padding whose producer ID is no longer known. It also explains the records to an operator who finds them.
-const fillerHeader = "causeway.filler"
+// fillerName is the key of a header on the first record of every filler batch. It identifies the fillers of an earlier
+// padding whose producer ID is no longer known. It also explains the records to an operator who finds them. Between
+// the records of a compacted partition, it is the record key of every filler instead.
+const fillerName = "causeway.filler"
 
 // format describes the filler batches that a target topic accepts.
 type format struct {
@@ -40,28 +37,13 @@ func codecFor(compression string, accepted []batch.Codec, noZstd bool) batch.Cod
 // build returns a batch of n fillers without a producer ID. A filler has a null value and an empty key, because a
 // compacted topic rejects a null key.
 func (f format) build(n int32) (batch.Batch, error) {
-	const bytesPerRecord = 10
-	records := make([]byte, 0, int(n)*bytesPerRecord+len(fillerHeader))
-	var body []byte
-	for i := range int64(n) {
-		body = binary.AppendVarint(append(body[:0], 0, 0), i)        // attributes, timestamp delta, offset delta
-		body = binary.AppendVarint(binary.AppendVarint(body, 0), -1) // key length, value length
-		if i > 0 {
-			body = binary.AppendVarint(body, 0) // number of headers
-		} else {
-			body = binary.AppendVarint(binary.AppendVarint(body, 1), int64(len(fillerHeader)))
-			body = binary.AppendVarint(append(body, fillerHeader...), 0)
-		}
-		records = append(binary.AppendVarint(records, int64(len(body))), body...)
+	var fillers batch.Builder
+	filler := batch.Record{Timestamp: f.timestamp, Key: []byte{}, Headers: []batch.Header{{Key: fillerName, Value: []byte{}}}}
+	for range n {
+		fillers.Add(&filler)
+		filler.Offset, filler.Headers = filler.Offset+1, nil
 	}
-	const lengthEnd, crcAt, crcEnd = 12, 17, 21
-	plain := (&kmsg.RecordBatch{
-		Length: int32(batch.HeaderSize - lengthEnd + len(records)), PartitionLeaderEpoch: -1, Magic: 2, LastOffsetDelta: n - 1,
-		FirstTimestamp: f.timestamp, MaxTimestamp: f.timestamp, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1,
-		NumRecords: n, Records: records,
-	}).AppendTo(nil)
-	binary.BigEndian.PutUint32(plain[crcAt:], crc32.Checksum(plain[crcEnd:], crc32.MakeTable(crc32.Castagnoli)))
-	pieces, err := new(batch.Rewriter).Rewrite([]batch.Batch{plain}, batch.Options{Codec: &f.codec})
+	pieces, err := fillers.Flush(f.codec, 0)
 	if err != nil {
 		return nil, fmt.Errorf("encode filler records: %w", err)
 	}
@@ -69,6 +51,7 @@ func (f format) build(n int32) (batch.Batch, error) {
 }
 
 var (
+	errFillerKey = errors.New("a record has the key " + fillerName)
 	errNotFiller = errors.New("the record is not a filler")
 	errIsFiller  = errors.New("the batch has only fillers")
 )
@@ -81,7 +64,7 @@ var (
 func isFiller(b batch.Batch, producerID int64) bool {
 	first := true
 	err := batch.Each(b, func(r *batch.Record) error {
-		marked := len(r.Headers) == 1 && r.Headers[0].Key == fillerHeader
+		marked := len(r.Headers) == 1 && r.Headers[0].Key == fillerName
 		switch {
 		case len(r.Key) > 0 || r.Value != nil:
 			return errNotFiller
@@ -94,4 +77,14 @@ func isFiller(b batch.Batch, producerID int64) bool {
 		return nil
 	})
 	return err == nil || errors.Is(err, errIsFiller)
+}
+
+// HasFillerKey reports whether a batch has a filler of a compacted partition.
+func HasFillerKey(b batch.Batch) bool {
+	return errors.Is(batch.Each(b, func(r *batch.Record) error {
+		if string(r.Key) == fillerName {
+			return errFillerKey
+		}
+		return nil
+	}), errFillerKey)
 }

@@ -1,10 +1,12 @@
 package padding
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -33,9 +35,12 @@ type job struct {
 
 	// Only the job's goroutine uses these fields.
 	writer        writer
+	copier        copier // used only if the padding copies records
 	ending        Result // has a Reason once the job has decided to end before the offset To
 	changedPolicy bool
 	policyChanges int // since the last successful DeleteRecords request
+
+	cleaning atomic.Bool
 
 	mu           sync.Mutex // guards the fields below
 	first        route.Offset
@@ -48,7 +53,7 @@ type job struct {
 
 func newJob(p *Padder, t Task, stop context.CancelFunc) *job {
 	j := &job{Task: t, cfg: p.cfg, deps: p.deps, padder: p, stop: stop, reached: t.From}
-	j.writer = newWriter(j)
+	j.writer, j.copier = newWriter(j), copier{job: j}
 	return j
 }
 
@@ -86,18 +91,31 @@ func (j *job) run(ctx context.Context) {
 		}
 		_ = retry.Wait(ctx) // the loop condition handles a canceled ctx
 	}
+	// After a cutover or the removal of the topic, no next owner restores the config.
+	const restoreTimeout = 2 * time.Second
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreTimeout)
+	defer cancel()
+	if err := j.copier.suspend(ctx); err != nil {
+		log.Warn("failed to restore the max.compaction.lag.ms of the target topic", "error", err)
+	}
 }
 
 // round appends a limited number of fillers and deletes them. It starts from what the target's log shows, so a failed
 // round can simply be repeated.
 func (j *job) round(ctx context.Context) (result Result, done bool, err error) {
 	if j.Cancel == "" && j.deps.Held(j.Source) {
+		return result, false, cmp.Or(j.copier.suspend(ctx), errWait)
+	}
+	if j.Cancel == "" && j.copier.seen.copied < j.CopyTo && !j.copier.seen.closed && !j.deps.Limiter(j.Source).Due() {
 		return result, false, errWait
 	}
 	if err := j.padder.slots.Acquire(ctx, 1); err != nil {
 		return result, false, err
 	}
 	defer j.padder.slots.Release(1)
+	if j.CopyTo != 0 {
+		return j.copier.round(ctx)
+	}
 	log, err := j.scan(ctx)
 	if err == nil && !j.ended(log) {
 		if err = j.extend(ctx, log); err == nil {
@@ -243,7 +261,10 @@ func permanent(err error) bool {
 // restorePolicy runs before the result is stored. Every padding that may have changed the policy therefore restores it
 // afterwards, even if a crash hands the padding to another worker.
 func (j *job) restorePolicy(ctx context.Context) error {
-	if !j.changedPolicy && !topicconfig.Compacts(j.Configs) {
+	if j.Copies() {
+		return j.deps.Policies.RestoreCompactionLag(ctx, j.Source.Topic, j.Target.Topic, j.copier.lagChanged)
+	}
+	if j.CopyTo < 0 || !j.changedPolicy && !topicconfig.Compacts(j.Configs) {
 		return nil
 	}
 	return j.deps.Policies.RestoreCleanupPolicy(ctx, j.Source.Topic, j.Target.Topic, j.changedPolicy)
@@ -252,7 +273,7 @@ func (j *job) restorePolicy(ctx context.Context) error {
 func (j *job) setReached(offset route.Offset) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.reached = min(offset, j.To); j.firstTime.IsZero() {
+	if j.reached = min(offset, max(j.To, j.CopyTo)); j.firstTime.IsZero() {
 		j.first, j.firstTime = j.reached, time.Now()
 	}
 }
@@ -260,10 +281,11 @@ func (j *job) setReached(offset route.Offset) {
 func (j *job) progress(now time.Time) Progress {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	p := Progress{From: j.From, Reached: j.reached, To: j.To, Remaining: -1, Err: j.err, FailingSince: j.failingSince}
-	if done := j.reached - j.first; !j.firstTime.IsZero() && done > 0 {
+	p := Progress{From: j.From, Reached: j.reached, To: max(j.To, j.CopyTo), Remaining: -1, Err: j.err, FailingSince: j.failingSince}
+	p.Surveying, p.Cleaning = j.CopyTo < 0, j.cleaning.Load()
+	if done := j.reached - j.first; !j.firstTime.IsZero() && done > 0 && !p.Cleaning {
 		const longest = float64(1 << 62)
-		p.Remaining = time.Duration(min(longest, max(0, float64(now.Sub(j.firstTime)))*float64(j.To-j.reached)/float64(done)))
+		p.Remaining = time.Duration(min(longest, max(0, float64(now.Sub(j.firstTime)))*float64(p.To-j.reached)/float64(done)))
 	}
 	return p
 }

@@ -16,7 +16,7 @@ import (
 
 // Config configures a Padder. It has no config keys; tests change it.
 type Config struct {
-	// Concurrency is how many partitions append fillers at the same time. Each needs about 4 MiB of memory.
+	// Concurrency is how many partitions append fillers at the same time. Each needs about 10 MiB of memory.
 	Concurrency int64
 	// BatchRecords is the largest number of fillers in a batch. The broker holds a whole batch in memory to validate it.
 	BatchRecords int32
@@ -28,6 +28,8 @@ type Config struct {
 	// SequenceTimeout is how long the broker may reject the sequence number of an unchanged log end offset. After that
 	// time, the padding needs a new producer ID.
 	SequenceTimeout time.Duration
+	// CleanerTimeout is how long one attempt waits for the log cleaner. The first failed attempt is reported.
+	CleanerTimeout time.Duration
 	// RetryBackoffMax is the longest backoff after an error.
 	RetryBackoffMax time.Duration
 }
@@ -36,17 +38,28 @@ type Config struct {
 func DefaultConfig() Config {
 	return Config{
 		Concurrency: 4, BatchRecords: 100_000, RoundBatches: 400, RoundBytes: 32 << 20,
-		MaxOffsetAge: 5 * time.Second, SequenceTimeout: time.Minute, RetryBackoffMax: 5 * time.Second,
+		MaxOffsetAge: 5 * time.Second, SequenceTimeout: time.Minute, CleanerTimeout: 2 * time.Minute, RetryBackoffMax: 5 * time.Second,
 	}
 }
 
-// CleanupPolicies changes the cleanup.policy of a compacted target topic, which otherwise rejects DeleteRecords.
+// CleanupPolicies temporarily changes the configs of a compacted target topic, so that fillers can be removed.
+// *topics.Manager implements it.
 type CleanupPolicies interface {
 	// AllowDeleteRecords changes the policy without changing which records the topic retains. It returns a *status.HaltError
 	// if a retry cannot help.
 	AllowDeleteRecords(ctx context.Context, source, target string) error
 	// RestoreCleanupPolicy undoes the change that any worker has made. changed is set if the caller has made one.
 	RestoreCleanupPolicy(ctx context.Context, source, target string, changed bool) error
+
+	CheckCompactionLag(ctx context.Context, source, target string) error
+	LowerCompactionLag(ctx context.Context, target string, age time.Duration) (applies bool, err error)
+	RestoreCompactionLag(ctx context.Context, source, target string, changed bool) error
+}
+
+// Limiter applies the rate limits of a partition. mirror.RateLimiter implements it.
+type Limiter interface {
+	Due() bool
+	Charge(records, bytes int64)
 }
 
 // Deps are the dependencies of a Padder. The caller closes the clients.
@@ -58,6 +71,8 @@ type Deps struct {
 	Codecs []batch.Codec
 	// Held reports whether a partition must not be written to, because it is paused or the worker is suspended.
 	Held func(source route.Partition) bool
+	// Limiter returns the rate limits for the batches of a padding that copies records.
+	Limiter func(source route.Partition) Limiter
 	// Wake is called when a result is ready. It must not block.
 	Wake func()
 }
@@ -75,21 +90,36 @@ type Task struct {
 	NoZstd  bool
 	// Removed is closed when the partition leaves this worker.
 	Removed <-chan struct{}
+
+	// Only a padding that copies records uses the remaining fields.
+	SourceID      route.TopicID
+	ReadCommitted bool
+	Records       func(*batch.Record) (batch.Verdict, error) // the route's filter and transform, or nil
+	Fingerprint   string                                     // identifies Records
+	Lane          batch.Producer                             // the producer ID and epoch with which copying continues after the padding
 }
 
 // Result is the outcome of a Task.
 type Result struct {
-	// End is the target offset that follows the deleted fillers. It equals Task.To if the padding has succeeded.
+	// End is the target offset that follows the deleted fillers. It equals Task.To + Copied if the padding has succeeded.
 	End route.Offset
-	// Reason states why End differs from Task.To.
+	// Reason states why the padding has not succeeded.
 	Reason string
 	// Again is set if the padding can continue from End with a new producer ID.
 	Again bool
+	// CopyTo, if not 0, is the Padding.CopyTo with which the padding continues.
+	CopyTo route.Offset
+	// Copied is the number of source offsets from Task.To on that the padding has copied or filled. Their records have the
+	// same offsets on the target, unless Inexact is set.
+	Copied  route.Offset
+	Inexact bool
 }
 
 // Progress describes a padding that has not ended.
 type Progress struct {
 	From, Reached, To route.Offset
+	// Surveying is set while the gaps of the source are estimated, and Cleaning while the padding waits for the log cleaner.
+	Surveying, Cleaning bool
 	// Remaining is the estimated time until the end, at the mean rate so far. It is negative if the rate is unknown.
 	Remaining time.Duration
 	// Err is the error that is being retried, or nil. FailingSince is the time of the first of the consecutive errors.
@@ -119,7 +149,7 @@ func (p *Padder) Pad(ctx context.Context, t Task) (Result, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if j := p.jobs[t.Source]; j != nil {
-		if j.Padding == t.Padding && j.Cancel == t.Cancel && j.Removed == t.Removed {
+		if j.Padding == t.Padding && j.Cancel == t.Cancel && j.Removed == t.Removed && j.Fingerprint == t.Fingerprint {
 			return j.outcome()
 		}
 		j.stop()

@@ -33,6 +33,7 @@ type rig struct {
 	kafka  *kgo.Client
 	cfg    padding.Config
 	task   padding.Task
+	deps   *fakeDeps
 }
 
 func newRig(t *testing.T, bootstrap []string, topic string, to route.Offset) *rig {
@@ -44,7 +45,7 @@ func newRig(t *testing.T, bootstrap []string, topic string, to route.Offset) *ri
 	require.NoError(t, err)
 	t.Cleanup(kafka.Close)
 	p := route.Partition{Topic: topic}
-	r := &rig{client, kafka, padding.DefaultConfig(), padding.Task{Padding: offsets.Padding{To: to}, Source: p, Target: p}}
+	r := &rig{client, kafka, padding.DefaultConfig(), padding.Task{Padding: offsets.Padding{To: to}, Source: p, Target: p}, &fakeDeps{}}
 	r.cfg.BatchRecords, r.cfg.RoundBatches, r.cfg.RetryBackoffMax = 100, 3, 5*time.Millisecond
 	r.newProducerID(t)
 	return r
@@ -80,6 +81,7 @@ func (r *rig) start(t *testing.T, held func() bool) *owner {
 	t.Helper()
 	p := padding.New(r.cfg, padding.Deps{
 		Log: hclog.New(&hclog.LoggerOptions{Output: t.Output()}), Source: r.client, Target: r.client, Wake: func() {},
+		Policies: r.deps, Limiter: func(route.Partition) padding.Limiter { return r.deps },
 		Held: func(route.Partition) bool { return held != nil && held() },
 	})
 	ctx, cancel := context.WithCancel(t.Context())

@@ -72,7 +72,7 @@ func (w *writer) append(ctx context.Context, log targetLog) (Result, error) {
 		if j.deps.Held(j.Source) || time.Since(known) > j.cfg.MaxOffsetAge {
 			break
 		}
-		fillers.Patch(batch.Producer{ID: j.ProducerID, Sequence: int32((end - j.From) & math.MaxInt32)}) // KIP-98: sequences wrap
+		fillers.Patch(w.producerAt(end))
 		known = wallClock()
 		base, err := w.produce(ctx, conn, fillers)
 		if err != nil {
@@ -85,6 +85,11 @@ func (w *writer) append(ctx context.Context, log targetLog) (Result, error) {
 		j.setReached(end)
 	}
 	return Result{}, nil
+}
+
+// producerAt returns the producer fields of the batch that starts at an offset.
+func (w *writer) producerAt(offset route.Offset) batch.Producer {
+	return batch.Producer{ID: w.job.ProducerID, Sequence: int32((offset - w.job.From) & math.MaxInt32)} // KIP-98: sequences wrap
 }
 
 // wallClock returns the time without its monotonic reading, which does not advance while a machine is suspended.
@@ -196,7 +201,7 @@ func (w *writer) handleError(err error, at route.Offset, n int32) (Result, error
 	case errors.Is(err, kerr.UnknownProducerID), errors.Is(err, kerr.InvalidProducerEpoch):
 		return Result{Reason: err.Error(), Again: true}, nil
 	case permanent(err) && cluster.Classify(err) != cluster.Authorization: // without the Write ACL, nothing can be copied either
-		return Result{Reason: "the target rejected the filler records: " + err.Error()}, nil
+		return Result{Reason: "the target rejected a batch during the padding: " + err.Error()}, nil
 	}
 	return Result{}, fmt.Errorf("target: append filler records to %s: %w", w.job.Target, err)
 }

@@ -1,15 +1,19 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/causeway-mirror/causeway/connector/padding"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -23,17 +27,30 @@ type Padder interface {
 	Stop(source route.Partition)
 }
 
-// needsPadding reports whether the target partition of a checkpoint should be padded before copying starts. A partition
+// mayPad reports whether the target partition of a checkpoint may be padded before copying starts. A partition
 // that has held copied records is never padded, because it may have consumers that would see the fillers.
-func (a *attempt) needsPadding(c offsets.Checkpoint) bool {
+func (a *attempt) mayPad(c offsets.Checkpoint) bool {
 	unused := c.TargetOffset == 0 || c.TargetOffset > 0 && c.AckedAt.IsZero() && !a.stored[c.Partition].Opened
-	return a.cfg.PreserveOffsets && unused && c.TargetOffset < c.SourceOffset && !a.pair.SharesTarget(c.Partition)
+	return a.cfg.PreserveOffsets && unused && c.TargetOffset <= c.SourceOffset && !a.pair.SharesTarget(c.Partition)
+}
+
+// mayHaveManyGaps reports whether the target topic is compacted, and the source has enough offsets after a checkpoint to
+// reach a threshold for fillers. The padding then estimates the gaps in the background.
+func (a *attempt) mayHaveManyGaps(ctx context.Context, c offsets.Checkpoint) bool {
+	if !topicconfig.Compacts(a.pair.Configs) {
+		return false
+	}
+	if a.sourceEnds == nil { // the error is ignored, because the padding lists a missing offset again
+		a.sourceEnds, _, _ = a.deps.Source.EndOffsets(ctx, a.allSourcePartitions(), false)
+	}
+	end, known := a.sourceEnds[c.Partition]
+	return !known || end-c.SourceOffset >= 2*padding.MinGaps
 }
 
 // withPadding returns the form in which the first checkpoint of a producer epoch is stored. The padding is part of the
 // same write, so no reader ever sees offsets that the padding is about to change.
 func (a *attempt) withPadding(ctx context.Context, c offsets.Checkpoint) (offsets.Checkpoint, error) {
-	if !a.needsPadding(c) {
+	if !a.mayPad(c) || c.TargetOffset == c.SourceOffset && !a.mayHaveManyGaps(ctx, c) {
 		return c, nil
 	}
 	if a.fillerProducerID == nil { // a broker tracks sequence numbers by partition, so a topic's partitions share the ID
@@ -69,7 +86,7 @@ func (d *decision) resumeWithPadding(ctx context.Context) error {
 		return err
 	}
 	// The setting was switched on, or an ACL was granted, for a partition that has not copied anything yet.
-	if !padded && d.next.Equal(d.at) && d.at.Clean && d.at.TargetOffset == 0 && d.needsPadding(d.at) {
+	if !padded && d.next.Equal(d.at) && d.at.Clean && d.at.TargetOffset == 0 && d.at.SourceOffset > 0 && d.mayPad(d.at) {
 		return d.storePadding(ctx, d.at, true)
 	}
 	return nil
@@ -80,6 +97,8 @@ func (d *decision) awaitPadding(ctx context.Context, c offsets.Checkpoint, cance
 	result, done := d.deps.Padder.Pad(ctx, padding.Task{
 		Padding: c.Padding, Source: d.source, Target: d.target, TargetID: c.TargetTopicID, Cancel: cancel,
 		Configs: d.pair.Configs, NoZstd: d.pair.NoZstd, Removed: d.part.Removed,
+		SourceID: c.SourceTopicID, ReadCommitted: d.cfg.ReadCommitted, Records: d.pair.Mapping.Records,
+		Fingerprint: d.pair.Mapping.Fingerprint, Lane: batch.Producer{ID: c.ProducerID, Epoch: c.ProducerEpoch},
 	})
 	if !done {
 		return result, ErrPadding
@@ -93,8 +112,13 @@ func (d *decision) cancelPadding(ctx context.Context) error {
 	if !d.at.Padding.Active() {
 		return nil
 	}
-	if _, err := d.awaitPadding(ctx, d.at, "the partition was reset during the padding"); err != nil {
+	result, err := d.awaitPadding(ctx, d.at, "the partition was reset during the padding")
+	if err != nil {
 		return err
+	}
+	if d.at.Padding.Copies() && !d.at.Foreign { // the next attempt resets a checkpoint that shows the copied records
+		defer d.deps.Wake()
+		return cmp.Or(d.storePadding(ctx, afterPadding(d.at, result), false), ErrPadding)
 	}
 	d.next.Padding = offsets.Padding{}
 	d.onStored = append(d.onStored, func() { d.deps.Padder.Stop(d.source) })
@@ -115,10 +139,12 @@ func (d *decision) finishPadding(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	next, again := d.at.EndPadding(result.End), result.Again && cancel == ""
+	// The padding up to the start offset can be followed by a padding of the gaps.
+	leading := d.at.Padding.CopyTo == 0 && cancel == ""
+	next, again := afterPadding(d.at, result), leading && (result.Again || result.Reason == "")
 	// Only a lane can distinguish a purge from a loss. The padding begins again after the lane has skipped the deleted records.
-	if cancel == "" && result.Reason == "" && d.cfg.On.Truncated != mirror.Halt && !groups.IsRepartition(d.source.Topic) {
-		if again, err = d.followLogStart(ctx, &next); err != nil {
+	if leading && result.Reason == "" && d.cfg.On.Truncated != mirror.Halt && !groups.IsRepartition(d.source.Topic) {
+		if err = d.followLogStart(ctx, &next); err != nil {
 			return err
 		}
 	}
@@ -130,28 +156,53 @@ func (d *decision) finishPadding(ctx context.Context) error {
 	}
 	if result.Reason == "" {
 		d.deps.Log.Info("padded the target partition", "topic", d.target.Topic, "partition", d.target.Partition, "offset", int64(result.End))
+	} else {
+		d.deps.Log.Warn("the padding ended early", "topic", d.target.Topic, "partition", d.target.Partition, "reason", result.Reason)
 	}
 	return nil
 }
 
+// afterPadding returns the checkpoint that follows from the result of a checkpoint's padding.
+func afterPadding(c offsets.Checkpoint, result padding.Result) offsets.Checkpoint {
+	from := c.Padding.From
+	switch {
+	case result.CopyTo > 0:
+		c.Padding.CopyTo = result.CopyTo
+		return c
+	case !c.Padding.Copies() || result.End <= from:
+		return c.EndPadding(result.End)
+	}
+	c = c.EndPadding(from)
+	built := c.MapBuilder()
+	c.SourceOffset, c.TargetOffset, c.LeaderEpoch = from+result.Copied, result.End, -1
+	c.AckedAt = time.Now() // the partition has held copied records now; see mayPad
+	if result.Inexact {
+		built.Cover(c.SourceOffset, c.TargetOffset, int64(result.Copied))
+	} else {
+		built.Add(from, from, int64(result.Copied))
+		built.Add(c.SourceOffset, c.TargetOffset, 0)
+	}
+	return c.WithMap(&built)
+}
+
 // followLogStart moves a checkpoint to the source's log start offset, if retention has passed the checkpoint during the
 // padding. The lane would skip the same records, but the offsets could not be aligned any more after its first batch.
-func (d *decision) followLogStart(ctx context.Context, next *offsets.Checkpoint) (moved bool, err error) {
+func (d *decision) followLogStart(ctx context.Context, next *offsets.Checkpoint) error {
 	start, err := d.sourceOffset(ctx, wire.AtStart)
 	if err != nil || start <= next.SourceOffset {
-		return false, err
+		return err
 	}
 	// A checkpoint from a backup can still show a padding that ended long ago. Skipping records without a new producer
 	// epoch would then give the next records the sequence numbers of records that the target already has.
 	from := next.SourceOffset
 	if err := d.moveToTargetEnd(ctx); err != nil || d.next.TargetOffset != next.TargetOffset {
-		return false, err
+		return err
 	}
 	d.emitOnce(fmt.Sprintf("padding from %d to %d", from, start),
 		d.event(events.SourceTruncated, events.Error, "the source deleted records before they were copied", "the target partition was being padded").Range(from, start-1),
 		d.event(events.RangeSkipped, events.Error, "skipped deleted records and resumed at the source's log start offset", string(events.SourceTruncated)).Range(from, start-1))
 	next.SourceOffset, next.LeaderEpoch = start, -1
-	return true, d.storeGap(ctx, offsets.Gap{Kind: offsets.GapTruncated, From: from, To: start})
+	return d.storeGap(ctx, offsets.Gap{Kind: offsets.GapTruncated, From: from, To: start})
 }
 
 // storePadding replaces the stored checkpoint without starting a new producer epoch, which is safe because fillers have

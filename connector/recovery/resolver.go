@@ -151,10 +151,11 @@ type attempt struct {
 	fullCopies map[route.Partition]*offsets.Checkpoint
 	result     Result
 
-	topicProducerID  *int64                         // see firstProducerID
-	fillerProducerID *int64                         // see withPadding
-	producers        func() (knownProducers, error) // loads the route's producer IDs on the first call
-	searchDeadline   time.Time                      // when Resolve stops waiting for log searches; zero before the first wait
+	topicProducerID  *int64                           // see firstProducerID
+	fillerProducerID *int64                           // see withPadding
+	sourceEnds       map[route.Partition]route.Offset // see mayHaveManyGaps
+	producers        func() (knownProducers, error)   // loads the route's producer IDs on the first call
+	searchDeadline   time.Time                        // when Resolve stops waiting for log searches; zero before the first wait
 }
 
 // Resolve returns the checkpoints from which partitions of one topic start. The failure of one partition does not

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/causeway-mirror/causeway/connector/padding"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -269,6 +270,15 @@ func (s *targetSearcher) evidence(ctx context.Context, byContent bool) (searchRe
 		result.evidence = fmt.Sprintf("target partition %s has records that this route wrote, up to offset %d (producer ID %d)",
 			s.to, result.tail.Offset, result.tail.ProducerID)
 		return result, nil
+	}
+	err = s.target.Each(ctx, result.tail.Offset, result.tail.Offset+1, func(b batch.Batch) (bool, error) {
+		if padding.HasFillerKey(b) {
+			result.evidence = fmt.Sprintf("target partition %s has the records and fillers of an unfinished padding; delete the target topic", s.to)
+		}
+		return false, nil
+	})
+	if err != nil || result.evidence != "" {
+		return result, wrap("target", err)
 	}
 	if !byContent {
 		return result, nil

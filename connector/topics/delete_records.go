@@ -59,16 +59,21 @@ func (m *Manager) RestoreCleanupPolicy(ctx context.Context, source, target strin
 // compactedConfigs returns the values of the configs that AllowDeleteRecords changes. It returns nil unless the route
 // would create the target topic with cleanup.policy=compact.
 func (m *Manager) compactedConfigs(ctx context.Context, source, target string) (map[string]string, error) {
-	sources := m.describeSources(ctx, Groups{target: {source}})[target]
-	if sources.err != nil {
-		return nil, fmt.Errorf("read the configs of source topic %s: %w", source, sources.err)
-	}
-	desired := m.cfg.Policy.Desired(sources.topics, topicconfig.Target{Partitions: sources.topics[0].Partitions})
+	desired, err := m.desiredConfigs(ctx, source, target)
 	maps.DeleteFunc(desired, func(key, _ string) bool { return compactWithDeleteRecords()[key] == "" })
 	if desired[topicconfig.CleanupPolicy] != "compact" {
 		desired = nil
 	}
-	return desired, nil
+	return desired, err
+}
+
+// desiredConfigs returns the configs with which the route would create a target topic.
+func (m *Manager) desiredConfigs(ctx context.Context, source, target string) (map[string]string, error) {
+	sources := m.describeSources(ctx, Groups{target: {source}})[target]
+	if sources.err != nil {
+		return nil, fmt.Errorf("read the configs of source topic %s: %w", source, sources.err)
+	}
+	return m.cfg.Policy.Desired(sources.topics, topicconfig.Target{Partitions: sources.topics[0].Partitions}), nil
 }
 
 // setConfigs changes several configs of a target topic at once. Retention must never apply before or after the policy.

@@ -46,6 +46,7 @@ func parts() []part {
 		{"busy-route", (*testEnv).busyRoute},
 		{"filter", (*testEnv).filter},
 		{"padding", (*testEnv).padding},
+		{"compacted", (*testEnv).compacted},
 		{"groups", (*testEnv).groups},
 		{"group-rounds", (*testEnv).groupRounds},
 		{"promote", (*testEnv).promote},

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
@@ -96,4 +97,59 @@ func (l *testEnv) measurePadding(ctx context.Context, topic string, offsets int6
 	err = group.Wait()
 	l.logf("%s: %s offsets/s", topic, thousands(rate))
 	return rate, err
+}
+
+// compacted measures the first copy of a compacted partition with --preserve-offsets.
+func (l *testEnv) compacted(ctx context.Context) (*report, error) {
+	const offsetsPerKey = 200
+	offsets := l.records(20_000_000, 200_000)
+	rep := &report{
+		about: fmt.Sprintf("One compacted partition has %s offsets and %s live keys with 1 KB values. The time runs from the start "+
+			"of the process until the last record is copied, after the log cleaner has removed the fillers. The cleaner's interval is 0.2 s.",
+			thousands(float64(offsets)), thousands(float64(offsets/offsetsPerKey))),
+		results: table{head: []string{"live keys", "seconds", "offsets/s"}},
+	}
+	for _, log := range []kafkatest.CompactedLog{
+		{Topic: "scattered", Live: func(offset int64) bool { return offset%offsetsPerKey == 1 }},
+		{Topic: "at-the-end", Live: func(offset int64) bool { return offset >= offsets-offsets/offsetsPerKey }},
+	} {
+		log.Offsets, log.ValueBytes = offsets, 1000
+		took, err := l.measureCompacted(ctx, log)
+		if err = errors.Join(err, l.source.clean(ctx, log.Topic), l.target.clean(ctx, log.Topic)); err != nil {
+			return nil, fmt.Errorf("%s: %w", log.Topic, err)
+		}
+		rep.results.add(log.Topic, fmt.Sprintf("%.1f", took.Seconds()), thousands(float64(offsets)/took.Seconds()))
+	}
+	return rep, nil
+}
+
+func (l *testEnv) measureCompacted(ctx context.Context, log kafkatest.CompactedLog) (took time.Duration, err error) {
+	r := jobRun{
+		job:  job{from: l.source.Bootstrap(), to: l.target.Bootstrap(), topic: log.Topic},
+		name: log.Topic, dir: filepath.Join(l.dir, log.Topic),
+	}
+	if _, err = l.source.adm.CreateTopic(ctx, 1, 1, map[string]*string{"cleanup.policy": kadm.StringPtr("compact")}, log.Topic); err != nil {
+		return 0, fmt.Errorf("create topic: %w", err)
+	}
+	if err = errors.Join(log.Write(ctx, r.from), os.Mkdir(r.dir, 0o750)); err != nil {
+		return 0, err
+	}
+	began := time.Now()
+	mirror, err := l.causeway("causeway", "", "--preserve-offsets").start(r)
+	if err != nil {
+		return 0, err
+	}
+	err = untilEvery(ctx, 100*time.Millisecond, l.opts.limit, func() (bool, error) {
+		ends, _ := l.target.adm.ListEndOffsets(ctx, r.targetTopic()) // the topic does not exist at first
+		return ends[r.targetTopic()][0].Offset == log.Offsets, nil
+	})
+	took = time.Since(began)
+	if err = errors.Join(err, mirror.Kill()); err != nil {
+		return 0, err
+	}
+	diff, err := kafkatest.CompareTopics(ctx, kafkatest.Comparison{Source: r.from, Target: r.to, Topic: r.topic, ToTopic: r.targetTopic()})
+	if err == nil && !diff.Equal() {
+		err = fmt.Errorf("the copy differs: %s", diff)
+	}
+	return took, err
 }

@@ -20,6 +20,7 @@ type Log struct {
 	set       *Set // nil unless the log is from a Set
 	partition route.Partition
 	broker    int32
+	isr       []int32 // set only by Open
 	committed bool
 	// Start is the log start offset. End is the high watermark, or the last stable offset if the log was opened in
 	// read_committed mode.
@@ -45,6 +46,11 @@ func Open(ctx context.Context, client *wire.Client, p route.Partition, committed
 	if l.broker, err = m.Leader(p); err != nil {
 		return l, err
 	}
+	for _, other := range m.Topics[p.Topic].Partitions {
+		if other.Partition == p.Partition {
+			l.isr = other.ISR
+		}
+	}
 	for at, to := range map[int64]*route.Offset{wire.AtStart: &l.Start, wire.AtEnd: &l.End} {
 		found, err := client.ListOffsets(ctx, map[route.Partition]int32{p: l.broker}, at, committed)
 		if err == nil {
@@ -60,6 +66,18 @@ func Open(ctx context.Context, client *wire.Client, p route.Partition, committed
 
 // Leader returns the ID of the broker that led the partition at the time of Open.
 func (l Log) Leader() int32 { return l.broker }
+
+// InSyncReplicas returns the log, followed by a Log for each in-sync follower. Such a Log reads from that follower
+// (KIP-392), and its Leader method returns the follower's ID.
+func (l Log) InSyncReplicas() []Log {
+	replicas := []Log{l}
+	for _, l.broker = range l.isr {
+		if l.broker != replicas[0].broker {
+			replicas = append(replicas, l)
+		}
+	}
+	return replicas
+}
 
 // Each calls visit, in order, for each batch that overlaps the offset range [from, to), until visit returns false. A
 // batch is valid only during the call. Control batches are skipped, and so are aborted transactions if the log was

@@ -1,0 +1,115 @@
+package padding
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// ErrNotCleaned is the Progress.Err of a partition that has waited for the log cleaner for Config.CleanerTimeout.
+var ErrNotCleaned = errors.New("the log cleaner has not removed the filler records")
+
+// finish returns the result when no in-sync replica has fillers any more.
+func (c *copier) finish(ctx context.Context, log logscan.Log) (result Result, done bool, err error) {
+	s := &c.seen
+	c.cleaning.Store(true)
+	broker, err := c.uncleanedReplica(ctx, log)
+	if err != nil {
+		return result, false, fmt.Errorf("target: %w", err)
+	}
+	if broker >= 0 {
+		if err = c.clean(ctx, log); err == nil && c.attempts > 0 {
+			err = fmt.Errorf("%w of %s on target broker %d; check log.cleaner.enable and log-cleaner.log on that broker, or delete "+
+				"the target topic and reset its partitions to earliest", ErrNotCleaned, c.Target, broker)
+		}
+		return result, false, cmp.Or(err, errWait)
+	}
+	resume, err := c.nextRecord(ctx, s.end)
+	result = Result{End: s.end, Copied: resume - c.To, Inexact: s.foreign}
+	if s.foreign {
+		result.Reason = "another producer wrote to the target partition during the padding"
+	} else if resume != s.end || resume < c.CopyTo {
+		result.Reason = cmp.Or(c.Cancel, c.ending.Reason, "the padding ended early")
+	}
+	return result, err == nil, err
+}
+
+// nextRecord returns the first source offset that may have a record to copy, but at most limit.
+func (c *copier) nextRecord(ctx context.Context, limit route.Offset) (route.Offset, error) {
+	source, err := c.openSource(ctx)
+	if err != nil || !c.continues(source) {
+		return c.seen.copied, err
+	}
+	next, _, err := source.First(ctx, c.seen.copied, limit)
+	if next < 0 {
+		next = max(c.seen.copied, min(limit, source.End))
+	}
+	return next, err
+}
+
+// uncleanedReplica returns an in-sync replica that still has the last filler, or -1. Each replica has its own log cleaner.
+// A cleaner removes a tombstone only after all earlier records of its key, so the other fillers need not be read.
+func (c *copier) uncleanedReplica(ctx context.Context, log logscan.Log) (int32, error) {
+	for _, replica := range log.InSyncReplicas() {
+		found := false
+		err := replica.Each(ctx, c.seen.copied, c.seen.end, func(b batch.Batch) (bool, error) {
+			found = b.ProducerID() == c.ProducerID && b.ProducerEpoch() > 0
+			return !found, nil
+		})
+		if found || err != nil {
+			return replica.Leader(), err
+		}
+	}
+	return -1, nil
+}
+
+// clean makes the log cleaner run. The cleaner skips the active segment, and only an append rolls a segment. An attempt
+// therefore lowers max.compaction.lag.ms and appends a marker. The config makes the topic's other partitions roll more
+// segments too, so it is restored after Config.CleanerTimeout, and the attempts become less frequent.
+func (c *copier) clean(ctx context.Context, log logscan.Log) error {
+	const maxDoublings = 5
+	switch elapsed := time.Since(c.attemptStart); {
+	case c.attemptStart.IsZero():
+		c.attemptStart, c.rolled = time.Now(), c.seen.marked // restarts must not use up the gap
+	case elapsed > c.cfg.CleanerTimeout<<min(c.attempts, maxDoublings):
+		c.attempts, c.attemptStart, c.rolled = c.attempts+1, time.Now(), false
+	case elapsed > c.cfg.CleanerTimeout:
+		return c.suspend(ctx)
+	}
+	// Another partition restores the config when it is done, so every round checks it. The marker waits for one more round,
+	// because the replicas apply a config at slightly different times.
+	applies, err := c.deps.Policies.LowerCompactionLag(ctx, c.Target.Topic, time.Since(time.UnixMilli(c.seen.newest)))
+	settled := applies && c.lagApplied
+	if c.lagChanged, c.lagApplied = true, applies; !settled || c.rolled {
+		return err
+	}
+	if c.seen.marked && c.attempts < maxDoublings { // a further marker shifts records only as a last resort
+		if next, err := c.nextRecord(ctx, log.End+1); err != nil || next <= log.End {
+			c.rolled = err == nil
+			return err
+		}
+	}
+	return c.atEnd(ctx, log, func(*wire.Conn) error {
+		marker := wire.Marker{Partition: c.Target, ProducerID: offsets.MarkerID(c.ProducerID)}
+		err := c.deps.Target.WriteMarkers(ctx, log.Leader(), []wire.Marker{marker})[c.Target]
+		c.rolled = err == nil
+		return err
+	})
+}
+
+// suspend restores max.compaction.lag.ms while the job does not need the lower value.
+func (c *copier) suspend(ctx context.Context) (err error) {
+	if c.lagChanged {
+		err = c.deps.Policies.RestoreCompactionLag(ctx, c.Source.Topic, c.Target.Topic, true)
+		c.lagChanged, c.lagApplied = err != nil, false
+	}
+	return err
+}

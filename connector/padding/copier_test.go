@@ -1,0 +1,104 @@
+package padding_test
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/connector/padding"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+// fakeDeps changes no config, which is enough for records that are older than segment.ms. It also counts records.
+type fakeDeps struct {
+	padding.CleanupPolicies
+
+	denied  error
+	charged atomic.Int64
+}
+
+func (f *fakeDeps) CheckCompactionLag(context.Context, string, string) error { return f.denied }
+func (*fakeDeps) LowerCompactionLag(context.Context, string, time.Duration) (bool, error) {
+	return true, nil
+}
+func (*fakeDeps) RestoreCompactionLag(context.Context, string, string, bool) error { return nil }
+func (*fakeDeps) Due() bool                                                        { return true }
+func (f *fakeDeps) Charge(records, _ int64)                                        { f.charged.Add(records) }
+
+func TestCopyOfACompactedPartition(t *testing.T) {
+	t.Parallel()
+	const end, every, keyless = 120_000, 500, 60_000
+	k, source := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Name(t, "source")
+	k.CreateTopic(t, source, 1, map[string]string{"retention.ms": "-1"})
+	records, old := make([]*kgo.Record, end), time.Now().Add(-8*24*time.Hour)
+	for i := range records {
+		records[i] = &kgo.Record{Topic: source, Key: []byte{byte(i / every)}, Value: []byte("v"), Timestamp: old}
+	}
+	require.NoError(t, k.Client(t).ProduceSync(t.Context(), records...).FirstErr())
+	// A filter makes the gaps. The record at the offset rejected loses its key.
+	newCopy := func(t *testing.T, rejected route.Offset) *rig {
+		t.Helper()
+		t.Parallel()
+		target := kafkatest.Name(t, "target")
+		k.CreateTopic(t, target, 1, map[string]string{"cleanup.policy": "compact"})
+		r := newRig(t, k.Bootstrap(), target, 0)
+		r.cfg.BatchRecords, r.cfg.RoundBatches, r.cfg.RetryBackoffMax = 4100, 10, 100*time.Millisecond
+		r.task.Source.Topic, r.task.CopyTo, r.task.Lane.ID = source, end-32, -2
+		r.task.Records = func(record *batch.Record) (batch.Verdict, error) {
+			if record.Offset%every != 0 {
+				return batch.Drop, nil
+			} else if record.Offset == rejected {
+				record.Key = nil
+			}
+			return batch.Changed, nil
+		}
+		return r
+	}
+	requireCopied := func(t *testing.T, r *rig, result padding.Result) {
+		t.Helper()
+		require.Equal(t, result.End, result.Copied)
+		copied := kafkatest.Records(t, k.Bootstrap(), r.task.Target.Topic)[0]
+		require.Len(t, copied, int(result.Copied+every-1)/every)
+		for i, record := range copied {
+			require.Equal(t, []any{int64(i * every), []byte{byte(i)}}, []any{record.Offset, record.Key})
+		}
+	}
+	t.Run("survey", func(t *testing.T) {
+		r := newCopy(t, -1)
+		r.task.CopyTo = route.NoOffset
+		require.Equal(t, padding.Result{CopyTo: end - 32}, r.start(t, nil).result(t))
+		r.deps.denied = status.ACLMissing.Haltf("denied")
+		denied := r.start(t, nil).result(t)
+		require.Zero(t, denied.CopyTo)
+		require.NotEmpty(t, denied.Reason)
+		r.task.Records = nil
+		require.Zero(t, r.start(t, nil).result(t), "no gaps")
+		r.requireLog(t, 0, 0)
+	})
+	t.Run("three owners", func(t *testing.T) {
+		r := newCopy(t, -1)
+		var owners []*owner
+		for _, r.cfg.BatchRecords = range []int32{3000, 3000, 4100} {
+			owners = append(owners, r.start(t, nil))
+		}
+		for _, o := range owners {
+			require.Empty(t, o.result(t).Reason)
+			requireCopied(t, r, o.result(t))
+		}
+	})
+	t.Run("rejected record", func(t *testing.T) {
+		r := newCopy(t, keyless)
+		result := r.start(t, nil).result(t)
+		require.NotEmpty(t, result.Reason)
+		require.InDelta(t, keyless-2050, int(result.Copied), 2050)
+		requireCopied(t, r, result)
+		require.EqualValues(t, result.Copied/every+1, r.deps.charged.Load())
+	})
+}

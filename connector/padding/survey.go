@@ -1,0 +1,123 @@
+package padding
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+)
+
+const (
+	// MinMissingOffsets and MinGaps are the thresholds for copying a compacted partition with fillers. Below both, the
+	// lane's markers are faster than a wait for the log cleaner.
+	MinMissingOffsets, MinGaps = 100_000, 5_000
+	// CompactedOffsetsPerSecond is a cautious estimate of the rate at which fillers are appended and cleaned.
+	CompactedOffsetsPerSecond = 200_000
+
+	// The copy ends in a gap, and leaves some of its offsets for the last filler and the markers that roll the segment.
+	minReserve, maxReserve = 4, 32
+	// A survey reads this many samples of an offset range, with this many records each.
+	samples, sampleRecords = 16, 1000
+)
+
+// survey decides whether a compacted partition is copied with fillers, and up to which offset. It writes nothing.
+func (c *copier) survey(ctx context.Context, target logscan.Log) (Result, error) {
+	result := Result{End: c.From}
+	if c.Cancel != "" || target.End != c.From {
+		return result, nil
+	}
+	source, err := c.openSource(ctx)
+	if err != nil {
+		return result, err
+	}
+	found, err := c.sample(ctx, source, c.To, source.End)
+	if err != nil || found.missing < MinMissingOffsets && found.gaps < MinGaps {
+		return result, err
+	}
+	var copyTo route.Offset
+	for found.copyTo > 0 { // the unread offsets after the last gap may have more gaps
+		copyTo = found.copyTo
+		if found, err = c.sample(ctx, source, found.unreadFrom, found.unreadTo); err != nil {
+			return result, err
+		}
+	}
+	if err = c.checkTarget(ctx, target); status.IsHalt(err) || wire.MarkersRefused(err) {
+		result.Reason = "the gaps of the compacted partition cannot be padded with filler records: " + err.Error()
+		return result, nil
+	}
+	if copyTo > c.To {
+		result.CopyTo = copyTo
+	}
+	return result, err
+}
+
+// checkTarget tests the requests that remove the fillers, before any filler is written.
+func (c *copier) checkTarget(ctx context.Context, target logscan.Log) error {
+	conn, err := c.deps.Target.Dial(ctx, target.Leader())
+	if err != nil {
+		return fmt.Errorf("target: %w", err)
+	}
+	defer conn.Close()
+	const metadata, kafka31 = 3, 12 // the release that added the delete horizon also added Metadata v12
+	if conn.MaxVersion(metadata) < kafka31 {
+		return status.TargetTopicUnusable.Haltf("the target is older than Kafka 3.1")
+	}
+	if err := c.deps.Target.CheckMarkers(ctx); err != nil {
+		return err
+	}
+	return c.deps.Policies.CheckCompactionLag(ctx, c.Source.Topic, c.Target.Topic)
+}
+
+// estimate describes the gaps in a range of source offsets.
+type estimate struct {
+	missing, gaps float64
+	// copyTo is an offset in the last sampled gap that is large enough to end the copy, or 0. The offsets from unreadFrom
+	// to unreadTo lie between that sample and the next one.
+	copyTo, unreadFrom, unreadTo route.Offset
+}
+
+// sample reads evenly spaced parts of a range, so that a large partition without gaps is not read twice. It stops at a
+// record that is younger than min.compaction.lag.ms, because the log cleaner would skip the segment with that record.
+func (c *copier) sample(ctx context.Context, source logscan.Source, from, to route.Offset) (e estimate, err error) {
+	cleanable, young := c.cleanableBefore(), false
+	for at := max(from, source.Start); at < to && !young; {
+		next, records, gaps, before := at, 0, 0, e.copyTo
+		reach := func(offset route.Offset) {
+			if offset-next >= minReserve {
+				e.copyTo = max(next, offset-maxReserve)
+			}
+			gaps += int(min(1, offset-next))
+			next = offset
+		}
+		if _, err = source.EachRecord(ctx, at, to, func(r *batch.Record) bool {
+			reach(r.Offset)
+			next, records, young = next+1, records+1, r.Timestamp > cleanable || r.Timestamp < 0
+			return records < sampleRecords && !young
+		}); err != nil {
+			return e, fmt.Errorf("source: %w", err)
+		}
+		if records < sampleRecords && !young {
+			reach(to)
+		}
+		end := min(to, max(next, at+(to-from)/samples))
+		scale := float64(end-at) / float64(next-at)
+		e.missing, e.gaps = e.missing+scale*float64(int(next-at)-records), e.gaps+scale*float64(gaps)
+		if at = end; e.copyTo != before {
+			e.unreadFrom, e.unreadTo = next-1, end // the next sample sees whether the last record was young
+		}
+	}
+	return e, nil
+}
+
+// cleanableBefore returns the latest record timestamp that the target's log cleaner does not skip.
+func (c *copier) cleanableBefore() int64 {
+	lag, _ := strconv.ParseInt(c.Configs[topicconfig.MinCompactionLagMs], 10, 64)
+	return time.Now().UnixMilli() - lag
+}

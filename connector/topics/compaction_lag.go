@@ -1,0 +1,73 @@
+package topics
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+)
+
+const (
+	maxLag = topicconfig.MaxCompactionLagMs
+	// temporaryLag is the last three digits of every value that LowerCompactionLag sets. Any worker can thus recognize a
+	// temporary value without stored state, also after a crash.
+	temporaryLag = "333"
+)
+
+// CheckCompactionLag returns a *status.HaltError if the max.compaction.lag.ms of a target topic cannot be lowered and
+// restored. It changes nothing.
+func (m *Manager) CheckCompactionLag(ctx context.Context, source, target string) error {
+	configs, errs := m.describeConfigs(ctx, m.deps.TargetAdmin, []string{target})
+	desired, err := m.desiredConfigs(ctx, source, target)
+	if err = cmp.Or(errs[target], err); err == nil {
+		current := configs[target][maxLag]
+		if current != cmp.Or(desired[maxLag], topicconfig.Unlimited) && !strings.HasSuffix(current, temporaryLag) {
+			return status.TargetTopicUnusable.Haltf("the %s of target topic %s differs from the source's, and could not be restored", maxLag, target)
+		}
+		err = m.deps.TargetAdmin.AlterTopicConfigs(ctx, map[string]map[string]string{target: lowered(configs[target], 0)}, true)[target]
+	}
+	if rejected(err) {
+		return status.TargetTopicUnusable.Halt(err)
+	}
+	return err
+}
+
+// lowered returns the temporary config for records of the given age. Half of the age allows for clock skew. A lower value
+// would only make the topic's other partitions roll more segments. A broker rejects a value below min.compaction.lag.ms.
+func lowered(configs map[string]string, age time.Duration) map[string]string {
+	least, _ := strconv.ParseInt(configs[topicconfig.MinCompactionLagMs], 10, 64)
+	return map[string]string{maxLag: strconv.FormatInt(max(least, age.Milliseconds()/2)/1000+1, 10) + temporaryLag}
+}
+
+// LowerCompactionLag reports whether the max.compaction.lag.ms of a target topic is below the given age of a record, and
+// lowers it if not. The next append then rolls that record's segment, and the log cleaner ignores
+// min.cleanable.dirty.ratio for it (KIP-354).
+func (m *Manager) LowerCompactionLag(ctx context.Context, target string, age time.Duration) (applies bool, err error) {
+	configs, errs := m.describeConfigs(ctx, m.deps.TargetAdmin, []string{target})
+	current, err := strconv.ParseInt(configs[target][maxLag], 10, 64)
+	if err = cmp.Or(errs[target], err); err != nil {
+		return false, err
+	}
+	wanted := lowered(configs[target], age)
+	if lag, _ := strconv.ParseInt(wanted[maxLag], 10, 64); current > lag {
+		return false, m.setConfigs(ctx, target, wanted)
+	}
+	return current < age.Milliseconds(), nil
+}
+
+// RestoreCompactionLag undoes the LowerCompactionLag of any worker. The argument changed is as for RestoreCleanupPolicy.
+func (m *Manager) RestoreCompactionLag(ctx context.Context, source, target string, changed bool) error {
+	configs, errs := m.describeConfigs(ctx, m.deps.TargetAdmin, []string{target})
+	if !changed && !strings.HasSuffix(configs[target][maxLag], temporaryLag) {
+		return errs[target]
+	}
+	desired, err := m.desiredConfigs(ctx, source, target)
+	if err != nil {
+		return err
+	}
+	return m.setConfigs(ctx, target, map[string]string{maxLag: cmp.Or(desired[maxLag], topicconfig.Unlimited)})
+}
