@@ -15,7 +15,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
-	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -80,8 +79,8 @@ func TestCompactedPaddingSurvivesRestarts(t *testing.T) {
 		r.awaitPadded(t, min(to, compactedEnd-100))
 	}
 	r.restart(t, inBatchesOf(50_000))
-	r.awaitCopied(t, 0, compactedEnd, mirror.Identical)
-	r.awaitCopied(t, 1, compactedEnd, mirror.Identical)
+	r.awaitCopied(t, 0, compactedEnd, "identical")
+	r.awaitCopied(t, 1, compactedEnd, "identical")
 	kafkatest.RequireSameOffsets(t, k.Bootstrap(), k.Bootstrap(), r.topic, r.topic+"-copy")
 	r.requireSameRecords(t)
 	copied := kafkatest.Records(t, k.Bootstrap(), r.topic+"-copy")[0]
@@ -146,7 +145,7 @@ func TestCompactedPaddingInterrupted(t *testing.T) {
 				assert.Contains(c, r.Shown()[0].LastError, padding.ErrNotCleaned.Error())
 			}, time.Minute, 10*time.Millisecond)
 			r.k.SetTopicConfig(t, r.topic+"-copy", topicconfig.CleanupPolicy, "compact")
-			r.awaitCopied(t, 0, compactedEnd, mirror.Identical)
+			r.awaitCopied(t, 0, compactedEnd, "identical")
 			r.requireSameRecords(t)
 		},
 	} {
