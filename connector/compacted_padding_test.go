@@ -11,6 +11,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/connector/padding"
+	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -65,6 +66,7 @@ func (r *paddingRig) requireSameRecords(t *testing.T) {
 
 func TestCompactedPaddingSurvivesRestarts(t *testing.T) {
 	t.Parallel()
+	testkit.Integration(t)
 	var k *kafkatest.Cluster
 	if testkit.Long() {
 		k = kafkatest.Start(t, kafkatest.Options{Brokers: 3})
@@ -73,7 +75,7 @@ func TestCompactedPaddingSurvivesRestarts(t *testing.T) {
 	}
 	r := newCompactedRig(t, k, scattered, func(offset int64) bool { return offset > compactedEnd-3000 })
 	for to := route.Offset(1); to < compactedEnd+30_000; to += rand.N[route.Offset](30_000) {
-		records := 100 + rand.Int32N(900)
+		records := 500 + rand.Int32N(2000)
 		t.Logf("copying to offset %d in batches of %d", to, records)
 		r.restart(t, inBatchesOf(records))
 		r.awaitPadded(t, min(to, compactedEnd-100))
@@ -81,6 +83,12 @@ func TestCompactedPaddingSurvivesRestarts(t *testing.T) {
 	r.restart(t, inBatchesOf(50_000))
 	r.awaitCopied(t, 0, compactedEnd, "identical")
 	r.awaitCopied(t, 1, compactedEnd, "identical")
+	r.requireCopiedByPadding(t)
+}
+
+func (r *paddingRig) requireCopiedByPadding(t *testing.T) {
+	t.Helper()
+	k := r.k
 	kafkatest.RequireSameOffsets(t, k.Bootstrap(), k.Bootstrap(), r.topic, r.topic+"-copy")
 	r.requireSameRecords(t)
 	copied := kafkatest.Records(t, k.Bootstrap(), r.topic+"-copy")[0]
@@ -136,6 +144,26 @@ func TestCompactedPaddingInterrupted(t *testing.T) {
 			r.state = t.TempDir()
 			r.restart(t, preserve)
 			r.await(t, 0, func(p status.Partition) bool { return status.Has(p.Conditions, status.CheckpointMissing) })
+		},
+		"pause, and other topic configs": func(t *testing.T, r *paddingRig) {
+			r.Configure(r.topic, control.Topic{Paused: true})
+			r.await(t, 0, func(p status.Partition) bool { return p.State == status.StatePaused })
+			for key, value := range map[string]string{
+				"min.cleanable.dirty.ratio": "1", "min.compaction.lag.ms": "100000000", "compression.type": "gzip", "max.message.bytes": "5000",
+			} {
+				r.k.SetTopicConfig(t, r.topic+"-copy", key, value)
+			}
+			r.restart(t, inBatchesOf(50_000))
+			r.awaitCopied(t, 0, compactedEnd, "identical")
+			r.requireSameRecords(t)
+		},
+		"recreated target, and a start offset": func(t *testing.T, r *paddingRig) {
+			r.stop()
+			r.k.DeleteTopic(t, r.topic+"-copy")
+			r.restart(t, inBatchesOf(50_000))
+			require.NoError(t, r.reset(t, 0, "1"))
+			r.awaitCopied(t, 0, compactedEnd, "identical")
+			r.requireCopiedByPadding(t)
 		},
 		"log cleaner does not run": func(t *testing.T, r *paddingRig) {
 			r.k.SetTopicConfig(t, r.topic+"-copy", topicconfig.RetentionMs, "-1")

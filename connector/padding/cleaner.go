@@ -27,8 +27,8 @@ func (c *copier) finish(ctx context.Context, log logscan.Log) (result Result, do
 	}
 	if broker >= 0 {
 		if err = c.clean(ctx, log); err == nil && c.attempts > 0 {
-			err = fmt.Errorf("%w of %s on target broker %d; check log.cleaner.enable and log-cleaner.log on that broker, or delete "+
-				"the target topic and reset its partitions to earliest", ErrNotCleaned, c.Target, broker)
+			err = fmt.Errorf("%w of %s on target broker %d; check log.cleaner.enable and log-cleaner.log on that broker. To start again, "+
+				"delete the target topic and reset its partitions to earliest", ErrNotCleaned, c.Target, broker)
 		}
 		return result, false, cmp.Or(err, errWait)
 	}
