@@ -146,7 +146,7 @@ func TestCompactedPaddingInterrupted(t *testing.T) {
 			r.await(t, 0, func(p status.Partition) bool { return status.Has(p.Conditions, status.CheckpointMissing) })
 		},
 		"pause, and other topic configs": func(t *testing.T, r *paddingRig) {
-			r.Configure(r.topic, control.Topic{Paused: true})
+			r.Configure(r.topic, control.Topic{Settings: control.Settings{Paused: true}})
 			r.await(t, 0, func(p status.Partition) bool { return p.State == status.StatePaused })
 			for key, value := range map[string]string{
 				"min.cleanable.dirty.ratio": "1", "min.compaction.lag.ms": "100000000", "compression.type": "gzip", "max.message.bytes": "5000",
