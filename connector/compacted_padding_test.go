@@ -2,10 +2,10 @@ package connector_test
 
 import (
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -112,10 +112,12 @@ func TestCompactedPaddingInterrupted(t *testing.T) {
 	}
 	for name, test := range map[string]func(*testing.T, *paddingRig){
 		"switched off": func(t *testing.T, r *paddingRig) {
+			t.Helper()
 			finish(t, r, 0)
 			r.requireSameRecords(t)
 		},
 		"reset": func(t *testing.T, r *paddingRig) {
+			t.Helper()
 			require.NoError(t, r.reset(t, 0, "latest"))
 			require.True(t, r.emitted(events.RangeSkipped))
 			r.stop()
@@ -123,12 +125,14 @@ func TestCompactedPaddingInterrupted(t *testing.T) {
 			require.Equal(t, keys(t, r, r.topic)[:max(3, len(copied))], copied)
 		},
 		"another producer": func(t *testing.T, r *paddingRig) {
+			t.Helper()
 			foreign := &kgo.Record{Topic: r.topic + "-copy", Key: []byte("foreign"), Value: []byte("x"), Timestamp: time.Now().Add(-time.Hour)}
 			require.NoError(t, r.k.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(t.Context(), foreign).FirstErr())
 			finish(t, r, 0)
 			require.ElementsMatch(t, append(keys(t, r, r.topic), "foreign"), keys(t, r, r.topic+"-copy"))
 		},
 		"source retention": func(t *testing.T, r *paddingRig) {
+			t.Helper()
 			r.stop()
 			r.k.SetTopicConfig(t, r.topic, topicconfig.RetentionMs, "-1")
 			r.k.SetTopicConfig(t, r.topic, topicconfig.CleanupPolicy, "compact,delete")
@@ -141,15 +145,17 @@ func TestCompactedPaddingInterrupted(t *testing.T) {
 			require.NotContains(t, keys(t, r, r.topic+"-copy"), "causeway.filler")
 		},
 		"lost checkpoint": func(t *testing.T, r *paddingRig) {
+			t.Helper()
 			r.state = t.TempDir()
 			r.restart(t, preserve)
 			r.await(t, 0, func(p status.Partition) bool { return status.Has(p.Conditions, status.CheckpointMissing) })
 		},
 		"pause, and other topic configs": func(t *testing.T, r *paddingRig) {
+			t.Helper()
 			r.Configure(r.topic, control.Topic{Settings: control.Settings{Paused: true}})
 			r.await(t, 0, func(p status.Partition) bool { return p.State == status.StatePaused })
 			for key, value := range map[string]string{
-				"min.cleanable.dirty.ratio": "1", "min.compaction.lag.ms": "100000000", "compression.type": "gzip", "max.message.bytes": "5000",
+				"min.cleanable.dirty.ratio": "1.0", "min.compaction.lag.ms": "100000000", "compression.type": "gzip", "max.message.bytes": "5000",
 			} {
 				r.k.SetTopicConfig(t, r.topic+"-copy", key, value)
 			}
@@ -158,6 +164,7 @@ func TestCompactedPaddingInterrupted(t *testing.T) {
 			r.requireSameRecords(t)
 		},
 		"recreated target, and a start offset": func(t *testing.T, r *paddingRig) {
+			t.Helper()
 			r.stop()
 			r.k.DeleteTopic(t, r.topic+"-copy")
 			r.restart(t, inBatchesOf(50_000))
@@ -166,12 +173,11 @@ func TestCompactedPaddingInterrupted(t *testing.T) {
 			r.requireCopiedByPadding(t)
 		},
 		"log cleaner does not run": func(t *testing.T, r *paddingRig) {
+			t.Helper()
 			r.k.SetTopicConfig(t, r.topic+"-copy", topicconfig.RetentionMs, "-1")
 			r.k.SetTopicConfig(t, r.topic+"-copy", topicconfig.CleanupPolicy, "delete")
 			r.restart(t, inBatchesOf(50_000))
-			require.EventuallyWithT(t, func(c *assert.CollectT) {
-				assert.Contains(c, r.Shown()[0].LastError, padding.ErrNotCleaned.Error())
-			}, time.Minute, 10*time.Millisecond)
+			r.await(t, 0, func(p status.Partition) bool { return strings.Contains(p.LastError, padding.ErrNotCleaned.Error()) })
 			r.k.SetTopicConfig(t, r.topic+"-copy", topicconfig.CleanupPolicy, "compact")
 			r.awaitCopied(t, 0, compactedEnd, "identical")
 			r.requireSameRecords(t)

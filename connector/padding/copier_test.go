@@ -45,7 +45,6 @@ func TestCopyOfACompactedPartition(t *testing.T) {
 	// A filter makes the gaps. The record at the offset rejected loses its key.
 	newCopy := func(t *testing.T, rejected route.Offset) *rig {
 		t.Helper()
-		t.Parallel()
 		target := kafkatest.Name(t, "target")
 		k.CreateTopic(t, target, 1, map[string]string{"cleanup.policy": "compact"})
 		r := newRig(t, k.Bootstrap(), target, 0)
@@ -71,6 +70,7 @@ func TestCopyOfACompactedPartition(t *testing.T) {
 		}
 	}
 	t.Run("survey", func(t *testing.T) {
+		t.Parallel()
 		r := newCopy(t, -1)
 		r.task.CopyTo = route.NoOffset
 		require.Equal(t, padding.Result{CopyTo: end - 32}, r.start(t, nil).result(t))
@@ -83,6 +83,7 @@ func TestCopyOfACompactedPartition(t *testing.T) {
 		r.requireLog(t, 0, 0)
 	})
 	t.Run("three owners", func(t *testing.T) {
+		t.Parallel()
 		r := newCopy(t, -1)
 		var owners []*owner
 		for _, r.cfg.BatchRecords = range []int32{3000, 3000, 4100} {
@@ -94,6 +95,7 @@ func TestCopyOfACompactedPartition(t *testing.T) {
 		}
 	})
 	t.Run("rejected record", func(t *testing.T) {
+		t.Parallel()
 		r := newCopy(t, keyless)
 		result := r.start(t, nil).result(t)
 		require.NotEmpty(t, result.Reason)

@@ -17,7 +17,9 @@ import (
 const (
 	// MinMissingOffsets and MinGaps are the thresholds for copying a compacted partition with fillers. Below both, the
 	// lane's markers are faster than a wait for the log cleaner.
-	MinMissingOffsets, MinGaps = 100_000, 5_000
+	MinMissingOffsets = 100_000
+	// MinGaps counts ranges of missing offsets. Each costs a lane one round trip.
+	MinGaps = 5_000
 	// CompactedOffsetsPerSecond is a cautious estimate of the rate at which fillers are appended and cleaned.
 	CompactedOffsetsPerSecond = 200_000
 

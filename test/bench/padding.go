@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
@@ -128,7 +127,7 @@ func (l *testEnv) measureCompacted(ctx context.Context, log kafkatest.CompactedL
 		job:  job{from: l.source.Bootstrap(), to: l.target.Bootstrap(), topic: log.Topic},
 		name: log.Topic, dir: filepath.Join(l.dir, log.Topic),
 	}
-	if _, err = l.source.adm.CreateTopic(ctx, 1, 1, map[string]*string{"cleanup.policy": kadm.StringPtr("compact")}, log.Topic); err != nil {
+	if _, err = l.source.adm.CreateTopic(ctx, 1, 1, map[string]*string{"cleanup.policy": new("compact")}, log.Topic); err != nil {
 		return 0, fmt.Errorf("create topic: %w", err)
 	}
 	if err = errors.Join(log.Write(ctx, r.from), os.Mkdir(r.dir, 0o750)); err != nil {
