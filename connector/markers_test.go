@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
@@ -54,11 +55,20 @@ func TestOffsetsStayIdenticalThroughSpillFilesAndALostRequest(t *testing.T) {
 		return nil, errors.New("lost"), requests.Add(1) == 5
 	})
 	o.targetDown.Store(false)
-	c, _ = o.start(preserve)
+	c, stop = o.start(preserve)
 	awaitIdentical()
 	var got []int64
 	for _, r := range kafkatest.Records(t, o.target.ListenAddrs(), "orders-copy")[0] {
 		got = append(got, r.Offset)
 	}
 	require.Equal(t, want, got)
+
+	// Without the offset map, nothing shows whether the earlier records have their offsets.
+	o.produce(2)
+	awaitIdentical()
+	stop()
+	o.state, o.dir = t.TempDir(), t.TempDir()
+	c, _ = o.start(func(cfg *connector.Config) { cfg.PreserveOffsets, cfg.Start = true, connector.StartTarget })
+	require.Eventually(t, func() bool { return c.Shown()[0].Offsets != "" }, time.Minute, 10*time.Millisecond)
+	require.Equal(t, "unknown", c.Shown()[0].Offsets)
 }

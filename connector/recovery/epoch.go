@@ -127,6 +127,13 @@ func (d *decision) storeEpoch(ctx context.Context) (err error) {
 	if d.next.Map = (offsets.Map{}); !d.sourceReplaced {
 		d.next = d.next.Continuing(d.at)
 	}
+	// The map is lost, and equal end offsets do not prove identical offsets: a later gap may have absorbed a surplus marker.
+	// Without a record in its first segment, the map would look like the result of a padding.
+	if d.hasGaps && d.cfg.PreserveOffsets && d.next.Map == (offsets.Map{}) {
+		var unknown offsets.MapBuilder
+		unknown.Cover(d.next.SourceOffset, d.next.TargetOffset, 1)
+		d.next = d.next.WithMap(&unknown)
+	}
 	if d.next, err = d.withPadding(ctx, d.next); err != nil {
 		return err
 	}

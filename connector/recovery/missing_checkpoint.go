@@ -127,7 +127,7 @@ func (d *decision) seekAfterTarget(ctx context.Context) (searchResult, error) {
 		d.part.searches[searchResume] = nil
 	}
 	d.reposition(result.resume)
-	d.next.TargetOffset = result.targetEnd
+	d.next.TargetOffset, d.hasGaps = result.targetEnd, result.tail.Found && !result.dense
 	if d.at.ProducerID >= 0 || !result.ours || d.pair.SharesTarget(d.source) {
 		return result, nil
 	}

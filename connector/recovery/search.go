@@ -176,6 +176,8 @@ type searchResult struct {
 	evidence  string // the evidence that the source partition was copied before; empty if there is none
 	resume    route.Offset
 	targetEnd route.Offset
+	// dense is set if the sequence number of the tail shows that every earlier offset of the target holds a copied record.
+	dense bool
 	// unconfirmed is set if resume is the only offset of an empty source log, so that no record could be compared.
 	unconfirmed bool
 	// followedBy describes what else was written after the tail, unless the route is two-way. It is empty if nothing was.
@@ -344,7 +346,7 @@ func (s *targetSearcher) resumePosition(ctx context.Context) (searchResult, erro
 		return result, noMatch("the match is ambiguous: the records at source offset %d and target offset %d are equal, but the records before them differ",
 			match.After-1, result.tail.Offset)
 	}
-	result.resume = match.After
+	result.resume, result.dense = match.After, result.ours && result.tail.Offset-s.target.Start <= route.Offset(result.tail.Sequence)
 	result.followedBy, err = s.followers(ctx, result.tail.Offset+1)
 	return result, wrap("target", err)
 }
