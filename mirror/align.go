@@ -19,6 +19,14 @@ type aligner struct {
 	logReads  int  // takeovers that unexpected offsets have caused since the checkpoint last passed a batch
 }
 
+func newAligner(s *Stream, plan *Plan, at *offsets.Checkpoint) *aligner {
+	cfg := align.Config{MaxMarkers: align.MaxMarkers, LateWriteWindow: s.cfg.LateWriteWindow, Jitter: s.deps.Jitter}
+	if plan.Skipped.Cause == RecordsDeleted && plan.Skipped.LostOffsets > align.MaxMarkersAfterLoss {
+		cfg.MaxMarkers = align.MaxMarkersAfterLoss
+	}
+	return &aligner{Machine: align.New(cfg, at)}
+}
+
 // maxLogReads limits aligner.logReads. If another producer keeps writing, every batch has an unexpected offset.
 const maxLogReads = 2
 
@@ -27,8 +35,12 @@ var errUnexpectedOffset = &route.PartitionError{
 	Class: route.Order, Code: "UNEXPECTED_OFFSET", Err: errors.New("the target's log does not end at the expected offset; reading the log"),
 }
 
-// active reports whether gaps are being filled. The receiver may be nil.
-func (a *aligner) active() bool { return a != nil && !a.Off() }
+// keepsGapsLocked reports whether no batch may span an offset gap. That no longer matters once refused markers have
+// left the target offsets too low.
+func (l *Lane) keepsGapsLocked() bool {
+	c := &l.pos.checkpoint
+	return l.align != nil && (!l.align.Off() || c.TargetOffset >= c.SourceOffset)
+}
 
 // wantedLocked returns the offset at which the target's log must end before entry i is sent. If i is the queue's tail,
 // that is the end of the last gap. Such a gap is filled at once, because consumers store the offset after it.
@@ -99,7 +111,7 @@ func (l *Lane) HandleMarkers(end route.Offset, err *route.PartitionError) {
 func (l *Lane) HandleDuplicate() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.align != nil && l.plan.KeepAppendTime { // with LogAppendTime, the sign of a duplicate can be a coincidence
+	if l.align != nil && l.plan.KeepAppendTime { // with LogAppendTime, the append time of a new batch can equal its timestamp
 		l.align.duplicate = true
 	}
 }

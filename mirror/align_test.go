@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -128,4 +129,43 @@ func TestHugeGapIsNotFilled(t *testing.T) {
 	r.take(2, 3)
 	r.ok(3)
 	require.NotEmpty(t, r.lane.Alignment().Refusal)
+}
+
+// On a congested connection, the lane's turn always comes seconds after its query.
+func TestSlowTurnsDoNotStarveAGap(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, firstAt(0), Plan{Align: true})
+	r.confirmFirst()
+	r.feed(3)
+	r.after(10 * time.Second)
+	r.respond(scanned(1, 2))
+	r.after(10 * time.Second)
+	r.takeMarkers(1)
+	r.lane.HandleMarkers(3, nil)
+}
+
+func TestTimeoutsOfStoredMarkersAreNoRefusal(t *testing.T) {
+	t.Parallel()
+	r, _ := newAlignedRig(t)
+	for end := route.Offset(3); end < 13; end++ {
+		r.lane.HandleMarkers(route.NoOffset, partitionError(route.Ambiguous, "REQUEST_TIMED_OUT"))
+		r.respond(scanned(1, end, route.Range{From: 2, To: end}))
+		r.feed(end + 1)
+		r.respond(scanned(1, end))
+		r.takeMarkers(1)
+	}
+	r.lane.HandleMarkers(13, nil)
+	require.True(t, r.commit().Identical())
+}
+
+// Retention would delete the next records while the lane appends markers for minutes.
+func TestLargeLossIsNotFilled(t *testing.T) {
+	t.Parallel()
+	const lost = align.MaxMarkers / 2
+	r := newRig(t, firstAt(lost), Plan{Align: true, Skipped: EpochBump{Cause: RecordsDeleted, To: lost, LostOffsets: lost}})
+	r.respond(fresh)
+	r.feed(lost+1, batchSpec{base: lost, numbers: []int{0}})
+	r.respond(fresh)
+	r.take(0, 0)
+	r.ok(0)
 }

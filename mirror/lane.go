@@ -7,7 +7,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/mirror/align"
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -145,7 +144,7 @@ func newLane(s *Stream, plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 	// Another source partition may have written to the target partition since the checkpoint.
 	l.check = offsetChecker{plan: &l.plan, checkpoint: &l.pos.checkpoint, markers: &l.pos.offsets.markers, report: &l.report, shifted: true}
 	if plan.Align {
-		l.align = &aligner{Machine: align.New(align.Config{LateWriteWindow: s.cfg.LateWriteWindow, Jitter: s.deps.Jitter}, &at)}
+		l.align = newAligner(s, &plan, &at)
 	}
 	return l
 }

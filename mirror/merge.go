@@ -90,7 +90,7 @@ func (l *Lane) mergeRuleLocked() mergeRule {
 	if m.backlog {
 		backlogs = int(m.backlogs.Load())
 	}
-	return mergeRule{small: smallBytes(backlogs), maxBytes: m.maxBytes, from: m.from, keepGaps: l.align.active()}
+	return mergeRule{small: smallBytes(backlogs), maxBytes: m.maxBytes, from: m.from, keepGaps: l.keepsGapsLocked()}
 }
 
 // setBacklog adds the lane to, or removes it from, the count of lanes that have a backlog and slow requests.

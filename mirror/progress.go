@@ -53,9 +53,9 @@ func (p *progress) advance(e *entry, targetEnd route.Offset) {
 	c.SourceOffset, c.Sequence, c.LeaderEpoch, c.TargetOffset = e.next, e.end(), e.epoch, targetEnd
 }
 
-// passGap extends the offset map over offsets without records, up to the checkpoint's source offset. The checkpoint's
+// passOffsetGap extends the offset map over offsets without records, up to the checkpoint's source offset. The checkpoint's
 // target offset passes the markers that fill them.
-func (p *progress) passGap() {
+func (p *progress) passOffsetGap() {
 	t, c := &p.offsets, &p.checkpoint
 	source, target := t.placed.End()
 	if len(t.runs) > 0 || t.unlisted.next > source { // the target offsets of earlier records are not known yet

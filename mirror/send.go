@@ -54,6 +54,9 @@ func (l *Lane) nextLocked() (uint64, align.Step) {
 		return 0, align.Hold
 	}
 	i, ok := o.next()
+	if l.align != nil && l.align.Missing(l.wantedLocked(i)) > align.MarkersPerRequest && !o.busy() {
+		ok = false // the check can wait for the last markers of a long offset gap; each takeover would read all of them
+	}
 	if ok && !o.busy() {
 		if e := o.queue.at(i); !o.takeover.CheckBeforeSend(l.stream.now(), e.batch.MaxTimestamp(), e.fetched, o.incomplete) {
 			l.rewindLocked()
@@ -132,7 +135,7 @@ func (l *Lane) respondedLocked(now time.Time) {
 	l.checkDrainedLocked()
 	l.freeIfPausedLocked()
 	l.resumeMergeLocked()
-	if m.State() == takeover.Confirming || l.align.active() && !o.busy() {
+	if m.State() == takeover.Confirming || l.align != nil && !o.busy() {
 		l.wake.Sink()
 	}
 }
@@ -214,12 +217,12 @@ func (l *Lane) trimLocked() {
 		}
 		l.pos.checkpoint.SourceOffset, l.pos.checkpoint.LeaderEpoch = q.at(q.head).next, q.at(q.head).epoch
 		l.pos.offsets.pass(q.at(q.head))
-		l.pos.passGap()
+		l.pos.passOffsetGap()
 		l.pos.moved()
 		q.pop()
 	}
 	if len(l.pos.offsets.markers) > 0 { // they may fill offsets that the checkpoint has passed, such as a skipped record
-		l.pos.passGap()
+		l.pos.passOffsetGap()
 	}
 	l.out.sent = max(l.out.sent, q.head)
 	l.out.confirm = max(l.out.confirm, q.head)
@@ -229,7 +232,7 @@ func (l *Lane) trimLocked() {
 func (l *Lane) failedLocked(err *route.PartitionError) {
 	l.out.fail(err)
 	if l.align != nil && err.Class == route.Order {
-		l.align.Yield()
+		l.align.OtherOwnerDetected()
 	}
 	l.report.interrupt(l.stream.now())
 	l.check.shifted = l.check.shifted || !l.out.idempotent() // the target may have stored the batch, and will store it again

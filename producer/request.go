@@ -22,7 +22,7 @@ type item struct {
 }
 
 // request holds a Produce or WriteTxnMarkers request from when it is built until its response arrives.
-// Request objects are reused.
+// Produce requests are reused.
 type request struct {
 	link     *link
 	items    []item

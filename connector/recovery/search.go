@@ -346,7 +346,7 @@ func (s *targetSearcher) resumePosition(ctx context.Context) (searchResult, erro
 		return result, noMatch("the match is ambiguous: the records at source offset %d and target offset %d are equal, but the records before them differ",
 			match.After-1, result.tail.Offset)
 	}
-	result.resume, result.dense = match.After, result.ours && result.tail.Offset-s.target.Start <= route.Offset(result.tail.Sequence)
+	result.resume, result.dense = match.After, result.ours && result.tail.Offset-s.target.Start == route.Offset(result.tail.Sequence)
 	result.followedBy, err = s.followers(ctx, result.tail.Offset+1)
 	return result, wrap("target", err)
 }

@@ -15,12 +15,16 @@ const (
 	// MaxMarkers is the largest number of missing offsets that a lane fills. They take about five minutes and 780 MB on
 	// each replica, and the partition's records wait in the meantime.
 	MaxMarkers = 10_000_000
+	// MaxMarkersAfterLoss replaces MaxMarkers if retention has deleted records before they were copied. It is about to
+	// delete the next records too, so they may wait only about ten seconds.
+	MaxMarkersAfterLoss = 300_000
+	// MarkersPerRequest take a broker about 30 ms, during which the other requests of the connection wait.
+	MarkersPerRequest = 1000
 	// RetryAfter is how long a lane copies without markers after the target has refused them.
 	RetryAfter = time.Minute
 
-	markersPerRequest = 1000 // a broker needs about 30 ms for them, during which the connection's other requests wait
-	maxFailures       = 5    // consecutive failed requests that count as a refusal; a proxy may just close the connection
-	replicationPoll   = 100 * time.Millisecond
+	maxFailures     = 5 // consecutive failed requests that count as a refusal; a proxy may just close the connection
+	replicationPoll = 100 * time.Millisecond
 	// maxEndAge limits the age of the log end offset for the first markers in a coordinator epoch. Until they are stored,
 	// another owner can choose the same epoch, and would then not fence this one.
 	maxEndAge = 3 * time.Second
@@ -39,7 +43,7 @@ const (
 type state int8
 
 const (
-	following state = iota // markers of another owner, or of a closed connection, may be on their way
+	following state = iota // markers of another owner, or of a closed connection, may be in flight
 	waiting                // the lane waits for such markers
 	starting               // markers are sent alone: if the broker rejected them, a pipelined batch would take their offsets
 	filling                // the next batch is pipelined after the markers, so that a gap costs one round trip
@@ -57,8 +61,10 @@ const (
 	Query             // run a takeover, not before Machine.QueryAt
 )
 
-// Config does not change while a Machine is in use. Its fields are described in takeover.Config.
+// Config does not change while a Machine is in use.
 type Config struct {
+	MaxMarkers route.Offset
+	// LateWriteWindow and Jitter are described in takeover.Config.
 	LateWriteWindow time.Duration
 	Jitter          func(time.Duration) time.Duration
 }
@@ -69,13 +75,15 @@ type Machine struct {
 	state state
 	until time.Time // the end of the state waiting or off
 
-	end    route.Offset // the target's log is known to be replicated up to this offset
-	logEnd route.Offset // the leader's log end offset in the latest query; it includes unreplicated markers
-	reach  route.Offset // the highest log end offset that this lane's own markers can explain
-	seen   time.Time    // when end was last confirmed
-	// unseen counts the markers after end. Only an offset in a later response proves that they are stored: a
+	end      route.Offset // the target's log is known to be replicated up to this offset
+	logEnd   route.Offset // the leader's log end offset in the latest query; it includes unreplicated markers
+	expected route.Offset // the highest log end offset that this lane's own markers can explain
+	seen     time.Time    // when end was last confirmed
+	// rechecked is set after a query because of maxEndAge. On a congested connection, every result would be too old.
+	rechecked bool
+	// unconfirmed counts the markers after end. Only an offset in a later response proves that they are stored: a
 	// WriteTxnMarkers response has no offsets, and only one error code for all markers of a partition.
-	unseen int64
+	unconfirmed int64
 	// follows is the source offset of a batch that may be pipelined after the latest request, or NoOffset.
 	follows route.Offset
 
@@ -86,7 +94,7 @@ type Machine struct {
 
 // New returns a machine for a lane that starts at checkpoint c. Call Queried before Next.
 func New(cfg Config, c *offsets.Checkpoint) *Machine {
-	m := &Machine{cfg: cfg, reach: c.TargetOffset}
+	m := &Machine{cfg: cfg, expected: c.TargetOffset}
 	sameEpoch := func(o offsets.Owner) bool { return o.ProducerID == c.ProducerID && o.ProducerEpoch == c.ProducerEpoch }
 	if c.Clean || !c.Opened && !slices.ContainsFunc(c.Owners.List(), sameEpoch) { // the previous owner has stopped, or there was none
 		m.state = starting
@@ -115,7 +123,7 @@ func (m *Machine) Delay(want route.Offset) string {
 		return "waiting until the target can no longer append the markers of an earlier request"
 	case n > 0 && m.logEnd > m.end:
 		return "waiting until the end of the target's log is replicated"
-	case n > markersPerRequest && m.state == filling:
+	case n > MarkersPerRequest && m.state == filling:
 		return human.Count(n) + " markers remain before offset " + human.Count(want)
 	}
 	return ""
@@ -125,20 +133,22 @@ func (m *Machine) Delay(want route.Offset) string {
 // true if a request of the lane is in flight.
 func (m *Machine) Next(now time.Time, want route.Offset, busy bool) Step {
 	switch missing := want - m.end; {
-	case missing <= 0, want == m.follows && (busy || m.unseen > 0):
+	case missing <= 0, want == m.follows && (busy || m.unconfirmed > 0):
 		return Send
-	case m.state == off && (now.Before(m.until) || missing > MaxMarkers):
+	case m.state == off && (now.Before(m.until) || missing > m.cfg.MaxMarkers):
 		return Send
 	case busy:
 		return Hold
-	case missing > MaxMarkers:
-		m.turnOff(now, fmt.Sprintf("%s offsets are missing, and markers fill at most %s", human.Count(missing), human.Count(MaxMarkers)))
+	case missing > m.cfg.MaxMarkers:
+		m.turnOff(now, fmt.Sprintf("%s offsets are missing, and markers fill at most %s", human.Count(missing), human.Count(m.cfg.MaxMarkers)))
 	case m.state == off:
 		m.state = starting
 	case m.state == following: // the jitter keeps two waiting owners from starting together
 		m.state, m.until = waiting, now.Add(m.cfg.LateWriteWindow+m.cfg.Jitter(m.cfg.LateWriteWindow/5+1))
-	case m.logEnd > m.end, m.unseen > 0:
-	case m.state == filling, m.state == starting && now.Sub(m.seen) <= maxEndAge:
+	case m.logEnd > m.end, m.unconfirmed > 0, m.state == waiting:
+	case m.state == starting && now.Sub(m.seen) > maxEndAge && !m.rechecked:
+		m.rechecked = true
+	default:
 		return Fill
 	}
 	return Query
@@ -155,12 +165,12 @@ func (m *Machine) QueryAt(now time.Time) time.Time {
 // Take returns the markers of the step Fill, without a producer ID. hasBatch is true if a batch starts at want, and the
 // takeover allows the lane to pipeline it.
 func (m *Machine) Take(want route.Offset, hasBatch bool) offsets.Markers {
-	m.unseen, m.follows = min(int64(want-m.end), markersPerRequest), route.NoOffset
-	m.reach = m.end + route.Offset(m.unseen)
-	if hasBatch && m.state == filling && m.reach == want {
+	m.unconfirmed, m.follows = min(int64(want-m.end), MarkersPerRequest), route.NoOffset
+	m.expected, m.rechecked = m.end+route.Offset(m.unconfirmed), false
+	if hasBatch && m.state == filling && m.expected == want {
 		m.follows = want
 	}
-	return offsets.Markers{Count: int(m.unseen), CoordinatorEpoch: m.epoch, ListEnd: m.follows != want}
+	return offsets.Markers{Count: int(m.unconfirmed), CoordinatorEpoch: m.epoch, ListEnd: m.follows != want}
 }
 
 // Sent records that a batch is in flight. first is the source offset of its first record.
@@ -171,11 +181,11 @@ func (m *Machine) Sent(first route.Offset, records int32) {
 // Observe processes the base offset of an acknowledged batch, or the high watermark that was listed after markers. It
 // returns the markers that this offset proves, if any. ok is false if the lane's own requests do not explain the offset.
 func (m *Machine) Observe(at route.Offset) (markers route.Range, ok bool) {
-	markers = route.Range{From: m.end, To: m.end + route.Offset(m.unseen)}
-	if m.unseen == 0 {
+	markers = route.Range{From: m.end, To: m.end + route.Offset(m.unconfirmed)}
+	if m.unconfirmed == 0 {
 		return markers, at <= m.end // a duplicate has a lower offset
 	}
-	if m.unseen = 0; at != markers.To {
+	if m.unconfirmed = 0; at != markers.To {
 		return route.Range{}, false
 	}
 	m.end, m.state, m.failures, m.refusal = at, filling, 0, ""
@@ -187,15 +197,15 @@ func (m *Machine) Observe(at route.Offset) (markers route.Range, ok bool) {
 func (m *Machine) Stored(now time.Time, end route.Offset, duplicate bool) {
 	switch {
 	case end < 0, end > m.end && duplicate:
-		m.Yield()
+		m.OtherOwnerDetected()
 	case end > m.end:
 		m.state, m.seen = max(m.state, starting), now
 	}
 	m.end = max(m.end, end)
 }
 
-// Yield processes a sign that another owner is writing to the partition.
-func (m *Machine) Yield() {
+// OtherOwnerDetected processes a sign that another owner is writing to the partition.
+func (m *Machine) OtherOwnerDetected() {
 	if m.state != off {
 		m.state = following
 	}
@@ -204,26 +214,29 @@ func (m *Machine) Yield() {
 // Failed processes the error of a request with markers. The lane must run a takeover.
 func (m *Machine) Failed(now time.Time, err *route.PartitionError) {
 	if err.Class == route.Moved || err.Class == route.Busy || err.Class == route.Unreachable {
-		return // no marker is still on its way, so the next query shows all that were appended
+		return // no marker is still in flight, so the next query shows all that were appended
 	}
 	if m.failures++; err.Class == route.Rejected || m.failures >= maxFailures {
 		m.turnOff(now, "the target does not accept the abort markers that fill offset gaps: "+err.Error())
 	}
-	m.Yield()
+	m.OtherOwnerDetected()
 }
 
 // Queried processes the query result with which a takeover continues.
 func (m *Machine) Queried(now time.Time, r *offsets.QueryResult) {
 	logEnd := max(r.LogEnd, r.End)
-	switch grown := logEnd > max(m.reach, m.end); { // even an unacknowledged batch may have been appended for another owner
+	if m.unconfirmed > 0 && logEnd >= m.expected { // the request failed after the append, so the target accepts markers
+		m.failures = 0
+	}
+	switch grown := logEnd > max(m.expected, m.end); { // even an unacknowledged batch may have been appended for another owner
 	case grown && m.state == waiting && r.OtherRecords: // the log may never become idle
 		m.turnOff(now, "another producer is writing to the target partition")
 	case grown:
-		m.Yield()
+		m.OtherOwnerDetected()
 	case m.state == filling, m.state == waiting && !now.Before(m.until):
 		m.state = starting
 	}
-	m.end, m.logEnd, m.reach, m.unseen, m.follows, m.seen = r.End, logEnd, logEnd, 0, route.NoOffset, now
+	m.end, m.logEnd, m.expected, m.unconfirmed, m.follows, m.seen = r.End, logEnd, logEnd, 0, route.NoOffset, now
 	// The clock orders the owners that have not written a marker yet, and those on a broker without DescribeProducers.
 	m.epoch = int32(min(max(int64(r.CoordinatorEpoch)+1, int64(m.epoch)+1, now.Unix()-epochOrigin), math.MaxInt32))
 }
