@@ -151,11 +151,11 @@ func TestTimeoutsOfStoredMarkersAreNoRefusal(t *testing.T) {
 		r.lane.HandleMarkers(route.NoOffset, partitionError(route.Ambiguous, "REQUEST_TIMED_OUT"))
 		r.respond(scanned(1, end, route.Range{From: 2, To: end}))
 		r.feed(end + 1)
-		r.respond(scanned(1, end))
+		r.respond(scanned(1, end, route.Range{From: 2, To: end}))
 		r.takeMarkers(1)
 	}
 	r.lane.HandleMarkers(13, nil)
-	require.True(t, r.commit().Identical())
+	require.Equal(t, Alignment{Source: 13, Target: 13}, r.lane.Alignment())
 }
 
 // Retention would delete the next records while the lane appends markers for minutes.
