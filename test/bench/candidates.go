@@ -21,6 +21,8 @@ type job struct {
 	replicas   int // replication factor of the target topic
 	codec      string
 	records    int64
+	// transactional means that the source has aborted records, which the mirror must not copy.
+	transactional bool
 	// sourceLogin and targetLogin are the settings of the SASL_SSL listeners. They are zero for plaintext listeners.
 	sourceLogin, targetLogin kafkatest.Secure
 }
@@ -42,6 +44,8 @@ type candidate struct {
 	name  string
 	jvm   bool // the mirror needs a longer warm-up, for its just-in-time compiler
 	start func(jobRun) (*kafkatest.Program, error)
+	// identical means that every record must have its source offset on the target, which each run checks.
+	identical bool
 }
 
 // launch starts a program in the given directory.
@@ -71,13 +75,18 @@ func (l *testEnv) recordCopier() candidate { return l.floor("kgo", "-mode", "kgo
 // causeway returns a benchmark candidate that runs `causeway run --state`. file is the text of its configuration file,
 // in which TOPIC is replaced by the source topic. flags are additional command-line flags.
 func (l *testEnv) causeway(name, file string, flags ...string) candidate {
+	return causewayAt(l.program("causeway"), name, file, flags...)
+}
+
+// causewayAt is like causeway, for the binary at the given path.
+func causewayAt(path, name, file string, flags ...string) candidate {
 	return candidate{name: name, start: func(r jobRun) (*kafkatest.Program, error) {
 		config := filepath.Join(r.dir, "causeway.yaml")
 		if err := os.WriteFile(config, []byte(strings.ReplaceAll(file, "TOPIC", r.topic)), 0o600); err != nil {
 			return nil, fmt.Errorf("write configuration: %w", err)
 		}
 		args := []string{
-			l.program("causeway"), "run", "--source", strings.Join(r.from, ","), "--target", strings.Join(r.to, ","),
+			path, "run", "--source", strings.Join(r.from, ","), "--target", strings.Join(r.to, ","),
 			"--source-name", r.name, "--topics", r.topic, "--rename", "{source}.{topic}",
 			"--state", filepath.Join(r.dir, "state"), "--listen", "127.0.0.1:0", "--log-level", "warn",
 		}

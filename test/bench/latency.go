@@ -24,6 +24,8 @@ const (
 	jvmWarmUp     = 45 * time.Second
 	// latencyArrival is how long to wait for the last records of a measurement to reach the target.
 	latencyArrival = 15 * time.Second
+	// transactionalProducers share a load with transactions. They have separate partitions, and commit at different times.
+	transactionalProducers = 10
 )
 
 // steadyLoad describes a producer that writes latencyRate records per second, round-robin over the partitions.
@@ -34,6 +36,15 @@ type steadyLoad struct {
 	value      int           // size of a record's value, in bytes
 	linger     time.Duration // the producer's linger.ms
 	length     time.Duration // measurement period, after the warm-up
+	commits    int           // transactions per second in each partition; 0 disables transactions
+	roundTrip  time.Duration // if set, the mirror connects to the target through a proxy, which the caller delays
+}
+
+func (s steadyLoad) producers() int {
+	if s.commits > 0 {
+		return transactionalProducers
+	}
+	return 1
 }
 
 // lightLoad has few partitions and a producer that sends every record at once.
@@ -155,16 +166,22 @@ func (l *testEnv) delayed(ctx context.Context, t jobRun, e candidate, load stead
 		if err := l.target.createTopic(ctx, t.targetTopic(), t.partitions, 1); err != nil {
 			return noDelays(err)
 		}
+		s.at, s.read = t.to, t.targetTopic()
+		if load.roundTrip > 0 {
+			t.to = l.target.ProxyBootstrap()
+		}
 		var err error
 		if mirror, err = e.start(t); err != nil {
 			return noDelays(err)
 		}
 		defer func() { _ = mirror.Kill() }() // it may have exited already
-		s.at, s.read = t.to, t.targetTopic()
 	}
 	ctx, cancel := context.WithTimeout(ctx, l.opts.limit)
 	defer cancel()
 	d, err := s.run(ctx, processes{mirror: mirror, source: l.source, target: l.target})
+	if err == nil && e.identical {
+		err = until(ctx, latencyArrival, func() (bool, error) { return true, l.checkOffsets(ctx, t) })
+	}
 	if mirror != nil && !mirror.Running() {
 		err = errors.Join(errors.New("the process exited unexpectedly: "+lastLine(mirror.Log())), err)
 	}
@@ -185,12 +202,6 @@ type stopwatch struct {
 // run waits for the first record, to exclude the mirror's startup, and then measures. The mirror's resource use covers
 // only the measurement period.
 func (s stopwatch) run(ctx context.Context, p processes) (delays, error) {
-	producer, err := kgo.NewClient(kgo.SeedBrokers(s.from...), kgo.DefaultProduceTopic(s.topic), kgo.ProducerLinger(s.load.linger),
-		kgo.ProducerBatchCompression(kgo.Lz4Compression()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
-	if err != nil {
-		return delays{}, fmt.Errorf("create producer: %w", err)
-	}
-	defer producer.Close()
 	consumer, err := kgo.NewClient(kgo.SeedBrokers(s.at...), kgo.ConsumeTopics(s.read), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		return delays{}, fmt.Errorf("create consumer: %w", err)
@@ -202,7 +213,9 @@ func (s stopwatch) run(ctx context.Context, p processes) (delays, error) {
 	defer wg.Wait()
 	defer cancel(nil)
 	wg.Go(func() { in.collect(ctx, consumer, cancel) })
-	wg.Go(func() { in.send(ctx, producer, s.load.value, cancel) })
+	for n := range s.load.producers() {
+		wg.Go(func() { cancel(s.send(ctx, n, in, cancel)) })
+	}
 	if err := until(ctx, time.Minute, func() (bool, error) { return in.count() > 0, context.Cause(ctx) }); err != nil {
 		return delays{}, fmt.Errorf("wait for the first record: %w", err)
 	}
@@ -235,14 +248,32 @@ func (s stopwatch) window(ctx context.Context, p processes) (before, after sampl
 	return before, after, err
 }
 
-// send produces at latencyRate until ctx is canceled. Each value has size bytes: its send time, and then text that
+// send produces the share of the nth producer until ctx is canceled. Each value has its send time, and then text that
 // compresses about as well as JSON events.
-func (a *arrivals) send(ctx context.Context, producer *kgo.Client, size int, fail context.CancelCauseFunc) {
+func (s stopwatch) send(ctx context.Context, n int, a *arrivals, fail context.CancelCauseFunc) error {
+	options := []kgo.Opt{
+		kgo.SeedBrokers(s.from...), kgo.DefaultProduceTopic(s.topic), kgo.ProducerLinger(s.load.linger),
+		kgo.ProducerBatchCompression(kgo.Lz4Compression()), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	}
+	if s.load.commits > 0 {
+		options = append(options, kgo.TransactionalID(fmt.Sprint(s.topic, "-", n)))
+	}
+	producer, err := kgo.NewClient(options...)
+	if err != nil {
+		return fmt.Errorf("create producer: %w", err)
+	}
+	defer producer.Close()
 	const every = time.Second / latencyRate
-	startTime := time.Now()
-	for i := 0; ctx.Err() == nil; i++ {
+	startTime, size, producers, open := time.Now(), s.load.value, s.load.producers(), -1
+	for i := n; ctx.Err() == nil; i += producers {
 		if wait := time.Until(startTime.Add(time.Duration(i) * every)); wait > 0 && pause(ctx, wait) != nil {
-			return
+			break
+		}
+		if due := (i*s.load.commits + n*latencyRate/producers) / latencyRate; s.load.commits > 0 && due > open {
+			open = due
+			if err := errors.Join(producer.Flush(ctx), producer.EndTransaction(ctx, kgo.TryCommit), producer.BeginTransaction()); err != nil {
+				return fmt.Errorf("commit: %w", err)
+			}
 		}
 		value := make([]byte, 8, size+32)
 		for len(value) < size {
@@ -254,12 +285,13 @@ func (a *arrivals) send(ctx context.Context, producer *kgo.Client, size int, fai
 		a.mu.Lock()
 		a.sent = append(a.sent, now)
 		a.mu.Unlock()
-		producer.Produce(ctx, &kgo.Record{Value: value}, func(_ *kgo.Record, err error) {
+		producer.Produce(ctx, &kgo.Record{Partition: int32(i % s.load.partitions), Value: value}, func(_ *kgo.Record, err error) {
 			if err != nil && ctx.Err() == nil {
 				fail(fmt.Errorf("produce: %w", err))
 			}
 		})
 	}
+	return ctx.Err()
 }
 
 // arrivals records when each record was sent and received.

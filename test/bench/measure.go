@@ -107,6 +107,9 @@ func watch(ctx context.Context, p processes, topic string, job runLimits) result
 		if err != nil {
 			return failed(err)
 		}
+		if job.offsets > 0 {
+			now.records = now.records * job.records / job.offsets
+		}
 		if first.at.IsZero() && float64(now.records) >= measureFrom*float64(job.records) {
 			first = now
 		}
@@ -139,6 +142,7 @@ func pollInterval(first, now sample, records int64) time.Duration {
 // runLimits defines when a measurement ends.
 type runLimits struct {
 	records int64
+	offsets int64 // if set, the number of target offsets that the records and the markers between them take
 	limit   time.Duration
 }
 
@@ -148,17 +152,27 @@ func takeSample(ctx context.Context, p processes, topic string) (sample, error) 
 	if !p.mirror.Running() {
 		return sample{}, errors.New("the process exited unexpectedly: " + lastLine(p.mirror.Log()))
 	}
-	ends, err := p.target.adm.ListEndOffsets(ctx, topic)
+	records, err := p.target.sumOfEnds(ctx, topic)
 	if err != nil {
-		return sample{}, fmt.Errorf("list end offsets of %s: %w", topic, err)
+		return sample{}, err
 	}
 	s, err := p.sample()
+	s.records = records
+	return s, err
+}
+
+// sumOfEnds returns the sum of the log end offsets of a topic.
+func (s *kafkaCluster) sumOfEnds(ctx context.Context, topic string) (sum int64, err error) {
+	ends, err := s.adm.ListEndOffsets(ctx, topic)
+	if err != nil {
+		return 0, fmt.Errorf("list end offsets of %s: %w", topic, err)
+	}
 	ends.Each(func(end kadm.ListedOffset) {
 		if end.Err == nil {
-			s.records += end.Offset
+			sum += end.Offset
 		}
 	})
-	return s, err
+	return sum, nil
 }
 
 func lastLine(text string) string {

@@ -59,6 +59,9 @@ target.producer.batch.size = 327680
 target.producer.linger.ms = 20
 target.producer.buffer.memory = 134217728
 `
+	if r.transactional {
+		text += "SOURCE.consumer.isolation.level = read_committed\n"
+	}
 	return strings.NewReplacer("SOURCE", r.name, "FROM", strings.Join(r.from, ","), "TOPIC", r.topic, "TO", strings.Join(r.to, ","),
 		"REPLICAS", strconv.Itoa(r.replicas), "CODEC", r.codec).Replace(text) +
 		loginProperties(r.name+".", r.sourceLogin) + loginProperties("target.", r.targetLogin)

@@ -22,6 +22,7 @@ type benchCase struct {
 	candidates []candidate
 	compare    [][2]string // pairs of mirror names whose result ratios are reported
 	target     *kafkaCluster
+	write      func(job) error // if set, fills the source topic instead of the default producer
 }
 
 // series holds the results of a benchCase.
@@ -49,9 +50,13 @@ func (l *testEnv) runCase(ctx context.Context, c benchCase) (*series, error) {
 	if err := l.fill(ctx, c); err != nil {
 		return s, err
 	}
-	warm := l.attempt(ctx, c, c.candidates[0])
-	if warm.note != "" {
-		l.logf("%s: warming up: %s", c.name, warm.note)
+	for i, e := range c.candidates {
+		if i > 0 && !e.identical { // markers use other code of the broker, which needs its own warm-up
+			continue
+		}
+		if warm := l.attempt(ctx, c, e); warm.note != "" {
+			l.logf("%s: warming up: %s", c.name, warm.note)
+		}
 	}
 	for round := range c.pairs {
 		for i := range c.candidates {
@@ -71,6 +76,9 @@ func (l *testEnv) runCase(ctx context.Context, c benchCase) (*series, error) {
 func (l *testEnv) fill(ctx context.Context, c benchCase) error {
 	if err := l.source.createTopic(ctx, c.job.topic, c.job.partitions, 1); err != nil {
 		return err
+	}
+	if c.write != nil {
+		return c.write(c.job)
 	}
 	_, err := kafkatest.Generate(ctx, l.source.Bootstrap(), kafkatest.LoadOptions{
 		Topic: c.job.topic, Records: int(c.job.records), ValueBytes: cmp.Or(c.value, valueSize), Codec: c.job.codec, BatchBytes: c.batch,
@@ -113,13 +121,25 @@ func (l *testEnv) newJobRun(j job) (jobRun, error) {
 }
 
 func (l *testEnv) measure(ctx context.Context, c benchCase, r jobRun, e candidate) result {
+	limits := runLimits{records: r.records, limit: l.opts.limit}
+	if e.identical {
+		var err error
+		if limits.offsets, err = l.source.sumOfEnds(ctx, r.topic); err != nil {
+			return failed(err)
+		}
+	}
 	mirror, err := e.start(r)
 	if err != nil {
 		return failed(err)
 	}
-	res := watch(ctx, processes{mirror: mirror, source: l.source, target: c.target}, r.targetTopic(), runLimits{records: r.records, limit: l.opts.limit})
+	res := watch(ctx, processes{mirror: mirror, source: l.source, target: c.target}, r.targetTopic(), limits)
 	if err := mirror.Kill(); err != nil && res.note == "" {
 		res.note = err.Error()
+	}
+	if e.identical {
+		if err := l.checkOffsets(ctx, r); err != nil {
+			return failed(fmt.Errorf("%w %s", err, res.note))
+		}
 	}
 	return res
 }

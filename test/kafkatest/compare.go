@@ -45,6 +45,9 @@ type Comparison struct {
 	IgnoreTimestamps bool   // set this if the target topic uses LogAppendTime
 	// Foreign is a header key. Target records with this header come from another producer and are skipped.
 	Foreign string
+	// Shifted, if set, is called with the source offset of each record that has a different offset on the target. The
+	// calls are complete only if the Diff is equal.
+	Shifted func(partition int32, offset int64)
 }
 
 // CompareTopics is Compare for use outside a test. It uses 16 bytes of memory per source and target record.
@@ -67,6 +70,11 @@ func CompareTopics(ctx context.Context, c Comparison) (Diff, error) {
 	}
 	for p := range int32(max(len(src), len(dst))) {
 		d.partition(p, src[p], dst[p])
+		for i := range min(len(src[p]), len(dst[p])) {
+			if c.Shifted != nil && src[p][i].offset != dst[p][i].offset {
+				c.Shifted(p, src[p][i].offset)
+			}
+		}
 	}
 	return d, nil
 }
