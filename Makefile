@@ -69,7 +69,7 @@ lifecycle-real: kafka-if-possible ## run the lifecycle test on real brokers for 
 	for n in 1 3; do $(GO) test -run OnRealBrokers -count=1 -timeout 24h ./test/lifecycle -processes $$n -real-for $(or $(LIFECYCLE_FOR),15m) || exit 1; done
 
 # The same seed gives the same fault schedule, but the exact timing depends on the machine.
-chaos: kafka-if-possible ## run a cluster under random faults for CHAOS_FOR (10m), with CHAOS_BACKEND (zookeeper or kafka) and optional CHAOS_SEED; logs go to bin/chaos
+chaos: kafka-if-possible ## run a cluster under random faults for CHAOS_FOR (10m), with CHAOS_BACKEND (zookeeper or kafka) and optional CHAOS_SEED and CHAOS_OFFSETS=1; logs go to bin/chaos
 	@mkdir -p bin/chaos
 	CHAOS_FOR=$(CHAOS_FOR) CHAOS_BACKEND=$(CHAOS_BACKEND) $(GO) test -run '^TestChaos' -v -count=1 -timeout 24h -artifacts -outputdir $(CURDIR)/bin/chaos ./test/chaos
 

@@ -61,6 +61,9 @@ func TestChaos(t *testing.T) {
 	runFaults(t, seed, duration, subjects, s.inject)
 	s.heal(t)
 	s.verify(t)
+	if preservesOffsets() {
+		s.verifyOffsets(t)
+	}
 	for _, a := range s.actors() {
 		require.NoError(t, a.alive())
 		require.NoError(t, a.Stop())

@@ -81,11 +81,15 @@ func newEnvironment(t *testing.T, versions ...string) *environment {
 	for _, a := range s.actors() {
 		require.NoError(t, a.Start())
 	}
-	for _, topic := range []string{plain, transactional, purged, recreatedTopic} {
+	topics := []string{plain, transactional, purged, recreatedTopic}
+	if preservesOffsets() {
+		topics = append(topics, refunds)
+	}
+	for _, topic := range topics {
 		s.source().CreateTopic(t, topic, partitions, nil)
 		s.target().CreateTopic(t, topic+".copy", partitions, nil)
 		s.feeds[topic] = &feed{
-			topic: topic, bootstrap: s.source().Bootstrap(), rate: 200, txn: topic == transactional, ledger: map[int32][]entry{},
+			topic: topic, bootstrap: s.source().Bootstrap(), rate: 200, txn: topic == transactional || topic == refunds, ledger: map[int32][]entry{},
 			tiny: topic == plain || topic == transactional,
 		}
 		s.feeds[topic].start(t.Context())
@@ -104,12 +108,13 @@ func (s *environment) file(id, zookeeper, listen string) string {
   source: {name: src, bootstrap: [%s]}
   target: {name: dst, bootstrap: [%s]}
   topics: {rename: "{topic}.copy"}
+  preserve_offsets: %t
 coordination: {zookeeper: "%s", cluster: %s, session_timeout: %s}
 offsets: {group: %s}
 controller: {id: %s, lag_interval: 1s, validate_interval: 1s, rebalance: {settle_time: 5s, min_interval: 1s}}
 server: {listen: %q}
 `, strings.Join(s.source().ProxyBootstrap(), ", "), strings.Join(s.target().ProxyBootstrap(), ", "),
-		zookeeper, group, session, group, id, listen)
+		preservesOffsets(), zookeeper, group, session, group, id, listen)
 }
 
 // caughtUp waits until all records currently in the source have been mirrored and committed.

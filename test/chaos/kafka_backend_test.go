@@ -58,6 +58,7 @@ type deployment struct {
 func TestChaosOnKafka(t *testing.T) {
 	testkit.Integration(t)
 	seed, duration := settings(t, "kafka")
+	require.False(t, preservesOffsets(), "CHAOS_OFFSETS needs CHAOS_BACKEND=zookeeper")
 	t.Logf("CHAOS_BACKEND=kafka CHAOS_SEED=%d CHAOS_FOR=%v", seed, duration)
 	// A cluster of one broker is lost as a whole. It keeps its acknowledged records, because SIGKILL does not affect the
 	// page cache. With three brokers, the leader of the state topic and the group coordinator move to another broker.

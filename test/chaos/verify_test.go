@@ -1,7 +1,6 @@
 package chaos_test
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"os"
@@ -14,8 +13,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
@@ -34,7 +31,10 @@ type apiEvent struct {
 // have caught up.
 func (s *environment) verify(t *testing.T) {
 	t.Helper()
-	for _, topic := range []string{plain, transactional} {
+	for _, topic := range []string{plain, transactional, refunds} {
+		if s.feeds[topic] == nil {
+			continue
+		}
 		d := kafkatest.Compare(t, s.source().Bootstrap(), s.target().Bootstrap(), topic, topic+".copy")
 		t.Log(topic, d.String())
 		if !d.Equal() || d.Records == 0 {
@@ -230,24 +230,11 @@ func (s *environment) logged(t *testing.T) (d eventReport) {
 // read returns the numbers of all records of a target topic by partition, in order.
 func (s *environment) read(t *testing.T, topic string) map[int32][]int {
 	t.Helper()
-	cl := s.target().Client(t, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	ends, err := kadm.NewClient(cl).ListEndOffsets(t.Context(), topic)
-	require.NoError(t, err)
-	require.NoError(t, ends.Error())
-	left := 0
-	ends.Each(func(o kadm.ListedOffset) { left += int(o.Offset) })
 	out := map[int32][]int{}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	for left > 0 {
-		fetches := cl.PollFetches(ctx)
-		require.NoError(t, ctx.Err(), "%s: timed out with %d records left to read", topic, left)
-		fetches.EachRecord(func(r *kgo.Record) {
-			number, err := strconv.Atoi(string(r.Value[:12]))
-			require.NoError(t, err)
-			out[r.Partition] = append(out[r.Partition], number)
-			left--
-		})
+	for _, r := range slices.Concat(kafkatest.Records(t, s.target().Bootstrap(), topic)...) {
+		number, err := strconv.Atoi(string(r.Value[:12]))
+		require.NoError(t, err)
+		out[r.Partition] = append(out[r.Partition], number)
 	}
 	return out
 }
