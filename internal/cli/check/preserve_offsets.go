@@ -3,16 +3,12 @@ package check
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/human"
-	"github.com/causeway-mirror/causeway/internal/kafka/batch"
-	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -23,15 +19,20 @@ const (
 	preserveKey = "route.preserve_offsets (--preserve-offsets)"
 	// fillersPerSecond is the padding rate that the estimate assumes. One core of a broker validates about twice as many.
 	fillersPerSecond = 5_000_000
-	// sampledOffsets is how many offsets at the end of a partition are searched for transactional batches.
-	sampledOffsets = 100
-	useTranslation = "consumers of these topics need translated offsets (see docs/preserve-offsets.md)"
+	checkAgain       = "run the check again"
+	useTranslation   = "consumers of these topics need translated offsets (see docs/preserve-offsets.md)"
 )
 
 // logRanges holds the offsets that decide whether a partition is padded.
 type logRanges struct {
 	starts, ends             map[route.Partition]wire.ListedOffset // on the source: route.start and the log end offset
 	targetStarts, targetEnds map[route.Partition]wire.ListedOffset
+	recent                   map[route.Partition]wire.ListedOffset // on the source: the first offset of the last ratePeriod
+}
+
+// after returns the number of offsets between a listed offset and the end of a source partition.
+func (l logRanges) after(from map[route.Partition]wire.ListedOffset, part route.Partition) float64 {
+	return float64(max(0, l.ends[part].Offset-from[part].Offset))
 }
 
 // checkPreservedOffsets predicts which topics will not have identical offsets, and estimates the padding time.
@@ -41,14 +42,19 @@ func (p *checker) checkPreservedOffsets(ctx context.Context, source, target *clu
 	}
 	logs, err := p.listRanges(ctx, source, target, pairs)
 	if err != nil {
-		p.add(result{Warning, preserveKey, "true", "cannot predict the offsets: " + err.Error(), "run the check again"})
+		p.add(result{Warning, preserveKey, "true", "cannot predict the offsets: " + err.Error(), checkAgain})
 		return
 	}
-	transactional := findTransactional(ctx, source, pairs, logs.ends)
 	var total int64
-	for i, t := range pairs {
-		if reason := p.gapReason(t, transactional[i]); reason != "" {
+	var aligned []*topicPair
+	for _, t := range pairs {
+		if p.sharesPartitions(t) {
+			const reason = "several source partitions are copied into one target partition, so the offsets will differ"
 			p.add(result{Warning, preserveKey, "true", reason, useTranslation}, t.Source)
+			continue
+		}
+		if len(t.source.leaders) > 0 {
+			aligned = append(aligned, t)
 		}
 		if fillers := p.countFillers(t, logs); fillers > 0 && p.checkDeleteRecords(target, t) {
 			total += fillers
@@ -60,6 +66,7 @@ func (p *checker) checkPreservedOffsets(ctx context.Context, source, target *clu
 			human.Count(total), time.Duration(total/fillersPerSecond+1)*time.Second, human.Count(fillersPerSecond))
 	}
 	p.add(result{OK, preserveKey, "true", reason, ""})
+	p.checkMarkers(ctx, source, target, aligned, logs)
 }
 
 func (p *checker) listRanges(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) (logs logRanges, err error) {
@@ -78,9 +85,14 @@ func (p *checker) listRanges(ctx context.Context, source, target *clusterInfo, p
 	if logs.ends, err = source.listOffsets(ctx, sources, wire.AtEnd, false); err != nil {
 		return logs, err
 	}
-	for part, start := range logs.starts {
-		if start.Offset < 0 { // no record is as new as route.start
-			logs.starts[part] = logs.ends[part]
+	if logs.recent, err = source.listOffsets(ctx, sources, time.Now().Add(-ratePeriod).UnixMilli(), false); err != nil {
+		return logs, err
+	}
+	for _, listed := range []map[route.Partition]wire.ListedOffset{logs.starts, logs.recent} {
+		for part, start := range listed {
+			if start.Offset < 0 { // no record is that new
+				listed[part] = logs.ends[part]
+			}
 		}
 	}
 	if logs.targetStarts, err = target.listOffsets(ctx, targets, wire.AtStart, false); err != nil {
@@ -95,26 +107,8 @@ func (p *checker) sharesPartitions(t *topicPair) bool {
 	return len(t.merged) > 1 || !p.file.Route.Topics.Create && t.target.partitions > 0 && t.target.partitions < t.source.partitions
 }
 
-// gapReason returns why the offsets of a topic diverge even after padding, or "".
-func (p *checker) gapReason(t *topicPair, transactional bool) string {
-	switch {
-	case p.sharesPartitions(t):
-		return "several source partitions are copied into one target partition, so the offsets will differ"
-	case transactional:
-		return "the topic has transactions; transaction markers are not copied, so the offsets will diverge at the first marker"
-	case topicconfig.Compacts(t.source.configs):
-		return "the topic is compacted, so the offsets will diverge at the first record that compaction has removed before it is copied"
-	case t.Records != nil:
-		return "the topic has a filter or a transform, so the offsets will diverge at the first record that is dropped"
-	}
-	return ""
-}
-
 // countFillers returns how many offsets the padding of a topic takes. It reports target partitions that are not empty.
 func (p *checker) countFillers(t *topicPair, logs logRanges) (fillers int64) {
-	if p.sharesPartitions(t) {
-		return 0
-	}
 	used := false
 	for part := range t.source.leaders {
 		to := route.Partition{Topic: t.Target, Partition: part.Partition}
@@ -156,24 +150,4 @@ func (p *checker) checkDeleteRecords(target *clusterInfo, t *topicPair) bool {
 		}
 	}
 	return true
-}
-
-// findTransactional reports for each topic whether its longest partition ends with transactional batches. A topic that
-// cannot be read counts as not transactional, because other checks report that.
-func findTransactional(ctx context.Context, source *clusterInfo, pairs []*topicPair, ends map[route.Partition]wire.ListedOffset) []bool {
-	return concurrently(pairs, func(t *topicPair) (found bool) {
-		if len(t.source.leaders) == 0 {
-			return false
-		}
-		longest := slices.MaxFunc(slices.Collect(maps.Keys(t.source.leaders)), func(a, b route.Partition) int { return int(ends[a].Offset - ends[b].Offset) })
-		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-		defer cancel()
-		if log, err := logscan.Open(ctx, source.Control, longest, false); err == nil {
-			_ = log.Each(ctx, log.End-sampledOffsets, log.End, func(b batch.Batch) (bool, error) {
-				found = b.Transactional()
-				return !found, nil
-			})
-		}
-		return found
-	})
 }

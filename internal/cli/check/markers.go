@@ -1,0 +1,176 @@
+package check
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/mirror/align"
+)
+
+const (
+	// A broker appends about markersPerSecond markers, each of which takes markerBytes on every replica.
+	markersPerSecond = 30_000
+	markerBytes      = 78
+	// minGapTime is the time that one gap takes on a fast link.
+	minGapTime = time.Millisecond
+	// A partition's backlog is divided into sampledRanges ranges, and the first sampledRecords records of each are read.
+	sampledRanges  = 4
+	sampledRecords = 1000
+	// ratePeriod is the period over which the current rate of a partition is measured.
+	ratePeriod = time.Minute
+)
+
+// gapSample estimates the offsets of a range that have no record to copy.
+type gapSample struct {
+	offsets       float64 // the length of the range
+	missing, gaps float64 // a gap is a run of missing offsets
+	longest       int64   // the longest gap that was seen
+}
+
+// topicGaps describes the longest partition of a topic. The other partitions are assumed to be similar.
+type topicGaps struct {
+	backlog, newest gapSample
+	err             error
+}
+
+// sampleGaps divides the offsets from an offset to the end of a log into equal ranges, and extrapolates from the first
+// records of each range.
+func sampleGaps(ctx context.Context, log logscan.Log, t *topicPair, from, ranges route.Offset) (s gapSample, err error) {
+	from = min(max(from, log.Start), log.End)
+	s.offsets = float64(log.End - from)
+	next := from // the offset after the last copied record
+	for step := (log.End-from)/ranges + 1; from < log.End && err == nil; from += step {
+		to := min(from+step, log.End)
+		var read, copied, gaps float64
+		reached := to
+		_, err = (&logscan.Source{Log: log}).EachRecord(ctx, from, to, func(r *batch.Record) bool {
+			if t.copies(r) {
+				if r.Offset > next {
+					gaps++
+				}
+				copied, s.longest, next = copied+1, max(s.longest, int64(r.Offset-next)), r.Offset+1
+			}
+			if read++; read == sampledRecords {
+				reached = r.Offset + 1
+			}
+			return read < sampledRecords
+		})
+		if s.longest = max(s.longest, int64(reached-next)); reached < to {
+			next = to
+		}
+		scale := float64(to-from) / float64(reached-from)
+		s.missing, s.gaps = s.missing+(float64(reached-from)-copied)*scale, s.gaps+gaps*scale
+	}
+	return s, err
+}
+
+// copies reports whether a record passes the topic's filter.
+func (t *topicPair) copies(r *batch.Record) bool {
+	if t.Records == nil {
+		return true
+	}
+	verdict, err := t.Records(r)
+	return err == nil && verdict != batch.Drop
+}
+
+func sampleTopic(ctx context.Context, source *clusterInfo, t *topicPair, logs logRanges) (found topicGaps) {
+	longest := slices.MaxFunc(slices.Collect(maps.Keys(t.source.leaders)), func(a, b route.Partition) int {
+		return cmp.Or(cmp.Compare(logs.after(logs.starts, a), logs.after(logs.starts, b)), cmp.Compare(logs.ends[a].Offset, logs.ends[b].Offset))
+	})
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	log, err := logscan.Open(ctx, source.Control, longest, true)
+	if err == nil {
+		found.newest, err = sampleGaps(ctx, log, t, log.End-sampledRecords, 1)
+	}
+	if err == nil {
+		found.backlog, err = sampleGaps(ctx, log, t, logs.starts[longest].Offset, sampledRanges)
+	}
+	found.err = err
+	return found
+}
+
+// checkMarkers checks that the gaps of the topics can be filled with abort markers, and estimates the cost.
+func (p *checker) checkMarkers(ctx context.Context, source, target *clusterInfo, pairs []*topicPair, logs logRanges) {
+	trip, err := target.roundTrip(ctx)
+	if err == nil {
+		limited, cancel := context.WithTimeout(ctx, requestTimeout)
+		defer cancel()
+		err = target.Control.CheckMarkers(limited)
+	}
+	if err != nil && !wire.MarkersRefused(err) {
+		p.add(result{Warning, preserveKey, "true", "cannot test whether the target accepts markers: " + err.Error(), checkAgain})
+		return
+	}
+	gapTime := max(trip, minGapTime)
+	var markers, gaps float64 // gaps is the maximum over the partitions, because they are copied at the same time
+	var filled []string
+	for i, found := range concurrently(pairs, func(t *topicPair) topicGaps { return sampleTopic(ctx, source, t, logs) }) {
+		switch t := pairs[i]; {
+		case found.err != nil:
+			p.add(result{Warning, preserveKey, "true", "cannot estimate the gaps: " + found.err.Error(), checkAgain}, t.Source)
+		case found.backlog.missing+found.newest.missing == 0 && t.Records == nil && !topicconfig.Compacts(t.source.configs):
+			reason := "the samples have no gaps"
+			if err != nil {
+				reason += "; the target refuses markers, so the offsets would differ after a transaction or a skipped record"
+			}
+			p.add(result{OK, preserveKey, "true", reason, ""}, t.Source)
+		case err != nil:
+			p.add(result{
+				Warning, targetACLKey, "no markers", "the offsets will differ after the first gap from a transaction, compaction or a filter: " + err.Error(),
+				"grant ClusterAction on the cluster, or Alter from Kafka 3.8 (see docs/security.md); otherwise " + useTranslation,
+			}, t.Source)
+		default:
+			p.checkGapLimits(t, found, logs, gapTime)
+			for part := range t.source.leaders {
+				markers += logs.after(logs.starts, part) * found.backlog.missing / max(1, found.backlog.offsets)
+			}
+			gaps, filled = max(gaps, found.backlog.gaps), append(filled, t.Source)
+		}
+	}
+	if len(filled) == 0 {
+		return
+	}
+	for _, reason := range []string{
+		fmt.Sprintf("estimated from samples, the first copy needs %s markers, which take about %s and %.1f MB on each replica",
+			human.Count(int64(markers)), time.Duration(markers/markersPerSecond+gaps*gapTime.Seconds()+1)*time.Second, markers*markerBytes/1e6),
+		fmt.Sprintf("with a round-trip time of %s to the target, a partition passes up to about %.0f gaps per second", trip.Round(10*time.Microsecond), 1/gapTime.Seconds()),
+		"markers have the time of the copy, so a lookup by timestamp can return an earlier offset on the target than on the source",
+	} {
+		p.add(result{OK, preserveKey, "true", reason, ""}, filled...)
+	}
+}
+
+// checkGapLimits warns about gaps that are too long or too frequent.
+func (p *checker) checkGapLimits(t *topicPair, found topicGaps, logs logRanges, gapTime time.Duration) {
+	if found.backlog.longest > align.MaxMarkers {
+		p.add(result{
+			Warning, preserveKey, "true",
+			fmt.Sprintf("a gap has more than %s offsets, which is too long for markers, so the offsets will differ", human.Count(int64(align.MaxMarkers))),
+			"start after the gap with --start; otherwise " + useTranslation,
+		}, t.Source)
+	}
+	var scale float64 // from the newest sample to one second of the busiest partition
+	for part := range t.source.leaders {
+		scale = max(scale, logs.after(logs.recent, part)/ratePeriod.Seconds()/max(1, found.newest.offsets))
+	}
+	// The warning starts at half the limit, because replication adds to the round trip, and a mirror must also catch up.
+	if gaps, markers := scale*found.newest.gaps, scale*found.newest.missing; gaps*gapTime.Seconds()+markers/markersPerSecond > 0.5 {
+		p.add(result{
+			Warning, preserveKey, "true",
+			fmt.Sprintf("in the last minute, a partition had about %.0f gaps and %.0f missing offsets per second; the limits are about %.0f and %s, so the lag may grow",
+				gaps, markers, 1/gapTime.Seconds(), human.Count(markersPerSecond)),
+			"run the mirror closer to the target, use larger transactions or more partitions, or mirror the topic without this setting",
+		}, t.Source)
+	}
+}
