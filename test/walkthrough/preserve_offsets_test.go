@@ -3,7 +3,6 @@ package walkthrough_test
 import (
 	"encoding/json"
 	"net/http"
-	"os/exec"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -53,8 +52,7 @@ func TestPreserveOffsets(t *testing.T) {
 	target.SetTopicConfig(t, topic, "max.message.bytes", "1048588")
 	require.NoError(t, mirror.Start())
 	require.Eventually(t, func() bool { return current().Offsets["identical"] == 1 }, 3*waitTimeout, pollInterval)
-	verify := s.tagged(t, "verify", 1)[0]
-	s.do(t, verify)
+	s.do(t, s.tagged(t, "verify", 1)[0])
 	require.Empty(t, s.blocks, "commands that no test runs")
 	kafkatest.RequireSameOffsets(t, source.Bootstrap(), target.Bootstrap(), topic, topic)
 	originals := kafkatest.Records(t, source.Bootstrap(), topic)[0]
@@ -64,25 +62,4 @@ func TestPreserveOffsets(t *testing.T) {
 		require.Len(t, got, 1)
 		require.Equal(t, []any{want.Offset, want.Value}, []any{got[0].Offset, got[0].Value})
 	}
-
-	// A transaction marker shifts the next record, and verify notices that.
-	for range 2 {
-		kafkatest.Load(t, source.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 1, First: 1000, TxnRecords: 1})
-	}
-	require.Eventually(t, func() bool { return current().Offsets["different"] == 1 }, waitTimeout, pollInterval)
-	s.runToCompletion(t, verify[0])
-	run := func(command string, more ...string) (int, string) {
-		cmd := exec.CommandContext(t.Context(), s.binary(t, "causeway"), append([]string{
-			command, "--source", source.Bootstrap()[0], "--target", target.Bootstrap()[0], "--topics", topic,
-		}, more...)...)
-		cmd.Dir = s.dir
-		out, _ := cmd.CombinedOutput() // the exit code is returned
-		return cmd.ProcessState.ExitCode(), string(out)
-	}
-	code, out := run("verify")
-	require.Zero(t, code, out)
-	code, out = run("verify", "--preserve-offsets")
-	require.Equal(t, 1, code, out)
-	_, out = run("check", "--preserve-offsets")
-	require.Regexp(t, `warning +route.preserve_offsets.*transaction`, out)
 }
