@@ -244,6 +244,7 @@ func (f *findings) checkGroups(synced *groupsync.Status, o *observation, kind Ki
 		f.add(rule{code: status.GroupSyncOff, effect: warns}, "")
 		return
 	}
+	f.checkLocalState(synced, o, kind)
 	failed := rule{
 		code: status.GroupNotSynced, effect: waits, acceptable: true, summary: "consumer groups cannot be synced",
 		remedy: "`causeway groups describe GROUP` shows the cause.",
@@ -277,6 +278,21 @@ func (f *findings) checkGroups(synced *groupsync.Status, o *observation, kind Ki
 		}
 		if kind == Promote && g.ActiveOnSource && hasUnread(g, o) {
 			f.addSubject(rule{code: status.GroupActive, effect: waits, acceptable: true}, status.ScopeGroup, g.Group, "")
+		}
+	}
+}
+
+// checkLocalState lists the Kafka Streams applications that must delete their state directories. All topics of the cutover
+// must have identical offsets to avoid that, because the topics of an application's global tables are not known.
+func (f *findings) checkLocalState(synced *groupsync.Status, o *observation, kind Kind) {
+	identical := kind == Promote && !slices.ContainsFunc(o.parts, func(p route.Partition) bool {
+		c, started := o.started(p)
+		return !started || !c.Identical()
+	})
+	for i := range synced.Groups {
+		g := &synced.Groups[i]
+		if slices.ContainsFunc(slices.Concat(g.Topics, g.Outputs), o.selects) && g.LosesLocalState(func(topic string) bool { return identical && o.selects(topic) }) {
+			f.addSubject(rule{code: status.StreamsStateInvalid}, status.ScopeGroup, g.Group, "")
 		}
 	}
 }

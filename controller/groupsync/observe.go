@@ -97,6 +97,13 @@ func (g *Group) ApplicationConditions() []status.Condition {
 	return conditions
 }
 
+// LosesLocalState reports whether the group is a Kafka Streams application whose state directories are not valid on the
+// target. identical reports whether a topic is known to have the same records at the same offsets there.
+func (g *Group) LosesLocalState(identical func(topic string) bool) bool {
+	a := &g.application
+	return a.streams && slices.ContainsFunc(slices.Concat(g.Topics, a.outputs, a.unmirrored), func(topic string) bool { return !identical(topic) })
+}
+
 // codeOf returns what a partition means for a failover, or "" if it has no effect.
 func (g *Group) codeOf(row *Partition) status.Code {
 	switch row.Problem {

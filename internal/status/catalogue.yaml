@@ -911,13 +911,19 @@
     applications write results to topics; a promote repeats none of their work, but a failover does, so outputs can have
     duplicates and counts can be too high
   remedy: >-
-    Delete the local state directories of a Kafka Streams application whenever it moves to another cluster, also after a
-    promote. If the application writes other topics than the listed ones, add them to `route.sync.groups.outputs`.
+    If the application writes other topics than the listed ones, add them to `route.sync.groups.outputs`.
   details: >-
     A commit is synced only after the listed topics are mirrored up to the time of the commit, so a failover loses no
     result. It is not exactly-once, whatever the `processing.guarantee`. See [Move applications](applications.md).
   failover: ready with limits
   ignorable: true
+- code: streams_state_invalid
+  severity: info
+  summary: the local state of Kafka Streams applications may not match the changelog topics on the new cluster
+  remedy: Delete the local state directory of every instance, at both sites, before you start the application.
+  details: >-
+    A state directory holds changelog offsets. An instance that keeps it can skip updates, and logs no error. A cutover
+    reports this code unless it is a promote in which all topics have [identical offsets](applications.md#keep-the-state-directories).
 - code: connect_cluster
   severity: info
   summary: after a failover, the source connectors of Kafka Connect can resume after records that were not mirrored

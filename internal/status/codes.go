@@ -158,6 +158,7 @@ const (
 	InternalTopicsRenamed Code = "internal_topics_renamed"
 	OutputsUnknown        Code = "outputs_unknown"
 	StatefulApplication   Code = "stateful_application"
+	StreamsStateInvalid   Code = "streams_state_invalid"
 	ConnectCluster        Code = "connect_cluster"
 	OffsetMetadataDropped Code = "offset_metadata_dropped"
 	GroupRepeatsRecords   Code = "group_repeats_records"

@@ -14,6 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
 // streamsApp is a Streams application of Applications.java that moves between the clusters of a site.
@@ -31,7 +33,6 @@ func newStreamsApp(t *testing.T, kind, protocol string, partitions int) *streams
 	s.input, s.output = s.name+"-input", s.name+"-output"
 	s.sjc1.CreateTopic(t, s.input, partitions, nil)
 	s.sjc1.CreateTopic(t, s.output, partitions, nil)
-	s.startMirror(t, "streams-start")
 	return s
 }
 
@@ -40,8 +41,14 @@ func (s *streamsApp) start(t *testing.T, on cluster) {
 	t.Helper()
 	s.step(t, "streams-clean")
 	require.NoDirExists(t, s.stateDir()+"/"+s.name)
+	s.startWith(t, on, s.stateDir())
+}
+
+// startWith starts an instance with a state directory, which it keeps.
+func (s *streamsApp) startWith(t *testing.T, on cluster, stateDir string) {
+	t.Helper()
 	s.application = startApplication(t, s.kind, map[string]string{
-		"application.id": s.name, "bootstrap.servers": on.address, "state.dir": s.stateDir(),
+		"application.id": s.name, "bootstrap.servers": on.address, "state.dir": stateDir,
 		"processing.guarantee": "exactly_once_v2", "group.protocol": s.protocol,
 		"commit.interval.ms": "200", "repartition.purge.interval.ms": "500",
 		"producer.transaction.timeout.ms": "60000", // the default of 10 s is too short for a busy machine
@@ -185,9 +192,12 @@ func (s *countApp) load(t *testing.T, on cluster) (stop func()) {
 	return stop
 }
 
+// Two instances take turns, and keep their state directories. Each instance must restore the other's updates from a changelog
+// offset that it has stored on the other cluster. With different offsets, it would skip some of them.
 func TestStreamsCountIsExactAfterPromoteAndBack(t *testing.T) {
 	t.Parallel()
-	s := newCountApp(t, "streams")
+	s, second := newCountApp(t, "streams"), t.TempDir()
+	s.startMirror(t, "streams-preserve")
 	s.start(t, s.sjc1)
 	s.process(t, s.sjc1)
 	s.awaitMirrored(t)
@@ -196,17 +206,22 @@ func TestStreamsCountIsExactAfterPromoteAndBack(t *testing.T) {
 	s.run(t, "causeway", "topics", "resume", s.repartition)
 	s.stop(t)
 	s.sjc1.produce(t, s.batch()...) // the group moves with a lag
-	s.step(t, "promote")
+	require.NotContains(t, s.step(t, "promote"), "state director")
 
-	s.start(t, s.dca1)
+	s.startWith(t, s.dca1, second)
+	s.process(t, s.dca1)
+	s.stop(t)
+	require.DirExists(t, s.stateDir()+"/"+s.name)
+	s.startWith(t, s.dca1, s.stateDir())
 	s.processUntilPurged(t, s.dca1, s.dca1)
 	s.stop(t)
 	s.requireExact(t, s.dca1)
 	s.dca1.produce(t, s.batch()...)
 	s.step(t, "failback")
-	s.step(t, "promote-back")
+	require.NotContains(t, s.step(t, "promote-back"), "state director")
+	kafkatest.RequireSameOffsets(t, s.dca1.Bootstrap(), s.sjc1.Bootstrap(), s.changelog, s.changelog)
 
-	s.start(t, s.sjc1)
+	s.startWith(t, s.sjc1, second)
 	s.process(t, s.sjc1)
 	s.requireExact(t, s.sjc1)
 	require.Len(t, s.sjc1.records(t, s.input), int(s.written.Load()))
@@ -218,13 +233,14 @@ func TestStreamsCountIsExactAfterPromoteAndBack(t *testing.T) {
 
 	s.processUntilPurged(t, s.sjc1, s.dca1) // the standby's copy
 	s.requireNoErrorEvents(t)
-	s.finding(t, "promote.json", "stateful_application", s.name) // its hint says to delete the state directories
+	s.finding(t, "promote.json", "stateful_application", s.name)
 }
 
 func TestStreamsEmitsEachWindowOnceAfterPromoteAndBack(t *testing.T) {
 	t.Parallel()
 	const size, recordsPerWindow = 10 * time.Second, 3
 	s := newStreamsApp(t, "window", "classic", 1)
+	s.startMirror(t, "streams-start")
 	next := time.Now().Add(-time.Hour).Truncate(size)
 	var results []string // of all windows that have records; the last window is still open
 	produce := func(on cluster, windows int) {
@@ -252,7 +268,8 @@ func TestStreamsEmitsEachWindowOnceAfterPromoteAndBack(t *testing.T) {
 	}
 
 	run(s.sjc1)
-	s.step(t, "promote")
+	require.Contains(t, s.step(t, "promote"), "state director")
+	s.finding(t, "promote.json", "streams_state_invalid", s.name)
 	run(s.dca1)
 	s.step(t, "failback")
 	s.step(t, "promote-back")
@@ -263,6 +280,7 @@ func TestStreamsEmitsEachWindowOnceAfterPromoteAndBack(t *testing.T) {
 // failOver lets one topic lag while the application runs, fails over, and lets the application catch up on dca1.
 func (s *countApp) failOver(t *testing.T, lagging string) {
 	t.Helper()
+	s.startMirror(t, "streams-start")
 	s.start(t, s.sjc1)
 	s.process(t, s.sjc1)
 	s.awaitMirrored(t)
@@ -291,6 +309,7 @@ func (s *countApp) failOver(t *testing.T, lagging string) {
 	require.GreaterOrEqual(t, slices.Min(s.excess(t, s.dca1)), 0, "a count is too low")
 	require.Empty(t, missing(ids(s.dca1.records(t, s.input)), ids(s.dca1.records(t, s.output))), "input records without output")
 	s.finding(t, "readiness.json", "stateful_application", s.name)
+	s.finding(t, "failover.json", "streams_state_invalid", s.name)
 }
 
 func TestStreamsLosesNothingAfterFailoverWithLaggingChangelog(t *testing.T) {
