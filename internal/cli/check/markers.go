@@ -8,6 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/connector/padding"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
@@ -21,6 +24,8 @@ const (
 	// A broker appends about markersPerSecond markers, each of which takes markerBytes on every replica.
 	markersPerSecond = 30_000
 	markerBytes      = 78
+	// fillerBytes is the size of an uncompressed filler in a compacted topic.
+	fillerBytes = 25
 	// minGapTime is the time that one gap takes on a fast link.
 	minGapTime = time.Millisecond
 	// A partition's backlog is divided into sampledRanges ranges, and the first sampledRecords records of each are read.
@@ -35,6 +40,14 @@ type gapSample struct {
 	offsets       float64 // the length of the range
 	missing, gaps float64 // a gap is a run of missing offsets
 	longest       int64   // the longest gap that was seen
+}
+
+// missingIn extrapolates the missing offsets to the backlog of all partitions of a topic.
+func (s gapSample) missingIn(t *topicPair, logs logRanges) (missing float64) {
+	for part := range t.source.leaders {
+		missing += logs.after(logs.starts, part) * s.missing / max(1, s.offsets)
+	}
+	return missing
 }
 
 // topicGaps describes the longest partition of a topic. The other partitions are assumed to be similar.
@@ -131,11 +144,12 @@ func (p *checker) checkMarkers(ctx context.Context, source, target *clusterInfo,
 				"grant ClusterAction on the cluster, or Alter from Kafka 3.8 (see docs/security.md); otherwise " + useTranslation,
 			}, t.Source)
 		default:
-			p.checkGapLimits(t, found, logs, gapTime)
-			for part := range t.source.leaders {
-				markers += logs.after(logs.starts, part) * found.backlog.missing / max(1, found.backlog.offsets)
+			missing := found.backlog.missingIn(t, logs)
+			if p.checkFillers(target, t, found.backlog, missing) {
+				found.backlog, missing = gapSample{}, 0
 			}
-			gaps, filled = max(gaps, found.backlog.gaps), append(filled, t.Source)
+			p.checkGapLimits(t, found, logs, gapTime)
+			markers, gaps, filled = markers+missing, max(gaps, found.backlog.gaps), append(filled, t.Source)
 		}
 	}
 	if len(filled) == 0 {
@@ -149,6 +163,26 @@ func (p *checker) checkMarkers(ctx context.Context, source, target *clusterInfo,
 	} {
 		p.add(result{OK, preserveKey, "true", reason, ""}, filled...)
 	}
+}
+
+// checkFillers reports whether the first copy of a topic gets fillers that the log cleaner removes, instead of markers.
+func (p *checker) checkFillers(target *clusterInfo, t *topicPair, backlog gapSample, missing float64) bool {
+	const metadataOfKafka31 = 12
+	const slow = ", so the first copy of the compacted topic uses markers, which are slower than fillers"
+	switch {
+	case !topicconfig.Compacts(t.source.configs) || backlog.missing < padding.MinMissingOffsets && backlog.gaps < padding.MinGaps:
+	case target.versions[kmsg.Metadata] < metadataOfKafka31:
+		p.add(result{Warning, preserveKey, "true", "the target is older than Kafka 3.1" + slow, "upgrade the target"}, t.Source)
+	case t.target.err == nil && t.target.operations.Denies(kmsg.ACLOperationAlterConfigs):
+		p.add(result{Warning, targetACLKey, "no AlterConfigs", p.denial("target", onTopic("AlterConfigs")) + slow, "grant AlterConfigs on the topic"}, t.Target)
+	default:
+		p.add(result{OK, preserveKey, "true", fmt.Sprintf(
+			"estimated from samples, the first copy needs %s fillers, which take about %s and up to %.1f MB on each replica until the log cleaner has run; "+
+				"the target topic must be empty, allow AlterConfigs, and have the source's max.compaction.lag.ms",
+			human.Count(int64(missing)), time.Duration(missing/padding.CompactedOffsetsPerSecond+1)*time.Second, missing*fillerBytes/1e6), ""}, t.Source)
+		return true
+	}
+	return false
 }
 
 // checkGapLimits warns about gaps that are too long or too frequent.
