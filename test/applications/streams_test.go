@@ -104,6 +104,11 @@ func (s *countApp) process(t *testing.T, on cluster) {
 	t.Helper()
 	batch := s.batch()
 	on.produce(t, batch...)
+	s.awaitOutput(t, on, batch)
+}
+
+func (s *countApp) awaitOutput(t *testing.T, on cluster, batch []*kgo.Record) {
+	t.Helper()
 	s.await(t, "the output of a batch", func() bool { return len(missing(ids(batch), ids(on.records(t, s.output)))) == 0 })
 }
 
@@ -205,11 +210,16 @@ func TestStreamsCountIsExactAfterPromoteAndBack(t *testing.T) {
 	s.processUntilPurged(t, s.sjc1, s.sjc1)
 	s.run(t, "causeway", "topics", "resume", s.repartition)
 	s.stop(t)
-	s.sjc1.produce(t, s.batch()...) // the group moves with a lag
+	// The group moves with a lag. The first words occur only once, so that no later update hides a skipped one.
+	lag := slices.Concat(s.batch(), s.batch(), s.batch())
+	for i, r := range lag[countWords:] {
+		r.Partition, r.Value = 0, lag[countWords-1-i%(countWords/2)].Value
+	}
+	s.sjc1.produce(t, lag...)
 	require.NotContains(t, s.step(t, "promote"), "state director")
 
 	s.startWith(t, s.dca1, second)
-	s.process(t, s.dca1)
+	s.awaitOutput(t, s.dca1, lag)
 	s.stop(t)
 	require.DirExists(t, s.stateDir()+"/"+s.name)
 	s.startWith(t, s.dca1, s.stateDir())

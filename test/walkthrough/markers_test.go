@@ -75,7 +75,7 @@ func (s *preservingSite) awaitOffsets(t *testing.T, identical, different int) st
 }
 
 // The long tier repeats the test with three replicas on a Kafka 3 target and on a Kafka 4 target.
-func TestConsumersReadTheSameOffsets(t *testing.T) {
+func TestConsumersReadTheSameOffsets(t *testing.T) { //nolint:tparallel // two mirrors at once would form a loop between the clusters
 	testkit.Integration(t)
 	t.Parallel()
 	open := kafkatest.Shared
