@@ -72,7 +72,12 @@ func (l *testEnv) measureLatency(ctx context.Context, load steadyLoad, candidate
 	}
 	results := map[string][]delays{}
 	if !l.opts.quick { // the first run of all would also pay for the just-in-time compilation in the brokers
-		l.delay(ctx, l.causeway("warm-up", "", "--linger", "0"), load)
+		warm := l.causeway("warm-up", "", "--linger", "0")
+		if candidates[0].identical { // the brokers also need the long warm-up of a JVM for transactions and markers
+			warm = candidates[0]
+			warm.jvm = true
+		}
+		l.delay(ctx, warm, load)
 	}
 	var err error
 	for round := range l.opts.pairs {

@@ -93,7 +93,7 @@ func (l *testEnv) transactionsWAN(ctx context.Context) (*report, error) {
 	proxy := l.target.Broker(0).Proxy()
 	proxy.SetDelay(load.roundTrip / 2)
 	defer proxy.SetDelay(0)
-	rep, err := l.measureLatency(ctx, load, l.preserving())
+	rep, err := l.measureLatency(ctx, load, l.preserving(), l.causeway("causeway", ""))
 	rep.about = fmt.Sprintf("%d producers commit %d transactions per second in each partition. The round trip from the mirror to the target takes %v. "+
 		"The latency includes the time until the commit, and its maximum is an upper limit of the recovery point. %s",
 		transactionalProducers, load.commits, load.roundTrip, rep.about)
