@@ -24,7 +24,7 @@ import (
 //	                              ▲ Checkpoint                 ▲ End     ▲ Next
 type ending struct {
 	// Checkpoint is the target offset that corresponds to the checkpoint's source offset. The checkpoint's own target
-	// offset can be stale after a takeover.
+	// offset can be stale after a takeover. It lies between End and Next if it has passed markers that fill an offset gap.
 	Checkpoint route.Offset `json:"checkpoint"`
 	End        route.Offset `json:"end"`  // after the last mirrored record
 	Next       route.Offset `json:"next"` // after the markers that directly follow End
@@ -32,16 +32,12 @@ type ending struct {
 	// because every record without a producer ID counts.
 	Copies int64 `json:"copies,omitempty"`
 	// Foreign holds the records of other producers between Checkpoint and End. The last range may also have copies.
-	Foreign []offsetRange `json:"-"` // stored as known gaps
+	Foreign []route.Range `json:"-"`
+	// Gaps holds the known gaps for Foreign, and for such records before the checkpoint.
+	Gaps []offsets.Gap `json:"-"`
 	// Last identifies the record before End, so that it can be compared after compaction or retention has removed it. It
 	// is zero if there is no such record.
 	Last recordID `json:"last,omitzero"`
-}
-
-// offsetRange is the offsets from From up to, but not including, To.
-type offsetRange struct {
-	From route.Offset `json:"from"`
-	To   route.Offset `json:"to"`
 }
 
 // maxForeignRanges limits the known gaps that one partition adds.
@@ -68,6 +64,8 @@ type cutPartition struct {
 	Ending     ending // the result of findEndings; only findBoundaries reads it
 	// Gaps holds the source's gaps that were known before the promotion, such as the stranded tails of earlier cutovers.
 	Gaps []offsets.Gap
+	// Returned is nil unless a failback or an undo has started the direction. Only findEndings reads it.
+	Returned *returned
 }
 
 // firstUnmirrored estimates the source offset at which the stranded tail starts, without reading the source. The true offset
@@ -76,13 +74,18 @@ func (p *cutPartition) firstUnmirrored() route.Offset {
 	switch c := &p.Checkpoint; {
 	case c.SourceOffset < 0:
 		return c.Padding.To
-	case p.Ending.End < c.TargetOffset: // the target has lost records
+	case p.lostBeforeCheckpoint():
 		return p.originalOf(p.Ending.End)
 	case c.Idempotent():
 		return c.SourceOffset + route.Offset(p.Ending.Copies)
 	default:
 		return c.SourceOffset
 	}
+}
+
+// lostBeforeCheckpoint reports whether the target has lost offsets that the checkpoint has passed.
+func (p *cutPartition) lostBeforeCheckpoint() bool {
+	return max(p.Ending.End, p.Ending.Checkpoint) < p.Checkpoint.TargetOffset
 }
 
 // originalOf returns the source offset that corresponds to a target offset, or an earlier one.
@@ -93,18 +96,18 @@ func (p *cutPartition) originalOf(target route.Offset) route.Offset {
 
 // foreignGaps returns the records that applications have written to the target between mirrored records. A failback starts
 // after them, so the source never gets them. start is the log start offset of the target.
-func (p *cutPartition) foreignGaps(s *state, start route.Offset) (gaps []offsets.Gap) {
+func (p *cutPartition) foreignGaps(e *ending, start route.Offset) (gaps []offsets.Gap) {
 	c := &p.Checkpoint
 	if c.TwoWay() || !c.Idempotent() { // another route copies those records, or they may be duplicates
 		return nil
 	}
-	gaps = c.ForeignRanges(max(start, s.returned[c.Partition.Topic].start(c.TargetTopicID, c.Partition.Partition)))
-	for i, r := range p.Ending.Foreign {
+	gaps = c.ForeignRanges(max(start, p.Returned.start(c.TargetTopicID, c.Partition.Partition)))
+	for i, r := range e.Foreign {
 		gaps = append(gaps, offsets.Gap{From: r.From, To: r.To, Inexact: i == maxForeignRanges-1})
 	}
 	for i := range gaps {
 		g := &gaps[i]
-		g.Kind, g.OnTarget, g.TopicID, g.Partition, g.To = offsets.GapForeign, true, c.TargetTopicID, p.Target.Partition, min(g.To, p.Ending.End)
+		g.Kind, g.OnTarget, g.TopicID, g.Partition, g.To = offsets.GapForeign, true, c.TargetTopicID, p.Target.Partition, min(g.To, e.End)
 	}
 	return gaps
 }
@@ -163,8 +166,15 @@ func findEndings(ctx context.Context, target *Cluster, parts []cutPartition) (ma
 		}
 		var e ending
 		if err == nil {
-			e, err = readEnding(ctx, log, &p.Checkpoint)
+			e, err = readEnding(ctx, log, &p.Checkpoint, target.Filled)
 		}
+		// The offset map does not distinguish the records of applications from surplus markers.
+		e.Gaps = slices.DeleteFunc(p.foreignGaps(&e, log.Start), func(g offsets.Gap) (onlyMarkers bool) {
+			if onlyMarkers = target.Filled; onlyMarkers && err == nil {
+				err = log.Each(ctx, g.From, g.To, func(batch.Batch) (bool, error) { onlyMarkers = false; return false, nil })
+			}
+			return onlyMarkers
+		})
 		if err != nil && (p.Checkpoint.Idempotent() || !readDenied(err) || log.End == 0) { // at-least-once delivery needs no Read ACL
 			return e, fmt.Errorf("read target partition %s: %w", p.Target, err)
 		}
@@ -179,7 +189,7 @@ func mayBeCopy(c *offsets.Checkpoint, b batch.Batch) bool {
 	return b.ProducerID() == c.ProducerID && (c.Idempotent() || !c.Clean && c.SourceOffset >= 0)
 }
 
-func readEnding(ctx context.Context, log logscan.Log, c *offsets.Checkpoint) (e ending, err error) {
+func readEnding(ctx context.Context, log logscan.Log, c *offsets.Checkpoint, filled bool) (e ending, err error) {
 	known := c.MapBuilder()
 	_, from := known.End()
 	switch {
@@ -190,7 +200,7 @@ func readEnding(ctx context.Context, log logscan.Log, c *offsets.Checkpoint) (e 
 	}
 	from = min(from, log.End)
 	e = ending{Checkpoint: from, End: from, Next: from}
-	var foreign []offsetRange
+	var foreign []route.Range
 	log.Skipped = func(marker batch.Batch) {
 		if marker.BaseOffset() == e.Next {
 			e.Next++
@@ -203,7 +213,7 @@ func readEnding(ctx context.Context, log logscan.Log, c *offsets.Checkpoint) (e 
 			if n > 0 && (foreign[n-1].From >= e.End || n == maxForeignRanges) {
 				foreign[n-1].To = b.NextOffset()
 			} else {
-				foreign = append(foreign, offsetRange{max(from, b.BaseOffset()), b.NextOffset()})
+				foreign = append(foreign, route.Range{From: max(from, b.BaseOffset()), To: b.NextOffset()})
 			}
 			return true, nil
 		}
@@ -223,6 +233,11 @@ func readEnding(ctx context.Context, log logscan.Log, c *offsets.Checkpoint) (e 
 	})
 	if log.Skipped = nil; err != nil || c.SourceOffset < 0 {
 		return e, err
+	}
+	if filled {
+		if e.End, err = log.StartOfMarkers(ctx, e.End); err != nil {
+			return e, err
+		}
 	}
 	err = log.Each(ctx, e.End-1, e.End, func(b batch.Batch) (bool, error) {
 		return false, batch.Each(b, func(r *batch.Record) error {
@@ -263,7 +278,7 @@ func findBoundaries(ctx context.Context, source, target *Cluster, parts []cutPar
 	epochs := source.epochEnds(ctx, sourceLogs, parts)
 	return eachPartition(parts, func(p *cutPartition) (b boundary, err error) {
 		c := &p.Checkpoint
-		s := &comparison{cutPartition: p}
+		s := &comparison{cutPartition: p, filled: target.Filled}
 		s.source.Log, err = sourceLogs.Log(c.Partition, source.ReadCommitted)
 		all, _ := sourceLogs.Log(c.Partition, false)
 		switch epoch := epochs[c.Partition]; {
@@ -340,6 +355,7 @@ type comparison struct {
 
 	source logscan.Source
 	target logscan.Log
+	filled bool // see Cluster.Filled
 }
 
 const (
@@ -368,8 +384,13 @@ func (s *comparison) recheckEnding(ctx context.Context) error {
 		})
 	})
 	if e.Next = min(e.Next, log.End); lost {
-		e.Checkpoint, e.End, e.Last = min(e.Checkpoint, log.End), min(e.End, log.End), recordID{}
+		e.End, e.Last = min(e.End, log.End), recordID{}
 		e.Next = e.End
+	}
+	// A failback may start at any of the markers. If it starts at the log end offset of the source, the offsets stay identical,
+	// because the opposite direction fills the remaining markers like any other offset gap.
+	if e.Checkpoint = min(e.Checkpoint, e.Next); s.filled {
+		e.Next = min(e.Next, max(e.End, e.Checkpoint, log.Start, s.source.End))
 	}
 	return err
 }
@@ -438,7 +459,11 @@ func (s *comparison) find(ctx context.Context, limit route.Offset) (b boundary, 
 	built := c.MapBuilder()
 	built.MoveTo(c.SourceOffset, e.Checkpoint)
 	for _, r := range copies.runs {
-		built.Add(r.source, r.target, r.records)
+		if s.filled {
+			built.AddFilled(r.source, r.target, r.records)
+		} else {
+			built.Add(r.source, r.target, r.records)
+		}
 	}
 	switch unpaired := route.Offset(copies.unpaired); {
 	case copies.target >= e.End:
@@ -497,7 +522,7 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (b boundary
 	}
 	reason := reasonLost
 	switch {
-	case s.Ending.End < c.TargetOffset: // the target is shorter, so the loss is certain
+	case s.lostBeforeCheckpoint(): // the target is shorter, so the loss is certain
 	case doubtful:
 		reason = reasonRemoved
 	case unproven && len(m.runs) == 0: // a changed transform has the same effect as the loss of all records
@@ -553,7 +578,11 @@ type pairedRun struct {
 func (s *comparison) omitted() func(route.Offset) bool {
 	c, unmapped := &s.Checkpoint, slices.Collect(s.Checkpoint.Unmapped())
 	return func(offset route.Offset) bool {
-		inGap := slices.ContainsFunc(s.Gaps, func(g offsets.Gap) bool { return g.From <= offset && offset < g.To })
+		gap := slices.IndexFunc(s.Gaps, func(g offsets.Gap) bool { return g.From <= offset && offset < g.To })
+		inGap := gap >= 0
+		if inGap && s.filled && !s.Gaps[gap].Inexact && !s.Gaps[gap].TopicID.Differs(c.SourceTopicID) && s.Gaps[gap].Kind == offsets.GapSkipped {
+			return true // the map counts the marker in place of the record as a record
+		}
 		return (inGap || c.TwoWay()) && c.Translate(offset) == c.Translate(offset+1) || slices.ContainsFunc(unmapped, func(span offsets.Span) bool {
 			return span.Source <= offset && offset < span.SourceEnd && (inGap || span.Target == span.TargetEnd)
 		})
@@ -612,7 +641,7 @@ func (s *comparison) readTarget(ctx context.Context, m *pairing, end route.Offse
 		})
 	})
 	if saved {
-		reach(last.Offset, last.Offset+1)
+		reach(last.Offset, end) // only markers follow the last record
 		m.offer(last, true)
 	}
 	reach(min(end, max(next, log.End)), end)

@@ -71,7 +71,7 @@ func newOutage(seed int, source, target *testLogs) *outage {
 	copied := committed + random.IntN(2)*random.IntN(20)
 	kept := []int{copied, copied, random.IntN(copied)}[random.IntN(3)]
 	producer := batch.Producer{ID: int64(seed)}
-	if random.IntN(4) == 0 {
+	if random.IntN(4) == 0 && !target.Filled {
 		producer = noProducer
 	}
 	o.intact, o.compactsTo = keys == 0, keys*random.IntN(2)
@@ -79,9 +79,10 @@ func newOutage(seed int, source, target *testLogs) *outage {
 	var built offsets.MapBuilder
 	var targetEnd route.Offset
 	for i := range copied {
+		before := targetEnd
 		switch r, marker := o.record(keys), random.IntN(8) == 0; {
 		case marker && i < kept:
-			require.NoError(t, source.fillWithMarkers(t.Context(), p, route.Offset(i+1)))
+			require.NoError(t, source.mark(p, 1<<40))
 		case !marker:
 			if o.lost[r.number] = i >= kept; i < kept {
 				require.NoError(t, source.send(p, noProducer, r))
@@ -95,6 +96,13 @@ func newOutage(seed int, source, target *testLogs) *outage {
 					built.Add(route.Offset(i), targetEnd-1, 1)
 					c.Sequence, c.TargetOffset = c.Sequence+1, targetEnd
 				}
+			}
+		}
+		if target.Filled && targetEnd == before {
+			require.NoError(t, target.mark(p, producer.ID))
+			if targetEnd++; i < committed {
+				built.Add(route.Offset(i), before, 1)
+				c.TargetOffset = targetEnd
 			}
 		}
 		if i >= committed && random.IntN(10) == 0 { // an application has moved early
@@ -113,9 +121,19 @@ func newOutage(seed int, source, target *testLogs) *outage {
 
 func TestBoundaryNeverOmitsARecord(t *testing.T) {
 	t.Parallel()
+	checkBoundaries(t, false)
+}
+
+func TestBoundaryNeverOmitsARecordBetweenFilledOffsets(t *testing.T) {
+	t.Parallel()
+	checkBoundaries(t, true)
+}
+
+func checkBoundaries(t *testing.T, filled bool) {
+	t.Helper()
 	const seeds = 150
 	source, target := embeddedLogs(t, seeds), embeddedLogs(t, seeds)
-	source.Records = testFilter
+	source.Records, target.Filled = testFilter, filled
 	var outages []*outage
 	var parts []cutPartition
 	for seed := range seeds {
@@ -158,7 +176,7 @@ func TestBoundaryNeverOmitsARecord(t *testing.T) {
 			}
 		}
 		for n, offset := range onTarget {
-			foreign := slices.ContainsFunc(endings[p].Foreign, func(r offsetRange) bool { return r.From <= offset && offset < r.To })
+			foreign := slices.ContainsFunc(endings[p].Foreign, func(r route.Range) bool { return r.From <= offset && offset < r.To })
 			if _, found := onSource[n]; found && !b.Inexact {
 				require.Less(t, offset, c.TargetOffset, about...)
 			} else if !o.mirrored[n] && !foreign || o.lost[n] && o.intact {
@@ -167,6 +185,9 @@ func TestBoundaryNeverOmitsARecord(t *testing.T) {
 		}
 		require.NoError(t, b.undoSeed(target.end(p)).Validate())
 		reverse := b.reverseSeed(p, 0, source.end(p))
+		if filled && o.intact && len(endings[p].Foreign) == 0 {
+			require.Empty(t, reverse.Shifted(0), about...)
+		}
 		require.Equal(t, source.end(p), reverse.Translate(c.TargetOffset).Offset, about...)
 	}
 	require.Less(t, inexact, seeds/4)
@@ -224,7 +245,7 @@ func TestExportCountsEveryRemovedRecord(t *testing.T) {
 	for i, key := range []int{0, 1, 2, 2, 3} {
 		require.NoError(t, l.send(p, noProducer, testRecord{key, i}))
 	}
-	require.NoError(t, l.fillWithMarkers(t.Context(), p, 6))
+	require.NoError(t, l.mark(p, 7))
 	require.NoError(t, l.fake.DeleteRecords("t", 0, 1))
 	l.fake.Compact()
 	page, err := l.read(t.Context(), p, route.TopicID{}, 0, 8)
@@ -251,4 +272,26 @@ func TestBoundaryIsInexactAfterAWriteOfAnUnfencedWorker(t *testing.T) {
 	require.False(t, inexact(), "only an application has written to the target")
 	require.NoError(t, target.send(p, batch.Producer{ID: 7}, stranded))
 	require.True(t, inexact())
+}
+
+func TestOnlyRangesWithRecordsBecomeKnownGaps(t *testing.T) {
+	t.Parallel()
+	l, p := embeddedLogs(t, 1), numbered(0)
+	var built offsets.MapBuilder
+	for i := range 3 {
+		built.Add(route.Offset(i), l.end(p), 1)
+		require.NoError(t, l.send(p, batch.Producer{ID: 7, Sequence: int32(i)}, testRecord{i, i}))
+		if i == 1 {
+			require.NoError(t, l.send(p, noProducer, testRecord{9, 9}))
+		} else {
+			require.NoError(t, l.mark(p, 7))
+		}
+	}
+	built.Add(3, 5, 1)
+	c := offsets.Checkpoint{Partition: p, SourceOffset: 4, TargetOffset: 6, Sequence: 3, ProducerID: 7, Opened: true}
+	l.Filled = true
+	endings, failed := findEndings(t.Context(), l.Cluster, []cutPartition{{Checkpoint: c.WithMap(&built), Target: p}})
+	require.Empty(t, failed)
+	require.Equal(t, []offsets.Gap{{Kind: offsets.GapForeign, OnTarget: true, From: 3, To: 4}}, endings[p].Gaps)
+	require.EqualValues(t, 4, endings[p].Last.Offset, "the last record precedes a marker")
 }

@@ -118,6 +118,8 @@ func promoteObstacle(o *observation, p route.Partition) (rule, string) {
 		return rule{code: status.PartitionNotStarted, effect: waits}, s.Reason
 	case c.SourceOffset < log.End:
 		return rule{code: status.Lagging, effect: waits}, fmt.Sprintf("%d records", log.End-c.SourceOffset)
+	case c.TargetOffset < c.SourceOffset && s.Offsets != "" && s.Offsets != "different" && !paused: // markers are filling a gap
+		return rule{code: status.Lagging, effect: waits}, fmt.Sprintf("%d offsets without records", c.SourceOffset-c.TargetOffset)
 	case risk != "":
 		return rule{code: status.RecordsMissing, effect: waits, acceptable: true}, risk
 	}
@@ -239,7 +241,7 @@ func openTransactions(o *observation) map[route.Partition]route.Offset {
 
 // checkGroups checks that the groups skip no record on the target. After a promotion their offsets are no longer synced,
 // so a promote also waits for a group that could still make progress on the source. synced is nil if group sync is off.
-func (f *findings) checkGroups(synced *groupsync.Status, o *observation, kind Kind) {
+func (f *findings) checkGroups(synced *groupsync.Status, o *observation, kind Kind, ends map[route.Partition]ending) {
 	if synced == nil {
 		f.add(rule{code: status.GroupSyncOff, effect: warns}, "")
 		return
@@ -276,7 +278,7 @@ func (f *findings) checkGroups(synced *groupsync.Status, o *observation, kind Ki
 		case g.State != groupsync.Exact:
 			f.addSubject(rule{code: status.GroupRepeatsRecords, effect: warns}, status.ScopeGroup, g.Group, detail)
 		}
-		if kind == Promote && g.ActiveOnSource && hasUnread(g, o) {
+		if kind == Promote && g.ActiveOnSource && hasUnread(g, o, ends) {
 			f.addSubject(rule{code: status.GroupActive, effect: waits, acceptable: true}, status.ScopeGroup, g.Group, "")
 		}
 	}
@@ -329,11 +331,16 @@ func (f *findings) addUncovered(items []status.Condition, kind Kind) {
 	}
 }
 
-// hasUnread reports whether a group's offsets on the source are before the last mirrored record of a partition.
-func hasUnread(g *groupsync.Group, o *observation) bool {
+// hasUnread reports whether a group's offsets on the source are before the last mirrored record of a partition. ends is
+// the result of recordEnds.
+func hasUnread(g *groupsync.Group, o *observation, ends map[route.Partition]ending) bool {
 	return slices.ContainsFunc(g.Partitions, func(row groupsync.Partition) bool {
 		c, selected := o.started(route.Partition{Topic: row.Topic, Partition: row.Partition})
-		return selected && row.SourceOffset < c.SourceOffset && c.Translate(row.SourceOffset).Offset < c.TargetOffset
+		end := c.TargetOffset
+		if e, read := ends[c.Partition]; read {
+			end = e.End
+		}
+		return selected && row.SourceOffset < c.SourceOffset && c.Translate(row.SourceOffset).Offset < end
 	})
 }
 

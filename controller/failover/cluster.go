@@ -23,6 +23,9 @@ type Cluster struct {
 	Client *wire.Client
 	// ReadCommitted is true if the route omits aborted transactions.
 	ReadCommitted bool
+	// Filled is true if the workers fill the offset gaps of the source with abort markers (route.preserve_offsets). It is set
+	// only for the target.
+	Filled bool
 	// Records returns the filter and transform of a topic, or nil. It is set only for the source, and may be nil.
 	Records func(topic string) func(*batch.Record) (batch.Verdict, error)
 }

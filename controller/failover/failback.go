@@ -11,7 +11,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/control"
-	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -179,18 +178,11 @@ func (t *term) checkTopics(a *attempt, b *failback) {
 	b.omit(omitted)
 }
 
-// maxFilledOffsets limits the markers that a failback writes to a partition to keep its offsets identical.
-const maxFilledOffsets = 100_000
-
 // seedOf returns the first checkpoint of the opposite direction for a partition that has a boundary, and whether it exists on
-// the target. filled is the offset up to which markers must extend the source, or 0.
-func (t *term) seedOf(b *failback, p route.Partition) (seed offsets.Checkpoint, filled route.Offset, exists bool) {
+// the target.
+func (b *failback) seedOf(p route.Partition) (seed offsets.Checkpoint, exists bool) {
 	at, to := b.boundaries[p], b.targetOf(p)
-	target, end := b.target.of(to), b.source.of(p).End
-	if start := max(at.Checkpoint.TargetOffset, target.Start); t.cfg.PreserveOffsets && end < start && start-end <= maxFilledOffsets {
-		end, filled = start, start
-	}
-	return at.reverseSeed(to, target.Start, end), filled, target.Err == nil
+	return at.reverseSeed(to, b.target.of(to).Start, b.source.of(p).End), b.target.of(to).Err == nil
 }
 
 // checkPartitions checks the partitions that continue at their cutover offsets.
@@ -206,7 +198,7 @@ func (t *term) checkPartitions(ctx context.Context, a *attempt, b *failback) err
 		return fmt.Errorf("read the committed offsets on %s: %w", a.Target, err)
 	}
 	for _, p := range b.parts {
-		seed, _, exists := t.seedOf(b, p)
+		seed, exists := b.seedOf(p)
 		if seed.Partition.Partition != p.Partition {
 			a.addPartition(cannotReverse(), p, "it was mirrored to a partition with another number")
 		}
@@ -222,12 +214,8 @@ func (t *term) checkPartitions(ctx context.Context, a *attempt, b *failback) err
 				remedy: "They cannot be copied.",
 			}, p, fmt.Sprintf("offsets %d to %d", g.From, g.To-1))
 		}
-		if t.cfg.PreserveOffsets && seed.SourceOffset != seed.TargetOffset {
-			a.addPartition(rule{
-				code: status.OffsetsDiffer, summary: "records get other offsets on {source} than on {target}",
-				remedy: "Group sync translates the offsets. `causeway failback --rebuild` makes them identical again.",
-			}, p, fmt.Sprintf("offset %d becomes %d", seed.SourceOffset, seed.TargetOffset))
-		}
+		t.checkSeed(a, p, &seed, b.target.of(seed.Partition).Start,
+			"Group sync translates the offsets. `causeway failback --rebuild` makes them identical again.")
 	}
 	return nil
 }
@@ -387,17 +375,15 @@ func (r *run) seedOpposite(ctx context.Context, a *attempt) error {
 	if err != nil || a.blocks(&a.Plan) {
 		return err
 	}
-	seeds, err := r.continuingSeeds(ctx, a, b)
-	if err != nil {
-		return err
-	}
 	gaps, delayed := map[string][]offsets.Gap{}, a.delayed(&a.Plan) // gaps is by target topic
 	for name, topic := range b.topics {
 		gaps[topic.Target] = flipped(offsets.WithGaps(r.gapsOf(name, topic.Target), b.deleted[name]...))
 	}
-	for i := range seeds {
-		topic := seeds[i].Partition.Topic
-		gaps[topic] = withoutCopied(gaps[topic], &seeds[i])
+	var seeds []offsets.Checkpoint
+	for _, p := range b.parts {
+		if seed, exists := b.seedOf(p); exists {
+			seeds, gaps[seed.Partition.Topic] = append(seeds, seed), withoutCopied(gaps[seed.Partition.Topic], &seed)
+		}
 	}
 	for name, topic := range b.inFull {
 		if delayed[name] {
@@ -420,28 +406,6 @@ func (r *run) seedOpposite(ctx context.Context, a *attempt) error {
 		return err
 	}
 	return opposite.seed(ctx, seeds)
-}
-
-// continuingSeeds returns the seeds of the partitions that continue at their cutover offsets. With identical offsets, it
-// first extends the source by as many markers as the target has gained, for example by a fence.
-func (t *term) continuingSeeds(ctx context.Context, a *attempt, b *failback) (seeds []offsets.Checkpoint, err error) {
-	for _, p := range b.parts {
-		seed, filled, exists := t.seedOf(b, p)
-		if !exists {
-			continue
-		}
-		if filled > 0 {
-			if err = t.deps.Source.fillWithMarkers(ctx, p, filled); wire.MarkersRefused(err) {
-				a.addPartition(rule{code: status.OffsetsDiffer, summary: "{source} rejects the markers that keep the offsets identical"}, p, err.Error())
-				at := b.boundaries[p]
-				seed = at.reverseSeed(seed.Partition, b.target.of(seed.Partition).Start, b.source.of(p).End)
-			} else if err != nil {
-				return nil, err
-			}
-		}
-		seeds = append(seeds, seed)
-	}
-	return seeds, nil
 }
 
 // seed replaces checkpoints of this direction. They get a new producer ID, because the target may still have the producer

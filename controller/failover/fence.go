@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 
@@ -43,16 +44,18 @@ type fenced struct {
 // marker takes a target offset, so call fence after the workers have had time to stop.
 func fence(ctx context.Context, store checkpointStore, target *Cluster, parts map[route.Partition]route.Partition) map[route.Partition]fenced {
 	results, sealedBefore := seal(ctx, store, slices.Collect(maps.Keys(parts)))
-	needed := map[wire.Marker][]route.Partition{} // the source partitions that need each marker
+	needed := map[wire.Marker]route.Partition{} // a source partition that needs each marker
 	for p, r := range results {
 		for _, owner := range ownersOf(&r.Checkpoint) {
-			if m := markerFor(owner, parts[p]); r.Err == nil && m.ProducerID >= 0 {
-				needed[m] = append(needed[m], p)
+			if records, markers := fencesFor(owner, parts[p]); r.Err == nil && owner.ProducerID >= 0 {
+				if needed[records] = p; target.Filled {
+					needed[markers] = p
+				}
 			}
 		}
 	}
 	failed := target.writeFences(ctx, slices.Collect(maps.Keys(needed)), func(m wire.Marker) (route.Offset, bool) {
-		c := results[needed[m][0]].Checkpoint
+		c := results[needed[m]].Checkpoint
 		b := c.MapBuilder()
 		_, from := b.End()
 		return from, sealedBefore[c.Partition]
@@ -61,7 +64,8 @@ func fence(ctx context.Context, store checkpointStore, target *Cluster, parts ma
 	for p, r := range results {
 		old, remaining := r.Checkpoint, offsets.Owners{}
 		for _, owner := range ownersOf(&old) {
-			switch err := failed[markerFor(owner, parts[p])]; {
+			records, markers := fencesFor(owner, parts[p])
+			switch err := cmp.Or(failed[records], failed[markers]); {
 			case owner.ProducerID < 0:
 				r.Reason = "a broker cannot reject the records of at-least-once delivery"
 			case wire.MarkersRefused(err):
@@ -97,9 +101,13 @@ func ownersOf(c *offsets.Checkpoint) []offsets.Owner {
 	return owners
 }
 
-func markerFor(owner offsets.Owner, target route.Partition) wire.Marker {
+// fencesFor returns the fence for an owner's records, and the fence for the markers with which the owner fills offset gaps.
+func fencesFor(owner offsets.Owner, target route.Partition) (records, markers wire.Marker) {
 	target.Partition = owner.Partition
-	return wire.Marker{Partition: target, ProducerID: owner.ProducerID, ProducerEpoch: wire.FenceEpoch}
+	records = wire.Marker{Partition: target, ProducerID: owner.ProducerID, ProducerEpoch: wire.FenceEpoch}
+	markers = records
+	markers.ProducerID, markers.CoordinatorEpoch = offsets.MarkerID(owner.ProducerID), math.MaxInt32
+	return records, markers
 }
 
 // sealAttempts limits how often seal retries the checkpoints that a running worker has just committed.
@@ -198,6 +206,8 @@ func (c *Cluster) writeFences(ctx context.Context, markers []wire.Marker, repeat
 		}
 	})
 	concurrently(slices.Collect(maps.Keys(byLeader)), func(leader int32) {
+		// The fences for records come first. A batch that is appended after a fence marker would get another offset.
+		slices.SortFunc(byLeader[leader], func(a, b wire.Marker) int { return cmp.Compare(a.CoordinatorEpoch, b.CoordinatorEpoch) })
 		errs := c.Client.WriteMarkers(ctx, leader, byLeader[leader])
 		mu.Lock()
 		defer mu.Unlock()
@@ -218,29 +228,4 @@ func concurrently[T any](items []T, do func(T)) {
 		group.Go(func() error { do(item); return nil })
 	}
 	_ = group.Wait() // no call returns an error
-}
-
-// markersPerRequest limits one request of fillWithMarkers. A broker appends about 30,000 markers a second.
-const markersPerRequest = 2000
-
-// fillWithMarkers appends abort markers to a partition until its log ends at an offset. It does nothing if the log is
-// already that long. Nothing else may write to the partition. After an error, wait before a retry: a marker that is not
-// replicated yet would be written again, and the log would end too late. wire.MarkersRefused applies to the error.
-func (c *Cluster) fillWithMarkers(ctx context.Context, p route.Partition, end route.Offset) error {
-	id := int64(-1)
-	for {
-		log, err := c.open(ctx, p, false)
-		if err != nil || log.End >= end {
-			return err
-		}
-		if id < 0 { // the ID of a real producer would abort that producer's transaction
-			if id, _, err = c.Client.InitProducerID(ctx); err != nil {
-				return err
-			}
-		}
-		markers := slices.Repeat([]wire.Marker{{Partition: p, ProducerID: id}}, int(min(end-log.End, markersPerRequest)))
-		if err = cmp.Or(c.Client.WriteMarkers(ctx, log.Leader(), markers)[p], ctx.Err()); err != nil {
-			return fmt.Errorf("append abort markers to %s: %w", p, err)
-		}
-	}
 }

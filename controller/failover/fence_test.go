@@ -77,6 +77,13 @@ func (l *testLogs) send(p route.Partition, by batch.Producer, records ...testRec
 	return l.Client.Write(l.t.Context(), leaders[p], p, raw)
 }
 
+// mark appends a marker as a worker does that fills an offset gap.
+func (l *testLogs) mark(p route.Partition, id int64) error {
+	leaders, _, err := l.Client.FindLeaders(l.t.Context(), []route.Partition{p})
+	require.NoError(l.t, err)
+	return l.Client.WriteMarkers(l.t.Context(), leaders[p], []wire.Marker{{Partition: p, ProducerID: offsets.MarkerID(id), CoordinatorEpoch: 5}})[p]
+}
+
 func (l *testLogs) end(p route.Partition) route.Offset {
 	log, err := l.open(l.t.Context(), p, false)
 	require.NoError(l.t, err)
@@ -128,9 +135,12 @@ func checkFence(t *testing.T, l *testLogs) {
 	require.ErrorIs(t, l.send(unwritten, batch.Producer{ID: id}, testRecord{}), kerr.InvalidProducerEpoch)
 	require.NoError(t, l.send(stopped, batch.Producer{ID: id}, testRecord{}), "a marker applies only to its partition")
 
-	for range 2 {
-		require.NoError(t, l.fillWithMarkers(t.Context(), unstarted, markersPerRequest+5))
-		require.EqualValues(t, markersPerRequest+5, l.end(unstarted))
+	l.Filled = true
+	require.NoError(t, l.mark(running, id))
+	require.NoError(t, fence(t.Context(), store, l.Cluster, parts)[running].Err)
+	require.EqualValues(t, 4, l.end(running), "only the fence for the markers was missing")
+	if l.fake == nil { // kfake accepts every marker
+		require.ErrorIs(t, l.mark(running, id), kerr.InvalidProducerEpoch)
 	}
 }
 

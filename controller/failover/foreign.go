@@ -36,26 +36,24 @@ func (t *term) checkStandby(ctx context.Context, all bool) error {
 	if err != nil {
 		return err
 	}
-	between, longer := map[string][]offsets.Gap{}, map[route.Partition]route.Partition{}
+	suspects := map[route.Partition]route.Partition{}
 	for _, p := range o.parts {
 		c, started := o.started(p)
 		to, reported := o.targetOf(p), o.reported(p)
+		part := cutPartition{Checkpoint: c, Target: to, Returned: s.returned[p.Topic]}
 		switch log := o.target.of(to); {
 		case !started || !c.Idempotent() || c.TwoWay() || log.Err != nil || !sending(reported) || o.targetLost(p):
-		case log.End > reported.TargetEnd && reported.TargetEnd >= 0:
-			longer[p] = to
-		default: // the offset map has the records between the copies
-			part := cutPartition{Checkpoint: c, Target: to, Ending: ending{End: c.TargetOffset}}
-			between[p.Topic] = append(between[p.Topic], part.foreignGaps(s, log.Start)...)
+		case log.End > reported.TargetEnd && reported.TargetEnd >= 0, len(part.foreignGaps(&ending{}, log.Start)) > 0:
+			suspects[p] = to // other offsets follow the copies, or the offset map has them between the copies
 		}
 	}
-	gaps, _, err := t.findForeign(ctx, t.deps.Target, o.target, longer) // the next check repeats a failed read
+	gaps, _, err := t.findForeign(ctx, t.deps.Target, o.target, suspects) // the next check repeats a failed read
 	if err != nil {
 		return err
 	}
 	return t.update(ctx, func(now *state) (map[string]row, error) {
 		for name := range topics {
-			if gaps[name] = append(gaps[name], between[name]...); now.promoted[name] != nil || now.returned[name] != s.returned[name] {
+			if now.promoted[name] != nil || now.returned[name] != s.returned[name] {
 				delete(gaps, name) // a cutover has moved the applications in the meantime
 			}
 		}
@@ -90,14 +88,14 @@ func (t *term) findForeign(ctx context.Context, target *Cluster, listed *logs, p
 		if !exists { // no record is then known to be a copy
 			c = offsets.NotStarted(p)
 		}
-		cut = append(cut, cutPartition{Checkpoint: c, Target: to})
+		cut = append(cut, cutPartition{Checkpoint: c, Target: to, Returned: t.state.Load().returned[p.Topic]})
 	}
 	endings, failed := findEndings(ctx, target, cut)
 	for i := range cut {
 		part, p := &cut[i], cut[i].Checkpoint.Partition
 		log := listed.of(part.Target)
 		if part.Ending = endings[p]; failed[p] == nil && log.Err == nil {
-			gaps[p.Topic] = append(gaps[p.Topic], part.foreignGaps(t.state.Load(), log.Start)...)
+			gaps[p.Topic] = append(gaps[p.Topic], part.Ending.Gaps...)
 			gaps[p.Topic] = append(gaps[p.Topic], offsets.Gap{ // the records after the last copy
 				Kind: offsets.GapForeign, OnTarget: true, TopicID: listed.topics[part.Target.Topic].ID, Partition: p.Partition,
 				From: max(log.Start, part.Ending.Next), To: log.End,

@@ -38,8 +38,8 @@ type Config struct {
 	StopTimeout time.Duration
 	// AtLeastOnce is true if the route writes without a producer ID.
 	AtLeastOnce bool
-	// PreserveOffsets and CreatesTopics are route.preserve_offsets and route.topics.create.
-	PreserveOffsets, CreatesTopics bool
+	// CreatesTopics is route.topics.create.
+	CreatesTopics bool
 	// Spills is true if workers may have spill files that they do not report, for example because they are down.
 	Spills bool
 	// ReadOnly is true if the API of this process cannot start a cutover. A stored plan is then not executed either.

@@ -99,6 +99,7 @@ func (d *draft) checkOtherDirections(ctx context.Context) {
 		if err := d.deps.Opposite.Check(ctx, a.topics()); err != nil {
 			a.add(refused, err.Error())
 		}
+		d.checkMarkersOnSource(ctx)
 	case a.Kind.promotes():
 		if err := d.deps.Opposite.Allows(a.topics()); err != nil {
 			d.notes.add(rule{

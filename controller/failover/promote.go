@@ -57,7 +57,8 @@ func (d *draft) checkPromotion(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	a.checkGroups(synced, o, a.Kind)
+	d.checkOffsets(a, o, nil)
+	a.checkGroups(synced, o, a.Kind, d.recordEnds(ctx, a, o))
 	a.addGroups(groupsIn(synced, o.selects, a.Kind == Promote))
 	d.checkApplications(synced, o)
 	if reading.Wait(); d.deps.Inventory != nil {
@@ -198,7 +199,7 @@ func (r *run) syncGroups(ctx context.Context, a *attempt) error {
 	if err != nil || len(o.topics) == 0 {
 		return err
 	}
-	a.checkGroups(synced, o, a.Kind)
+	a.checkGroups(synced, o, a.Kind, r.recordEnds(ctx, a, o))
 	a.addGroups(groupsIn(synced, o.selects, a.Kind == Promote))
 	for name, topic := range o.topics {
 		a.include(name, topic)
@@ -264,9 +265,13 @@ func (r *run) record(ctx context.Context, a *attempt) error {
 	if err = r.recordEndings(ctx, a, o, parts); err != nil || len(o.topics) == 0 {
 		return err
 	}
+	for i := range parts {
+		o.checkpoints[parts[i].Checkpoint.Partition] = parts[i].Checkpoint
+	}
+	m := &measurement{}
 	if a.WithSource { // the watcher repeats a failed measurement
 		if o, err = r.observeLogs(ctx, o.topics, true); err == nil {
-			_, err = r.measure(ctx, o, forReport)
+			m, err = r.measure(ctx, o, forReport)
 		}
 		if err != nil {
 			return err
@@ -282,6 +287,7 @@ func (r *run) record(ctx context.Context, a *attempt) error {
 	a.setPartitions(promoted)
 	o.gaps = r.knownGaps()
 	a.checkGaps(o, warns)
+	r.checkOffsets(a, o, m.boundaries)
 	for _, p := range partitionsOf(promoted) {
 		if p.Missing < 0 && (p.SourceEnd > p.SourceOffset || a.Kind == Promote) {
 			a.addPartition(rule{code: status.StrandedUnknown}, p.source(), fmt.Sprintf("from offset %d", p.SourceOffset))
@@ -333,7 +339,7 @@ func (t *term) fenceWorkers(ctx context.Context, a *attempt, o *observation) (pa
 		for _, worker := range result.Unfenced {
 			unfenced[worker] = result.Reason
 		}
-		parts = append(parts, cutPartition{Checkpoint: result.Checkpoint, Target: o.targetOf(p)})
+		parts = append(parts, cutPartition{Checkpoint: result.Checkpoint, Target: o.targetOf(p), Returned: o.state.returned[p.Topic]})
 	}
 	if len(unfenced) > 0 { // the end of a worker's session is then the best evidence that it has stopped
 		if err = t.deps.Mirror.Stopped(ctx, a.names()); err != nil {
@@ -374,7 +380,7 @@ func (t *term) recordEndings(ctx context.Context, a *attempt, o *observation, pa
 			Source: part.firstUnmirrored(), Target: part.Ending.Next, End: c.End, Reported: c.End,
 			TargetPartition: part.Target.Partition, Ending: part.Ending,
 		}
-		gaps[p.Topic] = append(gaps[p.Topic], part.foreignGaps(s, o.target.of(part.Target).Start)...)
+		gaps[p.Topic] = append(gaps[p.Topic], part.Ending.Gaps...)
 		if err := t.deps.Target.deleteFillers(ctx, part, t.deps.Mirror.Permit); err != nil {
 			a.addPartition(rule{
 				code: status.PartitionPadding, summary: "{target} has filler records that consumers can read",

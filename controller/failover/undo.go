@@ -57,6 +57,9 @@ func (t *term) checkUndo(ctx context.Context, a *attempt) (*measurement, error) 
 		if one, to := m.promoted[p.Topic], m.targetOf(p); one != nil && !m.target.recreated(to.Topic, one.TargetID) {
 			c, r := &one.Partitions[p.Partition], unwritten[to]
 			unwritten[to] = logscan.Range{From: max(r.From, c.Target, c.Ending.End), To: r.To}
+			b := m.boundaries[p]
+			t.checkSeed(a, p, new(b.undoSeed(r.To)), m.source.of(p).Start, "Group sync translates the offsets. To keep them identical, "+
+				"run `causeway failback` and `causeway promote --reverse` instead.")
 		}
 	}
 	maps.DeleteFunc(unwritten, func(_ route.Partition, r logscan.Range) bool { return r.From >= r.To })
@@ -113,9 +116,6 @@ func (r *run) seedOwn(ctx context.Context, a *attempt) error {
 			Kind: offsets.GapStranded, OnTarget: true, TopicID: m.target.topics[to.Topic].ID, Partition: to.Partition,
 			From: b.Checkpoint.TargetOffset, To: min(end, one.Partitions[p.Partition].Ending.End), Inexact: b.Inexact,
 		})
-		if r.cfg.PreserveOffsets && b.Checkpoint.SourceOffset != end {
-			a.addPartition(rule{code: status.OffsetsDiffer}, p, fmt.Sprintf("offset %d becomes %d", b.Checkpoint.SourceOffset, end))
-		}
 	}
 	if err = r.addGaps(ctx, gaps); err != nil {
 		return err

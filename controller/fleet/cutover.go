@@ -21,7 +21,7 @@ import (
 func (c *Controller) newCutovers() *failover.Manager {
 	cfg := failover.DefaultConfig()
 	cfg.AtLeastOnce, cfg.Spills = c.file.AtLeastOnce(), c.file.Worker.Spill.MaxBytes > 0
-	cfg.ReadOnly, cfg.PreserveOffsets, cfg.CreatesTopics = c.file.Server.ReadOnly, c.file.Route.PreserveOffsets, c.file.Route.Topics.Create
+	cfg.ReadOnly, cfg.CreatesTopics = c.file.Server.ReadOnly, c.file.Route.Topics.Create
 	records := func(topic string) func(*batch.Record) (batch.Verdict, error) {
 		return mappingOf(c.deps.Handler, topic).Records
 	}
@@ -29,7 +29,7 @@ func (c *Controller) newCutovers() *failover.Manager {
 	deps := failover.Deps{
 		Log: c.deps.Log.Named("cutover"), Registerer: c.deps.Registry, Events: c.deps.Events, Route: name, Store: c.deps.Store,
 		Source:    &failover.Cluster{Name: name.Source, Client: c.deps.Source.Unbound, ReadCommitted: c.readCommitted(), Records: records},
-		Target:    &failover.Cluster{Name: name.Target, Client: c.deps.Target.Control, ReadCommitted: c.readCommitted()},
+		Target:    &failover.Cluster{Name: name.Target, Client: c.deps.Target.Control, ReadCommitted: c.readCommitted(), Filled: c.file.Route.PreserveOffsets},
 		Inventory: c.inventory, Mirror: &cutoverMirror{c}, Opposite: opposite{c}, Ignored: func() []status.Ignore { return *c.ignored.Load() },
 		TargetName: c.targetName, Uncompacted: c.uncompacted, PurgedOnTarget: c.deps.Target.Groups.Purged, DeleteOnSource: c.deps.Source.Admin.DeleteTopic,
 	}

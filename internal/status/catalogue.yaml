@@ -1133,6 +1133,12 @@
   summary: topics that match the route's patterns exist only on the target, so the failback copies them in full
   remedy: >-
     None. To leave such a topic alone, add it to `route.topics.exclude` first.
+- code: stored_offsets_ahead
+  severity: warning
+  summary: offsets that applications have stored outside Kafka may be ahead of the mirrored records
+  remedy: >-
+    Before such an application starts on the target, lower each stored offset that is higher than the given offset of its
+    partition. New records get the higher offsets, so the application would skip them.
 - code: topic_rebuilt
   severity: warning
   summary: the rebuild deletes topics on the old source, with their committed offsets

@@ -60,6 +60,7 @@ const (
 	CutoverInexact       Code = "cutover_offsets_inexact"
 	TopicCreatedOnTarget Code = "topic_created_on_target"
 	TopicRebuilt         Code = "topic_rebuilt"
+	StoredOffsetsAhead   Code = "stored_offsets_ahead"
 	PromotionNotMarked   Code = "promotion_not_marked"
 	RecordsMissing       Code = "records_missing"
 	NoWriter             Code = "no_writer"

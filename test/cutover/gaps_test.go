@@ -44,12 +44,13 @@ func TestStrandedTailsStayGapsOverTwoRoundTrips(t *testing.T) {
 	require.Equal(t, tails, m.stranded("orders"), "an accepted gap can still be exported")
 }
 
-// The fence of the killed worker takes an offset on site b, which the failback must also use up on site a.
+// The fence of the killed worker takes two offsets on site b, which the failback must also use up on site a.
 func TestIdenticalOffsetsSurviveARoundTripWithAFence(t *testing.T) {
 	w := newWorld(t)
 	w.route = "preserve_offsets: true"
 	w.a.create("orders", 1)
 	w.a.produce("orders", 3)
+	w.a.transact("orders")
 	w.a.consume("orders", 1)
 	m := w.run()
 	m.caughtUp()
@@ -57,16 +58,23 @@ func TestIdenticalOffsetsSurviveARoundTripWithAFence(t *testing.T) {
 	require.NoError(t, m.run.Kill())
 	w.a.down.Store(true)
 	m = w.run()
-	m.do(failover.Failover)
+	require.Contains(t, codes(m.do(failover.Failover).Warnings), status.StoredOffsetsAhead)
 	w.a.down.Store(false)
-	fresh := w.b.produce("orders", 2)
-	require.Equal(t, fresh[0], w.b.byOffset("orders")[4])
+	await(t, func() error { // an undo cannot remove the fence
+		plan, err := m.request(request{Kind: failover.Undo, DryRun: true})
+		if !slices.Contains(codes(plan.Warnings), status.OffsetsDiffer) {
+			return errors.Join(err, errors.New("the dry run does not announce different offsets"))
+		}
+		return nil
+	})
+	fresh := w.b.transact("orders")
+	require.Equal(t, fresh[0], w.b.byOffset("orders")[17])
 
 	require.Empty(t, m.do(failover.Failback).Warnings)
 	require.Empty(t, m.promoteAndReverse().Warnings)
 	w.a.produce("orders", 2)
 	m.caughtUp()
-	require.Len(t, w.b.values("orders"), 7)
+	require.Len(t, w.b.values("orders"), 17)
 	require.Equal(t, w.a.byOffset("orders"), w.b.byOffset("orders"))
 	m.awaitProblems()
 }
@@ -75,10 +83,10 @@ func TestRebuildRestoresIdenticalOffsetsAfterAStrandedTail(t *testing.T) {
 	w := newWorld(t)
 	w.route = "preserve_offsets: true"
 	w.a.create("orders", 1)
-	mirrored := w.a.produce("orders", 4)
+	mirrored := w.a.transact("orders")
 	m := w.run()
 	m.failOverEarly()
-	stranded, fresh := w.a.produce("orders", 2), w.b.produce("orders", 3)
+	stranded, fresh := w.a.produce("orders", 2), w.b.transact("orders")
 	require.Contains(t, codes(m.do(failover.Failback).Warnings), status.OffsetsDiffer)
 	w.a.await("orders", slices.Concat(mirrored, stranded, fresh))
 	m.awaitProblems(status.KnownGaps, status.OffsetsDiffer)

@@ -190,6 +190,20 @@ func (w *world) listGaps(route string) (gaps []knownGap, known bool) {
 	return list.Items, known
 }
 
+// offsetClaim is what the status says about the offsets of a partition.
+type offsetClaim struct {
+	Topic, Offsets string
+	Partition      int
+	Shifted        []struct{ From, To int64 } `json:"shifted_offsets"`
+	Acked          int64
+}
+
+func (w *world) offsetClaims(t *topic) []offsetClaim {
+	var list struct{ Items []offsetClaim }
+	w.get(&list, "partitions", t.route)
+	return slices.DeleteFunc(list.Items, func(c offsetClaim) bool { return modelName(c.Topic) != t.name || c.Offsets == "" })
+}
+
 var pauseVerbs = map[bool]string{true: "pause", false: "resume"}
 
 func (w *world) setRoutePaused(route string, paused bool) {
@@ -385,6 +399,14 @@ type cutover struct {
 // warnsOf reports whether a warning with a code names a topic.
 func (c *cutover) warnsOf(code string, t *topic) bool {
 	return slices.Contains(topicName.FindAllString(strings.Join(c.warnings[code], " "), -1), t.name)
+}
+
+// validUpTo returns the highest offset that an application may have stored outside Kafka.
+func (c *cutover) validUpTo(t *topic, partition int) int64 {
+	offset := int64(math.MaxInt64)
+	_, text, _ := strings.Cut(strings.Join(c.warnings["stored_offsets_ahead"], " "), fmt.Sprintf("%s-%d (offset ", t.name, partition))
+	_, _ = fmt.Sscanf(text, "%d", &offset) // without a warning, every offset is valid
+	return offset
 }
 
 // warnsOfAccess reports whether a warning with a code names an access to a topic.

@@ -14,6 +14,8 @@
 //  4. Every good verdict is true, and a correct, quiet setup gets a good verdict. That covers `wait`, `verify`, healthy,
 //     ready, lag 0, the gaps, the export, and the ACLs and configs of the active cluster.
 //  5. No command hangs or is refused without a reason. When the faults end, the remedies lead back to a healthy route.
+//  6. With route.preserve_offsets, the status and the report of a promotion cover every record that has different offsets
+//     on the two clusters. The offsets differ only after a fault or a mistake that explains it.
 //
 // Both clusters are read after every step. The status may be some seconds old, so it is checked in the step `settle`.
 //
@@ -32,6 +34,7 @@
 //
 //	go test ./test/lifecycle -timeout 1h -seeds 1-1000                   # search, and shrink the first scenario of each class
 //	go test ./test/lifecycle -seeds 1-1000 -shrink 0 -known 'no-way-out' # skip classes, and print scenarios in full
+//	go test ./test/lifecycle -seeds 1-200 -with same-offsets             # only the scenarios with an option
 //	go test ./test/lifecycle -regressions -seeds 1                       # also the scenarios that once failed
 //	go test ./test/lifecycle -v -scenario '...'                          # replay; -log adds the logs of the processes
 //	go test ./test/lifecycle -timeout 1h -run Real -real-for 30m         # real brokers; also takes -seeds and -scenario

@@ -312,7 +312,10 @@ func (e *embedded) produce(request *kmsg.ProduceRequest) kmsg.Response {
 				code = kerr.CorruptMessage.Code
 			}
 			if code == 0 {
-				out.BaseOffset, code = l.append(b)
+				end := l.end
+				if out.BaseOffset, code = l.append(b); code == 0 && l.end == end { // a broker returns the timestamp of a duplicate
+					out.LogAppendTime = b.MaxTimestamp
+				}
 				out.LogStartOffset = l.start
 			}
 			out.Partition, out.ErrorCode = p.Partition, code
@@ -420,7 +423,7 @@ func (e *embedded) writeMarkers(request *kmsg.WriteTxnMarkersRequest) kmsg.Respo
 			for _, p := range t.Partitions {
 				l, code := e.logLocked(t.Topic, [16]byte{}, p, -1)
 				if code == 0 {
-					code = l.appendMarker(m.ProducerID, m.ProducerEpoch, m.Committed)
+					code = l.appendMarker(m.ProducerID, m.ProducerEpoch, m.CoordinatorEpoch, m.Committed)
 				}
 				topic.Partitions = append(topic.Partitions, kmsg.WriteTxnMarkersResponseMarkerTopicPartition{Partition: p, ErrorCode: code})
 			}
@@ -436,7 +439,7 @@ func (e *embedded) endTransaction(request *kmsg.EndTxnRequest) kmsg.Response {
 	for _, logs := range e.logs {
 		for l := range slices.Values(logs) {
 			if p, ok := l.producers()[request.ProducerID]; ok && p.CurrentTxnStartOffset >= 0 {
-				l.appendMarker(request.ProducerID, request.ProducerEpoch+1, request.Commit)
+				l.appendMarker(request.ProducerID, request.ProducerEpoch+1, 0, request.Commit)
 			}
 		}
 	}

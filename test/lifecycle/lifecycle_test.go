@@ -28,6 +28,7 @@ var (
 	knownClasses = flag.String("known", "^$", "ignore the classes of violations that this `regexp` matches")
 	realFor      = flag.Duration("real-for", 0, "run scenarios on real brokers for this long")
 	processCount = flag.Int("processes", 0, "run every scenario with 1 or 3 processes (default: the seed decides)")
+	withOption   = flag.String("with", "", "run only the scenarios that have this `option`")
 	showLogs     = flag.Bool("log", false, "print the steps, the commands and the logs of the processes")
 )
 
@@ -140,6 +141,9 @@ func search(t *testing.T, seeds []uint64, inTime func() bool, execute func(s sce
 	for _, s := range all {
 		if !inTime() {
 			break
+		}
+		if *withOption != "" && !s.scenario.has(*withOption) {
+			continue
 		}
 		t.Log(s.name) // a panic does not name the scenario
 		w := execute(s.scenario, isNew)

@@ -58,6 +58,11 @@ func (l *partitionLog) producers() map[int64]kmsg.DescribeProducersResponseTopic
 		if !known || p.ProducerEpoch != int32(b.ProducerEpoch) {
 			p.LastSequence = -1
 		}
+		if b.Attributes&controlBit != 0 { // the value of a marker ends with the coordinator epoch, and no header follows
+			p.CoordinatorEpoch = int32(binary.BigEndian.Uint32(b.Records[len(b.Records)-5:]))
+		} else if !known {
+			p.CoordinatorEpoch = -1
+		}
 		if !known || b.Attributes&controlBit != 0 {
 			p.CurrentTxnStartOffset = -1
 		}
@@ -67,7 +72,7 @@ func (l *partitionLog) producers() map[int64]kmsg.DescribeProducersResponseTopic
 				p.CurrentTxnStartOffset = b.FirstOffset
 			}
 		}
-		p.ProducerID, p.ProducerEpoch, p.LastTimestamp, p.CoordinatorEpoch = b.ProducerID, int32(b.ProducerEpoch), b.MaxTimestamp, -1
+		p.ProducerID, p.ProducerEpoch, p.LastTimestamp = b.ProducerID, int32(b.ProducerEpoch), b.MaxTimestamp
 		all[b.ProducerID] = p
 	}
 	delete(all, -1)
@@ -131,8 +136,11 @@ func (l *partitionLog) findRecent(b *kmsg.RecordBatch) (offset int64, found bool
 }
 
 // appendMarker ends the transaction of a producer, and fences its older epochs.
-func (l *partitionLog) appendMarker(producer int64, epoch int16, commit bool) (code int16) {
-	marker := kmsg.Record{Key: make([]byte, 4), Value: make([]byte, 6)}
+func (l *partitionLog) appendMarker(producer int64, epoch int16, coordinatorEpoch int32, commit bool) (code int16) {
+	if p, known := l.producers()[producer]; known && int32(epoch) >= p.ProducerEpoch && coordinatorEpoch < p.CoordinatorEpoch {
+		return kerr.TransactionCoordinatorFenced.Code
+	}
+	marker := kmsg.Record{Key: make([]byte, 4), Value: binary.BigEndian.AppendUint32(make([]byte, 2), uint32(coordinatorEpoch))}
 	if commit {
 		marker.Key[3] = 1
 	}

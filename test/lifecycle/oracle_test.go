@@ -180,6 +180,7 @@ func (w *world) resume(t *topic, name string, i int) (skipped, repeated []entry,
 // checkCutover compares the report of a promote or a failover with the clusters, and moves the applications.
 func (w *world) checkCutover(t *topic, c *cutover) {
 	from, to := t.on[t.active], t.on[t.active.other]
+	w.checkPromotedOffsets(t, c)
 	if t.stranded = w.unmirrored(t); len(t.stranded) > 0 {
 		t.note("stranded", t.active)
 	}
@@ -421,6 +422,9 @@ func (w *world) checkRoute(t *topic, route *routeStatus) {
 			w.violate(1, "older-than-recovery-point", t, "%v is not copied, but the recovery point is %v", e, route.recoveryPoint)
 		}
 	}
+	if w.has("same-offsets") {
+		w.checkOffsets(t)
+	}
 	exact := w.exactGroups(t)
 	for name := range t.groups {
 		for i, p := range t.on[t.active].partitions {
@@ -444,11 +448,53 @@ func (w *world) checkRoute(t *topic, route *routeStatus) {
 			}
 		}
 	}
+	if shifted := w.shifted(t); len(shifted) > 0 {
+		w.violate(4, "ready-but-offsets-differ", t, "%v have other offsets on the standby", shifted)
+	}
+}
+
+// shifted returns the records of the active cluster that the standby has only at other offsets, if that matters.
+func (w *world) shifted(t *topic) (all []entry) {
 	for i, p := range t.on[t.active].partitions {
 		for _, e := range p.entries {
-			if copied, ok := t.on[t.active.other].partition(i).find(e.record); ok && copied != e && w.has("same-offsets") {
-				w.violate(4, "ready-but-offsets-differ", t, "%v of partition %d is %v on the standby", e, i, copied)
+			if other := t.on[t.active.other].partition(i); w.has("same-offsets") && other.has(e.record) && !slices.Contains(other.entries, e) {
+				all = append(all, e)
 			}
+		}
+	}
+	return all
+}
+
+// checkOffsets compares the offsets of both clusters with the status of the partitions.
+func (w *world) checkOffsets(t *topic) {
+	shifted := w.shifted(t)
+	if len(shifted) > 0 && !w.offsetsMayDiffer(t) {
+		w.violate(6, "offsets-differ-without-cause", t, "%v have other offsets on the standby", shifted)
+	}
+	for _, claim := range w.offsetClaims(t) {
+		for _, e := range shifted {
+			listed := slices.ContainsFunc(claim.Shifted, func(r struct{ From, To int64 }) bool { return r.From <= e.offset && e.offset < r.To })
+			if e.partition == claim.Partition && (claim.Offsets == "identical" || !listed && e.offset < claim.Acked) {
+				w.violate(6, "shifted-record-not-reported", t, "%v has another offset on the standby, and the status is %+v", e, claim)
+			}
+		}
+	}
+}
+
+// checkPromotedOffsets checks that the offsets of the source are valid on the target, unless the report has a warning.
+func (w *world) checkPromotedOffsets(t *topic, c *cutover) {
+	if !w.has("same-offsets") || c.warnsOf("offsets_differ", t) || c.warnsOfLoss || c.disturbed {
+		return
+	}
+	for _, e := range w.shifted(t) {
+		if e.offset < c.validUpTo(t, e.partition) {
+			w.violate(6, c.kind+"-hides-shifted-record", t, "%v has another offset on the new active cluster", e)
+		}
+	}
+	for i, p := range t.on[t.active].partitions {
+		_, listed := c.gaps[partitionID{t.name, i}]
+		if end := t.on[t.active.other].partition(i).end; listed && end < min(p.end, c.validUpTo(t, i)) {
+			w.violate(6, c.kind+"-leaves-shorter-log", t, "partition %d ends at offset %d instead of %d", i, end, p.end)
 		}
 	}
 }
@@ -525,9 +571,9 @@ func (w *world) mayLimitReadiness(t *topic) bool {
 		slices.Contains(slices.Collect(maps.Values(t.ownACLs)), true)
 }
 
-// offsetsMayDiffer reports whether identical offsets are wanted, but the topic has a gap that prevents them.
+// offsetsMayDiffer reports whether identical offsets are wanted, but a fault or a mistake may have prevented them.
 func (w *world) offsetsMayDiffer(t *topic) bool {
-	return w.has("same-offsets") && (t.transactional || t.shifted || w.compacted(t) || t.had("stranded"))
+	return w.has("same-offsets") && (t.shifted || t.had("written", "lost", "deleted", "reset", "created-standby", "created-old"))
 }
 
 func (w *world) mostEventful() *topic {

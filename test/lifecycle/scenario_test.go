@@ -27,7 +27,7 @@ var options = []struct {
 	{"two-partitions", 60}, // of every new topic
 	{"compacted", 25},      // the topic t1
 	{"acls", 30},           // ACL sync is on, and each principal starts with Read and Write
-	{"same-offsets", 15},   // route.preserve_offsets
+	{"same-offsets", 40},   // route.preserve_offsets
 	{"rename", 15},         // the topics have a prefix on the cluster b
 	{"latest", 50},         // auto.offset.reset of the groups
 	{"slow-commits", 30},   // checkpoints are minutes older than the target
@@ -101,6 +101,12 @@ func generate(seed uint64) scenario {
 	}
 	g.focus = g.pick([]string{"t1", "t1", "t2"})
 	g.add("produce", g.focus)
+	if g.has("same-offsets") { // offset gaps are frequent
+		g.enabled = append(g.enabled, actionNamed("transact"), actionNamed("transact"))
+		if g.maybe(70, "transact", g.focus); g.has("compacted") {
+			g.enabled = append(g.enabled, actionNamed("compact"))
+		}
+	}
 	g.maybe(60, "consume", g.focus)
 	for range g.IntN(3) {
 		if topics, mirrored := g.cutover(); !mirrored {

@@ -260,7 +260,10 @@ func (c *Client) Producers(ctx context.Context, topics []string) (ids map[string
 			failed[p.Topic] = err
 		}
 		for _, producer := range producers.Active {
-			ids[p.Topic] = append(ids[p.Topic], producer.ID)
+			// An ID without records in these epochs belongs to a mirror's abort markers, which unrelated topics share.
+			if producer.LastSequence >= 0 || producer.Epoch != 0 && producer.Epoch != wire.FenceEpoch {
+				ids[p.Topic] = append(ids[p.Topic], producer.ID)
+			}
 		}
 	}
 	return ids, failed

@@ -29,6 +29,22 @@ func (l Log) scanBackward(ctx context.Context, end route.Offset, visit func(batc
 	return nil
 }
 
+// maxTrailingMarkers limits the offsets that StartOfMarkers reads. So many markers take about 20 MB.
+const maxTrailingMarkers = 1 << 18
+
+// StartOfMarkers returns the first offset of the consecutive transaction markers that directly precede the offset end. It
+// returns end if there are none.
+func (l Log) StartOfMarkers(ctx context.Context, end route.Offset) (route.Offset, error) {
+	markers := map[route.Offset]bool{}
+	l.Start, l.Skipped = max(l.Start, end-maxTrailingMarkers), func(b batch.Batch) { markers[b.BaseOffset()] = b.Control() }
+	found := false
+	err := l.scanBackward(ctx, end, func(batch.Batch) (bool, error) { found = true; return true, nil }, func() bool { return found })
+	for markers[end-1] {
+		end--
+	}
+	return end, err
+}
+
 // Sent identifies a record by its producer ID, producer epoch and sequence.
 type Sent struct {
 	ID       int64

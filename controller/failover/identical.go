@@ -1,0 +1,92 @@
+package failover
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/mirror/align"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// This file has the checks of route.preserve_offsets. They do nothing without that setting.
+
+// checkOffsets adds the partitions of a promote or a failover for which an offset that an application has stored outside
+// Kafka may be wrong on the target. proven holds the boundaries that were compared with the source.
+func (t *term) checkOffsets(a *attempt, o *observation, proven map[route.Partition]boundary) {
+	for i := 0; t.deps.Target.Filled && i < len(a.Partitions); i++ {
+		row, p := &a.Partitions[i], a.Partitions[i].source()
+		if !o.selects(p.Topic) {
+			continue
+		}
+		c := o.checkpointOf(p)
+		if b, found := proven[p]; found {
+			c = b.Checkpoint
+		}
+		a.addShifts(rule{code: status.OffsetsDiffer}, p, &c, o.source.of(p).Start, c.TargetOffset < c.SourceOffset)
+		// Only the source can prove the offsets of the copies after the checkpoint.
+		if a.Kind == Failover && row.Missing != 0 {
+			a.addPartition(rule{code: status.StoredOffsetsAhead}, p, fmt.Sprintf("offset %d", max(0, min(c.SourceOffset, row.SourceOffset))))
+		}
+	}
+}
+
+// checkSeed adds a partition whose offsets are not identical when mirroring continues from a seed. A worker fills a log that is
+// too short, but it cannot shorten a log. start is the log start offset of the partition that is copied.
+func (t *term) checkSeed(a *attempt, p route.Partition, seed *offsets.Checkpoint, start route.Offset, remedy string) {
+	if missing := seed.SourceOffset - seed.TargetOffset; t.deps.Target.Filled {
+		r := rule{code: status.OffsetsDiffer, summary: "records get different offsets on {source} and {target}", remedy: remedy}
+		a.addShifts(r, p, seed, start, missing < 0 || missing > align.MaxMarkers)
+	}
+}
+
+// addShifts adds a partition if records from the source offset start on may have other offsets on the target. atEnd is true if
+// the difference between the checkpoint's own offsets counts too.
+func (f *findings) addShifts(r rule, p route.Partition, c *offsets.Checkpoint, start route.Offset, atEnd bool) {
+	var details []string
+	if shifts := c.Shifted(start); len(shifts) > 0 {
+		details = append(details, route.DescribeShifts(shifts))
+	}
+	if atEnd {
+		details = append(details, fmt.Sprintf("offset %d becomes %d", c.SourceOffset, c.TargetOffset))
+	}
+	if len(details) > 0 {
+		f.addPartition(r, p, strings.Join(details, "; "))
+	}
+}
+
+// checkMarkersOnSource warns if the opposite direction cannot fill offset gaps. Other checks report an unreachable source.
+func (d *draft) checkMarkersOnSource(ctx context.Context) {
+	if !d.deps.Target.Filled {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, d.cfg.ReadTimeout)
+	defer cancel()
+	if err := d.deps.Source.Client.CheckMarkers(ctx); wire.MarkersRefused(err) {
+		d.notes.add(rule{
+			code: status.OffsetsDiffer, summary: "{source} rejects abort markers, so the offsets will differ after a fence or another offset gap",
+			remedy: "Grant the mirror `ClusterAction` on {source} first.",
+		}, err.Error())
+	}
+}
+
+// recordEnds reads where the mirrored records of a promote end. The checkpoints do not show that, because they count filled
+// offsets as records. The result omits the partitions that cannot be read.
+func (t *term) recordEnds(ctx context.Context, a *attempt, o *observation) map[route.Partition]ending {
+	if !t.deps.Target.Filled || a.Kind != Promote {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
+	defer cancel()
+	var parts []cutPartition
+	for _, p := range o.parts {
+		if c, started := o.started(p); started {
+			parts = append(parts, cutPartition{Checkpoint: c, Target: o.targetOf(p), Returned: o.state.returned[p.Topic]})
+		}
+	}
+	ends, _ := findEndings(ctx, t.deps.Target, parts)
+	return ends
+}
