@@ -41,6 +41,17 @@ type recopy struct {
 // Size returns the size of the encoded map in bytes.
 func (m Map) Size() int { return len(m.encoded) }
 
+// HasRecords reports whether the map shows that the target has held a mirrored record.
+func (m Map) HasRecords() bool {
+	_, encoded := m.split()
+	for r := range decodeSeries(encoded) {
+		if r.records > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // split returns the two parts of the encoding.
 func (m Map) split() (again recopy, encodedSeries string) {
 	d := decoder{rest: m.encoded}
