@@ -115,15 +115,16 @@ func (p *cutPartition) foreignGaps(e *ending, start route.Offset) (gaps []offset
 // deleteFillers deletes the records of an interrupted padding, which consumers of the promoted topic would read. The
 // partition comes from stored state, so permit (Mirror.Permit) must allow its topic.
 func (c *Cluster) deleteFillers(ctx context.Context, p *cutPartition, permit func(topic, target string) error) error {
-	if padding := p.Checkpoint.Padding; !padding.Active() || p.Ending.End <= padding.From {
+	padding := p.Checkpoint.Padding
+	if !padding.Active() || p.Ending.End <= padding.From {
 		return nil
-	} else if len(p.Ending.Foreign) > 0 {
-		return errors.New("records of other producers lie between the fillers")
-	} else if err := permit(p.Checkpoint.Partition.Topic, p.Target.Topic); err != nil {
-		return err
 	}
 	log, err := c.open(ctx, p.Target, false)
-	if err != nil {
+	if err != nil || log.Start >= p.Ending.End {
+		return err
+	} else if len(p.Ending.Foreign) > 0 || padding.To == padding.From {
+		return errors.New("records lie between the fillers")
+	} else if err := permit(p.Checkpoint.Partition.Topic, p.Target.Topic); err != nil {
 		return err
 	}
 	return c.Client.DeleteRecords(ctx, log.Leader(), map[route.Partition]route.Offset{p.Target: p.Ending.End})
@@ -194,7 +195,7 @@ func readEnding(ctx context.Context, log logscan.Log, c *offsets.Checkpoint, fil
 	_, from := known.End()
 	switch {
 	case c.Padding.Active():
-		from = c.Padding.From
+		from = max(c.Padding.From, log.Start)
 	case c.SourceOffset >= 0 && c.TargetOffset < 0 && !c.Idempotent(): // nothing else relates the two logs
 		from = log.End
 	}

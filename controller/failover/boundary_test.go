@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -13,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -48,12 +50,13 @@ func testFilter(string) func(*batch.Record) (batch.Verdict, error) {
 type outage struct {
 	cutPartition
 
-	random     *rand.Rand
-	written    int
-	mirrored   map[int]bool
-	lost       map[int]bool
-	compactsTo int // the target's applications use keys below this one; 0 if they use unique keys
-	intact     bool
+	random       *rand.Rand
+	written      int
+	copied, kept int // the source offsets that were mirrored, and those of them that the source has not lost
+	mirrored     map[int]bool
+	lost         map[int]bool
+	compactsTo   int // the target's applications use keys below this one; 0 if they use unique keys
+	intact       bool
 }
 
 func (o *outage) record(keys int) testRecord {
@@ -70,6 +73,7 @@ func newOutage(seed int, source, target *testLogs) *outage {
 	committed := 1 + random.IntN(20)
 	copied := committed + random.IntN(2)*random.IntN(20)
 	kept := []int{copied, copied, random.IntN(copied)}[random.IntN(3)]
+	o.copied, o.kept = copied, kept
 	producer := batch.Producer{ID: int64(seed)}
 	if random.IntN(4) == 0 && !target.Filled {
 		producer = noProducer
@@ -165,6 +169,8 @@ func checkBoundaries(t *testing.T, filled bool) {
 		if b.Inexact {
 			inexact++
 		}
+		// Compaction also removes markers. A record that has replaced a lost one may then seem to have had a copy.
+		o.intact = o.intact && (!filled || !b.Inexact || o.kept == o.copied)
 		require.False(t, b.Inexact && o.intact && c.Idempotent() && c.SourceOffset > 0, about...)
 		for n, offset := range onSource {
 			if stranded := offset >= c.SourceOffset; !filtered(n) && (!b.Inexact || !stranded) {
@@ -294,4 +300,30 @@ func TestOnlyRangesWithRecordsBecomeKnownGaps(t *testing.T) {
 	require.Empty(t, failed)
 	require.Equal(t, []offsets.Gap{{Kind: offsets.GapForeign, OnTarget: true, From: 3, To: 4}}, endings[p].Gaps)
 	require.EqualValues(t, 4, endings[p].Last.Offset, "the last record precedes a marker")
+}
+
+func TestFillersBetweenRecordsDelayOnlyTheirTopicUntilTheyAreDeleted(t *testing.T) {
+	t.Parallel()
+	l, p := embeddedLogs(t, 1), numbered(0)
+	require.NoError(t, l.send(p, batch.Producer{ID: 7}, testRecord{1, 1}, testRecord{2, 2}))
+	part := cutPartition{Checkpoint: offsets.NotStarted(p), Target: p}
+	part.Checkpoint.Padding = offsets.Padding{ProducerID: 7}
+	for _, readable := range []bool{true, false} {
+		o := &observation{
+			topics: map[string]Topic{"t": {Target: "t"}, "other": {Target: "other"}}, parts: []route.Partition{p}, status: &status.Status{},
+			checkpoints: map[route.Partition]offsets.Checkpoint{p: part.Checkpoint},
+			source:      &logs{err: errNotRead}, target: l.describe(t.Context(), []string{"t"}, time.Minute),
+		}
+		plan := &Plan{Options: Options{Kind: Failover, Accept: []status.Code{status.PartitionPadding}}}
+		f := checkFailover(o, plan)
+		require.Equal(t, readable, f.delayed(plan)["t"])
+		require.False(t, f.blocks(plan) || f.delayed(plan)["other"])
+
+		endings, failed := findEndings(t.Context(), l.Cluster, []cutPartition{part})
+		require.Empty(t, failed)
+		part.Ending = endings[p]
+		require.Equal(t, readable, l.deleteFillers(t.Context(), &part, func(_, _ string) error { return nil }) != nil)
+		require.Equal(t, readable, len(l.numbers(p)) == 2, "only the operator deletes records")
+		require.NoError(t, l.fake.DeleteRecords("t", 0, 2))
+	}
 }

@@ -70,6 +70,7 @@ func checkPromote(o *observation, plan *Plan) *findings {
 		return f
 	}
 	f.delayOffline(o, plan)
+	f.delayPadding(o, plan)
 	for _, name := range slices.Sorted(maps.Keys(o.topics)) {
 		if n, mirrored := len(o.source.topics[name].Partitions), o.topics[name].Partitions; n > int(mirrored) {
 			f.addTopic(rule{code: status.PartitionNotStarted, effect: waits}, name, fmt.Sprintf("%d of %d partitions are mirrored", mirrored, n))
@@ -188,6 +189,7 @@ func checkFailover(o *observation, plan *Plan) *findings {
 		}
 	}
 	f.delayOffline(o, plan)
+	f.delayPadding(o, plan)
 	f.warnAboutMissingRecords(o)
 	f.checkGaps(o, warns)
 	return f

@@ -90,3 +90,30 @@ func (t *term) recordEnds(ctx context.Context, a *attempt, o *observation) map[r
 	ends, _ := findEndings(ctx, t.deps.Target, parts)
 	return ends
 }
+
+// readableFillers is the rule for a target partition whose fillers the cutover cannot delete. It cannot be accepted, because
+// consumers would take the fillers for records. The remedy starts with the given alternative.
+func readableFillers(alternative string) rule {
+	return rule{
+		code: status.PartitionPadding, effect: delays, summary: "{target} has filler records that consumers can read",
+		remedy: alternative + "Save the records that you need from these partitions on {target}, add `delete` to the topic's `cleanup.policy` " +
+			"temporarily with `retention.ms=-1`, and delete the records before the given offset with `kafka-delete-records.sh`.",
+	}
+}
+
+// delayPadding is like delayOffline, for partitions that are being padded. A failover deletes the fillers before the first
+// record itself. It never deletes those of a compacted partition, because the records between them may have no other copy.
+func (f *findings) delayPadding(o *observation, plan *Plan) {
+	for _, p := range o.parts {
+		c, to := o.checkpointOf(p), o.targetOf(p)
+		switch log := o.target.of(to); {
+		case !c.Padding.Active():
+		case plan.Kind == Promote:
+			f.addPartition(rule{code: status.PartitionPadding, effect: delays, remedy: "`causeway status` shows the progress."}, p, o.reported(p).Reason)
+		case c.Padding.To == c.Padding.From && log.End > max(log.Start, c.Padding.From) && !o.target.recreated(to.Topic, c.TargetTopicID):
+			f.addPartition(readableFillers("The padding can finish only if {source} returns. You can instead give up the incomplete copy. "),
+				p, fmt.Sprintf("offset %d", log.End))
+		}
+	}
+	o.omit(f.delayed(plan))
+}

@@ -359,9 +359,12 @@ func (t *term) fenceWorkers(ctx context.Context, a *attempt, o *observation) (pa
 // recordEndings stores the endings of fenced partitions, and the gaps before them.
 func (t *term) recordEndings(ctx context.Context, a *attempt, o *observation, parts []cutPartition) error {
 	endings, failed := findEndings(ctx, t.deps.Target, parts)
-	for _, p := range o.parts {
-		if failed[p] != nil {
+	for i := range parts {
+		part, p := &parts[i], parts[i].Checkpoint.Partition
+		if part.Ending = endings[p]; failed[p] != nil {
 			a.addPartition(cannotRecord(), p, failed[p].Error())
+		} else if err := t.deps.Target.deleteFillers(ctx, part, t.deps.Mirror.Permit); err != nil {
+			a.addPartition(readableFillers(""), p, fmt.Sprintf("offset %d: %v", part.Ending.End, err))
 		}
 	}
 	o.omit(a.delayed(&a.Plan))
@@ -372,7 +375,7 @@ func (t *term) recordEndings(ctx context.Context, a *attempt, o *observation, pa
 	}
 	for i := range parts {
 		part, p := &parts[i], parts[i].Checkpoint.Partition
-		if part.Ending = endings[p]; !o.selects(p.Topic) {
+		if !o.selects(p.Topic) {
 			continue
 		}
 		c := &rows[keyPromoted+p.Topic].Promoted.Partitions[p.Partition]
@@ -381,12 +384,6 @@ func (t *term) recordEndings(ctx context.Context, a *attempt, o *observation, pa
 			TargetPartition: part.Target.Partition, Ending: part.Ending,
 		}
 		gaps[p.Topic] = append(gaps[p.Topic], part.Ending.Gaps...)
-		if err := t.deps.Target.deleteFillers(ctx, part, t.deps.Mirror.Permit); err != nil {
-			a.addPartition(rule{
-				code: status.PartitionPadding, summary: "{target} has filler records that consumers can read",
-				remedy: "Delete the records before the given offset with `kafka-delete-records.sh`.",
-			}, p, fmt.Sprintf("offset %d: %v", part.Ending.End, err))
-		}
 	}
 	if err := t.addGaps(ctx, gaps); err != nil {
 		return err

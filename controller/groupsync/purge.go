@@ -49,7 +49,8 @@ func (r *round) purgeLimit(source route.Partition) route.Offset {
 	if !known || s.obstacle.State != "" || s.topicID != s.template.topicID || r.cutovers.Promoted[source.Topic] || c.Sealed || c.TwoWay() {
 		return 0
 	}
-	// The last copy stays. A takeover and a cutover read it to prove that the target has not lost records.
+	// The last copy stays. A takeover and a cutover read it to prove that the target has not lost records. If a
+	// marker that fills an offset gap follows the last copy, only that marker stays.
 	limit := min(c.Translate(log.Start).Offset, c.TargetOffset-1)
 	if first, n := s.gaps.onTarget.within(s.targetLog.Start, limit); n != 0 { // the operator may still export the gap
 		return first
