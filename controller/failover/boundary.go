@@ -190,6 +190,11 @@ func mayBeCopy(c *offsets.Checkpoint, b batch.Batch) bool {
 	return b.ProducerID() == c.ProducerID && (c.Idempotent() || !c.Clean && c.SourceOffset >= 0)
 }
 
+// recordsAfter returns the number of records from a checkpoint to the end of a batch of its producer epoch.
+func recordsAfter(c *offsets.Checkpoint, b batch.Batch) int64 {
+	return offsets.Ahead(c.Sequence, offsets.Plus(b.BaseSequence(), b.LastOffsetDelta()+1))
+}
+
 func readEnding(ctx context.Context, log logscan.Log, c *offsets.Checkpoint, filled bool) (e ending, err error) {
 	known := c.MapBuilder()
 	_, from := known.End()
@@ -219,7 +224,7 @@ func readEnding(ctx context.Context, log logscan.Log, c *offsets.Checkpoint, fil
 			return true, nil
 		}
 		e.End, e.Next, e.Foreign = b.NextOffset(), b.NextOffset(), slices.Clone(foreign)
-		switch after := offsets.Ahead(c.Sequence, offsets.Plus(b.BaseSequence(), b.LastOffsetDelta()+1)); {
+		switch after := recordsAfter(c, b); {
 		case filler:
 			e.Checkpoint = e.End
 		case !c.Idempotent() || b.ProducerEpoch() != c.ProducerEpoch:
@@ -235,12 +240,21 @@ func readEnding(ctx context.Context, log logscan.Log, c *offsets.Checkpoint, fil
 	if log.Skipped = nil; err != nil || c.SourceOffset < 0 {
 		return e, err
 	}
+	return withLastRecord(ctx, log, c, e, filled)
+}
+
+// withLastRecord completes an ending with the last record before it. With filled offset gaps, markers can follow that record.
+func withLastRecord(ctx context.Context, log logscan.Log, c *offsets.Checkpoint, e ending, filled bool) (_ ending, err error) {
 	if filled {
 		if e.End, err = log.StartOfMarkers(ctx, e.End); err != nil {
 			return e, err
 		}
 	}
 	err = log.Each(ctx, e.End-1, e.End, func(b batch.Batch) (bool, error) {
+		// If the target has lost only markers, it has accepted the next batches at offsets before the checkpoint.
+		if after := recordsAfter(c, b); filled && after > 0 && b.ProducerID() == c.ProducerID && b.ProducerEpoch() == c.ProducerEpoch {
+			e.Checkpoint, e.Copies = max(0, min(e.Checkpoint, e.End-route.Offset(after))), max(e.Copies, after)
+		}
 		return false, batch.Each(b, func(r *batch.Record) error {
 			if r.Offset == e.End-1 {
 				e.Last = targetRecord(b, r)

@@ -196,7 +196,7 @@ func checkBoundaries(t *testing.T, filled bool) {
 		}
 		require.Equal(t, source.end(p), reverse.Translate(c.TargetOffset).Offset, about...)
 	}
-	require.Less(t, inexact, seeds/4)
+	require.Less(t, inexact, map[bool]int{false: seeds / 4, true: seeds / 3}[filled])
 }
 
 // mirroredLogs returns two clusters that have the same 10 records, and their checkpoint.

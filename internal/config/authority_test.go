@@ -109,10 +109,11 @@ func TestReverseDirectionOfAStoredRouteKeepsTheExcludesOfTheFile(t *testing.T) {
 	t.Parallel()
 	one, err := loadText(t, guardedRoutes).ForRoute(&control.RouteSpec{
 		Name: "x.reverse", Source: "b", Target: "a", Topics: []string{".*"}, Groups: []string{".*"}, Rename: "x.{topic}",
-		Mapping: map[string]string{"ordeals": "evil"},
+		Mapping: map[string]string{"ordeals": "evil"}, PreserveOffsets: true,
 	})
 	require.NoError(t, err)
 	require.True(t, one.NeedsPromotion())
+	require.True(t, one.Route.PreserveOffsets)
 	require.Equal(t, []string{"app-secret"}, one.Route.Sync.Groups.Exclude)
 	require.Empty(t, one.Route.Topics.Overrides)
 	h, err := one.Handler()

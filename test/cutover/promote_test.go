@@ -162,7 +162,18 @@ func awaitState(p *process, topic string, state status.State) {
 }
 
 func TestPromoteWaitsForAGroupThatIsStillReading(t *testing.T) {
+	checkPromoteWaitsForAGroup(t, "")
+}
+
+// The target ends with a marker too, which the group never reads.
+func TestPromoteWithIdenticalOffsetsWaitsOnlyForUnreadRecords(t *testing.T) {
+	checkPromoteWaitsForAGroup(t, "preserve_offsets: true")
+}
+
+func checkPromoteWaitsForAGroup(t *testing.T, setting string) {
+	t.Helper()
 	w := newWorld(t)
+	w.route = setting
 	w.a.create("orders", 1)
 	w.a.transact("orders")
 	w.a.consume("orders", 1)

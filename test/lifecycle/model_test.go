@@ -72,7 +72,7 @@ type topic struct {
 	recopied        bool // the operator has asked for records to be copied again
 	inexact         bool // the mirror has reported that a gap may include mirrored records
 	shifted         bool // a cutover has reported that the offsets are no longer identical
-	failedOver      bool
+	undrained       bool // a cutover may have left an aborted transaction on the old source
 	transactional   bool
 	stranded        []entry         // the records that the latest promotion has left behind
 	revoked         map[string]bool // access that was revoked on the active cluster

@@ -209,8 +209,8 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 		t.phase, t.route, t.paused, t.removed = mirroring, opposite(c.route), false, false
 	}
 	// The new standby can be too long because of a stranded tail, which may be an aborted transaction, or because of a fence.
-	t.failedOver = t.failedOver || c.kind == failover
-	explained := c.kind == undo || c.disturbed || t.had("stranded") || t.failedOver && t.transactional
+	t.undrained = t.undrained || c.kind == failover || c.disturbed
+	explained := c.kind == undo || t.had("stranded") || t.undrained && t.transactional
 	t.shifted = t.shifted && c.kind != rebuild || explained && c.warnsOf("offsets_differ", t)
 	t.removed = t.removed || c.warnsOf("route_conflict", t) // the route leaves it out
 }
