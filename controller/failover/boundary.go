@@ -122,7 +122,7 @@ func (c *Cluster) deleteFillers(ctx context.Context, p *cutPartition, permit fun
 	log, err := c.open(ctx, p.Target, false)
 	if err != nil || log.Start >= p.Ending.End {
 		return err
-	} else if len(p.Ending.Foreign) > 0 || padding.To == padding.From {
+	} else if len(p.Ending.Foreign) > 0 || padding.Copies() {
 		return errors.New("records lie between the fillers")
 	} else if err := permit(p.Checkpoint.Partition.Topic, p.Target.Topic); err != nil {
 		return err

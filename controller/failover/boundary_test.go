@@ -307,7 +307,7 @@ func TestFillersBetweenRecordsDelayOnlyTheirTopicUntilTheyAreDeleted(t *testing.
 	l, p := embeddedLogs(t, 1), numbered(0)
 	require.NoError(t, l.send(p, batch.Producer{ID: 7}, testRecord{1, 1}, testRecord{2, 2}))
 	part := cutPartition{Checkpoint: offsets.NotStarted(p), Target: p}
-	part.Checkpoint.Padding = offsets.Padding{ProducerID: 7}
+	part.Checkpoint.Padding = offsets.Padding{ProducerID: 7, CopyTo: 10}
 	for _, readable := range []bool{true, false} {
 		o := &observation{
 			topics: map[string]Topic{"t": {Target: "t"}, "other": {Target: "other"}}, parts: []route.Partition{p}, status: &status.Status{},

@@ -110,7 +110,7 @@ func (f *findings) delayPadding(o *observation, plan *Plan) {
 		case !c.Padding.Active():
 		case plan.Kind == Promote:
 			f.addPartition(rule{code: status.PartitionPadding, effect: delays, remedy: "`causeway status` shows the progress."}, p, o.reported(p).Reason)
-		case c.Padding.To == c.Padding.From && log.End > max(log.Start, c.Padding.From) && !o.target.recreated(to.Topic, c.TargetTopicID):
+		case c.Padding.Copies() && log.End > max(log.Start, c.Padding.From) && !o.target.recreated(to.Topic, c.TargetTopicID):
 			f.addPartition(readableFillers("The padding can finish only if {source} returns. You can instead give up the incomplete copy. "),
 				p, fmt.Sprintf("offset %d", log.End))
 		}
