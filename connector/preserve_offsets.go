@@ -45,6 +45,9 @@ func (c *Connector) addPadding(s *status.Partition, paused bool) {
 		switch {
 		case p.Surveying:
 			message = "estimating the offset gaps of the compacted source partition"
+		case p.Postponed:
+			message += "; the filler records are removed when the topic's other partitions have copied their old records, " +
+				"because a lower max.compaction.lag.ms would make those partitions roll too many segments"
 		case p.Cleaning:
 			message += "; waiting for the target's log cleaner to remove the filler records"
 		case p.Remaining >= 0:

@@ -240,6 +240,8 @@ type Padding struct {
 	// CopyTo is set for a compacted partition with From equal to To. The padding itself then copies the source's records
 	// before the offset CopyTo, with ProducerID and with fillers between them. It is -1 until that offset has been chosen.
 	CopyTo route.Offset `json:"copy_to,omitzero"`
+	// LeaderEpoch is the leader epoch of the source's next batch at CopyTo when that offset was chosen, or -1 if unknown.
+	LeaderEpoch int32 `json:"leader_epoch,omitzero"`
 }
 
 // Copies reports whether the batches of the padding's producer ID hold mirrored records as well as fillers.

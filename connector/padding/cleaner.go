@@ -33,13 +33,27 @@ func (c *copier) finish(ctx context.Context, log logscan.Log) (result Result, do
 		return result, false, cmp.Or(err, errWait)
 	}
 	resume, err := c.nextRecord(ctx, s.end)
-	result = Result{End: s.end, Copied: resume - c.To, Inexact: s.foreign}
+	result = Result{End: s.end, Copied: resume - c.To, Inexact: s.foreign, LeaderEpoch: c.resumeEpoch(ctx, resume)}
 	if s.foreign {
 		result.Reason = "another producer wrote to the target partition during the padding"
 	} else if resume != s.end || resume < c.CopyTo {
 		result.Reason = cmp.Or(c.Cancel, c.ending.Reason, "the padding ended early")
 	}
 	return result, err == nil, err
+}
+
+// resumeEpoch returns the leader epoch of the lane's first fetch. With the epoch of the survey, that fetch detects whether
+// the source has replaced copied offsets since then (KIP-320). The result is -1 if the source proves that it has not, but
+// would reject the epoch because of later offsets.
+func (c *copier) resumeEpoch(ctx context.Context, resume route.Offset) int32 {
+	if source, err := c.openSource(ctx); err == nil {
+		query := wire.EpochQuery{Partition: c.Source, CurrentLeaderEpoch: -1, LeaderEpoch: c.LeaderEpoch}
+		ends, _ := c.deps.Source.OffsetsForLeaderEpoch(ctx, source.Leader(), []wire.EpochQuery{query}) // after an error, the lane decides
+		if e, found := ends[c.Source]; found && e.Err == nil && e.End >= c.seen.copied && (e.End < resume || e.LeaderEpoch != c.LeaderEpoch) {
+			return -1
+		}
+	}
+	return c.LeaderEpoch
 }
 
 // nextRecord returns the first source offset that may have a record to copy, but at most limit.
@@ -78,38 +92,50 @@ func (c *copier) clean(ctx context.Context, log logscan.Log) error {
 	const maxDoublings = 5
 	switch elapsed := time.Since(c.attemptStart); {
 	case c.attemptStart.IsZero():
-		c.attemptStart, c.rolled = time.Now(), c.seen.marked // restarts must not use up the gap
+		// A previous owner may have lowered the config and appended a marker. Each marker takes one offset of the gap, so
+		// the first attempt of a new owner appends no second marker.
+		c.attemptStart, c.lagChanged, c.rolled = time.Now(), true, c.seen.marked
 	case elapsed > c.cfg.CleanerTimeout<<min(c.attempts, maxDoublings):
 		c.attempts, c.attemptStart, c.rolled = c.attempts+1, time.Now(), false
 	case elapsed > c.cfg.CleanerTimeout:
 		return c.suspend(ctx)
 	}
+	age := time.Since(time.UnixMilli(c.seen.newest))
+	lag := cmp.Or(c.lag, max(time.Second, age/2))
+	postponed, err := c.backfilling(ctx, lag)
+	if c.postponed.Store(postponed); errors.Is(err, errWait) {
+		return err
+	} else if postponed || err != nil {
+		c.attemptStart = time.Now() // this wait is not a failure of the log cleaner
+		return cmp.Or(c.suspend(ctx), err, errWait)
+	}
 	// Another partition restores the config when it is done, so every round checks it. The marker waits for one more round,
 	// because the replicas apply a config at slightly different times.
-	applies, err := c.deps.Policies.LowerCompactionLag(ctx, c.Target.Topic, time.Since(time.UnixMilli(c.seen.newest)))
+	applies, err := c.deps.Policies.LowerCompactionLag(ctx, c.Target.Topic, age)
 	settled := applies && c.lagApplied
-	if c.lagChanged, c.lagApplied = true, applies; !settled || c.rolled {
+	if c.lag, c.lagChanged, c.lagApplied = lag, true, applies; !settled || c.rolled {
 		return err
 	}
-	if c.seen.marked && c.attempts < maxDoublings { // a further marker shifts records only as a last resort
+	// If the gap has no offset left, another marker shifts the next records. It is appended only after maxDoublings attempts.
+	if c.seen.marked && c.attempts < maxDoublings {
 		if next, err := c.nextRecord(ctx, log.End+1); err != nil || next <= log.End {
 			c.rolled = err == nil
 			return err
 		}
 	}
-	return c.atEnd(ctx, log, func(*wire.Conn) error {
+	if err = c.writer.confirmEnd(ctx, log.Leader(), log.End); err == nil {
 		marker := wire.Marker{Partition: c.Target, ProducerID: offsets.MarkerID(c.ProducerID)}
-		err := c.deps.Target.WriteMarkers(ctx, log.Leader(), []wire.Marker{marker})[c.Target]
-		c.rolled = err == nil
-		return err
-	})
+		err = c.deps.Target.WriteMarkers(ctx, log.Leader(), []wire.Marker{marker})[c.Target]
+	}
+	c.rolled = err == nil
+	return err
 }
 
 // suspend restores max.compaction.lag.ms while the job does not need the lower value.
 func (c *copier) suspend(ctx context.Context) (err error) {
 	if c.lagChanged {
 		err = c.deps.Policies.RestoreCompactionLag(ctx, c.Source.Topic, c.Target.Topic, true)
-		c.lagChanged, c.lagApplied = err != nil, false
+		c.lag, c.lagChanged, c.lagApplied = 0, err != nil, false
 	}
 	return err
 }

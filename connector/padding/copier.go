@@ -39,9 +39,10 @@ type copier struct {
 	// The current attempt to make the log cleaner run; see clean.
 	attempts     int
 	attemptStart time.Time
-	lagChanged   bool // this job may have lowered max.compaction.lag.ms since it last restored it
-	lagApplied   bool // max.compaction.lag.ms was low enough in the previous round
-	rolled       bool // this attempt needs no further marker
+	lag          time.Duration // the lowest max.compaction.lag.ms that this job has requested since it last restored it
+	lagChanged   bool          // this job may have lowered max.compaction.lag.ms since it last restored it
+	lagApplied   bool          // max.compaction.lag.ms was low enough in the previous round
+	rolled       bool          // this attempt needs no further marker
 }
 
 // copyState is what the target's log shows before the offset end.
@@ -148,7 +149,7 @@ func (c *copier) copy(ctx context.Context, log logscan.Log) error {
 		c.ending.Reason = "the source deleted records during the padding"
 		return nil
 	}
-	r := &copyRound{copier: c, next: log.End}
+	r := &copyRound{copier: c, leader: log.Leader(), next: log.End}
 	if r.conn, err = c.deps.Target.Dial(ctx, log.Leader()); err != nil {
 		return fmt.Errorf("target: %w", err)
 	}
@@ -174,6 +175,7 @@ func (c *copier) fillerTimestamp() int64 {
 type copyRound struct {
 	*copier
 
+	leader  int32
 	conn    *wire.Conn
 	known   time.Time    // when the request was sent whose response last showed the log end offset
 	reader  batch.Reader // batch.Each does not allow its caller to wait for the target
@@ -259,7 +261,7 @@ func (r *copyRound) flush(ctx context.Context) error {
 			return errRoundEnded
 		}
 		if time.Since(r.known) > r.cfg.MaxOffsetAge {
-			if err := w.confirmEnd(ctx, r.conn, s.end); err != nil {
+			if err := w.confirmEnd(ctx, r.leader, s.end); err != nil {
 				return err
 			}
 		}
@@ -299,29 +301,15 @@ func (c *copier) close(ctx context.Context, log logscan.Log) error {
 		return err
 	}
 	b := pieces[0].Batch
-	b.Patch(batch.Producer{ID: c.ProducerID, Epoch: 1})
 	b.SetDeleteHorizon() // otherwise the tombstone would stay for delete.retention.ms
-	return c.atEnd(ctx, log, func(conn *wire.Conn) error {
-		_, err := c.writer.produce(ctx, conn, b)
-		if errors.Is(err, kerr.InvalidTimestamp) {
-			c.seen.newest = time.Now().UnixMilli()
-		}
-		if c.seen.closed = err == nil || permanent(err) && log.End == c.From; c.seen.closed { // an empty log has no fillers
-			return nil
-		}
-		return fmt.Errorf("target: append the last filler record to %s: %w", c.Target, err)
-	})
-}
-
-// atEnd calls write if the leader's log has not grown since it was opened.
-func (c *copier) atEnd(ctx context.Context, log logscan.Log, write func(*wire.Conn) error) error {
-	conn, err := c.deps.Target.Dial(ctx, log.Leader())
-	if err != nil {
-		return fmt.Errorf("target: %w", err)
-	}
-	defer conn.Close()
-	if err := c.writer.confirmEnd(ctx, conn, log.End); err != nil {
+	if err = c.writer.confirmEnd(ctx, log.Leader(), log.End); err != nil {
 		return err
 	}
-	return write(conn)
+	if err = c.writer.produceLast(ctx, log.Leader(), b); errors.Is(err, kerr.InvalidTimestamp) {
+		c.seen.newest = time.Now().UnixMilli()
+	}
+	if c.seen.closed = err == nil || permanent(err) && log.End == c.From; c.seen.closed { // an empty log has no fillers
+		return nil
+	}
+	return fmt.Errorf("target: append the last filler record to %s: %w", c.Target, err)
 }

@@ -22,15 +22,22 @@ type fakeDeps struct {
 
 	denied  error
 	charged atomic.Int64
+	lowered atomic.Bool
+	ignored atomic.Bool // the lower value never applies
 }
 
 func (f *fakeDeps) CheckCompactionLag(context.Context, string, string) error { return f.denied }
-func (*fakeDeps) LowerCompactionLag(context.Context, string, time.Duration) (bool, error) {
-	return true, nil
+func (f *fakeDeps) LowerCompactionLag(context.Context, string, time.Duration) (bool, error) {
+	f.lowered.Store(true)
+	return !f.ignored.Load(), nil
 }
-func (*fakeDeps) RestoreCompactionLag(context.Context, string, string, bool) error { return nil }
-func (*fakeDeps) Due() bool                                                        { return true }
-func (f *fakeDeps) Charge(records, _ int64)                                        { f.charged.Add(records) }
+
+func (f *fakeDeps) RestoreCompactionLag(context.Context, string, string, bool) error {
+	f.lowered.Store(false)
+	return nil
+}
+func (*fakeDeps) Due() bool                 { return true }
+func (f *fakeDeps) Charge(records, _ int64) { f.charged.Add(records) }
 
 func TestCopyOfACompactedPartition(t *testing.T) {
 	t.Parallel()
@@ -42,11 +49,12 @@ func TestCopyOfACompactedPartition(t *testing.T) {
 		records[i] = &kgo.Record{Topic: source, Key: []byte{byte(i / every)}, Value: []byte("v"), Timestamp: old}
 	}
 	require.NoError(t, k.Client(t).ProduceSync(t.Context(), records...).FirstErr())
+	manual := k.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	// A filter makes the gaps. The record at the offset rejected loses its key.
 	newCopy := func(t *testing.T, rejected route.Offset) *rig {
 		t.Helper()
 		target := kafkatest.Name(t, "target")
-		k.CreateTopic(t, target, 1, map[string]string{"cleanup.policy": "compact"})
+		k.CreateTopic(t, target, 2, map[string]string{"cleanup.policy": "compact"})
 		r := newRig(t, k.Bootstrap(), target, 0)
 		r.cfg.BatchRecords, r.cfg.RoundBatches, r.cfg.RetryBackoffMax = 4100, 10, 100*time.Millisecond
 		r.task.Source.Topic, r.task.CopyTo, r.task.Lane.ID = source, end-32, -2
@@ -81,6 +89,35 @@ func TestCopyOfACompactedPartition(t *testing.T) {
 		r.task.Records = nil
 		require.Zero(t, r.start(t, nil).result(t), "no gaps")
 		r.requireLog(t, 0, 0)
+	})
+	t.Run("target with records", func(t *testing.T) {
+		t.Parallel()
+		r := newCopy(t, -1)
+		require.NoError(t, manual.ProduceSync(t.Context(), &kgo.Record{Topic: r.task.Target.Topic, Key: []byte("k")}).FirstErr())
+		r.task.From, r.task.To, r.task.CopyTo = 1, 1, route.NoOffset
+		require.Equal(t, padding.Result{End: 1}, r.start(t, nil).result(t))
+	})
+	t.Run("another partition copies old records", func(t *testing.T) {
+		t.Parallel()
+		r, timestamp := newCopy(t, -1), time.Unix(1, 0)
+		r.deps.ignored.Store(true)
+		var copying atomic.Bool
+		o := r.start(t, func() bool { // runs before every round
+			for i := 0; i < 6 && copying.Load(); i++ {
+				timestamp = timestamp.Add(4 * 24 * time.Hour)
+				manual.ProduceSync(t.Context(), &kgo.Record{Topic: r.task.Target.Topic, Partition: 1, Key: []byte("k"), Timestamp: timestamp})
+			}
+			return false
+		})
+		require.Eventually(t, r.deps.lowered.Load, timeout, poll)
+		copying.Store(true)
+		require.Eventually(t, func() bool {
+			progress, _ := o.Progress(r.task.Source, time.Now())
+			return progress.Postponed && progress.Err == nil && !r.deps.lowered.Load()
+		}, timeout, poll)
+		copying.Store(false)
+		r.deps.ignored.Store(false)
+		requireCopied(t, r, o.result(t))
 	})
 	t.Run("three owners", func(t *testing.T) {
 		t.Parallel()

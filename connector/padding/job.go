@@ -40,7 +40,7 @@ type job struct {
 	changedPolicy bool
 	policyChanges int // since the last successful DeleteRecords request
 
-	cleaning atomic.Bool
+	cleaning, postponed atomic.Bool
 
 	mu           sync.Mutex // guards the fields below
 	first        route.Offset
@@ -282,7 +282,7 @@ func (j *job) progress(now time.Time) Progress {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	p := Progress{From: j.From, Reached: j.reached, To: max(j.To, j.CopyTo), Remaining: -1, Err: j.err, FailingSince: j.failingSince}
-	p.Surveying, p.Cleaning = j.CopyTo < 0, j.cleaning.Load()
+	p.Surveying, p.Cleaning, p.Postponed = j.CopyTo < 0, j.cleaning.Load(), j.postponed.Load()
 	if done := j.reached - j.first; !j.firstTime.IsZero() && done > 0 && !p.Cleaning {
 		const longest = float64(1 << 62)
 		p.Remaining = time.Duration(min(longest, max(0, float64(now.Sub(j.firstTime)))*float64(p.To-j.reached)/float64(done)))

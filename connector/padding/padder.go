@@ -113,6 +113,8 @@ type Result struct {
 	// same offsets on the target, unless Inexact is set.
 	Copied  route.Offset
 	Inexact bool
+	// LeaderEpoch is the Padding.LeaderEpoch that belongs to CopyTo, or the checkpoint's leader epoch after a copy.
+	LeaderEpoch int32
 }
 
 // Progress describes a padding that has not ended.
@@ -120,6 +122,8 @@ type Progress struct {
 	From, Reached, To route.Offset
 	// Surveying is set while the gaps of the source are estimated, and Cleaning while the padding waits for the log cleaner.
 	Surveying, Cleaning bool
+	// Postponed is set while the log cleaner is not triggered, because other partitions of the topic are copying old records.
+	Postponed bool
 	// Remaining is the estimated time until the end, at the mean rate so far. It is negative if the rate is unknown.
 	Remaining time.Duration
 	// Err is the error that is being retried, or nil. FailingSince is the time of the first of the consecutive errors.
@@ -133,6 +137,8 @@ type Padder struct {
 	deps    Deps
 	slots   *semaphore.Weighted // first in, first out, so a short padding does not wait for the end of a long one
 	running sync.WaitGroup
+
+	recordTimes sync.Map // *recordTimes by target topic
 
 	mu   sync.Mutex
 	jobs map[route.Partition]*job // by source partition; guarded by mu
@@ -168,6 +174,9 @@ func (p *Padder) Pad(ctx context.Context, t Task) (Result, bool) {
 		defer p.mu.Unlock()
 		if p.jobs[t.Source] == j {
 			delete(p.jobs, t.Source)
+		}
+		if len(p.jobs) == 0 {
+			p.recordTimes.Clear()
 		}
 	})
 	return Result{}, false

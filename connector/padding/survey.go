@@ -32,7 +32,7 @@ const (
 // survey decides whether a compacted partition is copied with fillers, and up to which offset. It writes nothing.
 func (c *copier) survey(ctx context.Context, target logscan.Log) (Result, error) {
 	result := Result{End: c.From}
-	if c.Cancel != "" || target.End != c.From {
+	if c.Cancel != "" || target.Start != c.From || target.End != c.From { // a log with records may have consumers
 		return result, nil
 	}
 	source, err := c.openSource(ctx)
@@ -54,9 +54,12 @@ func (c *copier) survey(ctx context.Context, target logscan.Log) (Result, error)
 		result.Reason = "the gaps of the compacted partition cannot be padded with filler records: " + err.Error()
 		return result, nil
 	}
-	if copyTo > c.To {
-		result.CopyTo = copyTo
+	if err != nil || copyTo <= c.To {
+		return result, err
 	}
+	result.CopyTo, result.LeaderEpoch = copyTo, -1
+	source.Skipped = func(b batch.Batch) { result.LeaderEpoch = b.LeaderEpoch() }
+	err = source.Each(ctx, copyTo, source.End, func(b batch.Batch) (bool, error) { source.Skipped(b); return false, nil })
 	return result, err
 }
 

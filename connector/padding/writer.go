@@ -62,7 +62,7 @@ func (w *writer) append(ctx context.Context, log targetLog) (Result, error) {
 		return Result{}, err
 	}
 	known := wallClock()
-	if err := w.confirmEnd(ctx, conn, end); err != nil {
+	if err := w.confirmEnd(ctx, log.Leader(), end); err != nil {
 		return Result{}, err
 	}
 	for batches, bytes := 0, 0; end < j.To && batches < j.cfg.RoundBatches && bytes < j.cfg.RoundBytes; batches++ {
@@ -137,24 +137,16 @@ func (w *writer) chooseTimestamp(ctx context.Context) error {
 
 // confirmEnd returns errWait unless the leader's log ends at the given offset. The high watermark does not show a batch
 // whose request timed out during replication. Sending that batch again would rely on the broker's producer state.
-func (w *writer) confirmEnd(ctx context.Context, conn *wire.Conn, end route.Offset) error {
-	const debuggingReplica = -2 // with this replica ID, a broker returns its log end offset instead of the high watermark
-	p := kmsg.NewListOffsetsRequestTopicPartition()
-	p.Partition, p.Timestamp = w.job.Target.Partition, wire.AtEnd
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.ReplicaID = debuggingReplica
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: w.job.Target.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
-	r, err := conn.Call(ctx, req)
-	if err != nil {
-		return fmt.Errorf("target: %w", err)
+func (w *writer) confirmEnd(ctx context.Context, leader int32, end route.Offset) error {
+	all, err := w.job.deps.Target.ListOffsets(ctx, map[route.Partition]int32{w.job.Target: leader}, wire.AtLogEnd, false)
+	switch listed := all[w.job.Target]; {
+	case errors.As(listed.Err, new(*kerr.Error)): // other Kafka implementations may not support the lookup
+	case listed.Err != nil:
+		return fmt.Errorf("target: %w", listed.Err)
+	case listed.Offset != end:
+		return errWait
 	}
-	// An error code is ignored, because other Kafka implementations may not support the replica ID.
-	if resp, ok := r.(*kmsg.ListOffsetsResponse); ok && len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1 {
-		if listed := resp.Topics[0].Partitions[0]; listed.ErrorCode == 0 && route.Offset(listed.Offset) != end {
-			return errWait
-		}
-	}
-	return nil
+	return err
 }
 
 // produce sends one batch with acks=all, and returns the offset of its first record.
@@ -209,11 +201,6 @@ func (w *writer) handleError(err error, at route.Offset, n int32) (Result, error
 // fence appends one filler in producer epoch 1, so that the broker rejects the batches of every other owner. A padding
 // that has reached its last offset needs no fence, because no owner has a batch for a later offset.
 func (w *writer) fence(ctx context.Context, log targetLog) error {
-	conn, err := w.job.deps.Target.Dial(ctx, log.Leader())
-	if err != nil {
-		return fmt.Errorf("target: %w", err)
-	}
-	defer conn.Close()
 	if err := w.chooseTimestamp(ctx); err != nil { // the source topic may have been deleted
 		w.format.timestamp = time.Now().UnixMilli()
 	}
@@ -221,12 +208,23 @@ func (w *writer) fence(ctx context.Context, log targetLog) error {
 	if err != nil {
 		return err
 	}
-	b.Patch(batch.Producer{ID: w.job.ProducerID, Epoch: 1})
-	if _, err = w.produce(ctx, conn, b); err == nil {
+	if err = w.produceLast(ctx, log.Leader(), b); err == nil {
 		return nil
 	}
 	if ending, retry := w.handleError(err, log.End, 1); ending.Reason == "" {
 		return cmp.Or(retry, errWait)
 	}
 	return nil // the target rejects the fillers of the other owners too
+}
+
+// produceLast sends the last filler of a padding, which is the only batch in producer epoch 1.
+func (w *writer) produceLast(ctx context.Context, leader int32, b batch.Batch) error {
+	conn, err := w.job.deps.Target.Dial(ctx, leader)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	b.Patch(batch.Producer{ID: w.job.ProducerID, Epoch: 1})
+	_, err = w.produce(ctx, conn, b)
+	return err
 }

@@ -168,14 +168,14 @@ func afterPadding(c offsets.Checkpoint, result padding.Result) offsets.Checkpoin
 	from := c.Padding.From
 	switch {
 	case result.CopyTo > 0:
-		c.Padding.CopyTo = result.CopyTo
+		c.Padding.CopyTo, c.Padding.LeaderEpoch = result.CopyTo, result.LeaderEpoch
 		return c
 	case !c.Padding.Copies() || result.End <= from:
 		return c.EndPadding(result.End)
 	}
 	c = c.EndPadding(from)
 	built := c.MapBuilder()
-	c.SourceOffset, c.TargetOffset, c.LeaderEpoch = from+result.Copied, result.End, -1
+	c.SourceOffset, c.TargetOffset, c.LeaderEpoch = from+result.Copied, result.End, result.LeaderEpoch
 	c.AckedAt = time.Now() // the partition has held copied records now; see mayPad
 	if result.Inexact {
 		built.Cover(c.SourceOffset, c.TargetOffset, int64(result.Copied))

@@ -22,6 +22,8 @@ import (
 const (
 	AtEnd   int64 = -1 // the high watermark, or the last stable offset
 	AtStart int64 = -2 // the log start offset
+	// AtMaxTimestamp is the record with the largest timestamp (KIP-734, Kafka 3.0).
+	AtMaxTimestamp int64 = -3
 	// AtLogEnd is the log end offset, which includes unreplicated batches. It is not part of the protocol: a broker returns
 	// that offset to the debugging replica ID. Followers respond too, and other Kafka implementations may return an error.
 	AtLogEnd int64 = math.MinInt64
