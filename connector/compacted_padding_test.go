@@ -2,11 +2,13 @@ package connector_test
 
 import (
 	"math/rand/v2"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/connector"
@@ -17,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/storetest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -189,6 +192,56 @@ func TestCompactedPaddingInterrupted(t *testing.T) {
 			r.restart(t, inBatchesOf(4))
 			r.awaitPadded(t, 300)
 			test(t, r)
+		})
+	}
+}
+
+func TestSourceLeaderChangeDuringCompactedPadding(t *testing.T) {
+	t.Parallel()
+	testkit.Integration(t)
+	for name, unclean := range map[string]bool{"clean": false, "unclean": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := &paddingRig{k: kafkatest.Shared(t, kafkatest.Kafka3), topic: kafkatest.Name(t, "t"), state: t.TempDir(), stop: func() {}}
+			source, err := kfake.NewCluster(kfake.NumBrokers(1))
+			require.NoError(t, err)
+			t.Cleanup(source.Close)
+			require.NoError(t, source.CreateTopic(r.topic, 2, map[string]string{"cleanup.policy": "compact", "retention.ms": "-1"}))
+			r.source = source.ListenAddrs()
+			client, err := kgo.NewClient(kgo.SeedBrokers(r.source...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+			require.NoError(t, err)
+			t.Cleanup(client.Close)
+			var end route.Offset
+			for _, n := range []int{100, compactedEnd - 101, 1} { // each part has its own leader epoch
+				records := make([]*kgo.Record, n)
+				for i := range records {
+					key := []byte(strconv.Itoa(int(end+50) / 100))
+					records[i], end = &kgo.Record{Topic: r.topic, Key: key, Value: key, Timestamp: time.Now().Add(-time.Hour)}, end+1
+				}
+				require.NoError(t, client.ProduceSync(t.Context(), records...).FirstErr())
+				source.ShufflePartitionLeaders()
+			}
+			source.Compact()
+			r.restart(t, inBatchesOf(4))
+			r.awaitPadded(t, 300)
+			r.stop()
+
+			// After an unclean election, the stored leader epoch ends before the copied offsets. So does epoch 0.
+			store, err := storetest.OpenDir(r.state)
+			require.NoError(t, err)
+			stored, err := store.Load(t.Context(), []route.Partition{r.partition(0)})
+			require.NoError(t, err)
+			old, next := stored[r.partition(0)], stored[r.partition(0)]
+			require.Positive(t, old.Padding.LeaderEpoch)
+			if unclean {
+				next.Padding.LeaderEpoch = 0
+				require.NoError(t, store.Begin(t.Context(), &old, next))
+			}
+			require.NoError(t, store.Close())
+			source.ShufflePartitionLeaders()
+			r.restart(t, inBatchesOf(50_000))
+			r.await(t, 0, func(p status.Partition) bool { return p.Acked == end || r.emitted(events.SourceDiverged) })
+			require.Equal(t, unclean, r.emitted(events.SourceDiverged))
 		})
 	}
 }

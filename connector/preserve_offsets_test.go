@@ -30,6 +30,7 @@ type paddingRig struct {
 	*connector.Connector
 
 	k      *kafkatest.Cluster
+	source []string // nil if k is the source too
 	topic  string
 	state  string
 	store  offsets.Store
@@ -57,7 +58,10 @@ func (r *paddingRig) restart(t *testing.T, change func(*connector.Config)) {
 	store, err := storetest.OpenDir(r.state)
 	require.NoError(t, err)
 	r.store = store
-	r.Connector, r.events, r.stop = startWith(t, r.k.Bootstrap(), r.k.Bootstrap(), store, change)
+	if r.source == nil {
+		r.source = r.k.Bootstrap()
+	}
+	r.Connector, r.events, r.stop = startWith(t, r.source, r.k.Bootstrap(), store, change)
 	r.Add(r.partition(0), r.partition(1))
 }
 

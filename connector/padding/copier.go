@@ -300,12 +300,10 @@ func (c *copier) close(ctx context.Context, log logscan.Log) error {
 	if err != nil {
 		return err
 	}
-	b := pieces[0].Batch
-	b.SetDeleteHorizon() // otherwise the tombstone would stay for delete.retention.ms
 	if err = c.writer.confirmEnd(ctx, log.Leader(), log.End); err != nil {
 		return err
 	}
-	if err = c.writer.produceLast(ctx, log.Leader(), b); errors.Is(err, kerr.InvalidTimestamp) {
+	if err = c.writer.produceLast(ctx, log.Leader(), pieces[0].Batch); errors.Is(err, kerr.InvalidTimestamp) {
 		c.seen.newest = time.Now().UnixMilli()
 	}
 	if c.seen.closed = err == nil || permanent(err) && log.End == c.From; c.seen.closed { // an empty log has no fillers

@@ -225,6 +225,9 @@ func (w *writer) produceLast(ctx context.Context, leader int32, b batch.Batch) e
 	}
 	defer conn.Close()
 	b.Patch(batch.Producer{ID: w.job.ProducerID, Epoch: 1})
+	if w.job.Copies() {
+		b.SetDeleteHorizon() // otherwise the tombstone would stay for delete.retention.ms
+	}
 	_, err = w.produce(ctx, conn, b)
 	return err
 }
