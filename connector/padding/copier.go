@@ -224,7 +224,7 @@ func (r *copyRound) addBatch(ctx context.Context, b batch.Batch) error {
 // checkRecord returns an error for a record that the next filler would replace, or whose segment a marker could not roll.
 func checkRecord(r *batch.Record) error {
 	if string(r.Key) == fillerName {
-		return errFillerKey
+		return errors.New("a record has the key " + fillerName)
 	} else if time.Until(time.UnixMilli(r.Timestamp)) > time.Minute {
 		return errors.New("a record has a timestamp in the future")
 	}

@@ -6,12 +6,13 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 )
 
 // fillerName is the key of a header on the first record of every filler batch. It identifies the fillers of an earlier
 // padding whose producer ID is no longer known. It also explains the records to an operator who finds them. Between
 // the records of a compacted partition, it is the record key of every filler instead.
-const fillerName = "causeway.filler"
+const fillerName = logscan.FillerKey
 
 // format describes the filler batches that a target topic accepts.
 type format struct {
@@ -51,7 +52,6 @@ func (f format) build(n int32) (batch.Batch, error) {
 }
 
 var (
-	errFillerKey = errors.New("a record has the key " + fillerName)
 	errNotFiller = errors.New("the record is not a filler")
 	errIsFiller  = errors.New("the batch has only fillers")
 )
@@ -77,14 +77,4 @@ func isFiller(b batch.Batch, producerID int64) bool {
 		return nil
 	})
 	return err == nil || errors.Is(err, errIsFiller)
-}
-
-// HasFillerKey reports whether a batch has a filler of a compacted partition.
-func HasFillerKey(b batch.Batch) bool {
-	return errors.Is(batch.Each(b, func(r *batch.Record) error {
-		if string(r.Key) == fillerName {
-			return errFillerKey
-		}
-		return nil
-	}), errFillerKey)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
@@ -55,4 +56,16 @@ func TestStartAtTargetHaltsAfterAPromotion(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestPaddingDoesNotEraseAnUnknownOffsetMap(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.cfg.PreserveOffsets, f.pair.Configs = true, map[string]string{"cleanup.policy": "compact"}
+	d := f.decision(f.at, mirror.EpochBump{})
+	d.sourceEnds = map[route.Partition]route.Offset{d.source: 1_000_000}
+	d.hasGaps, d.sourceReplaced = true, true // the new epoch inherits no map, as after a lost checkpoint
+	require.NoError(t, d.bumpEpoch(t.Context()))
+	require.Zero(t, f.load().Padding)
+	require.True(t, f.load().Map.HasRecords())
 }

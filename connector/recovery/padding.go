@@ -30,8 +30,8 @@ type Padder interface {
 // mayPad reports whether the target partition of a checkpoint may be padded before copying starts. A partition
 // that has held copied records is never padded, because it may have consumers that would see the fillers.
 func (a *attempt) mayPad(c offsets.Checkpoint) bool {
-	stored := a.stored[c.Partition] // after a failback, only its map shows the records
-	unused := c.TargetOffset == 0 || c.TargetOffset > 0 && c.AckedAt.IsZero() && !stored.Opened && !stored.Map.HasRecords()
+	stored := a.stored[c.Partition] // after a failback or a lost checkpoint, only an offset map shows the records
+	unused := c.TargetOffset == 0 || c.TargetOffset > 0 && c.AckedAt.IsZero() && !stored.Opened && !stored.Map.HasRecords() && !c.Map.HasRecords()
 	return a.cfg.PreserveOffsets && unused && c.TargetOffset <= c.SourceOffset && !a.pair.SharesTarget(c.Partition)
 }
 

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/connector/padding"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -274,7 +273,7 @@ func (s *targetSearcher) evidence(ctx context.Context, byContent bool) (searchRe
 		return result, nil
 	}
 	err = s.target.Each(ctx, result.tail.Offset, result.tail.Offset+1, func(b batch.Batch) (bool, error) {
-		if padding.HasFillerKey(b) {
+		if logscan.HasFillerKey(b) {
 			result.evidence = fmt.Sprintf("target partition %s has the records and fillers of an unfinished padding; delete the target topic", s.to)
 		}
 		return false, nil

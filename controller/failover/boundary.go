@@ -118,11 +118,13 @@ func (c *Cluster) deleteFillers(ctx context.Context, p *cutPartition, permit fun
 	padding := p.Checkpoint.Padding
 	if !padding.Active() || p.Ending.End <= padding.From {
 		return nil
+	} else if padding.Copies() { // only the log cleaner can remove fillers between records
+		return logscan.CheckNoFillers(ctx, c.Client, p.Target)
 	}
 	log, err := c.open(ctx, p.Target, false)
 	if err != nil || log.Start >= p.Ending.End {
 		return err
-	} else if len(p.Ending.Foreign) > 0 || padding.Copies() {
+	} else if len(p.Ending.Foreign) > 0 {
 		return errors.New("records lie between the fillers")
 	} else if err := permit(p.Checkpoint.Partition.Topic, p.Target.Topic); err != nil {
 		return err
@@ -451,7 +453,10 @@ func (s *comparison) find(ctx context.Context, limit route.Offset) (b boundary, 
 	c, e := &s.Checkpoint, &s.Ending
 	if c.SourceOffset < 0 { // nothing was mirrored, unless the checkpoint was lost
 		b = s.at(min(max(s.source.Start, c.Padding.To), s.source.End), e.Next, offsets.MapBuilder{}, "", false)
-		if !c.Padding.Active() && s.target.End > e.Next {
+		if c.Padding.Copies() && e.End > max(c.Padding.From, s.target.Start) {
+			b.Inexact, b.Reason = true, "the first copy of the compacted partition was incomplete, so all its source records count as stranded, "+
+				"although the target has some of them"
+		} else if !c.Padding.Active() && s.target.End > e.Next {
 			if b.Inexact, err = s.overlap(ctx, s.source.Start, b.Checkpoint.TargetOffset); b.Inexact {
 				b.Reason = reasonNoHistory
 			}

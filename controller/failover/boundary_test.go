@@ -302,12 +302,13 @@ func TestOnlyRangesWithRecordsBecomeKnownGaps(t *testing.T) {
 	require.EqualValues(t, 4, endings[p].Last.Offset, "the last record precedes a marker")
 }
 
-func TestFillersBetweenRecordsDelayOnlyTheirTopicUntilTheyAreDeleted(t *testing.T) {
+func TestFillersBetweenRecordsDelayOnlyTheirTopicUntilTheyAreRemoved(t *testing.T) {
 	t.Parallel()
 	l, p := embeddedLogs(t, 1), numbered(0)
-	require.NoError(t, l.send(p, batch.Producer{ID: 7}, testRecord{1, 1}, testRecord{2, 2}))
+	require.NoError(t, l.send(p, batch.Producer{ID: 7}, testRecord{-1, 1}))
+	require.NoError(t, l.send(p, batch.Producer{ID: 7, Sequence: 1}, testRecord{2, 2}))
 	part := cutPartition{Checkpoint: offsets.NotStarted(p), Target: p}
-	part.Checkpoint.Padding = offsets.Padding{ProducerID: 7, CopyTo: 10}
+	part.Checkpoint.Padding = offsets.Padding{ProducerID: 7, CopyTo: 2}
 	for _, readable := range []bool{true, false} {
 		o := &observation{
 			topics: map[string]Topic{"t": {Target: "t"}, "other": {Target: "other"}}, parts: []route.Partition{p}, status: &status.Status{},
@@ -315,7 +316,7 @@ func TestFillersBetweenRecordsDelayOnlyTheirTopicUntilTheyAreDeleted(t *testing.
 			source:      &logs{err: errNotRead}, target: l.describe(t.Context(), []string{"t"}, time.Minute),
 		}
 		plan := &Plan{Options: Options{Kind: Failover, Accept: []status.Code{status.PartitionPadding}}}
-		f := checkFailover(o, plan)
+		f := checkFailover(o.findFillers(t.Context(), l.Cluster, time.Minute), plan)
 		require.Equal(t, readable, f.delayed(plan)["t"])
 		require.False(t, f.blocks(plan) || f.delayed(plan)["other"])
 
@@ -323,7 +324,11 @@ func TestFillersBetweenRecordsDelayOnlyTheirTopicUntilTheyAreDeleted(t *testing.
 		require.Empty(t, failed)
 		part.Ending = endings[p]
 		require.Equal(t, readable, l.deleteFillers(t.Context(), &part, func(_, _ string) error { return nil }) != nil)
-		require.Equal(t, readable, len(l.numbers(p)) == 2, "only the operator deletes records")
-		require.NoError(t, l.fake.DeleteRecords("t", 0, 2))
+		require.Contains(t, l.numbers(p), 2, "only the operator deletes records")
+		require.NoError(t, l.fake.DeleteRecords("t", 0, 1))
 	}
+	boundaries, failed := findBoundaries(t.Context(), l.Cluster, l.Cluster, []cutPartition{part})
+	require.Empty(t, failed)
+	require.True(t, boundaries[p].Inexact, "the stranded tail has a copied record")
+	require.EqualValues(t, 2, boundaries[p].Checkpoint.TargetOffset, "a failback does not copy that record back")
 }

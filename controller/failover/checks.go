@@ -164,6 +164,9 @@ func (f *findings) warnAboutMissingRecords(o *observation) {
 			f.addPartition(rule{code: status.PartitionPaused, effect: warns}, p, "")
 		case sending(s) && riskOf(s) != "":
 			f.addPartition(rule{code: status.RecordsMissing, effect: warns}, p, riskOf(s))
+		case o.checkpointOf(p).Padding.Copies():
+			f.addPartition(rule{code: status.RecordsMissing, effect: warns}, p,
+				"the first copy is incomplete; the failover reads all of it, and delays the topic if it has filler records")
 		case !started:
 			f.addPartition(rule{code: status.PartitionNotStarted, effect: warns}, p, "no checkpoint, so all its records may be missing")
 		}

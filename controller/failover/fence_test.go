@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/embedded"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -53,7 +54,7 @@ func embeddedLogs(t *testing.T, partitions int32) *testLogs {
 
 func numbered(n int) route.Partition { return route.Partition{Topic: "t", Partition: int32(n)} }
 
-// testRecord has a value and a timestamp that follow from its number.
+// testRecord has a value and a timestamp that follow from its number. With a negative key, it is a filler.
 type testRecord struct{ key, number int }
 
 func (l *testLogs) send(p route.Partition, by batch.Producer, records ...testRecord) error {
@@ -65,6 +66,9 @@ func (l *testLogs) send(p route.Partition, by batch.Producer, records ...testRec
 	for i, one := range records {
 		r := kmsg.Record{
 			OffsetDelta: int32(i), TimestampDelta64: int64(one.number), Key: []byte(strconv.Itoa(one.key)), Value: []byte(strconv.Itoa(one.number)),
+		}
+		if one.key < 0 {
+			r.Key, r.Value = []byte(logscan.FillerKey), nil
 		}
 		r.Length = int32(len(r.AppendTo(nil)) - 1)
 		b.Records, b.MaxTimestamp = r.AppendTo(b.Records), max(b.MaxTimestamp, epoch+int64(one.number))

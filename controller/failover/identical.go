@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -92,27 +94,51 @@ func (t *term) recordEnds(ctx context.Context, a *attempt, o *observation) map[r
 }
 
 // readableFillers is the rule for a target partition whose fillers the cutover cannot delete. It cannot be accepted, because
-// consumers would take the fillers for records. The remedy starts with the given alternative.
-func readableFillers(alternative string) rule {
-	return rule{
-		code: status.PartitionPadding, effect: delays, summary: "{target} has filler records that consumers can read",
-		remedy: alternative + "Save the records that you need from these partitions on {target}, add `delete` to the topic's `cleanup.policy` " +
-			"temporarily with `retention.ms=-1`, and delete the records before the given offset with `kafka-delete-records.sh`.",
+// consumers would take the fillers for records.
+func readableFillers(padding offsets.Padding) rule {
+	r := rule{code: status.PartitionPadding, effect: delays, summary: "{target} has filler records that consumers can read"}
+	if padding.Copies() {
+		r.summary = "{target} has filler records between copied records"
+		r.remedy = "To keep the records, make the log cleaner remove the tombstones of the key `" + logscan.FillerKey + "`: set " +
+			"`min.compaction.lag.ms=0`, `max.compaction.lag.ms=1000` and `delete.retention.ms=0` on the topic on {target}, which removes its other " +
+			"tombstones too. Produce a record with an unused key to each of these partitions every 30 seconds until this check passes. " +
+			"Then restore the configs. Delete the copy only if that fails. "
 	}
+	r.remedy += "Save the records that you need from these partitions on {target}, add `delete` to the topic's `cleanup.policy` " +
+		"temporarily with `retention.ms=-1`, and delete the records before the given offset with `kafka-delete-records.sh`."
+	return r
+}
+
+// findFillers searches the unfinished copies of compacted partitions for fillers, and returns o. A search that exceeds the
+// timeout does not delay the topic, because deleteFillers repeats every search after the fence.
+func (o *observation) findFillers(ctx context.Context, target *Cluster, timeout time.Duration) *observation {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var parts []cutPartition
+	for _, p := range o.parts {
+		if c, to := o.checkpointOf(p), o.targetOf(p); c.Padding.Copies() && o.target.of(to).End > c.Padding.From {
+			parts = append(parts, cutPartition{Checkpoint: c, Target: to})
+		}
+	}
+	_, o.fillers = eachPartition(parts, func(p *cutPartition) (struct{}, error) {
+		if err := logscan.CheckNoFillers(ctx, target.Client, p.Target); ctx.Err() == nil {
+			return struct{}{}, err
+		}
+		return struct{}{}, nil
+	})
+	return o
 }
 
 // delayPadding is like delayOffline, for partitions that are being padded. A failover deletes the fillers before the first
 // record itself. It never deletes those of a compacted partition, because the records between them may have no other copy.
 func (f *findings) delayPadding(o *observation, plan *Plan) {
 	for _, p := range o.parts {
-		c, to := o.checkpointOf(p), o.targetOf(p)
-		switch log := o.target.of(to); {
+		switch c := o.checkpointOf(p); {
 		case !c.Padding.Active():
 		case plan.Kind == Promote:
 			f.addPartition(rule{code: status.PartitionPadding, effect: delays, remedy: "`causeway status` shows the progress."}, p, o.reported(p).Reason)
-		case c.Padding.Copies() && log.End > max(log.Start, c.Padding.From) && !o.target.recreated(to.Topic, c.TargetTopicID):
-			f.addPartition(readableFillers("The padding can finish only if {source} returns. You can instead give up the incomplete copy. "),
-				p, fmt.Sprintf("offset %d", log.End))
+		case o.fillers[p] != nil:
+			f.addPartition(readableFillers(c.Padding), p, fmt.Sprintf("offset %d: %v", o.target.of(o.targetOf(p)).End, o.fillers[p]))
 		}
 	}
 	o.omit(f.delayed(plan))

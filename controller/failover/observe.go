@@ -27,6 +27,7 @@ type observation struct {
 	source, target *logs
 	state          *state // before the logs were read
 	gaps           map[string][]offsets.Gap
+	fillers        map[route.Partition]error // the result of findFillers
 	// replacement is set if another cluster is at the source's address. The source then counts as unreachable.
 	replacement *logs
 }

@@ -41,7 +41,7 @@ func (d *draft) checkPromotion(ctx context.Context) error {
 	o.gaps, a.WithSource = d.knownGaps(), o.source.err == nil
 	a.setPartitions(o.promotions(&a.Plan))
 	if a.Kind == Failover {
-		a.findings = *checkFailover(o, &a.Plan)
+		a.findings = *checkFailover(o.findFillers(ctx, d.deps.Target, d.cfg.ReadTimeout), &a.Plan)
 	} else {
 		a.activity.check(new(findings), o, time.Now(), d.cfg.Quiet, false)
 		a.findings = *checkPromote(o, &a.Plan)
@@ -194,7 +194,7 @@ func (r *run) syncGroups(ctx context.Context, a *attempt) error {
 	if a.Kind == Promote { // a producer may have started again
 		o, err = r.checkDrained(ctx, a)
 	} else if o, err = r.observe(ctx, a.topics(), false); err == nil {
-		a.findings, r.complete = *checkFailover(o, &a.Plan), o.completeUntil()
+		a.findings, r.complete = *checkFailover(o.findFillers(ctx, r.deps.Target, r.cfg.ReadTimeout), &a.Plan), o.completeUntil()
 	}
 	if err != nil || len(o.topics) == 0 {
 		return err
@@ -364,7 +364,7 @@ func (t *term) recordEndings(ctx context.Context, a *attempt, o *observation, pa
 		if part.Ending = endings[p]; failed[p] != nil {
 			a.addPartition(cannotRecord(), p, failed[p].Error())
 		} else if err := t.deps.Target.deleteFillers(ctx, part, t.deps.Mirror.Permit); err != nil {
-			a.addPartition(readableFillers(""), p, fmt.Sprintf("offset %d: %v", part.Ending.End, err))
+			a.addPartition(readableFillers(part.Checkpoint.Padding), p, fmt.Sprintf("offset %d: %v", part.Ending.End, err))
 		}
 	}
 	o.omit(a.delayed(&a.Plan))

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -155,4 +156,36 @@ func (l Log) At(ctx context.Context, offset route.Offset) (Stored, error) {
 	})
 	found.Cleaned = found.Digest == 0 && !whole
 	return found, err
+}
+
+// FillerKey is the record key of the fillers between the records of a compacted partition (ADR 24).
+const FillerKey = "causeway.filler"
+
+// HasFillerKey reports whether a batch has a record with FillerKey.
+func HasFillerKey(b batch.Batch) bool { return errors.Is(checkNoFillers(b), errFillerKey) }
+
+var errFillerKey = errors.New("found a record with the key " + FillerKey)
+
+func checkNoFillers(b batch.Batch) error {
+	return batch.Each(b, func(r *batch.Record) error {
+		if string(r.Key) == FillerKey {
+			return errFillerKey
+		}
+		return nil
+	})
+}
+
+// CheckNoFillers returns nil if it has read a whole partition from every in-sync replica without finding FillerKey. Each
+// replica has its own log cleaner.
+func CheckNoFillers(ctx context.Context, client *wire.Client, p route.Partition) error {
+	log, err := Open(ctx, client, p, false)
+	for _, replica := range log.InSyncReplicas() {
+		if err == nil {
+			err = replica.Each(ctx, log.Start, log.End, func(b batch.Batch) (bool, error) { return true, checkNoFillers(b) })
+		}
+	}
+	if errors.Is(err, errFillerKey) { // Each describes it as a read error
+		return errFillerKey
+	}
+	return err
 }
