@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/connector/padding"
@@ -203,7 +204,7 @@ func TestSourceLeaderChangeDuringCompactedPadding(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := &paddingRig{k: kafkatest.Shared(t, kafkatest.Kafka3), topic: kafkatest.Name(t, "t"), state: t.TempDir(), stop: func() {}}
-			source, err := kfake.NewCluster(kfake.NumBrokers(1))
+			source, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.MaxVersions(kversion.V2_6_0())) // kfake ignores the epoch of Fetch v12
 			require.NoError(t, err)
 			t.Cleanup(source.Close)
 			require.NoError(t, source.CreateTopic(r.topic, 2, map[string]string{"cleanup.policy": "compact", "retention.ms": "-1"}))

@@ -358,12 +358,18 @@ func (t *term) fenceWorkers(ctx context.Context, a *attempt, o *observation) (pa
 
 // recordEndings stores the endings of fenced partitions, and the gaps before them.
 func (t *term) recordEndings(ctx context.Context, a *attempt, o *observation, parts []cutPartition) error {
-	endings, failed := findEndings(ctx, t.deps.Target, parts)
+	limited, cancel := context.WithTimeout(ctx, attemptTimeout*3/4) // a long search for fillers must not fail the other topics
+	defer cancel()
+	endings, failed := findEndings(limited, t.deps.Target, parts)
+	_, readable := eachPartition(parts, func(p *cutPartition) (struct{}, error) {
+		p.Ending = endings[p.Checkpoint.Partition]
+		return struct{}{}, t.deps.Target.deleteFillers(limited, p, t.deps.Mirror.Permit)
+	})
 	for i := range parts {
 		part, p := &parts[i], parts[i].Checkpoint.Partition
 		if part.Ending = endings[p]; failed[p] != nil {
 			a.addPartition(cannotRecord(), p, failed[p].Error())
-		} else if err := t.deps.Target.deleteFillers(ctx, part, t.deps.Mirror.Permit); err != nil {
+		} else if err := readable[p]; err != nil {
 			a.addPartition(readableFillers(part.Checkpoint.Padding), p, fmt.Sprintf("offset %d: %v", part.Ending.End, err))
 		}
 	}
