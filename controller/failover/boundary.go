@@ -448,20 +448,27 @@ func (s *comparison) findWithLaterCopies(ctx context.Context, limit route.Offset
 	return b, err
 }
 
+// findWithoutOffsets is find for a checkpoint that has no offsets. Nothing was mirrored, unless a padding has copied records or
+// the checkpoint was lost.
+func (s *comparison) findWithoutOffsets(ctx context.Context) (b boundary, err error) {
+	c, e := &s.Checkpoint, &s.Ending
+	b = s.at(min(max(s.source.Start, c.Padding.To), s.source.End), e.Next, offsets.MapBuilder{}, "", false)
+	if c.Padding.Copies() && e.End > max(c.Padding.From, s.target.Start) {
+		b.Inexact, b.Reason = true, "the first copy of the compacted partition was incomplete, so all its source records count as stranded, "+
+			"although the target has some of them"
+	} else if !c.Padding.Active() && s.target.End > e.Next {
+		if b.Inexact, err = s.overlap(ctx, s.source.Start, b.Checkpoint.TargetOffset); b.Inexact {
+			b.Reason = reasonNoHistory
+		}
+	}
+	return b, err
+}
+
 // find returns the boundary. The source may have lost the records from the offset limit on.
 func (s *comparison) find(ctx context.Context, limit route.Offset) (b boundary, err error) {
 	c, e := &s.Checkpoint, &s.Ending
-	if c.SourceOffset < 0 { // nothing was mirrored, unless the checkpoint was lost
-		b = s.at(min(max(s.source.Start, c.Padding.To), s.source.End), e.Next, offsets.MapBuilder{}, "", false)
-		if c.Padding.Copies() && e.End > max(c.Padding.From, s.target.Start) {
-			b.Inexact, b.Reason = true, "the first copy of the compacted partition was incomplete, so all its source records count as stranded, "+
-				"although the target has some of them"
-		} else if !c.Padding.Active() && s.target.End > e.Next {
-			if b.Inexact, err = s.overlap(ctx, s.source.Start, b.Checkpoint.TargetOffset); b.Inexact {
-				b.Reason = reasonNoHistory
-			}
-		}
-		return b, err
+	if c.SourceOffset < 0 {
+		return s.findWithoutOffsets(ctx)
 	}
 	copies := pairing{source: c.SourceOffset, target: e.Checkpoint}
 	if limit == c.SourceOffset && e.Copies > 0 {
