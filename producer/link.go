@@ -20,18 +20,20 @@ const busyRequests = 4
 
 // link is a connection to one target broker, with its send queue. It connects when there is something to send.
 type link struct {
-	p       *Producer
-	broker  int32
-	kick    chan struct{} // wakes the sender
-	reads   chan struct{} // semaphore for concurrent log scans
-	limit   sizeLimit
-	later   []*Slot  // partitions whose next batch is deferred to the next request; used only by the sender
-	markers *request // the markers that precede the latest built request, or nil; used only by the sender
+	p          *Producer
+	broker     int32
+	forMarkers bool          // see linkKey
+	kick       chan struct{} // wakes the sender
+	reads      chan struct{} // semaphore for concurrent log scans
+	limit      sizeLimit
+	later      []*Slot  // partitions whose next batch is deferred to the next request; used only by the sender
+	markers    *request // the markers that precede the latest built request, or nil; used only by the sender
 
 	mu          sync.Mutex // guards the fields below; while it is held, call only the getters of wire.Conn
 	queue       []*Slot    // lanes that may have a batch to send, in FIFO order
 	requests    []*request // in flight, oldest first
 	bytes       int64      // total size of the in-flight requests
+	delivering  bool       // the results of a response are being delivered on a connection for markers
 	activeSlots int        // number of lanes with batches in flight
 	window      window
 	sizes       connectionSizes
@@ -171,12 +173,14 @@ func (l *link) serve(ctx context.Context, conn *wire.Conn) {
 	defer linger.Stop()
 	var gather gatherer
 	for l.waitToSend(ctx, conn, linger) {
-		gather.wait(ctx, l.p.cfg.Gather)
+		if !l.forMarkers { // a lane passes one offset gap per round trip, so a delay would lower its rate
+			gather.wait(ctx, l.p.cfg.Gather)
+		}
 		r := l.build(conn)
 		gather.built(len(r.items), r.size)
 		if l.markers != nil {
 			l.markers.sendMarkers(ctx, conn)
-			l.markers, gather.small = nil, false // a lane passes one gap per round trip, so a delay would lower its rate
+			l.markers = nil
 		}
 		if len(r.items) == 0 {
 			l.p.recycle(r)
@@ -198,7 +202,7 @@ func (l *link) waitToSend(ctx context.Context, conn *wire.Conn, linger *time.Tim
 	lingering := false
 	for {
 		l.mu.Lock()
-		work := len(l.queue) > 0 && (len(l.requests) == 0 || l.hasCapacityLocked(time.Now()))
+		work := len(l.queue) > 0 && !l.delivering && (len(l.requests) == 0 || l.hasCapacityLocked(time.Now()))
 		now := work && (len(l.requests) < busyRequests || len(l.queue) >= l.activeSlots)
 		l.mu.Unlock()
 		if now {
@@ -223,9 +227,19 @@ func (l *link) waitToSend(ctx context.Context, conn *wire.Conn, linger *time.Tim
 	}
 }
 
+// A connection for markers has at most maxSmallRequests in flight, if their mean size is below smallRequestBytes. The broker
+// processes them one by one, and every offset gap waits for all of them. With the limit, more lanes share each request.
+const (
+	maxSmallRequests  = 8
+	smallRequestBytes = 8 << 10
+)
+
 // hasCapacityLocked reports whether another request may be in flight.
 func (l *link) hasCapacityLocked(now time.Time) bool {
 	if limit := l.window.quotaBytes; limit > 0 && l.bytes >= int64(limit) {
+		return false
+	}
+	if l.forMarkers && len(l.requests) >= maxSmallRequests && l.bytes < int64(len(l.requests))*smallRequestBytes {
 		return false
 	}
 	if l.p.cfg.InFlightBytes > 0 {
@@ -300,6 +314,7 @@ func (l *link) takeMarkers(s *Slot) int {
 			l.markers = &request{link: l}
 		}
 		l.markers.items = append(l.markers.items, item{slot: s, markers: m})
+		s.marks.Store(true)
 		s.inFlight.Add(1)
 	}
 	return m.Count
@@ -356,7 +371,9 @@ func (l *link) redirect(s *Slot) bool {
 	idle := s.linkBatches == 0 && s.inFlight.Load() == 0 // the second count includes the request that is being built
 	l.mu.Unlock()
 	if idle && s.fast.Load() && s.dedicated.CompareAndSwap(true, false) {
-		s.link.Store(l.p.link(l.broker))
+		s.link.Store(l.p.link(linkKey{broker: l.broker}))
+	} else if idle && s.marks.Load() && !l.forMarkers && !s.dedicated.Load() {
+		s.link.CompareAndSwap(l, l.p.link(linkKey{l.broker, true}))
 	}
 	if to := s.link.Load(); to != l && to != nil {
 		to.push(s)
@@ -378,7 +395,7 @@ func (l *link) complete(r *request, now time.Time, trip time.Duration, resp *kms
 			break
 		}
 	}
-	l.bytes -= int64(r.size)
+	l.bytes, l.delivering = l.bytes-int64(r.size), l.forMarkers
 	for i := range r.items {
 		s := r.items[i].slot
 		if s.dedicated.Load() {
@@ -397,6 +414,17 @@ func (l *link) complete(r *request, now time.Time, trip time.Duration, resp *kms
 	}
 	l.mu.Unlock()
 	backoff.Wake(l.kick)
+}
+
+// delivered must follow complete, after the results are delivered. On a connection for markers, each result lets one lane
+// continue. The sender waits for the last result, so that those lanes share their next request too.
+func (l *link) delivered() {
+	if l.forMarkers {
+		l.mu.Lock()
+		l.delivering = false
+		l.mu.Unlock()
+		backoff.Wake(l.kick)
+	}
 }
 
 // findSlow checks whether an overdue request is blocking other partitions. If so, it marks the partitions in that

@@ -43,7 +43,7 @@ type Producer struct {
 	mu             sync.Mutex // guards the fields below; acquire before link.mu
 	slotCount      map[route.Partition]*atomic.Int32
 	newLinks       []*link // new connections whose sender goroutine the control loop must start
-	byBroker       map[int32]*link
+	shared         map[linkKey]*link
 	dedicated      map[int32][]*link
 	querySlots     []*Slot
 	spare          []*request
@@ -74,7 +74,7 @@ func New(cfg Config, deps Deps) *Producer {
 	p := &Producer{
 		cfg: cfg, client: deps.Client, log: deps.Log, metrics: newMetrics(deps.Registerer, deps.Route), kick: make(chan struct{}, 1),
 		scanLimit: scanTimeLimit,
-		slotCount: map[route.Partition]*atomic.Int32{}, byBroker: map[int32]*link{}, dedicated: map[int32][]*link{}, failedDials: map[int32]dialFailures{},
+		slotCount: map[route.Partition]*atomic.Int32{}, shared: map[linkKey]*link{}, dedicated: map[int32][]*link{}, failedDials: map[int32]dialFailures{},
 	}
 	if deps.Registerer != nil {
 		deps.Registerer.MustRegister(newInFlight(p, deps.Route))
@@ -188,14 +188,22 @@ func (p *Producer) Run(ctx context.Context) error {
 	return nil
 }
 
-// link returns the broker's shared connection, and creates it if necessary.
-func (p *Producer) link(broker int32) *link {
+// linkKey identifies a shared connection. Lanes that have sent markers share a second connection to each broker. They wait
+// for a response at every offset gap, and would otherwise wait each time for the megabytes that other lanes have in flight.
+type linkKey struct {
+	broker  int32
+	markers bool
+}
+
+// link returns a shared connection, and creates it if necessary.
+func (p *Producer) link(key linkKey) *link {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	l := p.byBroker[broker]
+	l := p.shared[key]
 	if l == nil {
-		l = p.startLocked(broker)
-		p.byBroker[broker] = l
+		l = p.startLocked(key.broker)
+		l.forMarkers = key.markers
+		p.shared[key] = l
 	}
 	return l
 }
@@ -266,7 +274,7 @@ func (p *Producer) inFlightRequests() map[int32]int {
 			out[l.broker] += n
 		}
 	}
-	for _, l := range p.byBroker {
+	for _, l := range p.shared {
 		count(l)
 	}
 	for _, links := range p.dedicated {
@@ -362,7 +370,7 @@ func (p *Producer) startDueQueries(ctx context.Context, waiting []*Slot) (later 
 
 func (p *Producer) watch() {
 	p.mu.Lock()
-	links := slices.Collect(maps.Values(p.byBroker))
+	links := slices.Collect(maps.Values(p.shared))
 	p.mu.Unlock()
 	p.checkBrokers(links)
 	for _, l := range links {

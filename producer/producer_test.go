@@ -430,7 +430,7 @@ func TestDetachedLaneIsNotServed(t *testing.T) {
 func TestInFlightMetricSumsOpenConnections(t *testing.T) {
 	t.Parallel()
 	p := New(DefaultConfig(), Deps{Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})
-	shared, own := p.link(7), p.dedicatedLink(7, route.Partition{Topic: "t"})
+	shared, own := p.link(linkKey{broker: 7}), p.dedicatedLink(7, route.Partition{Topic: "t"})
 	shared.conn, own.conn = &wire.Conn{}, &wire.Conn{}
 	shared.requests, own.requests = []*request{{}, {}}, []*request{{}}
 	require.Equal(t, map[int32]int{7: 3}, p.inFlightRequests())

@@ -92,7 +92,7 @@ func (q query) complete(h offsets.QueryResult, f *route.PartitionError) {
 // queryLeader asks one broker for the producer state of the partitions that it leads. It also assigns each of these
 // partitions to a connection to that broker.
 func (p *Producer) queryLeader(ctx context.Context, leader int32, qs []query) {
-	shared := p.link(leader)
+	shared := p.link(linkKey{broker: leader})
 	parts, leaders := make([]route.Partition, 0, len(qs)), map[route.Partition]int32{}
 	aligned := map[route.Partition]int32{}
 	for _, q := range qs {

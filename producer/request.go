@@ -91,6 +91,7 @@ func (r *request) complete(resp *kmsg.ProduceResponse, err error) {
 		}
 		r.deliver(it, base, partitionErr, err == nil && trip < r.link.p.cfg.Late)
 	}
+	r.link.delivered()
 	r.link.p.recycle(r)
 }
 
@@ -139,6 +140,7 @@ func (r *request) sendMarkers(ctx context.Context, conn *wire.Conn) {
 			}
 			r.deliver(it, end, f, f == nil && trip < r.link.p.cfg.Late)
 		}
+		r.link.delivered()
 	})
 }
 

@@ -45,6 +45,7 @@ type Slot struct {
 	link     atomic.Pointer[link]
 
 	dedicated atomic.Bool // the lane uses a dedicated connection because its responses were slow
+	marks     atomic.Bool // the lane has sent markers; see linkKey
 	fast      atomic.Bool // the latest response on the dedicated connection was fast and has been delivered
 
 	inFlight          atomic.Int32 // number of this partition's batches that are still waiting for a result
