@@ -73,17 +73,10 @@ func (c *Connector) addOffsetsLocked(s *status.Partition, p *partition) {
 	}
 	a := p.lane.Alignment()
 	s.ShiftedOffsets = a.Shifted
-	if s.Offsets, s.OffsetsReason = judgeOffsets(a, p.resume.NotPadded); s.Offsets != offsetsIdentical {
+	if s.Offsets, s.OffsetsReason = judgeOffsets(a, p.resume.NotPadded); s.Offsets != status.AlignmentIdentical {
 		s.Add(status.OffsetsDiffer, s.OffsetsReason)
 	}
 }
-
-// The values of status.Partition.Offsets.
-const (
-	offsetsIdentical = "identical" // every copied record has its source offset, and so has the checkpoint
-	offsetsDifferent = "different"
-	offsetsUnknown   = "unknown"
-)
 
 // judgeOffsets returns whether the offsets of a running partition are identical, and the reason if they are not.
 func judgeOffsets(a mirror.Alignment, notPadded string) (verdict, reason string) {
@@ -93,15 +86,15 @@ func judgeOffsets(a mirror.Alignment, notPadded string) (verdict, reason string)
 		if a.Refusal != "" && a.Target < a.Source {
 			cause = strings.TrimPrefix(notPadded+"; "+a.Refusal, "; ")
 		}
-		return offsetsDifferent, fmt.Sprintf("source offset %d is target offset %d: %s", a.Source, a.Target, cause)
+		return status.AlignmentDifferent, fmt.Sprintf("source offset %d is target offset %d: %s", a.Source, a.Target, cause)
 	case slices.ContainsFunc(a.Shifted, func(s route.Shift) bool { return !s.Inexact }):
-		return offsetsDifferent, route.DescribeShifts(a.Shifted)
+		return status.AlignmentDifferent, route.DescribeShifts(a.Shifted)
 	case len(a.Shifted) > 0:
-		return offsetsUnknown, route.DescribeShifts(a.Shifted) + "; `causeway verify --preserve-offsets` compares them"
+		return status.AlignmentUnknown, route.DescribeShifts(a.Shifted) + "; `causeway verify --preserve-offsets` compares them"
 	case a.Target != a.Source:
-		return offsetsUnknown, fmt.Sprintf("the target is not known to have reached offset %d yet", a.Source)
+		return status.AlignmentUnknown, fmt.Sprintf("the target is not known to have reached offset %d yet", a.Source)
 	}
-	return offsetsIdentical, ""
+	return status.AlignmentIdentical, ""
 }
 
 // checkOffsets emits offsets_diverged for the partitions that have new records with other offsets. It emits one event for
@@ -120,9 +113,9 @@ func (c *Connector) checkOffsets(context.Context) {
 			end = a.Shifted[n-1].To
 		}
 		switch verdict, reason := judgeOffsets(a, p.resume.NotPadded); {
-		case verdict == offsetsIdentical:
+		case verdict == status.AlignmentIdentical:
 			p.reportedShift = 0
-		case verdict == offsetsDifferent && end != p.reportedShift:
+		case verdict == status.AlignmentDifferent && end != p.reportedShift:
 			p.reportedShift, reasons[p], diverged[p.source.Topic] = end, reason, append(diverged[p.source.Topic], p)
 		}
 	}

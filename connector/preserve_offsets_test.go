@@ -16,7 +16,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/mirror/align"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/storetest"
@@ -240,7 +239,7 @@ func TestTargetWithRecordsIsNotPadded(t *testing.T) {
 	r.k.CreateTopic(t, r.topic+"-copy", 2, nil)
 	foreign := &kgo.Record{Topic: r.topic + "-copy", Value: []byte("foreign")}
 	require.NoError(t, r.k.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(t.Context(), foreign).FirstErr())
-	const start = paddedStart + align.MaxMarkers // too far for markers
+	const start = paddedStart + offsets.MaxMarkers // too far for markers
 	require.NoError(t, kafkatest.AdvanceLog(t.Context(), r.k.Bootstrap(), r.topic, 0, start))
 	r.write(t, time.Now())
 	r.restart(t, preserve)

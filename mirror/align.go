@@ -20,7 +20,7 @@ type aligner struct {
 }
 
 func newAligner(s *Stream, plan *Plan, at *offsets.Checkpoint) *aligner {
-	cfg := align.Config{MaxMarkers: align.MaxMarkers, LateWriteWindow: s.cfg.LateWriteWindow, Jitter: s.deps.Jitter}
+	cfg := align.Config{MaxMarkers: offsets.MaxMarkers, LateWriteWindow: s.cfg.LateWriteWindow, Jitter: s.deps.Jitter}
 	if plan.Skipped.Cause == RecordsDeleted && plan.Skipped.LostOffsets > align.MaxMarkersAfterLoss {
 		cfg.MaxMarkers = align.MaxMarkersAfterLoss
 	}

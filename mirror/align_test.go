@@ -124,7 +124,7 @@ func TestHugeGapIsNotFilled(t *testing.T) {
 	t.Parallel()
 	r, _ := newAlignedRig(t)
 	r.lane.HandleMarkers(3, nil)
-	r.feed(align.MaxMarkers+5, batchSpec{base: align.MaxMarkers + 4, numbers: []int{3}})
+	r.feed(offsets.MaxMarkers+5, batchSpec{base: offsets.MaxMarkers + 4, numbers: []int{3}})
 	r.respond(scanned(1, 3))
 	r.take(2, 3)
 	r.ok(3)
@@ -161,7 +161,7 @@ func TestTimeoutsOfStoredMarkersAreNoRefusal(t *testing.T) {
 // Retention would delete the next records while the lane appends markers for minutes.
 func TestLargeLossIsNotFilled(t *testing.T) {
 	t.Parallel()
-	const lost = align.MaxMarkers / 2
+	const lost = offsets.MaxMarkers / 2
 	r := newRig(t, firstAt(lost), Plan{Align: true, Skipped: EpochBump{Cause: RecordsDeleted, To: lost, LostOffsets: lost}})
 	r.respond(fresh)
 	r.feed(lost+1, batchSpec{base: lost, numbers: []int{0}})

@@ -54,8 +54,16 @@ func newLink(p *Producer, broker int32) *link {
 func (l *link) push(s *Slot) {
 	l.mu.Lock()
 	l.queue = append(l.queue, s)
+	l.unlockAndWake()
+}
+
+// unlockAndWake unlocks l.mu, and wakes the sender if it may have work.
+func (l *link) unlockAndWake() {
+	work := len(l.queue) > 0 && !l.delivering
 	l.mu.Unlock()
-	backoff.Wake(l.kick)
+	if work {
+		backoff.Wake(l.kick)
+	}
 }
 
 func (l *link) pop() *Slot {
@@ -412,8 +420,7 @@ func (l *link) complete(r *request, now time.Time, trip time.Duration, resp *kms
 	} else {
 		l.sizes.lost = max(l.sizes.lost, r.size+r.overhead)
 	}
-	l.mu.Unlock()
-	backoff.Wake(l.kick)
+	l.unlockAndWake()
 }
 
 // delivered must follow complete, after the results are delivered. On a connection for markers, each result lets one lane
@@ -422,8 +429,7 @@ func (l *link) delivered() {
 	if l.forMarkers {
 		l.mu.Lock()
 		l.delivering = false
-		l.mu.Unlock()
-		backoff.Wake(l.kick)
+		l.unlockAndWake()
 	}
 }
 

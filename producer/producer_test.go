@@ -16,9 +16,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // accepted returns the batch numbers that the brokers received, by partition. It fails the test if a request had two
@@ -592,4 +594,45 @@ func TestCatchUpRespectsRequestLimit(t *testing.T) {
 	require.Never(t, func() bool { return most() > minInFlightRequests }, 200*time.Millisecond, 5*time.Millisecond)
 	close(stalled)
 	r.finish(l)
+}
+
+// marking is a lane whose next batch needs markers first.
+type marking struct {
+	ready
+	due int
+}
+
+func (l *marking) Take() batch.Batch {
+	if l.due > 0 {
+		return nil
+	}
+	return l.b
+}
+
+func (l *marking) TakeMarkers() (m offsets.Markers) {
+	m.Count, l.due = l.due, 0
+	return m
+}
+
+func TestMarkersOfManyLanesShareARequestAndAConnection(t *testing.T) {
+	t.Parallel()
+	p := New(DefaultConfig(), Deps{Client: newRig(t, 1, nil).p.client, Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})
+	l := p.link(linkKey{})
+	for i := range int32(20) {
+		s := p.Slot(route.Partition{Topic: "t", Partition: i})
+		s.link.Store(l)
+		s.Attach(&marking{ready: ready{b: make([]byte, 100)}, due: int(i % 2)})
+	}
+	r := l.build(nil)
+	require.Len(t, l.markers.items, 10)
+	require.Len(t, r.items, 20, "a batch must follow its markers on the same connection")
+
+	l.complete(l.markers, time.Now(), 0, nil)
+	for i := range l.markers.items {
+		l.markers.deliver(&l.markers.items[i], route.NoOffset, nil, true)
+	}
+	l.markers = nil
+	r.complete(nil, errMissingEntry)
+	require.Len(t, l.build(nil).items, 10)
+	require.Len(t, p.link(linkKey{markers: true}).build(nil).items, 10)
 }

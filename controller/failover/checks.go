@@ -119,7 +119,7 @@ func promoteObstacle(o *observation, p route.Partition) (rule, string) {
 		return rule{code: status.PartitionNotStarted, effect: waits}, s.Reason
 	case c.SourceOffset < log.End:
 		return rule{code: status.Lagging, effect: waits}, fmt.Sprintf("%d records", log.End-c.SourceOffset)
-	case c.TargetOffset < c.SourceOffset && s.Offsets != "" && s.Offsets != "different" && !paused: // markers are filling a gap
+	case c.TargetOffset < c.SourceOffset && s.Offsets != "" && s.Offsets != status.AlignmentDifferent && !paused: // markers are filling a gap
 		return rule{code: status.Lagging, effect: waits}, fmt.Sprintf("%d offsets without records", c.SourceOffset-c.TargetOffset)
 	case risk != "":
 		return rule{code: status.RecordsMissing, effect: waits, acceptable: true}, risk

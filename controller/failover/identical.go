@@ -10,7 +10,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/mirror/align"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -41,7 +40,7 @@ func (t *term) checkOffsets(a *attempt, o *observation, proven map[route.Partiti
 func (t *term) checkSeed(a *attempt, p route.Partition, seed *offsets.Checkpoint, start route.Offset, remedy string) {
 	if missing := seed.SourceOffset - seed.TargetOffset; t.deps.Target.Filled {
 		r := rule{code: status.OffsetsDiffer, summary: "records get different offsets on {source} and {target}", remedy: remedy}
-		a.addShifts(r, p, seed, start, missing < 0 || missing > align.MaxMarkers)
+		a.addShifts(r, p, seed, start, missing < 0 || missing > offsets.MaxMarkers)
 	}
 }
 

@@ -182,6 +182,13 @@ func (p *Partition) Promoted() bool { return p.promoted }
 // Troubled reports whether one of the partition's conditions keeps it from being shown as mirroring.
 func (p *Partition) Troubled() bool { return first(p.Conditions, changesState) != nil }
 
+// The values of Partition.Offsets.
+const (
+	AlignmentIdentical = "identical" // every copied record has its source offset, and so has the checkpoint
+	AlignmentDifferent = "different"
+	AlignmentUnknown   = "unknown"
+)
+
 // PaddingProgress is the progress of a partition whose target is being padded with filler records.
 type PaddingProgress struct {
 	From    route.Offset `json:"from"`    // the target's log end offset before the first filler

@@ -12,11 +12,8 @@ import (
 )
 
 const (
-	// MaxMarkers is the largest number of missing offsets that a lane fills. They take about five minutes and 780 MB on
-	// each replica, and the partition's records wait in the meantime.
-	MaxMarkers = 10_000_000
-	// MaxMarkersAfterLoss replaces MaxMarkers if retention has deleted records before they were copied. It is about to
-	// delete the next records too, so they may wait only about ten seconds.
+	// MaxMarkersAfterLoss replaces offsets.MaxMarkers if retention has deleted records before they were copied. Retention
+	// is about to delete the next records too, so they may wait only about ten seconds.
 	MaxMarkersAfterLoss = 300_000
 	// MarkersPerRequest take a broker about 30 ms, during which the other requests of the connection wait.
 	MarkersPerRequest = 1000

@@ -36,7 +36,7 @@ func (l *testEnv) gaps(ctx context.Context) (*report, error) {
 	if err := l.build(ctx, "test/bench/gapprobe"); err != nil {
 		return nil, err
 	}
-	records := l.records(150_000, 10_000) / 10 * 10
+	records := l.records(400_000, 10_000) / 10 * 10 // the broker's compiler needs about 100,000 gaps of warm-up
 	command := func(bootstrap []string, topic string) []string {
 		return []string{l.program("gapprobe"), "-broker", bootstrap[0], "-topic", topic, "-records", strconv.FormatInt(records, 10)}
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
-	"github.com/causeway-mirror/causeway/mirror/align"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 const (
@@ -187,11 +187,11 @@ func (p *checker) checkFillers(target *clusterInfo, t *topicPair, backlog gapSam
 
 // checkGapLimits warns about gaps that are too long or too frequent.
 func (p *checker) checkGapLimits(t *topicPair, found topicGaps, logs logRanges, gapTime time.Duration) {
-	if found.backlog.longest > align.MaxMarkers {
+	if found.backlog.longest > offsets.MaxMarkers {
 		p.add(result{
 			Warning, preserveKey, "true",
-			fmt.Sprintf("a gap has more than %s offsets, which is too long for markers, so the offsets will differ", human.Count(int64(align.MaxMarkers))),
-			"start after the gap with --start; otherwise " + useTranslation,
+			fmt.Sprintf("a gap has more than %s offsets, which is too long for markers, so the offsets will differ", human.Count(int64(offsets.MaxMarkers))),
+			useTranslation,
 		}, t.Source)
 	}
 	var scale float64 // from the newest sample to one second of the busiest partition

@@ -14,7 +14,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/mirror/align"
+	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -76,6 +76,6 @@ func TestCheckWarnsAboutLongAndFrequentGaps(t *testing.T) {
 	require.Equal(t, 1, warnings(everyTenth, 100, 80*time.Millisecond))
 	require.Equal(t, 1, warnings(everyTenth, 400, 20*time.Millisecond))
 	require.Equal(t, 1, warnings(topicGaps{newest: gapSample{offsets: 1000, missing: 1000}}, markersPerSecond, minGapTime))
-	require.Zero(t, warnings(topicGaps{backlog: gapSample{longest: align.MaxMarkers}}, 0, minGapTime))
-	require.Equal(t, 1, warnings(topicGaps{backlog: gapSample{longest: align.MaxMarkers + 1}}, 0, minGapTime))
+	require.Zero(t, warnings(topicGaps{backlog: gapSample{longest: offsets.MaxMarkers}}, 0, minGapTime))
+	require.Equal(t, 1, warnings(topicGaps{backlog: gapSample{longest: offsets.MaxMarkers + 1}}, 0, minGapTime))
 }

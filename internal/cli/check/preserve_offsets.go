@@ -130,7 +130,7 @@ func (p *checker) countFillers(t *topicPair, logs logRanges) (fillers int64) {
 
 // checkDeleteRecords reports whether the fillers of a topic can be deleted, as far as that is known without a request.
 func (p *checker) checkDeleteRecords(target *clusterInfo, t *topicPair) bool {
-	const consequence = ", so the target partitions will not be padded and the offsets will differ"
+	const consequence = ", so the target partitions will not be padded; markers are much slower, and fill at most 10,000,000 offsets"
 	needed := []kmsg.ACLOperation{kmsg.ACLOperationDelete}
 	names := map[kmsg.ACLOperation]string{kmsg.ACLOperationDelete: "Delete", kmsg.ACLOperationAlterConfigs: "AlterConfigs"}
 	if t.target.configs[topicconfig.CleanupPolicy] == "compact" {
