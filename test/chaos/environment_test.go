@@ -86,8 +86,8 @@ func newEnvironment(t *testing.T, versions ...string) *environment {
 		topics = append(topics, refunds)
 	}
 	for _, topic := range topics {
+		s.target().CreateTopic(t, topic+".copy", partitions, nil) // first, because the mirror creates it when it discovers the source topic
 		s.source().CreateTopic(t, topic, partitions, nil)
-		s.target().CreateTopic(t, topic+".copy", partitions, nil)
 		s.feeds[topic] = &feed{
 			topic: topic, bootstrap: s.source().Bootstrap(), rate: 200, txn: topic == transactional || topic == refunds, ledger: map[int32][]entry{},
 			tiny: topic == plain || topic == transactional,
