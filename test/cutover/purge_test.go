@@ -74,6 +74,12 @@ func (w *world) requireNoLoss(m *process) {
 	w.requireEqualTopics(m)
 }
 
+// requireOnlyStateWarning checks the warnings of a promote. The offsets differ, so the state directories are not valid.
+func requireOnlyStateWarning(t *testing.T, warnings []failover.Finding) {
+	t.Helper()
+	require.Equal(t, []status.Code{status.StreamsStateInvalid}, codes(warnings))
+}
+
 func (w *world) requireEqualTopics(m *process) {
 	w.t.Helper()
 	out, err := w.cli(m, "verify")
@@ -128,7 +134,7 @@ func TestRecordsThatArePurgedDuringAnOutageAreNoLoss(t *testing.T) {
 			w.requireNoLoss(m)
 
 			plan := m.do(failover.Promote)
-			require.Empty(t, plan.Warnings)
+			requireOnlyStateWarning(t, plan.Warnings)
 			require.Equal(t, 1, plan.Totals.ExactGroups)
 			require.Equal(t, unread, w.b.consume(repartition, all))
 		})
@@ -154,7 +160,7 @@ func TestRecordsThatArePurgedAfterACrashAreNoLoss(t *testing.T) {
 	m.awaitProblems()
 	require.Zero(t, m.count(events.SourceTruncated)+m.count(events.RangeSkipped))
 	w.requireEqualTopics(m)
-	require.Empty(t, m.do(failover.Promote).Warnings)
+	requireOnlyStateWarning(t, m.do(failover.Promote).Warnings)
 	require.Equal(t, unread, w.b.consume(repartition, all))
 }
 
@@ -249,7 +255,7 @@ func TestApplicationThatPurgesMovesBackAndForth(t *testing.T) {
 		w.requireNoLoss(m)
 		reversed := move == 3
 		plan := m.complete(request{Kind: failover.Promote, Reverse: reversed})
-		require.Empty(t, plan.Warnings, move)
+		requireOnlyStateWarning(t, plan.Warnings)
 		require.Equal(t, 1, plan.Totals.ExactGroups, move)
 		work(to, move)
 		if work(to, move); !reversed {
@@ -259,7 +265,7 @@ func TestApplicationThatPurgesMovesBackAndForth(t *testing.T) {
 		from, to = to, from
 	}
 	w.requireNoLoss(m)
-	require.Empty(t, m.do(failover.Promote).Warnings)
+	requireOnlyStateWarning(t, m.do(failover.Promote).Warnings)
 	for topic := range written {
 		require.Equal(t, written[topic], append(read[topic], to.consume(topic, all)...), topic)
 	}

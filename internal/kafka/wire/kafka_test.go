@@ -100,7 +100,7 @@ func exercise(t *testing.T, c *Client, topic string, renewed bool) {
 	require.NoError(t, err)
 	require.NoError(t, described[p].Err)
 	require.Len(t, described[p].Active, 1)
-	require.Equal(t, ActiveProducer{ID: id, Epoch: epoch, LastSequence: sequence - 1, LastTimestamp: described[p].Active[0].LastTimestamp}, described[p].Active[0])
+	require.Equal(t, ActiveProducer{ID: id, Epoch: epoch, CoordinatorEpoch: -1, LastSequence: sequence - 1, LastTimestamp: described[p].Active[0].LastTimestamp}, described[p].Active[0])
 	epochs, err := c.OffsetsForLeaderEpoch(t.Context(), leader, []EpochQuery{{Partition: p, CurrentLeaderEpoch: -1, LeaderEpoch: m.Topics[topic].Partitions[1].LeaderEpoch}})
 	require.NoError(t, err)
 	require.Equal(t, EpochEnd{LeaderEpoch: m.Topics[topic].Partitions[1].LeaderEpoch, End: route.Offset(sequence)}, epochs[p])
