@@ -298,7 +298,7 @@ func (f *findings) checkLocalState(synced *groupsync.Status, o *observation, kin
 	})
 	for i := range synced.Groups {
 		g := &synced.Groups[i]
-		if slices.ContainsFunc(slices.Concat(g.Topics, g.Outputs), o.selects) && g.LosesLocalState(func(topic string) bool { return identical && o.selects(topic) }) {
+		if slices.ContainsFunc(topicsOf(g), o.selects) && g.LosesLocalState(func(topic string) bool { return identical && o.selects(topic) }) {
 			f.addSubject(rule{code: status.StreamsStateInvalid}, status.ScopeGroup, g.Group, "")
 		}
 	}
@@ -309,19 +309,54 @@ func (f *findings) checkLocalState(synced *groupsync.Status, o *observation, kin
 func (d *draft) checkApplications(synced *groupsync.Status, o *observation) {
 	for i := 0; synced != nil && i < len(synced.Groups); i++ {
 		g := &synced.Groups[i]
-		topics := slices.Compact(slices.Sorted(slices.Values(slices.Concat(g.Topics, g.Outputs))))
-		if !slices.ContainsFunc(topics, o.selects) {
+		topics := topicsOf(g)
+		if !slices.ContainsFunc(topics, d.plan.active) { // the observation lacks the delayed topics
 			continue
 		}
 		found := g.ApplicationConditions()
 		topics = slices.DeleteFunc(topics, func(name string) bool {
-			return o.selects(name) || o.state.promoted[name] != nil || len(o.status.Of(name)) == 0
+			return d.plan.active(name) || o.state.promoted[name] != nil || len(o.status.Of(name)) == 0
 		})
 		if len(g.Outputs) > 0 && len(topics) > 0 {
 			found = append(found, status.ApplicationSplit.Of(status.ScopeGroup, g.Group, "it also uses "+strings.Join(topics, ", ")))
 		}
 		d.notes.addUncovered(slices.DeleteFunc(found, func(c status.Condition) bool { return status.Ignored(d.deps.Ignored(), c) }), d.plan.Kind)
 	}
+}
+
+// delayApplications makes the topics of an application wait in a promote while one of them is delayed, and omits them from
+// the observation. The application could run on neither cluster if the promote then timed out.
+func (a *attempt) delayApplications(synced *groupsync.Status, o *observation) {
+	r := rule{
+		code: status.ApplicationSplit, effect: delays, acceptable: true,
+		summary: "topics wait for another topic of their application", remedy: "Resolve the finding about that topic.",
+	}
+	delayed := func(name string) bool {
+		at, included := a.Progress[name]
+		return included && at.Step <= a.position && !o.selects(name)
+	}
+	for before := 0; a.Kind == Promote && synced != nil && before != len(o.topics); { // applications can share topics
+		before = len(o.topics)
+		for i := range synced.Groups {
+			g := &synced.Groups[i]
+			topics := topicsOf(g)
+			cause := slices.IndexFunc(topics, delayed)
+			if cause < 0 || len(g.Outputs) == 0 {
+				continue
+			}
+			for _, name := range topics {
+				if o.selects(name) {
+					a.addTopic(r, name, g.Group+" also uses "+topics[cause])
+				}
+			}
+			o.omit(a.delayed(&a.Plan))
+		}
+	}
+}
+
+// topicsOf returns the inputs and outputs of an application, sorted.
+func topicsOf(g *groupsync.Group) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(g.Topics, g.Outputs))))
 }
 
 // addUncovered reports items that a cutover does not cover. Those that make a route not ready refuse a promote. A failover

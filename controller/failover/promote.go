@@ -58,6 +58,7 @@ func (d *draft) checkPromotion(ctx context.Context) error {
 		return err
 	}
 	d.checkOffsets(a, o, nil)
+	a.delayApplications(synced, o)
 	a.checkGroups(synced, o, a.Kind, d.recordEnds(ctx, a, o))
 	a.addGroups(groupsIn(synced, o.selects, a.Kind == Promote))
 	d.checkApplications(synced, o)
@@ -199,6 +200,7 @@ func (r *run) syncGroups(ctx context.Context, a *attempt) error {
 	if err != nil || len(o.topics) == 0 {
 		return err
 	}
+	a.delayApplications(synced, o)
 	a.checkGroups(synced, o, a.Kind, r.recordEnds(ctx, a, o))
 	a.addGroups(groupsIn(synced, o.selects, a.Kind == Promote))
 	for name, topic := range o.topics {

@@ -346,3 +346,29 @@ func TestCopiesArePurged(t *testing.T) {
 	w.requireNoLoss(m)
 	require.Equal(t, orders, w.b.values("orders"))
 }
+
+func TestDelayedTopicDelaysTheOtherTopicsOfItsApplication(t *testing.T) {
+	w := newStreamsWorld(t)
+	for _, topic := range []string{"orders", repartition, "unrelated"} {
+		w.a.create(topic, 2)
+		w.a.produce(topic, 2)
+	}
+	w.a.consume("orders", all)
+	w.a.consume(repartition, all)
+	m := w.run()
+	m.caughtUp()
+	m.awaitProblems()
+	restore := w.b.takeOffline(repartition, 1)
+	plan := m.begin(request{Kind: failover.Promote})
+	var remaining []string
+	await(t, func() error {
+		now, err := m.Cutover(t.Context(), plan.ID)
+		if remaining = now.Remaining; err == nil && slices.Contains(now.Remaining, "unrelated") {
+			err = fmt.Errorf("the plan is %+v", now)
+		}
+		return err
+	})
+	require.Equal(t, []string{repartition, "orders"}, remaining)
+	restore()
+	m.requireDone(plan)
+}
