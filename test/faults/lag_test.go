@@ -197,11 +197,12 @@ func TestC31LagMatchesBrokerOffsets(t *testing.T) {
 			require.LessOrEqual(t, metrics[i], float64(now.stable[i]-before.copied[i]))
 		}
 	}
-	for started := time.Now(); samples < 10 || time.Since(started) < time.Duration(rounds(10, 60))*time.Second; {
+	minimum := time.Duration(rounds(10, 60)) * time.Second // on a busy machine, the producer needs longer to build the lag
+	lags := func() bool { return maxLag > 1000 && m.metric(t, "causeway_lag_seconds", topic, 0) > 2 }
+	for started := time.Now(); samples < 10 || time.Since(started) < minimum || !lags(); {
+		require.Less(t, time.Since(started), minimum+catchUpTimeout, "the mirror never lagged")
 		sample()
 	}
-	require.Greater(t, maxLag, int64(1000), "the mirror never lagged")
-	require.Greater(t, m.metric(t, "causeway_lag_seconds", topic, 0), 2.0)
 	m.limit(t, topic, 0)
 	limited = false
 	written := f.end(t)

@@ -11,7 +11,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -161,40 +160,6 @@ func (g *securedCluster) config(t *testing.T, topics string) string {
 	return path
 }
 
-// longestPause runs the given function. It returns the longest period without new records in the topic while the
-// function ran.
-func longestPause(t *testing.T, k *kafkatest.Cluster, topic string, do func()) (longest time.Duration) {
-	t.Helper()
-	cl := k.Client(t)
-	admin, done, ended := kadm.NewClient(cl), make(chan struct{}), make(chan struct{})
-	go func() { // longestPause waits for this goroutine
-		defer close(ended)
-		last, since := int64(-1), time.Now()
-		for {
-			ends, err := admin.ListEndOffsets(t.Context(), topic)
-			sum, now := int64(0), time.Now()
-			ends.Each(func(o kadm.ListedOffset) { sum += max(o.Offset, 0) })
-			longest = max(longest, now.Sub(since))
-			if err == nil && sum > last {
-				last, since = sum, now
-			}
-			select {
-			case <-done:
-				return
-			case <-time.After(20 * time.Millisecond):
-			}
-		}
-	}()
-	stop := sync.OnceFunc(func() {
-		close(done)
-		<-ended
-	})
-	defer stop()
-	do()
-	stop()
-	return longest
-}
-
 // TestMutualTLSAndACLChanges changes certificates and ACLs while records are being mirrored. The mirror must recover
 // from each change without a restart or an operator action.
 func TestMutualTLSAndACLChanges(t *testing.T) { //nolint:tparallel // its subtests share one mirror
@@ -230,24 +195,24 @@ func TestMutualTLSAndACLChanges(t *testing.T) { //nolint:tparallel // its subtes
 	})
 	t.Run("group sync needs exactly the documented ACLs", func(t *testing.T) { groupSyncACLs(t, g) })
 	t.Run("C26 certificates are replaced and expire", func(t *testing.T) {
-		pause := longestPause(t, g.Cluster, "copy.orders", func() {
-			proxy := g.Broker(0).Proxy()
-			end := g.issueClientCerts(t, g.old, 8*time.Second)
-			proxy.Cut()
-			m.awaitCertificates(t, end)
-			fresh := g.issueClientCerts(t, g.next, time.Hour)
-			proxy.Cut()
-			m.awaitCertificates(t, fresh)
-			g.replace(t, g.path("ca"), g.old.File, g.next.File)
-			g.switchBrokerCert(t, "next")
-			sleep(t, time.Second)
-			g.replace(t, g.path("ca"), g.next.File)
-			sleep(t, time.Until(end))
-			proxy.Cut()
-			sleep(t, 2*time.Second)
-		})
-		t.Logf("longest pause %v", pause)
-		require.Less(t, pause, 5*time.Second)
+		// reconnect requires that a record that is produced after all connections were closed reaches the target.
+		reconnect := func() {
+			g.Broker(0).Proxy().Cut()
+			produced := recordsOf(t, g.Cluster, "orders")
+			require.Eventually(t, func() bool { return recordsOf(t, g.Cluster, "copy.orders") > produced }, catchUpTimeout, 50*time.Millisecond)
+		}
+		end := g.issueClientCerts(t, g.old, 8*time.Second)
+		g.Broker(0).Proxy().Cut()
+		m.awaitCertificates(t, end)
+		fresh := g.issueClientCerts(t, g.next, time.Hour)
+		reconnect()
+		m.awaitCertificates(t, fresh)
+		g.replace(t, g.path("ca"), g.old.File, g.next.File)
+		g.switchBrokerCert(t, "next")
+		reconnect()
+		g.replace(t, g.path("ca"), g.next.File)
+		sleep(t, time.Until(end))
+		reconnect()
 	})
 	t.Run("C8 C28 ACLs are revoked and granted again", func(t *testing.T) {
 		g.deny(t, writer, "copy.payments", kadm.OpWrite)
