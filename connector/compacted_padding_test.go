@@ -119,6 +119,15 @@ func TestCompactedPaddingInterrupted(t *testing.T) {
 			t.Helper()
 			finish(t, r, 0)
 			r.requireSameRecords(t)
+			require.False(t, r.emitted(events.SourceTruncated))
+		},
+		"tombstones expire": func(t *testing.T, r *paddingRig) {
+			t.Helper()
+			r.stop()
+			r.k.SetTopicConfig(t, r.topic, topicconfig.DeleteRetentionMs, "1")
+			r.k.SetTopicConfig(t, r.topic+"-copy", topicconfig.DeleteRetentionMs, "1")
+			finish(t, r, 50_000)
+			require.True(t, r.emitted(events.SourceTruncated))
 		},
 		"reset": func(t *testing.T, r *paddingRig) {
 			t.Helper()

@@ -242,6 +242,8 @@ type Padding struct {
 	CopyTo route.Offset `json:"copy_to,omitzero"`
 	// LeaderEpoch is the leader epoch of the source's next batch at CopyTo when that offset was chosen, or -1 if unknown.
 	LeaderEpoch int32 `json:"leader_epoch,omitzero"`
+	// BeganMs is the time at which CopyTo was chosen, in Unix milliseconds.
+	BeganMs int64 `json:"began_ms,omitzero"`
 }
 
 // Copies reports whether the batches of the padding's producer ID hold mirrored records as well as fillers.

@@ -104,7 +104,20 @@ func (d *decision) awaitPadding(ctx context.Context, c offsets.Checkpoint, cance
 	if !done {
 		return result, ErrPadding
 	}
-	return result, nil
+	return result, d.reportExpiredTombstones(ctx, c.Padding)
+}
+
+// reportExpiredTombstones emits an event if a copy has taken longer than the source keeps tombstones. The source may then
+// have deleted a copied key, and removed its tombstone. The target topic has the source's value of the config by default.
+func (d *decision) reportExpiredTombstones(ctx context.Context, p offsets.Padding) error {
+	took := time.Since(time.UnixMilli(p.BeganMs))
+	if !p.Copies() || !topicconfig.RemovesTombstonesWithin(d.pair.Configs, took) {
+		return nil
+	}
+	d.emitOnce(fmt.Sprint("tombstones since ", p.BeganMs), d.event(events.SourceTruncated, events.Error,
+		"the source may have removed tombstones before they were copied, so deleted keys may remain on the target; run `causeway verify`",
+		fmt.Sprintf("the padding took %s, which exceeds %s", took.Round(time.Second), topicconfig.DeleteRetentionMs)))
+	return d.flushEvents(ctx)
 }
 
 // cancelPadding deletes the fillers of a partition whose checkpoint is about to be replaced, and updates the target
@@ -168,7 +181,7 @@ func afterPadding(c offsets.Checkpoint, result padding.Result) offsets.Checkpoin
 	from := c.Padding.From
 	switch {
 	case result.CopyTo > 0:
-		c.Padding.CopyTo, c.Padding.LeaderEpoch = result.CopyTo, result.LeaderEpoch
+		c.Padding.CopyTo, c.Padding.LeaderEpoch, c.Padding.BeganMs = result.CopyTo, result.LeaderEpoch, time.Now().UnixMilli()
 		return c
 	case !c.Padding.Copies() || result.End <= from:
 		return c.EndPadding(result.End)

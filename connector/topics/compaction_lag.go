@@ -4,19 +4,13 @@ import (
 	"cmp"
 	"context"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
-const (
-	maxLag = topicconfig.MaxCompactionLagMs
-	// temporaryLag is the last three digits of every value that LowerCompactionLag sets. Any worker can thus recognize a
-	// temporary value without stored state, also after a crash.
-	temporaryLag = "333"
-)
+const maxLag = topicconfig.MaxCompactionLagMs
 
 // CheckCompactionLag returns a *status.HaltError if the max.compaction.lag.ms of a target topic cannot be lowered and
 // restored. It changes nothing.
@@ -25,7 +19,7 @@ func (m *Manager) CheckCompactionLag(ctx context.Context, source, target string)
 	desired, err := m.desiredConfigs(ctx, source, target)
 	if err = cmp.Or(errs[target], err); err == nil {
 		current := configs[target][maxLag]
-		if current != cmp.Or(desired[maxLag], topicconfig.Unlimited) && !strings.HasSuffix(current, temporaryLag) {
+		if current != cmp.Or(desired[maxLag], topicconfig.Unlimited) && !topicconfig.HasTemporaryLag(configs[target]) {
 			return status.TargetTopicUnusable.Haltf("the %s of target topic %s differs from the source's, and could not be restored", maxLag, target)
 		}
 		err = m.deps.TargetAdmin.AlterTopicConfigs(ctx, map[string]map[string]string{target: lowered(configs[target], 0)}, true)[target]
@@ -40,7 +34,7 @@ func (m *Manager) CheckCompactionLag(ctx context.Context, source, target string)
 // would only make the topic's other partitions roll more segments. A broker rejects a value below min.compaction.lag.ms.
 func lowered(configs map[string]string, age time.Duration) map[string]string {
 	least, _ := strconv.ParseInt(configs[topicconfig.MinCompactionLagMs], 10, 64)
-	return map[string]string{maxLag: strconv.FormatInt(max(least, age.Milliseconds()/2)/1000+1, 10) + temporaryLag}
+	return map[string]string{maxLag: strconv.FormatInt(max(least, age.Milliseconds()/2)/1000+1, 10) + topicconfig.TemporaryLagSuffix}
 }
 
 // LowerCompactionLag reports whether the max.compaction.lag.ms of a target topic is below the given age of a record, and
@@ -62,7 +56,7 @@ func (m *Manager) LowerCompactionLag(ctx context.Context, target string, age tim
 // RestoreCompactionLag undoes the LowerCompactionLag of any worker. The argument changed is as for RestoreCleanupPolicy.
 func (m *Manager) RestoreCompactionLag(ctx context.Context, source, target string, changed bool) error {
 	configs, errs := m.describeConfigs(ctx, m.deps.TargetAdmin, []string{target})
-	if !changed && !strings.HasSuffix(configs[target][maxLag], temporaryLag) {
+	if !changed && !topicconfig.HasTemporaryLag(configs[target]) {
 		return errs[target]
 	}
 	desired, err := m.desiredConfigs(ctx, source, target)

@@ -61,6 +61,9 @@ func (r *cutoverReport) rows(t *table) {
 	}
 	if r.Next != "" {
 		t.row("")
+		if len(r.Remaining) > 0 {
+			t.row("The next step does not apply to " + firstNames(r.Remaining) + ".")
+		}
 		t.row(r.Next)
 	}
 }

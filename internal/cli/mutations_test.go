@@ -31,6 +31,17 @@ func TestTopicAddExpandAndRemove(t *testing.T) {
 	require.Equal(t, []string{"audit", "orders"}, fleet.Topics())
 }
 
+func TestTopicRemoveWarnsAboutFillers(t *testing.T) {
+	t.Parallel()
+	mux := http.NewServeMux()
+	mux.Handle("/", apiOf(t, "controller", leadership{fleet: newFakeCluster()}))
+	mux.HandleFunc("GET /api/v1/partitions", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = w.Write([]byte(`{"items": [{"topic": "orders", "padding": {"to": 100}}]}`))
+	})
+	require.Contains(t, runOK(t, serve(t, mux), "topics remove orders"), "filler")
+}
+
 // These commands work the same with one process and with many.
 func TestPauseLimitAndRetryCommands(t *testing.T) {
 	t.Parallel()

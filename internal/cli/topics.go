@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -23,7 +24,7 @@ func newTopics(stdout io.Writer) *cobra.Command {
 		newTopicsLimit(stdout),
 		mutation{
 			use: "remove TOPIC", short: "Stop mirroring a topic until it is added again",
-			do: plainRequest(http.MethodDelete, "/api/v1/topics/%s", "removed; its checkpoints and the target topic are kept"),
+			do: removeTopic,
 		}.inEitherDirection(stdout),
 		mutation{
 			use: "pause TOPIC", short: "Pause mirroring of a topic",
@@ -34,6 +35,15 @@ func newTopics(stdout io.Writer) *cobra.Command {
 			do: plainRequest(http.MethodPost, "/api/v1/topics/%s/resume", "resumed"),
 		}.inEitherDirection(stdout),
 	)
+}
+
+func removeTopic(ctx context.Context, c *client.Client, args []string) (string, error) {
+	done := args[0] + ": removed; its checkpoints and the target topic are kept"
+	parts, _ := partitionsOf(ctx, c, args[0], "") // a topic must be removable even if its status cannot be read
+	if slices.ContainsFunc(parts, func(p status.Partition) bool { return p.Padding != nil }) {
+		done += "; its padding has not ended, so consumers of the target topic can read filler records: delete that topic, or add the topic again"
+	}
+	return done, c.Send(ctx, http.MethodDelete, topicPath(args[0]), nil, nil)
 }
 
 func newTopicsList(stdout io.Writer) *cobra.Command {

@@ -678,7 +678,8 @@
   severity: warning
   summary: target partitions are being padded
   remedy: >-
-    None. Copying starts when the target has reached the offset of the source.
+    None. Copying starts when the target has reached the offset of the source. Until then, the target topic has filler
+    records and may have temporary configs. If you stop mirroring the topic earlier, delete the target topic.
   state: padding
   records: true
   failover: not ready

@@ -93,6 +93,20 @@ func (p Policy) LosesData(sources []Source, target Target, defaults map[string]s
 	return len(Deleting(p.Conflicts(sources, Target{Partitions: target.Partitions, Configs: configs}))) > 0
 }
 
+// RemovesTombstonesWithin reports whether a reader of a topic can miss a tombstone if it lags by the given time.
+func RemovesTombstonesWithin(configs map[string]string, lag time.Duration) bool {
+	return Compacts(configs) && limitOrUnlimited(configs, DeleteRetentionMs) < lag.Milliseconds()
+}
+
+// TemporaryLagSuffix is the last three digits of every max.compaction.lag.ms that a padding sets. Any worker can thus
+// recognize a temporary value without stored state, also after a crash.
+const TemporaryLagSuffix = "333"
+
+// HasTemporaryLag reports whether a padding has lowered the max.compaction.lag.ms of a topic.
+func HasTemporaryLag(configs map[string]string) bool {
+	return strings.HasSuffix(configs[MaxCompactionLagMs], TemporaryLagSuffix)
+}
+
 // comparison collects the conflicts of one target topic.
 type comparison struct {
 	policy     Policy
@@ -124,7 +138,7 @@ func (c *comparison) compareCleanup() {
 		{RetentionBytes, "deletes records earlier than the source", have.deletes && want.deletes},
 		{DeleteRetentionMs, "removes tombstones earlier than the source", have.compacts && want.compacts},
 		{MinCompactionLagMs, "compacts records earlier than the source", have.compacts && want.compacts},
-		{MaxCompactionLagMs, "compacts records earlier than the source", have.compacts && want.compacts},
+		{MaxCompactionLagMs, "compacts records earlier than the source", have.compacts && want.compacts && !HasTemporaryLag(c.have)},
 	} {
 		if n, known := limit(c.want, rule.key); known && rule.applies {
 			c.atLeast(rule.key, n, DeletesEarlier, rule.reason)

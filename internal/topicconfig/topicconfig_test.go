@@ -119,6 +119,7 @@ func TestConflicts(t *testing.T) {
 			sources: "retention.bytes=5 | retention.bytes=5", target: "retention.bytes=5", key: "retention.bytes", effect: deletes,
 		},
 		"unused retention":          {sources: compact, target: compact + "retention.ms=1"},
+		"lowered by a padding":      {sources: compact, target: compact + "max.compaction.lag.ms=5333"},
 		"unused compaction":         {target: "delete.retention.ms=1"},
 		"table in a deleting topic": {sources: compact, key: "cleanup.policy", effect: deletes},
 		"table in a compacted and deleting topic": {

@@ -39,9 +39,10 @@ func TestCheckReportsTargetTopicsThatDeleteEarlierOrRejectRecords(t *testing.T) 
 		require.NoError(t, l.target.CreateTopic(topic, 1, configs[1]))
 	}
 	require.NoError(t, l.source.CreateTopic("new", 1, map[string]string{"cleanup.policy": "compact", "max.message.bytes": "9000000"}))
+	require.NoError(t, l.source.CreateTopic("brief", 1, map[string]string{"cleanup.policy": "compact", "delete.retention.ms": "5000"}))
 	require.Equal(t, map[string]Severity{
 		"table target cleanup.policy": Error, "forever target retention.ms": Error, "legacy target message.format.version": Error,
-		"recent target message.timestamp.before.max.ms": Warning,
+		"recent target message.timestamp.before.max.ms": Warning, "brief source delete.retention.ms": Warning,
 	}, l.problems(t, l.file(t, `include: [".*"]`, "", "")))
 
 	const intended = "  sync: {configs: {overrides: {retention.ms: 604800000}, exclude: [cleanup.policy]}}\n"

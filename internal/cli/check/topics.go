@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -25,6 +26,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/internal/worker"
 )
 
@@ -455,6 +457,12 @@ func (p *checker) checkLimits(target *clusterInfo, t *topicPair) {
 	}
 	if to.configs["message.timestamp.type"] == "LogAppendTime" && from.configs["message.timestamp.type"] != "LogAppendTime" {
 		p.add(result{Warning, "target message.timestamp.type", "LogAppendTime", "the target replaces the original timestamps with the append time", "set message.timestamp.type=CreateTime on the target topic"}, t.Target)
+	}
+	if topicconfig.RemovesTombstonesWithin(from.configs, time.Hour) {
+		p.add(result{
+			Warning, "source delete.retention.ms", from.configs[topicconfig.DeleteRetentionMs],
+			"if the first copy or an outage of the mirror takes longer, deleted keys can remain on the target", "increase it on the source topic",
+		}, t.Source)
 	}
 	p.checkConflicts(t)
 }
