@@ -41,6 +41,9 @@ func describeGap(g *offsets.Gap, source, target string) string {
 	if g.OnTarget {
 		source = target
 	}
+	if g.Inexact {
+		source += "; the other cluster may have some of these records"
+	}
 	return fmt.Sprintf("%s: offsets %d to %d on %s", g.Kind, g.From, g.To-1, source)
 }
 

@@ -98,7 +98,8 @@ func readableFillers(padding offsets.Padding) rule {
 	r := rule{code: status.PartitionPadding, effect: delays, summary: "{target} has filler records that consumers can read"}
 	if padding.Copies() {
 		r.summary = "an incomplete copy on {target} has filler records, or could not be searched for them"
-		r.remedy = "To keep the records, make the log cleaner remove the tombstones of the key `" + logscan.FillerKey + "`: set " +
+		r.remedy = "If {source} is reachable, wait until the padding has ended. " +
+			"Otherwise, to keep the records, make the log cleaner remove the tombstones of the key `" + logscan.FillerKey + "`: set " +
 			"`min.compaction.lag.ms=0`, `max.compaction.lag.ms=1000` and `delete.retention.ms=0` on the topic on {target}, which removes its other " +
 			"tombstones too. Produce a record with an unused key to each of these partitions every 30 seconds until this check passes. " +
 			"Then restore the configs. Delete the copy only if that fails. "
