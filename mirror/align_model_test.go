@@ -30,7 +30,8 @@ func (c *cluster) writeMarkers(r *replica, q *request) {
 	case c.markerFault():
 		c.respond(q, route.NoOffset, partitionError([]route.ErrorClass{route.Rejected, route.Busy, route.Ambiguous}[c.rng.IntN(3)], "REFUSED"))
 		return
-	case c.markerFault(): // the response hides a failed marker, or a late marker has been appended too
+	}
+	if c.markerFault() { // the response hides a failed marker, or a late marker has been appended too
 		count = max(1, count+c.rng.IntN(5)-2)
 	}
 	for range count {

@@ -19,7 +19,8 @@ func newAlignedRig(t *testing.T) (*rig, offsets.Markers) {
 	r := newRig(t, firstAt(0), Plan{Align: true, KeepAppendTime: true, Merge: 4 << 10, On: Policies{ForeignWriter: Halt}})
 	r.confirmFirst()
 	r.feed(3)
-	return r, r.takeMarkers(1)
+	markers := r.takeMarkers(1)
+	return r, markers
 }
 
 func (r *rig) takeMarkers(count int) offsets.Markers {
