@@ -2,6 +2,7 @@ package deploy_test
 
 import (
 	"bytes"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -19,6 +20,8 @@ const (
 	faultWithin = 30 * time.Second
 	// healthyWithin is generous, because several brokers start at the same time.
 	healthyWithin = 2 * time.Minute
+	// concurrentRows limits the load. The processes of all rows would saturate two slow cores, and requests would time out.
+	concurrentRows = 4
 )
 
 // fault is a row of the table. Two deployments experience it at the same time.
@@ -63,19 +66,25 @@ func faults() []fault {
 // TestEveryConsumerOfTheVerdictAgrees provokes each major fault on real brokers. The commands, the API, /readyz, the
 // metrics and the unchanged alert rules in a real Prometheus must agree on the fault within 30 s. They must agree that
 // the routes are healthy before the fault and after its repair.
-//
-// Most of the time is spent waiting for alerts, so all rows run at the same time, whatever the value of -parallel. They
-// pass through the phases together, because a broker that starts takes the CPU from the rows that measure time.
 func TestEveryConsumerOfTheVerdictAgrees(t *testing.T) {
 	testkit.Integration(t)
 	testkit.Alone(t)
 	needs(t, "prometheus")
 	binary(t, "causeway")
 	stable := startBrokers(t, 1)
+	for some := range slices.Chunk(faults(), concurrentRows) {
+		runRows(t, some, stable)
+	}
+}
+
+// runRows runs rows at the same time, whatever the value of -parallel, because most of the time is spent waiting for alerts.
+// They pass through the phases together, because a broker that starts takes the CPU from the rows that measure time.
+func runRows(t *testing.T, some []fault, stable *kafkatest.Cluster) {
+	t.Helper()
 	var healthy, checked, rows sync.WaitGroup
-	healthy.Add(len(faults()))
-	checked.Add(len(faults()))
-	for _, f := range faults() {
+	healthy.Add(len(some))
+	checked.Add(len(some))
+	for _, f := range some {
 		rows.Go(func() {
 			markHealthy, markChecked := sync.OnceFunc(healthy.Done), sync.OnceFunc(checked.Done)
 			defer markChecked() // a row that fails or is not selected must not block the others
