@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/test/kafkad"
@@ -99,8 +100,20 @@ func hasHeader(r *kgo.Record, key string) bool {
 	return key != "" && slices.ContainsFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == key })
 }
 
-// stableOffsets returns the number of partitions and the last stable offset of each non-empty partition.
+// stableOffsets returns the number of partitions and the last stable offset of each non-empty partition. It waits for
+// a leader election, because a broker on a busy machine can lose its session at any time.
 func stableOffsets(ctx context.Context, cl *kgo.Client, topic string) (partitions int, ends map[int32]int64, err error) {
+	_ = kafkad.Poll(ctx, time.Minute, func(ctx context.Context) error { // err holds the result of the last attempt
+		partitions, ends, err = listStableOffsets(ctx, cl, topic)
+		if errors.Is(err, kerr.LeaderNotAvailable) || errors.Is(err, kerr.NotLeaderForPartition) || errors.Is(err, kerr.OffsetNotAvailable) {
+			return err
+		}
+		return nil
+	})
+	return partitions, ends, err
+}
+
+func listStableOffsets(ctx context.Context, cl *kgo.Client, topic string) (partitions int, ends map[int32]int64, err error) {
 	adm := kadm.NewClient(cl)
 	stable, err := adm.ListCommittedOffsets(ctx, topic)
 	if err != nil {
