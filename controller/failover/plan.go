@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -87,6 +88,8 @@ type Plan struct {
 	Target string `json:"target"`
 	// WholeRoute is true if the plan also covers the topics that will match the route's patterns in the future.
 	WholeRoute bool `json:"whole_route"`
+	// Gateways lists the IDs of the gateways that were registered at the start, if the plan moves their clients.
+	Gateways []string `json:"gateways,omitempty"`
 
 	Started  time.Time `json:"started,omitzero"`
 	Deadline time.Time `json:"deadline,omitzero"` // for the steps that change nothing
@@ -113,6 +116,8 @@ type Report struct {
 	Groups     []Group     `json:"groups,omitempty"`     // sorted
 	// Changes lists the ACLs and topic configs that a promotion changes on the target.
 	Changes []Difference `json:"changes,omitempty"`
+	// Clients lists the clients of the gateways, and what the cutover means for each.
+	Clients []clientswitch.Move `json:"clients,omitempty"`
 }
 
 // Step is one idempotent step of a plan.

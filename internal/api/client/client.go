@@ -19,6 +19,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/program"
 )
 
@@ -238,4 +239,27 @@ func (c *Client) GapRecords(ctx context.Context, g failover.Gap, each func(failo
 		}
 		g.From = page.Next
 	}
+}
+
+const gatewaysPath = "/api/v1/gateways"
+
+// ReportGateway sends the report of a gateway. The response takes up to clientswitch.PollTimeout if there is no new directive.
+func (c *Client) ReportGateway(ctx context.Context, report *clientswitch.Report) (*clientswitch.Directive, error) {
+	directive := new(clientswitch.Directive)
+	if err := c.Send(ctx, http.MethodPost, gatewaysPath+"/reports", report, directive); err != nil {
+		return nil, err
+	}
+	return directive, nil
+}
+
+// Gateways lists the registered gateways of the route, sorted by ID.
+func (c *Client) Gateways(ctx context.Context) ([]clientswitch.Gateway, error) {
+	var list api.GatewayList
+	err := c.Get(ctx, gatewaysPath, nil, &list)
+	return list.Gateways, err
+}
+
+// RemoveGateway ends the registration of a gateway that is stopped for good.
+func (c *Client) RemoveGateway(ctx context.Context, id string) error {
+	return c.Send(ctx, http.MethodDelete, gatewaysPath+"/"+url.PathEscape(id), nil, nil)
 }
