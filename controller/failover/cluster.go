@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -21,6 +23,7 @@ import (
 type Cluster struct {
 	Name   string
 	Client *wire.Client
+	Groups *groups.Client
 	// ReadCommitted is true if the route omits aborted transactions.
 	ReadCommitted bool
 	// Filled is true if the workers fill the offset gaps of the source with abort markers (route.preserve_offsets). It is set
@@ -74,6 +77,11 @@ func (l *logs) partitions(topic string) []route.Partition {
 	return all
 }
 
+// leaders returns the broker IDs of the leaders of all partitions.
+func (l *logs) leaders() map[route.Partition]int32 {
+	return (&wire.Metadata{Topics: l.topics}).Leaders(slices.Collect(maps.Keys(l.topics)))
+}
+
 // empty reports whether a topic is missing, or has never had a record.
 func (l *logs) empty(topic string) bool {
 	return l.missing(route.Partition{Topic: topic}) || len(l.partitions(topic)) > 0 &&
@@ -113,14 +121,8 @@ func (c *Cluster) endOfRecords(ctx context.Context, logs *logscan.Set, p route.P
 
 // activeProducers returns the producer state of the wanted partitions for which it is available.
 func (c *Cluster) activeProducers(ctx context.Context, l *logs, wanted map[route.Partition]bool) map[route.Partition]wire.Producers {
-	leaders := map[route.Partition]int32{}
-	for name := range l.topics {
-		for _, one := range l.topics[name].Partitions {
-			if p := (route.Partition{Topic: name, Partition: one.Partition}); wanted[p] {
-				leaders[p] = one.Leader
-			}
-		}
-	}
+	leaders := l.leaders()
+	maps.DeleteFunc(leaders, func(p route.Partition, _ int32) bool { return !wanted[p] })
 	return c.Client.ActiveProducers(ctx, leaders)
 }
 

@@ -15,11 +15,12 @@
 //   - The cutover offsets of a partition are a pair, up to which both logs have the same records (boundary.go). The opposite
 //     direction starts there, with the reversed offset map. No mirrored record is copied back.
 //   - Every other record that only one cluster has is in a known gap (watch.go, gaps.go).
+//   - The clients of gateways move with all topics, or not at all (switch.go).
 //   - A number of missing records is exact, or it is -1. It is exact only if the source was read.
 //
 // The package sets no verdict. Manager.Facts reports the promoted partitions and the gaps to package status, and the
 // readiness view shows that package's result. A cutover also reads both logs itself, because the status can be a few
 // seconds old.
 //
-// The functions in findings.go, checks.go and report.go do no I/O.
+// The functions in findings.go, checks.go, outcomes.go and report.go do no I/O.
 package failover

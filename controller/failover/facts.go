@@ -25,7 +25,7 @@ func (m *Manager) Facts(assigned []string) (promoted []status.Partition, conditi
 	if reason := t.failoverRefusal(s); reason != "" {
 		conditions = append(conditions, status.FailoverBlocked.OfRoute(reason))
 	}
-	conditions = append(conditions, t.gapConditions(s)...)
+	conditions = slices.Concat(conditions, t.gapConditions(s), t.gatewayConditions())
 	all, outcomes := s.promotions(), []status.Condition{}
 	for i := range all {
 		if _, stopping := slices.BinarySearch(assigned, all[i].Topic); stopping {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -468,6 +469,10 @@ func (r *run) startOpposite(ctx context.Context, a *attempt) error {
 		return err
 	}
 	if err = r.deps.Mirror.Stop(ctx, a.names()); err != nil {
+		return err
+	}
+	// The opposite direction needs the gateways before it has topics, because its failover cannot read this direction's state.
+	if err = r.gateways.HandOver(ctx, opposite.gateways, (*gateways.View).Moved); err != nil {
 		return err
 	}
 	// These rows are stored before the opposite direction starts. Otherwise its records would count as stranded.

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/backoff"
@@ -183,6 +184,8 @@ type Deps struct {
 	Uncompacted func(ctx context.Context, topics []string) map[string]bool
 	// PurgedOnTarget is groups.Client.Purged for the target.
 	PurgedOnTarget func(ctx context.Context, starts map[route.Partition]route.Offset) (map[route.Partition]bool, error)
+	// SyncsGroup reports whether group sync selects a group.
+	SyncsGroup func(group string) bool
 	// Ignored returns the entries of route.readiness.ignore.
 	Ignored func() []status.Ignore
 	// DeleteOnSource deletes a topic of the source.
@@ -208,6 +211,7 @@ type term struct {
 	writing  sync.Mutex    // serializes the changes of state
 	state    atomic.Pointer[state]
 	watch    watch
+	gateways *gateways.Registry
 	attempts sync.Map // the context.CancelFunc of the latest attempt of each running plan, by ID
 }
 
@@ -222,7 +226,7 @@ func New(cfg Config, deps Deps) *Manager {
 // when ctx has ended.
 func (m *Manager) Lead(ctx context.Context) func(context.Context) error {
 	t := &term{Manager: m, done: ctx.Done(), loaded: make(chan struct{}), wake: make(chan struct{}, 1)}
-	t.watch.wake = make(chan struct{}, 1)
+	t.watch.wake, t.gateways = make(chan struct{}, 1), gateways.New(m.deps.Store, m.deps.Route)
 	m.term.Store(t)
 	return t.run
 }
@@ -246,6 +250,7 @@ func (t *term) run(ctx context.Context) error {
 	close(t.loaded)
 	var watching sync.WaitGroup
 	defer watching.Wait()
+	watching.Go(func() { t.limitHolds(ctx) })
 	watching.Go(func() { t.runWatcher(ctx) })
 	watching.Go(func() { backoff.Every(ctx, t.cfg.WatchInterval, func() { t.checkTargetID(ctx) }) })
 	watching.Go(func() {
@@ -374,12 +379,19 @@ func (m *Manager) collector() prometheus.CollectorFunc {
 		"Source offsets of a promoted topic that were not mirrored. Absent if that is unknown.", topic, labels)
 	written := prometheus.NewDesc("causeway_source_written_after_cutover_records",
 		"Offsets by which a promoted topic has grown on the old source since the cutover.", topic, labels)
+	registered := prometheus.NewDesc("causeway_gateways", "Number of registered gateways, by state.", []string{"state"}, labels)
 	return func(out chan<- prometheus.Metric) {
 		t := m.loadedTerm()
 		if t == nil {
 			return
 		}
-		s := t.state.Load()
+		s, counts := t.state.Load(), map[string]float64{}
+		for _, g := range t.listGateways() {
+			counts[g.State]++
+		}
+		for _, state := range gateways.States() {
+			out <- prometheus.MustNewConstMetric(registered, prometheus.GaugeValue, counts[state], state)
+		}
 		all := slices.DeleteFunc(s.promotions(), func(p Promotion) bool { return p.FailedBack })
 		out <- prometheus.MustNewConstMetric(running, prometheus.GaugeValue, float64(min(1, len(s.running()))))
 		out <- prometheus.MustNewConstMetric(promoted, prometheus.GaugeValue, float64(len(all)))

@@ -53,6 +53,12 @@ func (t *term) observe(ctx context.Context, topics map[string]Topic, withSource 
 	return o, err
 }
 
+// observeCommitted observes the topics of a step on both clusters, after the workers have stored their checkpoints.
+func (t *term) observeCommitted(ctx context.Context, a *attempt) (*observation, error) {
+	t.deps.Mirror.CommitCheckpoints(ctx)
+	return t.observe(ctx, a.topics(), true)
+}
+
 // observeLogs is like observe, but does not query the workers.
 func (t *term) observeLogs(ctx context.Context, topics map[string]Topic, withSource bool) (o *observation, err error) {
 	o = &observation{topics: topics, status: &status.Status{}, source: &logs{err: errNotRead}, state: t.state.Load(), gaps: t.knownGaps()}

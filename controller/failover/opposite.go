@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -288,6 +289,11 @@ func (t *term) tidyDirections(ctx context.Context) error {
 	defer t.starting.Unlock()
 	if t.state.Load() != s {
 		return nil
+	}
+	if !t.gateways.View().Owned() { // the last topics have left the reverse direction without a failback
+		if err := reverse.gateways.HandOver(ctx, t.gateways, func(*gateways.View) bool { return true }); err != nil {
+			return err
+		}
 	}
 	return t.deps.Opposite.RemoveReverse(ctx)
 }

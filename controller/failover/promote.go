@@ -33,8 +33,7 @@ func (d *draft) checkPromotion(ctx context.Context) error {
 			_ = d.deps.Inventory.Refresh(ctx) // Uncovered reports a result that is too old
 		})
 	}
-	d.deps.Mirror.CommitCheckpoints(ctx)
-	o, err := d.observe(ctx, a.topics(), true)
+	o, err := d.observeCommitted(ctx, a)
 	if err = cmp.Or(err, d.readGaps(ctx)); err != nil {
 		return err
 	}
@@ -45,7 +44,9 @@ func (d *draft) checkPromotion(ctx context.Context) error {
 	} else {
 		a.activity.check(new(findings), o, time.Now(), d.cfg.Quiet, false)
 		a.findings = *checkPromote(o, &a.Plan)
-		d.checkStalledTransactions(ctx, &a.findings, openTransactions(o))
+		if !a.movesClients() {
+			d.checkStalledTransactions(ctx, &a.findings, openTransactions(o))
+		}
 		if missing, found := status.Find(o.status.Route.Conditions, status.TopicMissing); found {
 			d.notes.addCondition(rule{}, &missing)
 		}
@@ -61,7 +62,12 @@ func (d *draft) checkPromotion(ctx context.Context) error {
 	a.delayApplications(synced, o)
 	a.checkGroups(synced, o, a.Kind, d.recordEnds(ctx, a, o))
 	a.addGroups(groupsIn(synced, o.selects, a.Kind == Promote))
-	d.checkApplications(synced, o)
+	if d.checkApplications(synced, o); a.movesClients() {
+		if a.Kind == Promote {
+			a.omitRunningClients()
+		}
+		d.surveyClients(ctx, a, o, synced)
+	}
 	if reading.Wait(); d.deps.Inventory != nil {
 		d.notes.addUncovered(d.deps.Inventory.Uncovered(a.names()), a.Kind)
 	}
@@ -103,8 +109,7 @@ func (r *run) drain(ctx context.Context, a *attempt) error {
 }
 
 func (r *run) checkDrained(ctx context.Context, a *attempt) (*observation, error) {
-	r.deps.Mirror.CommitCheckpoints(ctx)
-	o, err := r.observe(ctx, a.topics(), true)
+	o, err := r.observeCommitted(ctx, a)
 	if err != nil {
 		return nil, err
 	}
@@ -418,6 +423,9 @@ func (r *run) release(ctx context.Context, a *attempt) error {
 		a.add(unapplied(), err.Error())
 	case last && a.WithSource:
 		a.add(unapplied(), a.Steps[a.position].Detail)
+	}
+	if err := r.moveWithoutGateways(ctx, a); err != nil {
+		return err
 	}
 	r.checkConnectors(ctx, a, r.complete)
 	topics := a.topics()

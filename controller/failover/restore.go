@@ -123,7 +123,7 @@ func (t *term) restoreDocuments(ctx context.Context, documents offsets.Documents
 		delete(rows, keyPlan+p.ID)
 	}
 	t.state.Store(s.with(rows))
-	return t.readGaps(ctx)
+	return errors.Join(t.readGaps(ctx), t.gateways.Load(ctx))
 }
 
 // restoreCheckpoints stores the checkpoints that are missing and safe, and returns the partitions of the unsafe ones.

@@ -136,7 +136,7 @@ func (p *storedPlan) setStates(now time.Time) {
 // also cancel an overdue step "start", which would otherwise wait for ever for a cluster that is lost.
 func (p *storedPlan) end(position int, outcome State, reason string) bool {
 	steps, ended := p.steps(), 0
-	givenUp := steps[position].name == "start" && outcome == Canceled && time.Now().After(p.Deadline)
+	givenUp := steps[position].name == "start" && outcome == Canceled && time.Now().After(p.Deadline) && (p.Kind != Undo || !p.movesClients())
 	for name, at := range p.Progress {
 		if p.active(name) && at.Step == position && (!steps[position].commits || givenUp) {
 			at.Ended, ended = true, ended+1
@@ -145,6 +145,8 @@ func (p *storedPlan) end(position int, outcome State, reason string) bool {
 	}
 	changes := "nothing was changed"
 	switch {
+	case p.beforeSwitch(position):
+		changes += ", and the clients of the gateways stay on their cluster"
 	case givenUp:
 		changes = "the topics may be mirrored in neither direction; `causeway topics add` starts such a topic"
 	case slices.ContainsFunc(steps[:position], func(s step) bool { return s.commits }):
@@ -203,6 +205,10 @@ type run struct {
 	waiting  map[int]*wait                    // by the position of a step
 	fetched  map[route.Partition]route.Offset // see flush
 	complete map[route.Partition]time.Time    // the recovery points of a failover, from before the workers were stopped
+
+	heldAt   time.Time                        // when the hold was last changed
+	surveyed bool                             // the surveys were requested during HoldAll
+	heldEnds map[route.Partition]route.Offset // the first log end offsets of the source during HoldAll
 }
 
 // wait describes the failed attempts at a step.
@@ -213,7 +219,9 @@ type wait struct {
 	logged   string
 }
 
-func (t *term) newRun(id string) *run { return &run{term: t, id: id, waiting: map[int]*wait{}} }
+func (t *term) newRun(id string) *run {
+	return &run{term: t, id: id, waiting: map[int]*wait{}, heldEnds: map[route.Partition]route.Offset{}}
+}
 
 // execute runs the plan until it is finished or ctx ends. The topics that are furthest come first, so a topic that is
 // delayed costs the others at most one attempt.
@@ -228,6 +236,10 @@ func (r *run) execute(ctx context.Context) {
 		began := time.Now()
 		if slices.ContainsFunc(p.activeSteps(), func(position int) bool { return r.try(ctx, position) }) {
 			idle = 0
+			continue
+		}
+		if r.gateways.View().Phase(r.id) != "" { // clients are waiting
+			backoff.Sleep(ctx, min(holdPoll*time.Duration(1+idle/10), r.cfg.Poll))
 			continue
 		}
 		// The pause grows after a few seconds, so that a long wait puts little load on the clusters.
@@ -277,6 +289,11 @@ func (r *run) attempt(ctx context.Context, p *storedPlan, position int) (next *s
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	s, a := p.steps()[position], &attempt{storedPlan: p.clone(), position: position}
+	if v := r.gateways.View(); p.beforeSwitch(position) && v.Decided(p.ID, p.Generation) {
+		s.do = (*run).resumeCommitted
+	} else if p.beforeSwitch(position) && v.Aborted.Plan == p.ID {
+		return p.aborted(position, v.Aborted), true, nil
+	}
 	if err = errReadOnly; !r.cfg.ReadOnly {
 		err = s.do(r, ctx, a)
 	}
@@ -290,9 +307,10 @@ func (r *run) attempt(ctx context.Context, p *storedPlan, position int) (next *s
 	}
 	if !moved {
 		next = p.clone()
+		held := r.gateways.View().Phase(p.ID) != "" // a hold has its own deadline
 		if len(a.list(&p.Plan, fails, fails)) > 0 {
 			moved = next.end(position, Failed, detail)
-		} else if now.After(p.Deadline) && (len(blockers) > 0 || !errors.Is(err, errWatching)) {
+		} else if now.After(p.Deadline) && !held && (len(blockers) > 0 || !errors.Is(err, errWatching)) {
 			moved = next.end(position, TimedOut, "timed out: "+detail)
 		}
 	}
@@ -331,6 +349,9 @@ var errReplaced = errors.New("the plan was canceled")
 
 // replace stores the next state of a plan, unless the plan has been canceled in the meantime.
 func (r *run) replace(ctx context.Context, old, next *storedPlan) error {
+	if err := r.abortHold(ctx, old, next); err != nil {
+		return err
+	}
 	if next.Revision++; next.State != Running && (next.Kind == Failback || next.Reverse) {
 		if err := r.copyPlans(ctx, next); err != nil {
 			r.deps.Log.Warn("failed to copy the cutovers to the opposite direction; `causeway cutovers list` may omit them", "error", err)
@@ -372,26 +393,33 @@ func (t *term) nextStep(p *storedPlan) string {
 		options += " --topics '" + strings.Join(p.Patterns, ",") + "'"
 	}
 	stranded := slices.ContainsFunc(p.Topics, func(name string) bool { return hasStranded(t.knownGaps()[name]) })
+	clients, stop := "Start the clients on "+p.Target, "stop them and "
+	switch _, active := t.sides(p.Kind); {
+	case p.movesClients():
+		clients = "The clients of the gateways now use " + active.Name
+	case p.Kind == Undo:
+		clients = "Keep the clients on " + p.Source
+	case paused:
+		clients = "Run the clients on " + p.Target
+	}
+	if len(t.gateways.View().Instances) > 0 {
+		stop = ""
+	}
 	switch {
 	case paused:
-		active := p.Target
-		if p.Kind == Undo {
-			active = p.Source
-		}
-		return fmt.Sprintf("Run the clients on %s. The route is paused, so new records have no second copy until you run `causeway routes resume %s`.",
-			active, route.NameOf(key))
+		return fmt.Sprintf("%s. The route is paused, so new records have no second copy until you run `causeway routes resume %s`.", clients, route.NameOf(key))
 	case p.Reverse:
-		return fmt.Sprintf("Start the clients on %s. Cluster %s is now their standby.", p.Target, p.Source)
+		return fmt.Sprintf("%s. Cluster %s is now their standby.", clients, p.Source)
 	case p.Kind.promotes():
-		return fmt.Sprintf("Start the clients on %s. New records have no second copy until you run `causeway failback%s`.", p.Target, options)
+		return fmt.Sprintf("%s. New records have no second copy until you run `causeway failback%s`.", clients, options)
 	case p.Kind == Undo:
-		return fmt.Sprintf("Keep the clients on %s. Cluster %s is their standby again.", p.Source, p.Target)
+		return fmt.Sprintf("%s. Cluster %s is their standby again.", clients, p.Target)
 	case p.Kind == Retire:
 		return fmt.Sprintf("Nothing more is needed. The topics are no longer checked on %s.", p.Source)
 	case stranded:
 		return fmt.Sprintf("Save the records that only %s has with `causeway gaps export FILE%s`, and then run `causeway gaps accept%[2]s`.", p.Source, options)
 	case route.IsReverse(key):
-		return fmt.Sprintf("To move the clients back to %s, stop them and run `causeway promote --reverse%s`.", p.Source, options)
+		return fmt.Sprintf("To move the clients back to %s, %srun `causeway promote --reverse%s`.", p.Source, stop, options)
 	}
 	return fmt.Sprintf("Nothing more is needed. The route mirrors from %s to %s again.", p.Target, p.Source)
 }

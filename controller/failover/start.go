@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/human"
@@ -142,11 +143,16 @@ func (t *term) newPlan(req *Request) *storedPlan {
 	p := &storedPlan{Patterns: req.Topics, Progress: map[string]progress{}, activity: new(activity), Plan: Plan{
 		Options: req.Options, State: Planned, Source: t.deps.Route.Source, Target: t.deps.Route.Target, Blockers: []Finding{}, Warnings: []Finding{},
 	}}
+	p.setSteps()
+	return p
+}
+
+func (p *Plan) setSteps() {
 	names := strings.NewReplacer("{source}", p.Source, "{target}", p.Target)
-	for _, s := range req.steps() {
+	p.Steps = nil
+	for _, s := range p.steps() {
 		p.Steps = append(p.Steps, Step{Name: s.name, Description: names.Replace(s.description), State: Planned})
 	}
-	return p
 }
 
 // discover looks for new topics on the source. Most callers ignore the error, because their checks report an unreachable source.
@@ -319,6 +325,9 @@ func (d *draft) earlierReport(ctx context.Context) (plan Plan, err error) {
 
 // check sets the blockers, the warnings and the forecast of the plan.
 func (d *draft) check(ctx context.Context) (err error) {
+	if err = d.selectGateways(ctx); err != nil {
+		return err
+	}
 	a := d.plan
 	switch {
 	case len(a.Progress) == 0 || d.notes.blocks(&a.Plan):
@@ -329,7 +338,10 @@ func (d *draft) check(ctx context.Context) (err error) {
 			_, err = d.checkFailback(ctx, a)
 		}
 	case a.Kind == Undo:
-		_, err = d.checkUndo(ctx, a)
+		var m *measurement
+		if m, err = d.checkUndo(ctx, a); m != nil && a.movesClients() {
+			d.surveyClients(ctx, a, m.observation, nil)
+		}
 	default:
 		err = d.checkRetire(ctx, a)
 	}
@@ -369,6 +381,9 @@ func (d *draft) submit(ctx context.Context) (Plan, error) {
 	if err := d.acceptCodes(ctx, &p.Options, p.Topics); err != nil {
 		return Plan{}, err
 	}
+	if err := d.removeUnresponsive(ctx); err != nil {
+		return Plan{}, err
+	}
 	now := time.Now().UTC()
 	p.ID, p.State, p.Started = now.Format("20060102-150405.000-")+string(p.Kind), Running, now
 	for stamp := now; d.state.Load().plans[p.ID] != nil; stamp = stamp.Add(time.Millisecond) { // plans for other topics run concurrently
@@ -376,7 +391,7 @@ func (d *draft) submit(ctx context.Context) (Plan, error) {
 	}
 	p.Deadline = now.Add(cmp.Or(time.Duration(d.req.TimeoutSeconds*float64(time.Second)), d.cfg.Timeout))
 	if p.Kind != Retire { // the steps of the other kinds repeat the checks
-		p.Report, p.Warnings = Report{}, d.notes.list(&p.Plan, warns, waits)
+		p.Report, p.Warnings = Report{Clients: p.Clients}, d.notes.list(&p.Plan, warns, waits)
 	}
 	forecast := p.Totals // the response shows it, because the steps have no results yet
 	p.setStates(now)
@@ -412,6 +427,11 @@ func (t *term) cancel(ctx context.Context, id, reason string) (plan Plan, err er
 		for _, position := range p.activeSteps() {
 			ended = next.end(position, Canceled, reason) || ended
 		}
+		if err := t.abortHold(ctx, p, next); errors.Is(err, gateways.ErrCommitted) {
+			ended = false
+		} else if err != nil {
+			return nil, err
+		}
 		if plan = p.Plan; !ended && p.Outcome != "" {
 			return map[string]row{}, nil
 		} else if !ended {
@@ -426,10 +446,17 @@ func (t *term) cancel(ctx context.Context, id, reason string) (plan Plan, err er
 		return map[string]row{keyPlan + id: {Plan: next}}, nil
 	})
 	// An attempt that continued could replace the checkpoints of a topic that the next plan has started.
-	if stop, running := t.attempts.Load(id); running && err == nil {
-		stop.(context.CancelFunc)() //nolint:errcheck,forcetypeassert // see term.attempts
+	if err == nil {
+		t.interrupt(id)
 	}
 	return plan, err
+}
+
+// interrupt ends the current attempt of a plan.
+func (t *term) interrupt(id string) {
+	if stop, running := t.attempts.Load(id); running {
+		stop.(context.CancelFunc)() //nolint:errcheck,forcetypeassert // see term.attempts
+	}
 }
 
 // Plans lists the stored plans, oldest first, without their reports. After a failback, they include the plans of the

@@ -1,17 +1,13 @@
 package failover
 
 import (
-	"bytes"
 	"cmp"
-	"compress/gzip"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -69,6 +65,8 @@ type storedPlan struct {
 	Patterns []string `json:"patterns,omitempty"`
 	// WithSource is true if the source was reachable when the plan started.
 	WithSource bool `json:"with_source"`
+	// Generation is that of the gateways before the plan moves their clients.
+	Generation int32 `json:"generation,omitempty"`
 	// Outcome is the final state of a plan that has ended early for some topics, while it is still running for others.
 	Outcome State `json:"outcome,omitempty"`
 	// Details and Chunks locate the details. Each revision has a new name, so that the stored plan changes atomically.
@@ -228,7 +226,7 @@ func (t *term) readRows(ctx context.Context) (map[string]row, error) {
 	rows, err := cutovers(t.deps.Store).Load(ctx)
 	s := new(state).with(rows)
 	for id, p := range s.plans {
-		p.Chunks, p.activity = min(p.Chunks, maxStoredChunks), new(activity)
+		p.activity = new(activity)
 		stored, err := t.loadDetails(ctx, p)
 		if err != nil && !errors.Is(err, offsets.ErrCorrupt) {
 			return nil, err
@@ -253,7 +251,7 @@ func (t *term) readRows(ctx context.Context) (map[string]row, error) {
 
 func (t *term) load(ctx context.Context) error {
 	rows, err := t.readRows(ctx)
-	if err = cmp.Or(err, t.readGaps(ctx)); err != nil {
+	if err = cmp.Or(err, t.readGaps(ctx), t.gateways.Load(ctx)); err != nil {
 		return err
 	}
 	if len(rows) > 0 { // the first status after a cutover needs the topics
@@ -284,7 +282,7 @@ func (t *term) update(ctx context.Context, change func(s *state) (map[string]row
 			return err
 		}
 		if old := s.plans[r.Plan.ID]; old != nil {
-			unused = append(unused, old.chunkKeys()...)
+			unused = append(unused, old.blob().Keys()...)
 		}
 	}
 	var superseded atomic.Bool
@@ -311,7 +309,7 @@ func (t *term) update(ctx context.Context, change func(s *state) (map[string]row
 		}
 	}
 	t.state.Store(s.with(rows))
-	_ = t.deleteChunks(ctx, unused) // otherwise prune deletes them with their plan
+	_ = t.reports().Delete(ctx, unused) // otherwise prune deletes them with their plan
 	return nil
 }
 
@@ -348,62 +346,30 @@ func Promoted(ctx context.Context, store offsets.DocumentStore, direction route.
 	return promoted, nil
 }
 
-// chunkBytes is the size of a chunk. The details can have millions of lines, so they are compressed and split.
-const chunkBytes = 32 << 10
-
-// maxStoredChunks is more than a table can hold. A forged number must not exhaust the memory of the leader.
-const maxStoredChunks = 1000
-
-func (t *term) reports() offsets.Table[[]byte] {
-	return offsets.Table[[]byte]{Store: t.deps.Store, Name: "cutover-reports"}
+// reports holds the details of the plans, which can have millions of lines.
+func (t *term) reports() offsets.Blobs {
+	return offsets.Blobs{Store: t.deps.Store, Name: "cutover-reports"}
 }
 
-func (p *storedPlan) chunkKeys() (keys []string) {
-	for i := range p.Chunks {
-		keys = append(keys, p.ID+"/"+p.Details+"/"+strconv.Itoa(i))
-	}
-	return keys
+func (p *storedPlan) blob() offsets.Blob {
+	return offsets.Blob{Name: p.ID + "/" + p.Details, Chunks: p.Chunks}
 }
 
 // saveDetails stores the details of a plan under a new name. Readers ignore them until the plan's row has that name.
 func (t *term) saveDetails(ctx context.Context, p *storedPlan) error {
-	var packed bytes.Buffer
-	w := gzip.NewWriter(&packed)
-	if err := json.NewEncoder(w).Encode(details{p.Progress, p.Report}); err != nil {
-		return fmt.Errorf("encode the report: %w", err)
-	}
-	_ = w.Close() // a bytes.Buffer accepts every write
-	chunks := slices.Collect(slices.Chunk(packed.Bytes(), chunkBytes))
-	p.Details, p.Chunks = rand.Text(), len(chunks)
-	keys := p.chunkKeys()
-	err := t.reports().Update(ctx, keys, func(key string, _ []byte, _ bool) ([]byte, bool) { return chunks[slices.Index(keys, key)], true })
-	if err != nil {
+	p.Details = rand.Text()
+	saved, err := t.reports().Save(ctx, p.blob().Name, details{p.Progress, p.Report})
+	if p.Chunks = saved.Chunks; err != nil {
 		return fmt.Errorf("store the report: %w", err)
 	}
 	return nil
 }
 
 func (t *term) loadDetails(ctx context.Context, p *storedPlan) (stored details, err error) {
-	rows, err := t.reports().Get(ctx, p.chunkKeys())
-	if err != nil {
-		return stored, fmt.Errorf("read the report: %w", err)
-	}
-	var packed bytes.Buffer
-	for _, key := range p.chunkKeys() {
-		packed.Write(rows[key])
-	}
-	r, err := gzip.NewReader(&packed)
-	if err == nil {
-		err = json.NewDecoder(r).Decode(&stored)
-	}
-	if err != nil {
-		return details{}, fmt.Errorf("read the report: %w: %w", offsets.ErrCorrupt, err)
+	if err = t.reports().Load(ctx, p.blob(), &stored); err != nil {
+		return details{}, fmt.Errorf("read the report: %w", err)
 	}
 	return stored, nil
-}
-
-func (t *term) deleteChunks(ctx context.Context, keys []string) error {
-	return t.reports().Update(ctx, keys, func(string, []byte, bool) ([]byte, bool) { return nil, false })
 }
 
 // The limits for the plans that are kept. The chunk limit leaves capacity for the report of a route with 20,000 topics.
@@ -427,10 +393,8 @@ func (t *term) prune(ctx context.Context) error {
 	if err := t.put(ctx, deleted); err != nil {
 		return err
 	}
-	stored, err := t.reports().Load(ctx) // it also has the chunks that no plan refers to any more
-	plans = t.state.Load().plans
-	maps.DeleteFunc(stored, func(key string, _ []byte) bool { id, _, _ := strings.Cut(key, "/"); return plans[id] != nil })
-	if err = cmp.Or(err, t.deleteChunks(ctx, slices.Collect(maps.Keys(stored)))); err != nil {
+	unused := func(key string) bool { id, _, _ := strings.Cut(key, "/"); return t.state.Load().plans[id] == nil }
+	if err := t.reports().Prune(ctx, unused); err != nil { // also the chunks that no plan refers to any more
 		return fmt.Errorf("delete the old reports: %w", err)
 	}
 	return nil

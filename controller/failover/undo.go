@@ -145,7 +145,7 @@ func (r *run) resume(ctx context.Context, a *attempt) error {
 			return g.Kind == offsets.GapStranded && !g.OnTarget && (g.To < 0 || g.To > starts[route.Partition{Topic: topic, Partition: g.Partition}])
 		})
 	})
-	if err = errors.Join(err, r.resumeDiscovery(ctx, nil)); err == nil {
+	if err = errors.Join(err, r.resumeDiscovery(ctx, nil), r.moveWithoutGateways(ctx, a)); err == nil {
 		r.refreshVerdict(ctx)
 	}
 	return err

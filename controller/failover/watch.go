@@ -49,6 +49,7 @@ func (t *term) checkTargetID(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
 	defer cancel()
 	if stored, err := t.deps.Store.Route(ctx); err == nil {
+		t.gateways.SetClusterIDs(&stored)
 		if m, err := t.deps.Target.Client.Brokers(ctx); err == nil {
 			t.watch.wrongTarget.Store(new(targetMismatch(stored, m.ClusterID)))
 		}

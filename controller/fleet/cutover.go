@@ -33,6 +33,8 @@ func (c *Controller) newCutovers() *failover.Manager {
 		Inventory: c.inventory, Mirror: &cutoverMirror{c}, Opposite: opposite{c}, Ignored: func() []status.Ignore { return *c.ignored.Load() },
 		TargetName: c.targetName, Uncompacted: c.uncompacted, PurgedOnTarget: c.deps.Target.Groups.Purged, DeleteOnSource: c.deps.Source.Admin.DeleteTopic,
 	}
+	deps.Source.Groups, deps.Target.Groups = c.deps.Source.GroupSync, c.deps.Target.GroupSync
+	deps.SyncsGroup = new(c.file.Route.Sync.Groups.Selection()).Selects
 	if c.groups != nil {
 		deps.Groups = c.groups
 	}
@@ -41,6 +43,9 @@ func (c *Controller) newCutovers() *failover.Manager {
 	}
 	return failover.New(cfg, deps)
 }
+
+// Cutovers returns the manager of the cutovers, or nil if the controller has none.
+func (c *Controller) Cutovers() *failover.Manager { return c.cutovers }
 
 // failedBack implements controller.Deps.FailedBack.
 func (c *Controller) failedBack(ctx context.Context) ([]string, error) {

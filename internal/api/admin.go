@@ -171,11 +171,14 @@ func (s *Server) adminRoutes(all endpoints) {
 		"POST /api/v1/gaps/accept":                s.cutover(s.acceptGaps),
 		"POST /api/v1/gaps/records":               s.cutover(s.gapRecords),
 		"GET /api/v1/promotions":                  s.cutover(s.listPromotions),
+		"GET " + gatewaysPath:                     s.cutover(s.listGateways),
+		"POST " + gatewayReportsPath:              s.cutover(s.reportGateway),
+		"DELETE " + gatewaysPath + "/{id}":        s.cutover(s.removeGateway),
 		"GET /api/v1/backup":                      backup,
 		"POST /api/v1/restore":                    restore,
 	} {
 		limit := int64(maxBodyBytes)
-		if pattern == "POST /api/v1/restore" {
+		if pattern == "POST /api/v1/restore" || pattern == "POST "+gatewayReportsPath {
 			limit = maxBackupBytes
 		}
 		all[pattern] = func(w http.ResponseWriter, r *http.Request) {

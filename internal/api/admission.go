@@ -66,7 +66,7 @@ func (a *admission) poolOf(r *http.Request) *network.Pool {
 	switch r.URL.Path {
 	case "/healthz", "/readyz", "/startupz", "/metrics":
 		return nil
-	case "/api/v1/wait", "/api/v1/events":
+	case "/api/v1/wait", "/api/v1/events", gatewayReportsPath:
 		return a.waits
 	}
 	return a.requests

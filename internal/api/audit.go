@@ -45,7 +45,7 @@ func (a *audit) begin(r *http.Request) (finish func(status int, admitted bool)) 
 	}
 	method, uri := r.Method[:min(len(r.Method), maxLoggedPath)], r.URL.RequestURI()
 	return func(status int, admitted bool) {
-		if admitted && isCommit(r) {
+		if admitted && (isCommit(r) || isGatewayReport(r)) {
 			return
 		}
 		suppressed, ok := a.shouldLog(admitted)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/control"
 )
 
@@ -23,6 +24,11 @@ type Cutovers interface {
 	AcceptGaps(ctx context.Context, listed []failover.Gap) error
 	GapRecords(ctx context.Context, g failover.Gap) (failover.GapPage, error)
 	Readiness(ctx context.Context, patterns []string) (failover.Readiness, error)
+
+	OwnsGateways() bool
+	ReportGateway(ctx context.Context, report *clientswitch.Report) (*clientswitch.Directive, error)
+	Gateways(ctx context.Context) ([]clientswitch.Gateway, error)
+	RemoveGateway(ctx context.Context, id string) error
 }
 
 // cutoverTimeout limits a request that reads the clusters. It is below the client's timeout.

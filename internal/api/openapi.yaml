@@ -1351,7 +1351,7 @@ components:
          topic_recreated, source_diverged, checkpoint_missing, partition_halted, partition_recovered, target_changed, foreign_writer,
          duplicates_possible, delivery_degraded, drain_incomplete, loop_refused, loops_unseen, offsets_diverged, lease_lost, worker_joined, worker_lost,
          rebalance_started, rebalance_finished, leader_changed, config_synced, config_conflict, acl_synced, acl_sync_failed, group_sync_failed,
-         topic_promoted, topic_retired, source_written_after_cutover,
+         topic_promoted, clients_switched, topic_retired, source_written_after_cutover,
          spill_started, spill_drained,
          spill_set_aside, spill_corrupt, spill_failed, checkpoint_overridden, certificate_expiring,
          pattern_matches_nothing, transaction_stalled, progress_group_failed, topic_deselected, config_reloaded, config_reload_failed,
@@ -1519,7 +1519,7 @@ components:
       properties:
         code: {type: string}
         severity: {type: string, enum: [info, warning, error]}
-        scope: {type: string, enum: [route, topic, partition, group]}
+        scope: {type: string, enum: [route, topic, partition, group, resource]}
         subjects: {type: array, items: {type: string}, description: 'The affected partitions, topics or groups; at most 100.'}
         count: {type: integer, description: The number of all subjects.}
         summary: {type: string}

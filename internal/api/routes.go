@@ -108,6 +108,8 @@ func selectedName(r *http.Request, all []HostedRoute) string {
 	switch all = Listed(all); {
 	case len(all) == 1:
 		return all[0].Label
+	case len(all) == 2 && all[0].Name == all[1].Name && strings.HasPrefix(r.URL.Path, gatewaysPath): // both directions of the only route
+		return all[0].Name
 	case !isNative(r): // uReplicator's clients know only one route
 		return route.DefaultName
 	case isWorkerCommand(r):
@@ -161,6 +163,10 @@ func (s *Server) serverFor(r *http.Request) *Server {
 	}
 	all := s.deps.Routes.Hosted()
 	hosted, _ := findRoute(all, selectedName(r, all))
+	if strings.HasPrefix(r.URL.Path, gatewaysPath) {
+		opposite, _ := findRoute(all, hosted.Opposite)
+		return serverForGateways(r.Context(), hosted.Server, opposite.Server)
+	}
 	return hosted.Server
 }
 

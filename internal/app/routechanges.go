@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // edit changes the stored routes. Its first argument has the routes of all catalogs, so that names stay unique.
@@ -97,6 +98,9 @@ func (rs *Routes) Remove(ctx context.Context, name string) error {
 			keys = append(keys, name)
 		}
 	}
+	if err := rs.checkNoGateways(ctx, keys); err != nil {
+		return err
+	}
 	for _, key := range keys {
 		err := rs.changeStored(ctx, key, func(c *coordination.StoredRoutes, f *config.File) error {
 			_, err := f.RemoveRoute(c, key)
@@ -104,6 +108,21 @@ func (rs *Routes) Remove(ctx context.Context, name string) error {
 		})
 		if err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// checkNoGateways returns an error if gateways follow one of the directions. They could neither move nor start without it.
+func (rs *Routes) checkNoGateways(ctx context.Context, keys []string) error {
+	for _, key := range keys {
+		if c, running := rs.Controller(key); running && c != nil && c.Cutovers() != nil {
+			if ids, err := c.Cutovers().StoredGateways(ctx); err != nil && !errors.Is(err, offsets.ErrCorrupt) {
+				return err
+			} else if len(ids) > 0 {
+				return fmt.Errorf("%w: the gateways %q follow route %s; stop them, and run `causeway gateways remove ID` for those that stay listed",
+					control.ErrExists, ids, route.NameOf(key))
+			}
 		}
 	}
 	return nil

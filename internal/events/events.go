@@ -79,6 +79,7 @@ const (
 	GroupSyncFailed   Type = "group_sync_failed"
 
 	TopicPromoted             Type = "topic_promoted"
+	ClientsSwitched           Type = "clients_switched"
 	TopicRetired              Type = "topic_retired"
 	SourceWrittenAfterCutover Type = "source_written_after_cutover"
 )
@@ -91,7 +92,7 @@ func Types() []Type {
 		PartitionHalted, PartitionRecovered, TargetChanged, ForeignWriter, DuplicatesPossible, DeliveryDegraded, DrainIncomplete,
 		LoopRejected, LoopsUnseen, OffsetsDiverged,
 		LeaseLost, WorkerJoined, WorkerLost, RebalanceStarted, RebalanceFinished, LeaderChanged, ConfigSynced, ConfigConflict, ACLSynced,
-		ACLSyncFailed, GroupSyncFailed, TopicPromoted, TopicRetired, SourceWrittenAfterCutover,
+		ACLSyncFailed, GroupSyncFailed, TopicPromoted, ClientsSwitched, TopicRetired, SourceWrittenAfterCutover,
 		SpillStarted, SpillDrained, SpillSetAside, SpillCorrupt, SpillFailed, CheckpointOverridden, CertificateExpiring,
 		PatternMatchesNothing, TransactionStalled, ProgressGroupFailed, TopicDeselected, ConfigReloaded, ConfigReloadFailed,
 		ConfigChanged,

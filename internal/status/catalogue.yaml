@@ -787,6 +787,31 @@
   remedy: >-
     Follow the message. `causeway failover --dry-run` lists all blockers.
   failover: not ready
+- code: gateway_unresponsive
+  severity: info
+  summary: gateways do not report to the leader, so their clients cannot be moved
+  remedy: >-
+    Start the gateway, or repair its connection to the API. Otherwise make sure that it is stopped, delete its `--state`,
+    and run `causeway gateways remove ID`.
+  details: >-
+    A cutover that accepts this blocker removes the gateway. A removed gateway that still runs, or that starts from its old
+    state without the API, forwards writes to the old cluster.
+  failover: not ready
+- code: gateway_misconfigured
+  severity: info
+  summary: gateways cannot move their clients to the standby
+  remedy: >-
+    Follow the message. `--upstream` must lead to the route's configured source, and `--target-upstream` to its target. To
+    continue without a gateway, stop it and run `causeway gateways remove ID`.
+  failover: not ready
+- code: clients_held
+  severity: info
+  summary: the gateways hold requests of their clients for a cutover
+  remedy: >-
+    Wait. `causeway cutovers list` shows the cutover, and `causeway cutovers cancel ID` ends it before its commit point.
+  details: >-
+    Before the commit point, a hold lasts at most 20 seconds. After it, the clients wait until the topics are promoted. In
+    both cases, the end of the hold needs a leader that can write the route's state.
 - code: cutover_in_progress
   severity: info
   summary: a cutover is running
@@ -1071,6 +1096,19 @@
   summary: consumer groups are still reading the source
   remedy: >-
     Stop the consumers or let them catch up. Otherwise they read some records again on the target.
+- code: gateway_bypassed
+  severity: warning
+  summary: producers write to the source without a gateway, so they would not move
+  remedy: >-
+    Connect them to a gateway, or stop them. A write counts for one minute.
+  details: >-
+    The check uses the timestamps of the records, and covers only the time that all gateways have observed. It cannot
+    distinguish two producers without idempotence. A write during the hold always ends the cutover.
+- code: topic_not_moved
+  severity: warning
+  summary: clients of gateways use topics that are not mirrored with the same name and partitions
+  remedy: >-
+    Mirror the topics with `causeway topics add TOPIC`, or connect these clients to their cluster directly.
 - code: application_split
   severity: warning
   summary: the cutover has only some of the topics of applications that read and write

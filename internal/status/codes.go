@@ -144,6 +144,15 @@ const (
 	CutoverInProgress   Code = "cutover_in_progress"
 )
 
+// Gateways and their clients. The last two codes occur only in cutovers.
+const (
+	ClientsHeld          Code = "clients_held"
+	GatewayUnresponsive  Code = "gateway_unresponsive"
+	GatewayMisconfigured Code = "gateway_misconfigured"
+	GatewayBypassed      Code = "gateway_bypassed"
+	TopicNotMoved        Code = "topic_not_moved"
+)
+
 // Items of the inventory that a failover would not cover.
 const (
 	InventoryIncomplete   Code = "inventory_incomplete"

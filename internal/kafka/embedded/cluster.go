@@ -157,8 +157,17 @@ func (s *scannedLogs) describe(ctx context.Context, req *kmsg.DescribeProducersR
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	client, err := wire.NewClient(cluster.Config{Name: "demo", Bootstrap: s.cluster.ListenAddrs()}, hclog.NewNullLogger())
+	var logs *logscan.Set
 	if err == nil {
 		defer client.Close()
+		var parts []route.Partition
+		for _, t := range req.Topics {
+			for _, p := range t.Partitions {
+				parts = append(parts, route.Partition{Topic: t.Topic, Partition: p})
+			}
+		}
+		logs = logscan.OpenAll(ctx, client, parts)
+		defer logs.Close()
 	}
 	for _, t := range req.Topics {
 		topic := kmsg.NewDescribeProducersResponseTopic()
@@ -172,7 +181,7 @@ func (s *scannedLogs) describe(ctx context.Context, req *kmsg.DescribeProducersR
 			case err != nil:
 				part.ErrorCode = kerr.UnknownServerError.Code
 			default:
-				if part.ActiveProducers, err = s.producersLocked(ctx, client, route.Partition{Topic: t.Topic, Partition: p}); err != nil {
+				if part.ActiveProducers, err = s.producersLocked(ctx, logs, route.Partition{Topic: t.Topic, Partition: p}); err != nil {
 					part.ErrorCode = kerr.UnknownServerError.Code
 				}
 			}
@@ -186,8 +195,8 @@ func (s *scannedLogs) describe(ctx context.Context, req *kmsg.DescribeProducersR
 type activeProducer = kmsg.DescribeProducersResponseTopicPartitionActiveProducer
 
 // producersLocked scans the new batches of a partition and returns its producers.
-func (s *scannedLogs) producersLocked(ctx context.Context, client *wire.Client, p route.Partition) ([]activeProducer, error) {
-	log, err := logscan.Open(ctx, client, p, false)
+func (s *scannedLogs) producersLocked(ctx context.Context, logs *logscan.Set, p route.Partition) ([]activeProducer, error) {
+	log, err := logs.Log(p, false)
 	if err != nil {
 		return nil, err
 	}
@@ -202,6 +211,9 @@ func (s *scannedLogs) producersLocked(ctx context.Context, client *wire.Client, 
 			scanned.last[id] = activeProducer{
 				ProducerID: id, ProducerEpoch: epoch, LastSequence: -1, LastTimestamp: marker.MaxTimestamp(), CurrentTxnStartOffset: -1,
 			}
+		} else if one, known := scanned.last[id]; known {
+			one.CurrentTxnStartOffset = -1
+			scanned.last[id] = one
 		}
 	}
 	err = log.Each(ctx, max(scanned.next, log.Start), log.End, func(b batch.Batch) (bool, error) {
@@ -209,6 +221,9 @@ func (s *scannedLogs) producersLocked(ctx context.Context, client *wire.Client, 
 			one := kmsg.NewDescribeProducersResponseTopicPartitionActiveProducer()
 			one.ProducerID, one.ProducerEpoch, one.LastTimestamp = b.ProducerID(), int32(b.ProducerEpoch()), b.MaxTimestamp()
 			one.LastSequence, one.CoordinatorEpoch, one.CurrentTxnStartOffset = offsets.Plus(b.BaseSequence(), b.LastOffsetDelta()), -1, -1
+			if b.Transactional() { // the start of the latest batch is enough to show an open transaction
+				one.CurrentTxnStartOffset = int64(b.BaseOffset())
+			}
 			scanned.last[one.ProducerID] = one
 		}
 		return true, nil

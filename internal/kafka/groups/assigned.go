@@ -14,12 +14,32 @@ import (
 
 // Assigned returns, by group, the topics that are assigned to the members of the listed consumer groups. After an
 // error, the result still has the groups that could be described.
-func (c *Client) Assigned(ctx context.Context, listing Listing) (topics map[string][]string, err error) {
+func (c *Client) Assigned(ctx context.Context, listing Listing) (map[string][]string, error) {
+	members, err := c.Members(ctx, listing)
+	topics := map[string][]string{}
+	for group := range members {
+		for _, m := range members[group] {
+			if len(m.Topics) > 0 {
+				topics[group] = append(topics[group], m.Topics...)
+			}
+		}
+	}
+	return topics, err
+}
+
+// Member is a member of a consumer group.
+type Member struct {
+	ID, ClientID string
+	Topics       []string
+}
+
+// Members is like Assigned, but returns the members.
+func (c *Client) Members(ctx context.Context, listing Listing) (members map[string][]Member, err error) {
 	type batch struct {
 		broker  int32
 		classic bool
 	}
-	batches, topics := map[batch][]string{}, map[string][]string{}
+	batches, members := map[batch][]string{}, map[string][]Member{}
 	for name, l := range listing.Groups {
 		if (l.ProtocolType == "consumer" || l.Type == "consumer") && (l.Active() || l.State == "") {
 			key := batch{l.Coordinator, l.Type != "consumer"}
@@ -33,17 +53,17 @@ func (c *Client) Assigned(ctx context.Context, listing Listing) (topics map[stri
 		}
 		conn, failed := c.acquire(ctx, key.broker)
 		if failed != nil {
-			return topics, failed
+			return members, failed
 		}
 		for chunk := range slices.Chunk(names, groupsPerFetch) {
-			err = cmp.Or(err, describe(ctx, conn, chunk, topics))
+			err = cmp.Or(err, describe(ctx, conn, chunk, members))
 		}
 		c.release(key.broker, conn)
 	}
-	return topics, err
+	return members, err
 }
 
-func (c *Client) describeClassic(ctx context.Context, to caller, names []string, topics map[string][]string) error {
+func (c *Client) describeClassic(ctx context.Context, to caller, names []string, members map[string][]Member) error {
 	resp, err := call[*kmsg.DescribeGroupsResponse](ctx, to, &kmsg.DescribeGroupsRequest{Groups: names})
 	if err != nil {
 		return err
@@ -51,17 +71,19 @@ func (c *Client) describeClassic(ctx context.Context, to caller, names []string,
 	for _, g := range resp.Groups {
 		err = cmp.Or(err, c.describeError(g.Group, g.ErrorCode))
 		for _, member := range g.Members {
+			var topics []string
 			var assignment kmsg.ConsumerMemberAssignment
 			_ = assignment.ReadFrom(member.MemberAssignment) // it is empty during a rebalance
 			for _, t := range assignment.Topics {
-				topics[g.Group] = append(topics[g.Group], t.Topic)
+				topics = append(topics, t.Topic)
 			}
+			members[g.Group] = append(members[g.Group], Member{member.MemberID, member.ClientID, topics})
 		}
 	}
 	return err
 }
 
-func (c *Client) describeConsumers(ctx context.Context, to caller, names []string, topics map[string][]string) error {
+func (c *Client) describeConsumers(ctx context.Context, to caller, names []string, members map[string][]Member) error {
 	resp, err := call[*kmsg.ConsumerGroupDescribeResponse](ctx, to, &kmsg.ConsumerGroupDescribeRequest{Groups: names})
 	if err != nil {
 		return err
@@ -69,10 +91,11 @@ func (c *Client) describeConsumers(ctx context.Context, to caller, names []strin
 	for _, g := range resp.Groups {
 		err = cmp.Or(err, c.describeError(g.Group, g.ErrorCode))
 		for _, member := range g.Members {
-			topics[g.Group] = append(topics[g.Group], member.SubscribedTopics...) // it is empty for a pattern
+			topics := member.SubscribedTopics // it is empty for a pattern
 			for _, t := range member.TargetAssignment.TopicPartitions {
-				topics[g.Group] = append(topics[g.Group], t.Topic)
+				topics = append(topics, t.Topic)
 			}
+			members[g.Group] = append(members[g.Group], Member{member.MemberID, member.ClientID, topics})
 		}
 	}
 	return err

@@ -177,8 +177,27 @@ func (c *Client) locate(ctx context.Context, operation string, names []string, f
 // coordinatorOf sends a FindCoordinator request, which needs Describe on the group. If that is denied, the error names
 // operation, the ACL of the request that follows. Read and Delete imply Describe, so one grant allows both requests.
 func (c *Client) coordinatorOf(ctx context.Context, operation, group string) (int32, error) {
+	broker, err := c.findCoordinator(ctx, 0, group)
+	return broker, c.groupError(operation, group, err)
+}
+
+// CreateCoordinators makes the cluster create the topics of its group coordinators and its transaction coordinators, and returns
+// an error until they are available. It skips an empty name, and a name that the principal may not describe.
+func (c *Client) CreateCoordinators(ctx context.Context, group, transactionalID string) error {
+	for keyType, key := range []string{group, transactionalID} {
+		if key == "" {
+			continue
+		}
+		if _, err := c.findCoordinator(ctx, int8(keyType), key); err != nil && cluster.Classify(err) != cluster.Authorization {
+			return fmt.Errorf("%s: find the coordinator of %s: %w", c.wire.Label(), key, err)
+		}
+	}
+	return nil
+}
+
+func (c *Client) findCoordinator(ctx context.Context, keyType int8, key string) (int32, error) {
 	req := kmsg.NewPtrFindCoordinatorRequest()
-	req.CoordinatorKey, req.CoordinatorKeys = group, []string{group} // version 4 replaced the first field (KIP-699)
+	req.CoordinatorType, req.CoordinatorKey, req.CoordinatorKeys = keyType, key, []string{key} // version 4 has only the list (KIP-699)
 	resp, err := call[*kmsg.FindCoordinatorResponse](ctx, anyBroker{c.wire}, req)
 	if err != nil {
 		return 0, err
@@ -186,7 +205,7 @@ func (c *Client) coordinatorOf(ctx context.Context, operation, group string) (in
 	if len(resp.Coordinators) > 0 {
 		resp.NodeID, resp.ErrorCode = resp.Coordinators[0].NodeID, resp.Coordinators[0].ErrorCode
 	}
-	return resp.NodeID, c.groupError(operation, group, kerr.ErrorForCode(resp.ErrorCode))
+	return resp.NodeID, kerr.ErrorForCode(resp.ErrorCode)
 }
 
 // groupError adds the cluster, and the missing ACL if there is one, to the error of a request for a group. It also

@@ -38,6 +38,21 @@ const groupsPerFetch = 50
 
 // Fetch returns an entry for each of the named groups.
 func (c *Client) Fetch(ctx context.Context, names []string) map[string]Fetched {
+	return c.fetchAll(ctx, names, false)
+}
+
+// CheckStable returns an error if one of the groups may have offsets in an unfinished transaction (KIP-447). It ignores the groups
+// that the principal may not describe.
+func (c *Client) CheckStable(ctx context.Context, names []string) error {
+	for group, result := range c.fetchAll(ctx, names, true) {
+		if result.Err != nil && cluster.Classify(result.Err) != cluster.Authorization {
+			return fmt.Errorf("read the stable offsets of group %s: %w", group, result.Err)
+		}
+	}
+	return nil
+}
+
+func (c *Client) fetchAll(ctx context.Context, names []string, stable bool) map[string]Fetched {
 	out := make(map[string]Fetched, len(names))
 	var mu sync.Mutex
 	store := func(group string, result Fetched) {
@@ -47,13 +62,13 @@ func (c *Client) Fetch(ctx context.Context, names []string) map[string]Fetched {
 	}
 	var brokers sync.WaitGroup
 	for broker, groups := range c.locate(ctx, "Describe", names, func(group string, err error) { store(group, Fetched{Err: err}) }) {
-		brokers.Go(func() { c.fetchFrom(ctx, broker, groups, store) })
+		brokers.Go(func() { c.fetchFrom(ctx, broker, groups, stable, store) })
 	}
 	brokers.Wait()
 	return out
 }
 
-func (c *Client) fetchFrom(ctx context.Context, broker int32, groups []string, store func(string, Fetched)) {
+func (c *Client) fetchFrom(ctx context.Context, broker int32, groups []string, stable bool, store func(string, Fetched)) {
 	const firstBatchedVersion = 8
 	conn, err := c.acquire(ctx, broker)
 	if err != nil {
@@ -71,7 +86,7 @@ func (c *Client) fetchFrom(ctx context.Context, broker int32, groups []string, s
 	requests.SetLimit(maxInFlight)
 	for chunk := range slices.Chunk(groups, size) {
 		requests.Go(func() error {
-			for group, result := range c.fetch(ctx, conn, chunk) {
+			for group, result := range c.fetch(ctx, conn, chunk, stable) {
 				_ = c.observe(ctx, broker, result.Err)
 				store(group, result)
 			}
@@ -82,8 +97,8 @@ func (c *Client) fetchFrom(ctx context.Context, broker int32, groups []string, s
 }
 
 // fetch reads all offsets of some groups from their coordinator. It returns an entry for each group.
-func (c *Client) fetch(ctx context.Context, conn *wire.Conn, groups []string) map[string]Fetched {
-	results, err := sendFetch(ctx, conn, groups)
+func (c *Client) fetch(ctx context.Context, conn *wire.Conn, groups []string, stable bool) map[string]Fetched {
+	results, err := sendFetch(ctx, conn, groups, stable)
 	out := make(map[string]Fetched, len(groups))
 	for _, group := range groups {
 		result, found := results[group]
@@ -96,9 +111,9 @@ func (c *Client) fetch(ctx context.Context, conn *wire.Conn, groups []string) ma
 }
 
 // sendFetch sends one OffsetFetch request.
-func sendFetch(ctx context.Context, conn *wire.Conn, groups []string) (map[string]Fetched, error) {
+func sendFetch(ctx context.Context, conn *wire.Conn, groups []string, stable bool) (map[string]Fetched, error) {
 	req := kmsg.NewPtrOffsetFetchRequest()
-	req.Group = groups[0]
+	req.Group, req.RequireStable = groups[0], stable
 	for _, group := range groups {
 		g := kmsg.NewOffsetFetchRequestGroup()
 		g.Group = group

@@ -169,7 +169,7 @@ func (c *Client) DescribeProducers(ctx context.Context, broker int32, parts []ro
 			for _, a := range p.ActiveProducers {
 				active = append(active, ActiveProducer{
 					ID: a.ProducerID, Epoch: int16(a.ProducerEpoch), LastSequence: a.LastSequence, LastTimestamp: a.LastTimestamp,
-					CoordinatorEpoch: a.CoordinatorEpoch,
+					CoordinatorEpoch: a.CoordinatorEpoch, InTransaction: a.CurrentTxnStartOffset >= 0,
 				})
 			}
 			out[route.Partition{Topic: t.Topic, Partition: p.Partition}] = Producers{Active: active, Err: c.topicError("Read", t.Topic, p.ErrorCode)}

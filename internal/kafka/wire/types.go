@@ -143,4 +143,5 @@ type ActiveProducer struct {
 	CoordinatorEpoch int32 // of the producer's last marker; -1 if there is none
 	LastSequence     int32
 	LastTimestamp    int64 // Unix milliseconds
+	InTransaction    bool  // the producer has an open transaction in the partition
 }

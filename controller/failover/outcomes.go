@@ -1,0 +1,320 @@
+package failover
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller/gateways"
+	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// clientFacts is everything that the outcomes for the clients of gateways depend on.
+type clientFacts struct {
+	*observation
+
+	view     *gateways.View
+	clients  []clientswitch.Client
+	synced   *groupsync.Status // may be nil
+	groups   []string          // the result of groupsInUse
+	unsynced []string          // those that group sync does not select
+	deleted  map[string]bool   // the topics in use that do not exist
+	filled   bool              // see Cluster.Filled
+	// classicOnly is true if the new cluster lacks the APIs of KIP-848.
+	classicOnly bool
+
+	// The results of Cluster.members. They are empty in a failover.
+	members     map[string][]groups.Member
+	rebalancing string
+	membersErr  error
+}
+
+// groupsInUse returns the groups of some clients, and the synced groups that read the selected topics, sorted.
+func groupsInUse(clients []clientswitch.Client, synced *groupsync.Status, selected func(topic string) bool) (names []string) {
+	for i := range clients {
+		names = append(names, clients[i].Commits...)
+		for _, m := range clients[i].Members {
+			names = append(names, m.Group)
+		}
+	}
+	for _, g := range groupsIn(synced, selected, false) {
+		names = append(names, g.Group)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(names)))
+}
+
+func producerIDs(clients []clientswitch.Client) map[int64]bool {
+	ids := map[int64]bool{}
+	for i := range clients {
+		for _, id := range clients[i].ProducerIDs {
+			ids[id] = true
+		}
+	}
+	return ids
+}
+
+// unreleased returns the members that no gateway has reported as released. The description of a group decides who is a member.
+func unreleased(reported []clientswitch.Member, described map[string][]groups.Member) (all []clientswitch.Member) {
+	released := map[[2]string]bool{}
+	for _, m := range reported {
+		if _, known := described[m.Group]; m.Released {
+			released[[2]string{m.Group, m.ID}] = true
+		} else if !known {
+			all = append(all, m)
+		}
+	}
+	for _, group := range slices.Sorted(maps.Keys(described)) {
+		for _, m := range described[group] {
+			all = append(all, clientswitch.Member{Group: group, ID: m.ID})
+		}
+	}
+	return slices.DeleteFunc(all, func(m clientswitch.Member) bool { return released[[2]string{m.Group, m.ID}] })
+}
+
+// withTopicNames replaces the IDs of the observed topics in the lists of some clients.
+func withTopicNames(clients []clientswitch.Client, o *observation, kind Kind) []clientswitch.Client {
+	names := map[string]string{}
+	for _, p := range o.parts {
+		if target := o.topics[p.Topic].Target; kind == Undo {
+			names[o.target.topics[target].ID.String()] = target
+		} else {
+			names[cmp.Or(o.source.topics[p.Topic].ID, o.checkpointOf(p).SourceTopicID).String()] = p.Topic
+		}
+	}
+	named := func(topics []string) (all []string) {
+		for _, topic := range topics {
+			all = append(all, cmp.Or(names[topic], topic))
+		}
+		return slices.Compact(slices.Sorted(slices.Values(all)))
+	}
+	for i := range clients {
+		clients[i].Produces, clients[i].Consumes = named(clients[i].Produces), named(clients[i].Consumes)
+	}
+	return clients
+}
+
+func clientName(c *clientswitch.Client) string { return "client " + c.ClientID + " on " + c.Host }
+
+// checkGateways adds the gateways whose clients are unknown. If the clients move, it also adds the misconfigured gateways.
+func (f *findings) checkGateways(v *gateways.View, moves bool) {
+	for _, c := range gatewayProblems(v.List("")) {
+		if unresponsive := c.Code == status.GatewayUnresponsive; unresponsive || moves {
+			f.addCondition(rule{effect: refuses, acceptable: unresponsive}, &c)
+		}
+	}
+	for _, id := range v.Unsurveyed() {
+		f.addSubject(rule{
+			code: status.GatewayUnresponsive, effect: refuses, summary: "gateways have not listed their clients", remedy: "Check their logs.",
+		}, status.ScopeResource, id, "")
+	}
+}
+
+// checkUnused checks that no client of a gateway uses the topics of a plan that does not move the clients.
+func (f *findings) checkUnused(v *gateways.View, o *observation, kind Kind) {
+	f.checkGateways(v, false)
+	for _, c := range withTopicNames(v.Clients(), o, kind) {
+		for _, name := range slices.Concat(c.Produces, c.Consumes) {
+			if c.Connections > 0 && o.selects(name) {
+				f.addTopic(rule{
+					code: status.TopicNotMoved, effect: refuses, summary: "clients of gateways use the topics, and they move only with all topics",
+					remedy: "Omit `--topics`, or stop these clients. If some topics are promoted, run `causeway failback` first.",
+				}, name, clientName(&c))
+			}
+		}
+	}
+}
+
+// checkBypass adds the producers and the group members that no gateway knows.
+func (f *findings) checkBypass(facts *clientFacts, writes map[int64]write) {
+	known, since := producerIDs(facts.clients), facts.view.ObservedSince()
+	for _, id := range slices.Sorted(maps.Keys(writes)) {
+		if w, producer := writes[id], fmt.Sprint("producer ID ", id); !known[id] && w.at.After(since) {
+			if id < 0 {
+				producer = "a producer without idempotence"
+			}
+			f.addPartition(rule{code: status.GatewayBypassed, effect: refuses, acceptable: true}, w.partition, producer+" at "+w.at.UTC().Format(time.RFC3339))
+		}
+	}
+	var connected []clientswitch.Member
+	for i := range facts.clients {
+		for _, m := range facts.clients[i].Members {
+			if m.Released = true; facts.clients[i].Connections > 0 {
+				connected = append(connected, m)
+			}
+		}
+	}
+	direct := rule{
+		code: status.GroupActive, effect: waits, acceptable: true, summary: "group members on {source} are not connected to a gateway",
+		remedy: "Connect them to a gateway, or stop them. A member that has crashed expires after its session timeout.",
+	}
+	for _, m := range unreleased(connected, facts.members) {
+		f.addSubject(direct, status.ScopeGroup, m.Group, "member "+m.ID)
+	}
+	if facts.membersErr != nil {
+		f.add(direct, facts.membersErr.Error())
+	}
+}
+
+// checkClients adds the blockers of a switch, and sets Report.Clients.
+func (a *attempt) checkClients(f *clientFacts) {
+	a.checkGateways(f.view, true)
+	for _, id := range f.view.Unverified() {
+		a.addSubject(rule{
+			code: status.GatewayMisconfigured, summary: "gateways cannot read the cluster ID of the standby, because it requires SASL",
+			remedy: "Check their `--upstream` and `--target-upstream`.",
+		}, status.ScopeResource, id, "")
+	}
+	for _, g := range groupsIn(f.synced, f.selects, false) {
+		if a.Kind == Promote && g.Problem == groupsync.ActiveOnTarget {
+			a.addSubject(rule{
+				code: status.GroupNotSynced, effect: waits, acceptable: true, summary: "consumer groups have members on {target}",
+				remedy: "Stop those members. The members from before the previous switch expire after their session timeout.",
+			}, status.ScopeGroup, g.Group, "")
+		}
+	}
+	var shifts findings
+	changed := map[string]string{} // why a topic is not the same on both clusters
+	for _, p := range f.parts {
+		c, started := f.started(p)
+		switch to := f.targetOf(p); {
+		case to.Topic != p.Topic:
+			changed[p.Topic] = "is mirrored as " + to.Topic
+		case to != p || len(f.target.topics[p.Topic].Partitions) > max(int(f.topics[p.Topic].Partitions), len(f.source.topics[p.Topic].Partitions)):
+			changed[p.Topic] = "has other partitions on " + a.Target
+		case started:
+			shifts.addShifts(rule{
+				code: status.OffsetsDiffer, effect: fails, acceptable: true, summary: "records have different offsets on {source} and {target}",
+				remedy: "Only group members can move safely. `route.preserve_offsets` keeps the offsets identical.",
+			}, p, &c, f.source.of(p).Start, c.TargetOffset > c.SourceOffset || c.TargetOffset >= 0 && c.TargetOffset < c.SourceOffset && !f.filled)
+		}
+	}
+	a.findings, a.Clients = append(a.findings, shifts...), nil
+	for i := range f.clients {
+		m := &move{a, clientswitch.Move{Client: f.clients[i], Outcome: continues}}
+		m.checkTopics(f, changed, append(shifts, finding{})[0].topics)
+		m.checkGroups(f)
+		m.checkProducer()
+		a.Clients = append(a.Clients, m.Move)
+	}
+}
+
+// The values of clientswitch.Move.Outcome.
+const (
+	continues     = "continues"
+	rejoins       = "rejoins"
+	mayRepeat     = "may_repeat"
+	reinitializes = "reinitializes"
+	needsRestart  = "needs_restart"
+	blocks        = "blocks"
+)
+
+// move collects the outcome for one client.
+type move struct {
+	plan *attempt
+
+	clientswitch.Move
+}
+
+func (m *move) note(outcome, sentence string) {
+	order := []string{continues, rejoins, mayRepeat, reinitializes, needsRestart, blocks}
+	if m.Outcome = order[max(slices.Index(order, m.Outcome), slices.Index(order, outcome))]; !strings.Contains(m.Detail, sentence) {
+		m.Detail = strings.TrimSpace(m.Detail + " " + sentence)
+	}
+}
+
+// block adds a blocker. If it is accepted, or if the client has disconnected, the client gets the given outcome instead.
+func (m *move) block(r rule, scope status.Scope, subject, outcome, sentence string) {
+	if m.Connections == 0 {
+		r.effect, r.acceptable = warns, false
+	}
+	if m.plan.addSubject(r, scope, subject, clientName(&m.Client)); r.effectIn(&m.plan.Plan) > warns {
+		outcome = blocks
+	}
+	m.note(outcome, sentence)
+}
+
+func (m *move) checkTopics(f *clientFacts, changed map[string]string, shifted []string) {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(m.Produces, m.Consumes)))) {
+		if changed[name] != "" || !m.plan.active(name) && !f.deleted[name] {
+			r := rule{code: status.TopicNotMoved, effect: refuses, acceptable: true}
+			if f.view.Hold != nil {
+				r.effect = fails
+			}
+			m.block(r, status.ScopeTopic, name, needsRestart, "Topic "+name+" "+cmp.Or(changed[name], "is not mirrored")+".")
+		}
+	}
+	member := len(m.Members) > 0
+	for _, members := range f.members { // a gateway that has just started has seen no heartbeat yet
+		member = member || slices.ContainsFunc(members, func(one groups.Member) bool { return one.ClientID == m.ClientID })
+	}
+	for _, name := range m.Consumes {
+		switch {
+		case member && slices.Contains(shifted, name):
+			m.note(rejoins, "The offsets differ, so no consumer outside a group may have the same client ID.")
+		case member:
+		case slices.Contains(shifted, name):
+			m.block(rule{
+				code: status.OffsetsDiffer, effect: fails, acceptable: m.plan.Kind == Failover,
+				summary: "consumers outside a group read topics with different offsets, so they would skip or repeat records",
+				remedy:  "Stop them, and start them after the cutover at the offsets from `causeway offsets translate`.",
+			}, status.ScopeTopic, name, needsRestart, "It reads topic "+name+" outside a group, and the offsets differ.")
+		case m.plan.Kind == Failover && strings.Contains(strings.ToLower(cmp.Or(m.Software, "sarama")), "sarama"):
+			m.note(needsRestart, "A sarama consumer or an old client outside a group does not validate its position, so it can skip records.")
+		}
+	}
+}
+
+func (m *move) checkGroups(f *clientFacts) {
+	for _, member := range m.Members {
+		switch {
+		case member.Protocol == clientswitch.ProtocolShare || member.Protocol == clientswitch.ProtocolStreams:
+			m.block(rule{
+				code: status.GroupActive, effect: m.severity(), acceptable: true, summary: "share groups and streams groups (KIP-1071) are not handed off",
+				remedy: "Stop their members during the cutover.",
+			}, status.ScopeGroup, member.Group, needsRestart, "The "+member.Protocol+" group "+member.Group+" is not handed off.")
+		case member.Protocol == clientswitch.ProtocolConsumer && f.classicOnly:
+			m.block(rule{
+				code: status.GroupActive, effect: m.severity(), acceptable: true, summary: "the standby lacks the group protocol of KIP-848",
+				remedy: "Upgrade it to Kafka 4.0, or restart the members with `group.protocol=classic`.",
+			}, status.ScopeGroup, member.Group, needsRestart, "The standby lacks the protocol of group "+member.Group+".")
+		case m.plan.Kind == Promote:
+			m.note(rejoins, "It rejoins group "+member.Group+".")
+		default:
+			m.note(mayRepeat, "It rejoins group "+member.Group+" at the offsets that the other cluster has.")
+		}
+	}
+	for _, group := range groupsInUse([]clientswitch.Client{m.Client}, nil, nil) {
+		if m.plan.Kind != Undo && len(m.Consumes)+len(m.Commits) > 0 && slices.Contains(f.unsynced, group) {
+			m.block(rule{code: status.GroupNotSelected, effect: m.severity(), acceptable: true}, status.ScopeGroup, group, mayRepeat,
+				"Group "+group+" is not synced, so its auto.offset.reset decides whether it repeats or skips records.")
+		}
+	}
+}
+
+// severity returns the effect of a problem that an operator cannot resolve without the source.
+func (m *move) severity() effect {
+	if m.plan.Kind == Failover {
+		return warns
+	}
+	return fails
+}
+
+func (m *move) checkProducer() {
+	switch {
+	case len(m.TransactionalIDs) > 0:
+		m.note(reinitializes, "Its next transaction fails, and it must initialize its transactional ID again.")
+	case len(m.Produces) > 0 && m.plan.Kind == Failover:
+		m.note(mayRepeat, "A batch that it retries can be stored twice.")
+	case slices.Contains(m.ProducerIDs, -1):
+		m.note(mayRepeat, "It is not idempotent, so a batch that it retries can be stored twice.")
+	}
+	if m.SASL {
+		m.note(continues, "Its SASL credentials must be valid on both clusters, which was not checked.")
+	}
+}

@@ -1,0 +1,11 @@
+// Package gateways keeps the registrations of a route's gateways, and the directive that they follow
+// (docs/adr/041-client-switch.md). Package failover decides when the clients move.
+//
+// Each direction of a route stores one Record, and at most one direction owns the gateways. Every change is a compare-and-set
+// of that record, so the following holds even while two controllers consider themselves the leader:
+//
+//   - A gateway gets its first directive from the write that registers it.
+//   - A hold is either committed or aborted. It is committed only if every registered instance has confirmed it.
+//
+// The functions in view.go do no I/O.
+package gateways

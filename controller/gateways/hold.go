@@ -1,0 +1,147 @@
+package gateways
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// The limits of a hold before its commit. They are below the request timeout of the Java clients, which is 30 seconds.
+const (
+	HoldTimeout    = 20 * time.Second
+	HoldAllTimeout = 10 * time.Second
+)
+
+// ErrCommitted means that a hold can only end with a switch.
+var ErrCommitted = errors.New("the switch of the clients is committed")
+
+// Phase returns the phase of a plan's hold, or "".
+func (v *View) Phase(plan string) clientswitch.Phase {
+	if v.Hold == nil || v.Hold.Plan != plan {
+		return ""
+	}
+	return v.Hold.Phase
+}
+
+// Decided reports whether the switch of a plan that has started in a generation is committed or done.
+func (v *View) Decided(plan string, generation int32) bool {
+	return v.Aborted.Plan != plan && (v.Generation > generation || v.Committed && v.Phase(plan) != "")
+}
+
+// Hold begins or changes a hold. The hold ends at the deadline or earlier, unless it is committed.
+func (r *Registry) Hold(ctx context.Context, generation int32, hold clientswitch.Hold, deadline time.Time) error {
+	return r.update(ctx, func(v *View) error {
+		limits := []time.Time{deadline, v.now.Add(HoldTimeout)}
+		switch phase := v.Phase(hold.Plan); {
+		case !v.Owned() || v.Generation != generation || v.Aborted.Plan == hold.Plan:
+			return errors.New("the cutover can no longer hold the clients")
+		case phase == clientswitch.HoldAll:
+			return errUnchanged
+		case phase != "":
+			limits = append(limits, v.Deadline)
+		case v.Hold != nil && !hold.Forced: // a failover can finish a committed switch whose plan was lost
+			return fmt.Errorf("cutover %s holds the clients; if it is not running, run `causeway failover`", v.Hold.Plan)
+		}
+		if hold.Phase == clientswitch.HoldAll {
+			limits = append(limits, v.now.Add(HoldAllTimeout))
+		}
+		v.Hold, v.Deadline, v.Revision = &hold, slices.MinFunc(limits, time.Time.Compare).UTC(), v.Revision+1
+		return nil
+	})
+}
+
+// Abort ends the hold of a plan, and keeps the plan from holding again. It returns ErrCommitted if it is too late for that.
+func (r *Registry) Abort(ctx context.Context, generation int32, abort Abort) error {
+	return r.update(ctx, func(v *View) error {
+		switch {
+		case v.Decided(abort.Plan, generation):
+			return ErrCommitted
+		case v.Aborted.Plan == abort.Plan:
+			return errUnchanged
+		case v.Phase(abort.Plan) != "":
+			v.Hold, v.Deadline, v.Revision = nil, time.Time{}, v.Revision+1
+		}
+		v.Aborted = abort
+		return nil
+	})
+}
+
+// Overdue returns why the hold must be aborted now, or nil.
+func (v *View) Overdue() *Abort {
+	switch {
+	case v.Hold == nil || v.Committed:
+	case len(v.Abandoned()) > 0:
+		return &Abort{Plan: v.Hold.Plan, Reason: "gateway " + v.Abandoned()[0] + " has lost contact with the leader and has ended its hold"}
+	case !v.now.Before(v.Deadline):
+		return &Abort{Plan: v.Hold.Plan, Reason: "timed out while the gateways held the clients", TimedOut: true}
+	}
+	return nil
+}
+
+// blobPrefix makes the names of the stored switches sort by generation.
+func blobPrefix(generation int32) string { return fmt.Sprintf("%010d/", generation) }
+
+func (r *Registry) save(ctx context.Context, generation int32, s *Switch) (offsets.Blob, error) {
+	if s == nil {
+		return offsets.Blob{}, nil
+	}
+	return r.switches.Save(ctx, blobPrefix(generation)+rand.Text(), s)
+}
+
+// Commit is the commit point of a switch. checked is the view in which all gateways had confirmed HoldAll before the caller read
+// the logs. If next is nil, Move gets the Switch later.
+func (r *Registry) Commit(ctx context.Context, checked *View, next *Switch) error {
+	blob, err := r.save(ctx, checked.Generation+1, next)
+	if err != nil {
+		return err
+	}
+	return r.update(ctx, func(v *View) error {
+		if v.Version != checked.Version || v.Hold == nil || v.Hold.Phase != clientswitch.HoldAll {
+			return errors.New("the hold has ended")
+		}
+		added := v.where(func(c *contact) bool { return checked.Instances[c.Instance].ID == "" })
+		if ids := union(added, v.Unconfirmed()); len(ids) > 0 {
+			return fmt.Errorf("waiting until these gateways hold all requests: %s", strings.Join(ids, ", "))
+		}
+		v.Committed, v.Next = true, blob
+		return nil
+	})
+}
+
+// Move directs the gateways to the other cluster. It needs a committed hold, unless no gateway is registered. It calls build if
+// Commit had no Switch.
+func (r *Registry) Move(ctx context.Context, from *View, build func() (*Switch, error)) error {
+	// Clients may outlive their last gateway. If there has never been a gateway, nothing needs to be rewritten for them.
+	used, blob := len(from.Instances) > 0 || !from.RemovedAt.IsZero(), from.Next
+	if used && blob.Chunks == 0 {
+		next, err := build()
+		if err == nil {
+			blob, err = r.save(ctx, from.Generation+1, next)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	err := r.update(ctx, func(v *View) error {
+		if v.Version != from.Version || !v.Owned() || !v.Committed && len(v.Instances) > 0 {
+			return errors.New("the gateways have changed during the switch")
+		}
+		v.OnTarget, v.Revision = !v.OnTarget, v.Revision+1
+		v.Hold, v.Deadline, v.Committed, v.Current, v.Next = nil, time.Time{}, false, blob, offsets.Blob{}
+		if used {
+			v.Generation, v.SwitchedAt, v.EpochShift = v.Generation+1, v.now.UTC(), clientswitch.NextEpochShift(v.EpochShift, v.HighestEpoch)
+		}
+		return nil
+	})
+	if err == nil && used { // after an error, the next switch deletes them
+		_ = r.switches.Prune(ctx, func(key string) bool { return key < blobPrefix(from.Generation+1) })
+	}
+	return err
+}

@@ -1,0 +1,268 @@
+package gateways
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
+)
+
+// ResponseTimeout is the time without a report after which an instance of a gateway is unresponsive.
+const ResponseTimeout = 5 * clientswitch.PollTimeout
+
+// The values of clientswitch.Gateway.State.
+const (
+	Forwarding   = "forwarding"
+	Holding      = "holding"
+	Starting     = "starting"
+	Unresponsive = "unresponsive"
+)
+
+// States returns all states of a gateway.
+func States() []string { return []string{Forwarding, Holding, Starting, Unresponsive} }
+
+// contact is the latest report of an instance, with its latest survey.
+type contact struct {
+	clientswitch.Report
+
+	at, surveyedAt time.Time
+}
+
+// View is an immutable snapshot of a Registry.
+type View struct {
+	Record
+
+	// Switch began the generation. It is nil in generation 0.
+	Switch *Switch
+
+	now, since time.Time // since is when this leader began to accept reports
+	reverse    bool
+	clusters   [2]clientswitch.Cluster // the source and the target of the direction
+	contacts   map[string]*contact     // by instance
+	surveyID   string
+	replaced   chan struct{}
+}
+
+// Owned reports whether the record of this direction is the current one.
+func (v *View) Owned() bool { return v.Released == "" && (!v.reverse || v.Adopted != "") }
+
+// Moved reports whether the clients use the target of the direction.
+func (v *View) Moved() bool { return v.OnTarget != v.reverse }
+
+// cluster returns the configured target or the configured source of the route.
+func (v *View) cluster(target bool) clientswitch.Cluster {
+	if target != v.reverse {
+		return v.clusters[1]
+	}
+	return v.clusters[0]
+}
+
+func (v *View) silent(instance string) bool {
+	return v.now.Sub(cmp.Or(v.contacts[instance], &contact{at: v.since}).at) >= ResponseTimeout
+}
+
+// superseded reports whether an instance has ended with a restart of its gateway.
+func (v *View) superseded(instance string) bool {
+	if !v.silent(instance) {
+		return false
+	}
+	last := cmp.Or(v.contacts[instance], &contact{}).at
+	for _, c := range v.contacts {
+		if c.ID == v.Instances[instance].ID && c.at.After(last) {
+			return true
+		}
+	}
+	return false
+}
+
+// ahead reports whether a gateway follows a directive that the stored state lacks.
+func (v *View) ahead(r *clientswitch.Report) bool {
+	return r.Applied != nil && (r.Applied.Compare(v.Version) > 0 || r.Applied.Generation == v.Generation && r.OnTarget != v.OnTarget)
+}
+
+// instances returns the instances that a switch needs, sorted by ID. The contact of an instance without a report has no time.
+func (v *View) instances() (all []*contact) {
+	for instance, r := range v.Instances {
+		if !v.superseded(instance) {
+			all = append(all, cmp.Or(v.contacts[instance], &contact{Report: clientswitch.Report{ID: r.ID, Instance: instance, Address: r.Address}}))
+		}
+	}
+	for instance, c := range v.contacts { // they are not stored, so that a backup can still be restored
+		if v.Instances[instance].ID == "" && v.ahead(&c.Report) && !c.Leaving && !v.silent(instance) {
+			all = append(all, c)
+		}
+	}
+	slices.SortFunc(all, func(a, b *contact) int { return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Instance, b.Instance)) })
+	return all
+}
+
+func (v *View) where(matches func(*contact) bool) (ids []string) {
+	for _, c := range v.instances() {
+		if matches(c) {
+			ids = append(ids, c.ID)
+		}
+	}
+	return slices.Compact(ids)
+}
+
+func (v *View) applied(c *contact) bool { return c.Applied != nil && *c.Applied == v.Version }
+
+// IDs lists all gateways. This list and the following lists are sorted.
+func (v *View) IDs() []string { return v.where(func(*contact) bool { return true }) }
+
+// Unresponsive lists the gateways that have not reported for ResponseTimeout.
+func (v *View) Unresponsive() []string {
+	return v.where(func(c *contact) bool { return v.silent(c.Instance) })
+}
+
+// Unconfirmed lists the gateways that have not applied the directive, or have not confirmed its hold.
+func (v *View) Unconfirmed() []string {
+	return v.where(func(c *contact) bool { return !v.applied(c) || v.Hold != nil && (!c.Confirmed || c.Abandoned) })
+}
+
+// Abandoned lists the gateways that have ended the current hold by themselves.
+func (v *View) Abandoned() []string {
+	return v.where(func(c *contact) bool { return v.applied(c) && c.Abandoned })
+}
+
+// Unsurveyed lists the responsive gateways that have not sent the survey that was last requested.
+func (v *View) Unsurveyed() []string {
+	return v.where(func(c *contact) bool {
+		return !v.silent(c.Instance) && !v.ahead(&c.Report) && (v.survey(c) == nil || c.Survey.ID != v.surveyID)
+	})
+}
+
+func (v *View) survey(c *contact) *clientswitch.Survey {
+	if c.Survey == nil || c.Survey.Generation != v.Generation {
+		return nil
+	}
+	return c.Survey
+}
+
+// Unverified lists the gateways that do not know the cluster ID of the standby.
+func (v *View) Unverified() []string {
+	return v.where(func(c *contact) bool { return v.survey(c) != nil && c.Survey.Standby == clientswitch.Upstream{} })
+}
+
+// ObservedSince returns the time from which the surveys cover all requests that have passed through a gateway.
+func (v *View) ObservedSince() time.Time {
+	times := []time.Time{v.RemovedAt}
+	for _, c := range v.instances() {
+		if v.survey(c) == nil || v.silent(c.Instance) {
+			return v.now
+		}
+		times = append(times, c.surveyedAt.Add(-time.Duration(c.Survey.ObservedSeconds*float64(time.Second))))
+	}
+	return slices.MaxFunc(times, time.Time.Compare)
+}
+
+// InHold returns the group members and the open transactions that the gateways report for the current hold.
+func (v *View) InHold() (members []clientswitch.Member, open []clientswitch.Transaction) {
+	for _, c := range v.instances() {
+		if v.applied(c) {
+			members, open = append(members, c.Members...), append(open, c.Transactions...)
+		}
+	}
+	return members, open
+}
+
+// Clients merges the surveys of all gateways, because the connections of one client can use several gateways.
+func (v *View) Clients() []clientswitch.Client {
+	merged := map[[2]string]clientswitch.Client{}
+	for _, c := range v.instances() {
+		for _, one := range cmp.Or(v.survey(c), &clientswitch.Survey{}).Clients {
+			key := [2]string{one.ClientID, one.Host}
+			merged[key] = merge(one, merged[key])
+		}
+	}
+	return slices.SortedFunc(maps.Values(merged), func(a, b clientswitch.Client) int {
+		return cmp.Or(cmp.Compare(a.ClientID, b.ClientID), cmp.Compare(a.Host, b.Host))
+	})
+}
+
+func merge(a, b clientswitch.Client) clientswitch.Client {
+	if a.Connections < b.Connections {
+		a, b = b, a
+	}
+	if a.ProducerIDs = union(a.ProducerIDs, b.ProducerIDs); a.Connections > 0 && b.Connections == 0 {
+		return a // as in a survey, closed connections count only if none is open
+	}
+	a.Connections, a.SASL, a.Software = a.Connections+b.Connections, a.SASL || b.SASL, cmp.Or(a.Software, b.Software)
+	a.Produces, a.Consumes = union(a.Produces, b.Produces), union(a.Consumes, b.Consumes)
+	a.TransactionalIDs, a.Commits = union(a.TransactionalIDs, b.TransactionalIDs), union(a.Commits, b.Commits)
+	for _, m := range b.Members {
+		if !slices.Contains(a.Members, m) {
+			a.Members = append(slices.Clip(a.Members), m)
+		}
+	}
+	return a
+}
+
+func union[T cmp.Ordered](a, b []T) []T {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+}
+
+const lostState = "the gateway follows a directive that the route's state lacks, so that state was lost; run `causeway restore FILE` " +
+	"with a backup from after the last cutover, or stop all gateways, delete their --state, and restart them and their clients"
+
+// problems returns the reasons why an instance cannot take part in a switch. An unreachable active cluster is not such a reason.
+func (v *View) problems(c *contact) (all []string) {
+	switch {
+	case v.silent(c.Instance):
+		return []string{"the leader has had no report since " + cmp.Or(c.at, v.since).UTC().Format(time.RFC3339)}
+	case v.ahead(&c.Report):
+		return []string{lostState}
+	case v.survey(c) == nil:
+		return nil
+	case c.Survey.Standby.Error != "":
+		all = append(all, fmt.Sprintf("the gateway cannot reach cluster %s: %s", v.cluster(!v.OnTarget).Name, c.Survey.Standby.Error))
+	}
+	for i, found := range []string{c.Survey.Active.ClusterID, c.Survey.Standby.ClusterID} {
+		if want := v.cluster(v.OnTarget == (i == 0)); found != "" && want.ID != "" && found != want.ID {
+			all = append(all, fmt.Sprintf("the gateway's address of cluster %s leads to the cluster ID %s instead of %s", want.Name, found, want.ID))
+		}
+	}
+	return all
+}
+
+// List describes the gateways, sorted by ID. It combines the instances with one ID.
+func (v *View) List(route string) []clientswitch.Gateway {
+	all := []clientswitch.Gateway{}
+	for _, c := range v.instances() {
+		if len(all) == 0 || all[len(all)-1].ID != c.ID {
+			all = append(all, clientswitch.Gateway{ID: c.ID, Route: route, Problems: []string{}})
+		}
+		g := &all[len(all)-1]
+		if g.Problems = append(g.Problems, v.problems(c)...); c.at.Before(g.LastSeen) {
+			continue
+		}
+		g.Address, g.LastSeen, g.State = c.Address, c.at.UTC(), Starting
+		if c.Applied != nil {
+			g.State, g.Cluster, g.Generation = Forwarding, v.cluster(c.OnTarget).Name, c.Applied.Generation
+		}
+		if v.silent(c.Instance) {
+			g.State = Unresponsive
+			continue
+		} else if c.Confirmed && v.ahead(&c.Report) || v.Hold != nil && c.Applied != nil && !c.Abandoned {
+			g.State = Holding
+		}
+		if v.survey(c) != nil {
+			g.Clients = append([]clientswitch.Client{}, c.Survey.Clients...)
+		}
+	}
+	return all
+}
+
+func (v *View) directive(route string, applied *clientswitch.Version) *clientswitch.Directive {
+	d := &clientswitch.Directive{
+		Version: v.Version, Route: route, Active: v.cluster(v.OnTarget), Standby: v.cluster(!v.OnTarget), OnTarget: v.OnTarget,
+		Hold: v.Hold, SurveyID: v.surveyID,
+	}
+	if v.Switch != nil && (applied == nil || applied.Generation != v.Generation) {
+		d.Switch = &clientswitch.Switch{At: v.SwitchedAt, EpochShift: v.EpochShift, Topics: v.Switch.Topics}
+	}
+	return d
+}

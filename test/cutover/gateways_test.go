@@ -1,0 +1,350 @@
+package cutover
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// scripted sends the reports of a gateway. It has no clients and confirms every hold, unless its script changes the reports.
+type scripted struct {
+	t    *testing.T
+	stop func()
+
+	mu        sync.Mutex
+	api       *process
+	script    func(clientswitch.Phase, *clientswitch.Report)
+	directive *clientswitch.Directive
+	interrupt func()
+}
+
+// gateway starts a scripted gateway, and waits for its first directive.
+func (p *process) gateway(id string) *scripted {
+	p.t.Helper()
+	ctx, cancel := context.WithCancel(p.t.Context())
+	var running sync.WaitGroup
+	g := &scripted{t: p.t, api: p, stop: func() { cancel(); running.Wait() }}
+	p.t.Cleanup(g.stop)
+	running.Go(func() {
+		for n, instance := int64(1), rand.Text(); ctx.Err() == nil; n++ {
+			g.report(ctx, &clientswitch.Report{ID: id, Instance: instance, Number: n, HighestEpoch: 7})
+		}
+	})
+	g.awaits(func(*clientswitch.Directive) bool { return true })
+	return g
+}
+
+func (g *scripted) report(ctx context.Context, r *clientswitch.Report) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	g.mu.Lock()
+	api, d := g.api, g.directive
+	if g.interrupt = cancel; d != nil {
+		r.Applied, r.OnTarget, r.SurveyID, r.Confirmed = new(d.Version), d.OnTarget, d.SurveyID, d.Hold != nil
+		r.Survey = &clientswitch.Survey{ID: d.SurveyID, Generation: d.Generation, Standby: clientswitch.Upstream{ClusterID: d.Standby.Name}}
+		if g.script != nil {
+			g.script(cmp.Or(d.Hold, &clientswitch.Hold{}).Phase, r)
+		}
+	}
+	g.mu.Unlock()
+	next, err := api.ReportGateway(ctx, r)
+	if err != nil {
+		backoff.Sleep(ctx, 50*time.Millisecond)
+		return
+	}
+	if d != nil && next.Compare(d.Version) < 0 {
+		g.t.Errorf("the version went back from %v to %v", d.Version, next.Version)
+	} else if d != nil {
+		next.Switch = cmp.Or(next.Switch, d.Switch)
+	}
+	g.change(func() { g.directive = next })
+}
+
+func (g *scripted) change(do func()) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	do()
+	g.interrupt()
+}
+
+func (g *scripted) follows(script func(clientswitch.Phase, *clientswitch.Report)) {
+	g.change(func() { g.script = script })
+}
+
+// serves makes the surveys list one connected client.
+func (g *scripted) serves(c clientswitch.Client) {
+	c.ClientID, c.Host, c.Connections = "app", "host", 1
+	g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { r.Survey.Clients = []clientswitch.Client{c} })
+}
+
+// stalls makes the gateway confirm every phase except one.
+func (g *scripted) stalls(in clientswitch.Phase) {
+	g.follows(func(phase clientswitch.Phase, r *clientswitch.Report) { r.Confirmed = r.Confirmed && phase != in })
+}
+
+func (g *scripted) awaits(wanted func(*clientswitch.Directive) bool) (d *clientswitch.Directive) {
+	g.t.Helper()
+	await(g.t, func() error {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		if d = g.directive; d == nil || !wanted(d) {
+			return fmt.Errorf("the directive is %+v", d)
+		}
+		return nil
+	})
+	return d
+}
+
+func (g *scripted) forwardsTo(cluster string, generation int32) *clientswitch.Switch {
+	g.t.Helper()
+	return g.awaits(func(d *clientswitch.Directive) bool {
+		return d.Hold == nil && d.Active.Name == cluster && d.OnTarget == (cluster == "b") && d.Generation == generation
+	}).Switch
+}
+
+func (g *scripted) holds(phase clientswitch.Phase) {
+	g.t.Helper()
+	g.awaits(func(d *clientswitch.Directive) bool { return d.Hold != nil && d.Hold.Phase == phase })
+}
+
+// withGateway mirrors the topic orders, with three records.
+func (w *world) withGateway() (*process, *scripted) {
+	w.t.Helper()
+	w.a.create("orders", 1)
+	w.a.produce("orders", 3)
+	m := w.run()
+	m.caughtUp()
+	return m, m.gateway("one")
+}
+
+// awaitBlocker waits until a running plan waits because of a blocker.
+func (p *process) awaitBlocker(plan failover.Plan, code status.Code) {
+	p.t.Helper()
+	await(p.t, func() error {
+		now, err := p.Cutover(p.t.Context(), plan.ID)
+		require.False(p.t, now.State.Finished(), now.Reason)
+		if err == nil && !slices.Contains(codes(now.Blockers), code) {
+			err = fmt.Errorf("the blockers are %v", now.Blockers)
+		}
+		return err
+	})
+}
+
+func TestGatewaysFollowEveryCutover(t *testing.T) {
+	w := newWorld(t)
+	w.extra = "" // each direction has its state on its own target
+	m, g := w.withGateway()
+	id, epoch, err := w.a.client.ProducerID(t.Context())
+	require.NoError(t, err)
+	last := clientswitch.Sequence{Producer: clientswitch.Producer{ID: id, Epoch: epoch}, Last: 2}
+	shift := int32(7)
+	for i, to := range []*site{w.b, w.a, w.b} {
+		plan := m.promoteAndReverse()
+		require.Equal(t, []string{"one"}, plan.Gateways)
+		require.Empty(t, plan.Warnings)
+		s := g.forwardsTo(to.name, int32(i+1))
+		topic := s.Topics["orders"]
+		require.EqualValues(t, w.a.fake.TopicInfo("orders").TopicID, topic.PublicID)
+		require.EqualValues(t, to.fake.TopicInfo("orders").TopicID, topic.ID)
+		require.Equal(t, []route.Offset{3}, topic.Offsets)
+		require.Contains(t, topic.Sequences, last)
+		require.Greater(t, s.EpochShift, shift)
+		shift = s.EpochShift
+	}
+	require.Equal(t, "conflict", codeOf(m.Send(t.Context(), http.MethodDelete, "/api/v1/routes/"+reverse, nil, nil)))
+	other := m.on(forward).gateway("two")
+
+	m.caughtUp()
+	w.b.down.Store(true)
+	await(t, func() error { _, err := m.request(request{Kind: failover.Failover}); return err })
+	require.Equal(t, []string{"one", "two"}, m.do(failover.Failover).Gateways)
+	s := g.forwardsTo("a", 4)
+	require.Empty(t, s.Topics["orders"].Sequences)
+	require.Equal(t, s, other.forwardsTo("a", 4))
+	require.Equal(t, s, m.gateway("three").forwardsTo("a", 4))
+}
+
+func TestFirstGatewayFindsTheActiveClusterAndUndoMovesItBack(t *testing.T) {
+	w := newWorld(t)
+	w.a.create("orders", 1)
+	written := w.a.produce("orders", 3)
+	m := w.run()
+	m.failOverEarly()
+	g := m.gateway("one")
+	g.forwardsTo("b", 0)
+	written = append(written, w.a.produce("orders", 2)...)
+	m.do(failover.Undo)
+	topic := g.forwardsTo("a", 1).Topics["orders"]
+	require.EqualValues(t, w.b.fake.TopicInfo("orders").TopicID, topic.PublicID)
+	require.Equal(t, []route.Offset{3}, topic.Offsets)
+	require.Equal(t, 1, m.count(events.ClientsSwitched))
+	w.b.await("orders", written)
+}
+
+func TestBlockersOfASwitch(t *testing.T) {
+	w := newWorld(t)
+	w.topics = `include: [orders, renamed], mapping: {renamed: copy}`
+	w.a.create("renamed", 1)
+	w.a.create("unmirrored", 1)
+	m, g := w.withGateway()
+	member := func(group, protocol string) []clientswitch.Member {
+		return []clientswitch.Member{{Group: group, ID: "m", Protocol: protocol}}
+	}
+	check := func(c clientswitch.Client, req request, outcome string, blockers ...status.Code) {
+		t.Helper()
+		g.serves(c)
+		req.Kind, req.DryRun = cmp.Or(req.Kind, failover.Promote), true
+		plan, err := m.request(req)
+		require.NoError(t, err)
+		require.Equal(t, blockers, codes(plan.Blockers))
+		require.Equal(t, outcome, plan.Clients[0].Outcome)
+	}
+	orders, forced := []string{"orders"}, accepting(failover.Failover, status.SourceReachable, status.OffsetsDiffer)
+	check(clientswitch.Client{Produces: []string{"deleted", route.TopicID(w.a.fake.TopicInfo("orders").TopicID).String()}}, request{}, "continues")
+	check(clientswitch.Client{Produces: orders}, forced, "may_repeat")
+	check(clientswitch.Client{Consumes: orders, Software: "sarama 1"}, forced, "needs_restart")
+	check(clientswitch.Client{TransactionalIDs: orders}, request{}, "reinitializes")
+	check(clientswitch.Client{Produces: []string{"unmirrored"}}, request{}, "blocks", status.TopicNotMoved)
+	check(clientswitch.Client{Consumes: []string{"renamed"}}, request{}, "blocks", status.TopicNotMoved)
+	check(clientswitch.Client{Consumes: orders, Members: member("other", "classic")}, request{}, "blocks", status.GroupNotSelected)
+	check(clientswitch.Client{Members: member(group, "share")}, request{}, "blocks", status.GroupActive)
+	check(clientswitch.Client{Consumes: orders, Members: member(group, "consumer")}, request{}, "rejoins")
+	m.refused(status.TopicNotMoved, failover.Promote, "orders")
+
+	for _, standby := range []clientswitch.Upstream{{Error: "connection refused"}, {ClusterID: "c"}} {
+		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { r.Survey.Standby = standby })
+		m.refused(status.GatewayMisconfigured, failover.Promote)
+	}
+	g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { r.Applied.Generation = 5 })
+	m.refused(status.GatewayMisconfigured, failover.Promote)
+	_, err := m.ReportGateway(t.Context(), &clientswitch.Report{ID: "new", Instance: "new"})
+	require.Equal(t, "unavailable", codeOf(err), "the state is outdated")
+
+	id, _, err := w.a.client.ProducerID(t.Context())
+	require.NoError(t, err)
+	w.a.produce("orders", 1)
+	w.a.send(w.a.connect(kgo.DisableIdempotentWrite()), "orders", 1)
+	for _, known := range [][]int64{{id}, {-1}, {-1, id}} {
+		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) {
+			r.Survey.ObservedSeconds, r.Survey.Clients = 100, []clientswitch.Client{{ProducerIDs: known}}
+		})
+		plan, err := m.request(request{Kind: failover.Promote, DryRun: true})
+		require.NoError(t, err)
+		require.Equal(t, len(known) == 1, slices.Contains(codes(plan.Blockers), status.GatewayBypassed), known)
+	}
+
+	w.a.transact("orders")
+	m.caughtUp()
+	accepted := accepting(failover.Promote, status.OffsetsDiffer)
+	check(clientswitch.Client{Consumes: orders, Members: member(group, "classic")}, request{}, "rejoins", status.OffsetsDiffer)
+	check(clientswitch.Client{Consumes: orders, Members: member(group, "classic")}, accepted, "rejoins")
+	check(clientswitch.Client{Consumes: orders}, accepted, "blocks", status.OffsetsDiffer)
+	check(clientswitch.Client{Consumes: orders}, forced, "needs_restart")
+}
+
+func TestHoldEndsWithItsPlan(t *testing.T) {
+	w := newWorld(t)
+	w.topics = `include: [orders]`
+	w.a.create("unmirrored", 1)
+	m, g := w.withGateway()
+	promote := request{Kind: failover.Promote}
+	ends := func(plan failover.Plan, state failover.State) []status.Code {
+		t.Helper()
+		plan = m.finish(plan)
+		require.Equal(t, state, plan.State, plan.Reason)
+		g.forwardsTo("a", 0)
+		return codes(plan.Blockers)
+	}
+	g.stalls(clientswitch.HoldAll)
+	ends(m.begin(request{Kind: failover.Promote, TimeoutSeconds: 1}), failover.TimedOut)
+
+	plan := m.begin(promote)
+	g.holds(clientswitch.HoldAll)
+	require.True(t, status.Has(m.awaitStatus(status.StateMirroring, 0).Conditions, status.ClientsHeld))
+	_, err := m.CancelCutover(t.Context(), plan.ID)
+	require.NoError(t, err)
+	ends(plan, failover.Canceled)
+
+	g.follows(func(phase clientswitch.Phase, r *clientswitch.Report) { r.Abandoned = phase != "" })
+	ends(m.begin(promote), failover.Failed)
+
+	g.follows(func(phase clientswitch.Phase, r *clientswitch.Report) {
+		if phase == clientswitch.HoldAll {
+			r.Survey.Clients = []clientswitch.Client{{Connections: 1, Produces: []string{"unmirrored"}}}
+		}
+	})
+	require.Contains(t, ends(m.begin(promote), failover.Failed), status.TopicNotMoved)
+
+	g.follows(func(phase clientswitch.Phase, r *clientswitch.Report) {
+		if phase == clientswitch.HoldAll { // this keeps the plan waiting
+			r.Survey.Standby.Error = "connection refused"
+		}
+	})
+	plan = m.begin(promote)
+	m.awaitBlocker(plan, status.GatewayMisconfigured)
+	w.a.produce("orders", 1)
+	require.Contains(t, ends(plan, failover.Failed), status.GatewayBypassed)
+	w.b.await("orders", w.a.values("orders"))
+}
+
+func TestSwitchWaitsForMembersTransactionsAndTheNextLeader(t *testing.T) {
+	w := newWorld(t)
+	m, g := w.withGateway()
+	_, end := w.a.begin("orders", 2)
+	g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) {
+		r.Members = []clientswitch.Member{{Group: "workers", ID: "m"}}
+	})
+	plan := m.begin(accepting(failover.Promote, status.OffsetsDiffer))
+	m.awaitBlocker(plan, status.GroupActive)
+	twin := m.gateway("one")
+	twin.holds(clientswitch.HoldGroups)
+	twin.stalls(clientswitch.HoldAll)
+	g.follows(nil)
+	g.awaits(func(d *clientswitch.Directive) bool { return d.Hold != nil && len(d.Hold.Finishing) == 1 })
+	end(kgo.TryCommit)
+	g.holds(clientswitch.HoldAll)
+	m.awaitBlocker(plan, status.GatewayUnresponsive)
+
+	require.NoError(t, m.run.Kill())
+	m = w.run()
+	g.change(func() { g.api = m })
+	twin.change(func() { twin.api, twin.script = m, nil })
+	m.requireDone(plan)
+	require.Equal(t, []route.Offset{5}, twin.forwardsTo("b", 1).Topics["orders"].Offsets)
+}
+
+func TestStoppedGatewayBlocksUntilItIsRemoved(t *testing.T) {
+	w := newWorld(t)
+	m, g := w.withGateway()
+	m.gateway("two").stop()
+	m.gateway("three").stop()
+	m.gateway("one").stop() // another instance has this ID
+	require.Equal(t, "conflict", codeOf(m.RemoveGateway(t.Context(), "one")))
+	require.Equal(t, "not_found", codeOf(m.RemoveGateway(t.Context(), "four")))
+	require.NoError(t, m.RemoveGateway(t.Context(), "three"))
+	m.awaitProblems(status.GatewayUnresponsive)
+	m.refused(status.GatewayUnresponsive, failover.Promote)
+	m.refuses(status.GatewayUnresponsive, accepting(failover.Failover, status.SourceReachable))
+	plan := m.complete(accepting(failover.Failover, status.SourceReachable, status.GatewayUnresponsive))
+	require.Equal(t, []string{"two"}, plan.Warnings[slices.Index(codes(plan.Warnings), status.GatewayUnresponsive)].Subjects)
+	g.forwardsTo("b", 1)
+	listed, err := m.Gateways(t.Context())
+	require.NoError(t, err)
+	require.Len(t, listed, 1)
+}
