@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
 	"reflect"
 	"slices"
 	"strconv"
@@ -24,9 +26,11 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/gateway"
+	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 	"github.com/causeway-mirror/causeway/internal/program"
 )
 
@@ -34,15 +38,18 @@ import (
 type gatewayCommand struct {
 	settingFlags // only --config and the log flags are registered
 
-	cfg gatewayConfig
+	api   apiFlags
+	state string
+	cfg   gatewayConfig
 }
 
 func newGateway(stdout, stderr io.Writer) *cobra.Command {
 	c := &gatewayCommand{cfg: gatewayConfig{Proxy: gateway.DefaultConfig(), Listen: ":9092"}}
 	cmd := &cobra.Command{
-		Use: "gateway", Short: "Proxy a Kafka cluster through one host, with a port or a TLS host name per broker", Args: argsFromUsage,
+		Use: "gateway", Short: "Proxy a Kafka cluster through one host, and move its clients at each cutover of a route", Args: argsFromUsage,
 		Example: `  causeway gateway --upstream kafka-1:9092,kafka-2:9092 --listen :9092 --advertise gate.example.com --port-range 9100-9119
-  causeway gateway --upstream kafka-1:9092 --listen :9093 --advertise kafka.lan --broker-names 'b{id}.kafka.lan' --tls-cert g.pem --tls-key g.key`,
+  causeway gateway --upstream kafka-1:9092 --listen :9093 --advertise kafka.lan --broker-names 'b{id}.kafka.lan' --tls-cert g.pem --tls-key g.key
+  causeway gateway --upstream old:9092 --target-upstream new:9092 --api http://mirror:8080 --advertise gate.example.com --state /var/lib/gateway`,
 	}
 	cmd.RunE = action(func(ctx context.Context) error {
 		err := c.run(ctx, stdout, stderr) // this call may set --log-format from the configuration file
@@ -52,6 +59,11 @@ func newGateway(stdout, stderr io.Writer) *cobra.Command {
 	set.StringVar(&c.config, "config", "", "YAML configuration `FILE`; keys are the flag names with _ instead of -, and flags override it")
 	set.String("upstream", "", "bootstrap servers of the upstream cluster, as `HOST:PORT,...`")
 	set.String("upstream-config", "", "Kafka client properties `FILE` for TLS to the upstream brokers (clients do their own SASL)")
+	set.String("target-upstream", "", "bootstrap servers of the route's target, as `HOST:PORT,...`; the gateway then follows the route, and --upstream is its source")
+	set.String("target-upstream-config", "", "Kafka client properties `FILE` for TLS to the brokers of --target-upstream")
+	c.api.registerConnection(cmd)
+	set.StringVar(&c.cfg.Proxy.Follow.Route, "route", "", "`NAME` of the route to follow; optional if there is only one route")
+	set.StringVar(&c.state, "state", "", "`DIR` in which the gateway stores the active cluster, so that it can start while the mirror is down")
 	set.StringVar(&c.cfg.Listen, "listen", c.cfg.Listen, "`HOST:PORT` of the bootstrap listener for clients")
 	set.StringVar(&c.cfg.Proxy.Advertise, "advertise", "", "`HOST` name that is advertised to clients")
 	set.StringVar(&c.cfg.PortRange, "port-range", "", "ports for the brokers, as `FIRST-LAST` (default: the 100 ports after the --listen port)")
@@ -67,7 +79,7 @@ func newGateway(stdout, stderr io.Writer) *cobra.Command {
 	set.IntVar(&c.cfg.Proxy.MaxInFlight, "max-in-flight", c.cfg.Proxy.MaxInFlight, "maximum number of in-flight requests per connection")
 	set.DurationVar(&c.cfg.Proxy.IdleTimeout, "idle-timeout", c.cfg.Proxy.IdleTimeout, "close a connection after it has been idle for this long")
 	set.DurationVar(&c.cfg.Proxy.DrainTimeout, "drain-timeout", c.cfg.Proxy.DrainTimeout, "how long to wait for in-flight requests at shutdown")
-	set.StringVar(&c.cfg.Metrics, "metrics", "", "`HOST:PORT` to serve /metrics and /healthz on (default: disabled)")
+	set.StringVar(&c.cfg.Metrics, "metrics", "", "`HOST:PORT` to serve /metrics, /healthz and /readyz on (default: disabled)")
 	c.register(cmd, "log-level", "log-format")
 	return cmd
 }
@@ -79,8 +91,14 @@ func (c *gatewayCommand) run(ctx context.Context, stdout, stderr io.Writer) erro
 		}
 	}
 	f := config.File{Log: config.Log{Level: c.text("log-level"), Format: c.text("log-format")}}
-	c.cfg.Proxy.Upstream.Name = "upstream"
-	upstreamErr := c.applyCluster(&c.cfg.Proxy.Upstream, "upstream")
+	follow := &c.cfg.Proxy.Follow
+	c.cfg.Proxy.Upstream.Name, follow.Target.Name = "upstream", "target-upstream"
+	upstreamErr := errors.Join(c.applyCluster(&c.cfg.Proxy.Upstream, "upstream"), c.applyCluster(&follow.Target, "target-upstream"))
+	for _, name := range []string{"target-upstream-config", "api", "route", "state"} {
+		if c.isSet(name) && len(follow.Target.Bootstrap) == 0 {
+			upstreamErr = errors.Join(upstreamErr, config.InvalidValue("--target-upstream", "", "is required with --"+name))
+		}
+	}
 	quotas, quotasErr := c.cfg.quotas()
 	ports, portsErr := c.cfg.brokerPorts()
 	if err := errors.Join(upstreamErr, quotasErr, portsErr, c.cfg.Proxy.Validate(), c.cfg.Proxy.TLS.Check(), f.ValidateLog()); err != nil {
@@ -89,13 +107,41 @@ func (c *gatewayCommand) run(ctx context.Context, stdout, stderr io.Writer) erro
 	c.cfg.Proxy.Connections.Overrides = quotas
 	screen, logs, finish := openConsole(c.text("log-format"), stdout, stderr)
 	defer finish()
-	return serveGateway(ctx, c.cfg, ports, f.Logger("causeway", logs), screen.printf)
+	deps := gateway.Deps{Log: f.Logger("causeway", logs), Route: cmp.Or(follow.Route, "gateway")}
+	if len(follow.Target.Bootstrap) > 0 {
+		leader, err := c.api.open()
+		if err != nil {
+			return err
+		}
+		defer leader.Close()
+		deps.Report = func(ctx context.Context, name string, r *clientswitch.Report) (*clientswitch.Directive, error) {
+			return leader.ForRoute(name).ReportGateway(ctx, r)
+		}
+	}
+	if c.state != "" {
+		store, err := bolt.Open(c.state)
+		if err != nil {
+			return config.InvalidValue("--state", c.state, err.Error())
+		}
+		defer store.Close()
+		deps.State = store
+	} else if deps.Report != nil {
+		deps.Log.Warn("without --state, the gateway cannot start while the mirror is down")
+	}
+	return serveGateway(ctx, c.cfg, ports, deps, screen.printf)
 }
 
 // gatewayFile is the gateway's configuration file. Its keys are the flag names with _ instead of -.
 type gatewayFile struct {
 	Upstream         []string       `yaml:"upstream"`
 	UpstreamConfig   *string        `yaml:"upstream_config"`
+	TargetUpstream   []string       `yaml:"target_upstream"`
+	TargetConfig     *string        `yaml:"target_upstream_config"`
+	API              *string        `yaml:"api"`
+	TokenFile        *string        `yaml:"token_file"`
+	APICA            *string        `yaml:"api_ca"`
+	Route            *string        `yaml:"route"`
+	State            *string        `yaml:"state"`
 	Listen           *string        `yaml:"listen"`
 	Advertise        *string        `yaml:"advertise"`
 	PortRange        *string        `yaml:"port_range"`
@@ -164,29 +210,35 @@ type gatewayConfig struct {
 
 // serveGateway serves clients until ctx is canceled. Once the ports are open, it calls the function announce to print their
 // addresses.
-func serveGateway(ctx context.Context, cfg gatewayConfig, ports portRange, log hclog.Logger, announce func(format string, args ...any)) error {
+func serveGateway(ctx context.Context, cfg gatewayConfig, ports portRange, deps gateway.Deps, announce func(format string, args ...any)) error {
 	l, err := cfg.open(ctx, ports)
 	if err != nil {
 		return err
 	}
-	if cfg.Proxy.Upstream.TLS.HasClientCertificate() && cfg.Proxy.TLS.ClientCAFile == "" {
-		log.Warn("anonymous clients are authenticated to the brokers with the gateway's client certificate", "listen", cfg.Listen)
+	if (cfg.Proxy.Upstream.TLS.HasClientCertificate() || cfg.Proxy.Follow.Target.TLS.HasClientCertificate()) && cfg.Proxy.TLS.ClientCAFile == "" {
+		deps.Log.Warn("anonymous clients are authenticated to the brokers with the gateway's client certificate", "listen", cfg.Listen)
 	}
 	reg := prometheus.NewRegistry()
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	g := gateway.New(cfg.Proxy, gateway.Deps{Log: log, Reg: reg, Route: "gateway"})
-	announce("proxying %s on %s, advertised as %s", strings.Join(cfg.Proxy.Upstream.Bootstrap, ","), l.bootstrap.Addr(), cfg.advertised(l))
+	host, _ := os.Hostname()
+	_, port, _ := net.SplitHostPort(l.bootstrap.Addr().String()) // a TCP listener always has a port
+	cfg.Proxy.Follow.ID, deps.Reg = cmp.Or(host, cfg.Proxy.Advertise)+":"+port, reg
+	g, upstreams := gateway.New(cfg.Proxy, deps), strings.Join(cfg.Proxy.Upstream.Bootstrap, ",")
+	if deps.Report != nil {
+		upstreams += "|" + strings.Join(cfg.Proxy.Follow.Target.Bootstrap, ",")
+	}
+	announce("proxying %s on %s, advertised as %s", upstreams, l.bootstrap.Addr(), cfg.advertised(l))
 	group, ctx := errgroup.WithContext(ctx) // stop the gateway if the metrics server fails
 	if l.metrics != nil {
 		announce("metrics at http://%s/metrics", l.metrics.Addr())
-		group.Go(func() error { return serveGatewayMetrics(ctx, l.metrics, reg, log) })
+		group.Go(func() error { return serveGatewayMetrics(ctx, l.metrics, reg, g.Ready, deps.Log) })
 	}
 	group.Go(func() error { return g.Run(ctx, l.bootstrap, l.brokers) })
 	return group.Wait()
 }
 
-// serveGatewayMetrics serves /metrics and /healthz until ctx is canceled.
-func serveGatewayMetrics(ctx context.Context, l net.Listener, reg *prometheus.Registry, log hclog.Logger) error {
+// serveGatewayMetrics serves /metrics, /healthz and /readyz until ctx is canceled.
+func serveGatewayMetrics(ctx context.Context, l net.Listener, reg *prometheus.Registry, ready func() bool, log hclog.Logger) error {
 	const timeout = 10 * time.Second
 	mux := http.NewServeMux()
 	hosts, metrics := api.NewHostFilter(l.Addr(), nil), promhttp.HandlerFor(reg, promhttp.HandlerOpts{})
@@ -198,6 +250,11 @@ func serveGatewayMetrics(ctx context.Context, l net.Listener, reg *prometheus.Re
 		metrics.ServeHTTP(w, r)
 	})
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") })
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
+		if !ready() {
+			http.Error(w, "the active cluster is not known, because the mirror's API has not responded", http.StatusServiceUnavailable)
+		}
+	})
 	server := &http.Server{
 		Handler: mux, ReadHeaderTimeout: timeout, WriteTimeout: timeout,
 		ErrorLog: log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
@@ -277,7 +334,7 @@ func (c *gatewayConfig) open(ctx context.Context, b portRange) (d gatewayListene
 	var all []net.Listener
 	var errs []error
 	listen := func(flag, value, at string) net.Listener {
-		l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", at)
+		l, err := program.HostOf(ctx).Listen(ctx, "tcp", at)
 		if err != nil {
 			errs = append(errs, config.InvalidValue(flag, value, err.Error()))
 			return nil

@@ -4,12 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/network"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Config configures a gateway.
@@ -46,6 +48,26 @@ type Config struct {
 	FrameTimeout time.Duration
 	// DrainTimeout is how long in-flight requests may take to complete during shutdown.
 	DrainTimeout time.Duration
+	// Follow applies to a gateway that follows a route. Upstream is then the route's source.
+	Follow Follow
+}
+
+// Follow configures how a gateway follows a route.
+type Follow struct {
+	// Target is like Config.Upstream, for the route's target. Without bootstrap brokers, the gateway follows no route.
+	Target cluster.Config
+	// Route is the name of the route. It may be empty if the deployment has one route.
+	Route string
+	// ID identifies the gateway, unless its state has an ID.
+	ID string
+	// MaxHeldBytes limits the total size of the requests that are decoded or held.
+	MaxHeldBytes int64
+	// HoldTimeout is how long a request is held before its connection is closed.
+	HoldTimeout time.Duration
+	// AbandonTimeout is how long the early phases of a hold last without a response of the leader.
+	AbandonTimeout time.Duration
+	// LateWriteWindow is the time that a broker gets to store a write whose response the gateway does not see.
+	LateWriteWindow time.Duration
 }
 
 // TLS names the PEM files of the client-facing listeners. They are read again for each new connection.
@@ -64,6 +86,7 @@ func DefaultConfig() Config {
 		IdleTimeout:      10 * time.Minute, // connections.max.idle.ms
 		FrameTimeout:     30 * time.Second,
 		DrainTimeout:     30 * time.Second,
+		Follow:           Follow{MaxHeldBytes: 64 << 20, HoldTimeout: 30 * time.Second, AbandonTimeout: 20 * time.Second, LateWriteWindow: time.Second},
 	}
 }
 
@@ -82,16 +105,25 @@ func (c Config) Validate() error {
 		}
 	}
 	reject(len(c.Upstream.Bootstrap) == 0, "upstream", "", "must list at least one broker as HOST:PORT")
-	for _, address := range c.Upstream.Bootstrap {
-		host, port, err := net.SplitHostPort(address)
-		n, errPort := strconv.ParseUint(port, 10, 16)
-		reject(err != nil || errPort != nil || host == "" || n == 0, "upstream", address, "must be HOST:PORT")
+	checkUpstream := func(key string, upstream cluster.Config) {
+		for _, address := range upstream.Bootstrap {
+			host, port, err := net.SplitHostPort(address)
+			n, errPort := strconv.ParseUint(port, 10, 16)
+			reject(err != nil || errPort != nil || host == "" || n == 0, key, address, "must be HOST:PORT")
+		}
+		reject(upstream.SASL.Mechanism != "", key+"-config", upstream.SASL.Mechanism,
+			"must not configure SASL: clients authenticate to the brokers with their own credentials")
+		reject(upstream.TLS.HasClientCertificate() && c.TLS.ClientCAFile == "" && !c.AllowAnonymousClients, "tls-client-ca", "",
+			"is required because --"+key+"-config has a client certificate: anyone who can connect to the gateway would "+
+				"get that certificate's permissions on the brokers; set --allow-anonymous-clients if that is intended")
 	}
-	reject(c.Upstream.SASL.Mechanism != "", "upstream-config", c.Upstream.SASL.Mechanism,
-		"must not configure SASL: clients authenticate to the brokers with their own credentials")
-	reject(c.Upstream.TLS.HasClientCertificate() && c.TLS.ClientCAFile == "" && !c.AllowAnonymousClients, "tls-client-ca", "",
-		"is required because --upstream-config has a client certificate: anyone who can connect to the gateway would "+
-			"get that certificate's permissions on the brokers; set --allow-anonymous-clients if that is intended")
+	checkUpstream("upstream", c.Upstream)
+	checkUpstream("target-upstream", c.Follow.Target)
+	for _, address := range c.Follow.Target.Bootstrap {
+		reject(slices.Contains(c.Upstream.Bootstrap, address), "target-upstream", address, "is also in --upstream, but must belong to the other cluster")
+	}
+	reject(route.NameOf(c.Follow.Route) != c.Follow.Route || strings.HasSuffix(c.Follow.Route, ".forward"), "route", c.Follow.Route,
+		"must be a name without a direction, because a gateway follows both directions")
 	reject(c.Advertise == "", "advertise", "", "must be a host name that clients can reach")
 	reject(strings.ContainsAny(c.Advertise, ":/ "), "advertise", c.Advertise, "must be a host without a port")
 	reject(c.Names != "" && strings.Count(c.Names, "{id}") != 1, "broker-names", c.Names, "must contain {id} exactly once")

@@ -64,30 +64,6 @@ func TestAddressesAreRewrittenInEveryResponseVersion(t *testing.T) {
 	}
 }
 
-func TestProduceAcksDetermineWhetherAResponseIsExpected(t *testing.T) {
-	t.Parallel()
-	id, transaction := "a client", "a transaction"
-	for version := range int16(14) {
-		for _, client := range []*string{nil, &id} {
-			for _, tx := range []*string{nil, &transaction} {
-				for _, acks := range []int16{-1, 0, 1} {
-					req := &kmsg.ProduceRequest{Version: version, Acks: acks, TransactionID: tx}
-					options := []kmsg.RequestFormatterOpt{}
-					if client != nil {
-						options = append(options, kmsg.FormatterClientID(*client))
-					}
-					frame := kmsg.NewRequestFormatter(options...).AppendRequest(nil, req, 1)
-					got, err := pendingRequest{key: keyProduce, version: version}.expectsResponse(frame[requestHead-2:])
-					require.NoError(t, err)
-					require.Equal(t, acks != 0, got, "version %d", version)
-					_, err = pendingRequest{key: keyProduce, version: version}.expectsResponse(frame[requestHead-2 : requestHead])
-					require.Error(t, err, "truncated request")
-				}
-			}
-		}
-	}
-}
-
 func FuzzResponses(f *testing.F) {
 	allowed := allowedVersions()
 	for _, resp := range append(responsesWithAddresses(), &kmsg.ApiVersionsResponse{Version: 3}) {
@@ -103,12 +79,5 @@ func FuzzResponses(f *testing.F) {
 		if err == nil && len(got) < headSize {
 			t.Fatal("the rewritten frame is too short")
 		}
-	})
-}
-
-func FuzzProduce(f *testing.F) {
-	f.Add(int16(9), kmsg.NewRequestFormatter().AppendRequest(nil, &kmsg.ProduceRequest{Version: 9}, 1)[requestHead-2:])
-	f.Fuzz(func(_ *testing.T, version int16, b []byte) {
-		_, _ = pendingRequest{key: keyProduce, version: version}.expectsResponse(b) // must not panic
 	})
 }

@@ -6,12 +6,16 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"strconv"
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/network"
 )
 
@@ -20,6 +24,11 @@ type Deps struct {
 	Log   hclog.Logger
 	Reg   prometheus.Registerer
 	Route string // value of the route label in metrics
+
+	// Report sends a report to the leader of a route. The name may be empty. If Report is nil, the gateway follows no route.
+	Report func(ctx context.Context, route string, r *clientswitch.Report) (*clientswitch.Directive, error)
+	// State lets a gateway that follows a route start without the API. It may be nil.
+	State kv.Store
 }
 
 // Gateway exposes a Kafka cluster on one host.
@@ -30,16 +39,40 @@ type Gateway struct {
 	connections  *network.Metrics
 	allowed      map[int16]versionRange
 	bufferBudget *semaphore.Weighted // limits the total size of buffered responses, in bytes
-	dir          *directory          // set by Run
+	follower     *follower           // nil if the gateway follows no route
+
+	// Run sets the fields below.
+	frontPort int32
+	ports     []int32
+	fixed     upstream // of a gateway that follows no route
+}
+
+// upstream is a cluster, and the gateway's addresses for its brokers.
+type upstream struct {
+	cluster cluster.Config
+	dir     *directory
+}
+
+func (g *Gateway) newUpstream(c cluster.Config) upstream {
+	return upstream{c, newDirectory(g.cfg, g.frontPort, g.ports, g.log, g.metrics)}
 }
 
 // New returns a gateway for a valid configuration. Call Run to start it.
 func New(cfg Config, deps Deps) *Gateway {
-	return &Gateway{
+	g := &Gateway{
 		cfg: cfg, log: deps.Log, metrics: newMetrics(deps.Route, deps.Reg),
 		connections: network.NewMetrics("gateway", deps.Route, deps.Reg), allowed: allowedVersions(), bufferBudget: semaphore.NewWeighted(cfg.MaxResponseBytes),
 	}
+	if deps.Report != nil {
+		g.follower = newFollower(g, deps)
+		// With version 5, a client states the cluster ID that it expects, and the broker rejects another one (KIP-1242).
+		limit(g.allowed, keyAPIVersions, 0, 4)
+	}
+	return g
 }
+
+// Ready reports whether the gateway knows to which cluster it must forward.
+func (g *Gateway) Ready() bool { return g.follower == nil || g.follower.current.Load() != nil }
 
 // bootstrapIndex is the endpoint index of a connection that is not for a specific broker.
 const bootstrapIndex = -1
@@ -54,12 +87,31 @@ func (g *Gateway) Run(ctx context.Context, front net.Listener, brokers []net.Lis
 		port, errPort := portOf(brokers[i])
 		ports[i], err = port, errors.Join(err, errPort)
 	}
+	if err == nil && g.follower != nil {
+		err = g.follower.load(ctx, net.JoinHostPort(g.cfg.Advertise, strconv.Itoa(int(frontPort))))
+	}
 	if err != nil {
+		for _, l := range append([]net.Listener{front}, brokers...) {
+			_ = l.Close() // the listener was never used
+		}
 		return err
 	}
-	g.dir = newDirectory(g.cfg, frontPort, ports, g.log, g.metrics)
+	g.frontPort, g.ports = frontPort, ports
+	g.fixed = g.newUpstream(g.cfg.Upstream)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	if g.follower != nil {
+		// The gateway must confirm holds, and stay registered, for as long as it drains its connections.
+		drained, stop := context.WithCancel(context.WithoutCancel(ctx))
+		var following sync.WaitGroup
+		defer following.Wait()
+		defer stop()
+		following.Go(func() { g.follower.run(drained) })
+		following.Go(func() {
+			<-ctx.Done()
+			g.follower.held.Close()
+		})
+	}
 	first := network.NewListener(front, g.cfg.Connections, g.connections)
 	errs := make([]error, 1+len(brokers))
 	var wg sync.WaitGroup
@@ -104,7 +156,7 @@ func (g *Gateway) serve(ctx, stop context.Context, w origin) {
 		log.Debug("TLS handshake with client failed", "error", err)
 		return
 	}
-	if id, ok := g.dir.brokerForName(name); ok {
+	if id, ok := g.fixed.dir.brokerForName(name); ok {
 		w.index = id
 	}
 	p := &pipe{
@@ -114,7 +166,11 @@ func (g *Gateway) serve(ctx, stop context.Context, w origin) {
 	}
 	defer context.AfterFunc(stop, p.client.Stop)()
 	defer context.AfterFunc(ctx, p.abort)()
-	p.logClose(p.run(ctx))
+	if g.follower != nil {
+		p.logClose(g.follower.serve(ctx, p))
+	} else {
+		p.logClose(p.run(ctx, g.fixed, p.forwardUnchanged))
+	}
 }
 
 // brokerLimits returns the limits for a broker connection. The response size is not limited, because the client's

@@ -54,6 +54,11 @@ func listen(t *testing.T) net.Listener {
 // startGateway starts a gateway with the given number of broker ports.
 func startGateway(t *testing.T, upstream []string, ports int, adapt func(*Config)) *fixture {
 	t.Helper()
+	return startWith(t, upstream, ports, adapt, Deps{})
+}
+
+func startWith(t *testing.T, upstream []string, ports int, adapt func(*Config), deps Deps) *fixture {
+	t.Helper()
 	cfg := DefaultConfig()
 	cfg.Upstream.Bootstrap, cfg.Advertise, cfg.DrainTimeout = upstream, "127.0.0.1", time.Second
 	if adapt != nil {
@@ -68,7 +73,8 @@ func startGateway(t *testing.T, upstream []string, ports int, adapt func(*Config
 	for _, l := range brokers {
 		s.ports = append(s.ports, l.Addr().String())
 	}
-	s.Gateway = New(cfg, Deps{Log: hclog.NewNullLogger(), Reg: s.reg, Route: "gateway"})
+	deps.Log, deps.Reg, deps.Route = hclog.NewNullLogger(), s.reg, "gateway"
+	s.Gateway = New(cfg, deps)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context())) // clients must close first, or they retry for seconds
 	done := make(chan error, 1)
 	go func() { done <- s.Run(ctx, front, brokers) }()

@@ -40,3 +40,38 @@ func newMetrics(route string, reg prometheus.Registerer) *metrics {
 
 // countRequest counts a forwarded request. Only allowed API keys get here, which bounds the label's cardinality.
 func (m *metrics) countRequest(key int16) { m.requests.WithLabelValues(kmsg.NameForKey(key)).Inc() }
+
+type followerMetrics struct {
+	generation, holding, contact prometheus.Gauge
+	active                       *prometheus.GaugeVec
+	duplicates                   prometheus.Counter
+}
+
+func newFollowerMetrics(route string, reg prometheus.Registerer) *followerMetrics {
+	labels, auto := prometheus.Labels{"route": route}, promauto.With(reg)
+	return &followerMetrics{
+		generation: auto.NewGauge(prometheus.GaugeOpts{
+			Name: "causeway_gateway_generation", Help: "Number of switches of the route that the gateway knows.", ConstLabels: labels,
+		}),
+		holding: auto.NewGauge(prometheus.GaugeOpts{
+			Name: "causeway_gateway_holding", Help: "1 while the gateway holds requests for a cutover.", ConstLabels: labels,
+		}),
+		contact: auto.NewGauge(prometheus.GaugeOpts{
+			Name: "causeway_gateway_last_contact_timestamp_seconds", Help: "Time of the leader's last valid response, or 0.", ConstLabels: labels,
+		}),
+		active: auto.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "causeway_gateway_active_cluster", Help: "1 for the cluster to which the gateway forwards, and 0 for the standby.", ConstLabels: labels,
+		}, []string{"cluster"}),
+		duplicates: auto.NewCounter(prometheus.CounterOpts{
+			Name: "causeway_gateway_duplicate_batches_total", Help: "Retried batches that were acknowledged because the mirror had copied them.",
+			ConstLabels: labels,
+		}),
+	}
+}
+
+func (m *followerMetrics) set(p *policy) {
+	m.generation.Set(float64(p.directive.Generation))
+	m.holding.Set(float64(min(1, len(p.Plan))))
+	m.active.WithLabelValues(p.directive.Standby.Name).Set(0)
+	m.active.WithLabelValues(p.directive.Active.Name).Set(1)
+}

@@ -33,7 +33,9 @@ type pipe struct {
 	cancel  context.CancelFunc
 	client  *network.Frames
 	window  *network.Window[pendingRequest]
-	prefix  []byte // buffer for the start of a Produce request; allocated on first use
+
+	upstream upstream        // set by run
+	frames   *network.Frames // the broker connection; set by run
 
 	mu     sync.Mutex // guards the fields below
 	broker net.Conn   // nil until the broker is connected
@@ -78,14 +80,20 @@ func (p *pipe) logClose(err error) {
 		p.log.Debug("invalid frame size; closing connection", "error", err)
 	case errors.Is(err, errResponse):
 		p.log.Error("failed to forward response; closing connection", "error", err)
+	case errors.Is(err, errSwapped):
+		p.log.Error("wrong upstream cluster; closing connection", "error", err)
 	case err != nil:
 		p.log.Debug("connection closed", "error", err)
 	}
 }
 
+// forwarder sends one request to the broker. head holds the bytes that were already read, and left is the number of unread bytes.
+type forwarder func(ctx context.Context, a pendingRequest, head []byte, left int) error
+
 // run forwards requests and responses until either side closes. It returns the cause, or nil for a normal close.
-func (p *pipe) run(ctx context.Context) error {
+func (p *pipe) run(ctx context.Context, to upstream, forward forwarder) error {
 	defer p.abort()
+	p.upstream = to
 	head := make([]byte, requestHead)
 	left, a, err := p.nextRequest(head)
 	if err != nil {
@@ -96,10 +104,11 @@ func (p *pipe) run(ctx context.Context) error {
 		return err
 	}
 	defer leave()
+	p.frames = broker
 	var responder sync.WaitGroup
 	responder.Go(func() { p.fail(p.forwardResponses(ctx, broker)) })
 	for err == nil {
-		if err = p.forwardRequest(broker, a, head, left); err == nil {
+		if err = forward(ctx, a, head, left); err == nil {
 			left, a, err = p.nextRequest(head)
 		}
 	}
@@ -143,23 +152,23 @@ func (p *pipe) nextRequest(head []byte) (left int, a pendingRequest, err error) 
 // leave when the connection has closed.
 func (p *pipe) dial(ctx context.Context) (broker *network.Frames, leave func(), err error) {
 	g := p.gateway
-	addresses := make([]string, 0, len(g.cfg.Upstream.Bootstrap))
-	for _, i := range rand.Perm(len(g.cfg.Upstream.Bootstrap)) {
-		addresses = append(addresses, g.cfg.Upstream.Bootstrap[i])
+	addresses := make([]string, 0, len(p.upstream.cluster.Bootstrap))
+	for _, i := range rand.Perm(len(p.upstream.cluster.Bootstrap)) {
+		addresses = append(addresses, p.upstream.cluster.Bootstrap[i])
 	}
 	leave = func() {}
 	if p.origin.index != bootstrapIndex {
-		addresses = g.dir.register(p, p.origin.index, addresses)
-		leave = func() { g.dir.unregister(p, p.origin.index) }
+		addresses = p.upstream.dir.register(p, p.origin.index, addresses)
+		leave = func() { p.upstream.dir.unregister(p, p.origin.index) }
 	}
 	for _, at := range addresses {
 		var conn net.Conn
-		if conn, err = g.cfg.Upstream.Dial(ctx, at); err != nil {
+		if conn, err = p.upstream.cluster.Dial(ctx, at); err != nil {
 			g.metrics.dialErrors.Inc()
 			p.log.Warn("failed to connect to broker", "error", err)
 			continue
 		}
-		if err = p.attach(conn); err == nil && p.origin.index != bootstrapIndex && !g.dir.confirm(p, p.origin.index, at) {
+		if err = p.attach(conn); err == nil && p.origin.index != bootstrapIndex && !p.upstream.dir.confirm(p, p.origin.index, at) {
 			err = errMoved
 		}
 		if err != nil {
@@ -183,45 +192,80 @@ func (p *pipe) attach(conn net.Conn) error {
 	return nil
 }
 
-// forwardRequest sends one request to the broker. head holds the bytes that were already read.
-func (p *pipe) forwardRequest(broker *network.Frames, a pendingRequest, head []byte, left int) error {
-	prefix, wantsResponse := head, true
-	if a.key == keyProduce {
-		var err error
-		if prefix, wantsResponse, err = p.readProduceHead(a, head, left); err != nil {
-			return err
+// forwardUnchanged is the forwarder of a gateway that follows no route.
+func (p *pipe) forwardUnchanged(_ context.Context, a pendingRequest, head []byte, left int) error {
+	if a.tooNew {
+		if _, err := io.CopyN(io.Discard, p.client, int64(left)); err != nil {
+			return fmt.Errorf("read a request: %w", err)
 		}
-		left -= len(prefix) - len(head)
+		_, frame := ownRequest(&kmsg.ApiVersionsRequest{}, a.correlation)
+		return p.send(a, frame)
 	}
-	if wantsResponse && !p.window.Put(a) {
+	f := fields{Stream: p.client.Stream(p.frames, head, left)}
+	defer f.Release()
+	if a.key == keyProduce {
+		f.Skip(clientIDLength(head))
+		a.noResponse = readProduce(&f, a.version).acks == 0
+	}
+	if f.Err() != nil {
+		return a.malformed(f.Err())
+	}
+	if err := p.expect(a, len(head)+left); err != nil {
+		return err
+	}
+	return f.Finish()
+}
+
+// expect adds a request to the in-flight list. It must be called before the last bytes of the request are sent.
+func (p *pipe) expect(a pendingRequest, size int) error {
+	if !a.noResponse && !p.window.Put(a) {
 		return net.ErrClosed
 	}
 	p.gateway.metrics.countRequest(a.key)
-	p.gateway.metrics.in.Add(float64(len(prefix) + left))
-	if !a.tooNew {
-		return p.client.Forward(broker, prefix, left)
+	p.gateway.metrics.in.Add(float64(size))
+	return nil
+}
+
+// send sends a buffered request to the broker.
+func (p *pipe) send(a pendingRequest, frame []byte) error {
+	if err := p.expect(a, len(frame)); err != nil {
+		return err
 	}
-	if _, err := io.CopyN(io.Discard, p.client, int64(left)); err != nil {
-		return fmt.Errorf("read a request: %w", err)
-	}
-	_, err := broker.Write(a.frame())
+	_, err := p.frames.Write(frame)
 	return err
 }
 
-// readProduceHead reads enough of a Produce request to determine whether it expects a response.
-func (p *pipe) readProduceHead(a pendingRequest, head []byte, left int) (prefix []byte, wantsResponse bool, err error) {
-	if p.prefix == nil {
-		p.prefix = make([]byte, requestHead+produceHead)
+// ask sends a request of the gateway itself, with the client's credentials. Only a forwarder may call it.
+func ask[R kmsg.Response](ctx context.Context, p *pipe, req kmsg.Request) (resp R, err error) {
+	ctx, cancel := context.WithTimeout(ctx, p.gateway.cfg.FrameTimeout)
+	defer cancel()
+	a, frame := ownRequest(req, 0)
+	received := make(chan kmsg.Response, 1)
+	a.own = received
+	if err = p.send(a, frame); err != nil {
+		return resp, err
 	}
-	prefix = p.prefix[:requestHead+min(left, produceHead)]
-	copy(prefix, head)
-	if _, err = io.ReadFull(p.client, prefix[requestHead:]); err != nil {
-		return nil, false, fmt.Errorf("read a request: %w", err)
+	select {
+	case <-ctx.Done():
+		return resp, ctx.Err()
+	case decoded := <-received:
+		if typed, ok := decoded.(R); ok {
+			return typed, nil
+		}
+		return resp, errResponse
 	}
-	if wantsResponse, err = a.expectsResponse(prefix[requestHead-2:]); err != nil {
-		return nil, false, &RequestError{a.key, a.version, err.Error()}
+}
+
+// respond sends a response of the gateway itself, after the responses to all earlier requests. Only a forwarder may call it.
+func (p *pipe) respond(a pendingRequest, resp kmsg.Response) error {
+	header := binary.BigEndian.AppendUint64(nil, uint64(uint32(a.correlation))) // encode sets the length in the upper half
+	if resp.IsFlexible() {
+		header = append(header, 0) // no tagged fields
 	}
-	return prefix, wantsResponse, nil
+	if !p.window.AwaitEmpty() {
+		return net.ErrClosed
+	}
+	return p.client.Send(encode(header, resp, 0), p.gateway.cfg.FrameTimeout)
 }
 
 // forwardResponses forwards responses until either connection fails or closes.
@@ -241,10 +285,18 @@ func (p *pipe) forwardResponses(ctx context.Context, broker *network.Frames) err
 			err = p.forwardRewritten(ctx, broker, a, head[:], left)
 		default:
 			p.gateway.metrics.out.Add(float64(len(head) + left))
-			err = broker.Forward(p.client, head[:], left)
+			f := &fields{Stream: broker.Stream(p.client, head[:], left)}
+			if a.patch != nil {
+				a.patch(f, a.version)
+			}
+			err = f.Finish()
+			f.Release()
 		}
 		if err != nil {
 			return err
+		}
+		if a.done != nil {
+			a.done()
 		}
 		p.window.Pop()
 	}
@@ -267,8 +319,13 @@ func (p *pipe) forwardRewritten(ctx context.Context, broker *network.Frames, a p
 	if err != nil {
 		return err
 	}
-	if frame, err = a.rewrite(frame, g.dir.translate, g.allowed); err != nil {
-		return fmt.Errorf("%w: %w", errResponse, err)
+	if a.own != nil {
+		resp, _, err := a.decode(frame)
+		a.own <- resp
+		return err
+	}
+	if frame, err = a.rewrite(frame, p.upstream.dir.translate, g.allowed); err != nil {
+		return err
 	}
 	g.metrics.out.Add(float64(len(frame)))
 	return p.client.Send(frame, g.cfg.FrameTimeout)

@@ -1,12 +1,15 @@
 package gateway
 
 import (
+	"cmp"
 	"encoding/binary"
+	"errors"
 	"fmt"
-	"math"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/network"
 )
 
 // requestHead is the size of the prefix that every allowed request has: the frame length (4 bytes), the API key (2),
@@ -42,31 +45,42 @@ func parseRequest(head []byte, allowed map[int16]versionRange) (pendingRequest, 
 	return a, nil
 }
 
-// frame builds an ApiVersions version 0 request. If the version of a client's ApiVersions request is too new, the
-// gateway sends this request to the broker instead.
-func (a pendingRequest) frame() []byte {
-	f := binary.BigEndian.AppendUint32(nil, requestHead-4)
-	f = binary.BigEndian.AppendUint16(f, uint16(a.key))
-	f = binary.BigEndian.AppendUint16(f, uint16(a.version))
-	f = binary.BigEndian.AppendUint32(f, uint32(a.correlation))
-	return binary.BigEndian.AppendUint16(f, math.MaxUint16) // null client ID
+// clientIDLength returns the length of the client ID that follows a request's head. It never has the compact encoding.
+func clientIDLength(head []byte) int {
+	return max(0, int(int16(binary.BigEndian.Uint16(head[requestHead-2:]))))
 }
 
-// produceHead is how many bytes of a Produce request are read to find the acks field, which follows the client ID and
-// the transactional ID.
-const produceHead = 8 << 10
-
-// expectsResponse reports whether a Produce request gets a response, which is the case unless acks is 0. b starts at
-// the length of the client ID, and may be only a prefix of the request.
-func (a pendingRequest) expectsResponse(b []byte) (bool, error) {
-	r := kbin.Reader{Src: b}
-	r.UnsafeNullableString() // the client ID never uses the compact string encoding
-	if req := (kmsg.ProduceRequest{Version: a.version}); req.IsFlexible() {
-		kmsg.SkipTags(&r)
-		r.UnsafeCompactNullableString() // the transactional ID
-	} else if a.version >= 3 {
-		r.UnsafeNullableString()
+// malformed converts an error of a stream to a *RequestError if the content of the request has caused it.
+func (a pendingRequest) malformed(err error) error {
+	if errors.Is(err, network.ErrShortFrame) {
+		return &RequestError{a.key, a.version, err.Error()}
 	}
-	acks := r.Int16()
-	return acks != 0, r.Complete()
+	return err
+}
+
+// decodeRequest decodes a request frame. header is the part of the frame before the body.
+func (a pendingRequest) decodeRequest(frame []byte) (req kmsg.Request, header []byte, err error) {
+	req = kmsg.RequestForKey(a.key)
+	req.SetVersion(a.version)
+	r := kbin.Reader{Src: frame}
+	if r.Span(requestHead + clientIDLength(frame)); req.IsFlexible() {
+		kmsg.SkipTags(&r)
+	}
+	if err = cmp.Or(r.Complete(), req.ReadFrom(r.Src)); err != nil {
+		return nil, nil, &RequestError{a.key, a.version, err.Error()}
+	}
+	return req, frame[:len(frame)-len(r.Src)], nil
+}
+
+// encode returns a new frame with a header and a body. size is an estimate of its size.
+func encode(header []byte, body interface{ AppendTo(dst []byte) []byte }, size int) []byte {
+	frame := body.AppendTo(append(make([]byte, 0, size), header...))
+	binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
+	return frame
+}
+
+// ownRequest encodes a request of the gateway itself. Responses arrive in order, so the correlation ID need not be unique.
+func ownRequest(req kmsg.Request, correlation int32) (a pendingRequest, frame []byte) {
+	return pendingRequest{key: req.Key(), version: req.GetVersion(), correlation: correlation},
+		kmsg.NewRequestFormatter(kmsg.FormatterClientID("causeway-gateway")).AppendRequest(nil, req, correlation)
 }

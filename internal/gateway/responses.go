@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 
@@ -13,10 +14,20 @@ type pendingRequest struct {
 	correlation  int32
 	key, version int16
 	tooNew       bool // an ApiVersions request with an unknown version, which was forwarded as version 0
+	noResponse   bool // a Produce request with acks=0
+
+	// The remaining fields are optional. Only a gateway that follows a route sets them.
+	convert func(kmsg.Response)            // changes the decoded response
+	patch   func(f *fields, version int16) // changes the streamed response
+	done    func()                         // called when the client has the response
+	own     chan<- kmsg.Response           // receives the response to a request of the gateway itself
 }
 
 // needsRewrite reports whether the response must be buffered and decoded.
 func (a pendingRequest) needsRewrite() bool {
+	if a.convert != nil || a.own != nil {
+		return true
+	}
 	switch a.key {
 	case keyProduce:
 		// Produce version 10 added broker addresses to the response (KIP-951). They are in a tagged field, which a
@@ -38,17 +49,12 @@ const headSize = 8
 // rewrite returns the response frame to send to the client. The argument and the result both include the length prefix.
 // If nothing needs to change, rewrite returns its argument.
 func (a pendingRequest) rewrite(frame []byte, t translate, allowed map[int16]versionRange) ([]byte, error) {
-	resp := kmsg.ResponseForKey(a.key)
-	resp.SetVersion(a.version)
-	body, err := a.body(frame, resp)
+	resp, header, err := a.decode(frame)
 	if err != nil {
 		return nil, err
 	}
-	if v, ok := resp.(*kmsg.ApiVersionsResponse); ok && len(body) >= 2 && binary.BigEndian.Uint16(body) == unsupportedVersion {
-		v.Version = 0 // if a broker does not support the request's ApiVersions version, it responds in version 0
-	}
-	if err = resp.ReadFrom(body); err != nil {
-		return nil, fmt.Errorf("decode %s response version %d: %w", kmsg.NameForKey(a.key), a.version, err)
+	if a.convert != nil {
+		a.convert(resp)
 	}
 	switch v := resp.(type) {
 	case *kmsg.ApiVersionsResponse:
@@ -57,25 +63,28 @@ func (a pendingRequest) rewrite(frame []byte, t translate, allowed map[int16]ver
 			v.ErrorCode = unsupportedVersion
 		}
 	default:
-		if !rewriteAddresses(resp, t) {
+		if !rewriteAddresses(resp, t) && a.convert == nil {
 			return frame, nil
 		}
 	}
-	out := resp.AppendTo(append(make([]byte, 0, len(frame)+len(frame)/4), frame[:len(frame)-len(body)]...))
-	binary.BigEndian.PutUint32(out, uint32(len(out)-4))
-	return out, nil
+	return encode(header, resp, len(frame)+len(frame)/4), nil
 }
 
-// body returns the part of a response frame after the header. The ApiVersions response header never has tagged fields
-// (KIP-511).
-func (a pendingRequest) body(frame []byte, resp kmsg.Response) ([]byte, error) {
-	body := frame[headSize:]
-	if a.key == keyAPIVersions || !resp.IsFlexible() {
-		return body, nil
+// decode decodes a response frame. header is the part of the frame before the body.
+func (a pendingRequest) decode(frame []byte) (resp kmsg.Response, header []byte, err error) {
+	resp = kmsg.ResponseForKey(a.key)
+	resp.SetVersion(a.version)
+	r := kbin.Reader{Src: frame[headSize:]}
+	if a.key != keyAPIVersions && resp.IsFlexible() { // the ApiVersions response header never has tagged fields (KIP-511)
+		kmsg.SkipTags(&r)
 	}
-	r := kbin.Reader{Src: body}
-	kmsg.SkipTags(&r)
-	return r.Src, r.Complete()
+	if a.key == keyAPIVersions && len(r.Src) >= 2 && binary.BigEndian.Uint16(r.Src) == unsupportedVersion {
+		resp.SetVersion(0) // if a broker does not support the request's ApiVersions version, it responds in version 0
+	}
+	if err = cmp.Or(r.Complete(), resp.ReadFrom(r.Src)); err != nil {
+		return nil, nil, fmt.Errorf("%w: decode %s version %d: %w", errResponse, kmsg.NameForKey(a.key), a.version, err)
+	}
+	return resp, frame[:len(frame)-len(r.Src)], nil
 }
 
 // rewriteAddresses replaces the broker addresses in a response. It returns false if the response contains none.

@@ -34,7 +34,7 @@ func (e *FrameError) Error() string {
 type Limits struct {
 	Frame        int           // maximum size of a received frame in bytes, excluding the length prefix
 	ReadTimeout  time.Duration // maximum wait for the next bytes of a partly received frame
-	WriteTimeout time.Duration // maximum duration of one Write; Forward writes at most 64 KiB at a time
+	WriteTimeout time.Duration // maximum duration of one Write; a Stream writes at most 64 KiB at a time
 }
 
 // Frames reads and writes length-prefixed frames on a connection. One goroutine may read while another writes. Any
@@ -156,45 +156,12 @@ func (f *Frames) write(b []byte, within time.Duration) (int, error) {
 // Close closes the connection.
 func (f *Frames) Close() error { return f.conn.Close() }
 
-// chunk is the buffer size for forwarding a frame. Forward needs no more memory than this, whatever the frame size.
-const chunk = 64 << 10
-
-// chunks holds the buffers for Forward. All connections share it, because a buffer is borrowed for only one frame.
-var chunks = sync.Pool{New: func() any { return new([chunk]byte) }} //nolint:gochecknoglobals // see above
-
-// Forward streams a frame to another connection. The argument prefix holds the bytes that were already read, at most 64
-// KiB. Forward writes these bytes first, and then copies the rest of the frame as it arrives. The argument left is the
-// number of unread bytes.
-func (f *Frames) Forward(to *Frames, prefix []byte, left int) error {
-	buffer := chunks.Get().(*[chunk]byte) //nolint:errcheck,forcetypeassert // nothing else is in the pool
-	defer chunks.Put(buffer)
-	n := copy(buffer[:], prefix)
-	if n < len(prefix) {
-		return fmt.Errorf("forward a frame: the prefix of %d bytes exceeds the limit of %d", len(prefix), chunk)
-	}
-	for {
-		if more := buffer[n:min(n+left, chunk)]; len(more) > 0 {
-			got, err := f.Read(more)
-			if err != nil {
-				return fmt.Errorf("read a frame: %w", err)
-			}
-			n, left = n+got, left-got
-		}
-		if _, err := to.Write(buffer[:n]); err != nil {
-			return fmt.Errorf("write a frame: %w", err)
-		}
-		if n = 0; left == 0 {
-			return nil
-		}
-	}
-}
-
 // ReadFrame reads the rest of a frame. The argument left is the number of unread bytes. The result is a new slice that
 // contains prefix followed by those bytes. The buffer grows as data arrives, so a peer cannot force a large allocation
 // by declaring a large size.
 func (f *Frames) ReadFrame(prefix []byte, left int) ([]byte, error) {
 	size := len(prefix) + left
-	frame := append(make([]byte, 0, min(size, max(chunk, len(prefix)))), prefix...)
+	frame := append(make([]byte, 0, min(size, max(StreamBuffer, len(prefix)))), prefix...)
 	for len(frame) < size {
 		if len(frame) == cap(frame) {
 			frame = append(make([]byte, 0, min(size, 2*cap(frame))), frame...)

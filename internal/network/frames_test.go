@@ -38,14 +38,14 @@ func TestFramesAreStreamed(t *testing.T) {
 	limits := Limits{Frame: 1 << 20, ReadTimeout: limit, WriteTimeout: limit}
 	from, in := framed(t, limits)
 	to, out := framed(t, limits)
-	for _, size := range []int{4, 5, chunk - 4, chunk, chunk + 1, 1 << 20} {
+	for _, size := range []int{4, 5, StreamBuffer - 4, StreamBuffer, StreamBuffer + 1, 1 << 20} {
 		want := frame(bytes.Repeat([]byte{byte(size), 7}, size/2))
 		done := make(chan error, 1)
 		go func() {
 			var head [8]byte
 			left, err := in.Await(head[:], limit)
 			if err == nil {
-				err = in.Forward(out, head[:], left)
+				err = new(in.Stream(out, head[:], left)).Finish()
 			}
 			done <- err
 		}()
@@ -57,13 +57,13 @@ func TestFramesAreStreamed(t *testing.T) {
 		require.Equal(t, want, got)
 		require.NoError(t, <-done)
 	}
-	send(t, from, frame(bytes.Repeat([]byte{1}, 3*chunk)))
+	send(t, from, frame(bytes.Repeat([]byte{1}, 3*StreamBuffer)))
 	var head [8]byte
 	left, err := in.Await(head[:], limit)
 	require.NoError(t, err)
 	whole, err := in.ReadFrame(head[:], left)
 	require.NoError(t, err)
-	require.Equal(t, frame(bytes.Repeat([]byte{1}, 3*chunk)), whole)
+	require.Equal(t, frame(bytes.Repeat([]byte{1}, 3*StreamBuffer)), whole)
 	require.NoError(t, from.Close())
 	_, err = in.Await(head[:], limit)
 	require.ErrorIs(t, err, io.EOF)
@@ -131,7 +131,7 @@ func TestWriteTimesOutIfPeerDoesNotRead(t *testing.T) {
 	_, f := framed(t, Limits{Frame: 1024, ReadTimeout: limit, WriteTimeout: 50 * time.Millisecond})
 	var err error
 	for range 10000 { // more than the socket buffers hold
-		if _, err = f.Write(make([]byte, chunk)); err != nil {
+		if _, err = f.Write(make([]byte, StreamBuffer)); err != nil {
 			break
 		}
 	}
@@ -208,7 +208,7 @@ func TestLastFrameBeforeEOFIsForwarded(t *testing.T) {
 		var head [8]byte
 		left, err := in.Await(head[:], limit)
 		require.NoError(t, err)
-		return in.Forward(out, head[:], left)
+		return new(in.Stream(out, head[:], left)).Finish()
 	}
 	require.NoError(t, pass(want))
 	got := make([]byte, len(want))

@@ -75,13 +75,14 @@ func (w *Window[T]) Idle() time.Duration {
 	return time.Since(w.emptySince)
 }
 
-// AwaitEmpty blocks until no request is in flight or Close is called.
-func (w *Window[T]) AwaitEmpty() {
+// AwaitEmpty blocks until no request is in flight or Close is called. It returns false after Close.
+func (w *Window[T]) AwaitEmpty() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for len(w.items) > 0 && !w.closed {
 		w.changed.Wait()
 	}
+	return !w.closed
 }
 
 // Close wakes all waiters and makes later calls of Put fail.

@@ -24,17 +24,40 @@ func (b Batch) Patch(p Producer) {
 	if b.legacy() {
 		panic("BUG: cannot patch a legacy message set")
 	}
-	header := b[attrsAt:HeaderSize]
-	before := crc32.Checksum(header, castagnoli)
+	before := b.headerCRC()
 	binary.BigEndian.PutUint64(b, 0)
 	binary.BigEndian.PutUint32(b[epochAt:], ^uint32(0))
 	attributes := b.int16(attrsAt) &^ (appendTimeBit | transactionalBit | deleteHorizonBit)
 	binary.BigEndian.PutUint16(b[attrsAt:], uint16(attributes))
 	b.putProducer(p)
-	// The old and the new header have the same length, so the XOR of their CRCs depends only on the header bits that
-	// changed.
-	if delta := before ^ crc32.Checksum(header, castagnoli); delta != 0 {
-		binary.BigEndian.PutUint32(b[crcAt:], b.CRC()^shiftCRC(delta, len(b)-HeaderSize))
+	b.adjustCRC(before, len(b))
+}
+
+func (b Batch) headerCRC() uint32 { return crc32.Checksum(b[attrsAt:HeaderSize], castagnoli) }
+
+// adjustCRC corrects the CRC of a batch of size bytes whose headerCRC has changed. The old and the new header have the same
+// length, so the XOR of their CRCs depends only on the header bits that changed.
+func (b Batch) adjustCRC(before uint32, size int) {
+	if delta := before ^ b.headerCRC(); delta != 0 {
+		binary.BigEndian.PutUint32(b[crcAt:], b.CRC()^shiftCRC(delta, size-HeaderSize))
+	}
+}
+
+// DeclaredLen returns the size in bytes that the header states. Like SetProducerID, SetLeaderEpoch and the accessors of header
+// fields, it needs only the first HeaderSize bytes, so it works on a batch that is streamed.
+func (b Batch) DeclaredLen() int { return prefixSize + int(b.int32(lengthAt)) }
+
+// SetProducerID changes the producer ID of a v2 batch, and adjusts the CRC.
+func (b Batch) SetProducerID(id int64) {
+	before := b.headerCRC()
+	binary.BigEndian.PutUint64(b[producerAt:], uint64(id))
+	b.adjustCRC(before, b.DeclaredLen())
+}
+
+// SetLeaderEpoch changes the leader epoch, which the CRC does not cover. It does nothing for a legacy message set.
+func (b Batch) SetLeaderEpoch(epoch int32) {
+	if !b.legacy() {
+		binary.BigEndian.PutUint32(b[epochAt:], uint32(epoch))
 	}
 }
 

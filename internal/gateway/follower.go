@@ -1,0 +1,309 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/purgatory"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+const (
+	// reportTimeout limits one report, including the time for which the leader delays its response.
+	reportTimeout = clientswitch.PollTimeout + 4*time.Second
+	// reportBackoff is the minimum interval between two reports that have nothing new.
+	reportBackoff = 250 * time.Millisecond
+	// progressInterval is the interval at which the progress of a hold is checked.
+	progressInterval = 20 * time.Millisecond
+	// stateKey is the only key of the state directory. docs/formats.md describes its value.
+	stateKey = "gateway"
+)
+
+// storedState lets a gateway start without the API.
+type storedState struct {
+	ID        string                  `json:"id"`
+	Directive *clientswitch.Directive `json:"directive"` // with its Switch; nil before the first directive
+}
+
+// follower reports to the leader of the route, and applies its directives.
+type follower struct {
+	gateway *Gateway
+	cfg     Follow
+	deps    Deps
+	log     hclog.Logger
+	metrics *followerMetrics
+
+	source, target side
+	current        atomic.Pointer[generation] // nil until the active cluster is known
+	held           *purgatory.Purgatory[struct{}]
+	budget         *semaphore.Weighted // limits the total size of the buffered and the held requests, in bytes
+
+	survey                 atomic.Pointer[clientswitch.Survey] // nil once the leader has received it
+	surveyWanted, surveyed chan struct{}
+
+	// Only run uses the fields below.
+	state      storedState
+	unsaved    bool                // the state directory has an older directive
+	identity   clientswitch.Report // the fields of a report that identify the gateway
+	reports    int64
+	surveySent *clientswitch.Survey
+	abandoned  string // a plan that the gateway no longer follows
+}
+
+func newFollower(g *Gateway, deps Deps) *follower {
+	return &follower{
+		gateway: g, cfg: g.cfg.Follow, deps: deps, log: g.log, metrics: newFollowerMetrics(deps.Route, deps.Reg),
+		source: side{Config: g.cfg.Upstream}, target: side{Config: g.cfg.Follow.Target},
+		held: purgatory.New[struct{}]("gateway", deps.Route, deps.Reg), budget: semaphore.NewWeighted(g.cfg.Follow.MaxHeldBytes),
+		surveyWanted: make(chan struct{}, 1), surveyed: make(chan struct{}, 1),
+	}
+}
+
+func (f *follower) side(target bool) *side {
+	if target {
+		return &f.target
+	}
+	return &f.source
+}
+
+// load reads the state directory. A new directory gets the gateway's ID before the gateway registers.
+func (f *follower) load(ctx context.Context, address string) error {
+	f.state.ID = f.cfg.ID
+	if f.deps.State != nil {
+		entries, err := f.deps.State.Get(ctx, stateKey)
+		if entry, found := entries[stateKey]; found {
+			err = json.Unmarshal(entry.Value, &f.state)
+		} else if err == nil {
+			err = f.save(ctx)
+		}
+		if err != nil {
+			return fmt.Errorf("read the gateway's state in %s: %w", f.deps.State, err)
+		}
+	}
+	if d := f.state.Directive; d != nil && f.cfg.Route != "" && d.Route != f.cfg.Route {
+		return &ConfigError{"route", f.cfg.Route, fmt.Sprintf("%s belongs to a gateway of route %s; use another --state", f.deps.State, d.Route)}
+	}
+	f.identity = clientswitch.Report{ID: f.state.ID, Instance: rand.Text(), Address: address}
+	return nil
+}
+
+func (f *follower) save(ctx context.Context) error {
+	if f.deps.State == nil {
+		return nil
+	}
+	value, err := json.Marshal(f.state)
+	if err != nil {
+		return err
+	}
+	return f.deps.State.Put(ctx, map[string][]byte{stateKey: value})
+}
+
+// run follows the route until ctx is canceled. All client connections must be closed by then.
+func (f *follower) run(ctx context.Context) {
+	var surveys sync.WaitGroup
+	defer surveys.Wait()
+	surveys.Go(func() { f.runSurveys(ctx) })
+	for contact, failing := time.Now(), false; ctx.Err() == nil; {
+		began, before := time.Now(), f.state.Directive
+		d, err := f.exchange(ctx)
+		if err == nil {
+			err = f.accept(ctx, d)
+		}
+		switch {
+		case err == nil:
+			if failing {
+				f.log.Info("following the route again")
+			}
+			contact, failing = time.Now(), false
+			f.metrics.contact.SetToCurrentTime()
+		case errors.Is(err, errOutdatedReport) || ctx.Err() != nil:
+			continue
+		case !failing:
+			failing = true
+			f.log.Warn("failed to follow the route; retrying", "error", err, "active_cluster_known", f.state.Directive != nil)
+		}
+		f.apply(time.Since(contact))
+		if f.state.Directive == before {
+			backoff.Sleep(ctx, reportBackoff-time.Since(began))
+		}
+	}
+	if f.deps.State == nil {
+		f.identity.Leaving = true
+		if _, err := f.send(context.WithoutCancel(ctx), f.report()); err != nil && f.state.Directive != nil {
+			f.log.Warn("failed to end the registration; run `causeway gateways remove` unless this gateway starts again", "id", f.state.ID, "error", err)
+		}
+	}
+}
+
+// report describes the gateway at this moment.
+func (f *follower) report() clientswitch.Report {
+	r := f.identity
+	if g := f.current.Load(); g != nil {
+		d := f.state.Directive
+		g.describe(&r, f.cfg.LateWriteWindow)
+		r.Confirmed = r.Confirmed && !f.unsaved // after a restart, the gateway would forward writes
+		r.Abandoned, r.SurveyID, r.Survey = d.Hold != nil && d.Hold.Plan == f.abandoned, d.SurveyID, f.survey.Load()
+	}
+	return r
+}
+
+func (f *follower) send(ctx context.Context, r clientswitch.Report) (*clientswitch.Directive, error) {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	name := f.cfg.Route
+	if d := f.state.Directive; d != nil { // the deployment may get a second route
+		name = d.Route
+	}
+	f.reports++
+	r.Number = f.reports
+	return f.deps.Report(ctx, name, &r)
+}
+
+var errOutdatedReport = errors.New("the gateway has a newer report")
+
+// exchange sends a report, and waits for the response. It returns errOutdatedReport as soon as the leader needs a new report.
+func (f *follower) exchange(ctx context.Context) (*clientswitch.Directive, error) {
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	sent, interval := f.report(), reportTimeout
+	if d := f.state.Directive; d != nil && d.Hold != nil && (d.Hold.Phase != clientswitch.HoldAll || !sent.Confirmed) {
+		interval = progressInterval
+	}
+	f.surveySent = cmp.Or(sent.Survey, f.surveySent, &clientswitch.Survey{Generation: -1})
+	watching.Go(func() {
+		for backoff.SleepOrWake(ctx, interval, f.surveyed) {
+			now := f.report()
+			// Periodic surveys do not cancel the request. Otherwise a report to a leader that hangs would never time out.
+			if now.Survey == nil || now.Survey.ID == f.surveySent.ID && now.Survey.Generation == f.surveySent.Generation {
+				now.Survey = sent.Survey
+			}
+			if !reflect.DeepEqual(now, sent) {
+				cancel(errOutdatedReport)
+			}
+		}
+	})
+	d, err := f.send(ctx, sent)
+	if err != nil {
+		return nil, cmp.Or(context.Cause(ctx), err)
+	}
+	f.survey.CompareAndSwap(sent.Survey, nil)
+	return d, nil
+}
+
+// accept makes a directive the current one, and stores it.
+func (f *follower) accept(ctx context.Context, d *clientswitch.Directive) error {
+	old := f.state.Directive
+	if old != nil && d.Generation == old.Generation {
+		d.Switch = old.Switch
+	}
+	switch {
+	case old != nil && (d.Compare(old.Version) < 0 || d.Generation == old.Generation && d.OnTarget != old.OnTarget):
+		return fmt.Errorf("the leader's state %+v does not follow the gateway's state %+v; see `causeway gateways list`", d.Version, old.Version)
+	case d.Generation > 0 && d.Switch == nil:
+		return fmt.Errorf("the leader has not described switch %d", d.Generation)
+	case !reflect.DeepEqual(d, old):
+		f.state.Directive, f.unsaved = d, true
+	}
+	if f.unsaved {
+		if err := f.save(ctx); err != nil {
+			return fmt.Errorf("write the gateway's state in %s: %w", f.deps.State, err)
+		}
+	}
+	f.unsaved = false
+	return nil
+}
+
+// apply makes the connections follow the current directive. silence is the time since the last response of the leader.
+func (f *follower) apply(silence time.Duration) {
+	d, g := f.state.Directive, f.current.Load()
+	if d == nil {
+		return
+	}
+	old, next := &policy{directive: &clientswitch.Directive{}}, &policy{directive: d, since: time.Now()}
+	if g != nil {
+		old = g.policy.Load()
+	}
+	// The leader cannot switch before this gateway has confirmed HoldAll, so it is safe to resume in an earlier phase.
+	if d.Hold != nil && d.Hold.Phase != clientswitch.HoldAll && silence > f.cfg.AbandonTimeout {
+		f.abandoned = d.Hold.Plan
+	}
+	if d.Hold != nil && d.Hold.Plan != f.abandoned {
+		next.Hold = *d.Hold
+	}
+	if next.Plan == old.Plan {
+		next.since = old.since
+	}
+	switch {
+	case g == nil || d.Generation != old.directive.Generation:
+		f.begin(next)
+	case d == old.directive && next.Plan == old.Plan:
+		return
+	default:
+		g.enforce(next)
+	}
+	f.held.Signal(struct{}{})
+	if d.SurveyID != old.directive.SurveyID || f.current.Load() != g {
+		backoff.Wake(f.surveyWanted)
+	}
+	if f.metrics.set(next); next.Plan != "" && next.Phase != old.Phase {
+		f.log.Info("holding requests for a cutover", "plan", next.Plan, "phase", next.Phase)
+	} else if next.Phase != old.Phase || f.current.Load() != g {
+		f.log.Info("forwarding to the active cluster", "route", d.Route, "cluster", d.Active.Name, "generation", d.Generation, "id", f.state.ID)
+	}
+}
+
+// begin starts a generation, and ends the previous one.
+func (f *follower) begin(p *policy) {
+	active, old := f.side(p.directive.OnTarget), f.current.Load()
+	g := &generation{
+		upstream: f.gateway.newUpstream(active.Config), mapping: newMapping(p.directive), started: time.Now(),
+		sessions: map[*session]bool{}, topicNames: map[route.TopicID]string{},
+	}
+	g.policy.Store(p)
+	for name, t := range g.mapping.Topics {
+		g.topicNames[t.ID] = name
+	}
+	if resp := active.recentBrokers(2 * clientswitch.SurveyInterval); resp != nil { // saves most clients a second reconnect
+		rewriteAddresses(resp, g.dir.translate)
+	}
+	if old == nil {
+		g.unknownWrite = g.started // the previous process may have been killed with writes in flight
+		f.current.Store(g)
+		return
+	}
+	ended := *old.policy.Load()
+	ended.ended = true
+	old.policy.Store(&ended) // no write is admitted for the old cluster once one can be admitted for the new cluster
+	f.current.Store(g)
+	old.enforce(&ended)
+}
+
+// errSwapped marks a connection that leads to the standby.
+var errSwapped = errors.New("--upstream must be the route's configured source, and --target-upstream its configured target")
+
+// identify processes a response to listBrokers on a client's connection. It fails if the broker belongs to the standby. Any other
+// cluster ID only blocks a switch, because the clients must not depend on what the mirror knows about the active cluster.
+func (f *follower) identify(g *generation, resp *kmsg.MetadataResponse) error {
+	d := g.policy.Load().directive
+	if id := f.side(d.OnTarget).record(resp); id != "" && id == d.Standby.ID && id != d.Active.ID {
+		return fmt.Errorf("the broker belongs to the standby %s: %w", d.Standby.Name, errSwapped)
+	}
+	rewriteAddresses(resp, g.dir.translate)
+	return nil
+}

@@ -1,0 +1,191 @@
+package gateway
+
+import (
+	"encoding/binary"
+	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+)
+
+type partitionRef struct {
+	topic     topicRef
+	partition int32
+}
+
+// producerPartition is the scope of a sequence number. It has the producer ID that the client knows.
+type producerPartition struct {
+	producer clientswitch.Producer
+	partitionRef
+}
+
+const (
+	// diverted is added to the partition of a batch that the broker must not store. A batch cannot be removed, because the size
+	// of the request has already been sent. The broker checks the ACLs and rejects the unknown partition, and the gateway
+	// replaces that error.
+	diverted = 1 << 30
+	// maxPipelined is the number of batches that an idempotent producer can send after an unacknowledged batch.
+	maxPipelined = 4
+	// maxRetriedRecords is more than the number of records in a producer's unacknowledged batches for one partition.
+	maxRetriedRecords = 1 << 24
+)
+
+// firstBatches checks the sequence numbers of a connection's producers until the new cluster can do so. A broker accepts any
+// sequence number from a producer that it does not know. It would store a retried batch that the mirror has already copied. It
+// would also store a batch whose predecessor has failed with a retriable error, and then reject the predecessor.
+//
+// A request with such a batch is not pipelined, so the goroutines of the connection never use the state at the same time.
+type firstBatches map[producerPartition]firstBatch
+
+type firstBatch struct {
+	stored bool // the broker knows the producer
+	// After a retriable error, the next batches fail with the same code until the client has retried the failed sequence number.
+	// Their number is limited, because that retry can use another connection.
+	failed     int32
+	code       int16
+	rejections int
+}
+
+// checkedBatch is a batch whose result the gateway sets or needs to know.
+type checkedBatch struct {
+	producer clientswitch.Producer
+	sequence int32
+	diverted bool
+	code     int16 // the result of a diverted batch
+}
+
+// precedes reports whether a sequence number equals another one or is shortly before it.
+func precedes(a, b int32) bool { return (b-a)&math.MaxInt32 < maxRetriedRecords }
+
+// check decides on a batch with a producer ID, after a switch. It returns false if the batch needs no attention.
+func (all firstBatches) check(m *mapping, at partitionRef, header batch.Batch) (checkedBatch, bool) {
+	b := checkedBatch{producer: clientswitch.Producer{ID: header.ProducerID(), Epoch: header.ProducerEpoch()}, sequence: header.BaseSequence()}
+	if header.Transactional() { // before KIP-890, a broker would store the batch, and no coordinator would end the transaction
+		b.diverted, b.code = true, kerr.InvalidProducerIDMapping.Code
+		return b, m.issuedEarlier(b.producer.ID)
+	}
+	key := producerPartition{b.producer, at}
+	state := all[key]
+	if state.stored {
+		return b, false
+	}
+	switch last, known := m.lastSequences[key]; {
+	case known && precedes(b.sequence, last) && time.Since(m.At) < clientswitch.RetryWindow:
+		if b.diverted = true; !precedes(b.sequence+header.LastOffsetDelta(), last) { // the client has added records to the batch
+			b.code = kerr.OutOfOrderSequenceNumber.Code
+		}
+	case state.rejections > 0 && !precedes(b.sequence, state.failed):
+		state.rejections--
+		all[key], b.diverted, b.code = state, true, state.code
+	}
+	return b, true
+}
+
+// record stores the broker's result for a batch that was not diverted.
+func (all firstBatches) record(at partitionRef, b checkedBatch, code int16) {
+	state := firstBatch{stored: code == 0}
+	if kerr.IsRetriable(kerr.ErrorForCode(code)) {
+		state.failed, state.code, state.rejections = b.sequence, code, maxPipelined
+	}
+	if len(all) >= maxTracked { // the next batches are checked again
+		clear(all)
+	}
+	all[producerPartition{b.producer, at}] = state
+}
+
+// produceRequest is what the gateway knows about a streamed Produce request.
+type produceRequest struct {
+	acks        int16
+	transaction clientswitch.Transaction // with the producer ID that the broker sees
+	checked     map[partitionRef]checkedBatch
+}
+
+// readProduce reads a Produce request from the end of its client ID to the start of its topics.
+func readProduce(f *fields, version int16) *produceRequest {
+	req := &produceRequest{}
+	f.flexible = version >= 9
+	if f.tags(nil); version >= 3 {
+		req.transaction.TransactionalID = f.string()
+	}
+	req.acks = f.int16()
+	f.Skip(4) // the timeout
+	return req
+}
+
+// convertProduce converts the topics of a Produce request.
+func (s *session) convertProduce(f *fields, version int16, req *produceRequest) {
+	for range f.array {
+		topic, producerID := f.topic(version, s.mapping.toBroker), int64(-1)
+		for range f.array {
+			// The partition and the header of its only batch are changed together. The size of the batch is between them.
+			start, sizeBytes := f.Peek(4+binary.MaxVarintLen32+batch.HeaderSize), 4
+			if len(start) >= 4+1+batch.HeaderSize {
+				size := uint64(binary.BigEndian.Uint32(start[4:]))
+				if f.flexible {
+					size, sizeBytes = binary.Uvarint(start[4:])
+				}
+				if header := start[4+max(0, sizeBytes):]; int32(size) > batch.HeaderSize && len(header) >= batch.HeaderSize {
+					producerID = s.convertBatch(req, topic, start[:4], header)
+				}
+			}
+			f.Skip(4)
+			f.Skip(f.length())
+			f.tags(nil)
+		}
+		f.tags(nil)
+		s.mu.Lock()
+		s.usage.produces.add(topic)
+		s.usage.producerIDs.add(producerID)
+		s.mu.Unlock()
+	}
+}
+
+// convertBatch converts the header of a produced batch, and may divert it. It returns the producer ID that the broker sees.
+func (s *session) convertBatch(req *produceRequest, topic topicRef, partition []byte, header batch.Batch) int64 {
+	id := s.mapping.producerID(header.ProducerID())
+	req.transaction.Producer = clientswitch.Producer{ID: id, Epoch: header.ProducerEpoch()}
+	if id < 0 || !s.mapping.switched {
+		return id
+	}
+	at := partitionRef{topic, int32(binary.BigEndian.Uint32(partition))}
+	if b, checked := s.firstBatches.check(s.mapping, at, header); checked && req.acks != 0 && len(req.checked) < maxTracked {
+		if b.diverted {
+			at.partition |= diverted
+			binary.BigEndian.PutUint32(partition, uint32(at.partition))
+		}
+		if req.checked == nil {
+			req.checked = map[partitionRef]checkedBatch{}
+		}
+		req.checked[at] = b
+	}
+	header.SetProducerID(id)
+	return id
+}
+
+// convertProduced converts the response to a Produce request.
+func (s *session) convertProduced(req *produceRequest, resp *kmsg.ProduceResponse) {
+	for i := range resp.Topics {
+		t := &resp.Topics[i]
+		for j := range t.Partitions {
+			p := &t.Partitions[j]
+			p.CurrentLeader.LeaderEpoch = s.mapping.clientEpoch(p.CurrentLeader.LeaderEpoch)
+			at := partitionRef{topicRef{t.Topic, t.TopicID}, p.Partition}
+			switch b, checked := req.checked[at]; {
+			case b.diverted:
+				if p.Partition &^= diverted; p.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+					p.ErrorCode, p.ErrorMessage, p.BaseOffset = b.code, nil, -1 // the offset of a duplicate is not known
+				}
+				if p.ErrorCode == 0 {
+					s.follower.metrics.duplicates.Inc()
+				}
+			case checked:
+				s.firstBatches.record(at, b, p.ErrorCode)
+			}
+		}
+		s.mapping.toClient.replace(&t.TopicID)
+	}
+}

@@ -1,0 +1,350 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/gateway/handoff"
+	"github.com/causeway-mirror/causeway/internal/network"
+	"github.com/causeway-mirror/causeway/internal/purgatory"
+)
+
+var (
+	errSwitched = errors.New("the clients have moved to the other cluster")
+	errHeld     = errors.New("the request cannot be held any longer")
+)
+
+const (
+	// emptyFetchDelay is the delay of the empty Fetch responses during a hold.
+	emptyFetchDelay = 100 * time.Millisecond
+	// rebalanceDelay is the minimum time between the last Fetch request and the rebalance of a classic group. A cooperative Java
+	// consumer with automatic commits commits when it rejoins, and would repeat the records that it gets after that.
+	rebalanceDelay = 500 * time.Millisecond
+)
+
+// session forwards the requests of one client connection of a gateway that follows a route.
+type session struct {
+	*pipe
+
+	follower   *follower
+	generation *generation
+	mapping    *mapping
+
+	firstBatches firstBatches
+	checking     bool // the latest Produce request has batches that firstBatches checks
+
+	mu           sync.Mutex // guards the fields below
+	verified     bool       // see verify; only the goroutine of the requests changes it
+	leaves       bool       // a held member must still leave its group after a switch
+	inFlight     []*ticket
+	groups       handoff.Groups
+	transactions handoff.Transactions
+	usage        usage
+}
+
+// serve proxies a client connection to the active cluster.
+func (f *follower) serve(ctx context.Context, p *pipe) error {
+	if !f.wait(ctx, func() bool { return f.current.Load() != nil }) {
+		return errors.New("the active cluster is not known yet")
+	}
+	g := f.current.Load()
+	s := &session{
+		pipe: p, follower: f, generation: g, mapping: g.mapping,
+		firstBatches: firstBatches{}, groups: handoff.Groups{}, transactions: handoff.Transactions{},
+	}
+	s.usage.host, _, _ = net.SplitHostPort(p.origin.raw.RemoteAddr().String())
+	g.mu.Lock()
+	g.sessions[s] = true
+	g.mu.Unlock()
+	defer s.close()
+	return p.run(ctx, g.upstream, s.forward)
+}
+
+// wait holds the caller in the purgatory until ready returns true. It returns false after a timeout and at shutdown. The timeout
+// removes the connections that clients have given up, which the gateway does not notice while it holds their requests.
+func (f *follower) wait(ctx context.Context, ready func() bool) bool {
+	return ready() || f.held.Wait(ctx, f.cfg.HoldTimeout, ready, struct{}{}) == purgatory.Completed
+}
+
+// close removes the session from its generation. The goroutines of the connection have ended.
+func (s *session) close() {
+	g := s.generation
+	for _, t := range s.inFlight {
+		if s.follower.budget.Release(t.reserved); mayWrite(t.key) {
+			g.noteUnknownWrite()
+		}
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if delete(g.sessions, s); s.verified {
+		s.usage.closed = time.Now()
+		g.departed = append(g.departed[max(0, len(g.departed)-s.gateway.cfg.Connections.Total):], new(s.usage))
+	}
+}
+
+// await waits for a policy that satisfies a condition. It returns errSwitched if the generation has ended.
+func (s *session) await(ctx context.Context, condition func(*policy) bool) error {
+	current := &s.generation.policy
+	if !s.follower.wait(ctx, func() bool { p := current.Load(); return p.ended || condition(p) }) {
+		return errHeld
+	}
+	if current.Load().ended {
+		return errSwitched
+	}
+	return nil
+}
+
+// admit waits until the policy allows a request, and registers the request as in flight. The check and the registration are
+// atomic, so a hold either stops the request or waits for it.
+func (s *session) admit(ctx context.Context, t *ticket) error {
+	for {
+		s.mu.Lock()
+		p := s.generation.policy.Load()
+		admitted := s.admitLocked(t, p)
+		s.mu.Unlock()
+		if admitted {
+			return nil
+		}
+		if t.reserved == 0 { // a streamed request keeps its buffer while it waits
+			if !s.follower.budget.TryAcquire(network.StreamBuffer) {
+				return errHeld
+			}
+			t.reserved = network.StreamBuffer
+		}
+		if err := s.await(ctx, func(next *policy) bool { return next != p }); err != nil {
+			return err
+		}
+	}
+}
+
+func (s *session) admitLocked(t *ticket, p *policy) bool {
+	if t.transaction != nil {
+		s.usage.transactionalIDs.add(t.transaction.TransactionalID)
+		if p.Phase == clientswitch.HoldTransactions && !s.transactions.MayContinue(t.transaction, p.Finishing) {
+			return false
+		}
+	}
+	if p.ended || p.holds(t.key) {
+		return false
+	}
+	t.admitted, t.revision, s.inFlight = true, p.directive.Revision, append(s.inFlight, t)
+	return true
+}
+
+// complete ends an admitted request.
+func (s *session) complete(t *ticket) {
+	s.mu.Lock()
+	s.inFlight = slices.DeleteFunc(s.inFlight, func(other *ticket) bool { return other == t })
+	s.mu.Unlock()
+	s.follower.budget.Release(t.reserved)
+}
+
+// forward is the forwarder of the connection.
+func (s *session) forward(ctx context.Context, a pendingRequest, head []byte, left int) error {
+	t := &ticket{key: kmsg.Key(a.key)}
+	defer func() {
+		if !t.admitted {
+			s.follower.budget.Release(t.reserved)
+		}
+	}()
+	// Most held requests wait here, before their bodies are read, and need no memory.
+	if err := s.await(ctx, func(p *policy) bool { return !p.holds(t.key) }); err != nil {
+		return err
+	}
+	if !s.verified && !handshake(t.key) {
+		if err := s.verify(ctx); err != nil {
+			return err
+		}
+	}
+	if a.tooNew {
+		return s.forwardUnchanged(ctx, a, head, left)
+	}
+	if a.done = func() { s.complete(t) }; decoded(t.key) {
+		return s.forwardDecoded(ctx, a, t, head, left)
+	}
+	return s.forwardStreamed(ctx, a, t, head, left)
+}
+
+// verify sends a Metadata request before the client's first request. The response proves that the client has authenticated, so
+// that no other party can use the memory budget or block a switch. It also identifies the cluster, and lists the brokers, whose
+// addresses the client may have learned through another gateway.
+func (s *session) verify(ctx context.Context) error {
+	resp, err := ask[*kmsg.MetadataResponse](ctx, s.pipe, listBrokers())
+	if err != nil {
+		return err
+	}
+	if err = s.follower.identify(s.generation, resp); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.verified = true
+	return ctx.Err() // the connection is closed if it leads to the wrong broker
+}
+
+// decoded reports whether the gateway must see or convert the fields of an API other than Produce.
+func decoded(key kmsg.Key) bool {
+	switch key {
+	case kmsg.Fetch, kmsg.ListOffsets, kmsg.Metadata, kmsg.OffsetForLeaderEpoch, kmsg.DescribeTopicPartitions, kmsg.DeleteTopics,
+		kmsg.OffsetCommit, kmsg.OffsetFetch, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup,
+		kmsg.ConsumerGroupHeartbeat, kmsg.ConsumerGroupDescribe, kmsg.StreamsGroupHeartbeat,
+		kmsg.InitProducerID, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.TxnOffsetCommit, kmsg.EndTxn,
+		kmsg.ShareGroupHeartbeat, kmsg.ShareGroupDescribe, kmsg.ShareFetch, kmsg.ShareAcknowledge,
+		kmsg.DescribeShareGroupOffsets, kmsg.AlterShareGroupOffsets, kmsg.DeleteShareGroupOffsets:
+		return true
+	default:
+		return false
+	}
+}
+
+// forwardStreamed admits a request just before its last bytes are sent, so a slow client does not delay a hold.
+func (s *session) forwardStreamed(ctx context.Context, a pendingRequest, t *ticket, head []byte, left int) error {
+	if t.key == kmsg.Produce && s.checking && !s.window.AwaitEmpty() {
+		return net.ErrClosed
+	}
+	f := &fields{Stream: s.client.Stream(s.frames, head, left)}
+	defer f.Release()
+	clientID, software := string(f.Take(clientIDLength(head))), ""
+	switch {
+	case t.key == kmsg.Produce:
+		req := readProduce(f, a.version)
+		s.convertProduce(f, a.version, req)
+		if s.checking, a.noResponse = req.checked != nil, req.acks == 0; req.transaction.TransactionalID != "" {
+			t.transaction = &req.transaction
+		}
+		if s.mapping.switched {
+			a.convert = func(resp kmsg.Response) { s.convertProduced(req, resp.(*kmsg.ProduceResponse)) } //nolint:errcheck,forcetypeassert // see t.key
+		}
+	case t.key == kmsg.ApiVersions && a.version >= 3:
+		f.flexible = true
+		f.tags(nil)
+		software = f.string() + " " + f.string()
+	}
+	s.mu.Lock()
+	s.usage.identify(clientID, software, t.key)
+	s.mu.Unlock()
+	if f.Skip(f.Remaining()); f.Err() != nil {
+		return a.malformed(f.Err())
+	}
+	if err := s.admit(ctx, t); err != nil {
+		return err
+	}
+	if err := s.expect(a, len(head)+left); err != nil {
+		return err
+	}
+	err := f.Finish()
+	if a.noResponse {
+		s.generation.noteUnknownWrite()
+		s.complete(t)
+	}
+	return err
+}
+
+func (s *session) forwardDecoded(ctx context.Context, a pendingRequest, t *ticket, head []byte, left int) error {
+	size := int64(len(head) + left)
+	if size > s.follower.cfg.MaxHeldBytes {
+		return &RequestError{a.key, a.version, fmt.Sprintf("its %d bytes exceed the limit of %d bytes", size, s.follower.cfg.MaxHeldBytes)}
+	}
+	if err := s.follower.budget.Acquire(ctx, size); err != nil {
+		return err
+	}
+	t.reserved = size
+	frame, err := s.client.ReadFrame(head, left)
+	if err != nil {
+		return err
+	}
+	req, header, err := a.decodeRequest(frame)
+	if err != nil {
+		return err
+	}
+	convertResponse := s.mapping.request(req)
+	t.transaction = handoff.TransactionOf(req)
+	s.mu.Lock()
+	s.usage.identify(string(header[requestHead:][:clientIDLength(head)]), "", t.key)
+	s.usage.observe(req)
+	s.mu.Unlock()
+	if own, err := s.admitDecoded(ctx, req, t); err != nil {
+		return err
+	} else if own != nil {
+		return s.respond(a, own)
+	}
+	if t.key != kmsg.Fetch {
+		a.convert = func(resp kmsg.Response) {
+			s.observe(req, resp)
+			convertResponse(resp)
+		}
+	} else if s.mapping.switched && a.version >= 4 { // older versions have neither topic IDs nor leader epochs
+		a.patch = s.mapping.fetchResponse
+	}
+	if s.mapping.switched {
+		frame = encode(header, req, len(frame))
+	}
+	return s.send(a, frame)
+}
+
+// admitDecoded is like admit, but it also hands off the groups. If it returns a response, the request is not admitted.
+func (s *session) admitDecoded(ctx context.Context, req kmsg.Request, t *ticket) (kmsg.Response, error) {
+	if p := s.generation.policy.Load(); p.Plan != "" {
+		switch req := req.(type) {
+		case *kmsg.FetchRequest:
+			// A broker sends this response when a quota is exceeded. Holding the request would also hold the group requests
+			// that sarama sends over the same connection.
+			backoff.Sleep(ctx, emptyFetchDelay)
+			return &kmsg.FetchResponse{Version: req.Version, ThrottleMillis: 1, SessionID: req.SessionID}, nil
+		case *kmsg.HeartbeatRequest:
+			backoff.Sleep(ctx, rebalanceDelay-time.Since(p.since))
+		}
+	}
+	for {
+		s.mu.Lock()
+		p := s.generation.policy.Load()
+		decision := s.groups.Decide(req, p.Plan)
+		s.leaves = decision.Leave != nil
+		admitted := decision == handoff.Decision{} && s.admitLocked(t, p)
+		s.mu.Unlock()
+		switch {
+		case admitted || decision.Response != nil:
+			return decision.Response, nil
+		case decision.Describe != nil:
+			described, err := ask[*kmsg.ConsumerGroupDescribeResponse](ctx, s.pipe, decision.Describe)
+			if err != nil {
+				return nil, err
+			}
+			s.mu.Lock()
+			s.groups.Described(described)
+			s.mu.Unlock()
+			return nil, s.admit(ctx, t)
+		}
+		err := s.await(ctx, func(next *policy) bool { return next != p })
+		if errors.Is(err, errSwitched) && decision.Leave != nil {
+			_ = s.origin.raw.Close()
+			_, _ = ask[kmsg.Response](ctx, s.pipe, decision.Leave) // after an error, the member's session expires
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+// observe processes a broker's response before it is converted.
+func (s *session) observe(req kmsg.Request, resp kmsg.Response) {
+	if metadata, ok := resp.(*kmsg.MetadataResponse); ok {
+		s.generation.learn(metadata)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.groups.Observe(req, resp, s.generation.policy.Load().Plan, time.Now())
+	s.transactions.Observe(req, resp)
+	if len(s.groups)+len(s.transactions) > maxTracked {
+		_ = s.origin.raw.Close() // the client connects again, without this state
+	}
+}

@@ -1,0 +1,265 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/network"
+)
+
+// maxTracked limits each map whose keys a client chooses. It is above the number of partitions of a broker.
+const maxTracked = 100_000
+
+type set[T comparable] map[T]struct{}
+
+func (s *set[T]) add(item T) {
+	if *s == nil {
+		*s = set[T]{}
+	}
+	if len(*s) < maxTracked {
+		(*s)[item] = struct{}{}
+	}
+}
+
+func (s *set[T]) addAll(other set[T]) {
+	for item := range other {
+		s.add(item)
+	}
+}
+
+type clientKey struct{ clientID, host string }
+
+// usage is what one connection has done, or all connections of a client.
+type usage struct {
+	clientKey
+
+	software                  string
+	sasl                      bool
+	produces, consumes        set[topicRef]
+	producerIDs               set[int64]
+	transactionalIDs, commits set[string]
+	closed                    time.Time
+
+	connections int // the fields from here on are set only for a client
+	members     []clientswitch.Member
+}
+
+func (u *usage) identify(clientID, software string, key kmsg.Key) {
+	u.clientID, u.software, u.sasl = clientID, cmp.Or(software, u.software), u.sasl || key == kmsg.SASLHandshake
+}
+
+// observe records a request that has been converted for the broker.
+func (u *usage) observe(req kmsg.Request) {
+	switch req := req.(type) {
+	case *kmsg.FetchRequest:
+		for _, t := range req.Topics {
+			u.consumes.add(topicRef{t.Topic, t.TopicID})
+		}
+	case *kmsg.ShareFetchRequest:
+		for _, t := range req.Topics {
+			u.consumes.add(topicRef{id: t.TopicID})
+		}
+	case *kmsg.OffsetCommitRequest:
+		u.commits.add(req.Group)
+	case *kmsg.TxnOffsetCommitRequest:
+		u.commits.add(req.Group)
+	case *kmsg.InitProducerIDRequest:
+		if req.TransactionalID != nil {
+			u.transactionalIDs.add(*req.TransactionalID)
+		}
+	}
+}
+
+// mergeInto adds the usage to that of its client, and returns the latter.
+func (u *usage) mergeInto(clients map[clientKey]*usage) *usage {
+	c := cmp.Or(clients[u.clientKey], &usage{clientKey: u.clientKey})
+	clients[u.clientKey], c.software, c.sasl = c, cmp.Or(c.software, u.software), c.sasl || u.sasl
+	c.produces.addAll(u.produces)
+	c.consumes.addAll(u.consumes)
+	c.producerIDs.addAll(u.producerIDs)
+	c.transactionalIDs.addAll(u.transactionalIDs)
+	c.commits.addAll(u.commits)
+	return c
+}
+
+// clients lists the clients of the generation, sorted.
+func (g *generation) clients() []clientswitch.Client {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	merged, now := map[clientKey]*usage{}, time.Now()
+	for s := range g.sessions {
+		if s.mu.Lock(); s.verified {
+			c := s.usage.mergeInto(merged)
+			c.connections, c.members = c.connections+1, append(c.members, s.groups.Members(c.clientID, now)...)
+		}
+		s.mu.Unlock()
+	}
+	g.departed = slices.DeleteFunc(g.departed, func(u *usage) bool { return now.Sub(u.closed) > clientswitch.ClientMemory })
+	for _, u := range g.departed {
+		if c := merged[u.clientKey]; c != nil && c.connections > 0 {
+			c.producerIDs.addAll(u.producerIDs)
+		} else {
+			u.mergeInto(merged)
+		}
+	}
+	names := func(topics set[topicRef]) (all []string) {
+		for t := range topics {
+			all = append(all, cmp.Or(t.name, g.topicNames[t.id], t.id.String()))
+		}
+		slices.Sort(all)
+		return slices.Compact(all)
+	}
+	all := make([]clientswitch.Client, 0, len(merged))
+	for _, c := range merged {
+		all = append(all, clientswitch.Client{
+			ClientID: c.clientID, Host: c.host, Software: c.software, Connections: c.connections, SASL: c.sasl,
+			Produces: names(c.produces), Consumes: names(c.consumes), Members: mergeMembers(c.members),
+			ProducerIDs: slices.Sorted(maps.Keys(c.producerIDs)), Commits: slices.Sorted(maps.Keys(c.commits)),
+			TransactionalIDs: slices.Sorted(maps.Keys(c.transactionalIDs)),
+		})
+	}
+	slices.SortFunc(all, func(a, b clientswitch.Client) int {
+		return cmp.Or(cmp.Compare(a.ClientID, b.ClientID), cmp.Compare(a.Host, b.Host))
+	})
+	return all
+}
+
+// runSurveys makes a survey at each interval, and whenever the leader asks for one.
+func (f *follower) runSurveys(ctx context.Context) {
+	for previousID := ""; backoff.SleepOrWake(ctx, clientswitch.SurveyInterval, f.surveyWanted); {
+		g := f.current.Load()
+		if g == nil {
+			continue
+		}
+		d := g.policy.Load().directive
+		survey := &clientswitch.Survey{ID: d.SurveyID, Generation: d.Generation}
+		var tests sync.WaitGroup
+		tests.Go(func() { survey.Standby = f.side(!d.OnTarget).test(ctx, f.gateway, survey.ID != previousID) })
+		survey.Active = f.side(d.OnTarget).test(ctx, f.gateway, survey.ID != previousID)
+		if resp := f.side(d.OnTarget).recentBrokers(connectionTestTimeout); resp != nil {
+			rewriteAddresses(resp, g.dir.translate) // clients cannot refresh the addresses if all brokers have moved
+		}
+		tests.Wait()
+		survey.Clients, survey.ObservedSeconds, previousID = g.clients(), time.Since(g.started).Seconds(), survey.ID
+		f.survey.Store(survey)
+		backoff.Wake(f.surveyed)
+	}
+}
+
+// connectionTestTimeout limits a connection test.
+const connectionTestTimeout = 2 * time.Second
+
+// side is one of the two clusters of the route.
+type side struct {
+	cluster.Config
+
+	mu        sync.Mutex // guards the fields below
+	clusterID string
+	brokers   []kmsg.MetadataResponseBroker
+	listed    time.Time
+	// needsSASL is true if the brokers have rejected a Metadata request. They log each such request as a failed authentication.
+	needsSASL bool
+}
+
+// listBrokers returns a Metadata request without topics, in a version that all brokers since 0.11 support.
+func listBrokers() *kmsg.MetadataRequest {
+	return &kmsg.MetadataRequest{Version: 4, Topics: []kmsg.MetadataRequestTopic{}}
+}
+
+// record stores a response to listBrokers, and returns the cluster ID.
+func (s *side) record(resp *kmsg.MetadataResponse) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.clusterID, s.brokers, s.listed = *cmp.Or(resp.ClusterID, new(string)), slices.Clone(resp.Brokers), time.Now()
+	return s.clusterID
+}
+
+// recentBrokers returns the recorded brokers, or nil if they are too old.
+func (s *side) recentBrokers(maxAge time.Duration) *kmsg.MetadataResponse {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Since(s.listed) > maxAge {
+		return nil
+	}
+	return &kmsg.MetadataResponse{Brokers: slices.Clone(s.brokers)}
+}
+
+// test connects to all bootstrap brokers at once, without credentials, until one has responded.
+func (s *side) test(ctx context.Context, g *Gateway, thorough bool) (result clientswitch.Upstream) {
+	ctx, cancel := context.WithTimeout(ctx, connectionTestTimeout)
+	defer cancel()
+	s.mu.Lock()
+	withMetadata := thorough || !s.needsSASL
+	s.mu.Unlock()
+	errs := make([]error, len(s.Bootstrap))
+	var tests sync.WaitGroup
+	for i, address := range s.Bootstrap {
+		tests.Go(func() {
+			if errs[i] = s.testBroker(ctx, g, address, withMetadata); errs[i] == nil {
+				cancel()
+			}
+		})
+	}
+	if tests.Wait(); !slices.Contains(errs, nil) {
+		result.Error = errs[0].Error()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	result.ClusterID = s.clusterID
+	return result
+}
+
+func (s *side) testBroker(ctx context.Context, g *Gateway, address string, withMetadata bool) error {
+	conn, err := s.Dial(ctx, address)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	limits := g.brokerLimits()
+	limits.Frame = 1 << 20
+	broker := network.NewFrames(conn, limits)
+	if _, err = roundTrip(broker, &kmsg.ApiVersionsRequest{}); err != nil {
+		return fmt.Errorf("broker %s did not respond to ApiVersions; check the address and the TLS settings: %w", address, cmp.Or(ctx.Err(), err))
+	}
+	if !withMetadata {
+		return nil
+	}
+	resp, err := roundTrip(broker, listBrokers())
+	if metadata, ok := resp.(*kmsg.MetadataResponse); ok {
+		s.record(metadata)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if ctx.Err() == nil {
+		s.needsSASL = err != nil
+	}
+	return nil
+}
+
+// roundTrip sends a request over a connection that has no client.
+func roundTrip(broker *network.Frames, req kmsg.Request) (kmsg.Response, error) {
+	a, frame := ownRequest(req, 0)
+	_, err := broker.Write(frame)
+	head := make([]byte, headSize)
+	left, errRead := broker.Await(head, connectionTestTimeout)
+	if err = errors.Join(err, errRead); err == nil {
+		frame, err = broker.ReadFrame(head, left)
+	}
+	if err != nil {
+		return nil, err
+	}
+	resp, _, err := a.decode(frame)
+	return resp, err
+}
