@@ -5,17 +5,20 @@
 // on the frame size. The gateway inspects request headers and rewrites the responses that contain broker addresses
 // (responses.go). It blocks an API version if it might be unable to rewrite the addresses in the response
 // (versions.go). It learns the broker addresses from the responses that it forwards (directory.go), so it needs no
-// Kafka credentials and sends no requests of its own. SASL passes through, and clients authenticate directly with the
-// brokers.
+// Kafka credentials. SASL passes through, and clients authenticate directly with the brokers.
+//
+// A gateway can also follow a route, and then moves its clients to the other cluster at each cutover (DESIGN.md, and
+// docs/adr/041-client-switch.md).
 //
 // Guarantees:
 //   - Clients are never directed to a broker's real address.
 //   - Responses are delivered in request order.
-//   - Memory is bounded per connection, and in total for buffered responses.
+//   - Memory is bounded per connection, and in total for buffered responses and held requests.
+//   - After it has confirmed clientswitch.HoldAll, a gateway forwards no write until the leader ends the hold.
 //   - During shutdown, in-flight requests get time to complete.
 //
-// Concurrency: there is one goroutine per port, one per client connection and one per broker connection. Run waits for
-// all of them.
+// Concurrency: there is one goroutine per port, one per client connection and one per broker connection. A gateway that
+// follows a route has a few more for its reports. Run waits for all of them.
 //
 // This package must not import the data path, the control plane or the API.
 package gateway

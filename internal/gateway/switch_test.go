@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"io"
 	"net"
@@ -157,7 +158,7 @@ func begin[R kmsg.Response](t *testing.T, conn net.Conn, req kmsg.Request) func(
 			require.NotErrorIs(t, err, os.ErrDeadlineExceeded)
 			return resp
 		}
-		frame = append(frame, make([]byte, int(frame[2])<<8|int(frame[3]))...)
+		frame = make([]byte, 4+binary.BigEndian.Uint32(frame))
 		_, err := io.ReadFull(conn, frame[4:])
 		require.NoError(t, err)
 		decoded, _, err := a.decode(frame)
