@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -33,6 +34,15 @@ type clientFacts struct {
 	members     map[string][]groups.Member
 	rebalancing string
 	membersErr  error
+}
+
+// lacksCommit reports whether group sync gives a group the log start offset of a partition, because it knows no position there.
+func (f *clientFacts) lacksCommit(group string) bool {
+	g, _ := cmp.Or(f.synced, &groupsync.Status{}).Group(group)
+	return slices.ContainsFunc(g.Partitions, func(row groupsync.Partition) bool {
+		log := f.source.of(route.Partition{Topic: row.Topic, Partition: row.Partition})
+		return row.SourceOffset < 0 && log.End > log.Start
+	})
 }
 
 // groupsInUse returns the groups of some clients, and the synced groups that read the selected topics, sorted.
@@ -283,6 +293,8 @@ func (m *move) checkGroups(f *clientFacts) {
 				code: status.GroupActive, effect: m.severity(), acceptable: true, summary: "the standby lacks the group protocol of KIP-848",
 				remedy: "Upgrade it to Kafka 4.0, or restart the members with `group.protocol=classic`.",
 			}, status.ScopeGroup, member.Group, needsRestart, "The standby lacks the protocol of group "+member.Group+".")
+		case m.plan.Kind == Promote && f.lacksCommit(member.Group):
+			m.note(mayRepeat, "Group "+member.Group+" has no committed offset in a partition with records, and would read it from the start.")
 		case m.plan.Kind == Promote:
 			m.note(rejoins, "It rejoins group "+member.Group+".")
 		default:

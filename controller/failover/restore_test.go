@@ -7,7 +7,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/storetest"
 )
@@ -52,7 +54,7 @@ func TestRestoreDoesNotResumeAPlan(t *testing.T) {
 	store, err := storetest.OpenDir(t.TempDir())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, store.Close()) })
-	leader := &term{Manager: &Manager{deps: Deps{Store: store, Log: hclog.NewNullLogger()}}}
+	leader := &term{Manager: &Manager{deps: Deps{Store: store, Log: hclog.NewNullLogger()}}, gateways: gateways.New(store, route.Route{})}
 	leader.state.Store(&state{})
 
 	require.NoError(t, leader.restoreDocuments(t.Context(), saved, nil))

@@ -165,7 +165,6 @@ func (r *run) hold(ctx context.Context, a *attempt, phase clientswitch.Phase, fi
 	if a.Kind == Failover { // its first step may last until the plan's deadline
 		deadline = time.Now().Add(gateways.HoldTimeout)
 	}
-	r.heldAt = time.Now()
 	return r.gateways.Hold(ctx, a.Generation, clientswitch.Hold{Plan: a.ID, Phase: phase, Finishing: finishing, Forced: a.Kind == Failover}, deadline)
 }
 
@@ -231,7 +230,7 @@ func (r *run) handOff(ctx context.Context, a *attempt) error {
 	finishing := slices.SortedFunc(maps.Keys(open), func(a, b clientswitch.Producer) int {
 		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Epoch, b.Epoch))
 	})
-	if !slices.Equal(finishing, v.Hold.Finishing) || time.Since(r.heldAt) > confirmWait {
+	if !slices.Equal(finishing, v.Hold.Finishing) {
 		err = r.hold(ctx, a, clientswitch.HoldTransactions, finishing)
 	}
 	return cmp.Or(err, errUnconfirmed)

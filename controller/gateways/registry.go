@@ -196,13 +196,15 @@ func (r *Registry) Register(ctx context.Context, report *clientswitch.Report) er
 	if report.ID == "" || report.Instance == "" || max(len(report.ID), len(report.Instance), len(report.Address)) > maxNameBytes {
 		return fmt.Errorf("%w: id and instance must not be empty, and they and address must have at most %d bytes", control.ErrInvalid, maxNameBytes)
 	}
-	if v := r.View(); v.ahead(report) { // another leader may have changed the record
-		if err := r.Load(ctx); err != nil {
+	if r.View().ahead(report) {
+		if err := r.recoverFrom(ctx, report); err != nil {
 			return err
 		}
 	}
 	r.publish(func(v *View) {
-		last, next := cmp.Or(v.contacts[report.Instance], &contact{}), &contact{*report, time.Now(), time.Now()}
+		now := time.Now()
+		last := cmp.Or(v.contacts[report.Instance], &contact{first: now})
+		next := &contact{*report, now, now, last.first}
 		if report.Survey == nil {
 			next.Survey, next.surveyedAt = last.Survey, last.surveyedAt
 		}
@@ -221,6 +223,26 @@ func (r *Registry) Register(ctx context.Context, report *clientswitch.Report) er
 	})
 }
 
+// recoverFrom reads the record, which another leader may have changed. If the record is older than the report, the state was lost,
+// for example with a standby that was replaced. The gateway then restores it, provided that both name the same active cluster.
+// A gateway that has confirmed a hold cannot do that, because it may have missed a switch.
+func (r *Registry) recoverFrom(ctx context.Context, report *clientswitch.Report) error {
+	return r.update(ctx, func(v *View) (err error) {
+		switch s := report.Switch; {
+		case !v.ahead(report) || !v.Owned() || v.Hold != nil || report.OnTarget != v.OnTarget || report.Confirmed:
+			return errUnchanged
+		case report.Applied.Generation == v.Generation:
+		case s == nil:
+			return errUnchanged
+		default:
+			v.SwitchedAt, v.EpochShift = s.At, s.EpochShift
+			v.Current, err = r.save(ctx, report.Applied.Generation, &Switch{Topics: s.Topics})
+		}
+		v.Generation, v.Revision = report.Applied.Generation, report.Applied.Revision+1
+		return err
+	})
+}
+
 func (v *View) register(report *clientswitch.Report) error {
 	switch ahead := v.where(func(c *contact) bool { return v.ahead(&c.Report) && !v.silent(c.Instance) }); {
 	case !v.Owned():
@@ -228,8 +250,8 @@ func (v *View) register(report *clientswitch.Report) error {
 	case report.Leaving:
 		v.remove(func(instance string, _ Registration) bool { return instance == report.Instance })
 		return nil
-	case v.ahead(report) && report.Applied.Generation == v.Generation && report.OnTarget == v.OnTarget && !report.Confirmed:
-		v.Revision = report.Applied.Revision + 1 // only aborted holds were lost, because a switch needs this gateway's confirmation
+	case v.ahead(report): // the gateway ignores the directive, and adds its Switch to the next report
+		return errUnchanged
 	case len(ahead) > 0:
 		return fmt.Errorf("gateway %s: %s", ahead[0], lostState)
 	case len(v.Instances) >= maxInstances && v.Instances[report.Instance].ID == "":
@@ -242,6 +264,9 @@ func (v *View) register(report *clientswitch.Report) error {
 // Poll returns the directive for a registered report. It waits up to clientswitch.PollTimeout for a new directive.
 func (r *Registry) Poll(ctx context.Context, report *clientswitch.Report) *clientswitch.Directive {
 	return r.Await(ctx, clientswitch.PollTimeout, func(v *View) bool {
+		if report.Switch != nil && v.ahead(report) { // the gateway has nothing more to send
+			return false
+		}
 		return report.Leaving || report.Applied == nil || *report.Applied != v.Version || report.SurveyID != v.surveyID || !v.Owned()
 	}).directive(r.name, report.Applied)
 }
@@ -261,7 +286,7 @@ func (r *Registry) Remove(ctx context.Context, id string) error {
 		case !slices.Contains(v.Unresponsive(), id):
 			return fmt.Errorf("%w: gateway %s is running; stop it and delete its --state first", control.ErrExists, id)
 		}
-		v.remove(func(_ string, r Registration) bool { return r.ID == id })
+		v.remove(func(instance string, r Registration) bool { return r.ID == id && v.silent(instance) })
 		return nil
 	})
 }

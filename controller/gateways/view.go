@@ -29,6 +29,7 @@ type contact struct {
 	clientswitch.Report
 
 	at, surveyedAt time.Time
+	first          time.Time // of the first report to this leader
 }
 
 // View is an immutable snapshot of a Registry.
@@ -64,14 +65,15 @@ func (v *View) silent(instance string) bool {
 	return v.now.Sub(cmp.Or(v.contacts[instance], &contact{at: v.since}).at) >= ResponseTimeout
 }
 
-// superseded reports whether an instance has ended with a restart of its gateway.
+// superseded reports whether an instance has ended with a restart of its gateway. An instance that has run beside another
+// instance with its ID may only have lost its connection.
 func (v *View) superseded(instance string) bool {
 	if !v.silent(instance) {
 		return false
 	}
 	last := cmp.Or(v.contacts[instance], &contact{}).at
 	for _, c := range v.contacts {
-		if c.ID == v.Instances[instance].ID && c.at.After(last) {
+		if c.ID == v.Instances[instance].ID && c.at.After(last) && last.Sub(c.first) < clientswitch.PollTimeout {
 			return true
 		}
 	}
@@ -230,7 +232,7 @@ func (v *View) problems(c *contact) (all []string) {
 
 // List describes the gateways, sorted by ID. It combines the instances with one ID.
 func (v *View) List(route string) []clientswitch.Gateway {
-	all := []clientswitch.Gateway{}
+	all, unresponsive := []clientswitch.Gateway{}, v.Unresponsive()
 	for _, c := range v.instances() {
 		if len(all) == 0 || all[len(all)-1].ID != c.ID {
 			all = append(all, clientswitch.Gateway{ID: c.ID, Route: route, Problems: []string{}})
@@ -243,7 +245,7 @@ func (v *View) List(route string) []clientswitch.Gateway {
 		if c.Applied != nil {
 			g.State, g.Cluster, g.Generation = Forwarding, v.cluster(c.OnTarget).Name, c.Applied.Generation
 		}
-		if v.silent(c.Instance) {
+		if slices.Contains(unresponsive, c.ID) {
 			g.State = Unresponsive
 			continue
 		} else if c.Confirmed && v.ahead(&c.Report) || v.Hold != nil && c.Applied != nil && !c.Abandoned {

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -23,10 +24,11 @@ type fakeCutovers struct{ err error }
 func samplePlan() failover.Plan {
 	now, findings := time.Now(), []failover.Finding{{Condition: status.Lagging.Of(status.ScopePartition, "orders-0", "3 records")}}
 	return failover.Plan{
-		ID: "p1", State: failover.Done, Started: now, Deadline: now, Finished: now, Remaining: []string{},
+		ID: "p1", State: failover.Done, Started: now, Deadline: now, Finished: now, Remaining: []string{}, Gateways: []string{"g"},
 		Options: failover.Options{Kind: failover.Failback, Accept: []status.Code{status.Lagging}, Reverse: true, Rebuild: true},
 		Topics:  []string{"orders"}, Steps: []failover.Step{{State: failover.Done, Finished: now}}, Blockers: findings, Warnings: findings,
 		Report: failover.Report{
+			Clients:    []clientswitch.Move{{Outcome: "rejoins", Client: clientswitch.Client{Members: []clientswitch.Member{{}}}}},
 			Changes:    []failover.Difference{{Kind: "acls"}},
 			Partitions: []failover.Partition{{Topic: "orders", SourceEnd: -1, Missing: -1}},
 			Groups:     []failover.Group{{State: "earlier", Partitions: []failover.GroupPartition{{State: "earlier", Reason: "thinned"}}}},
@@ -37,6 +39,18 @@ func samplePlan() failover.Plan {
 func (f fakeCutovers) Start(context.Context, failover.Request) (failover.Plan, error) {
 	return samplePlan(), f.err
 }
+
+func (fakeCutovers) OwnsGateways() bool { return true }
+
+func (f fakeCutovers) ReportGateway(context.Context, *clientswitch.Report) (*clientswitch.Directive, error) {
+	return &clientswitch.Directive{}, f.err
+}
+
+func (f fakeCutovers) Gateways(context.Context) ([]clientswitch.Gateway, error) {
+	return []clientswitch.Gateway{{State: "starting", LastSeen: time.Now(), Problems: []string{}}}, f.err
+}
+
+func (f fakeCutovers) RemoveGateway(context.Context, string) error { return f.err }
 
 func (f fakeCutovers) CheckSource(context.Context) error { return f.err }
 

@@ -825,6 +825,44 @@ paths:
         '409': {$ref: '#/components/responses/CutoverRefused'}
         '422': {$ref: '#/components/responses/Invalid'}
         '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/gateways:
+    get:
+      operationId: listGateways
+      summary: List the gateways that follow the route, with their clients. Both directions of a route have the same list.
+      tags: [read]
+      x-roles: [controller]
+      responses:
+        '200': {description: The gateways in the order of their IDs., content: {application/json: {schema: {$ref: '#/components/schemas/GatewayList'}}}}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/gateways/{id}:
+    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+    delete:
+      operationId: removeGateway
+      summary: End the registration of a gateway. Stop it and delete its state directory first. A gateway that still reports is not removed.
+      tags: [write]
+      x-roles: [controller]
+      security: [{token: []}]
+      responses:
+        '204': {description: The gateway was removed.}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+  /api/v1/gateways/reports:
+    post:
+      operationId: reportGateway
+      summary: Register a gateway, and wait up to one second for a new directive. Only causeway gateway sends this request.
+      tags: [write]
+      x-roles: [controller]
+      security: [{token: []}]
+      requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/GatewayReport'}}}}
+      responses:
+        '200': {description: The current directive., content: {application/json: {schema: {$ref: '#/components/schemas/GatewayDirective'}}}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '422': {$ref: '#/components/responses/Invalid'}
+        '503': {$ref: '#/components/responses/Unavailable'}
   /api/v1/gaps/accept:
     post:
       operationId: acceptGaps
@@ -1503,6 +1541,93 @@ components:
         partitions: {type: array, items: {$ref: '#/components/schemas/CutoverPartition'}, description: 'A forecast in a dry run, and otherwise the results so far.'}
         groups: {type: array, items: {$ref: '#/components/schemas/CutoverGroup'}}
         changes: {type: array, items: {$ref: '#/components/schemas/Difference'}, description: 'The ACLs and topic configs that a promotion changes on the target.'}
+        gateways: {type: array, items: {type: string}, description: 'The IDs of the gateways at the start. Absent unless the plan moves their clients.'}
+        clients: {type: array, items: {$ref: '#/components/schemas/GatewayClient'}}
+    GatewayList:
+      type: object
+      required: [gateways]
+      properties:
+        gateways: {type: array, items: {$ref: '#/components/schemas/Gateway'}}
+    Gateway:
+      type: object
+      required: [id, route, address, state, cluster, generation, problems, clients]
+      properties:
+        id: {type: string}
+        route: {type: string}
+        address: {type: string}
+        state: {type: string, enum: [forwarding, holding, starting, unresponsive]}
+        cluster: {type: string, description: 'The cluster to which the gateway forwards. Empty if it is unknown.'}
+        generation: {type: integer, description: The number of switches so far.}
+        last_seen: {type: string, format: date-time}
+        problems: {type: array, items: {type: string}}
+        clients: {type: array, nullable: true, items: {$ref: '#/components/schemas/GatewayClient'}, description: Null if the clients are unknown.}
+    GatewayClient:
+      type: object
+      description: The connections with one client ID from one host. Only a cutover has outcome and detail.
+      required: [client_id, host, connections]
+      properties:
+        client_id: {type: string}
+        host: {type: string}
+        software: {type: string}
+        connections: {type: integer}
+        sasl: {type: boolean}
+        produces: {type: array, items: {type: string}}
+        consumes: {type: array, items: {type: string}}
+        producer_ids: {type: array, items: {type: integer, format: int64}}
+        transactional_ids: {type: array, items: {type: string}}
+        members: {type: array, items: {$ref: '#/components/schemas/GatewayMember'}}
+        commits: {type: array, items: {type: string}}
+        outcome: {type: string, enum: [continues, rejoins, may_repeat, reinitializes, needs_restart, blocks]}
+        detail: {type: string}
+    GatewayMember:
+      type: object
+      required: [group, id, client_id, protocol]
+      properties:
+        group: {type: string}
+        id: {type: string}
+        client_id: {type: string}
+        protocol: {type: string}
+        released: {type: boolean}
+    GatewayReport:
+      type: object
+      description: An internal message, which package internal/clientswitch describes.
+      required: [id, instance]
+      properties:
+        id: {type: string}
+        instance: {type: string}
+        number: {type: integer, format: int64}
+        address: {type: string}
+        leaving: {type: boolean}
+        applied: {type: object, additionalProperties: true}
+        on_target: {type: boolean}
+        survey_id: {type: string}
+        confirmed: {type: boolean}
+        abandoned: {type: boolean}
+        members: {type: array, items: {$ref: '#/components/schemas/GatewayMember'}}
+        transactions: {type: array, items: {type: object, additionalProperties: true}}
+        highest_epoch: {type: integer}
+        switch: {type: object, additionalProperties: true}
+        survey: {type: object, additionalProperties: true}
+    GatewayDirective:
+      type: object
+      description: An internal message, which package internal/clientswitch describes.
+      required: [generation, revision, route, active, standby, on_target]
+      properties:
+        generation: {type: integer}
+        revision: {type: integer, format: int64}
+        route: {type: string}
+        active: {$ref: '#/components/schemas/GatewayCluster'}
+        standby: {$ref: '#/components/schemas/GatewayCluster'}
+        on_target: {type: boolean}
+        switch: {type: object, additionalProperties: true}
+        hold: {type: object, additionalProperties: true}
+        survey_id: {type: string}
+    GatewayCluster:
+      type: object
+      required: [name, id]
+      properties:
+        name: {type: string}
+        id: {type: string}
     CutoverStep:
       type: object
       required: [name, description, state, detail]

@@ -32,6 +32,9 @@ type Report struct {
 	// HighestEpoch is the highest leader epoch that the gateway has sent to a client.
 	HighestEpoch int32 `json:"highest_epoch"`
 
+	// Switch is set after a directive of an earlier generation, so that a leader that has lost its state can restore it.
+	Switch *Switch `json:"switch,omitempty"`
+
 	// Survey is set every SurveyInterval, and after a new Directive.SurveyID.
 	Survey *Survey `json:"survey,omitempty"`
 }

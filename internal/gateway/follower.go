@@ -209,6 +209,9 @@ func (f *follower) exchange(ctx context.Context) (*clientswitch.Directive, error
 // accept makes a directive the current one, and stores it.
 func (f *follower) accept(ctx context.Context, d *clientswitch.Directive) error {
 	old := f.state.Directive
+	if f.identity.Switch = nil; old != nil && d.Generation < old.Generation {
+		f.identity.Switch = old.Switch
+	}
 	if old != nil && d.Generation == old.Generation {
 		d.Switch = old.Switch
 	}

@@ -154,6 +154,7 @@ func TestGatewaysFollowEveryCutover(t *testing.T) {
 	require.NoError(t, err)
 	last := clientswitch.Sequence{Producer: clientswitch.Producer{ID: id, Epoch: epoch}, Last: 2}
 	shift := int32(7)
+	w.a.consume("orders", 2)
 	for i, to := range []*site{w.b, w.a, w.b} {
 		plan := m.promoteAndReverse()
 		require.Equal(t, []string{"one"}, plan.Gateways)
@@ -165,6 +166,7 @@ func TestGatewaysFollowEveryCutover(t *testing.T) {
 		require.Equal(t, []route.Offset{3}, topic.Offsets)
 		require.Contains(t, topic.Sequences, last)
 		require.Greater(t, s.EpochShift, shift)
+		require.EqualValues(t, 2, to.committed("orders"))
 		shift = s.EpochShift
 	}
 	require.Equal(t, "conflict", codeOf(m.Send(t.Context(), http.MethodDelete, "/api/v1/routes/"+reverse, nil, nil)))
@@ -334,7 +336,6 @@ func TestStoppedGatewayBlocksUntilItIsRemoved(t *testing.T) {
 	m, g := w.withGateway()
 	m.gateway("two").stop()
 	m.gateway("three").stop()
-	m.gateway("one").stop() // another instance has this ID
 	require.Equal(t, "conflict", codeOf(m.RemoveGateway(t.Context(), "one")))
 	require.Equal(t, "not_found", codeOf(m.RemoveGateway(t.Context(), "four")))
 	require.NoError(t, m.RemoveGateway(t.Context(), "three"))

@@ -1,0 +1,150 @@
+package gateways
+
+import (
+	"bytes"
+	"context"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
+
+func TestMain(m *testing.M) { testkit.Main(m) }
+
+type store struct {
+	documents sync.Map
+	err       error // of every write
+}
+
+func (s *store) Document(_ context.Context, name string) ([]byte, error) {
+	value, _ := s.documents.Load(name)
+	text, _ := value.([]byte)
+	return text, nil
+}
+
+func (s *store) SwapDocument(ctx context.Context, name string, old, next []byte) error {
+	if now, _ := s.Document(ctx, name); !bytes.Equal(now, old) {
+		return offsets.ErrConflict
+	} else if s.err == nil {
+		s.documents.Store(name, next)
+	}
+	return s.err
+}
+
+// leader is the registry of one term.
+type leader struct {
+	*Registry
+
+	t *testing.T
+}
+
+func lead(t *testing.T, s *store, key string) leader {
+	t.Helper()
+	r := New(s, route.Route{Name: key})
+	require.NoError(t, r.Load(t.Context()))
+	return leader{r, t}
+}
+
+func (l leader) start(id, instance string) error {
+	return l.Register(l.t.Context(), &clientswitch.Report{ID: id, Instance: instance})
+}
+
+func (l leader) confirm(id, instance string) {
+	v := l.View()
+	report := &clientswitch.Report{ID: id, Instance: instance, Applied: &v.Version, OnTarget: v.OnTarget, Confirmed: v.Hold != nil}
+	require.NoError(l.t, l.Register(l.t.Context(), report))
+}
+
+func (l leader) hold(plan string) error {
+	return l.Hold(l.t.Context(), 0, clientswitch.Hold{Plan: plan, Phase: clientswitch.HoldAll}, time.Now().Add(time.Hour))
+}
+
+func (l leader) commit() error {
+	return l.Commit(l.t.Context(), l.View(), &Switch{MirrorIDs: []int64{1}})
+}
+
+func TestTwoLeadersAgreeOnTheResultOfAHold(t *testing.T) {
+	t.Parallel()
+	s := &store{}
+	deposed, current := lead(t, s, "r"), lead(t, s, "r")
+	require.NoError(t, current.hold("1"))
+	require.NoError(t, deposed.Abort(t.Context(), 0, Abort{Plan: "1"}))
+	require.Error(t, current.commit())
+	require.Error(t, current.hold("1"))
+
+	require.NoError(t, current.hold("2"))
+	require.NoError(t, deposed.start("g", "g1"))
+	require.NotNil(t, deposed.Poll(t.Context(), &clientswitch.Report{}).Hold)
+	require.Error(t, current.commit(), "the new gateway has not confirmed")
+	current.confirm("g", "g1")
+	require.NoError(t, current.commit())
+	require.ErrorIs(t, deposed.Abort(t.Context(), 0, Abort{Plan: "2"}), ErrCommitted)
+
+	require.NoError(t, current.Move(t.Context(), current.View(), nil))
+	require.Error(t, deposed.Move(t.Context(), deposed.View(), nil))
+	require.Error(t, deposed.hold("2"))
+	require.True(t, deposed.View().OnTarget)
+}
+
+func TestInterruptedHandOverHasNoOwner(t *testing.T) {
+	t.Parallel()
+	a, b := &store{err: offsets.ErrUnavailable}, &store{}
+	forward, reverse := lead(t, b, "r"), lead(t, a, "r.reverse")
+	deposed := lead(t, b, "r")
+	require.NoError(t, forward.hold("1"))
+	forward.confirm("g", "g1")
+	require.NoError(t, forward.commit())
+	require.NoError(t, forward.Move(t.Context(), forward.View(), nil))
+	require.Error(t, forward.HandOver(t.Context(), reverse.Registry, (*View).Moved))
+	require.ErrorIs(t, deposed.start("h", "h1"), ErrNotOwned)
+	require.ErrorIs(t, reverse.start("h", "h1"), ErrNotOwned)
+
+	a.err = nil
+	stale := lead(t, a, "r.reverse")
+	require.NoError(t, lead(t, b, "r").HandOver(t.Context(), reverse.Registry, (*View).Moved))
+	require.NoError(t, reverse.start("h", "h1"))
+	require.NoError(t, forward.HandOver(t.Context(), stale.Registry, (*View).Moved))
+	v := lead(t, a, "r.reverse").View()
+	require.Equal(t, []string{"g", "h"}, v.IDs())
+	require.Equal(t, forward.View().Switch, v.Switch)
+}
+
+func TestOnlyARestartReplacesASilentInstance(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := lead(t, &store{}, "r")
+		for range 2 {
+			l.confirm("restarted", "r1")
+			l.confirm("twin", "t1")
+			l.confirm("twin", "t2")
+			<-time.After(ResponseTimeout)
+		}
+		l.confirm("restarted", "r2")
+		l.confirm("twin", "t2")
+		require.Equal(t, []string{"twin"}, l.View().Unresponsive())
+		require.NoError(t, l.Remove(t.Context(), "twin"))
+
+		require.NoError(t, l.Register(t.Context(), &clientswitch.Report{ID: "restarted", Instance: "r2", Number: 2, Leaving: true}))
+		l.confirm("restarted", "r2") // a late report
+		require.Empty(t, l.View().IDs())
+	})
+}
+
+func TestGatewayRestoresLostStateOfTheSameCluster(t *testing.T) {
+	t.Parallel()
+	l := lead(t, &store{}, "r")
+	moved := &clientswitch.Switch{EpochShift: 9, Topics: map[string]clientswitch.MovedTopic{"orders": {}}}
+	for i, r := range []clientswitch.Report{{}, {Switch: moved, OnTarget: true}, {Switch: moved, Confirmed: true}, {Switch: moved}} {
+		r.ID, r.Instance, r.Applied = "g", "g1", &clientswitch.Version{Generation: 2}
+		require.NoError(t, l.Register(t.Context(), &r))
+		require.Equal(t, i == 3, l.start("h", "h1") == nil, i)
+	}
+	require.Equal(t, moved, l.Poll(t.Context(), &clientswitch.Report{}).Switch)
+}
