@@ -247,7 +247,7 @@ func (r *run) stop(ctx context.Context, a *attempt) error {
 	return r.deps.Mirror.Stop(ctx, a.names())
 }
 
-// record fences the workers, and stores where the mirrored records end. With the source, it also proves the cutover offsets.
+// record fences the workers, and stores where the mirrored records end.
 func (r *run) record(ctx context.Context, a *attempt) error {
 	// A worker that confirms its stop needs no fence, which would take a target offset.
 	if remaining := time.Until(r.waiting[a.position].since.Add(r.cfg.StopTimeout)); remaining > 0 {
@@ -275,6 +275,19 @@ func (r *run) record(ctx context.Context, a *attempt) error {
 	for i := range parts {
 		o.checkpoints[parts[i].Checkpoint.Partition] = parts[i].Checkpoint
 	}
+	limited, cancel := context.WithTimeout(ctx, r.cfg.ReadTimeout)
+	defer cancel()
+	if err := r.deps.Mirror.MarkPromoted(limited); err != nil { // a failover must not wait for a group coordinator
+		a.add(rule{code: status.PromotionNotMarked, effect: warns}, err.Error())
+	}
+	if a.movesClients() { // they do not wait for the comparison of the logs
+		return nil
+	}
+	return r.reportOffsets(ctx, a, o)
+}
+
+// reportOffsets adds the cutover offsets of recorded topics to the report. With the source, it proves them first.
+func (r *run) reportOffsets(ctx context.Context, a *attempt, o *observation) (err error) {
 	m := &measurement{}
 	if a.WithSource { // the watcher repeats a failed measurement
 		if o, err = r.observeLogs(ctx, o.topics, true); err == nil {
@@ -283,11 +296,6 @@ func (r *run) record(ctx context.Context, a *attempt) error {
 		if err != nil {
 			return err
 		}
-	}
-	limited, cancel := context.WithTimeout(ctx, r.cfg.ReadTimeout)
-	defer cancel()
-	if err := r.deps.Mirror.MarkPromoted(limited); err != nil { // a failover must not wait for a group coordinator
-		a.add(rule{code: status.PromotionNotMarked, effect: warns}, err.Error())
 	}
 	promoted := maps.Clone(r.state.Load().promoted)
 	maps.DeleteFunc(promoted, func(name string, _ *promotion) bool { return !o.selects(name) })

@@ -402,7 +402,7 @@ func (r *run) resumeCommitted(ctx context.Context, a *attempt) error {
 	return r.addNewTopics(ctx, a)
 }
 
-// switchClients ends the hold with the next generation.
+// switchClients ends the hold with the next generation, and completes the report.
 func (r *run) switchClients(ctx context.Context, a *attempt) error {
 	if r.gateways.View().Generation == a.Generation {
 		// One offline partition must not hold all clients for hours. After a drain, its worker has nothing left to write.
@@ -425,7 +425,14 @@ func (r *run) switchClients(ctx context.Context, a *attempt) error {
 			remedy: "Check them with `causeway gateways list`.",
 		}, status.ScopeResource, id, "")
 	}
-	return nil
+	if a.Kind == Undo {
+		return nil
+	}
+	o, err := r.observeLogs(ctx, a.topics(), false)
+	if err != nil {
+		return err
+	}
+	return r.reportOffsets(ctx, a, o)
 }
 
 func (r *run) move(ctx context.Context, a *attempt) error {

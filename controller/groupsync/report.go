@@ -42,6 +42,12 @@ func (r *round) publish() *Status {
 		if m.current.Before(status.Current) {
 			status.Current = m.current
 		}
+		// After a switch of running clients, their former members stay on the old cluster for a moment.
+		if _, active := problems[ActiveOnTarget]; !active {
+			m.activeSince = time.Time{}
+		} else if m.activeSince = cmp.Or(m.activeSince, r.start); len(r.cutovers.FailedBack) > 0 && r.start.Sub(m.activeSince) < r.cfg.Grace {
+			delete(problems, ActiveOnTarget)
+		}
 		for _, result := range m.reported.update(problems, r.start, r.cfg.Grace) {
 			news[result.Problem] = append(news[result.Problem], Group{Group: name, Result: result})
 		}

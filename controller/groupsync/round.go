@@ -30,6 +30,8 @@ type memory struct {
 	assigned []string    // the topics of its members, when the group last had members on the source
 	rows     []Partition // the latest result
 	reported reported
+
+	activeSince time.Time // since when the group has had members on the target
 }
 
 // commit is a committed offset on the source.

@@ -159,6 +159,7 @@ func TestGatewaysFollowEveryCutover(t *testing.T) {
 		plan := m.promoteAndReverse()
 		require.Equal(t, []string{"one"}, plan.Gateways)
 		require.Empty(t, plan.Warnings)
+		require.Equal(t, failover.Totals{Topics: 1, Partitions: 1, Groups: 1, ExactGroups: 1}, plan.Totals)
 		s := g.forwardsTo(to.name, int32(i+1))
 		topic := s.Topics["orders"]
 		require.EqualValues(t, w.a.fake.TopicInfo("orders").TopicID, topic.PublicID)
@@ -170,7 +171,7 @@ func TestGatewaysFollowEveryCutover(t *testing.T) {
 		shift = s.EpochShift
 	}
 	require.Equal(t, "conflict", codeOf(m.Send(t.Context(), http.MethodDelete, "/api/v1/routes/"+reverse, nil, nil)))
-	other := m.on(forward).gateway("two")
+	other := w.run().on(forward).gateway("two") // that process forwards the reports to the other direction of the leader
 
 	m.caughtUp()
 	w.b.down.Store(true)
