@@ -77,12 +77,16 @@ gateway:
   enabled: false # true deploys it alongside the mirror; gateway mode always deploys it
   replicas: 2
   resources: {requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 512Mi}}
-  # The gateway's configuration file. The chart sets listen, port_range, metrics, drain_timeout and the tls_* keys.
+  # The gateway's configuration file. The chart sets listen, port_range, metrics, drain_timeout, state and the tls_* keys.
   config:
     upstream: [] # the bootstrap brokers; required
     advertise: "" # the host name that clients use; defaults to the Service's DNS name inside Kubernetes
     log_format: json
     # A client certificate in upstream_config requires tls.clientCertificates, or allow_anonymous_clients: true here.
+    # With target_upstream, the gateway follows a route and moves its clients at each cutover (docs/client-switch.md).
+    # Unless you set api, it gets the URL, the token and the CA of this release's API.
+    # target_upstream: ["kafka-b:9092"]
+  storage: {size: 1Gi, className: ""} # only with target_upstream: the volume on which each pod stores the active cluster
   port: 9092
   brokerPorts: {first: 9100, last: 9119} # not used with config.broker_names, where all brokers share one port
   # TLS for clients. The Secret contains tls.crt and tls.key, and also ca.crt if clientCertificates is true.
@@ -90,7 +94,7 @@ gateway:
   # ClusterIP or LoadBalancer. NodePort is not supported, because its ports would differ from the advertised ports.
   service: {type: ClusterIP, annotations: {}, loadBalancerSourceRanges: []}
   clients: [] # with networkPolicy: the peers that may use the gateway, in addition to the release's own pods
-  # Like the top-level values. The gateway faces external clients, so it does not get the mirror's secrets.
+  # Like the top-level values. The gateway faces external clients, so it does not get the mirror's Kafka secrets.
   secretMounts: []
   extraEnv: []
   extraVolumes: []

@@ -160,3 +160,18 @@ groups:
         annotations:
           summary: "Process {{ $labels.instance }} has the problem {{ $labels.reason }}."
           runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayprocesswarning
+      # A switch takes seconds. By default, a Java producer fails a record after 2 minutes (delivery.timeout.ms).
+      - alert: CausewayGatewayHolding
+        expr: max by (job, instance) (causeway_gateway_holding) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Gateway {{ $labels.instance }} has held the requests of its clients for a minute, because a cutover has not finished."
+          runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaygatewayholding
+      - alert: CausewayGatewayNoContact
+        expr: time() - max by (job, instance) (causeway_gateway_last_contact_timestamp_seconds) > 120
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "Gateway {{ $labels.instance }} has no contact with the leader of its route. A cutover cannot move its clients."
+          runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaygatewaynocontact

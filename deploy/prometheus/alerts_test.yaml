@@ -357,3 +357,22 @@ tests:
           - {labels: '{alertname="CausewayProcessWarning",reason="routes_incomplete"}', value: 1}
           - {labels: '{alertname="CausewayProcessWarning",reason="backup_failed"}', value: 1}
           - {labels: '{alertname="CausewayProcessWarning",reason="api_certificate_expiring"}', value: 1}
+
+  - name: a gateway takes part in a short switch, and later loses contact during a hold
+    interval: 15s
+    input_series:
+      - {series: 'causeway_build_info{job="causeway",instance="c1",route="r"}', values: "1x200"}
+      - {series: 'causeway_gateway_holding{job="causeway",instance="g1",route="gateway"}', values: "0 1 1 0x36 1x40"}
+      - {series: 'causeway_gateway_last_contact_timestamp_seconds{job="causeway",instance="g1",route="gateway"}', values: "0+15x40 600x40"}
+    promql_expr_test:
+      - {eval_time: 30s, expr: *firing, exp_samples: []}
+      - {eval_time: 9m, expr: *firing, exp_samples: []}
+      - eval_time: 12m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="CausewayGatewayHolding"}', value: 1}
+      - eval_time: 16m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="CausewayGatewayHolding"}', value: 1}
+          - {labels: '{alertname="CausewayGatewayNoContact"}', value: 1}

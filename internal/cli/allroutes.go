@@ -86,7 +86,7 @@ func nameOfSelector(selector string) string {
 }
 
 // routeCommand matches the commands in a message that apply to one route.
-var routeCommand = regexp.MustCompile("`causeway (promote|failover|failback|cutovers|gaps|topics|partitions|groups|offsets|routes resume NAME)[^`]*`")
+var routeCommand = regexp.MustCompile("`causeway (promote|failover|failback|cutovers|gaps|gateways|topics|partitions|groups|offsets|routes resume NAME)[^`]*`")
 
 // inRoute makes the commands in a message select a route, so that an operator can paste them. It does nothing if the selector
 // is empty.

@@ -39,6 +39,9 @@ const (
 	deadlineGracePeriod = 10 * time.Second
 	// defaultCutoverTimeout is the default of --timeout.
 	defaultCutoverTimeout = 5 * time.Minute
+	// gatewayHelp follows the summary of the commands that move clients.
+	gatewayHelp = "\n\nThe clients of the route's gateways move while they run; --dry-run shows the outcome for each." +
+		"\nStop all other clients first, and start them on the target afterwards."
 )
 
 // cutoverCommand is a command that starts a cutover of any kind. The plan and the progress go to stderr, and the report goes
@@ -74,11 +77,13 @@ func newCutover(kind failover.Kind, stdout, stderr io.Writer) *cobra.Command {
 	switch kind {
 	case failover.Promote:
 		cmd.Short = "Move topics to the target in a planned cutover (exits with 1 unless all topics have moved)"
+		cmd.Long = cmd.Short + gatewayHelp
 		cmd.Example = "  causeway promote --topics 'orders,payments\\..*' --dry-run\n  causeway promote --reverse --timeout 10m --report promote.json --yes"
-		waitsFor = "how long to wait for the clients to stop and for the mirror to catch up"
+		waitsFor = "how long to wait for the clients to stop or to be held by their gateways, and for the mirror to catch up"
 		set.BoolVar(&c.request.Reverse, "reverse", false, "also mirror the topics back, so that the source becomes the standby")
 	case failover.Failover:
 		cmd.Short = "Move topics to the target after the source is lost (--dry-run shows what would be lost now)"
+		cmd.Long = cmd.Short + gatewayHelp
 		cmd.Example = "  causeway failover --dry-run\n  causeway failover --topics orders --report failover.json --yes"
 		waitsFor = "how long to wait for the records in memory and on disk to reach the target"
 	case failover.Failback:
@@ -354,7 +359,11 @@ func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, pla
 		if planned {
 			verb = "Start"
 		}
-		if err = c.ask(ctx, fmt.Sprintf("%s the %s of %s?", verb, plan.Kind, human.Plural(plan.Totals.Topics, "topic"))); err != nil {
+		question := fmt.Sprintf("%s the %s of %s", verb, plan.Kind, human.Plural(plan.Totals.Topics, "topic"))
+		if planned && len(plan.Gateways) > 0 {
+			question += ", and move the running clients of " + human.Plural(len(plan.Gateways), "gateway")
+		}
+		if err = c.ask(ctx, question+"?"); err != nil {
 			return shown, err
 		}
 	}
@@ -441,6 +450,7 @@ func (p *prompt) ask(ctx context.Context, question string) error {
 func (c *cutoverCommand) showPlan(plan *failover.Plan) {
 	t := newTable(c.stderr)
 	t.route = c.route
+	moveRows(t, plan.Clients)
 	planSummary(t, plan)
 	planSteps(t, plan)
 	findingRows(t, "warning", plan.Warnings)

@@ -49,6 +49,7 @@ func (r *cutoverReport) rows(t *table) {
 		partitionOffsets(t, &r.Plan)
 		groupOffsets(t, &r.Plan)
 		differenceRows(t, "CHANGE ON "+r.Target, r.Changes)
+		moveRows(t, r.Clients)
 	}
 	planSummary(t, &r.Plan)
 	if r.State != failover.Done {
@@ -111,6 +112,10 @@ func planSummary(t *table, p *failover.Plan) {
 	}
 	if p.Kind == failover.Promote || p.Kind == failover.Failover {
 		t.row("Groups:", exactGroups(p.Totals))
+	}
+	if len(p.Gateways) > 0 {
+		t.row("Gateways:", firstNames(p.Gateways))
+		t.row("Clients:", outcomeCounts(p.Clients))
 	}
 	if partitions != "" || p.Kind != failover.Failback {
 		t.row(missing, p.Totals.MissingText())

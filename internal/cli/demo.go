@@ -25,7 +25,8 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 		Use: "demo", Short: "Run a self-contained demo: two small clusters, a record generator and a mirror", Args: argsFromUsage,
 		Example: `  causeway demo
   causeway demo --for 10s --rate 20000
-  causeway demo --failover`,
+  causeway demo --failover
+  causeway demo --switch`,
 		RunE: action(func(ctx context.Context) error {
 			s := demoSettings(listen, &flags)
 			if cfg.Failover && !flags.set.Changed("log-level") { // the warnings about the killed source would hide the steps
@@ -36,6 +37,12 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 			}
 			screen, logs, finish := openConsole(s.Log.Format, stdout, stderr)
 			defer finish()
+			cfg.Gateway = func(ctx context.Context, args ...string) error {
+				gateway := newGateway(io.Discard, logs)
+				gateway.SilenceErrors, gateway.SilenceUsage = true, true
+				gateway.SetArgs(append(args, "--log-level", s.Log.Level, "--log-format", s.Log.Format))
+				return gateway.ExecuteContext(ctx)
+			}
 			return program.WithLogFormat(s.Log.Format, demo.Run(ctx, cfg, &s, demo.Console{
 				Log: s.Logger("causeway", logs), Printf: screen.printf,
 				Progress: func(ctx context.Context, snapshot func() []status.Route) { showProgress(ctx, screen, snapshot) },
@@ -48,6 +55,7 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 	set.DurationVar(&cfg.Duration, "for", 0, "stop after this duration, compare the clusters and exit with 0 if they are equal; 0s runs until interrupted")
 	set.StringVar(&cfg.Dir, "dir", "", "directory `DIR` that stores cluster data and checkpoints between runs (default: memory and a temporary directory)")
 	set.BoolVar(&cfg.Failover, "failover", false, "kill the source after --for (default 5s), fail over, and exit with 0 if a consumer group has missed no mirrored record")
+	set.BoolVar(&cfg.Switch, "switch", false, "move running clients to the target and back through a gateway, then keep running; --for starts after that")
 	flags.register(cmd, "log-level", "log-format")
 	return cmd
 }

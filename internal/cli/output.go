@@ -352,13 +352,13 @@ func (t *table) colorize(cell string) string {
 	color := defaultColor
 	for word := range strings.FieldsFuncSeq(cell, func(r rune) bool { return r == ' ' || r == ',' || r == ':' }) {
 		switch word {
-		case "halted", "gone", "stopped", "error", "failed", "timed_out":
+		case "halted", "gone", "stopped", "error", "failed", "timed_out", "unresponsive", "blocks", "needs_restart":
 			color = red
-		case "degraded", "unassigned", "suspended", "silent", "warning", "skipped":
+		case "degraded", "unassigned", "suspended", "silent", "warning", "skipped", "holding", "may_repeat", "reinitializes":
 			if color != red {
 				color = yellow
 			}
-		case "mirroring", "active", "exact", "done":
+		case "mirroring", "active", "exact", "done", "forwarding", "continues", "rejoins":
 			if color == defaultColor {
 				color = green
 			}

@@ -114,7 +114,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		newDemo(stdout, stderr), newRun(stdout, stderr), newGateway(stdout, stderr), newStatus(stdout), newRoutes(stdout), newTopics(stdout), newPartitions(stdout),
 		newGroups(stdout, stderr),
 		newCutover(failover.Promote, stdout, stderr), newCutover(failover.Failover, stdout, stderr), newCutover(failover.Failback, stdout, stderr),
-		newCutovers(stdout, stderr), newGaps(stdout, stderr),
+		newCutovers(stdout, stderr), newGaps(stdout, stderr), newGateways(stdout, stderr),
 		newWorkers(stdout), newDeadLetters(stdout), newOffsets(stdout), newBackup(stdout), newRestore(stdout), newEvents(), newWait(),
 		newSync(), newVerify(stdout, stderr), newCheck(stdout, stderr), newConfig(stdout), newState(stdout, stderr), newZooKeeper(stdout), newVersion(stdout),
 		newLogLevel(stdout), newSupportBundle(stdout),

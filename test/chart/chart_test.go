@@ -53,7 +53,7 @@ func valueSets(t *testing.T) map[string]map[string]any {
 		require.NoError(t, err)
 		sets[strings.TrimSuffix(filepath.Base(file), "-values.yaml")] = values
 	}
-	require.Len(t, sets, 9)
+	require.Len(t, sets, 10)
 	document, err := os.ReadFile("../../docs/deploy.md")
 	require.NoError(t, err)
 	_, text, ok := strings.Cut(string(document), "```yaml sjc1-dca1.yaml\n")
@@ -308,6 +308,8 @@ func TestInvalidValuesAreRejected(t *testing.T) {
 		"gateway.config.upstream: must":     `mode: gateway`,
 		"gateway.config.advertise: must":    `gateway: {enabled: true, config: {upstream: ["a:1"]}, service: {type: LoadBalancer}}`,
 		"gateway.tls.secret: must":          `gateway: {enabled: true, config: {upstream: ["a:1"], broker_names: "b{id}.a"}}`,
+		"target_upstream: must":             `gateway: {enabled: true, config: {upstream: ["a:1"], api: "http://m"}}`,
+		"gateway.config.api: must":          `{mode: gateway, gateway: {config: {upstream: ["a:1"], target_upstream: ["b:1"]}}}`,
 		"gateway.port: must":                `gateway: {enabled: true, config: {upstream: ["a:1"]}, port: 8080}`,
 		"gateway.brokerPorts: must be":      `gateway: {enabled: true, config: {upstream: ["a:1"]}, brokerPorts: {last: 9000}}`,
 		"excludes gateway.port":             `gateway: {enabled: true, config: {upstream: ["a:1"]}, port: 9119}`,

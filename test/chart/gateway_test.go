@@ -64,6 +64,27 @@ func TestGatewayModeHasNoMirrorChecksOrAlerts(t *testing.T) {
 			alerts[rule.Alert] = rule.Expr.String()
 		}
 	}
-	require.Len(t, alerts, 2)
+	require.Len(t, alerts, 4)
 	require.Equal(t, "absent(causeway_gateway_brokers{"+scope+"})", alerts["CausewayAbsent"])
+}
+
+func TestFollowingGatewayKeepsItsStateAndReachesTheAPI(t *testing.T) {
+	t.Parallel()
+	all := renderedWith(t, "switch", `{tls: {secret: api-tls}, service: {port: 443}, networkPolicy: {enabled: true}}`)
+	set := of[apps.StatefulSet](all)[0].Spec
+	pod, config := set.Template.Spec, workloads(all)[0].config()
+	requireHardened(t, pod)
+	requireService(t, all, set.ServiceName, set.Template.Labels)
+	require.Contains(t, pod.Containers[0].VolumeMounts, core.VolumeMount{Name: set.VolumeClaimTemplates[0].Name, MountPath: "/var/lib/causeway"})
+	require.EqualValues(t, "Delete", set.PersistentVolumeClaimRetentionPolicy.WhenScaled)
+	require.Contains(t, config, "api: https://mirror-causeway.mirrors.svc:443\napi_ca: /etc/causeway/auth/ca.crt\n")
+	require.Equal(t, []core.KeyToPath{{Key: "ca.crt", Path: "ca.crt"}}, pod.Volumes[1].Projected.Sources[1].Secret.Items,
+		"the gateway must not get the private key of the API")
+	require.True(t, slices.ContainsFunc(of[networking.NetworkPolicy](all), func(p *networking.NetworkPolicy) bool {
+		return p.Name == "mirror-causeway" && matches(p.Spec.Ingress[0].From[0].PodSelector.MatchLabels, set.Template.Labels)
+	}))
+
+	other := workloads(renderedWith(t, "switch", `gateway: {config: {api: "https://other.example.com"}}`))[0]
+	require.NotContains(t, other.config(), "token_file", "the release's token must not be sent to another API")
+	require.Len(t, other.template.Spec.Volumes, 1)
 }

@@ -146,7 +146,7 @@ func TestChartGatewayProxiesClients(t *testing.T) {
 		"9100-9105", fmt.Sprintf("%d-%d", ports[2], ports[2])).Replace(c.gateway)
 	h := host{files: []string{"/etc/causeway/gateway.yaml", write(t, t.TempDir(), "gateway.yaml", text)}}
 	start(t, "gateway", h.command(t, c.commands["gateway"])...)
-	eventually(t, "the probes pass", func() bool { status, _ := get(t, "http://"+metricsAddress+"/healthz"); return status == http.StatusOK })
+	eventually(t, "the probes pass", func() bool { status, _ := get(t, "http://"+metricsAddress+"/readyz"); return status == http.StatusOK })
 	_, body := get(t, "http://"+metricsAddress+"/metrics")
 	require.Contains(t, body, "causeway_gateway_brokers{", "CausewayAbsent would fire for an idle gateway")
 	require.NotContains(t, body, "causeway_build_info", "the gateway would suppress CausewayAbsent for the mirror")
@@ -158,6 +158,36 @@ func TestChartGatewayProxiesClients(t *testing.T) {
 	_, body = get(t, "http://"+metricsAddress+"/metrics")
 	require.Contains(t, body, `request="Produce"`)
 	require.Contains(t, body, `request="Fetch"`)
+}
+
+// A new gateway pod is ready only after it has reached the API. A replaced pod is ready without the API.
+func TestChartGatewayRestartsWithoutTheMirror(t *testing.T) {
+	testkit.Integration(t)
+	t.Parallel()
+	c, l := newRenderedChart(t, "switch"), newLab(t, "charted-switch")
+	mirror, volume := c.localHost(t, l, "run-0"), t.TempDir()
+	binary(t, "causeway")
+	ports, err := kafkad.FreePorts(3)
+	require.NoError(t, err)
+	startGateway := func(api string) *kafkatest.Program {
+		text := strings.NewReplacer("kafka-a:9092", l.source.Bootstrap()[0], "kafka-b:9092", l.target.Bootstrap()[0],
+			"http://mirror-causeway.mirrors.svc:8080", api, ":9092", kafkad.Loopback(ports[0]), ":8080", kafkad.Loopback(ports[1]),
+			"9100-9105", fmt.Sprintf("%d-%[1]d", ports[2]), "/var/lib/causeway", volume,
+			"/etc/causeway/auth/token", write(t, t.TempDir(), "token", "s3cret")).Replace(c.gateway)
+		h := host{files: []string{"/etc/causeway/gateway.yaml", write(t, t.TempDir(), "gateway.yaml", text)}}
+		return start(t, "gateway", h.command(t, c.commands["gateway"])...)
+	}
+	probe := func(path string, want int) {
+		eventually(t, path, func() bool { status, _ := get(t, "http://"+kafkad.Loopback(ports[1])+path); return status == want })
+	}
+	first := startGateway(mirror.environ["CAUSEWAY_API"])
+	probe("/healthz", http.StatusOK)
+	probe("/readyz", http.StatusServiceUnavailable)
+	mirror.startPod(t, "run", c.commands["run"])
+	probe("/readyz", http.StatusOK)
+	require.NoError(t, first.Stop())
+	startGateway("http://127.0.0.1:1")
+	probe("/readyz", http.StatusOK)
 }
 
 // All pods share one configuration file, which names a spill directory. Only the worker pods have that directory.

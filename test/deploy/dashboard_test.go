@@ -72,7 +72,7 @@ func TestDashboardQueriesUseDocumentedMetrics(t *testing.T) {
 	file, err := yaml.Marshal(map[string]any{"groups": []any{map[string]any{"name": "dashboard", "rules": records}}})
 	require.NoError(t, err)
 	promtool(t, "", "check", "rules", write(t, t.TempDir(), "queries.yaml", string(file)))
-	seen, detail := strings.Join(slices.Collect(maps.Values(all)), "\n"), regexp.MustCompile("^causeway_(gateway_brokers|helix_|network_|purgatory_|route_degraded|spill_items|spill_rollbacks)")
+	seen, detail := strings.Join(slices.Collect(maps.Values(all)), "\n"), regexp.MustCompile("^causeway_(gateway_(brokers|generation|duplicate)|helix_|network_|purgatory_|route_degraded|spill_items|spill_rollbacks)")
 	for name := range listed {
 		if !detail.MatchString(name) {
 			require.Contains(t, seen, name, "no panel shows this metric")

@@ -20,7 +20,7 @@ func TestEveryModeInstallsAndUpgrades(t *testing.T) {
 	inNamespaces(t, func() {
 		startControlPlane(t)
 		// The values named everything use cluster mode, with a gateway.
-		for name, pods := range map[string]int{"run": 3, "routes": 3, "everything": 3 + 4 + 2, "standalone": 1, "gateway": 2} {
+		for name, pods := range map[string]int{"run": 3, "routes": 3, "everything": 3 + 4 + 2, "standalone": 1, "gateway": 2, "switch": 3 + 2} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
 				r := newRelease(t, name, chart+"/ci/"+name+"-values.yaml")

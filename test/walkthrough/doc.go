@@ -4,7 +4,7 @@
 // These documents run with the real programs, ZooKeeper and brokers, and with Helix 0.6.8 in place of uReplicator:
 // docs/migrate-from-ureplicator.md, docs/migrate-from-mirrormaker2.md, docs/cluster.md, docs/operations.md, and the
 // cluster commands in docs/cli.md. These run against in-memory clusters: the README, docs/cli.md, docs/api.md,
-// docs/consumer-groups.md, docs/gateway.md, docs/troubleshooting.md and docs/events.md.
+// docs/consumer-groups.md, docs/gateway.md, docs/client-switch.md, docs/troubleshooting.md and docs/events.md.
 //
 // docs/acl-sync.md runs against two real brokers that have authorizers. docs/planned-migration.md,
 // docs/disaster-recovery.md and docs/schema-registry.md run from Kafka 3 to Kafka 4.

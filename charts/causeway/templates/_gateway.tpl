@@ -1,5 +1,10 @@
 {{- define "causeway.gateway.on" -}}{{ if or .Values.gateway.enabled (eq .Values.mode "gateway") }}true{{ end }}{{- end -}}
 
+{{- /* Not empty if the gateway follows a route of this release. The release's token is never sent to another API. */ -}}
+{{- define "causeway.gateway.ownAPI" -}}
+{{- if and .Values.gateway.config.target_upstream (not .Values.gateway.config.api) }}true{{ end -}}
+{{- end -}}
+
 {{- define "causeway.gateway.selector" -}}
 {{ include "causeway.selector" . }}
 app.kubernetes.io/component: gateway
@@ -15,6 +20,16 @@ app.kubernetes.io/component: gateway
 {{- $g := .Values.gateway -}}
 {{- if not $g.config.upstream -}}
 {{- fail "gateway.config.upstream: must list the bootstrap brokers" -}}
+{{- end -}}
+{{- if and (or $g.config.api $g.config.route) (not $g.config.target_upstream) -}}
+{{- fail "gateway.config.target_upstream: must list the bootstrap brokers of the route's target" -}}
+{{- end -}}
+{{- if include "causeway.gateway.ownAPI" . -}}
+{{- if or (eq .Values.mode "gateway") (not (include "causeway.configured" .)) -}}
+{{- fail "gateway.config.api: must be the URL of the mirror's API, because this release has no mirror" -}}
+{{- else if and (or .Values.config.routes (not .Values.config.route)) (not $g.config.route) -}}
+{{- fail "gateway.config.route: must name the route that the gateway follows" -}}
+{{- end -}}
 {{- end -}}
 {{- if and (eq $g.service.type "LoadBalancer") (not $g.config.advertise) -}}
 {{- fail "gateway.config.advertise: must be the host name that clients use for the load balancer" -}}
@@ -50,6 +65,18 @@ app.kubernetes.io/component: gateway
 {{- end -}}
 {{- if $g.tls.clientCertificates -}}
 {{- $_ := set $own "tls_client_ca" "/etc/causeway/tls/ca.crt" -}}
+{{- end -}}
+{{- if $g.config.target_upstream -}}
+{{- $_ := set $own "state" "/var/lib/causeway/gateway" -}}
+{{- end -}}
+{{- if include "causeway.gateway.ownAPI" . -}}
+{{- $host := printf "%s.%s.svc" (include "causeway.fullname" .) .Release.Namespace -}}
+{{- $_ := set $own "api" (printf "%s://%s:%d" (include "causeway.scheme" . | lower) $host (int .Values.service.port)) -}}
+{{- $_ := set $own "route" ($g.config.route | default "default") -}}
+{{- $_ := set $own "token_file" ($g.config.token_file | default "/etc/causeway/auth/token") -}}
+{{- if .Values.tls.secret -}}
+{{- $_ := set $own "api_ca" ($g.config.api_ca | default "/etc/causeway/auth/ca.crt") -}}
+{{- end -}}
 {{- end -}}
 {{- toYaml (mergeOverwrite (deepCopy $g.config) $own) -}}
 {{- end -}}

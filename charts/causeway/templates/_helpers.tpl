@@ -250,13 +250,18 @@ spec:
       containers:
         {{- include "causeway.server" . | nindent 8 }}
   {{- if (.storage).size }}
-  volumeClaimTemplates:
-    - metadata: {name: state}
-      spec:
-        accessModes: [ReadWriteOnce]
-        {{- with .storage.className }}
-        storageClassName: {{ . }}
-        {{- end }}
-        resources: {requests: {storage: {{ .storage.size }}}}
+  {{- include "causeway.stateClaim" .storage | nindent 2 }}
   {{- end }}
+{{- end -}}
+
+{{- /* The volume of each pod of a StatefulSet. Arguments: size and className. */ -}}
+{{- define "causeway.stateClaim" -}}
+volumeClaimTemplates:
+  - metadata: {name: state}
+    spec:
+      accessModes: [ReadWriteOnce]
+      {{- with .className }}
+      storageClassName: {{ . }}
+      {{- end }}
+      resources: {requests: {storage: {{ .size }}}}
 {{- end -}}

@@ -37,7 +37,7 @@ inside the dashboard's JSON.
 {{- end -}}
 {{- $_ := set . "expr" (include "causeway.scoped" (list $ .expr)) -}}
 {{- $_ := merge .labels (include "causeway.releaseLabels" $ | fromYaml) -}}
-{{- if or (not $gateway) (has .alert (list "CausewayAbsent" "CausewayProcessWarning")) -}}
+{{- if or (not $gateway) (regexMatch "^Causeway(Absent|ProcessWarning|Gateway)" .alert) -}}
 {{- $rules = append $rules . -}}
 {{- end -}}
 {{- end -}}

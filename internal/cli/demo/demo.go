@@ -34,6 +34,9 @@ type Config struct {
 	Duration time.Duration // if 0, the demo runs until it is interrupted and does not compare the clusters
 	Dir      string        // stores cluster data and checkpoints; if empty, memory and a temporary directory are used
 	Failover bool          // kill the source after Duration, and move the clients to the target
+	Switch   bool          // move running clients to the target and back; Duration starts after that
+	// Gateway runs `causeway gateway` with the arguments until ctx ends.
+	Gateway func(ctx context.Context, args ...string) error
 }
 
 // Console is the output of the demo.
@@ -52,7 +55,9 @@ func (c Config) Prepare() error {
 	if c.Duration < 0 {
 		errs = append(errs, config.InvalidValue("--for", c.Duration.String(), "must be 0s or more"))
 	}
-	if c.Dir != "" && c.Failover {
+	if c.Switch && (c.Failover || c.Dir != "") {
+		errs = append(errs, errors.New("--switch: cannot be combined with --failover or --dir"))
+	} else if c.Dir != "" && c.Failover {
 		errs = append(errs, config.InvalidValue("--dir", c.Dir, "cannot be combined with --failover, because a later demo would not mirror the promoted topic"))
 	} else if c.Dir != "" {
 		if err := os.MkdirAll(c.Dir, 0o750); err != nil {
@@ -64,8 +69,8 @@ func (c Config) Prepare() error {
 
 // Run runs a prepared demo. It sets the addresses of the clusters and the state directory in f.
 func Run(ctx context.Context, c Config, f *config.File, out Console) (err error) {
-	if c.Failover {
-		c.prepareFailover(f)
+	if c.Failover || c.Switch {
+		c.prepareCutover(f)
 	}
 	dir := c.Dir
 	if dir == "" {
@@ -75,7 +80,7 @@ func Run(ctx context.Context, c Config, f *config.File, out Console) (err error)
 	if err != nil {
 		return fmt.Errorf("failed to create the demo's directory: %w", err)
 	}
-	started, err := startEmbedded(context.WithoutCancel(ctx), c.Dir, c.Duration == 0)
+	started, err := startEmbedded(context.WithoutCancel(ctx), c.Dir, c.Duration == 0 || c.Switch)
 	defer started.close()
 	if err != nil {
 		return err
@@ -102,6 +107,8 @@ func Run(ctx context.Context, c Config, f *config.File, out Console) (err error)
 		out.Printf("topics          %s", strings.Join(f.Route.Topics.Include, ", "))
 		if c.Failover {
 			err = c.playFailover(ctx, started, p.ListenURL(), out)
+		} else if c.Switch {
+			err = c.playSwitch(ctx, started, p.ListenURL(), out)
 		} else if r, found := p.Routes().Route(f.RouteName().Key()); found {
 			err = c.playMirror(ctx, f, r.Mirror(), out)
 		}

@@ -34,9 +34,12 @@ const (
 	lastValue = "end"
 )
 
-// prepareFailover selects one topic and its consumer group.
-func (c *Config) prepareFailover(f *config.File) {
-	c.Duration = cmp.Or(c.Duration, sourceLifetime)
+// prepareCutover selects one topic and its consumer group.
+func (c *Config) prepareCutover(f *config.File) {
+	if c.Failover {
+		c.Duration = cmp.Or(c.Duration, sourceLifetime)
+	}
+	f.Route.PreserveOffsets = c.Switch
 	f.Route.Topics.Include = []string{failoverTopic}
 	f.Route.Sync.Groups.Include, f.Route.Sync.Groups.Interval = []string{failoverGroup}, conf.Duration(time.Second)
 }
@@ -88,7 +91,7 @@ func (d *failoverDemo) runUntilSourceIsKilled(ctx context.Context, source []stri
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	clients, running := errgroup.WithContext(running)
-	clients.Go(func() error { return d.produce(running, source) })
+	clients.Go(func() error { return d.produce(running, source, func(int) {}) })
 	clients.Go(func() error { return consume(running, source, d.processed, groupOptions(kgo.NewOffset().AtStart())...) })
 	backoff.Sleep(running, d.Duration)
 	for !d.groupIsSynced(running) { // a new group needs a moment for its first commit
@@ -110,20 +113,29 @@ func (d *failoverDemo) groupIsSynced(ctx context.Context) bool {
 		!slices.ContainsFunc(g.Partitions, func(p groupsync.Partition) bool { return p.TargetOffset < 0 })
 }
 
-func (d *failoverDemo) failOver(ctx context.Context) error {
-	plan, err := d.api.StartCutover(ctx, failover.Request{Options: failover.Options{Kind: failover.Failover}, Topics: []string{failoverTopic}})
+// cutOver runs a cutover to its end, and prints its steps.
+func (d *failoverDemo) cutOver(ctx context.Context, request failover.Request) (failover.Plan, error) {
+	plan, err := d.api.StartCutover(ctx, request)
 	for err == nil && !plan.State.Finished() {
 		backoff.Sleep(ctx, failoverPoll)
 		plan, err = d.api.Cutover(ctx, plan.ID)
 	}
 	if err != nil {
-		return err
+		return plan, err
 	}
 	if plan.State != failover.Done {
-		return errors.New(plan.Reason)
+		return plan, errors.New(plan.Reason)
 	}
 	for _, step := range plan.Steps {
 		d.out.Printf("   done: %s", step.Description)
+	}
+	return plan, nil
+}
+
+func (d *failoverDemo) failOver(ctx context.Context) error {
+	plan, err := d.cutOver(ctx, failover.Request{Options: failover.Options{Kind: failover.Failover}, Topics: []string{failoverTopic}})
+	if err != nil {
+		return err
 	}
 	d.out.Printf("   missing on the target: %s", plan.Totals.MissingText())
 	for _, g := range plan.Groups {
@@ -151,8 +163,8 @@ func (d *failoverDemo) runOnTarget(ctx context.Context, target []string) error {
 	return consume(ctx, target, d.processed, groupOptions(kgo.NewOffset().AtCommitted())...)
 }
 
-// produce writes records at the demo's rate until ctx ends.
-func (d *failoverDemo) produce(ctx context.Context, bootstrap []string) error {
+// produce writes records at the demo's rate until ctx ends. It passes the total number of acknowledged records to acked.
+func (d *failoverDemo) produce(ctx context.Context, bootstrap []string, acked func(total int)) error {
 	producer, err := newProducer(ctx, bootstrap)
 	if err != nil {
 		return err
@@ -162,8 +174,9 @@ func (d *failoverDemo) produce(ctx context.Context, bootstrap []string) error {
 	for start := time.Now(); backoff.Sleep(ctx, 20*time.Millisecond); {
 		due := int(time.Since(start).Seconds()*float64(d.Rate)) - d.produced
 		if err = producer.ProduceSync(ctx, d.next(due)...).FirstErr(); err != nil {
-			return fmt.Errorf("failed to produce to the source: %w", err)
+			return fmt.Errorf("failed to produce: %w", err)
 		}
+		acked(d.produced)
 	}
 	return nil
 }
@@ -179,7 +192,7 @@ func (d *failoverDemo) next(n int) (records []*kgo.Record) {
 
 func newProducer(ctx context.Context, bootstrap []string) (*kgo.Client, error) {
 	producer, err := kgo.NewClient(kgo.WithContext(ctx), kgo.SeedBrokers(bootstrap...), kgo.DefaultProduceTopic(failoverTopic),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ClientID("checkout"))
 	if err != nil {
 		return nil, fmt.Errorf("failed to create the producer: %w", err)
 	}
@@ -193,6 +206,11 @@ func groupOptions(start kgo.Offset) []kgo.Opt {
 
 // consume counts the values of the topic in seen, until it has read lastValue in every partition.
 func consume(ctx context.Context, bootstrap []string, seen map[string]int, options ...kgo.Opt) error {
+	return readValues(ctx, bootstrap, func(value string) { seen[value]++ }, options...)
+}
+
+// readValues passes the values of the topic to handle, until it has read lastValue in every partition.
+func readValues(ctx context.Context, bootstrap []string, handle func(value string), options ...kgo.Opt) error {
 	consumer, err := kgo.NewClient(append(options, kgo.WithContext(ctx), kgo.SeedBrokers(bootstrap...), kgo.ConsumeTopics(failoverTopic),
 		kgo.FetchMaxWait(failoverPoll))...)
 	if err != nil {
@@ -205,7 +223,7 @@ func consume(ctx context.Context, bootstrap []string, seen map[string]int, optio
 			if string(r.Value) == lastValue {
 				open--
 			} else {
-				seen[string(r.Value)]++
+				handle(string(r.Value))
 			}
 		}
 		if err = fetches.Err(); err != nil {

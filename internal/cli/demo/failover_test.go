@@ -26,3 +26,13 @@ func TestVerdictFailsForMissedAndDuplicatedRecords(t *testing.T) {
 		require.Equal(t, row.ok, ok, name)
 	}
 }
+
+func TestTallyCountsMissedAndRepeatedRecords(t *testing.T) {
+	t.Parallel()
+	var reader tally
+	for _, value := range []string{"0", "1", "6", "6", "19", "other"} {
+		reader.read(value)
+	}
+	require.Equal(t, counts{next: [failoverPartitions]int{2, 4}, missed: 2, repeated: 1}, reader.snapshot())
+	require.False(t, reader.snapshot().passed(0), "four partitions have had no record")
+}

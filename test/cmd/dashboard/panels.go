@@ -181,7 +181,7 @@ func spill() row {
 }
 
 // gateway returns the panels about the gateway. They ignore the dashboard's route, process and topic selectors, because
-// a gateway does not belong to a route.
+// the metrics of a gateway have the label route="gateway".
 func gateway() row {
 	const all = `{route="gateway"}`
 	return row{"Gateways", []panel{
@@ -193,6 +193,12 @@ func gateway() row {
 			query{"sum(increase(causeway_gateway_dial_errors_total" + all + rate + "))", "failed broker connections"},
 			query{"sum(increase(causeway_gateway_requests_refused_total" + all + rate + "))", "rejected requests"},
 			query{"sum(increase(causeway_network_connections_refused_total" + all + rate + "))", "rejected connections"}).wide().absent("No gateway"),
+		graph("Gateways that follow a route", "short", "By the active cluster that they report, and by the state that the leader sees.",
+			query{"sum by (cluster) (causeway_gateway_active_cluster" + all + ")", "on {{cluster}}"},
+			query{"sum(causeway_gateway_holding" + all + ")", "holding requests"},
+			query{"max by (route, state) (causeway_gateways)", "{{route}}: {{state}}"}).wide().absent("No gateway"),
+		graph("Time since the last contact", "s", "A gateway without contact to the leader blocks a cutover.",
+			query{"time() - (causeway_gateway_last_contact_timestamp_seconds" + all + " > 0)", "{{instance}}"}).wide().absent("No gateway"),
 	}}
 }
 

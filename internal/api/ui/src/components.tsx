@@ -43,6 +43,15 @@ const symbols: Record<string, string> = {
   mirroring: "✓",
   active: "✓",
   healthy: "✓",
+  forwarding: "✓",
+  holding: "‖",
+  unresponsive: "✕",
+  continues: "✓",
+  rejoins: "✓",
+  may_repeat: "!",
+  reinitializes: "!",
+  needs_restart: "✕",
+  blocks: "✕",
   info: "·",
 };
 

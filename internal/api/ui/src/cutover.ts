@@ -72,6 +72,30 @@ export interface Plan extends Options {
   totals: Totals;
   partitions?: PartitionOffsets[];
   groups?: GroupOffsets[];
+  gateways?: string[] | null; // not empty if the plan moves running clients
+  clients?: (Client & { outcome: string; detail: string })[] | null;
+}
+
+/** The connections to a gateway with one client ID from one host. */
+export interface Client {
+  client_id: string;
+  host: string;
+  software?: string;
+  connections: number;
+  produces?: string[];
+  consumes?: string[];
+  members?: { group: string }[];
+  commits?: string[];
+}
+
+export interface Gateway {
+  id: string;
+  address: string;
+  state: string;
+  cluster: string; // empty if it is unknown
+  last_seen?: string;
+  problems: string[] | null;
+  clients: Client[] | null; // null if they are unknown
 }
 
 export interface Promotion {

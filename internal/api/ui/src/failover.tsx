@@ -19,17 +19,17 @@ const actionsOf = ({ source, target }: RouteInfo): Record<string, { options: Opt
   promote: {
     options: { kind: "promote" },
     verb: "Promote",
-    effect: `A planned cutover. It waits until the clients have stopped and ${target} has every record, and then stops mirroring.`,
+    effect: `A planned cutover. Gateways move their running clients. It waits until all other clients have stopped and ${target} has every record, and then stops mirroring.`,
   },
   reverse: {
     options: { kind: "promote", reverse: true },
     verb: "Promote and reverse",
-    effect: `A planned cutover to ${target}, after which ${source} is the standby.`,
+    effect: `A planned cutover to ${target}, after which ${source} is the standby. Gateways move their running clients.`,
   },
   failover: {
     options: { kind: "failover" },
     verb: "Fail over",
-    effect: `A cutover after the loss of ${source}. Records that were not mirrored yet stay there.`,
+    effect: `A cutover after the loss of ${source}. Records that were not mirrored yet stay there. Gateways move their running clients.`,
   },
   failback: {
     options: { kind: "failback" },
@@ -210,6 +210,7 @@ function CutoverForm({ info, preselected }: { info: RouteInfo; preselected: stri
               onClick={() => send(shown.request, false)}
             >
               {action.verb} {plural(shown.plan.totals.topics, "topic")}
+              {shown.plan.gateways?.[0] && " and move the clients"}
             </button>
           </div>
         </section>
@@ -331,6 +332,11 @@ function Report({ id }: { id: string }): JSX.Element {
       {p.state !== "done" && p.next && (
         <p>
           For the topics that are finished: <WithCode text={p.next} />
+        </p>
+      )}
+      {p.gateways?.[0] && (
+        <p>
+          <a href="#/gateways">Show the gateways and their clients</a>
         </p>
       )}
       <PlanSummary of={p} />

@@ -7,6 +7,7 @@ import type { RouteInfo, Status, Worker } from "./api";
 import { Config } from "./config";
 import { Events } from "./events";
 import { Failover } from "./failover";
+import { Gateways } from "./gateways";
 import { DeploymentBanner, RouteBanner, UnknownBanner, partitionCount } from "./health";
 import { Group, Groups } from "./groups";
 import { type PollResult, useRoutes, useWorkers } from "./polling";
@@ -30,6 +31,7 @@ const views: [string, string][] = [
   ["groups", "Groups"],
   ["sync", "Sync"],
   ["failover", "Failover"],
+  ["gateways", "Gateways"],
   ["events", "Events"],
   ["workers", "Workers"],
   ["config", "Config"],
@@ -152,6 +154,7 @@ function View({ info, loc }: { info: RouteInfo; loc: ViewLocation }): JSX.Elemen
   if (view === "groups" && name !== undefined) return <Group key={name} name={name} />;
   if (view === "groups") return <Groups status={status} loc={loc} />;
   if (view === "sync") return <Sync status={status} loc={loc} />;
+  if (view === "gateways") return <Gateways info={info} />;
   if (view === "failover") return <Failover info={info} loc={loc} />;
   if (view === "events") return <Events routes={[info.label]} loc={loc} />;
   if (view === "workers") return <Workers status={status} routes={[info.label]} workers={workers} />;

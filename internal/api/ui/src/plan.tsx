@@ -3,7 +3,7 @@ import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 import { selectedRoute } from "./api";
 import { Badge, Pager, Stat } from "./components";
-import type { Finding, Options, Plan, Totals } from "./cutover";
+import type { Client, Finding, Options, Plan, Totals } from "./cutover";
 import { exact, firstNames, plural } from "./format";
 import { ConditionLine } from "./health";
 
@@ -24,7 +24,7 @@ export function planTitle(p: Plan): string {
 
 export const exactGroups = (t: Totals): string => (t.groups === 0 ? "none" : `${exact(t.exact_groups)} of ${exact(t.groups)} exact`);
 
-/** Shows the totals, the steps, the blockers and the warnings. */
+/** Shows the totals, the steps, the blockers, the warnings and the clients that move. */
 export function PlanSummary({ of: p }: { of: Plan }): JSX.Element {
   const { totals } = p;
   const atLeast = totals.missing_at_least > 0 ? `at least ${plural(totals.missing_at_least, "offset")}` : undefined;
@@ -34,6 +34,7 @@ export function PlanSummary({ of: p }: { of: Plan }): JSX.Element {
         <Stat name="Topics" value={exact(totals.topics)} note={firstNames(p.topics)} />
         <Stat name="Partitions" value={exact(totals.partitions)} />
         {promotes(p) && <Stat name="Consumer groups" value={exactGroups(totals)} />}
+        {p.gateways?.[0] && <Stat name="Gateways" value={exact(p.gateways.length)} note={firstNames(p.gateways)} />}
         {totals.groups > 0 && <Stat name="Records that groups skip" value={exact(totals.skips)} />}
         {totals.groups > 0 && <Stat name="Records that groups repeat" value={exact(totals.repeats)} />}
         <Stat
@@ -53,8 +54,19 @@ export function PlanSummary({ of: p }: { of: Plan }): JSX.Element {
       </ol>
       <Findings of={p.blockers} state={p.state === "running" ? "waiting" : "blocked"} />
       <Findings of={p.warnings} state="warning" />
+      {(p.state === "planned" || p.state === "done") && (
+        <Table title="Clients of the gateways" head={[...clientHead, "Outcome"]} rows={(p.clients ?? []).map((c) => [...clientCells(c), <Explained state={c.outcome} reason={c.detail} />])} />
+      )}
     </>
   );
+}
+
+export const clientHead = ["Client", "Host", "Produces", "Consumes", "Groups"];
+
+export function clientCells(c: Client): ComponentChildren[] {
+  const groups = new Set([...(c.members ?? []).map((m) => m.group), ...(c.commits ?? [])]);
+  const name = [c.client_id || "–", <small class="reason">{c.software}</small>];
+  return [name, c.host, ...[c.produces, c.consumes, [...groups]].map((names) => firstNames(names ?? []) || "–")];
 }
 
 function Findings({ of, state }: { of: Finding[] | null; state: string }): JSX.Element | null {

@@ -19,99 +19,6 @@ spec:
       app.kubernetes.io/instance: mirror
       app.kubernetes.io/component: gateway
 ---
-# Source: causeway/templates/gateway/deployment.yaml
-apiVersion: apps/v1
-kind: Deployment
-metadata:
-  name: mirror-causeway-gateway
-  labels:
-    app.kubernetes.io/name: causeway
-    app.kubernetes.io/instance: mirror
-    app.kubernetes.io/version: "0.1.0"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: causeway-0.1.0
-    app.kubernetes.io/component: gateway
-spec:
-  replicas: 2
-  strategy: {rollingUpdate: {maxUnavailable: 0, maxSurge: 1}}
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: causeway
-      app.kubernetes.io/instance: mirror
-      app.kubernetes.io/component: gateway
-  template:
-    metadata:
-      labels:
-        app.kubernetes.io/name: causeway
-        app.kubernetes.io/instance: mirror
-        app.kubernetes.io/version: "0.1.0"
-        app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: causeway-0.1.0
-        app.kubernetes.io/component: gateway
-      annotations:
-        causeway.io/config: |
-          advertise: gate.example.com
-          drain_timeout: 30s
-          listen: :9092
-          log_format: json
-          metrics: :8080
-          port_range: 9100-9105
-          upstream:
-          - kafka-b:9092
-    spec:
-      serviceAccountName: mirror-causeway
-      automountServiceAccountToken: false
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        seccompProfile: {type: RuntimeDefault}
-      volumes:
-        - name: config
-          downwardAPI: {items: [{path: config.yaml, fieldRef: {fieldPath: "metadata.annotations['causeway.io/config']"}}]}
-      terminationGracePeriodSeconds: 45
-      topologySpreadConstraints:
-        - {"labelSelector":{"matchLabels":{"app.kubernetes.io/component":"gateway","app.kubernetes.io/instance":"mirror","app.kubernetes.io/name":"causeway"}},"maxSkew":1,"topologyKey":"topology.kubernetes.io/zone","whenUnsatisfiable":"ScheduleAnyway"}
-        - {"labelSelector":{"matchLabels":{"app.kubernetes.io/component":"gateway","app.kubernetes.io/instance":"mirror","app.kubernetes.io/name":"causeway"}},"maxSkew":1,"topologyKey":"kubernetes.io/hostname","whenUnsatisfiable":"ScheduleAnyway"}
-      containers:
-        - name: gateway
-          image: "causeway:0.1.0"
-          imagePullPolicy: IfNotPresent
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          env:
-            - name: POD_NAME
-              valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            - name: POD_IP
-              valueFrom: {fieldRef: {fieldPath: status.podIP}}
-          command: ["/usr/local/bin/causeway", "gateway", "--config", "/etc/causeway/gateway.yaml"]
-          ports:
-            # If this port were named "http", the mirror's ServiceMonitor would also scrape it, possibly with TLS.
-            - {name: metrics, containerPort: 8080}
-            - {name: kafka, containerPort: 9092}
-          livenessProbe:
-            httpGet: {path: /healthz, port: metrics}
-            initialDelaySeconds: 10
-            periodSeconds: 10
-            timeoutSeconds: 5
-            failureThreshold: 6
-          # /healthz responds once all ports are open. It ignores the brokers, because a broker outage affects every gateway equally.
-          readinessProbe:
-            httpGet: {path: /healthz, port: metrics}
-            periodSeconds: 5
-            timeoutSeconds: 5
-          resources:
-            limits:
-              memory: 512Mi
-            requests:
-              cpu: 500m
-              memory: 512Mi
-          volumeMounts:
-            - {name: config, mountPath: /etc/causeway/gateway.yaml, subPath: config.yaml, readOnly: true}
----
 # Source: causeway/templates/gateway/monitoring.yaml
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
@@ -230,6 +137,100 @@ spec:
     app.kubernetes.io/name: causeway
     app.kubernetes.io/instance: mirror
     app.kubernetes.io/component: gateway
+---
+# Source: causeway/templates/gateway/workload.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: mirror-causeway-gateway
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+    app.kubernetes.io/component: gateway
+spec:
+  replicas: 2
+  strategy: {rollingUpdate: {maxUnavailable: 0, maxSurge: 1}}
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: causeway
+      app.kubernetes.io/instance: mirror
+      app.kubernetes.io/component: gateway
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: causeway
+        app.kubernetes.io/instance: mirror
+        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/managed-by: Helm
+        helm.sh/chart: causeway-0.1.0
+        app.kubernetes.io/component: gateway
+      annotations:
+        causeway.io/config: |
+          advertise: gate.example.com
+          drain_timeout: 30s
+          listen: :9092
+          log_format: json
+          metrics: :8080
+          port_range: 9100-9105
+          upstream:
+          - kafka-b:9092
+    spec:
+      serviceAccountName: mirror-causeway
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}
+      volumes:
+        - name: config
+          downwardAPI: {items: [{path: config.yaml, fieldRef: {fieldPath: "metadata.annotations['causeway.io/config']"}}]}
+      terminationGracePeriodSeconds: 45
+      topologySpreadConstraints:
+        - {"labelSelector":{"matchLabels":{"app.kubernetes.io/component":"gateway","app.kubernetes.io/instance":"mirror","app.kubernetes.io/name":"causeway"}},"maxSkew":1,"topologyKey":"topology.kubernetes.io/zone","whenUnsatisfiable":"ScheduleAnyway"}
+        - {"labelSelector":{"matchLabels":{"app.kubernetes.io/component":"gateway","app.kubernetes.io/instance":"mirror","app.kubernetes.io/name":"causeway"}},"maxSkew":1,"topologyKey":"kubernetes.io/hostname","whenUnsatisfiable":"ScheduleAnyway"}
+      containers:
+        - name: gateway
+          image: "causeway:0.1.0"
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: POD_IP
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
+          command: ["/usr/local/bin/causeway", "gateway", "--config", "/etc/causeway/gateway.yaml"]
+          ports:
+            # If this port were named "http", the mirror's ServiceMonitor would also scrape it, possibly with TLS.
+            - {name: metrics, containerPort: 8080}
+            - {name: kafka, containerPort: 9092}
+          livenessProbe:
+            httpGet: {path: /healthz, port: metrics}
+            initialDelaySeconds: 10
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          # /readyz responds once the gateway knows the active cluster. It ignores outages of the brokers and of the mirror,
+          # because they affect every gateway equally.
+          readinessProbe:
+            httpGet: {path: /readyz, port: metrics}
+            periodSeconds: 5
+            timeoutSeconds: 5
+          resources:
+            limits:
+              memory: 512Mi
+            requests:
+              cpu: 500m
+              memory: 512Mi
+          volumeMounts:
+            - {name: config, mountPath: /etc/causeway/gateway.yaml, subPath: config.yaml, readOnly: true}
 ---
 # Source: causeway/templates/monitoring.yaml
 apiVersion: monitoring.coreos.com/v1

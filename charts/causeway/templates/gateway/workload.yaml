@@ -1,15 +1,26 @@
 {{- if include "causeway.gateway.on" . }}
 {{- include "causeway.gateway.validate" . }}
 {{- $g := .Values.gateway }}
+{{- $follows := not (empty $g.config.target_upstream) }}
 apiVersion: apps/v1
-kind: Deployment
+kind: {{ ternary "StatefulSet" "Deployment" $follows }}
 metadata:
   name: {{ include "causeway.fullname" . }}-gateway
   labels:
     {{- include "causeway.gateway.labels" . | nindent 4 }}
 spec:
   replicas: {{ $g.replicas }}
+  {{- if $follows }}
+  # A replaced pod keeps its name and its volume. It therefore keeps its registration, and starts while the mirror is down.
+  serviceName: {{ include "causeway.fullname" . }}-gateway-metrics
+  podManagementPolicy: Parallel
+  minReadySeconds: 10
+  # The volume of a removed gateway misses later switches, so a new pod must not start from it.
+  persistentVolumeClaimRetentionPolicy: {whenScaled: Delete, whenDeleted: Delete}
+  {{- include "causeway.stateClaim" $g.storage | nindent 2 }}
+  {{- else }}
   strategy: {rollingUpdate: {maxUnavailable: 0, maxSurge: 1}}
+  {{- end }}
   selector:
     matchLabels: {{- include "causeway.gateway.selector" . | nindent 6 }}
   template:
@@ -33,6 +44,16 @@ spec:
         {{- with $g.tls.secret }}
         - name: tls
           secret: {secretName: {{ . }}, defaultMode: 0440}
+        {{- end }}
+        {{- if include "causeway.gateway.ownAPI" . }}
+        - name: api
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: {{ include "causeway.tokenSecret" . }}, items: [{key: {{ .Values.auth.key }}, path: token}]}
+              {{- with .Values.tls.secret }}
+              - secret: {name: {{ . }}, items: [{key: ca.crt, path: ca.crt}]}
+              {{- end }}
         {{- end }}
         {{- range $i, $mount := $g.secretMounts }}
         - name: secret-{{ $i }}
@@ -58,9 +79,10 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          # /healthz responds once all ports are open. It ignores the brokers, because a broker outage affects every gateway equally.
+          # /readyz responds once the gateway knows the active cluster. It ignores outages of the brokers and of the mirror,
+          # because they affect every gateway equally.
           readinessProbe:
-            httpGet: {path: /healthz, port: metrics}
+            httpGet: {path: /readyz, port: metrics}
             periodSeconds: 5
             timeoutSeconds: 5
           {{- with $g.resources }}
@@ -68,6 +90,12 @@ spec:
           {{- end }}
           volumeMounts:
             - {name: config, mountPath: /etc/causeway/gateway.yaml, subPath: config.yaml, readOnly: true}
+            {{- if $follows }}
+            - {name: state, mountPath: /var/lib/causeway}
+            {{- end }}
+            {{- if include "causeway.gateway.ownAPI" . }}
+            - {name: api, mountPath: /etc/causeway/auth, readOnly: true}
+            {{- end }}
             {{- if $g.tls.secret }}
             - {name: tls, mountPath: /etc/causeway/tls, readOnly: true}
             {{- end }}

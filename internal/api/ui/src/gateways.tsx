@@ -1,0 +1,56 @@
+// The gateways that follow the route, and their clients.
+import type { JSX } from "preact";
+import { type RouteInfo, now } from "./api";
+import { Panel, Placeholder } from "./components";
+import type { Gateway } from "./cutover";
+import { ActionButton } from "./dialog";
+import { clock, exact } from "./format";
+import { Explained, Table, clientCells, clientHead } from "./plan";
+import { usePoll } from "./polling";
+
+export function Gateways({ info }: { info: RouteInfo }): JSX.Element {
+  const { data, error } = usePoll<{ gateways: Gateway[] | null }>("gateways", 1000);
+  const gateways = data?.gateways ?? [];
+  const rows = gateways.map((g) => [
+    g.id,
+    g.address,
+    <Explained state={g.state} reason={g.problems?.join("; ")} />,
+    g.cluster || "unknown",
+    exact(g.clients?.length ?? -1),
+    g.last_seen ? clock(g.last_seen, new Date(now())) : "unknown",
+    g.state === "unresponsive" ? <Remove id={g.id} /> : "–",
+  ]);
+  const clients = gateways.flatMap((g) => (g.clients ?? []).map((c) => [...clientCells(c), g.id, exact(c.connections)]));
+  const move = info.status.route.promoted ? (
+    <a href="#/failover?action=failback">Mirror back to {info.source}</a>
+  ) : (
+    <a href="#/failover?action=reverse">Move the clients to {info.target}</a>
+  );
+  return (
+    <Panel title="Gateways" id="gateways" aside={rows.length > 0 && move}>
+      {rows.length === 0 && <Placeholder error={error} empty={data && "No gateway follows this route, so a cutover moves no running clients."} />}
+      <Table head={["Gateway", "Address", "State", "Active cluster", "Clients", "Last seen", "Action"]} rows={rows} />
+      <Table title="Clients" head={[...clientHead, "Gateway", "Connections"]} rows={clients} />
+    </Panel>
+  );
+}
+
+function Remove({ id }: { id: string }): JSX.Element {
+  return (
+    <ActionButton
+      label="Remove"
+      of={id}
+      action={() => ({
+        title: "Remove gateway " + id,
+        description:
+          "Cutovers no longer wait for a removed gateway. Make sure that its process has stopped, and that it cannot start again from its state directory. " +
+          "Otherwise its clients may write to the old cluster after a cutover.",
+        verb: "Remove",
+        destructive: true,
+        method: "DELETE",
+        path: "gateways/" + encodeURIComponent(id),
+        done: `Gateway ${id} is removed.`,
+      })}
+    />
+  );
+}

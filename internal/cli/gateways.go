@@ -1,0 +1,127 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/spf13/cobra"
+
+	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/human"
+)
+
+const removeGatewayWarning = `Cutovers no longer wait for a removed gateway. Make sure that its process has stopped, and that it cannot start again
+from its --state directory. Otherwise its clients may write to the old cluster after a cutover.`
+
+func newGateways(stdout, stderr io.Writer) *cobra.Command {
+	list := routeQuery[clientswitch.Gateway]{
+		use: "list", short: "List the gateways that follow each route, their active cluster and their clients",
+		get: func(ctx context.Context, c *client.Client, _ []string) ([]clientswitch.Gateway, error) {
+			return c.Gateways(ctx)
+		},
+		merge: func(all []routed[clientswitch.Gateway]) []routed[clientswitch.Gateway] { // both directions list a gateway
+			order := func(a, b routed[clientswitch.Gateway]) int {
+				return cmp.Or(cmp.Compare(a.item.Route, b.item.Route), cmp.Compare(a.item.ID, b.item.ID))
+			}
+			slices.SortStableFunc(all, order)
+			return slices.CompactFunc(all, func(a, b routed[clientswitch.Gateway]) bool { return order(a, b) == 0 })
+		},
+		table: gatewayRows,
+	}
+	var confirm prompt
+	remove := mutation{
+		use: "remove ID", short: "End the registration of a gateway that has stopped permanently",
+		flags: func(cmd *cobra.Command) {
+			cmd.Long = cmd.Short + "\n\n" + removeGatewayWarning
+			confirm.register(cmd, stderr)
+		},
+		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
+			if !confirm.yes {
+				_, _ = io.WriteString(stderr, removeGatewayWarning+"\n")
+				if err := confirm.ask(ctx, "Remove gateway "+args[0]+"?"); err != nil {
+					return "", err
+				}
+			}
+			return args[0] + ": removed; delete its --state directory before you start it again", c.RemoveGateway(ctx, args[0])
+		},
+	}
+	return group("gateways", "List or remove the gateways that move running clients at a cutover", list.command(stdout), remove.command(stdout))
+}
+
+func gatewayRows(t *table, gateways []routed[clientswitch.Gateway]) {
+	var clients [][]string
+	t.row("ROUTE", "GATEWAY", "ADDRESS", t.colorize("STATE"), "CLUSTER", "CLIENTS", "LAST-SEEN")
+	for i := range gateways {
+		g, count, seen := &gateways[i].item, "unknown", "unknown"
+		if g.Clients != nil {
+			count = human.Count(len(g.Clients))
+		}
+		if !g.LastSeen.IsZero() {
+			seen = g.LastSeen.Local().Format(time.DateTime)
+		}
+		t.row(g.Route, g.ID, g.Address, t.colorize(g.State), cmp.Or(g.Cluster, "unknown"), count, seen)
+		for j := range g.Clients {
+			c := &g.Clients[j]
+			groups := slices.Clone(c.Commits)
+			for _, m := range c.Members {
+				groups = append(groups, m.Group)
+			}
+			slices.Sort(groups)
+			clients = append(clients, []string{
+				g.ID, clientText(c.ClientID), c.Host, clientText(c.Software), human.Count(c.Connections),
+				clientText(c.Produces...), clientText(c.Consumes...), clientText(slices.Compact(groups)...),
+			})
+		}
+	}
+	if len(clients) > 0 {
+		t.row("")
+		t.row("GATEWAY", "CLIENT", "HOST", "SOFTWARE", "CONNECTIONS", "PRODUCES", "CONSUMES", "GROUPS")
+	}
+	for _, cells := range clients {
+		t.row(cells...)
+	}
+	for i := range gateways {
+		for _, problem := range gateways[i].item.Problems {
+			t.row("problem of " + gateways[i].item.ID + ": " + problem)
+		}
+	}
+}
+
+// clientText joins names that a client has chosen. It replaces control characters, because any host that reaches a gateway
+// could otherwise send escape sequences to the operator's terminal.
+func clientText(names ...string) string {
+	return cmp.Or(strings.Join(strings.FieldsFunc(firstNames(names), unicode.IsControl), "?"), "-")
+}
+
+// moveRows prints what a cutover means for each client of the gateways.
+func moveRows(t *table, moves []clientswitch.Move) {
+	if len(moves) == 0 {
+		return
+	}
+	t.row("CLIENT", "HOST", "SOFTWARE", t.colorize("OUTCOME"), "DETAIL")
+	for i := range moves {
+		m := &moves[i]
+		t.row(clientText(m.ClientID), m.Host, clientText(m.Software), t.colorize(m.Outcome), clientText(m.Detail))
+	}
+	t.row("")
+}
+
+// outcomeCounts returns a text such as "continues: 3, needs_restart: 1".
+func outcomeCounts(moves []clientswitch.Move) string {
+	counts := map[string]int{}
+	for i := range moves {
+		counts[moves[i].Outcome]++
+	}
+	outcomes := slices.Sorted(maps.Keys(counts))
+	for i, outcome := range outcomes {
+		outcomes[i] += ": " + human.Count(counts[outcome])
+	}
+	return cmp.Or(strings.Join(outcomes, ", "), "not reported")
+}
