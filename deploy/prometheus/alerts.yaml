@@ -130,8 +130,8 @@ groups:
       - alert: CausewayAbsent
         expr: >-
           (count by (job, route) (causeway_route_info) unless on (job, route) causeway_route_healthy)
-          or (count by (job, route) (max_over_time(causeway_gateway_brokers[1d]) and on (job, instance) up == 0)
-          unless on (job) causeway_gateway_brokers)
+          or count by (job, route) (label_replace((max_over_time(causeway_gateway_brokers[1d]) and on (job, instance) up == 0)
+          unless on (job, route) causeway_gateway_brokers, "route", "gateway", "", ""))
           or on (job) max by (job) (up{job=~"causeway.*"}) == 0
           or on () absent(causeway_build_info)
         for: 2m

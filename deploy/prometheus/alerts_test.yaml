@@ -323,9 +323,9 @@ tests:
       - {series: 'causeway_build_info{job="causeway",instance="c1",route="r"}', values: "1x200"}
       - {series: 'up{job="causeway",instance="c1"}', values: "1x30"}
       - {series: 'up{job="causeway",instance="g1"}', values: "1 0x30"}
-      - {series: 'causeway_gateway_brokers{job="causeway",instance="g1",route="gateway"}', values: "3 stale"}
+      - {series: 'causeway_gateway_brokers{job="causeway",instance="g1",route="r"}', values: "3 stale"}
       - {series: 'up{job="causeway",instance="g2"}', values: "1x9 0x20"}
-      - {series: 'causeway_gateway_brokers{job="causeway",instance="g2",route="gateway"}', values: "3x9 stale"}
+      - {series: 'causeway_gateway_brokers{job="causeway",instance="g2",route="r"}', values: "3x9 stale"}
     promql_expr_test:
       - eval_time: 9m
         expr: *firing
@@ -362,8 +362,8 @@ tests:
     interval: 15s
     input_series:
       - {series: 'causeway_build_info{job="causeway",instance="c1",route="r"}', values: "1x200"}
-      - {series: 'causeway_gateway_holding{job="causeway",instance="g1",route="gateway"}', values: "0 1 1 0x36 1x40"}
-      - {series: 'causeway_gateway_last_contact_timestamp_seconds{job="causeway",instance="g1",route="gateway"}', values: "0+15x40 600x40"}
+      - {series: 'causeway_gateway_holding{job="causeway",instance="g1",route="r"}', values: "0 1 1 0x36 1x40"}
+      - {series: 'causeway_gateway_last_contact_timestamp_seconds{job="causeway",instance="g1",route="r"}', values: "0+15x40 600x40"}
     promql_expr_test:
       - {eval_time: 30s, expr: *firing, exp_samples: []}
       - {eval_time: 9m, expr: *firing, exp_samples: []}

@@ -108,7 +108,7 @@ func Run(ctx context.Context, c Config, f *config.File, out Console) (err error)
 		if c.Failover {
 			err = c.playFailover(ctx, started, p.ListenURL(), out)
 		} else if c.Switch {
-			err = c.playSwitch(ctx, started, p.ListenURL(), out)
+			err = c.playSwitch(ctx, started, filepath.Join(dir, "gateway"), p.ListenURL(), out)
 		} else if r, found := p.Routes().Route(f.RouteName().Key()); found {
 			err = c.playMirror(ctx, f, r.Mirror(), out)
 		}

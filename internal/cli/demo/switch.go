@@ -30,7 +30,7 @@ type switchDemo struct {
 }
 
 // playSwitch starts a gateway and its clients, and runs the switches.
-func (c Config) playSwitch(parent context.Context, kafka embeddedClusters, apiURL string, out Console) (err error) {
+func (c Config) playSwitch(parent context.Context, kafka embeddedClusters, stateDir, apiURL string, out Console) (err error) {
 	api := client.New(client.Config{URL: apiURL, Token: func() (string, error) { return "", nil }}, out.Log)
 	defer api.Close()
 	d := &switchDemo{failoverDemo: failoverDemo{Config: c, api: api, out: out}, stored: map[string]*tally{"source": {}, "target": {}}}
@@ -48,7 +48,7 @@ func (c Config) playSwitch(parent context.Context, kafka embeddedClusters, apiUR
 	source, target := kafka.addresses()
 	jobs.Go(func() {
 		fail(c.Gateway(ctx, "--upstream", strings.Join(source, ","), "--target-upstream", strings.Join(target, ","),
-			"--api", apiURL, "--token-file", "", "--listen", "127.0.0.1:0", "--advertise", "127.0.0.1"))
+			"--api", apiURL, "--token-file", "", "--state", stateDir, "--listen", "127.0.0.1:0", "--advertise", "127.0.0.1"))
 	})
 	if err = await(ctx, "the gateway", func() bool { return d.forwards(ctx, 0) }); err != nil {
 		return err

@@ -181,24 +181,24 @@ func spill() row {
 }
 
 // gateway returns the panels about the gateway. They ignore the dashboard's route, process and topic selectors, because
-// the metrics of a gateway have the label route="gateway".
+// a gateway need not belong to a route.
 func gateway() row {
-	const all = `{route="gateway"}`
+	const own = `{listener="gateway"}`
 	return row{"Gateways", []panel{
 		graph("Bytes per second", "Bps", "Bytes forwarded to brokers (in) and to clients (out).",
-			query{"sum by (direction) (rate(causeway_gateway_bytes_total" + all + rate + "))", "{{direction}}"}).wide().absent("No gateway"),
-		graph("Requests per second", "short", "By Kafka API.", query{"sum by (request) (rate(causeway_gateway_requests_total" + all + rate + "))", "{{request}}"}).wide().absent("No gateway"),
-		graph("Connections", "short", "Open client connections.", query{"sum by (instance) (causeway_network_connections" + all + ")", "{{instance}}"}).wide().absent("No gateway"),
+			query{"sum by (direction) (rate(causeway_gateway_bytes_total" + rate + "))", "{{direction}}"}).wide().absent("No gateway"),
+		graph("Requests per second", "short", "By Kafka API.", query{"sum by (request) (rate(causeway_gateway_requests_total" + rate + "))", "{{request}}"}).wide().absent("No gateway"),
+		graph("Connections", "short", "Open client connections.", query{"sum by (instance) (causeway_network_connections" + own + ")", "{{instance}}"}).wide().absent("No gateway"),
 		graph("Failures", "short", "Failures per interval.",
-			query{"sum(increase(causeway_gateway_dial_errors_total" + all + rate + "))", "failed broker connections"},
-			query{"sum(increase(causeway_gateway_requests_refused_total" + all + rate + "))", "rejected requests"},
-			query{"sum(increase(causeway_network_connections_refused_total" + all + rate + "))", "rejected connections"}).wide().absent("No gateway"),
+			query{"sum(increase(causeway_gateway_dial_errors_total" + rate + "))", "failed broker connections"},
+			query{"sum(increase(causeway_gateway_requests_refused_total" + rate + "))", "rejected requests"},
+			query{"sum(increase(causeway_network_connections_refused_total" + own + rate + "))", "rejected connections"}).wide().absent("No gateway"),
 		graph("Gateways that follow a route", "short", "By the active cluster that they report, and by the state that the leader sees.",
-			query{"sum by (cluster) (causeway_gateway_active_cluster" + all + ")", "on {{cluster}}"},
-			query{"sum(causeway_gateway_holding" + all + ")", "holding requests"},
+			query{"sum by (cluster) (causeway_gateway_active_cluster)", "on {{cluster}}"},
+			query{"sum(causeway_gateway_holding)", "holding requests"},
 			query{"max by (route, state) (causeway_gateways)", "{{route}}: {{state}}"}).wide().absent("No gateway"),
 		graph("Time since the last contact", "s", "A gateway without contact to the leader blocks a cutover.",
-			query{"time() - (causeway_gateway_last_contact_timestamp_seconds" + all + " > 0)", "{{instance}}"}).wide().absent("No gateway"),
+			query{"time() - (causeway_gateway_last_contact_timestamp_seconds > 0)", "{{instance}}"}).wide().absent("No gateway"),
 	}}
 }
 
