@@ -94,6 +94,7 @@ func newCutover(kind failover.Kind, stdout, stderr io.Writer) *cobra.Command {
 		set.StringVar(&c.exportFile, "export-stranded", "", "first write the records that only the old source has to `FILE`, as JSON lines")
 	case failover.Undo:
 		cmd.Short = "End a promotion and resume mirroring, if no application has written to the target"
+		cmd.Long = cmd.Short + "\n\nThe clients of the route's gateways move back to the source. If they have written, use `causeway failback`."
 		cmd.Example = "  causeway cutovers undo --dry-run\n  causeway cutovers undo --topics orders --yes"
 	case failover.Retire:
 		cmd.Short = "Declare the move of promoted topics final, and accept their known gaps"

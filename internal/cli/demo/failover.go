@@ -115,10 +115,14 @@ func (d *failoverDemo) groupIsSynced(ctx context.Context) bool {
 
 // cutOver runs a cutover to its end, and prints its steps.
 func (d *failoverDemo) cutOver(ctx context.Context, request failover.Request) (failover.Plan, error) {
+	ctx, cancel := context.WithTimeout(ctx, failoverTimeout)
+	defer cancel()
 	plan, err := d.api.StartCutover(ctx, request)
-	for err == nil && !plan.State.Finished() {
+	for id := plan.ID; err == nil && !plan.State.Finished(); {
 		backoff.Sleep(ctx, failoverPoll)
-		plan, err = d.api.Cutover(ctx, plan.ID)
+		if plan, err = d.api.Cutover(ctx, id); client.IsNotFound(err) || client.Retriable(err) {
+			err = ctx.Err() // while a route reverses, its name can select the direction that lacks the plan
+		}
 	}
 	if err != nil {
 		return plan, err

@@ -13,10 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // switchDemo is an application that uses a gateway, and never restarts its clients.
@@ -33,7 +35,7 @@ type switchDemo struct {
 func (c Config) playSwitch(parent context.Context, kafka embeddedClusters, stateDir, apiURL string, out Console) (err error) {
 	api := client.New(client.Config{URL: apiURL, Token: func() (string, error) { return "", nil }}, out.Log)
 	defer api.Close()
-	d := &switchDemo{failoverDemo: failoverDemo{Config: c, api: api, out: out}, stored: map[string]*tally{"source": {}, "target": {}}}
+	d := &switchDemo{failoverDemo: failoverDemo{Config: c, api: api.ForRoute(route.DefaultName), out: out}, stored: map[string]*tally{"source": {}, "target": {}}}
 	ctx, fail := context.WithCancelCause(parent)
 	var jobs sync.WaitGroup
 	defer func() {
@@ -94,7 +96,7 @@ func (d *switchDemo) runSwitches(ctx context.Context, apiURL string) error {
 // forwards reports whether the gateway forwards in the generation or in a later one. If so, it updates d.gateway.
 func (d *switchDemo) forwards(ctx context.Context, generation int32) bool {
 	all, err := d.api.Gateways(ctx)
-	if err != nil || len(all) == 0 || all[0].State != "forwarding" || all[0].Generation < generation {
+	if err != nil || len(all) == 0 || all[0].State != gateways.Forwarding || all[0].Generation < generation {
 		return false
 	}
 	d.gateway = all[0]

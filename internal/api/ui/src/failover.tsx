@@ -44,7 +44,7 @@ const actionsOf = ({ source, target }: RouteInfo): Record<string, { options: Opt
   undo: {
     options: { kind: "undo" },
     verb: "Undo",
-    effect: `Resumes mirroring from ${source} to ${target}, if no application has written to ${target}.`,
+    effect: `Resumes mirroring from ${source} to ${target}, if no application has written to ${target}. Gateways move their clients back.`,
   },
   retire: {
     options: { kind: "retire" },
