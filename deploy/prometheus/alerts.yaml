@@ -130,8 +130,8 @@ groups:
       - alert: CausewayAbsent
         expr: >-
           (count by (job, route) (causeway_route_info) unless on (job, route) causeway_route_healthy)
-          or (count by (job, route) (max_over_time(causeway_gateway_brokers[1d]) and on (job, instance) up == 0)
-          unless on (job) causeway_gateway_brokers)
+          or count by (job, route) (label_replace((max_over_time(causeway_gateway_brokers[1d]) and on (job, instance) up == 0)
+          unless on (job, route) causeway_gateway_brokers, "route", "gateway", "", ""))
           or on (job) max by (job) (up{job=~"causeway.*"}) == 0
           or on () absent(causeway_build_info)
         for: 2m
@@ -160,3 +160,18 @@ groups:
         annotations:
           summary: "Process {{ $labels.instance }} has the problem {{ $labels.reason }}."
           runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewayprocesswarning
+      # A switch takes seconds. By default, a Java producer fails a record after 2 minutes (delivery.timeout.ms).
+      - alert: CausewayGatewayHolding
+        expr: max by (job, instance) (causeway_gateway_holding) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Gateway {{ $labels.instance }} has held the requests of its clients for a minute, because a cutover has not finished."
+          runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaygatewayholding
+      - alert: CausewayGatewayNoContact
+        expr: time() - max by (job, instance) (causeway_gateway_last_contact_timestamp_seconds) > 120
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "Gateway {{ $labels.instance }} has no contact with the leader of its route. A cutover cannot move its clients."
+          runbook_url: https://github.com/causeway-mirror/causeway/blob/main/docs/runbook.md#causewaygatewaynocontact
