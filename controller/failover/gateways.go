@@ -36,24 +36,33 @@ func (m *Manager) OwnsGateways() bool {
 	return t != nil && t.ownsGateways()
 }
 
-func (m *Manager) gatewayTerm(ctx context.Context) (*term, error) {
+// withGateways calls do with the direction that owns the gateways. It waits for a hand-over that is in progress.
+func (m *Manager) withGateways(ctx context.Context, do func(*term) error) error {
 	t, err := m.leading(ctx)
-	if err == nil && !t.ownsGateways() {
-		return nil, gateways.ErrNotOwned
+	if err != nil {
+		return err
 	}
-	return t, err
+	for deadline := time.Now().Add(2 * clientswitch.PollTimeout); time.Now().Before(deadline) && ctx.Err() == nil; backoff.Sleep(ctx, m.cfg.Poll) {
+		for _, owner := range []*term{t, t.oppositeTerm()} {
+			if owner != nil && owner.ownsGateways() {
+				if err = do(owner); !errors.Is(err, gateways.ErrNotOwned) {
+					return err
+				}
+			}
+		}
+	}
+	return gateways.ErrNotOwned
 }
 
 // ReportGateway registers a gateway if necessary, and returns its directive. It is a long poll.
-func (m *Manager) ReportGateway(ctx context.Context, report *clientswitch.Report) (*clientswitch.Directive, error) {
-	t, err := m.gatewayTerm(ctx)
-	if err == nil {
-		err = t.register(ctx, report)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return t.gateways.Poll(ctx, report), nil
+func (m *Manager) ReportGateway(ctx context.Context, report *clientswitch.Report) (d *clientswitch.Directive, err error) {
+	err = m.withGateways(ctx, func(t *term) (err error) {
+		if err = t.register(ctx, report); err == nil {
+			d = t.gateways.Poll(ctx, report)
+		}
+		return err
+	})
+	return d, err
 }
 
 func (t *term) register(ctx context.Context, report *clientswitch.Report) error {
@@ -89,12 +98,9 @@ func (t *term) readClusterIDs(ctx context.Context) error {
 }
 
 // Gateways lists the registered gateways, sorted by ID.
-func (m *Manager) Gateways(ctx context.Context) ([]clientswitch.Gateway, error) {
-	t, err := m.gatewayTerm(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return t.listGateways(), nil
+func (m *Manager) Gateways(ctx context.Context) (all []clientswitch.Gateway, err error) {
+	err = m.withGateways(ctx, func(t *term) error { all = t.gateways.View().List(route.NameOf(t.deps.Route.Key())); return nil })
+	return all, err
 }
 
 // listGateways returns the gateways that this direction owns.
@@ -102,16 +108,12 @@ func (t *term) listGateways() []clientswitch.Gateway {
 	if v := t.gateways.View(); v.Owned() {
 		return v.List(route.NameOf(t.deps.Route.Key()))
 	}
-	return []clientswitch.Gateway{}
+	return nil
 }
 
 // RemoveGateway ends the registration of a gateway that is stopped.
 func (m *Manager) RemoveGateway(ctx context.Context, id string) error {
-	t, err := m.gatewayTerm(ctx)
-	if err != nil {
-		return err
-	}
-	return t.gateways.Remove(ctx, id)
+	return m.withGateways(ctx, func(t *term) error { return t.gateways.Remove(ctx, id) })
 }
 
 // StoredGateways returns the IDs of the gateways that the direction owns. It reads the store, so it works in any process.

@@ -481,6 +481,9 @@ func (m *Manager) Plan(ctx context.Context, id string) (Plan, error) {
 		return Plan{}, err
 	}
 	p := t.state.Load().plans[id]
+	if opposite := t.oppositeTerm(); p == nil && opposite != nil { // the route's name selects this direction before a failback has ended
+		t, p = opposite, opposite.state.Load().plans[id]
+	}
 	if p == nil {
 		return Plan{}, &control.NotFoundError{What: "cutover", Name: id}
 	}

@@ -254,7 +254,7 @@ func (t *term) load(ctx context.Context) error {
 	if err = cmp.Or(err, t.readGaps(ctx), t.gateways.Load(ctx)); err != nil {
 		return err
 	}
-	if len(rows) > 0 { // the first status after a cutover needs the topics
+	if len(rows) > 0 || route.IsReverse(t.deps.Route.Key()) { // the first status and the first group sync need the topics
 		_, _ = t.topics(ctx) // the watcher repeats the call
 	}
 	t.state.Store((&state{patterns: defaultPatterns(t.deps.Route)}).with(rows))

@@ -73,7 +73,7 @@ const recordKey = "route"
 
 // ErrNotOwned means that the current directive is unknown.
 var ErrNotOwned = errors.New("the gateways belong to the other direction of the route, which has no leader or has not received " +
-	"them yet; repair the standby cluster, or run `causeway failback --rebuild` if it was replaced")
+	"them yet; if this lasts, `causeway status` shows the cause")
 
 // Registry holds the gateways of one direction during one term of leadership. It is safe for concurrent use.
 type Registry struct {

@@ -127,6 +127,16 @@ func TestGroupWithMembersOnTargetIsNotChanged(t *testing.T) {
 	require.Equal(t, 1, r.count(events.GroupSyncFailed))
 }
 
+func TestMembersFromBeforeASwitchAreNotReportedAtOnce(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.cutovers.FailedBack = map[string]bool{"orders": true}
+	r.target.commit("billing", orders(0), 7)
+	r.target.listed["billing"] = groups.Listed{ProtocolType: "consumer", State: "Stable"}
+	r.expect(7, ActiveOnTarget)
+	require.Zero(t, r.count(events.GroupSyncFailed))
+}
+
 func TestClampedGroupIsCorrectedAfterRestartWithoutSource(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
