@@ -90,6 +90,10 @@ func (f *findings) addSubject(r rule, scope status.Scope, subject, detail string
 	return one
 }
 
+func (f *findings) omit(codes ...status.Code) {
+	*f = slices.DeleteFunc(*f, func(one finding) bool { return slices.Contains(codes, one.code) })
+}
+
 // list returns the findings whose effect in a plan is in the range from lowest to highest, inclusive.
 func (f *findings) list(p *Plan, lowest, highest effect) []Finding {
 	all, names := []Finding{}, strings.NewReplacer("{source}", "cluster "+p.Source, "{target}", "cluster "+p.Target)

@@ -66,6 +66,9 @@ func (d *draft) checkPromotion(ctx context.Context) error {
 		if a.Kind == Promote {
 			a.omitRunningClients()
 		}
+		if a.Kind == Promote && !d.req.DryRun {
+			d.notes.omit(status.OffsetMetadataDropped) // drainHeld reports it for the last commits
+		}
 		d.surveyClients(ctx, a, o, synced)
 	}
 	if reading.Wait(); d.deps.Inventory != nil {

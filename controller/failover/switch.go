@@ -136,9 +136,7 @@ func (r *run) awaitReady(ctx context.Context, a *attempt) error {
 
 // omitRunningClients removes the findings that running clients cause, and that a hold resolves.
 func (f *findings) omitRunningClients() {
-	*f = slices.DeleteFunc(*f, func(one finding) bool {
-		return one.code == status.Lagging || one.code == status.GroupActive || one.code == status.GroupRepeatsRecords
-	})
+	f.omit(status.Lagging, status.GroupActive, status.GroupRepeatsRecords)
 }
 
 // checkLag adds the partitions that do not reach the current end of the source within catchUpTime.
@@ -291,8 +289,13 @@ func (r *run) drainHeld(ctx context.Context, a *attempt) error {
 		return err
 	}
 	a.checkGroups(synced, o, a.Kind, nil)
-	a.findings = slices.DeleteFunc(a.findings, func(f finding) bool { return f.code == status.GroupActive }) // the released members
+	a.omit(status.GroupActive) // the released members
 	a.addGroups(groupsIn(synced, o.selects, true))
+	for _, g := range groupsIn(synced, o.selects, true) {
+		if c, found := status.Find(g.ApplicationConditions(), status.OffsetMetadataDropped); found && !status.Ignored(r.deps.Ignored(), c) {
+			a.addCondition(rule{}, &c)
+		}
+	}
 	a.checkClients(r.readClients(ctx, a, o, synced))
 	for name, topic := range o.topics {
 		a.include(name, topic)

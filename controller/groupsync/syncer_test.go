@@ -130,7 +130,7 @@ func TestGroupWithMembersOnTargetIsNotChanged(t *testing.T) {
 func TestMembersFromBeforeASwitchAreNotReportedAtOnce(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	r.cutovers.FailedBack = map[string]bool{"orders": true}
+	r.withCutovers(Cutovers{FailedBack: map[string]bool{"orders": true}}, nil)
 	r.target.commit("billing", orders(0), 7)
 	r.target.listed["billing"] = groups.Listed{ProtocolType: "consumer", State: "Stable"}
 	r.expect(7, ActiveOnTarget)
