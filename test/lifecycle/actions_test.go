@@ -101,7 +101,7 @@ func actions() []action {
 		return func(w *world, a arguments) { w.cutOver(kind, a.selection(), a.is("accept")) }
 	}
 	consumer := with(groups, []string{"all", "all", "p0", "p1"}, amounts)
-	return []action{
+	return append(gatewayActions(), []action{
 		{"promote", operator, 1, with(some, accept), cutOver(promote)},
 		{"reverse", operator, 1, with(some, accept), cutOver(reverse)},
 		{"failover", operator, 1, with(some, accept), cutOver(failover)},
@@ -170,5 +170,49 @@ func actions() []action {
 		{"replace", fault, 1, with(topics, standby), func(w *world, a arguments) { w.replace(a.site()) }},
 		{"compact", fault, 3, with([]string{"t1"}, either), func(w *world, a arguments) { w.compact(a.topic(), a.site()) }},
 		{"heal", fault, 2, nil, func(w *world, _ arguments) { w.heal() }},
+	}...)
+}
+
+// gatewayActions have no weight, because only generateWithGateways chooses them.
+func gatewayActions() []action {
+	var (
+		gateways = []string{"w0", "w1"}
+		restarts = []string{"restart", "restart", "stay-down"}
+		phases   = []string{"groups", "transactions", "all", "all", "all", "switch", "switch"}
+		// The first delay is shorter than the latency, so the step happens before the directive arrives.
+		delays = []string{"1ms", "1ms", "3ms", "6ms", "12ms", "25ms", "50ms", "100ms", "300ms"}
+	)
+	onGateway := func(do func(*world, *gateway, arguments)) func(*world, arguments) {
+		return func(w *world, a arguments) {
+			if len(w.gateways) > 0 {
+				do(w, w.gateways[a.number(0)%len(w.gateways)], a)
+			}
+		}
+	}
+	return []action{
+		{"at", operator, 0, [][]string{phases, delays}, func(w *world, a arguments) {
+			w.phase = a.values[0]
+			w.delay, _ = time.ParseDuration(a.values[1])
+		}},
+		{"traffic", application, 0, [][]string{{"off", "on"}}, func(w *world, a arguments) {
+			if w.clients != nil {
+				w.clients.setIdle(a.is("off"))
+			}
+		}},
+		{"add-gateway", fault, 0, [][]string{{"state", "stateless"}}, func(w *world, a arguments) { w.addGateway(a.is("state")) }},
+		{"kill-gateway", fault, 0, [][]string{gateways, restarts}, onGateway(func(w *world, g *gateway, a arguments) { w.killGateway(g, a.is("restart")) })},
+		{"stop-gateway", fault, 0, [][]string{gateways, restarts}, onGateway(func(w *world, g *gateway, a arguments) { w.stopGateway(g, a.is("restart")) })},
+		{"freeze-gateway", fault, 0, [][]string{gateways}, onGateway(func(w *world, g *gateway, _ arguments) { w.freezeGateway(g) })},
+		{"cut-gateway", fault, 0, [][]string{gateways, {"api", "api", "active", "standby"}, {"refuse", "hang"}}, onGateway(func(w *world, g *gateway, a arguments) {
+			w.cutGateway(g, a.values[1], a.link())
+		})},
+		{"lose-responses", fault, 0, [][]string{{"client", "client", "broker"}}, func(w *world, a arguments) { w.loseResponses(a.is("client")) }},
+		{"kill-leader", fault, 0, [][]string{restarts}, func(w *world, a arguments) { w.kill(w.leader(), a.is("restart")) }},
+		{"freeze-leader", fault, 0, nil, func(w *world, _ arguments) { w.freeze(w.leader()) }},
+		{"kill-mirror", fault, 0, nil, func(w *world, _ arguments) {
+			for _, p := range w.processes {
+				w.kill(p, false)
+			}
+		}},
 	}
 }

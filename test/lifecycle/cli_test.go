@@ -66,12 +66,59 @@ coordination: {backend: kafka, session_timeout: 10s}
 	require.NoError(w.t, os.WriteFile(w.path("causeway.yaml"), []byte(text), 0o600))
 }
 
-func (w *world) runProcess(ctx context.Context, p *process, logs io.Writer) {
-	level := "info"
+func logLevel(logs io.Writer) string {
 	if logs == io.Discard {
-		level = "off"
+		return "off"
 	}
-	cli.Run(ctx, []string{"run", "--config", w.path("causeway.yaml"), "--id", p.id, "--listen", p.address, "--log-level", level}, io.Discard, logs)
+	return "info"
+}
+
+func (w *world) runGateway(ctx context.Context, g *gateway, logs io.Writer) {
+	args := []string{
+		"gateway", "--upstream", w.sites[0].address, "--target-upstream", w.sites[1].address, "--api", "http://" + apiService,
+		"--listen", g.address, "--advertise", gatewayService, "--port-range", "9100-9102", "--log-level", logLevel(logs),
+	}
+	if g.stateful {
+		args = append(args, "--state", w.path(g.id))
+	}
+	cli.Run(ctx, args, io.Discard, logs)
+}
+
+// directiveOf matches the API response that starts a phase of the hold, or the "switch".
+func directiveOf(phase string) *regexp.Regexp {
+	if phase == "switch" {
+		return regexp.MustCompile(`"switch":`)
+	}
+	return regexp.MustCompile(`"phase":\s*"` + phase + `"`)
+}
+
+type listedGateway struct {
+	ID, State, Cluster string
+	Problems           []string
+	Clients            []struct {
+		ID string `json:"client_id"`
+	}
+}
+
+func (w *world) listGateways() (listed []listedGateway, text string) {
+	out := w.command("gateways", "list", "-o", "json")()
+	_ = json.Unmarshal(out.stdout, &listed) // the list then counts as empty
+	return listed, out.text
+}
+
+func (w *world) removeGateway(id string) bool {
+	return w.causeway("gateways", "remove", id, "--yes").ok
+}
+
+// leader returns the process that leads the direction of t1, or else the first process.
+func (w *world) leader() *process {
+	var status struct{ Leader string }
+	w.get(&status, "status", w.topics[0].route)
+	return w.processes[max(0, slices.IndexFunc(w.processes, func(p *process) bool { return p.id == status.Leader }))]
+}
+
+func (w *world) runProcess(ctx context.Context, p *process, logs io.Writer) {
+	cli.Run(ctx, []string{"run", "--config", w.path("causeway.yaml"), "--id", p.id, "--listen", p.address, "--log-level", logLevel(logs)}, io.Discard, logs)
 }
 
 // progressLines matches the plan of a cutover, and all retries but the last.
@@ -253,6 +300,9 @@ var (
 	gapBlockers    = regexp.MustCompile(`stranded_records|known_gaps|log_truncated`)
 	groupBlockers  = regexp.MustCompile(`^group_`)
 	accessBlockers = regexp.MustCompile(`^acl_|^access_`)
+	offsetBlockers = regexp.MustCompile(`^offsets_differ$`)
+
+	unresponsiveBlocker = regexp.MustCompile(`^gateway_unresponsive$`)
 )
 
 type condition struct {
@@ -370,7 +420,7 @@ func (w *world) cutoverCommand(kind string, s selection, accept []string) func()
 				result.inexact = topicName.FindAllString(strings.Join(b.Subjects, " "), -1)
 			}
 		}
-		if !slices.ContainsFunc(p.Blockers, func(b condition) bool { return !b.Acceptable }) {
+		if !slices.ContainsFunc(p.Blockers, func(b condition) bool { return !b.Acceptable || b.Code == "topic_not_moved" }) {
 			result.acceptable = result.codes
 		}
 		if result.purged = strings.Contains(out.text, "has already deleted"); out.ok {
@@ -399,6 +449,11 @@ type cutover struct {
 // warnsOf reports whether a warning with a code names a topic.
 func (c *cutover) warnsOf(code string, t *topic) bool {
 	return slices.Contains(topicName.FindAllString(strings.Join(c.warnings[code], " "), -1), t.name)
+}
+
+// leavesBehind reports whether the cutover has not waited for a gateway.
+func (c *cutover) leavesBehind(g *gateway) bool {
+	return strings.Contains(strings.Join(c.warnings["gateway_unresponsive"], " "), ":"+g.port())
 }
 
 // validUpTo returns the highest offset that an application may have stored outside Kafka.

@@ -16,6 +16,13 @@
 //  5. No command hangs or is refused without a reason. When the faults end, the remedies lead back to a healthy route.
 //  6. With route.preserve_offsets, the status and the report of a promotion cover every record that has different offsets
 //     on the two clusters. The offsets differ only after a fault or a mistake that explains it.
+//  7. A switch is all or nothing. On the network, no two gateways forward writes to different clusters, and none forwards a
+//     write to the standby, unless the operator has accepted that it does not respond.
+//  8. In a planned switch, no acknowledged record of a running client is lost, stored twice or reordered, and no transaction
+//     is split. A failover loses only what it reports, and stores only those records twice that were in flight. No consumer
+//     skips a record unless the operator has accepted a blocker, and the group repeats records only after a fault.
+//  9. Outside a cutover, an outage of the mirror or of the standby does not delay the running clients. When the faults end,
+//     all clients make progress, `gateways list` is true, and a correct setup can switch without a blocker.
 //
 // Both clusters are read after every step. The status may be some seconds old, so it is checked in the step `settle`.
 //
@@ -29,6 +36,13 @@
 // topic. A careful operator gives up when a command is refused; with `accept`, the operator accepts the blockers. The step
 // `reverse` is `promote --reverse`, and `rebuild` is `failback --rebuild`. The step `during 2s`
 // postpones the next fault or application step until 2 s after the start of the next cutover command.
+//
+// Every third seed has the option `gateway`. Idempotent and transactional producers, a group member and a manually assigned
+// consumer then run through up to three processes of `causeway gateway`, with a load balancer in front. These running clients
+// are never restarted, except that the transactional producer initializes again after a fatal error. The step `at all 3ms` is
+// like `during`, but counts from the first directive with that phase. The other applications bypass the gateways.
+//
+//	gateway second-gateway same-offsets transactions; at all 3ms; kill-leader restart; reverse all careful
 //
 // # Search, replay and shrink
 //
@@ -51,8 +65,8 @@
 // `go test` again. To save that step or to use a debugger, pass -tags simulatedclock -ldflags=-checklinkname=0 yourself.
 //
 // A killed process is cut off and then stopped. A frozen process is cut off by links that deliver its bytes later, but its
-// timers still run. Each cluster has one broker, so on real brokers the step `offline` does nothing. Consumers commit their
-// offsets without being members of their group.
+// timers still run. Each cluster has one broker, so on real brokers the step `offline` does nothing. The step `consume` commits
+// offsets without joining the group. The running clients use neither TLS nor SASL, and commit no offsets in transactions.
 //
 // # Files
 //
@@ -60,7 +74,8 @@
 //	actions_test.go   the table of actions, which operator_test.go, apps_test.go and faults_test.go implement
 //	cli_test.go       all command lines, and all parsing of output
 //	model_test.go     what the clients know, and how they read the clusters
-//	oracle_test.go    the properties
+//	oracle_test.go    the properties 1 to 6
+//	switch_test.go    the properties 7 to 9, for gateways_test.go and the running clients of clients_test.go
 //	world_test.go     one run, with its processes
-//	network_test.go, embedded_test.go, log_test.go, real_test.go  the network and the two kinds of clusters
+//	network_test.go, embedded_test.go, log_test.go, coordinator_test.go, real_test.go  the network and the two kinds of clusters
 package lifecycle

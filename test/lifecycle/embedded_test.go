@@ -42,11 +42,16 @@ type embedded struct {
 	appended chan struct{} // closed and replaced after each write
 	ids      map[string][16]byte
 	logs     map[[16]byte][]*partitionLog
+
+	// The transaction coordinator of the running clients.
+	transactions map[string]*transactionState
+	nextProducer int64
 }
 
 func startEmbedded(t *testing.T, n *network, s *site, id string) cluster {
 	t.Helper()
 	e := &embedded{private: newNetwork(), appended: make(chan struct{}), ids: map[string][16]byte{}, logs: map[[16]byte][]*partitionLog{}}
+	e.transactions = map[string]*transactionState{}
 	var err error
 	e.fake, err = kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id),
 		kfake.ListenFn(func(_, _ string) (net.Listener, error) { return e.private.listen(apps, s.address), nil }))
@@ -114,7 +119,8 @@ func (e *embedded) serveRequest(client, fake net.Conn) error {
 	request := kmsg.RequestForKey(r.Int16())
 	request.SetVersion(r.Int16())
 	header := kbin.AppendInt32(make([]byte, 4), r.Int32())
-	if id := r.NullableString(); id == nil || !strings.HasPrefix(*id, apps) {
+	id := r.NullableString()
+	if id == nil || !strings.HasPrefix(*id, apps) {
 		time.Sleep(latency)
 	}
 	if request.IsFlexible() {
@@ -124,7 +130,13 @@ func (e *embedded) serveRequest(client, fake net.Conn) error {
 	if err = request.ReadFrom(r.Src); err != nil {
 		return err
 	}
-	response := e.handle(request)
+	var response kmsg.Response
+	if id != nil && strings.HasPrefix(*id, clientPrefix) {
+		response = e.coordinate(request)
+	}
+	if response == nil {
+		response = e.handle(request)
+	}
 	if response == nil {
 		_, _ = fake.Write(frame) // an error also fails the read
 		if frame, err = readFrame(fake); err != nil {
@@ -229,8 +241,8 @@ func (e *embedded) handle(request kmsg.Request) kmsg.Response {
 		defer e.wakeFetches()
 		return e.writeMarkers(request)
 	case *kmsg.EndTxnRequest:
-		defer e.wakeFetches()
-		return e.endTransaction(request)
+		e.appendMarkers(request.ProducerID, request.ProducerEpoch+1, request.Commit) // KIP-890
+		return &kmsg.EndTxnResponse{ProducerID: request.ProducerID, ProducerEpoch: request.ProducerEpoch + 1}
 	}
 	return nil
 }
@@ -310,6 +322,9 @@ func (e *embedded) produce(request *kmsg.ProduceRequest) kmsg.Response {
 			var b kmsg.RecordBatch
 			if code == 0 && b.ReadFrom(p.Records) != nil {
 				code = kerr.CorruptMessage.Code
+			}
+			if code == 0 {
+				code = e.verifyBatch(request, &b)
 			}
 			if code == 0 {
 				end := l.end
@@ -434,14 +449,14 @@ func (e *embedded) writeMarkers(request *kmsg.WriteTxnMarkersRequest) kmsg.Respo
 	return response
 }
 
-// endTransaction writes the markers with the next epoch (KIP-890).
-func (e *embedded) endTransaction(request *kmsg.EndTxnRequest) kmsg.Response {
+// appendMarkers ends the transaction of a producer in all partitions.
+func (e *embedded) appendMarkers(producer int64, epoch int16, commit bool) {
 	for _, logs := range e.logs {
 		for l := range slices.Values(logs) {
-			if p, ok := l.producers()[request.ProducerID]; ok && p.CurrentTxnStartOffset >= 0 {
-				l.appendMarker(request.ProducerID, request.ProducerEpoch+1, 0, request.Commit)
+			if p, ok := l.producers()[producer]; ok && p.CurrentTxnStartOffset >= 0 {
+				l.appendMarker(producer, epoch, 0, commit)
 			}
 		}
 	}
-	return &kmsg.EndTxnResponse{ProducerID: request.ProducerID, ProducerEpoch: request.ProducerEpoch + 1}
+	e.wakeFetches()
 }

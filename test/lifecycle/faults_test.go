@@ -130,6 +130,7 @@ const settleTime = 25 * time.Second
 // settle lets time pass, after which the status must be up to date.
 func (w *world) settle() status {
 	time.Sleep(settleTime)
+	w.checkProgress()
 	if w.settled = len(w.faults) == 0; w.settled {
 		w.refreshReadiness()
 	}

@@ -86,7 +86,7 @@ func (l *partitionLog) transactions(from int64) (stable int64, aborted []kmsg.Fe
 		b := &l.batches[i]
 		first, isOpen := open[b.ProducerID]
 		if b.Attributes&controlBit != 0 {
-			if records, _ := kfake.BatchRecords(*b); isOpen && b.FirstOffset >= from && records[0].Key[3] == 0 {
+			if isOpen && b.FirstOffset >= from && isAbortMarker(b) {
 				aborted = append(aborted, kmsg.FetchResponseTopicPartitionAbortedTransaction{ProducerID: b.ProducerID, FirstOffset: first})
 			}
 			delete(open, b.ProducerID)
@@ -99,6 +99,11 @@ func (l *partitionLog) transactions(from int64) (stable int64, aborted []kmsg.Fe
 		stable = max(l.start, min(stable, first))
 	}
 	return stable, aborted
+}
+
+func isAbortMarker(b *kmsg.RecordBatch) bool {
+	records, _ := kfake.BatchRecords(*b)
+	return records[0].Key[3] == 0
 }
 
 // append checks the epoch and the sequence of a batch as a broker does, and returns its offset or an error code.

@@ -167,7 +167,8 @@ func (r *replica) partition(i int) *partition {
 
 type partition struct {
 	start, stable, end int64
-	entries            []entry // the committed records
+	entries            []entry         // the committed records
+	messages           []storedMessage // the committed records of the running clients
 	commits            map[string]int64
 }
 
@@ -291,6 +292,8 @@ func (w *world) readPartition(ctx context.Context, s *site, name string, id [16]
 		for _, r := range fetched.Records {
 			if known := w.records[string(r.Value)]; known != nil { // other records are fillers
 				p.entries = append(p.entries, entry{known, r.Offset})
+			} else if m := w.clients.find(r.Value); m != nil {
+				p.messages = append(p.messages, storedMessage{m, r.Offset})
 			}
 		}
 		if p.stable, p.end = fetched.LastStableOffset, fetched.HighWatermark; fetched.Err != nil || after >= p.stable || after == next {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -66,19 +67,38 @@ func (n *network) reset(host string) {
 
 func (n *network) dialer(host string) func(context.Context, string, string) (net.Conn, error) {
 	return func(_ context.Context, _, address string) (net.Conn, error) {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		l := n.listeners[address]
-		if l == nil || n.stateLocked(host, l.host) == refused {
-			return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
-		}
-		client := &conn{n: n, host: host, address: tcpAddress("127.0.0.1:1"), changed: sync.NewCond(&n.mu)}
-		server := &conn{n: n, host: l.host, address: l.Addr(), changed: sync.NewCond(&n.mu), peer: client}
-		client.peer, n.conns[client], n.conns[server] = server, true, true
-		l.backlog = append(l.backlog, server)
-		l.changed.Signal()
-		return client, nil
+		return n.dial(host, address, func(*conn) {})
 	}
+}
+
+// dial calls prepare before the listener gets the connection.
+func (n *network) dial(host, address string, prepare func(*conn)) (net.Conn, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	l := n.listeners[address]
+	if l == nil || n.stateLocked(host, l.host) == refused {
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
+	}
+	client := &conn{n: n, host: host, address: tcpAddress("127.0.0.1:1"), changed: sync.NewCond(&n.mu)}
+	server := &conn{n: n, host: l.host, address: l.Addr(), changed: sync.NewCond(&n.mu), peer: client}
+	client.peer, n.conns[client], n.conns[server] = server, true, true
+	prepare(client)
+	l.backlog = append(l.backlog, server)
+	l.changed.Signal()
+	return client, nil
+}
+
+// balance chooses among the addresses whose processes are neither stopped nor frozen, as a load balancer does.
+func (n *network) balance(addresses []string, turn int) string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	working := slices.DeleteFunc(slices.Clone(addresses), func(address string) bool {
+		return n.listeners[address] == nil || n.faults[[2]string{n.listeners[address].host, "*"}] != up
+	})
+	if len(working) == 0 {
+		return addresses[0]
+	}
+	return working[turn%len(working)]
 }
 
 func (n *network) listen(host, address string) net.Listener {
@@ -136,6 +156,9 @@ type conn struct {
 	received       bytes.Buffer
 	deadline       time.Time
 	closed, broken bool
+
+	beforeWrite func([]byte) bool // optional; false breaks the connection
+	afterWrite  func([]byte)      // optional; it runs under the lock of the network
 }
 
 func (c *conn) Read(b []byte) (int, error) {
@@ -172,12 +195,17 @@ func (c *conn) update(change func()) {
 }
 
 func (c *conn) Write(b []byte) (n int, err error) {
+	if c.beforeWrite != nil && !c.beforeWrite(b) {
+		c.Close()
+	}
 	c.peer.update(func() {
 		if c.closed || c.broken {
 			err = &net.OpError{Op: "write", Net: "tcp", Err: syscall.EPIPE}
 			return
 		}
-		n, err = c.peer.received.Write(b)
+		if n, err = c.peer.received.Write(b); c.afterWrite != nil {
+			c.afterWrite(b)
+		}
 	})
 	return n, err
 }

@@ -38,7 +38,7 @@ func (w *world) selected(s selection) []*topic {
 // cutOver runs a cutover. With accept, the operator repeats a refused command and accepts its blockers. It returns the
 // last result.
 func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverResult) {
-	if slices.ContainsFunc(w.topics, func(t *topic) bool { return t.moving }) {
+	if w.moving() {
 		return result // the operator waits for the running cutover
 	}
 	if kind == rebuild && s.topic.phase == mirroring && s.topic.generation > 0 { // it repeats the failback
@@ -92,6 +92,9 @@ func (w *world) mustSucceed(kind string, s selection) bool {
 			return false
 		}
 	}
+	if w.clients != nil && (kind == undo || promotes(kind) && !s.whole) { // the clients write at once, and move as a whole
+		return false
+	}
 	if kind == failover { // it needs only the target
 		return slices.Equal(w.faults, []string{"outage-" + s.topic.active.name}) && w.aclsSynced
 	}
@@ -106,13 +109,24 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 		before[t] = maps.Clone(t.on)
 	}
 	command, finished := w.cutoverCommand(kind, s, accept), make(chan struct{})
+	reached := make(chan struct{})
+	if w.beforeCutover(kind); w.phase == "" {
+		close(reached)
+	} else {
+		w.tap.trigger.Store(&trigger{directiveOf(w.phase), reached})
+	}
 	go func() {
 		defer close(finished)
 		result = command()
 	}()
-	if st := w.postponed; st != nil {
+	select {
+	case <-reached:
+	case <-finished: // the step waits for a command that reaches the phase
+		w.pending.disturbed = w.pending.disturbed && w.phase == ""
+	}
+	if st := w.postponed; w.pending.disturbed {
 		time.Sleep(w.delay)
-		w.postponed, w.delay, w.racing = nil, 0, true
+		w.postponed, w.delay, w.phase, w.racing = nil, 0, "", true
 		w.perform(st)
 		w.racing = false
 	}

@@ -31,9 +31,10 @@ func (w *world) violate(property int, class string, t *topic, format string, arg
 func (w *world) observe() {
 	w.supervise()
 	w.read(false)
-	if slices.ContainsFunc(w.topics, func(t *topic) bool { return t.moving }) {
+	if w.moving() {
 		w.learnCutovers()
 	}
+	w.checkGateways()
 }
 
 // read reads both clusters. If an application has just acted, changes of the active cluster are expected.
@@ -181,6 +182,7 @@ func (w *world) resume(t *topic, name string, i int) (skipped, repeated []entry,
 func (w *world) checkCutover(t *topic, c *cutover) {
 	from, to := t.on[t.active], t.on[t.active.other]
 	w.checkPromotedOffsets(t, c)
+	w.checkSwitch(t, c)
 	if t.stranded = w.unmirrored(t); len(t.stranded) > 0 {
 		t.note("stranded", t.active)
 	}
@@ -262,6 +264,7 @@ func hasOwnRecords(t *topic) bool {
 
 // checkUndo checks that an undo leaves no record behind, and moves the applications back.
 func (w *world) checkUndo(t *topic, c *cutover) {
+	w.checkSwitch(t, c)
 	for _, e := range w.unmirrored(t) {
 		if e.origin == t.active && e.generation == t.generation && e.at.Before(c.started) {
 			w.violate(1, "undo-lost-record", t, "only %s has %v", t.active.name, e)
@@ -502,7 +505,9 @@ func (w *world) checkPromotedOffsets(t *topic, c *cutover) {
 // checkRecovery ends the faults and follows the remedies. The mirror must then be healthy.
 func (w *world) checkRecovery() {
 	w.logf("== the faults end")
-	w.heal()
+	if w.heal(); w.clients != nil {
+		w.clients.setIdle(false)
+	}
 	w.observe()
 	for _, t := range w.topics {
 		for attempt := 0; attempt < 3 && t.removed; attempt++ { // a cluster that has just returned may still count as unreachable
@@ -527,7 +532,12 @@ func (w *world) checkRecovery() {
 			w.restart() // the runbook's repair after the loss of a state topic
 		}
 	}
-	w.checkCorrectSetup()
+	if w.clients != nil {
+		w.checkLastSwitch()
+	}
+	if !w.over() {
+		w.checkCorrectSetup()
+	}
 }
 
 // checkCorrectSetup uses each topic normally, which must get good verdicts.

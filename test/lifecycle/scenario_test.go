@@ -16,12 +16,14 @@ type scenario struct {
 	steps   []step
 }
 
-// options change the deployment or the applications. Without options, one process mirrors the topics t1 and t2 by their
-// names, with group sync, and each topic has one partition.
-var options = []struct {
+type option struct {
 	name    string
 	percent int
-}{
+}
+
+// options change the deployment or the applications. Without options, one process mirrors the topics t1 and t2 by their
+// names, with group sync, and each topic has one partition.
+var options = []option{
 	{"three-processes", 30},
 	{"pattern", 50},        // the route selects t.*, and so the topic t3, which does not exist at the start
 	{"two-partitions", 60}, // of every new topic
@@ -32,6 +34,25 @@ var options = []struct {
 	{"latest", 50},         // auto.offset.reset of the groups
 	{"slow-commits", 30},   // checkpoints are minutes older than the target
 	// withProcessor adds the option "processor".
+}
+
+// gatewayOptions replace the options in a scenario with gateways.
+var gatewayOptions = []option{
+	{"gateway", 100}, // idempotent producers and a group member use t1 through a gateway
+	{"state", 50},    // that gateway has --state
+	{"second-gateway", 65},
+	{"second-state", 50},
+	{"round-robin", 50},  // the connections of one client use different gateways
+	{"both-topics", 40},  // the clients also use t2
+	{"transactions", 70}, // a transactional producer runs too
+	{"same-offsets", 85}, // a manually assigned consumer runs too
+	{"old-clients", 25},  // the API versions of Kafka 3.7
+	{"kip-848", 40},      // the group protocol; the default is the classic protocol with a cooperative assignor
+	{"eager", 40},
+	{"three-processes", 30},
+	{"pattern", 30},
+	{"two-partitions", 50},
+	{"slow-commits", 30},
 }
 
 // needs names the option without which an action has little or no effect.
@@ -74,11 +95,10 @@ type generator struct {
 // frequent in some scenarios, and an action that hides a fault is absent from others.
 func generate(seed uint64) scenario {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0))}
-	for _, o := range options {
-		if g.chance(o.percent) {
-			g.options = append(g.options, o.name)
-		}
+	if seed%3 == 0 {
+		return g.generateWithGateways()
 	}
+	g.choose(options)
 	var unusual []*action
 	for _, a := range actions() {
 		if a.weight >= commonWeight {
@@ -93,12 +113,7 @@ func generate(seed uint64) scenario {
 			g.options = append(g.options, needs[a.name])
 		}
 	}
-	if *processCount > 0 {
-		g.options = slices.DeleteFunc(g.options, func(o string) bool { return o == "three-processes" })
-	}
-	if *processCount > 1 {
-		g.options = append(g.options, "three-processes")
-	}
+	g.applyProcessCount()
 	g.focus = g.pick([]string{"t1", "t1", "t2"})
 	g.add("produce", g.focus)
 	if g.has("same-offsets") { // offset gaps are frequent
@@ -118,6 +133,91 @@ func generate(seed uint64) scenario {
 		g.withProcessor()
 	}
 	return g.scenario
+}
+
+func (g *generator) choose(options []option) {
+	for _, o := range options {
+		if g.chance(o.percent) {
+			g.options = append(g.options, o.name)
+		}
+	}
+}
+
+func (g *generator) applyProcessCount() {
+	if *processCount > 0 {
+		g.options = slices.DeleteFunc(g.options, func(o string) bool { return o == "three-processes" })
+	}
+	if *processCount > 1 {
+		g.options = append(g.options, "three-processes")
+	}
+}
+
+// generateWithGateways returns a few switches. It omits the actions that delete records or topics of the running clients.
+// The actions produce and transact bypass the gateways.
+func (g *generator) generateWithGateways() scenario {
+	g.choose(gatewayOptions)
+	g.applyProcessCount()
+	g.focus = "t1"
+	faults := strings.Fields(`kill-gateway kill-gateway stop-gateway freeze-gateway add-gateway cut-gateway cut-gateway lose-responses
+		lose-responses kill-leader kill-leader freeze-leader cancel restart produce outage cut`)
+	others := strings.Fields("produce transact consume traffic kill offline replace grow create reload repair wait settle heal")
+	for _, names := range [][]string{faults, faults, others} {
+		g.enabled = append(g.enabled, actionNamed(g.pick(names)))
+	}
+	for range 1 + g.IntN(3) {
+		if g.chance(30) { // clients must not notice this
+			outage := strings.Fields(g.pick([]string{"kill-mirror", "freeze-leader", "outage t1 standby", "cut-gateway w0 api"}))
+			g.add(outage[0], outage[1:]...)
+			g.maybe(30, "kill-gateway", "w0", "restart")
+			g.add("settle")
+			g.add("heal")
+		}
+		g.maybe(60, "settle")
+		g.clientSwitch(faults)
+	}
+	return g.scenario
+}
+
+// clientSwitch adds a cutover that moves the running clients, and the steps after which their topics are mirrored again.
+func (g *generator) clientSwitch(faults []string) {
+	kind := g.pick([]string{"reverse", "reverse", "reverse", "promote", "promote", "failover", "failover"})
+	topics := g.pick([]string{"all", "all", "all", "all", "all", "all", "t1", "t2"})
+	back := g.pick([]string{"failback", "failback", "rebuild", "rebuild", "undo"})
+	if back == "undo" && kind != "reverse" { // an undo is refused after the first write
+		g.maybe(80, "traffic", "off")
+	}
+	if g.chance(50) {
+		g.noise(2)
+	}
+	if kind == "failover" {
+		if g.chance(40) { // the consumers get ahead of the mirror
+			g.add("cut", "t1", "active", "refuse", "all")
+			g.add("wait")
+		}
+		g.maybe(70, "outage", "t1", "active")
+	}
+	if g.chance(70) {
+		switch {
+		case g.chance(15):
+			g.add("during")
+		case kind == "failover":
+			g.add("at", g.pick([]string{"all", "switch"}))
+		default:
+			g.add("at")
+		}
+		g.add(g.pick(faults))
+	}
+	g.add(kind, topics, g.pick([]string{"careful", "accept", "accept", "accept"}))
+	g.noise(1)
+	g.maybe(40, "settle")
+	g.maybe(90, "heal")
+	if kind != "reverse" {
+		g.maybe(50, "settle")
+		g.maybeDuring()
+		if g.add(back, topics, "accept"); back == "undo" {
+			g.add("traffic", "on")
+		}
+	}
 }
 
 // withProcessor lets a group write results, and lets it run before the cutovers, often while its output lags.

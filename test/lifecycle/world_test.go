@@ -44,6 +44,7 @@ type process struct {
 type world struct {
 	scenario
 	model
+	switchModel
 
 	t            *testing.T
 	dir          string
@@ -52,6 +53,9 @@ type world struct {
 	startCluster func(t *testing.T, n *network, s *site, id string) cluster
 	sites        [2]*site
 	processes    []*process
+	gateways     []*gateway
+	clients      *runningClients // nil without gateways
+	tap          wiretap
 	running      sync.WaitGroup // the processes, including the killed ones
 	serial       int            // makes names unique
 
@@ -59,6 +63,7 @@ type world struct {
 	repairs     []func() // end those faults
 	transaction *transaction
 	delay       time.Duration // set by the action `during`
+	phase       string        // set by the action `at`; the delay starts when the first gateway is about to enter the phase
 	postponed   step          // runs within the next cutover, after the delay
 	violations  []violation
 	last        func(violation) bool
@@ -70,8 +75,8 @@ func run(t *testing.T, s scenario, startCluster func(*testing.T, *network, *site
 	t.Helper()
 	w := &world{scenario: s, t: t, dir: t.TempDir(), start: time.Now(), net: newNetwork(), startCluster: startCluster}
 	defer w.close()
-	w.open()
 	w.last = last
+	w.open()
 	for i, st := range s.steps {
 		if w.delay > 0 && w.postponed == nil && actionNamed(st[0]).canInterrupt() {
 			w.postponed = st
@@ -90,7 +95,7 @@ func run(t *testing.T, s scenario, startCluster func(*testing.T, *network, *site
 }
 
 func (w *world) over() bool {
-	return slices.ContainsFunc(w.violations, func(v violation) bool { return v.property == 2 || w.last(v) })
+	return slices.ContainsFunc(w.violations, func(v violation) bool { return v.property == 2 || v.property == 7 || w.last(v) })
 }
 
 // stepPause is enough for the mirror to copy a record, but not to sync a group.
@@ -102,6 +107,9 @@ func (w *world) perform(st step) {
 	if a.do(w, arguments{w, st[1:]}); a.actor != operator {
 		w.settled = false
 		w.aclsSynced = w.aclsSynced && slices.Contains([]string{"produce", "consume", "transact", "outage"}, a.name)
+		if !w.clientPathWorks() {
+			w.disturbClients()
+		}
 		w.read(a.actor == application)
 	}
 }
@@ -144,11 +152,19 @@ func (w *world) open() {
 	}
 	time.Sleep(time.Second)
 	require.True(w.t, w.caughtUp(time.Minute), "the mirror has not started:\n%s", strings.Join(w.trace, "\n"))
-	w.observe()
+	if w.observe(); w.has("gateway") {
+		w.openGateways()
+	}
 }
 
 func (w *world) close() {
 	w.endTransaction("abort")
+	for _, g := range w.gateways {
+		w.killGateway(g, false)
+	}
+	if w.clients != nil {
+		w.clients.stop()
+	}
 	for _, p := range w.processes {
 		w.kill(p, false)
 	}
@@ -193,6 +209,15 @@ func (w *world) launch(p *process) {
 
 // supervise restarts the processes that have exited by themselves.
 func (w *world) supervise() {
+	for _, g := range w.gateways {
+		select {
+		case <-g.exited:
+			if g.stop != nil {
+				w.violate(9, "gateway-exited", nil, "%s has exited by itself", g.id)
+			}
+		default:
+		}
+	}
 	for _, p := range w.processes {
 		select {
 		case <-p.exited:

@@ -1,0 +1,252 @@
+package lifecycle
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"regexp"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/program"
+)
+
+// The addresses of the load balancers for the API and for the gateways.
+const (
+	apiService     = "127.0.0.1:8079"
+	gatewayService = "127.0.2.100"
+	bootstrapPort  = "9092"
+	maxGateways    = 3
+)
+
+// gateway is a `causeway gateway` that follows the route.
+type gateway struct {
+	process
+
+	stateful bool                 // it has --state
+	links    map[string]linkState // to "api" and to the clusters; they outlast a restart
+	// abandoned is true if the operator has accepted that the gateway does not respond. It ends when the mirror has settled.
+	abandoned bool
+}
+
+// gatewayAddress has a port for each gateway, because all have the same host name, and the port is the rest of the ID.
+func gatewayAddress(i int) string { return fmt.Sprintf("127.0.2.%d:%d", i+1, 9001+i) }
+
+func (g *gateway) port() string {
+	_, port, _ := net.SplitHostPort(g.address)
+	return port
+}
+
+// wiretap observes and disturbs the connections of the gateways.
+type wiretap struct {
+	// The responses to Produce requests are lost before or after they have passed the gateway.
+	loseAtBroker, loseAtClient atomic.Bool
+	trigger                    atomic.Pointer[trigger]
+
+	mu     sync.Mutex
+	writes []forwardedWrite // in the order in which they were sent, until the oracle has checked them
+}
+
+// forwardedWrite is a request that a gateway has sent to a cluster, and that stores records or committed offsets.
+type forwardedWrite struct {
+	gateway *gateway
+	cluster string
+	key     kmsg.Key
+	at      time.Time
+}
+
+// trigger closes a channel just before a gateway receives a matching directive.
+type trigger struct {
+	directive *regexp.Regexp
+	reached   chan struct{}
+}
+
+// addGateway starts another gateway.
+func (w *world) addGateway(stateful bool) {
+	if i := len(w.gateways); w.has("gateway") && i < maxGateways {
+		g := &gateway{process: process{id: fmt.Sprint("w", i), address: gatewayAddress(i)}, stateful: stateful, links: map[string]linkState{}}
+		w.gateways, w.mayWait = append(w.gateways, g), true
+		w.disturbClients()
+		w.launchGateway(g)
+	}
+}
+
+func (w *world) launchGateway(g *gateway) {
+	g.host, g.frozen, w.mayWait = w.unique(g.id+"-"), false, w.mayWait || !g.stateful
+	host := program.HostOf(w.hostContext(g.host, nil))
+	host.Dial = w.gatewayDialer(g)
+	ctx, stop := context.WithCancel(program.WithHost(context.Background(), host))
+	exited, logs := make(chan struct{}), io.Discard
+	if g.stop, g.exited = stop, exited; *showLogs {
+		logs = os.Stdout
+	}
+	w.applyLinks(g)
+	w.running.Go(func() {
+		defer close(exited)
+		w.runGateway(ctx, g, logs)
+	})
+}
+
+// apiHost is the host from which a gateway connects to the API, so that one fault covers all processes of the mirror.
+func (g *gateway) apiHost() string { return g.host + "-api" }
+
+func (w *world) applyLinks(g *gateway) {
+	all := up
+	if g.stop == nil {
+		all = refused
+	} else if g.frozen {
+		all = hanging
+	}
+	w.net.set(g.host, "*", all)
+	w.net.set(g.apiHost(), "*", max(all, g.links["api"]))
+	for _, s := range w.sites {
+		w.net.set(g.host, s.name, g.links[s.name])
+	}
+}
+
+func (w *world) gatewayDialer(g *gateway) func(context.Context, string, string) (net.Conn, error) {
+	host, apiHost := g.host, g.apiHost()
+	var processes []string
+	for _, p := range w.processes {
+		processes = append(processes, p.address)
+	}
+	var turn atomic.Int32
+	return func(_ context.Context, _, address string) (net.Conn, error) {
+		if address == apiService {
+			return w.net.dial(apiHost, w.net.balance(processes, int(turn.Add(1))), w.tap.watchDirectives)
+		}
+		return w.net.dial(host, address, func(c *conn) {
+			watchRequests(c, &w.tap.loseAtBroker, func(key kmsg.Key) {
+				if key == kmsg.Produce || key == kmsg.OffsetCommit {
+					w.tap.mu.Lock()
+					defer w.tap.mu.Unlock()
+					w.tap.writes = append(w.tap.writes, forwardedWrite{g, c.peer.host, key, time.Now()})
+				}
+			})
+		})
+	}
+}
+
+// clientDialer is the load balancer of the gateways. A client prefers one gateway, unless the scenario has "round-robin".
+func (w *world) clientDialer(name string) func(context.Context, string, string) (net.Conn, error) {
+	var turn, step = new(atomic.Int32), int32(0)
+	if turn.Store(int32(slices.Index(clientNames, name))); w.has("round-robin") {
+		step = 1
+	}
+	return func(_ context.Context, _, address string) (net.Conn, error) {
+		host, port, _ := net.SplitHostPort(address)
+		if host != gatewayService {
+			w.clients.fail("broker-address-leaked", "%s has connected to %s", name, address)
+		}
+		var backends []string
+		for i := range maxGateways {
+			backend := gatewayAddress(i)
+			if ip, _, _ := net.SplitHostPort(backend); port != bootstrapPort {
+				backend = net.JoinHostPort(ip, port)
+			}
+			backends = append(backends, backend)
+		}
+		return w.net.dial(clientPrefix, w.net.balance(backends, int(turn.Add(step))), func(c *conn) {
+			if name != transactionalClient { // its open transaction would prevent the switch that the retries are to cross
+				watchRequests(c, &w.tap.loseAtClient, func(kmsg.Key) {})
+			}
+		})
+	}
+}
+
+// watchRequests reports each Kafka request of a connection. While lose is set, a Produce response breaks the connection.
+func watchRequests(c *conn, lose *atomic.Bool, sent func(kmsg.Key)) {
+	var unparsed []byte
+	var produced atomic.Bool
+	c.peer.beforeWrite = func([]byte) bool { return !produced.Load() || !lose.Load() }
+	c.afterWrite = func(b []byte) {
+		for unparsed = append(unparsed, b...); len(unparsed) >= 4; {
+			size := 4 + int(binary.BigEndian.Uint32(unparsed))
+			if len(unparsed) < size {
+				return
+			}
+			key := kmsg.Key(binary.BigEndian.Uint16(unparsed[4:]))
+			produced.Store(key == kmsg.Produce)
+			sent(key)
+			unparsed = unparsed[size:]
+		}
+	}
+}
+
+func (tap *wiretap) watchDirectives(c *conn) {
+	c.peer.beforeWrite = func(b []byte) bool {
+		if t := tap.trigger.Load(); t != nil && t.directive.Match(b) && tap.trigger.CompareAndSwap(t, nil) {
+			close(t.reached)
+		}
+		time.Sleep(latency)
+		return true
+	}
+}
+
+// killGateway cuts a gateway off before it is stopped, and so it cannot end its registration.
+func (w *world) killGateway(g *gateway, restart bool) {
+	if stop := g.stop; stop != nil {
+		g.stop = nil
+		w.applyLinks(g)
+		w.endGateway(g, stop, restart)
+	}
+}
+
+// stopGateway sends SIGTERM.
+func (w *world) stopGateway(g *gateway, restart bool) {
+	if g.stop != nil && !g.frozen {
+		w.endGateway(g, g.stop, restart)
+	}
+}
+
+func (w *world) endGateway(g *gateway, stop func(), restart bool) {
+	stop()
+	w.disturbClients()
+	select {
+	case <-g.exited: // two instances must not share the state directory
+	case <-time.After(commandTimeout):
+		w.violate(5, "gateway-does-not-stop", nil, "%s still runs %v after SIGTERM", g.id, commandTimeout)
+	}
+	g.stop = nil
+	if w.applyLinks(g); restart {
+		w.launchGateway(g)
+	} else {
+		w.addFault("gateway-down", func() { w.launchGateway(g) })
+	}
+}
+
+func (w *world) freezeGateway(g *gateway) {
+	g.frozen = true
+	w.applyLinks(g)
+	w.addFault("gateway-frozen", func() {
+		g.frozen = false
+		w.applyLinks(g)
+	})
+}
+
+// cutGateway breaks the link to "api", or to the cluster that is "active" or "standby" for the running clients.
+func (w *world) cutGateway(g *gateway, role string, state linkState) {
+	peer := map[string]string{"api": "api", "active": w.topics[0].active.name, "standby": w.topics[0].active.other.name}[role]
+	g.links[peer] = state
+	w.applyLinks(g)
+	w.addFault("gateway-link-"+peer, func() {
+		delete(g.links, peer)
+		w.applyLinks(g)
+	})
+}
+
+func (w *world) loseResponses(atClient bool) {
+	lose := &w.tap.loseAtBroker
+	if atClient {
+		lose = &w.tap.loseAtClient
+	}
+	lose.Store(true)
+	w.addFault("lost-responses", func() { lose.Store(false) })
+}

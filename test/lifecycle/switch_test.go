@@ -1,0 +1,394 @@
+package lifecycle
+
+// This file has the properties of the gateways and their running clients.
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// switchModel is what the operator knows about the gateways. They must forward to the active cluster of t1.
+type switchModel struct {
+	forwarding *site     // the cluster of the latest write that the oracle has checked
+	checked    time.Time // the latest call of checkGateways
+	gaps       []reportedGap
+	// mayWait is true if a gateway may need the API to continue, because it has started or has taken part in a cutover.
+	mayWait bool
+	// steadySince is the time since which only faults have happened that clients must not notice. Otherwise it is zero.
+	steadySince time.Time
+	// A consumer may skip or repeat the messages that were sent before these times. unsettled stands for the next time at
+	// which all clients make progress.
+	maySkip, mayRepeat map[string]time.Time
+}
+
+var unsettled = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
+
+const (
+	// progressTimeout covers a request timeout, followed by the session timeout of a member that the broker still knows.
+	progressTimeout = 2 * time.Minute
+	// longestPause is the time within which an undisturbed record is acknowledged, also by a real broker on a busy machine.
+	longestPause = 8 * time.Second
+)
+
+func (w *world) openGateways() {
+	w.switchModel = switchModel{forwarding: w.sites[0], maySkip: map[string]time.Time{}, mayRepeat: map[string]time.Time{}}
+	for _, t := range w.topics[:2] { // equal leader epochs would hide faults
+		for i := range t.on[t.active].partitions {
+			t.active.cluster.setOffline(t.name, int32(i), true)
+			t.active.cluster.setOffline(t.name, int32(i), false)
+		}
+	}
+	if w.addGateway(w.has("state")); w.has("second-gateway") {
+		w.addGateway(w.has("second-state"))
+	}
+	time.Sleep(time.Second)
+	w.startClients()
+	w.checkProgress()
+}
+
+func (w *world) usedByClients(t *topic) bool {
+	return w.clients != nil && slices.Contains(w.clients.topics, t)
+}
+
+func (w *world) moving() bool {
+	return slices.ContainsFunc(w.topics, func(t *topic) bool { return t.moving })
+}
+
+func (w *world) hasAbandonedGateway() bool {
+	return slices.ContainsFunc(w.gateways, func(g *gateway) bool { return g.abandoned })
+}
+
+// onlyFaults reports whether all current faults have one of the kinds.
+func (w *world) onlyFaults(kinds ...string) bool {
+	return !slices.ContainsFunc(w.faults, func(f string) bool { return !slices.Contains(kinds, f) })
+}
+
+// clientPathWorks reports whether the faults affect only the mirror and the standby.
+func (w *world) clientPathWorks() bool {
+	standby := w.topics[0].active.other.name
+	return w.onlyFaults("kill", "freeze", "link", "gateway-link-api", "outage-"+standby, "gateway-link-"+standby)
+}
+
+// disturbClients notes a fault that clients notice. The member may then lose its partitions without a commit.
+func (w *world) disturbClients() {
+	if w.clients != nil {
+		w.steadySince, w.mayRepeat[memberClient] = time.Time{}, unsettled
+	}
+}
+
+// beforeCutover raises the rate of the running clients.
+func (w *world) beforeCutover(kind string) {
+	if w.clients == nil {
+		return
+	}
+	w.clients.burst()
+	w.steadySince = time.Time{}
+	if w.postponed != nil || !w.onlyFaults("outage-"+w.topics[0].active.name) {
+		w.mayWait = true
+	}
+	if w.postponed != nil || len(w.faults) > 0 || kind == failover {
+		w.disturbClients()
+	}
+}
+
+// checkSwitch checks that a cutover leaves only those messages behind that its report lists. The topic has not moved yet.
+func (w *world) checkSwitch(t *topic, c *cutover) {
+	if !w.usedByClients(t) {
+		return
+	}
+	for _, g := range w.gateways {
+		g.abandoned = g.abandoned || w.hasAccepted(unresponsiveBlocker) && c.leavesBehind(g)
+	}
+	planned := c.kind != failover && !w.hasAbandonedGateway()
+	if !planned {
+		w.mayRepeat[memberClient] = unsettled
+	}
+	if w.hasAccepted(offsetBlockers) {
+		w.maySkip[assignedClient], w.mayRepeat[assignedClient] = unsettled, unsettled
+	}
+	if w.hasAccepted(groupBlockers) {
+		w.maySkip[memberClient], w.mayRepeat[memberClient] = unsettled, unsettled
+	}
+	w.clients.mu.Lock()
+	defer w.clients.mu.Unlock()
+	for _, m := range w.clients.messages {
+		m.unplanned = m.unplanned || !planned && (m.ended.IsZero() || !m.ended.Before(c.started))
+	}
+	copied := storedOn(t.active.other, t)
+	for i, p := range t.on[t.active].partitions {
+		gap := c.gaps[partitionID{t.name, i}]
+		for _, m := range p.messages {
+			// The reverse direction may have copied a message that an open transaction still hid when the new cluster was read.
+			if copied[m.message] || m.stranded || c.kind != failover && !m.sent.Before(c.started) {
+				continue
+			}
+			reported := m.offset >= gap.from && m.offset < gap.to || c.warnsOfLoss
+			if m.acknowledged && (planned && !w.hasAccepted(recordBlockers) || !reported && !w.hasAbandonedGateway()) {
+				w.violate(8, c.kind+"-lost-message", t, "%v at offset %d of partition %d is not on the new active cluster; the reported gap is %v", m, m.offset, i, gap)
+			}
+			m.stranded = true
+		}
+		// An open transaction hides the end of the log, and a request can still be on its way.
+		if !planned {
+			w.gaps = append(w.gaps, reportedGap{partitionID{t.name, i}, gap, t.active, time.Now()})
+			t.note("stranded", t.active)
+		}
+	}
+}
+
+// reportedGap is a range of a cluster that a failover has reported as missing.
+type reportedGap struct {
+	partitionID
+	offsetRange
+
+	site *site
+	at   time.Time
+}
+
+func storedOn(s *site, topics ...*topic) map[*message]bool {
+	stored := map[*message]bool{}
+	for _, t := range topics {
+		for _, p := range t.on[s].partitions {
+			for _, m := range p.messages {
+				stored[m.message] = true
+			}
+		}
+	}
+	return stored
+}
+
+// checkGateways checks the properties that hold whenever the result of the latest cutover is known.
+func (w *world) checkGateways() {
+	if w.clients == nil || w.moving() {
+		return
+	}
+	for _, t := range w.clients.topics {
+		if t.active != w.topics[0].active {
+			w.violate(7, "partial-switch", t, "the topic is active on %s, and the same clients use t1 on %s", t.active.name, t.active.other.name)
+		}
+	}
+	w.checkForwarding()
+	w.clients.mu.Lock()
+	defer w.clients.mu.Unlock()
+	for class, detail := range w.clients.failures {
+		w.violate(8, class, nil, "%s", detail)
+	}
+	w.excuseMessages()
+	for _, t := range w.clients.topics {
+		for i := range t.on[t.active].partitions {
+			w.checkOrder(t, i)
+		}
+	}
+}
+
+// checkForwarding checks that the writes of all gateways together change their cluster once in a switch, and never otherwise.
+func (w *world) checkForwarding() {
+	w.tap.mu.Lock()
+	defer w.tap.mu.Unlock()
+	active, switched := w.topics[0].active, w.forwarding != w.topics[0].active
+	for _, write := range w.tap.writes {
+		class := "write-to-standby"
+		if switched {
+			class = "writes-to-both-clusters"
+		}
+		switch {
+		case write.gateway.abandoned:
+		case write.cluster == active.name:
+			w.forwarding = active
+		case w.forwarding == active:
+			w.violate(7, class, nil, "at %.3f, %s has forwarded %s to %s", write.at.Sub(w.start).Seconds(), write.gateway.id, write.key.Name(), write.cluster)
+		}
+	}
+	w.tap.writes, w.forwarding = nil, active
+}
+
+// excuseMessages marks the messages that are in the gap of a failover, or that an abandoned gateway may have forwarded.
+func (w *world) excuseMessages() {
+	for _, t := range w.clients.topics {
+		active := storedOn(t.active, t)
+		for _, gap := range w.gaps {
+			for _, m := range t.on[gap.site].partition(gap.partition).messages {
+				if gap.topic == t.name && gap.site != t.active && m.offset >= gap.from && m.offset < gap.to && m.sent.Before(gap.at) && !active[m.message] {
+					m.stranded = true
+				}
+			}
+		}
+		if w.hasAbandonedGateway() && !t.had("written") {
+			t.note("written", t.active.other)
+		}
+	}
+	for _, m := range w.clients.messages {
+		if w.hasAbandonedGateway() && (m.ended.IsZero() || !m.ended.Before(w.checked)) {
+			m.stranded, m.unplanned = true, true
+		}
+	}
+	w.checked = time.Now()
+}
+
+func (w *world) checkOrder(t *topic, i int) {
+	seen, last := map[*message]int64{}, map[string]int{}
+	for _, m := range t.on[t.active].partitions[i].messages {
+		first, again := seen[m.message]
+		switch seen[m.message] = m.offset; {
+		case m.aborted:
+			w.violate(8, "aborted-message-stored", t, "%v is committed at offset %d of partition %d", m, m.offset, i)
+		case m.unplanned || m.stranded || t.recopied:
+		case again:
+			w.violate(8, "message-stored-twice", t, "%v is at the offsets %d and %d of partition %d on %s", m, first, m.offset, i, t.active.name)
+		case m.number < last[m.producer]:
+			w.violate(8, "message-reordered", t, "%v at offset %d of partition %d follows number %d", m, m.offset, i, last[m.producer])
+		default:
+			last[m.producer] = m.number
+		}
+	}
+}
+
+// stalled returns the clients that have not yet written or read a new message in each partition.
+func (c *runningClients) stalled(since time.Time) (names []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, name := range slices.Concat(c.producers, c.consumers) {
+		done := map[partitionID]bool{}
+		for _, m := range c.messages {
+			if m.sent.After(since) && (m.producer == name && m.acknowledged || m.reads[name] > 0) {
+				done[m.partitionID] = true
+			}
+		}
+		if len(done) < len(c.partitions) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// checkProgress checks that all clients work, unless a fault explains why they do not. It then checks the older messages.
+func (w *world) checkProgress() {
+	c, since := w.clients, time.Now()
+	if c == nil || w.moving() || w.transaction != nil || !w.clientPathWorks() || w.mayWait && len(w.faults) > 0 {
+		return
+	}
+	defer c.setIdle(c.setIdle(false))
+	for stalled := c.stalled(since); len(stalled) > 0; stalled = c.stalled(since) {
+		if time.Sleep(stepPause); time.Since(since) > progressTimeout {
+			listed, _ := w.listGateways()
+			c.locked(func() {
+				w.violate(9, "stalled/"+stalled[0], w.topics[0], "%v make no progress with the faults %v; last errors: %v; gateways: %+v", stalled, w.faults, c.lastError, listed)
+			})
+			return
+		}
+	}
+	w.observe()
+	w.checkMessages(since)
+	w.mayWait, w.steadySince = false, time.Now()
+	for _, g := range w.gateways {
+		g.abandoned = false
+	}
+	for _, excuses := range []map[string]time.Time{w.maySkip, w.mayRepeat} {
+		for name := range maps.Keys(excuses) {
+			if excuses[name].Equal(unsettled) {
+				excuses[name] = time.Now()
+			}
+		}
+	}
+}
+
+// checkMessages checks the messages that have ended before a time. Each consumer has read a later one in each partition.
+func (w *world) checkMessages(before time.Time) {
+	w.clients.mu.Lock()
+	defer w.clients.mu.Unlock()
+	t := w.topics[0]
+	stored := storedOn(t.active, w.clients.topics...)
+	for _, m := range w.clients.messages {
+		if m.ended.IsZero() || !m.ended.Before(before) || m.stranded {
+			continue
+		}
+		sent := m.sent.Sub(w.start).Seconds()
+		if m.acknowledged && !stored[m] {
+			w.violate(8, "message-lost", t, "%v, sent at %.3f, is acknowledged, but is not in %v on %s", m, sent, m.partitionID, t.active.name)
+		}
+		if stored[m] && slices.ContainsFunc(m.transaction, func(other *message) bool { return !stored[other] && !other.stranded }) {
+			w.violate(8, "transaction-split", t, "%s has only a part of %v", t.active.name, m.transaction)
+		}
+		if !w.steadySince.IsZero() && m.sent.After(w.steadySince) && (m.ended.Sub(m.sent) > longestPause || !m.acknowledged && !m.aborted) {
+			w.violate(9, "paused-outside-cutover", t, "%v, sent at %.3f, has taken %v", m, sent, m.ended.Sub(m.sent))
+		}
+		for _, name := range w.clients.consumers {
+			switch reads := m.reads[name]; {
+			case reads > 0 && m.aborted:
+				w.violate(8, "reads-aborted/"+name, t, "%v, sent at %.3f to %v", m, sent, m.partitionID)
+			case reads == 0 && m.acknowledged && m.sent.After(w.maySkip[name]):
+				w.violate(8, "skips/"+name, t, "%v, sent at %.3f to %v", m, sent, m.partitionID)
+			case reads > 1 && !m.unplanned && !t.recopied && m.sent.After(w.mayRepeat[name]):
+				w.violate(8, "repeats/"+name, t, "%v, sent at %.3f to %v", m, sent, m.partitionID)
+			}
+		}
+	}
+}
+
+// checkGatewayList checks `gateways list`. The mirror is healthy, and the clients have been running for settleTime.
+func (w *world) checkGatewayList() {
+	listed, text := w.listGateways()
+	var clients []string
+	for _, g := range w.gateways {
+		i := slices.IndexFunc(listed, func(l listedGateway) bool { return strings.HasSuffix(l.ID, ":"+g.port()) })
+		if i < 0 || len(listed) != len(w.gateways) || listed[i].State != "forwarding" || listed[i].Cluster != w.topics[0].active.name || len(listed[i].Problems) > 0 {
+			w.violate(9, "gateway-list-wrong", w.topics[0], "%d gateways forward to %s, but the list is %+v\n%s", len(w.gateways), w.topics[0].active.name, listed, text)
+			return
+		}
+		for _, client := range listed[i].Clients {
+			clients = append(clients, client.ID)
+		}
+	}
+	running := slices.Sorted(slices.Values(slices.Concat(w.clients.producers, w.clients.consumers)))
+	if slices.Sort(clients); !slices.Equal(slices.Compact(clients), running) {
+		w.violate(9, "client-list-wrong", nil, "%v are running, but the list is %+v", running, listed)
+	}
+}
+
+// checkLastSwitch checks that a healthy route can move its clients. It then stops the clients and removes the gateways.
+func (w *world) checkLastSwitch() {
+	t := w.topics[0]
+	if w.checkGatewayList(); t.replicated() {
+		result := w.cutOver(reverse, t.selection(true), true)
+		blockers := slices.DeleteFunc(slices.Concat(w.accepted, result.codes), func(code string) bool {
+			return offsetBlockers.MatchString(code) && (!w.has("same-offsets") || slices.ContainsFunc(w.topics, w.offsetsMayDiffer))
+		})
+		if !result.done || len(blockers) > 0 {
+			w.violate(9, "correct-but-no-switch/"+strings.Join(slices.Compact(blockers), "+"), t, "%s", w.lastRefusal)
+		}
+		if w.settle(); !w.over() {
+			w.checkGatewayList()
+		}
+	}
+	w.clients.setIdle(true)
+	time.Sleep(slowInterval) // the last transaction ends
+	w.clients.stop()
+	w.observe()
+	for _, g := range w.gateways {
+		w.stopGateway(g, false)
+	}
+	w.faults, w.repairs = nil, nil
+	w.removeGateways()
+	w.clients = nil
+}
+
+// removeGateways checks that exactly the gateways with --state stay registered when they have stopped, and removes them.
+func (w *world) removeGateways() {
+	listed, text := w.listGateways()
+	for _, g := range w.gateways {
+		i := slices.IndexFunc(listed, func(l listedGateway) bool { return strings.HasSuffix(l.ID, ":"+g.port()) })
+		if (i >= 0) != g.stateful {
+			w.violate(9, "stopped-gateway-listed-wrong", nil, "%s has --state: %t, and the list is %+v\n%s", g.id, g.stateful, listed, text)
+		}
+	}
+	if len(listed) > 0 {
+		time.Sleep(settleTime) // until they count as unresponsive
+	}
+	for _, l := range listed {
+		if !w.removeGateway(l.ID) {
+			w.violate(5, "refused/gateways remove", nil, "%s", w.lastRefusal)
+		}
+	}
+}
