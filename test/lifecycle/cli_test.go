@@ -84,6 +84,8 @@ func (w *world) runGateway(ctx context.Context, g *gateway, logs io.Writer) {
 	cli.Run(ctx, args, io.Discard, logs)
 }
 
+var anyPhase = directiveOf(`\w+`)
+
 // directiveOf matches the API response that starts a phase of the hold, or the "switch".
 func directiveOf(phase string) *regexp.Regexp {
 	if phase == "switch" {

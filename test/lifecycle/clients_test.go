@@ -26,11 +26,11 @@ const (
 
 var clientNames = []string{fastClient, slowClient, transactionalClient, memberClient, assignedClient}
 
-// The producers write rarely, except in the first seconds of a cutover command. That keeps the logs short.
+// The producers write rarely, except at the start of a cutover command and of each phase. That keeps the logs short.
 const (
 	slowInterval = 2 * time.Second
 	fastInterval = 40 * time.Millisecond
-	burstTime    = 3 * time.Second
+	burstTime    = time.Second
 )
 
 // message is a record of a running client.
@@ -102,6 +102,7 @@ func (w *world) startClients() {
 	if w.clients = c; w.has("both-topics") {
 		c.topics = w.topics[:2]
 	}
+	w.tap.clients.Store(c)
 	var names []string
 	for _, t := range c.topics {
 		names, t.transactional = append(names, t.name), w.has("transactions")

@@ -49,6 +49,8 @@ type wiretap struct {
 	// The responses to Produce requests are lost before or after they have passed the gateway.
 	loseAtBroker, loseAtClient atomic.Bool
 	trigger                    atomic.Pointer[trigger]
+	clients                    atomic.Pointer[runningClients]
+	phase                      atomic.Value // of the latest directive that had one
 
 	mu     sync.Mutex
 	writes []forwardedWrite // in the order in which they were sent, until the oracle has checked them
@@ -184,6 +186,9 @@ func (tap *wiretap) watchDirectives(c *conn) {
 	c.peer.beforeWrite = func(b []byte) bool {
 		if t := tap.trigger.Load(); t != nil && t.directive.Match(b) && tap.trigger.CompareAndSwap(t, nil) {
 			close(t.reached)
+		}
+		if phase := string(anyPhase.Find(b)); phase != "" && tap.phase.Swap(phase) != phase {
+			tap.clients.Load().burst()
 		}
 		time.Sleep(latency)
 		return true
