@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -395,7 +396,7 @@ func TestShutdownDrainsInFlightRequests(t *testing.T) {
 	go func() { ended <- s.finish() }()
 	require.NoError(t, idle.SetDeadline(time.Now().Add(testTimeout)))
 	_, err = idle.Read(make([]byte, 1))
-	require.ErrorIs(t, err, io.EOF)
+	require.ErrorIs(t, err, syscall.ECONNRESET, "franz-go does not retry its first request after an EOF")
 	close(respond)
 	_, err = io.ReadFull(conn, make([]byte, 8))
 	require.NoError(t, err)

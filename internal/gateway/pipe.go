@@ -99,6 +99,9 @@ func (p *pipe) run(ctx context.Context, to upstream, forward forwarder) error {
 	if err != nil {
 		return err
 	}
+	// If a connection ends normally before its first response, franz-go assumes that TLS or SASL is missing, and fails its
+	// buffered records. It retries after a reset, which is right if the broker is down or the clients have moved.
+	network.ResetOnClose(p.origin.raw, true)
 	broker, leave, err := p.dial(ctx) // connect only after the client has sent a valid Kafka request header
 	if err != nil {
 		return err
@@ -271,8 +274,12 @@ func (p *pipe) respond(a pendingRequest, resp kmsg.Response) error {
 // forwardResponses forwards responses until either connection fails or closes.
 func (p *pipe) forwardResponses(ctx context.Context, broker *network.Frames) error {
 	var head [headSize]byte
+	closeNormally := sync.OnceFunc(func() { network.ResetOnClose(p.origin.raw, false) })
 	for {
 		left, err := broker.Await(head[:], 0)
+		if errors.Is(err, io.EOF) { // the broker may have rejected the client
+			closeNormally()
+		}
 		if err != nil {
 			return fmt.Errorf("wait for a response: %w", err)
 		}
@@ -294,6 +301,9 @@ func (p *pipe) forwardResponses(ctx context.Context, broker *network.Frames) err
 		}
 		if err != nil {
 			return err
+		}
+		if a.own == nil && a.key != keyAPIVersions {
+			closeNormally()
 		}
 		if a.done != nil {
 			a.done()

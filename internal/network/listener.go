@@ -238,3 +238,17 @@ func NewMetrics(name, route string, reg prometheus.Registerer) *Metrics {
 		}),
 	}
 }
+
+// ResetOnClose sets whether closing an accepted connection sends a TCP reset, which discards the bytes that are not sent yet.
+func ResetOnClose(accepted net.Conn, reset bool) {
+	if c, ok := accepted.(*conn); ok {
+		accepted = c.Conn
+	}
+	linger := -1
+	if reset {
+		linger = 0
+	}
+	if tcp, ok := accepted.(interface{ SetLinger(seconds int) error }); ok {
+		_ = tcp.SetLinger(linger) // it fails only if the connection is closed
+	}
+}

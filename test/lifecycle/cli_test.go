@@ -50,6 +50,8 @@ func (w *world) writeConfig(patterns ...string) {
 		}
 		return without
 	}
+	// A franz-go member stores its ID as the metadata of its offsets, and does not need it again.
+	ignored := choose("processor", "stateful_application", choose("gateway", "offset_metadata_dropped", ""))
 	text := fmt.Sprintf(`route:
   source: {name: a, bootstrap: [%q]}
   target: {name: b, bootstrap: [%q]}
@@ -62,7 +64,7 @@ controller: {rebalance: {settle_time: 1s}}
 coordination: {backend: kafka, session_timeout: 10s}
 `, w.sites[0].address, w.sites[1].address, strings.Join(append(patterns, choose("pattern", "t.*", "t1, t2")), ", "),
 		choose("rename", "copy.{topic}", "{topic}"), choose("processor", processor+`: [".*t2"]`, ""), w.has("acls"), w.has("same-offsets"),
-		choose("processor", "stateful_application", ""), choose("slow-commits", "10m", "5s"))
+		ignored, choose("slow-commits", "10m", "5s"))
 	require.NoError(w.t, os.WriteFile(w.path("causeway.yaml"), []byte(text), 0o600))
 }
 
@@ -98,7 +100,8 @@ type listedGateway struct {
 	ID, State, Cluster string
 	Problems           []string
 	Clients            []struct {
-		ID string `json:"client_id"`
+		ID          string `json:"client_id"`
+		Connections int
 	}
 }
 

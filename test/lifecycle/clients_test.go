@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -63,7 +64,7 @@ type runningClients struct {
 	topics               []*topic
 	partitions           []partitionID
 	producers, consumers []string
-	cancel               context.CancelFunc
+	cancel               map[string]context.CancelFunc
 	running              sync.WaitGroup
 
 	mu        sync.Mutex // also guards the messages
@@ -94,9 +95,8 @@ func (c *runningClients) find(value []byte) (m *message) {
 }
 
 func (w *world) startClients() {
-	ctx, cancel := context.WithCancel(context.Background())
 	c := &runningClients{
-		topics: w.topics[:1], producers: []string{fastClient, slowClient}, consumers: []string{memberClient}, cancel: cancel,
+		topics: w.topics[:1], producers: []string{fastClient, slowClient}, consumers: []string{memberClient}, cancel: map[string]context.CancelFunc{},
 		byValue: map[string]*message{}, wake: make(chan struct{}), lastError: map[string]error{}, failures: map[string]string{},
 	}
 	if w.clients = c; w.has("both-topics") {
@@ -111,6 +111,8 @@ func (w *world) startClients() {
 		}
 	}
 	start := func(name string, run func(context.Context, string, *kgo.Client), more ...kgo.Opt) {
+		ctx, cancel := context.WithCancel(context.Background())
+		c.cancel[name] = cancel
 		all := append(w.clientOptions(name), more...)
 		c.running.Go(func() {
 			for ctx.Err() == nil { // only the transactional producer returns early, to initialize again
@@ -172,8 +174,23 @@ func (w *world) memberOptions() []kgo.Opt {
 }
 
 func (c *runningClients) stop() {
-	c.cancel()
+	for _, cancel := range c.cancel {
+		cancel()
+	}
 	c.running.Wait()
+}
+
+// stopAssignedConsumer follows the remedy for a consumer outside a group, if a fault or a mistake has shifted the offsets.
+func (w *world) stopAssignedConsumer() bool {
+	c := w.clients
+	if c == nil || !slices.Contains(c.consumers, assignedClient) || !slices.ContainsFunc(c.topics, w.offsetsMayDiffer) {
+		return false
+	}
+	w.logf("%s is stopped", assignedClient)
+	c.cancel[assignedClient]()
+	c.consumers = []string{memberClient}
+	time.Sleep(6 * time.Second) // its last Fetch request ends
+	return true
 }
 
 func (c *runningClients) burst() {

@@ -77,7 +77,7 @@ func (n *network) dial(host, address string, prepare func(*conn)) (net.Conn, err
 	defer n.mu.Unlock()
 	l := n.listeners[address]
 	if l == nil || n.stateLocked(host, l.host) == refused {
-		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
 	}
 	client := &conn{n: n, host: host, address: tcpAddress("127.0.0.1:1"), changed: sync.NewCond(&n.mu)}
 	server := &conn{n: n, host: l.host, address: l.Addr(), changed: sync.NewCond(&n.mu), peer: client}
@@ -156,6 +156,7 @@ type conn struct {
 	received       bytes.Buffer
 	deadline       time.Time
 	closed, broken bool
+	resets         bool // Close sends a reset
 
 	beforeWrite func([]byte) bool // optional; false breaks the connection
 	afterWrite  func([]byte)      // optional; it runs under the lock of the network
@@ -168,8 +169,8 @@ func (c *conn) Read(b []byte) (int, error) {
 		switch delivers := c.n.stateLocked(c.host, c.peer.host) == up; {
 		case c.closed:
 			return 0, net.ErrClosed
-		case c.broken:
-			return 0, &net.OpError{Op: "read", Net: "tcp", Err: syscall.ECONNRESET}
+		case c.broken || delivers && c.peer.closed && c.peer.resets && c.received.Len() == 0:
+			return 0, &net.OpError{Op: "read", Net: "tcp", Err: os.NewSyscallError("read", syscall.ECONNRESET)}
 		case !c.deadline.IsZero() && !time.Now().Before(c.deadline):
 			return 0, &net.OpError{Op: "read", Net: "tcp", Err: os.ErrDeadlineExceeded}
 		case delivers && c.received.Len() > 0:
@@ -196,11 +197,12 @@ func (c *conn) update(change func()) {
 
 func (c *conn) Write(b []byte) (n int, err error) {
 	if c.beforeWrite != nil && !c.beforeWrite(b) {
+		c.SetLinger(0)
 		c.Close()
 	}
 	c.peer.update(func() {
 		if c.closed || c.broken {
-			err = &net.OpError{Op: "write", Net: "tcp", Err: syscall.EPIPE}
+			err = &net.OpError{Op: "write", Net: "tcp", Err: os.NewSyscallError("write", syscall.EPIPE)}
 			return
 		}
 		if n, err = c.peer.received.Write(b); c.afterWrite != nil {
@@ -212,10 +214,15 @@ func (c *conn) Write(b []byte) (n int, err error) {
 
 func (c *conn) Close() error {
 	c.update(func() {
-		c.closed = true
+		c.closed, c.resets = true, c.resets || c.received.Len() > 0
 		delete(c.n.conns, c)
 		c.peer.changed.Broadcast()
 	})
+	return nil
+}
+
+func (c *conn) SetLinger(seconds int) error {
+	c.update(func() { c.resets = seconds == 0 || c.closed && c.resets })
 	return nil
 }
 

@@ -51,7 +51,11 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	}
 	expected, source, mirrored := w.mustSucceed(kind, s), s.topic.active, s.topic.phase == mirroring
 	w.accepted, w.withoutExport = nil, false
-	if result = w.attempt(kind, s, nil, synced); accept && len(result.acceptable) > 0 {
+	if result = w.attempt(kind, s, nil, synced); len(result.acceptable) == 0 && slices.ContainsFunc(result.codes, offsetBlockers.MatchString) && w.stopAssignedConsumer() {
+		expected = expected && !result.disturbed
+		result = w.attempt(kind, s, nil, synced)
+	}
+	if accept && len(result.acceptable) > 0 {
 		if w.accepted = result.acceptable; w.hasAccepted(gapBlockers) {
 			giveUpGaps(w.selected(s))
 		}

@@ -338,7 +338,9 @@ func (w *world) checkGatewayList() {
 			return
 		}
 		for _, client := range listed[i].Clients {
-			clients = append(clients, client.ID)
+			if client.Connections > 0 || client.ID != assignedClient { // it may have been stopped
+				clients = append(clients, client.ID)
+			}
 		}
 	}
 	running := slices.Sorted(slices.Values(slices.Concat(w.clients.producers, w.clients.consumers)))
