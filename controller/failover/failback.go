@@ -403,6 +403,10 @@ func (r *run) seedOpposite(ctx context.Context, a *attempt) error {
 	if err = opposite.deps.Mirror.Stop(ctx, targets); err != nil {
 		return err
 	}
+	// A cluster may have been replaced since the opposite direction last ran. checkFailback has verified both cluster IDs.
+	if err = opposite.deps.Mirror.Rebind(ctx); err != nil {
+		return err
+	}
 	if err = opposite.changeGaps(ctx, targets, func(topic string, _ []offsets.Gap) []offsets.Gap { return gaps[topic] }); err != nil {
 		return err
 	}
