@@ -125,15 +125,24 @@ func (f *findings) checkGateways(v *gateways.View, moves bool) {
 	}
 }
 
-// checkUnused checks that no client of a gateway uses the topics of a plan that does not move the clients.
+// checkUnused checks that no client of a gateway uses the topics of a plan that does not move the clients. A client
+// without a connection may have stopped, but it may also be waiting for a cluster that is down.
 func (f *findings) checkUnused(v *gateways.View, o *observation, kind Kind) {
 	f.checkGateways(v, false)
+	for _, id := range v.MayLackClients() {
+		f.addSubject(rule{
+			code: status.TopicNotMoved, effect: refuses, acceptable: true,
+			summary: "gateways may not know all their clients, because they have just started, have just switched, or have lost a connection",
+			remedy:  "Omit `--topics`, retry in 15 seconds, or make sure that no client of a gateway uses the topics.",
+		}, status.ScopeResource, id, "")
+	}
 	for _, c := range withTopicNames(v.Clients(), o, kind) {
 		for _, name := range slices.Concat(c.Produces, c.Consumes) {
-			if c.Connections > 0 && o.selects(name) {
+			if o.selects(name) {
 				f.addTopic(rule{
-					code: status.TopicNotMoved, effect: refuses, summary: "clients of gateways use the topics, and they move only with all topics",
-					remedy: "Omit `--topics`, or stop these clients. If some topics are promoted, run `causeway failback` first.",
+					code: status.TopicNotMoved, effect: refuses, acceptable: c.Connections == 0,
+					summary: "clients of gateways use the topics, and they move only with all topics",
+					remedy:  "Omit `--topics`, or stop these clients. If some topics are promoted, run `causeway failback` first.",
 				}, name, clientName(&c))
 			}
 		}

@@ -149,6 +149,17 @@ func (v *View) Unverified() []string {
 	return v.where(func(c *contact) bool { return v.survey(c) != nil && c.Survey.Standby == clientswitch.Upstream{} })
 }
 
+// reconnectTime exceeds the default reconnect.backoff.max.ms of librdkafka, which is 10 seconds.
+const reconnectTime = 15 * time.Second
+
+// MayLackClients lists the gateways whose surveys may lack running clients. A survey has only the clients that reach a broker.
+func (v *View) MayLackClients() []string {
+	return v.where(func(c *contact) bool {
+		s := v.survey(c)
+		return s == nil || v.silent(c.Instance) || s.Active.Error != "" || s.ObservedSeconds < reconnectTime.Seconds()
+	})
+}
+
 // ObservedSince returns the time from which the surveys cover all requests that have passed through a gateway.
 func (v *View) ObservedSince() time.Time {
 	times := []time.Time{v.RemovedAt}
