@@ -66,6 +66,7 @@ func (w *world) write(client *kgo.Client, t *topic, s *site, count int) (written
 		}
 	}
 	require.NoError(w.t, client.ProduceSync(w.t.Context(), batch...).FirstErr())
+	w.lastBypass = time.Now()
 	return written
 }
 
@@ -124,7 +125,7 @@ func (w *world) endTransaction(end string) {
 	defer tx.client.Close()
 	commit := end == "commit" && tx.site == tx.topic.active && !tx.topic.moving // the producer does not survive a cutover
 	require.NoError(w.t, tx.client.EndTransaction(w.t.Context(), kgo.TransactionEndTry(commit)))
-	if commit {
+	if w.lastBypass = time.Now(); commit {
 		acknowledge(tx.topic, tx.written)
 	}
 	w.await(tx.topic, tx.site, func(r *replica) bool {

@@ -14,6 +14,7 @@ type switchModel struct {
 	forwarding *site     // the cluster of the latest write that the oracle has checked
 	checked    time.Time // the latest call of checkGateways
 	gaps       []reportedGap
+	lastBypass time.Time // the latest write of an application that uses no gateway
 	// mayWait is true if a gateway may need the API to continue, because it has started or has taken part in a cutover.
 	mayWait bool
 	// steadySince is the time since which only faults have happened that clients must not notice. Otherwise it is zero.
@@ -352,6 +353,7 @@ func (w *world) checkGatewayList() {
 // checkLastSwitch checks that a healthy route can move its clients. It then stops the clients and removes the gateways.
 func (w *world) checkLastSwitch() {
 	t := w.topics[0]
+	time.Sleep(time.Until(w.lastBypass.Add(time.Minute))) // a write that bypasses the gateways is a blocker for that long
 	if w.checkGatewayList(); t.replicated() {
 		result := w.cutOver(reverse, t.selection(true), true)
 		blockers := slices.DeleteFunc(slices.Concat(w.accepted, result.codes), func(code string) bool {
