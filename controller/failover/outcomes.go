@@ -249,7 +249,7 @@ func (m *move) note(outcome, sentence string) {
 
 // block adds a blocker. If it is accepted, or if the client has disconnected, the client gets the given outcome instead.
 func (m *move) block(r rule, scope status.Scope, subject, outcome, sentence string) {
-	if m.Connections == 0 {
+	if m.Connections == 0 && m.plan.Kind != Failover { // no client has a connection while the source is down
 		r.effect, r.acceptable = warns, false
 	}
 	if m.plan.addSubject(r, scope, subject, clientName(&m.Client)); r.effectIn(&m.plan.Plan) > warns {
@@ -329,7 +329,7 @@ func (m *move) severity() effect {
 func (m *move) checkProducer() {
 	switch {
 	case len(m.TransactionalIDs) > 0:
-		m.note(reinitializes, "Its next transaction fails, and it must initialize its transactional ID again.")
+		m.note(reinitializes, "Its next transaction fails, and the application must create a new producer. With librdkafka, an abort is enough.")
 	case len(m.Produces) > 0 && m.plan.Kind == Failover:
 		m.note(mayRepeat, "A batch that it retries can be stored twice.")
 	case slices.Contains(m.ProducerIDs, -1):

@@ -230,6 +230,11 @@ func TestBlockersOfASwitch(t *testing.T) {
 	check(clientswitch.Client{Consumes: orders, Members: member(group, "consumer")}, request{}, "rejoins")
 	m.refused(status.TopicNotMoved, failover.Promote, "orders")
 
+	g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { // the client has lost its connections
+		r.Survey.Clients = []clientswitch.Client{{Produces: []string{"unmirrored"}}}
+	})
+	m.refuses(status.TopicNotMoved, forced)
+
 	for _, standby := range []clientswitch.Upstream{{Error: "connection refused"}, {ClusterID: "c"}} {
 		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { r.Survey.Standby = standby })
 		m.refused(status.GatewayMisconfigured, failover.Promote)
