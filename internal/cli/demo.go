@@ -29,7 +29,7 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
   causeway demo --switch`,
 		RunE: action(func(ctx context.Context) error {
 			s := demoSettings(listen, &flags)
-			if cfg.Failover && !flags.set.Changed("log-level") { // the warnings about the killed source would hide the steps
+			if (cfg.Failover || cfg.Switch) && !flags.set.Changed("log-level") { // expected warnings would hide the steps
 				s.Log.Level = "error"
 			}
 			if err := errors.Join(validateRun(&s), cfg.Prepare()); err != nil {

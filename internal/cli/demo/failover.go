@@ -120,8 +120,8 @@ func (d *failoverDemo) cutOver(ctx context.Context, request failover.Request) (f
 	plan, err := d.api.StartCutover(ctx, request)
 	for id := plan.ID; err == nil && !plan.State.Finished(); {
 		backoff.Sleep(ctx, failoverPoll)
-		if plan, err = d.api.Cutover(ctx, id); client.IsNotFound(err) || client.Retriable(err) {
-			err = ctx.Err() // while a route reverses, its name can select the direction that lacks the plan
+		if plan, err = d.api.Cutover(ctx, id); client.Retriable(err) {
+			plan.State, err = failover.Running, ctx.Err() // while a route reverses, its name can select the direction that lacks the plan
 		}
 	}
 	if err != nil {
