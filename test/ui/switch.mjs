@@ -17,7 +17,7 @@ try {
     if (process.env.CAUSEWAY_PICTURES) await page.screenshot({ path: join(process.env.CAUSEWAY_PICTURES, name + ".png"), fullPage: true });
   };
   await page.goto(process.argv[2] + "/ui/#/gateways");
-  for (const cluster of ["target", "source"]) {
+  for (const cluster of ["west", "east"]) {
     await client("checkout").getByText("orders").waitFor();
     await screenshot("gateways");
     await named("link", "Move the clients to " + cluster).click();

@@ -77,7 +77,7 @@ func TestSwitchDemoInBrowser(t *testing.T) {
 	browser := exec.CommandContext(t.Context(), "node", "../ui/switch.mjs", "http://"+address)
 	browser.Env, browser.Stderr = append(os.Environ(), "CHROMIUM="+chromium), t.Output()
 	require.NoError(t, browser.Run())
-	awaitLog(t, demo, "switch 4: the clients use the source")
+	awaitLog(t, demo, "switch 4: the clients use east")
 	require.NoError(t, demo.Stop())
 	require.Regexp(t, `switch 4: .*\n.* 0 lost, 0 stored twice; the group missed 0 and repeated 0`, demo.Log())
 }

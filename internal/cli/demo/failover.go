@@ -38,8 +38,9 @@ const (
 func (c *Config) prepareCutover(f *config.File) {
 	if c.Failover {
 		c.Duration = cmp.Or(c.Duration, sourceLifetime)
+	} else {
+		f.Route.Source.Name, f.Route.Target.Name, f.Route.PreserveOffsets = east, west, true
 	}
-	f.Route.PreserveOffsets = c.Switch
 	f.Route.Topics.Include = []string{failoverTopic}
 	f.Route.Sync.Groups.Include, f.Route.Sync.Groups.Interval = []string{failoverGroup}, conf.Duration(time.Second)
 }
@@ -230,7 +231,8 @@ func readValues(ctx context.Context, bootstrap []string, handle func(value strin
 				handle(string(r.Value))
 			}
 		}
-		if err = fetches.Err(); err != nil {
+		// After a failover through a gateway, the client reports that it has rejoined or gone back, and continues.
+		if err = fetches.Err(); err != nil && !errors.As(err, new(*kgo.ErrGroupSession)) && !errors.As(err, new(*kgo.ErrDataLoss)) {
 			return fmt.Errorf("failed to read topic %s: %w", failoverTopic, err)
 		}
 	}

@@ -21,6 +21,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
+// The clusters have these names, because each switch exchanges the source and the target.
+const east, west = "east", "west"
+
 // switchDemo is an application that uses a gateway, and never restarts its clients.
 type switchDemo struct {
 	failoverDemo
@@ -35,7 +38,7 @@ type switchDemo struct {
 func (c Config) playSwitch(parent context.Context, kafka embeddedClusters, stateDir, apiURL string, out Console) (err error) {
 	api := client.New(client.Config{URL: apiURL, Token: func() (string, error) { return "", nil }}, out.Log)
 	defer api.Close()
-	d := &switchDemo{failoverDemo: failoverDemo{Config: c, api: api.ForRoute(route.DefaultName), out: out}, stored: map[string]*tally{"source": {}, "target": {}}}
+	d := &switchDemo{failoverDemo: failoverDemo{Config: c, api: api.ForRoute(route.DefaultName), out: out}, stored: map[string]*tally{east: {}, west: {}}}
 	ctx, fail := context.WithCancelCause(parent)
 	var jobs sync.WaitGroup
 	defer func() {
@@ -60,8 +63,8 @@ func (c Config) playSwitch(parent context.Context, kafka embeddedClusters, state
 	member := append(groupOptions(kgo.NewOffset().AtStart()), kgo.ClientID(failoverGroup), kgo.HeartbeatInterval(500*time.Millisecond))
 	jobs.Go(func() { fail(d.produce(ctx, gateway, d.producer.acknowledged)) })
 	jobs.Go(func() { fail(readValues(ctx, gateway, d.group.read, member...)) })
-	jobs.Go(func() { fail(readValues(ctx, source, d.stored["source"].read)) })
-	jobs.Go(func() { fail(readValues(ctx, target, d.stored["target"].read)) })
+	jobs.Go(func() { fail(readValues(ctx, source, d.stored[east].read)) })
+	jobs.Go(func() { fail(readValues(ctx, target, d.stored[west].read)) })
 	out.Printf("1. A producer writes %s records/s through the gateway, and the consumer group %s reads them. Neither is restarted.",
 		human.Count(c.Rate), failoverGroup)
 	return d.runSwitches(ctx, apiURL)
@@ -114,7 +117,7 @@ func (d *switchDemo) report(ctx context.Context) error {
 		return err
 	}
 	stored, group := cluster.snapshot(), d.group.snapshot()
-	d.out.Printf("   switch %d: the clients use the %s. Longest pause: producer %s, group %s.",
+	d.out.Printf("   switch %d: the clients use %s. Longest pause: producer %s, group %s.",
 		d.gateway.Generation, d.gateway.Cluster, d.producer.takePause(), d.group.takePause())
 	d.out.Printf("   %s acknowledged so far: %d lost, %d stored twice; the group missed %d and repeated %d.",
 		human.Plural(acked, "record"), stored.missed, stored.repeated, group.missed, group.repeated)
