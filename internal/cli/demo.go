@@ -38,7 +38,7 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 			screen, logs, finish := openConsole(s.Log.Format, stdout, stderr)
 			defer finish()
 			cfg.Gateway = func(ctx context.Context, args ...string) error {
-				gateway := newGateway(io.Discard, logs)
+				gateway := newGateway(io.Discard, logs) //nolint:contextcheck // ExecuteContext passes ctx
 				gateway.SilenceErrors, gateway.SilenceUsage = true, true
 				gateway.SetArgs(append(args, "--log-level", s.Log.Level, "--log-format", s.Log.Format))
 				return gateway.ExecuteContext(ctx)

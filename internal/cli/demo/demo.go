@@ -57,7 +57,8 @@ func (c Config) Prepare() error {
 	}
 	if c.Switch && (c.Failover || c.Dir != "") {
 		errs = append(errs, errors.New("--switch: cannot be combined with --failover or --dir"))
-	} else if c.Dir != "" && c.Failover {
+	}
+	if c.Dir != "" && c.Failover {
 		errs = append(errs, config.InvalidValue("--dir", c.Dir, "cannot be combined with --failover, because a later demo would not mirror the promoted topic"))
 	} else if c.Dir != "" {
 		if err := os.MkdirAll(c.Dir, 0o750); err != nil {
