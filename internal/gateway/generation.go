@@ -46,6 +46,7 @@ type policy struct {
 type ticket struct {
 	key         kmsg.Key
 	transaction *clientswitch.Transaction // nil unless the request starts or continues a transaction
+	received    time.Time
 	admitted    bool
 	revision    int64 // of the policy that admitted the request
 	reserved    int64 // bytes of follower.budget

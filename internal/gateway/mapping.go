@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 	"reflect"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,8 +14,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// mapping makes the active cluster look like the previous cluster after a leader election. It is immutable, and changes nothing
-// before the first switch.
+// mapping makes the active cluster look like the previous cluster after a leader election. It changes nothing before the first
+// switch. Only its field continued is mutable.
 //
 //   - Topic IDs stay the same, because franz-go never adopts a new ID.
 //   - Leader epochs rise, because Java and sarama ignore metadata with a lower epoch, and librdkafka stops committing.
@@ -27,6 +28,7 @@ type mapping struct {
 	producerMask       int64
 	earlierRanges      map[int64]bool // the high bits of the producer IDs that clients got in earlier generations
 	lastSequences      map[producerPartition]int32
+	continued          sync.Map // the keys of lastSequences for which the active cluster is known to have stored a batch
 }
 
 type topicIDs map[route.TopicID]route.TopicID

@@ -73,28 +73,40 @@ func (all firstBatches) check(m *mapping, at partitionRef, header batch.Batch) (
 	if state.stored {
 		return b, false
 	}
-	switch last, known := m.lastSequences[key]; {
-	case known && precedes(b.sequence, last) && time.Since(m.At) < clientswitch.RetryWindow:
+	last, known := m.lastSequences[key]
+	_, continued := m.continued.Load(key)
+	retried := state.code != 0 && precedes(b.sequence, state.failed)
+	switch known = known && time.Since(m.At) < clientswitch.RetryWindow; {
+	case known && precedes(b.sequence, last):
 		if b.diverted = true; !precedes(b.sequence+header.LastOffsetDelta(), last) { // the client has added records to the batch
 			b.code = kerr.OutOfOrderSequenceNumber.Code
 		}
-	case state.rejections > 0 && !precedes(b.sequence, state.failed):
+	case retried:
+	case state.rejections > 0:
 		state.rejections--
 		all[key], b.diverted, b.code = state, true, state.code
+	case known && !continued && b.sequence != (last+1)&math.MaxInt32:
+		// The missing batches have either passed another gateway, or were lost with a connection: franz-go sends its queued
+		// requests over the next connection. After a retriable error, a producer starts with its oldest unacknowledged batch.
+		b.diverted, b.code = true, kerr.NotEnoughReplicas.Code
+		all.record(m, at, b, b.code)
 	}
 	return b, true
 }
 
-// record stores the broker's result for a batch that was not diverted.
-func (all firstBatches) record(at partitionRef, b checkedBatch, code int16) {
-	state := firstBatch{stored: code == 0}
+// record stores the result of a batch that is not a duplicate.
+func (all firstBatches) record(m *mapping, at partitionRef, b checkedBatch, code int16) {
+	key, state := producerPartition{b.producer, at}, firstBatch{stored: code == 0}
+	if _, known := m.lastSequences[key]; known && state.stored {
+		m.continued.Store(key, true)
+	}
 	if kerr.IsRetriable(kerr.ErrorForCode(code)) {
 		state.failed, state.code, state.rejections = b.sequence, code, maxPipelined
 	}
 	if len(all) >= maxTracked { // the next batches are checked again
 		clear(all)
 	}
-	all[producerPartition{b.producer, at}] = state
+	all[key] = state
 }
 
 // produceRequest is what the gateway knows about a streamed Produce request.
@@ -183,7 +195,7 @@ func (s *session) convertProduced(req *produceRequest, resp *kmsg.ProduceRespons
 					s.follower.metrics.duplicates.Inc()
 				}
 			case checked:
-				s.firstBatches.record(at, b, p.ErrorCode)
+				s.firstBatches.record(s.mapping, at, b, p.ErrorCode)
 			}
 		}
 		s.mapping.toClient.replace(&t.TopicID)

@@ -86,7 +86,7 @@ func (s *session) close() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if delete(g.sessions, s); s.verified {
-		s.usage.closed = time.Now()
+		s.usage.closed, s.usage.members = time.Now(), s.membersLocked(time.Now())
 		g.departed = append(g.departed[max(0, len(g.departed)-s.gateway.cfg.Connections.Total):], new(s.usage))
 	}
 }
@@ -150,7 +150,7 @@ func (s *session) complete(t *ticket) {
 
 // forward is the forwarder of the connection.
 func (s *session) forward(ctx context.Context, a pendingRequest, head []byte, left int) error {
-	t := &ticket{key: kmsg.Key(a.key)}
+	t := &ticket{key: kmsg.Key(a.key), received: time.Now()}
 	defer func() {
 		if !t.admitted {
 			s.follower.budget.Release(t.reserved)

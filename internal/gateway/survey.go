@@ -51,8 +51,8 @@ type usage struct {
 	transactionalIDs, commits set[string]
 	closed                    time.Time
 
-	connections int // the fields from here on are set only for a client
-	members     []clientswitch.Member
+	connections int                   // set only for a client
+	members     []clientswitch.Member // set only for a client and for a closed connection
 }
 
 func (u *usage) identify(clientID, software string, key kmsg.Key) {
@@ -90,7 +90,16 @@ func (u *usage) mergeInto(clients map[clientKey]*usage) *usage {
 	c.producerIDs.addAll(u.producerIDs)
 	c.transactionalIDs.addAll(u.transactionalIDs)
 	c.commits.addAll(u.commits)
+	c.members = append(c.members, u.members...)
 	return c
+}
+
+// membersLocked lists the group members for a survey. A member does not expire while its broker fails to respond.
+func (s *session) membersLocked(now time.Time) []clientswitch.Member {
+	if len(s.inFlight) > 0 {
+		now = s.inFlight[0].received
+	}
+	return s.groups.Members(s.usage.clientID, now)
 }
 
 // clients lists the clients of the generation, sorted.
@@ -101,7 +110,7 @@ func (g *generation) clients() []clientswitch.Client {
 	for s := range g.sessions {
 		if s.mu.Lock(); s.verified {
 			c := s.usage.mergeInto(merged)
-			c.connections, c.members = c.connections+1, append(c.members, s.groups.Members(c.clientID, now)...)
+			c.connections, c.members = c.connections+1, append(c.members, s.membersLocked(now)...)
 		}
 		s.mu.Unlock()
 	}

@@ -235,6 +235,20 @@ func TestBatchDoesNotOvertakeAFailedFirstBatch(t *testing.T) {
 	require.Equal(t, 6, s.end(1))
 }
 
+func TestBatchDoesNotOvertakeABatchOfAnotherConnection(t *testing.T) {
+	t.Parallel()
+	for _, retry := range [][]int32{{10, 11, 12}, {11, 12}} { // batch 10 was lost, or has passed another gateway
+		s, code := newSwitch(t).start(nil, nil), kerr.NotEnoughReplicas.Code
+		s.write(1, 1)
+		s.switchOver(clientswitch.Sequence{Producer: clientswitch.Producer{ID: 5}, Last: 9})
+		conn := s.connect(t)
+		require.Equal(t, []int16{code, code}, s.send(conn, 5, 11, 12)())
+		require.Equal(t, make([]int16, len(retry)), s.send(conn, 5, retry...)())
+		require.Equal(t, []int16{0}, s.send(s.connect(t), 5, 13)())
+		require.Equal(t, 2+len(retry), s.end(1))
+	}
+}
+
 func TestConsumerContinuesAtItsPositionOrAtTheCutoverOffset(t *testing.T) {
 	t.Parallel()
 	for _, mirrored := range []int{3, 5, 7} {

@@ -332,7 +332,11 @@ type plan struct {
 	Topics, Remaining  []string
 	Blockers, Warnings []condition
 	Groups             []groupReport
-	Partitions         []struct {
+	Clients            []struct {
+		ID      string `json:"client_id"`
+		Outcome string
+	}
+	Partitions []struct {
 		Topic        string
 		Partition    int
 		SourceOffset int64 `json:"source_offset"`
@@ -448,6 +452,7 @@ type cutover struct {
 	sourceUnknown bool // the source could not be read, so it may also have other topics and partitions
 	warnsOfLoss   bool // the report says that the target may lack other records too
 	exact         exactness
+	memberOutcome string              // what the cutover means for the running group member
 	warnings      map[string][]string // the messages, by code
 }
 
@@ -520,6 +525,11 @@ func (w *world) listCutovers(route string) (finished []cutover, known bool) {
 				gap.to, c.sourceUnknown = math.MaxInt64, true
 			}
 			c.gaps[partitionID{modelName(one.Topic), one.Partition}] = gap
+		}
+		for _, client := range p.Clients {
+			if client.ID == memberClient {
+				c.memberOutcome = client.Outcome
+			}
 		}
 		for _, g := range p.Groups {
 			c.exact.add(g)

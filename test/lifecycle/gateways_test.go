@@ -213,6 +213,7 @@ func (w *world) stopGateway(g *gateway, restart bool) {
 
 func (w *world) endGateway(g *gateway, stop func(), restart bool) {
 	stop()
+	w.memberSeen = false
 	w.disturbClients()
 	select {
 	case <-g.exited: // two instances must not share the state directory

@@ -15,6 +15,7 @@ type switchModel struct {
 	checked    time.Time // the latest call of checkGateways
 	gaps       []reportedGap
 	lastBypass time.Time // the latest write of an application that uses no gateway
+	memberSeen bool      // the running instances of the gateways have forwarded heartbeats since the latest switch
 	// mayWait is true if a gateway may need the API to continue, because it has started or has taken part in a cutover.
 	mayWait bool
 	// steadySince is the time since which only faults have happened that clients must not notice. Otherwise it is zero.
@@ -102,6 +103,10 @@ func (w *world) checkSwitch(t *topic, c *cutover) {
 	for _, g := range w.gateways {
 		g.abandoned = g.abandoned || w.hasAccepted(unresponsiveBlocker) && c.leavesBehind(g)
 	}
+	if c.memberOutcome == "continues" && w.memberSeen && !w.mayWait {
+		w.violate(4, "member-reported-as-unaffected/"+c.kind, t, "the report does not say that the member rejoins its group")
+	}
+	w.memberSeen = false
 	planned := c.kind != failover && !w.hasAbandonedGateway()
 	if !planned {
 		w.mayRepeat[memberClient] = unsettled
@@ -282,7 +287,7 @@ func (w *world) checkProgress() {
 	}
 	w.observe()
 	w.checkMessages(since)
-	w.mayWait, w.steadySince = false, time.Now()
+	w.mayWait, w.steadySince, w.memberSeen = false, time.Now(), true
 	for _, g := range w.gateways {
 		g.abandoned = false
 	}
