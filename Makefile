@@ -73,7 +73,7 @@ chaos: kafka-if-possible ## run a cluster under random faults for CHAOS_FOR (10m
 	@mkdir -p bin/chaos
 	CHAOS_FOR=$(CHAOS_FOR) CHAOS_BACKEND=$(CHAOS_BACKEND) $(GO) test -run '^TestChaos' -v -count=1 -timeout 24h -artifacts -outputdir $(CURDIR)/bin/chaos ./test/chaos
 
-kafka: ## download the Kafka, Helix and application jars for tests from Maven Central into CAUSEWAY_KAFKA_HOME (default: user cache)
+kafka: ## download the Kafka, Helix and application jars (Maven Central) and librdkafka (PyPI) for tests into CAUSEWAY_KAFKA_HOME (default: user cache)
 	$(GO) run ./test/cmd/kafkalibs
 
 # Downloads the jars, or prints one warning if Java or Maven is missing.

@@ -44,8 +44,7 @@ func Start(t *testing.T, version string) *Client {
 	libs, err := kafkatest.Libs(version)
 	require.NoError(t, err)
 	jars := filepath.Join(libs, "*")
-	sum := sha256.Sum256(source)
-	classes, err := kafkatest.Cached(fmt.Sprintf("java-client-%s-%x", version, sum[:6]), func(dir string) error { return compile(jars, dir) })
+	classes, err := Compile(libs, "Client", source)
 	require.NoError(t, err)
 	java, err := kafkatest.JDK("java")
 	require.NoError(t, err)
@@ -65,7 +64,13 @@ func Start(t *testing.T, version string) *Client {
 	return &Client{process: cmd.Process, errors: stderr.Name(), in: in, out: bufio.NewScanner(out)}
 }
 
-func compile(jars, dir string) error {
+// Compile compiles a class against the jars in the directory libs, and returns the cached directory of the result.
+func Compile(libs, class string, text []byte) (string, error) {
+	name := fmt.Sprintf("java-client-%s-%.6x", filepath.Base(libs), sha256.Sum256(text))
+	return kafkatest.Cached(name, func(dir string) error { return compile(filepath.Join(libs, "*"), dir, class, text) })
+}
+
+func compile(jars, dir, class string, text []byte) error {
 	javac, err := kafkatest.JDK("javac")
 	if err != nil {
 		return fmt.Errorf("find javac: %w", err)
@@ -73,8 +78,8 @@ func compile(jars, dir string) error {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return fmt.Errorf("create the directory of the classes: %w", err)
 	}
-	file := filepath.Join(dir, "Client.java")
-	if err := os.WriteFile(file, source, 0o600); err != nil {
+	file := filepath.Join(dir, class+".java")
+	if err := os.WriteFile(file, text, 0o600); err != nil {
 		return fmt.Errorf("write the Java source: %w", err)
 	}
 	if out, err := exec.Command(javac, "-nowarn", "-proc:none", "-cp", jars, "-d", dir, file).CombinedOutput(); err != nil {

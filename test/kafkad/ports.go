@@ -15,18 +15,20 @@ func ListenFree() (net.Listener, error) {
 	const low, high = 15000, 32000
 	var errs error
 	for range 50 {
-		port := low + rand.IntN(high-low)
-		if err := reserve(port); err != nil {
-			errs = errors.Join(errs, err)
-			continue
-		}
-		l, err := net.Listen("tcp", Loopback(port))
+		l, err := listenReserved(low + rand.IntN(high-low))
 		if err == nil {
 			return l, nil
 		}
 		errs = errors.Join(errs, err)
 	}
 	return nil, fmt.Errorf("find free port: %w", errs)
+}
+
+func listenReserved(port int) (net.Listener, error) {
+	if err := reserve(port); err != nil {
+		return nil, err
+	}
+	return net.Listen("tcp", Loopback(port))
 }
 
 // reserve keeps ListenFree, in this and every other process, from choosing a port again until this process exits. A
@@ -63,6 +65,25 @@ func FreePorts(n int) ([]int, error) {
 		}
 	}
 	return ports, nil
+}
+
+// FreeRange is like FreePorts for n consecutive ports. It returns the first port.
+func FreeRange(n int) (int, error) {
+	for {
+		first, err := FreePorts(1)
+		if err != nil {
+			return 0, err
+		}
+		for i := 1; i < n && err == nil; i++ {
+			var l net.Listener
+			if l, err = listenReserved(first[0] + i); err == nil {
+				err = l.Close()
+			}
+		}
+		if err == nil {
+			return first[0], nil
+		}
+	}
 }
 
 // PortOf returns the port of a TCP address, or 0 for any other address.

@@ -1,4 +1,4 @@
-// Command kafkalibs downloads the jars that the tests use and prints their directories.
+// Command kafkalibs downloads the jars and the librdkafka package that the tests use, and prints their directories.
 package main
 
 import (
@@ -9,6 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/applications"
 	"github.com/causeway-mirror/causeway/test/helix/peers"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/switchtest"
 )
 
 func main() {
@@ -29,9 +30,11 @@ func run(out io.Writer) error {
 		{kafkatest.Libs, kafkatest.Kafka3},
 		{kafkatest.Libs, kafkatest.Kafka4},
 		{kafkatest.MirrorMakerLibs, kafkatest.Kafka3},
+		{applications.Libs, kafkatest.Kafka3},
 		{applications.Libs, kafkatest.Kafka4},
 		{peers.Libs, peers.Helix06},
 		{peers.Libs, peers.Helix14},
+		{switchtest.PythonLibs, switchtest.ConfluentKafka},
 	} {
 		dir, err := jars.libs(jars.version)
 		if err != nil {

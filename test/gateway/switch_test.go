@@ -1,0 +1,321 @@
+package gateway_test
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+	st "github.com/causeway-mirror/causeway/test/switchtest"
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
+
+var (
+	switchCount   = flag.Int("switches", 0, "even number of planned switches (default: 2, or 20 with CAUSEWAY_LONG=1)")
+	clientPattern = flag.String("clients", ".", "regular expression that selects the clients by LIBRARY-KIND")
+)
+
+const (
+	actSwitch   = "switch"
+	actFailover = "failover"
+)
+
+// TestRunningClientsMove moves all clients to the other cluster and back, kills the source, and fails over.
+func TestRunningClientsMove(t *testing.T) {
+	switches, variants := 2, []string{"planned"}
+	if testkit.Long() {
+		switches, variants = 20, append(variants, "faults")
+	}
+	if *switchCount > 0 {
+		switches = *switchCount
+	}
+	require.Zero(t, switches%2, "the failover needs the clients on the source, because the target has the mirror's state")
+	for _, variant := range variants {
+		t.Run(variant, func(t *testing.T) {
+			s := newSite(t)
+			s.begin("start")
+			s.startApplications()
+			s.awaitReady()
+			s.requireUnusedStandby()
+			s.thereAndBack()
+			for s.generation < switches {
+				if s.awaitReady(); variant == "faults" {
+					s.promoteWithFault()
+				} else {
+					s.promote(actSwitch)
+				}
+			}
+			s.judge()
+			s.failOver()
+			s.leaveGateway()
+			s.judge()
+		})
+	}
+}
+
+// awaitReady waits until the dry run has no blocker, and requires that it lists every client.
+func (s *site) awaitReady() {
+	s.t.Helper()
+	var report failover.Plan
+	s.await("a dry run without blockers", func(ctx context.Context) error {
+		_, err := s.Run(ctx, "wait", "--timeout", "30s")
+		if err = errors.Join(err, s.command(&report, "promote", "--reverse", "--dry-run")); len(report.Blockers) > 0 {
+			err = fmt.Errorf("blockers: %+v", report.Blockers)
+			s.t.Logf("%.600v", err)
+			<-time.After(2 * time.Second) // a dry run costs too much for the usual poll interval
+		}
+		return err
+	})
+	require.Len(s.t, report.Gateways, len(s.Gateways))
+	for _, c := range s.running {
+		listed := slices.ContainsFunc(report.Clients, func(m clientswitch.Move) bool { return m.ClientID == c.Name })
+		require.True(s.t, listed || c.Kind == st.Streams, "the dry run lacks %s", c.Name) // Streams extends its client IDs
+	}
+}
+
+// requireUnusedStandby requires that the standby has lower leader epochs, and has had no transaction and no group member.
+func (s *site) requireUnusedStandby() {
+	ctx := s.t.Context()
+	active, errActive := s.active.admin.ListTopics(ctx, eventsTopic, paymentsTopic)
+	standby, errStandby := s.standby.admin.ListTopics(ctx, eventsTopic, paymentsTopic)
+	require.NoError(s.t, errors.Join(errActive, errStandby, active.Error(), standby.Error()))
+	for name, topic := range active {
+		for p, partition := range topic.Partitions {
+			require.Greater(s.t, partition.LeaderEpoch, standby[name].Partitions[p].LeaderEpoch)
+		}
+	}
+	s.await("the coordinators of the standby", func(ctx context.Context) error {
+		transactions, errTransactions := s.standby.admin.ListTransactions(ctx, nil, nil)
+		require.Empty(s.t, transactions)
+		groups, errGroups := s.standby.admin.ListGroups(ctx)
+		for _, c := range s.running {
+			require.Empty(s.t, groups[c.Name].ProtocolType, "group sync only commits offsets")
+		}
+		return errors.Join(errTransactions, errGroups)
+	})
+}
+
+// thereAndBack makes two switches. One consumer does not poll during both, and the idempotent producers lose their last
+// responses before the second.
+func (s *site) thereAndBack() {
+	lagging := named(s.running, "lagging")
+	for _, c := range lagging {
+		require.NoError(s.t, s.apps.Send(c, "suspend"))
+	}
+	s.ignore(lagging)
+	ids := s.producerIDs()
+	s.promote(actSwitch)
+	s.collideProducerIDs(ids)
+	s.judge()
+
+	s.awaitReady()
+	for _, c := range named(s.running, "idempotent$") {
+		s.Balancer.DropResponses(c.Name)
+	}
+	s.promote("switch with lost responses")
+	var duplicates float64
+	for _, g := range s.Gateways {
+		n, err := g.Metric(s.t.Context(), "causeway_gateway_duplicate_batches_total")
+		require.NoError(s.t, err)
+		duplicates += n
+	}
+	s.t.Log("retried batches that the gateways have acknowledged:", duplicates)
+	for _, c := range lagging {
+		require.NoError(s.t, s.apps.Send(c, "resume"))
+	}
+	s.running = append(s.running, lagging...)
+}
+
+func (s *site) promote(name string) {
+	s.t.Helper()
+	s.begin(name)
+	var report failover.Plan
+	require.NoError(s.t, s.command(&report, "promote", "--reverse", "--yes", "--timeout", "2m"))
+	s.finish(&report)
+}
+
+// finish waits until all gateways and clients use the cluster that is active after a cutover.
+func (s *site) finish(plan *failover.Plan) {
+	s.t.Helper()
+	steps := ""
+	for _, step := range plan.Steps {
+		if !step.Finished.IsZero() {
+			steps += fmt.Sprintf(" %s=%.1fs", step.Name, step.Finished.Sub(plan.Started).Seconds())
+		}
+	}
+	s.t.Log(plan.Started.Format("15:04:05.000"), plan.State, plan.Reason, steps)
+	if plan.State == failover.Done {
+		s.active, s.standby, s.generation = s.standby, s.active, s.generation+1
+	}
+	s.awaitMetric("causeway_gateway_generation", s.generation, s.Gateways...)
+	s.awaitProgress()
+	s.awaitStableGroups()
+	s.begin("steady")
+}
+
+func (s *site) awaitMetric(name string, want int, gateways ...*st.Gateway) {
+	s.t.Helper()
+	for _, g := range gateways {
+		s.await(name, func(ctx context.Context) error {
+			got, err := g.Metric(ctx, name)
+			if err == nil && int(got) != want {
+				err = fmt.Errorf("%s has the value %v instead of %d", g.Name, got, want)
+			}
+			return err
+		})
+	}
+}
+
+// producerIDs returns the IDs of the idempotent producers, as the active cluster has stored them.
+func (s *site) producerIDs() map[string]int64 {
+	ids := map[string]int64{}
+	for _, r := range kafkatest.Records(s.t, s.active.Bootstrap(), eventsTopic)[0] {
+		record, err := st.ParseRecord(r.Partition, string(r.Value))
+		require.NoError(s.t, err)
+		ids[record.Producer] = r.ProducerID
+	}
+	return ids
+}
+
+// collideProducerIDs starts a producer to which the target issues the ID that a running producer got from the source.
+func (s *site) collideProducerIDs(onSource map[string]int64) {
+	for attempt := 1; ; attempt++ { // the mirror can take the ID first
+		last, want := s.takeProducerID(0), int64(math.MaxInt64)
+		for _, id := range onSource {
+			if id > last {
+				want = min(want, id)
+			}
+		}
+		require.Less(s.t, want, int64(1)<<clientswitch.ProducerRangeBits, "no ID of %v is above %d", onSource, last)
+		for last < want-1 {
+			last = s.takeProducerID(0)
+		}
+		c := s.newClient(st.Franz, st.Idempotent, fmt.Sprint("-colliding", attempt))
+		s.start(c)
+		require.NoError(s.t, s.apps.AwaitProgress(s.t.Context(), []*st.Client{c}))
+		if s.producerIDs()[c.Name] == want {
+			return
+		}
+	}
+}
+
+// promoteWithFault disturbs a switch. If the clients stay on the old cluster, it repeats the switch without a fault.
+func (s *site) promoteWithFault() {
+	var (
+		stateful, stateless = s.Gateways[0], s.Gateways[1]
+		generation          = s.generation
+		plan                failover.Plan
+	)
+	restart := func(p *kafkatest.Program) func() {
+		return func() { require.NoError(s.t, errors.Join(p.Kill(), p.Start())) }
+	}
+	faults := []struct {
+		name, timeout string
+		inject        func()
+		stays         bool
+	}{
+		{"kill of the gateway with state", "2m", restart(stateful.Program), false},
+		{"kill of the leader", "2m", restart(s.Mirror), false},
+		{"kill of the gateway without state", "2m", restart(stateless.Program), false},
+		{"timeout", "8s", func() { require.NoError(s.t, stateless.Pause()) }, true},
+		{"cancel", "2m", func() {
+			require.NoError(s.t, stateless.Pause()) // the switch cannot finish first
+			_, err := s.Run(s.t.Context(), "cutovers", "cancel", plan.ID)
+			require.NoError(s.t, err)
+		}, true},
+	}
+	fault, round := faults[(generation-2)%len(faults)], (generation-2)/len(faults)
+	s.begin(fault.name)
+	start, exited := time.Now(), make(chan error, 1)
+	go func() { exited <- s.command(&failover.Plan{}, "promote", "--reverse", "--yes", "--timeout", fault.timeout) }()
+	awaitPlan := func(what string, reached func() bool) {
+		s.await(what, func(context.Context) error {
+			var plans []failover.Plan
+			err := s.command(&plans, "cutovers", "list")
+			for _, plan = range plans {
+				if plan.Kind == failover.Promote && plan.Started.After(start) && (plan.State != failover.Running || reached()) {
+					return nil
+				}
+			}
+			return errors.Join(err, fmt.Errorf("the cutovers are %+v", plans))
+		})
+	}
+	awaitPlan("the cutover to start", func() bool { return true })
+	s.awaitMetric("causeway_gateway_holding", 1, stateless)
+	if !fault.stays && round > 0 { // each round of faults kills at a later step
+		awaitPlan("a later step", func() bool { return plan.Steps[round].State == failover.Done })
+	}
+	fault.inject()
+	awaitPlan("the cutover to end", func() bool { return false })
+	if fault.stays {
+		require.NoError(s.t, stateless.Resume())
+		require.NotEqual(s.t, failover.Done, plan.State)
+	}
+	if err := <-exited; plan.State != failover.Done {
+		require.Error(s.t, err)
+	}
+	if s.finish(&plan); s.generation == generation {
+		s.awaitReady()
+		s.promote(actSwitch)
+	}
+}
+
+// failOver cuts the mirror off, so that every consumer gets ahead of it, and then kills the source.
+func (s *site) failOver() {
+	s.awaitReady()
+	for _, b := range s.active.Brokers() {
+		b.Proxy().Refuse()
+	}
+	s.awaitProgress()
+	onSource := s.read(s.active)
+	s.begin(actFailover)
+	for _, b := range s.active.Brokers() {
+		require.NoError(s.t, b.Kill())
+	}
+	require.NoError(s.t, s.apps.Await(s.t.Context(), s.running, func(c *st.Client) error {
+		if len(s.apps.History(c).Since(time.Now().Add(-3*time.Second))) > 0 {
+			return errors.New("the client still reports records of the source")
+		}
+		return nil
+	}))
+	s.failedAt = time.Now()
+	var report failover.Plan
+	require.NoError(s.t, s.command(&report, "failover", "--yes"))
+	s.finish(&report)
+	s.recoveredAt = time.Now()
+
+	onTarget := s.read(s.active)
+	var lost int
+	for record, r := range onSource {
+		i := slices.IndexFunc(report.Partitions, func(p failover.Partition) bool { return p.Topic == r.Topic && p.Partition == r.Partition })
+		require.NotEqual(s.t, -1, i)
+		if r.Offset < int64(report.Partitions[i].SourceOffset) {
+			require.NotNil(s.t, onTarget[record], "%v is lost, but the report says that it was mirrored", record)
+			require.Equal(s.t, r.Offset, onTarget[record].Offset)
+		} else if onTarget[record] == nil {
+			require.NotZero(s.t, report.Partitions[i].Missing, "%v is lost", record)
+			lost++
+		}
+	}
+	require.Positive(s.t, lost, "the consumers must have been ahead of the mirror")
+}
+
+// leaveGateway restarts consumers with the address of the active cluster, and adds a direct producer.
+func (s *site) leaveGateway() {
+	s.begin("leave")
+	leaving := named(s.running, "eager$|(java.|librdkafka)-manual$")
+	s.stop(leaving...)
+	for _, c := range append(leaving, s.newClient(st.Franz, st.Idempotent, "-direct")) {
+		c.Bootstrap = s.active.Bootstrap()[0]
+		s.start(c)
+	}
+}

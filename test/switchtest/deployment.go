@@ -1,0 +1,178 @@
+package switchtest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+)
+
+// brokerPorts is the size of a gateway's port range: the maximum number of brokers in a test cluster.
+const brokerPorts = 3
+
+// Deployment is one `causeway run` process with its gateways. The caller sets the first two fields, and must call Close.
+type Deployment struct {
+	Program string // the path of causeway
+	Dir     string // gets a directory for each process
+
+	Mirror   *kafkatest.Program
+	Gateways []*Gateway
+	Balancer Balancer
+
+	api          string
+	stopBalancer context.CancelFunc
+}
+
+// Gateway is a gateway process.
+type Gateway struct {
+	*kafkatest.Program
+
+	Bootstrap string
+	metrics   string
+}
+
+// StartMirror starts a mirror that preserves offsets. The flags name its clusters, topics and groups.
+func (d *Deployment) StartMirror(ctx context.Context, flags ...string) error {
+	ports, err := kafkad.FreePorts(1)
+	if err != nil {
+		return err
+	}
+	d.api = "http://" + kafkad.Loopback(ports[0])
+	d.Mirror, err = d.start(ctx, "mirror", d.api+"/readyz", append([]string{"run", "--preserve-offsets", "--listen", kafkad.Loopback(ports[0])}, flags...))
+	return err
+}
+
+func (d *Deployment) start(ctx context.Context, name, readyURL string, args []string) (*kafkatest.Program, error) {
+	p := kafkatest.NewProgram(name, filepath.Join(d.Dir, name), append([]string{d.Program}, args...)...)
+	if err := errors.Join(os.MkdirAll(p.Dir, 0o750), p.Start()); err != nil {
+		return p, err
+	}
+	return p, p.Until(ctx, func(ctx context.Context) error {
+		_, err := get(ctx, readyURL)
+		return err
+	})
+}
+
+// StartGateway starts a gateway that clients reach directly. The flags name its upstream clusters. The gateway follows the
+// route if the deployment has a mirror.
+func (d *Deployment) StartGateway(ctx context.Context, flags ...string) (*Gateway, error) {
+	first, err := kafkad.FreeRange(brokerPorts)
+	if err != nil {
+		return nil, err
+	}
+	return d.startGateway(ctx, "127.0.0.1", first, flags)
+}
+
+func (d *Deployment) startGateway(ctx context.Context, host string, firstPort int, flags []string) (*Gateway, error) {
+	ports, err := kafkad.FreePorts(2)
+	if err != nil {
+		return nil, err
+	}
+	g := &Gateway{Bootstrap: host + ":" + strconv.Itoa(ports[0]), metrics: "http://" + kafkad.Loopback(ports[1])}
+	ready, args := "/healthz", append([]string{
+		"gateway", "--listen", g.Bootstrap, "--advertise", "127.0.0.1", "--metrics", kafkad.Loopback(ports[1]),
+		"--port-range", fmt.Sprintf("%d-%d", firstPort, firstPort+brokerPorts-1),
+	}, flags...)
+	if d.Mirror != nil {
+		ready, args = "/readyz", append(args, "--api", d.api)
+	}
+	g.Program, err = d.start(ctx, fmt.Sprint("gateway-", len(d.Gateways)), g.metrics+ready, args)
+	d.Gateways = append(d.Gateways, g)
+	return g, err
+}
+
+// StartBalanced starts two gateways behind the balancer, and returns the bootstrap address. Only the first gateway has a
+// state directory.
+func (d *Deployment) StartBalanced(ctx context.Context, flags ...string) (string, error) {
+	first, err := kafkad.FreeRange(brokerPorts + 1)
+	if err != nil {
+		return "", err
+	}
+	bootstrap, backends := first+brokerPorts, map[int][]string{}
+	for i, own := range [][]string{{"--state", "state"}, nil} {
+		host := fmt.Sprint("127.0.0.", i+2)
+		g, err := d.startGateway(ctx, host, first, append(own, flags...))
+		if err != nil {
+			return "", err
+		}
+		backends[bootstrap] = append(backends[bootstrap], g.Bootstrap)
+		for port := first; port < bootstrap; port++ {
+			backends[port] = append(backends[port], host+":"+strconv.Itoa(port))
+		}
+	}
+	ctx, d.stopBalancer = context.WithCancel(ctx)
+	d.Balancer.muted = map[string][]*atomic.Bool{}
+	for port, addresses := range backends {
+		err = errors.Join(err, d.Balancer.listen(ctx, kafkad.Loopback(port), addresses))
+	}
+	return kafkad.Loopback(bootstrap), err
+}
+
+// Run runs a command against the mirror's API, and returns its standard output, also after an error.
+func (d *Deployment) Run(ctx context.Context, args ...string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	var stderr strings.Builder
+	cmd := exec.CommandContext(ctx, d.Program, args...)
+	cmd.Env, cmd.Stderr = append(os.Environ(), "CAUSEWAY_API="+d.api), &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		err = fmt.Errorf("causeway %s: %w\n%s%.6000s", strings.Join(args, " "), err, &stderr, out)
+	}
+	return out, err
+}
+
+// Close kills all processes.
+func (d *Deployment) Close() (err error) {
+	for _, g := range d.Gateways {
+		err = errors.Join(err, g.Kill())
+	}
+	if d.Mirror != nil {
+		err = errors.Join(err, d.Mirror.Kill())
+	}
+	if d.stopBalancer != nil {
+		d.stopBalancer()
+		d.Balancer.goroutines.Wait()
+	}
+	return err
+}
+
+// Metric returns the sum of the series whose name and labels start with the prefix.
+func (g *Gateway) Metric(ctx context.Context, prefix string) (sum float64, err error) {
+	text, err := get(ctx, g.metrics+"/metrics")
+	for line := range strings.Lines(text) {
+		if strings.HasPrefix(line, prefix) {
+			value, errValue := strconv.ParseFloat(strings.TrimSpace(line[strings.LastIndexByte(line, ' '):]), 64)
+			sum, err = sum+value, errors.Join(err, errValue)
+		}
+	}
+	return sum, err
+}
+
+func get(ctx context.Context, url string) (string, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
+	if err != nil {
+		return "", err
+	}
+	req.Close = true
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return "", err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if resp.StatusCode != http.StatusOK {
+		return "", fmt.Errorf("GET %s: %s: %s", url, resp.Status, body)
+	}
+	return string(body), err
+}

@@ -1,0 +1,23 @@
+// Package switchtest runs the processes of a client switch for test/gateway and test/bench: a mirror, gateways behind a TCP
+// load balancer, and applications with unmodified Java, librdkafka, franz-go and sarama clients. It uses Causeway only
+// through the CLI. The gateways need the loopback addresses 127.0.0.2 and 127.0.0.3, which Linux has by default.
+//
+// Each client library has one process (clients/Clients.java, clients/clients.py and goclients), which exits at the end of
+// its standard input. The process reads one command per line, with tabs between the fields:
+//
+//	start NAME KEY=VALUE...   the keys are those of Client.settings
+//	stop NAME                 closes the client
+//	suspend NAME              stops polling (only Java consumers)
+//	resume NAME
+//
+// The process writes one event per line, with spaces between the fields:
+//
+//	NAME record PARTITION PRODUCER:NUMBER   the record was acknowledged, committed or consumed
+//	NAME error TEXT                         the application saw an error
+//	NAME recovered abort|init               a transactional producer has aborted, or has been replaced
+//	NAME failed TEXT                        the client cannot continue
+//	NAME stopped
+//
+// The clients keep their default timeouts and retries. Consumers set a minimum fetch size, so that dozens of them can share
+// a small machine.
+package switchtest
