@@ -161,8 +161,8 @@ func (s *site) newClient(library, kind, suffix string) *st.Client {
 	return c
 }
 
-// startApplications starts each kind of client that a library supports, and waits until all of them work.
-func (s *site) startApplications() {
+// startApplications starts two franz-go producers and the clients that match the pattern, and waits until all of them work.
+func (s *site) startApplications(pattern string) {
 	secure, caFile := s.startSecureGateway()
 	all := []*st.Client{s.newClient(st.Java4, st.Manual, "-lagging")}
 	for library, more := range map[string][]string{
@@ -178,7 +178,7 @@ func (s *site) startApplications() {
 		}
 	}
 	slices.SortFunc(all, func(a, b *st.Client) int { return strings.Compare(a.Name, b.Name) })
-	all = named(all, *clientPattern+"|^franz-(idempotent|transactional)$")
+	all = named(all, pattern+"|^franz-(idempotent|transactional)$")
 	for _, c := range named(all, st.Streams) {
 		s.active.CreateTopic(s.t, c.Name+"-output", 1, nil)
 	}

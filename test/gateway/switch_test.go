@@ -1,6 +1,7 @@
 package gateway_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -21,8 +22,12 @@ import (
 
 var (
 	switchCount   = flag.Int("switches", 0, "even number of planned switches (default: 2, or 20 with CAUSEWAY_LONG=1)")
-	clientPattern = flag.String("clients", ".", "regular expression that selects the clients by LIBRARY-KIND")
+	clientPattern = flag.String("clients", "", "regular expression for LIBRARY-KIND (default: a sample, or all with CAUSEWAY_LONG=1)")
 )
+
+// sampleClients has every library and every kind of client, but not every combination.
+const sampleClients = "(idempotent|transactional|java3-eager|java4-(cooperative|kip848|manual-lagging|streams|eager-sasl)|" +
+	"librdkafka-(manual|static|idempotent-sasl)|franz-(cooperative|manual)|sarama-eager)$"
 
 const (
 	actSwitch   = "switch"
@@ -31,19 +36,18 @@ const (
 
 // TestRunningClientsMove moves all clients to the other cluster and back, kills the source, and fails over.
 func TestRunningClientsMove(t *testing.T) {
-	switches, variants := 2, []string{"planned"}
+	testkit.Alone(t) // four brokers and dozens of clients with default timeouts
+	switches, pattern, variants := 2, sampleClients, []string{"planned"}
 	if testkit.Long() {
-		switches, variants = 20, append(variants, "faults")
+		switches, pattern, variants = 20, ".", append(variants, "faults")
 	}
-	if *switchCount > 0 {
-		switches = *switchCount
-	}
+	switches, pattern = cmp.Or(*switchCount, switches), cmp.Or(*clientPattern, pattern)
 	require.Zero(t, switches%2, "the failover needs the clients on the source, because the target has the mirror's state")
 	for _, variant := range variants {
 		t.Run(variant, func(t *testing.T) {
 			s := newSite(t)
 			s.begin("start")
-			s.startApplications()
+			s.startApplications(pattern)
 			s.awaitReady()
 			s.requireUnusedStandby()
 			s.thereAndBack()

@@ -18,6 +18,6 @@
 //	NAME failed TEXT                        the client cannot continue
 //	NAME stopped
 //
-// The clients keep their default timeouts and retries. Consumers set a minimum fetch size, so that dozens of them can share
-// a small machine.
+// The clients keep their default timeouts and retries, except for sarama's session timeout and the transaction timeout of
+// Streams. Consumers set a minimum fetch size, so that dozens of them can share a small machine.
 package switchtest

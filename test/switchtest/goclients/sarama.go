@@ -53,6 +53,7 @@ func runSarama(ctx context.Context, c client) error {
 func consumeSarama(ctx context.Context, c client, config *sarama.Config) error {
 	config.Consumer.Offsets.Initial, config.Consumer.IsolationLevel = sarama.OffsetOldest, sarama.ReadCommitted
 	config.Consumer.Fetch.Min = c.number("fetch_min_bytes")
+	config.Consumer.Group.Session.Timeout = 45 * time.Second // as in the other libraries; 10 s expire on a busy machine
 	switch c["kind"] {
 	case "manual":
 		return consumePartitions(ctx, c, config)
