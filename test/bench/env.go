@@ -88,8 +88,12 @@ func (l *testEnv) open(ctx context.Context) error {
 
 // openCluster starts a cluster whose brokers remove deleted topics immediately.
 func openCluster(ctx context.Context, brokers int) (*kafkaCluster, error) {
+	return openClusterOf(ctx, kafkatest.Kafka3, brokers)
+}
+
+func openClusterOf(ctx context.Context, version string, brokers int) (*kafkaCluster, error) {
 	c, err := kafkatest.Open(ctx, kafkatest.Options{
-		Version: kafkatest.Kafka3, Brokers: brokers, Proxy: brokers == 1, Secure: brokers == 1, Heap: "1g",
+		Version: version, Brokers: brokers, Proxy: brokers == 1, Secure: brokers == 1, Heap: "1g",
 		Config: map[string]string{
 			"group.initial.rebalance.delay.ms": "3000", // Kafka's default, which lets processes that start together join together
 			"log.segment.delete.delay.ms":      "1000", "num.network.threads": "3", "num.io.threads": "8", "num.replica.fetchers": "1",

@@ -1,0 +1,231 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+	st "github.com/causeway-mirror/causeway/test/switchtest"
+)
+
+const (
+	switchPartitions = 100
+	costPartitions   = 8
+)
+
+// switchRoute is a route with one topic, which has the name of the route's deployment.
+type switchRoute struct {
+	st.Deployment
+
+	upstreams []string // the flags of a gateway
+}
+
+// openSwitchRoute creates the topic and starts the mirror. The caller must close the route, also after an error.
+func (l *testEnv) openSwitchRoute(ctx context.Context, name string, partitions int, source, target *kafkaCluster) (*switchRoute, error) {
+	from, to := source.Bootstrap()[0], target.Bootstrap()[0]
+	r := &switchRoute{st.Deployment{Program: l.program("causeway"), Dir: filepath.Join(l.dir, name)}, []string{"--upstream", from, "--target-upstream", to}}
+	if err := source.createTopic(ctx, name, partitions, 1); err != nil {
+		return r, err
+	}
+	return r, r.StartMirror(ctx, "--name", name, "--source", from, "--target", to, "--topics", name, "--groups", name+"-.*")
+}
+
+// promoteRoute waits for the mirror to catch up, moves the clients, and logs the time of each step.
+func (l *testEnv) promoteRoute(ctx context.Context, r *switchRoute, flags ...string) error {
+	if _, err := r.Run(ctx, "wait"); err != nil {
+		return err
+	}
+	var plan failover.Plan
+	out, err := r.Run(ctx, append([]string{"promote", "--yes", "-o", "json"}, flags...)...)
+	if err = errors.Join(err, json.Unmarshal(out, &plan)); err != nil {
+		return err
+	}
+	for _, step := range plan.Steps {
+		l.logf("step %s finished after %s", step.Name, step.Finished.Sub(plan.Started))
+	}
+	return nil
+}
+
+// switchPauses measures how long running clients pause during `promote --reverse`.
+func (l *testEnv) switchPauses(ctx context.Context) (rep *report, err error) {
+	source, errSource := openClusterOf(ctx, kafkatest.Kafka4, 1) // for KIP-848
+	target, errTarget := openClusterOf(ctx, kafkatest.Kafka4, 1)
+	defer func() { err = errors.Join(err, source.close(), target.close()) }()
+	if err = errors.Join(errSource, errTarget); err != nil {
+		return nil, err
+	}
+	r, err := l.openSwitchRoute(ctx, "switch", switchPartitions, source, target)
+	defer func() { err = errors.Join(err, r.Close()) }()
+	if err != nil {
+		return nil, err
+	}
+	bootstrap, err := r.StartBalanced(ctx, r.upstreams...)
+	apps, figures, rate := &st.Applications{Dir: r.Dir}, newMetricLog(), int(l.records(5000, 500))
+	defer apps.Close()
+	start := func(library, kind string, rate int) {
+		err = errors.Join(err, apps.Start(ctx, &st.Client{
+			Name: "switch-" + library + "-" + kind, Library: library, Kind: kind, Bootstrap: bootstrap,
+			Topics: []string{"switch"}, Partitions: switchPartitions, Rate: rate,
+		}))
+	}
+	measure := func(event string, heartbeat time.Duration) {
+		for i := 0; i < min(l.opts.pairs, promoteRuns) && err == nil; i++ {
+			var pauses map[*st.Client]time.Duration
+			if pauses, err = l.switchOnce(ctx, r, apps); err != nil {
+				return
+			}
+			for _, c := range apps.Clients {
+				m := metric{event: event, name: c.Library + " " + c.Kind + ", pause in seconds", decimals: 2, goal: heartbeat.Seconds() + 5}
+				if c.Produces() {
+					m.goal = 2
+				}
+				figures.note(m, pauses[c].Seconds())
+			}
+		}
+	}
+	start(st.Franz, st.Idempotent, rate*2/5)
+	start(st.Java4, st.Idempotent, rate*2/5)
+	start(st.Librdkafka, st.Idempotent, rate/5)
+	start(st.Java4, st.Eager, 0)
+	start(st.Franz, st.Cooperative, 0)
+	err = errors.Join(err, pause(ctx, 15*time.Second)) // the JVMs warm up
+	measure("classic groups", 3*time.Second)
+	start(st.Java4, st.KIP848, 0)
+	measure("with a KIP-848 group", 5*time.Second)
+	rep = newReport(fmt.Sprintf("%d partitions, %s records/s of about 30 bytes, two gateways behind a TCP load balancer, and one Kafka %s broker in each cluster. "+
+		"A pause is the longest time without an acknowledged or consumed record in any one partition. "+
+		"The heartbeat intervals (3 s, and 5 s with KIP-848) and `group.initial.rebalance.delay.ms` (3 s) are Kafka's defaults. "+
+		"All groups wait for the slowest member, so their goal is the longest heartbeat interval plus 5 s.",
+		switchPartitions, thousands(float64(rate)), kafkatest.Kafka4))
+	rep.results = figures.ownTable()
+	return rep, err
+}
+
+func (l *testEnv) switchOnce(ctx context.Context, r *switchRoute, apps *st.Applications) (map[*st.Client]time.Duration, error) {
+	if err := apps.AwaitProgress(ctx, apps.Clients); err != nil {
+		return nil, err
+	}
+	start, pauses := time.Now(), map[*st.Client]time.Duration{}
+	err := errors.Join(l.promoteRoute(ctx, r, "--reverse"), apps.AwaitProgress(ctx, apps.Clients))
+	for _, c := range apps.Clients {
+		pauses[c] = apps.History(c).LongestPause(start, time.Now(), switchPartitions)
+		l.logf("%s paused for %s", c.Name, pauses[c])
+	}
+	return pauses, err
+}
+
+// gatewayCost holds the results of all runs through one gateway.
+type gatewayCost struct {
+	produce, fetch, single []float64 // MB per CPU second
+	latency                []float64 // the median of each run, in milliseconds
+}
+
+// switchCost compares a gateway that follows a route with a plain gateway.
+func (l *testEnv) switchCost(ctx context.Context) (*report, error) {
+	plain := "the same build"
+	if l.opts.baseline != "" {
+		plain = "`" + filepath.Base(l.opts.baseline) + "`"
+	}
+	rep := newReport(fmt.Sprintf("A gateway that follows a route, and a plain gateway of %s, take turns in front of the same broker. "+
+		"franz-go produces and then fetches uncompressed records of %d bytes in 16 KB batches and %d partitions. "+
+		"It then sends single records, each when the consumer has received the previous one. That latency includes two passes through the gateway. "+
+		"Only the gateway's CPU time is counted.", plain, valueSize, costPartitions))
+	rep.results = table{head: []string{"case", "measurement", "plain", "following", "following / plain", "goal"}}
+	for _, when := range []string{"before", "after"} {
+		costs, err := l.compareGateways(ctx, when)
+		if err != nil {
+			return rep, err
+		}
+		add := func(name, goal string, decimals int, plain, following []float64) {
+			rep.results.add(when+" a switch", name, decimal(median(plain), decimals), decimal(median(following), decimals), ratios(following, plain).String(), goal)
+		}
+		add("Produce, MB per CPU s", "≥ 0.8", 0, costs[0].produce, costs[1].produce)
+		add("Fetch, MB per CPU s", "≥ 0.8", 0, costs[0].fetch, costs[1].fetch)
+		add("single records, MB per CPU s", "≥ 0.8", 1, costs[0].single, costs[1].single)
+		add("single records, p50 ms", "≤ plain + 1 ms", 2, costs[0].latency, costs[1].latency)
+	}
+	return rep, nil
+}
+
+// compareGateways returns the costs of the plain and of the following gateway. The mirror copies nothing during the runs.
+func (l *testEnv) compareGateways(ctx context.Context, when string) (costs [2]gatewayCost, err error) {
+	topic, active := "cost-"+when, l.source
+	r, err := l.openSwitchRoute(ctx, topic, costPartitions, l.source, l.target)
+	plain := st.Deployment{Program: cmp.Or(l.opts.baseline, r.Program), Dir: filepath.Join(r.Dir, "plain")}
+	defer func() {
+		err = errors.Join(err, r.Close(), plain.Close(), l.source.clean(ctx, topic), l.target.clean(ctx, topic, "__causeway-state-"+topic))
+	}()
+	if err != nil {
+		return costs, err
+	}
+	following, errFollowing := r.StartGateway(ctx, r.upstreams...)
+	if when == "after" {
+		active, err = l.target, l.promoteRoute(ctx, r)
+	} else if _, err = r.Run(ctx, "wait"); err == nil {
+		_, err = r.Run(ctx, "topics", "pause", topic)
+	}
+	other, errPlain := plain.StartGateway(ctx, "--upstream", active.Bootstrap()[0])
+	if err = errors.Join(err, errFollowing, errPlain); err == nil {
+		err = l.measureGateway(ctx, other, topic, &gatewayCost{}) // warms up the broker
+	}
+	for run := 0; run < 2*l.opts.pairs && err == nil; run++ {
+		i := (run + 1) / 2 % 2 // each gateway is the first in every second pair
+		err = l.measureGateway(ctx, []*st.Gateway{other, following}[i], topic, &costs[i])
+	}
+	return costs, err
+}
+
+func (l *testEnv) measureGateway(ctx context.Context, g *st.Gateway, topic string, cost *gatewayCost) error {
+	ctx, cancel := context.WithTimeout(ctx, l.opts.limit)
+	defer cancel()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(g.Bootstrap), kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(16<<10), kgo.ProducerLinger(0), kgo.MetadataMinAge(100*time.Millisecond))
+	if err != nil {
+		return fmt.Errorf("create client: %w", err)
+	}
+	defer cl.Close()
+	ends, err := kadm.NewClient(cl).ListEndOffsets(ctx, topic)
+	records, value := int(l.records(400_000, 50_000)), make([]byte, valueSize)
+	produce := func(n int) {
+		first := kgo.AbortingFirstErrPromise(cl)
+		for range n {
+			cl.Produce(ctx, &kgo.Record{Value: value}, first.Promise())
+		}
+		err = errors.Join(err, first.Err())
+	}
+	fetch := func(n int) {
+		for n > 0 && err == nil {
+			fetches := cl.PollFetches(ctx)
+			n, err = n-fetches.NumRecords(), fetches.Err()
+		}
+	}
+	measure := func(into *[]float64, n int, work func(n int)) {
+		before, errBefore := usageOf(g.Pid())
+		work(n)
+		after, errAfter := usageOf(g.Pid())
+		*into, err = append(*into, float64(n)*valueSize/1e6/(after.cpu-before.cpu)), errors.Join(err, errBefore, errAfter)
+	}
+	measure(&cost.produce, records, produce)
+	cl.AddConsumePartitions(ends.KOffsets())
+	measure(&cost.fetch, records, fetch)
+	measure(&cost.single, records/100, func(n int) {
+		var delays []float64
+		for len(delays) < n && err == nil {
+			start := time.Now()
+			produce(1)
+			fetch(1)
+			delays = append(delays, time.Since(start).Seconds()*1000)
+		}
+		cost.latency = append(cost.latency, median(delays))
+	})
+	return err
+}
