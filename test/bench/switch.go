@@ -74,7 +74,7 @@ func (l *testEnv) switchPauses(ctx context.Context) (rep *report, err error) {
 	start := func(library, kind string, rate int) {
 		err = errors.Join(err, apps.Start(ctx, &st.Client{
 			Name: "switch-" + library + "-" + kind, Library: library, Kind: kind, Bootstrap: bootstrap,
-			Topics: []string{"switch"}, Partitions: switchPartitions, Rate: rate,
+			Topics: []string{"switch"}, Partitions: switchPartitions, Rate: rate, FetchWait: 100 * time.Millisecond,
 		}))
 	}
 	measure := func(event string, heartbeat time.Duration) {

@@ -105,7 +105,8 @@ func (s *site) startClusters() {
 	for i, brokers := range []int{3, 1} {
 		wg.Go(func() {
 			clusters[i].Cluster, errs[i] = kafkatest.Open(s.t.Context(), kafkatest.Options{Brokers: brokers, Proxy: true, Secure: true, Config: map[string]string{
-				"group.initial.rebalance.delay.ms": "3000", // Kafka's default
+				"group.initial.rebalance.delay.ms": "3000",                                          // Kafka's default
+				"log.cleaner.backoff.ms":           "15000", "broker.heartbeat.interval.ms": "2000", // also the defaults, which need less CPU time
 				// A busy machine must not cause an election.
 				"broker.session.timeout.ms": "60000", "replica.lag.time.max.ms": "60000", "controller.quorum.fetch.timeout.ms": "30000",
 			}})
@@ -148,13 +149,13 @@ func (s *site) startSecureGateway() (bootstrap, caFile string) {
 func (s *site) newClient(library, kind, suffix string) *st.Client {
 	c := &st.Client{
 		Name: library + "-" + kind + suffix, Library: library, Kind: kind, Bootstrap: s.bootstrap,
-		Topics: []string{eventsTopic, paymentsTopic}, Partitions: partitions, Rate: 3,
+		Topics: []string{eventsTopic, paymentsTopic}, Partitions: partitions, Rate: 2, FetchWait: 1500 * time.Millisecond,
 	}
 	switch kind {
 	case st.Idempotent, st.Streams:
 		c.Topics = []string{eventsTopic}
 	case st.Transactional:
-		c.Topics = []string{paymentsTopic}
+		c.Topics, c.Rate = []string{paymentsTopic}, 3
 	case st.Cooperative, st.KIP848:
 		c.Members = 2
 	}

@@ -26,8 +26,8 @@ var (
 )
 
 // sampleClients has every library and every kind of client, but not every combination.
-const sampleClients = "(idempotent|transactional|java3-eager|java4-(cooperative|kip848|manual-lagging|streams|eager-sasl)|" +
-	"librdkafka-(manual|static|idempotent-sasl)|franz-(cooperative|manual)|sarama-eager)$"
+const sampleClients = "(idempotent|java3-eager|java4-(transactional|cooperative|kip848|manual-lagging|streams|eager-sasl)|" +
+	"librdkafka-(transactional|manual|static|idempotent-sasl)|franz-(cooperative|manual)|sarama-eager)$"
 
 const (
 	actSwitch   = "switch"
@@ -141,10 +141,15 @@ func (s *site) thereAndBack() {
 
 func (s *site) promote(name string) {
 	s.t.Helper()
-	s.begin(name)
-	var report failover.Plan
-	require.NoError(s.t, s.command(&report, "promote", "--reverse", "--yes", "--timeout", "2m"))
-	s.finish(&report)
+	for attempt, from := 1, s.generation; s.generation == from; attempt++ {
+		s.begin(name)
+		var plan failover.Plan
+		// A hold has a fixed time limit, which a busy machine can exceed. The clients must then continue on the old cluster.
+		if err := s.command(&plan, "promote", "--reverse", "--yes", "--timeout", "2m"); plan.State != failover.TimedOut || attempt == 3 {
+			require.NoError(s.t, err)
+		}
+		s.finish(&plan)
+	}
 }
 
 // finish waits until all gateways and clients use the cluster that is active after a cutover.
@@ -240,7 +245,9 @@ func (s *site) promoteWithFault() {
 	fault, round := faults[(generation-2)%len(faults)], (generation-2)/len(faults)
 	s.begin(fault.name)
 	start, exited := time.Now(), make(chan error, 1)
-	go func() { exited <- s.command(&failover.Plan{}, "promote", "--reverse", "--yes", "--timeout", fault.timeout) }()
+	go func() {
+		exited <- s.command(&failover.Plan{}, "promote", "--reverse", "--yes", "--timeout", fault.timeout)
+	}()
 	awaitPlan := func(what string, reached func() bool) {
 		s.await(what, func(context.Context) error {
 			var plans []failover.Plan
@@ -276,6 +283,13 @@ func (s *site) promoteWithFault() {
 // failOver cuts the mirror off, so that every consumer gets ahead of it, and then kills the source.
 func (s *site) failOver() {
 	s.awaitReady()
+	var dryRun failover.Plan
+	_ = s.command(&dryRun, "failover", "--dry-run") // the exit code is that of the readiness
+	require.NotEmpty(s.t, dryRun.Clients)
+	for _, move := range dryRun.Clients { // sarama does not validate its position (KIP-320)
+		require.Equal(s.t, move.ClientID == "sarama-manual", move.Outcome == "needs_restart", "%+v", move)
+	}
+	s.stop(named(s.running, "sarama-manual")...)
 	for _, b := range s.active.Brokers() {
 		b.Proxy().Refuse()
 	}

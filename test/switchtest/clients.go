@@ -43,8 +43,9 @@ type Client struct {
 	Members       int // 0 means 1
 	Bootstrap     string
 	Topics        []string
-	Partitions    int // of each topic
-	Rate          int // records per second
+	Partitions    int           // of each topic
+	Rate          int           // records per second
+	FetchWait     time.Duration // sarama keeps its default, because its group requests wait for its Fetch requests
 	// CAFile turns on TLS and SASL.
 	CAFile, User, Password string
 
@@ -67,7 +68,8 @@ func (c *Client) settings() []string {
 	return []string{
 		"kind=" + c.Kind, "group=" + c.Name, "bootstrap=" + c.Bootstrap, "topics=" + strings.Join(c.Topics, ","),
 		"partitions=" + strconv.Itoa(c.Partitions), "rate=" + strconv.Itoa(c.Rate), "abort_every=" + strconv.Itoa(AbortEvery),
-		"fetch_min_bytes=65536", "mechanism=" + mechanism, "ca=" + c.CAFile, "user=" + c.User, "password=" + c.Password,
+		"fetch_min_bytes=65536", "fetch_wait_ms=" + strconv.FormatInt(c.FetchWait.Milliseconds(), 10),
+		"mechanism=" + mechanism, "ca=" + c.CAFile, "user=" + c.User, "password=" + c.Password,
 	}
 }
 
@@ -171,7 +173,7 @@ func (a *Applications) launch(ctx context.Context, library string) error {
 		for lines := bufio.NewScanner(output); lines.Scan(); {
 			a.handle(lines.Text(), time.Now())
 		}
-		_ = cmd.Wait()                      // the message below has the exit status
+		_ = cmd.Wait()                       // the message below has the exit status
 		log, _ := os.ReadFile(stderr.Name()) // only for the message
 		a.mu.Lock()
 		defer a.mu.Unlock()

@@ -151,7 +151,8 @@ public class Clients extends Thread {
   /** Like most applications, this consumer does not continue after poll has thrown an exception. */
   void consume() throws InterruptedException {
     config.putAll(Map.of("group.id", settings.get("group"), "auto.offset.reset", "earliest",
-        "isolation.level", "read_committed", "fetch.min.bytes", settings.get("fetch_min_bytes")));
+        "isolation.level", "read_committed",
+        "fetch.min.bytes", settings.get("fetch_min_bytes"), "fetch.max.wait.ms", settings.get("fetch_wait_ms")));
     switch (settings.get("kind")) {
       case "cooperative" -> config.put("partition.assignment.strategy", CooperativeStickyAssignor.class.getName());
       case "static" -> config.put("group.instance.id", getName());
@@ -191,7 +192,7 @@ public class Clients extends Thread {
   void count() throws InterruptedException {
     config.putAll(Map.of("application.id", settings.get("group"), "processing.guarantee", "exactly_once_v2",
         "default.key.serde", Serdes.StringSerde.class, "default.value.serde", Serdes.StringSerde.class,
-        "statestore.cache.max.bytes", "0", "commit.interval.ms", "1000",
+        "statestore.cache.max.bytes", "0", "commit.interval.ms", "1500",
         "main.consumer.fetch.min.bytes", settings.get("fetch_min_bytes"),
         "producer.transaction.timeout.ms", "60000")); // the default of 10 s is too short for a busy machine
     StreamsBuilder builder = new StreamsBuilder();

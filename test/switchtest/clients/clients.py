@@ -84,7 +84,7 @@ class Client(threading.Thread):
         kind = self.settings["kind"]
         consumer = Consumer(self.config | {
             "group.id": self.settings["group"], "auto.offset.reset": "earliest",
-            "fetch.min.bytes": self.settings["fetch_min_bytes"],
+            "fetch.min.bytes": self.settings["fetch_min_bytes"], "fetch.wait.max.ms": self.settings["fetch_wait_ms"],
             # With the default, a restarted consumer has missed records of a transactional topic, also without a switch.
             "enable.auto.offset.store": False,
         } | {

@@ -70,7 +70,7 @@ func consumeFranz(ctx context.Context, c client) error {
 			}))
 	}
 	cl, err := newFranz(c, append(opts, kgo.ConsumeTopics(c.topics()...), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.FetchMinBytes(c.number("fetch_min_bytes")), kgo.FetchMaxWait(500*time.Millisecond))...)
+		kgo.FetchMinBytes(c.number("fetch_min_bytes")), kgo.FetchMaxWait(time.Duration(c.number("fetch_wait_ms"))*time.Millisecond))...)
 	if err != nil {
 		return err
 	}
