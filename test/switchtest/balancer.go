@@ -61,7 +61,9 @@ func (b *Balancer) forward(ctx context.Context, client net.Conn, backends []stri
 			defer backend.Close()
 			_, _ = io.Copy(backend, requests) // any error ends the connection
 		})
-		_, _ = io.Copy(responses, backend)
+		if _, err = io.Copy(responses, backend); err != nil { // passes a reset on, as a Kubernetes Service does
+			_ = client.(*net.TCPConn).SetLinger(0) //nolint:errcheck,forcetypeassert // the listener is a TCP listener
+		}
 		return
 	}
 }

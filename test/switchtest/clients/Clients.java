@@ -141,6 +141,7 @@ public class Clients extends Thread {
       sleep(1000 / Long.parseLong(settings.get("rate")));
     }
     if (n % Integer.parseInt(settings.get("abort_every")) == 0) {
+      producer.flush();
       producer.abortTransaction();
       return;
     }

@@ -73,6 +73,7 @@ class Client(threading.Thread):
             producer.produce(self.topics[0], f"{self.name}:{n}", partition=p)
             time.sleep(1 / int(self.settings["rate"]))
         if n % int(self.settings["abort_every"]) == 0:
+            producer.flush()
             producer.abort_transaction()
             return
         producer.commit_transaction()
