@@ -120,14 +120,15 @@ func (m *member) consumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest, plan
 	ownsNothing := m.ownershipKnown && !m.ownsPartitions
 	m.released, m.assigned = plan != "" && (req.MemberEpoch == 0 || req.MemberEpoch > 0 && m.emptied == plan && ownsNothing), nil
 	// After a canceled switch, the coordinator does not send the assignment again, because it has never revoked the partitions.
-	// The empty assignment may have come from another gateway, so every report of no partitions is checked.
+	// The empty assignment may have come over another connection, and the member may have acknowledged it there. Every report of no
+	// partitions is therefore checked, and so is a connection's first heartbeat that lists nothing.
 	mayLackAssignment := plan == "" && (m.emptied != "" || req.Topics != nil && ownsNothing)
 	switch {
 	case m.released:
 		return Decision{Leave: &kmsg.ConsumerGroupHeartbeatRequest{
 			Version: req.Version, Group: req.Group, MemberID: m.id, MemberEpoch: -1, RebalanceTimeoutMillis: -1,
 		}}
-	case req.MemberEpoch > 0 && (mayLackAssignment || plan != "" && !m.ownershipKnown):
+	case req.MemberEpoch > 0 && (mayLackAssignment || !m.ownershipKnown):
 		return Decision{Describe: &kmsg.ConsumerGroupDescribeRequest{Groups: []string{req.Group}}}
 	}
 	return Decision{}
