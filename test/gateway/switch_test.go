@@ -228,25 +228,26 @@ func (s *site) promoteWithFault() {
 		return func() { require.NoError(s.t, errors.Join(p.Kill(), p.Start())) }
 	}
 	faults := []struct {
-		name, timeout string
-		inject        func()
-		stays         bool
+		name   string
+		inject func()
+		stays  bool
 	}{
-		{"kill of the gateway with state", "2m", restart(stateful.Program), false},
-		{"kill of the leader", "2m", restart(s.Mirror), false},
-		{"kill of the gateway without state", "2m", restart(stateless.Program), false},
-		{"timeout", "8s", func() { require.NoError(s.t, stateless.Pause()) }, true},
-		{"cancel", "2m", func() {
+		{"kill of the gateway with state", restart(stateful.Program), false},
+		{"kill of the leader", restart(s.Mirror), false},
+		{"kill of the gateway without state", restart(stateless.Program), false},
+		{"timeout", func() { require.NoError(s.t, stateless.Pause()) }, true},
+		{"cancel", func() {
 			require.NoError(s.t, stateless.Pause()) // the switch cannot finish first
 			_, err := s.Run(s.t.Context(), "cutovers", "cancel", plan.ID)
 			require.NoError(s.t, err)
 		}, true},
 	}
-	fault, round := faults[(generation-2)%len(faults)], (generation-2)/len(faults)
+	// The two lists have different lengths, so each kill meets each step.
+	fault, after := faults[(generation-2)%len(faults)], []string{"ready", "handoff", "drain", "record"}[(generation-2)%4]
 	s.begin(fault.name)
 	start, exited := time.Now(), make(chan error, 1)
 	go func() {
-		exited <- s.command(&failover.Plan{}, "promote", "--reverse", "--yes", "--timeout", fault.timeout)
+		exited <- s.command(&failover.Plan{}, "promote", "--reverse", "--yes", "--timeout", "2m")
 	}()
 	awaitPlan := func(what string, reached func() bool) {
 		s.await(what, func(context.Context) error {
@@ -262,16 +263,18 @@ func (s *site) promoteWithFault() {
 	}
 	awaitPlan("the cutover to start", func() bool { return true })
 	s.awaitMetric("causeway_gateway_holding", 1, stateless)
-	if !fault.stays && round > 0 { // each round of faults kills at a later step
-		awaitPlan("a later step", func() bool { return plan.Steps[round].State == failover.Done })
+	if !fault.stays {
+		step := slices.IndexFunc(plan.Steps, func(step failover.Step) bool { return step.Name == after })
+		awaitPlan("step "+after, func() bool { return plan.Steps[step].State == failover.Done })
 	}
 	fault.inject()
+	err := <-exited
 	awaitPlan("the cutover to end", func() bool { return false })
 	if fault.stays {
 		require.NoError(s.t, stateless.Resume())
 		require.NotEqual(s.t, failover.Done, plan.State)
 	}
-	if err := <-exited; plan.State != failover.Done {
+	if plan.State != failover.Done {
 		require.Error(s.t, err)
 	}
 	if s.finish(&plan); s.generation == generation {
