@@ -29,7 +29,7 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
   causeway demo --switch`,
 		RunE: action(func(ctx context.Context) error {
 			s := demoSettings(listen, &flags)
-			if cfg.Failover && !flags.set.Changed("log-level") { // the warnings about the killed source would hide the steps
+			if (cfg.Failover || cfg.Switch) && !flags.set.Changed("log-level") { // expected warnings would hide the steps
 				s.Log.Level = "error"
 			}
 			if err := errors.Join(validateRun(&s), cfg.Prepare()); err != nil {
@@ -38,7 +38,7 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 			screen, logs, finish := openConsole(s.Log.Format, stdout, stderr)
 			defer finish()
 			cfg.Gateway = func(ctx context.Context, args ...string) error {
-				gateway := newGateway(io.Discard, logs)
+				gateway := newGateway(io.Discard, logs) //nolint:contextcheck // ExecuteContext passes ctx
 				gateway.SilenceErrors, gateway.SilenceUsage = true, true
 				gateway.SetArgs(append(args, "--log-level", s.Log.Level, "--log-format", s.Log.Format))
 				return gateway.ExecuteContext(ctx)

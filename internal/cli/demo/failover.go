@@ -38,8 +38,9 @@ const (
 func (c *Config) prepareCutover(f *config.File) {
 	if c.Failover {
 		c.Duration = cmp.Or(c.Duration, sourceLifetime)
+	} else {
+		f.Route.Source.Name, f.Route.Target.Name, f.Route.PreserveOffsets = east, west, true
 	}
-	f.Route.PreserveOffsets = c.Switch
 	f.Route.Topics.Include = []string{failoverTopic}
 	f.Route.Sync.Groups.Include, f.Route.Sync.Groups.Interval = []string{failoverGroup}, conf.Duration(time.Second)
 }
@@ -120,8 +121,8 @@ func (d *failoverDemo) cutOver(ctx context.Context, request failover.Request) (f
 	plan, err := d.api.StartCutover(ctx, request)
 	for id := plan.ID; err == nil && !plan.State.Finished(); {
 		backoff.Sleep(ctx, failoverPoll)
-		if plan, err = d.api.Cutover(ctx, id); client.IsNotFound(err) || client.Retriable(err) {
-			err = ctx.Err() // while a route reverses, its name can select the direction that lacks the plan
+		if plan, err = d.api.Cutover(ctx, id); client.Retriable(err) {
+			plan.State, err = failover.Running, ctx.Err() // while a route reverses, its name can select the direction that lacks the plan
 		}
 	}
 	if err != nil {
@@ -230,7 +231,8 @@ func readValues(ctx context.Context, bootstrap []string, handle func(value strin
 				handle(string(r.Value))
 			}
 		}
-		if err = fetches.Err(); err != nil {
+		// After a failover through a gateway, the client reports that it has rejoined or gone back, and continues.
+		if err = fetches.Err(); err != nil && !errors.As(err, new(*kgo.ErrGroupSession)) && !errors.As(err, new(*kgo.ErrDataLoss)) {
 			return fmt.Errorf("failed to read topic %s: %w", failoverTopic, err)
 		}
 	}
