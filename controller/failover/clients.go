@@ -80,7 +80,7 @@ func (d *draft) removeUnresponsive(ctx context.Context) (err error) {
 
 // surveyClients runs all checks of the clients before a hold, with new surveys.
 func (t *term) surveyClients(ctx context.Context, a *attempt, o *observation, synced *groupsync.Status) *clientFacts {
-	var writes map[int64]write
+	var writes map[writer]write
 	if a.Kind == Promote { // before the surveys, which then list every producer that has used a gateway for these writes
 		var err error
 		if writes, err = t.recentWrites(ctx, o); err != nil {
@@ -176,7 +176,13 @@ const (
 	bypassOffsets = 100         // the number of offsets that recentWrites reads at the end of a partition
 )
 
-// write is the latest write of a producer ID. Its time is that of the records.
+// writer is a producer ID in a topic. All producers without idempotence have the ID -1.
+type writer struct {
+	topic string
+	id    int64
+}
+
+// write is the latest write of a writer. Its time is that of the records.
 type write struct {
 	partition route.Partition
 	at        time.Time
@@ -184,17 +190,17 @@ type write struct {
 
 // recentWrites returns the producers that have recently written to the source. The producer state lacks the producers without
 // idempotence, and its timestamps also change with transaction markers, so those producers are read from the logs.
-func (t *term) recentWrites(ctx context.Context, o *observation) (map[int64]write, error) {
+func (t *term) recentWrites(ctx context.Context, o *observation) (map[writer]write, error) {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
 	defer cancel()
 	source, names, since := t.deps.Source, slices.Collect(maps.Keys(o.topics)), time.Now().Add(-bypassWindow)
-	writes, last := map[int64]write{}, cmp.Or(t.gateways.View().Switch, &gateways.Switch{})
+	writes, last := map[writer]write{}, cmp.Or(t.gateways.View().Switch, &gateways.Switch{})
 	var mu sync.Mutex
 	add := func(p route.Partition, id, timestamp int64) {
 		mu.Lock()
 		defer mu.Unlock()
-		if at := time.UnixMilli(timestamp); at.After(cmp.Or(writes[id].at, since)) && !at.After(time.Now()) && !slices.Contains(last.MirrorIDs, id) {
-			writes[id] = write{p, at}
+		if at := time.UnixMilli(timestamp); at.After(cmp.Or(writes[writer{p.Topic, id}].at, since)) && !at.After(time.Now()) && !slices.Contains(last.MirrorIDs, id) {
+			writes[writer{p.Topic, id}] = write{p, at}
 		}
 	}
 	producers, err := source.producers(ctx, names)

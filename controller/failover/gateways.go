@@ -149,15 +149,16 @@ func (t *term) gatewayConditions() []status.Condition {
 
 // limitHolds aborts each hold that is overdue, until ctx ends. It does not depend on the plan, whose attempt may hang.
 func (t *term) limitHolds(ctx context.Context) {
-	for backoff.Sleep(ctx, t.cfg.Poll) {
+	for logged := ""; backoff.Sleep(ctx, t.cfg.Poll); {
 		v := t.gateways.Await(ctx, time.Hour, func(v *gateways.View) bool { return v.Hold != nil })
 		abort := v.Overdue()
 		if abort == nil {
 			continue
 		}
 		limited, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
-		if err := t.gateways.Abort(limited, v.Generation, *abort); err != nil {
-			t.deps.Log.Debug("failed to end the hold of the gateways; retrying", "plan", abort.Plan, "error", err)
+		if err := t.gateways.Abort(limited, v.Generation, *abort); err != nil && abort.Plan != logged {
+			logged = abort.Plan
+			t.deps.Log.Warn("failed to end the hold of the gateways, so their clients still wait; retrying", "plan", abort.Plan, "error", err)
 		}
 		cancel()
 		t.interrupt(abort.Plan)

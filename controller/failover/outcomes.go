@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -35,6 +36,16 @@ type clientFacts struct {
 	rebalancing string
 	membersErr  error
 }
+
+// surveyed reports whether a member ID belongs to a known client.
+func (f *clientFacts) surveyed(id string) bool {
+	return slices.ContainsFunc(f.clients, func(c clientswitch.Client) bool {
+		return slices.ContainsFunc(c.Members, func(m clientswitch.Member) bool { return m.ID == id })
+	})
+}
+
+// validatesPosition matches the software that is known to implement KIP-320: Java, franz-go, and librdkafka from 2.1.
+var validatesPosition = regexp.MustCompile(`^(apache-kafka-java|kgo) |(rdkafka[ -]|^confluent-kafka-(go|dotnet) )v?(2\.[1-9]|[3-9]\.)`)
 
 // lacksCommit reports whether group sync gives a group the log start offset of a partition, because it knows no position there.
 func (f *clientFacts) lacksCommit(group string) bool {
@@ -150,14 +161,26 @@ func (f *findings) checkUnused(v *gateways.View, o *observation, kind Kind) {
 }
 
 // checkBypass adds the producers and the group members that no gateway knows.
-func (f *findings) checkBypass(facts *clientFacts, writes map[int64]write) {
+func (f *findings) checkBypass(facts *clientFacts, writes map[writer]write) {
 	known, since := producerIDs(facts.clients), facts.view.ObservedSince()
-	for _, id := range slices.Sorted(maps.Keys(writes)) {
-		if w, producer := writes[id], fmt.Sprint("producer ID ", id); !known[id] && w.at.After(since) {
-			if id < 0 {
-				producer = "a producer without idempotence"
-			}
+	unknown := rule{
+		code: status.GatewayBypassed, summary: "it is unknown whether some recent writes have used a gateway", remedy: "Make sure that all producers use a gateway.",
+	}
+	for _, by := range slices.SortedFunc(maps.Keys(writes), func(a, b writer) int { return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.id, b.id)) }) {
+		w, producer, listed := writes[by], fmt.Sprint("producer ID ", by.id), known[by.id]
+		if by.id < 0 {
+			producer, listed = "a producer without idempotence", slices.ContainsFunc(facts.clients, func(c clientswitch.Client) bool {
+				return slices.Contains(c.ProducerIDs, -1) && slices.Contains(c.Produces, by.topic)
+			})
+		}
+		switch {
+		case w.at.Before(facts.view.SwitchedAt): // the cluster was active in an earlier generation
+		case !listed && w.at.After(since):
 			f.addPartition(rule{code: status.GatewayBypassed, effect: refuses, acceptable: true}, w.partition, producer+" at "+w.at.UTC().Format(time.RFC3339))
+		case !listed:
+			f.addPartition(unknown, w.partition, producer+" wrote before a gateway started or stopped")
+		case by.id < 0:
+			f.addPartition(unknown, w.partition, "producers without idempotence cannot be distinguished")
 		}
 	}
 	var connected []clientswitch.Member
@@ -229,6 +252,7 @@ const (
 	rejoins       = "rejoins"
 	mayRepeat     = "may_repeat"
 	reinitializes = "reinitializes"
+	mayLose       = "may_lose"
 	needsRestart  = "needs_restart"
 	blocks        = "blocks"
 )
@@ -241,7 +265,7 @@ type move struct {
 }
 
 func (m *move) note(outcome, sentence string) {
-	order := []string{continues, rejoins, mayRepeat, reinitializes, needsRestart, blocks}
+	order := []string{continues, rejoins, mayRepeat, reinitializes, mayLose, needsRestart, blocks}
 	if m.Outcome = order[max(slices.Index(order, m.Outcome), slices.Index(order, outcome))]; !strings.Contains(m.Detail, sentence) {
 		m.Detail = strings.TrimSpace(m.Detail + " " + sentence)
 	}
@@ -270,7 +294,7 @@ func (m *move) checkTopics(f *clientFacts, changed map[string]string, shifted []
 	}
 	member := len(m.Members) > 0
 	for _, members := range f.members { // a gateway that has just started has seen no heartbeat yet
-		member = member || slices.ContainsFunc(members, func(one groups.Member) bool { return one.ClientID == m.ClientID })
+		member = member || slices.ContainsFunc(members, func(one groups.Member) bool { return one.ClientID == m.ClientID && !f.surveyed(one.ID) })
 	}
 	for _, name := range m.Consumes {
 		switch {
@@ -283,8 +307,8 @@ func (m *move) checkTopics(f *clientFacts, changed map[string]string, shifted []
 				summary: "consumers outside a group read topics with different offsets, so they would skip or repeat records",
 				remedy:  "Stop them, and start them after the cutover at the offsets from `causeway offsets translate`.",
 			}, status.ScopeTopic, name, needsRestart, "It reads topic "+name+" outside a group, and the offsets differ.")
-		case m.plan.Kind == Failover && strings.Contains(strings.ToLower(cmp.Or(m.Software, "sarama")), "sarama"):
-			m.note(needsRestart, "A sarama consumer or an old client outside a group does not validate its position, so it can skip records.")
+		case m.plan.Kind == Failover && !validatesPosition.MatchString(m.Software):
+			m.note(needsRestart, "It reads outside a group and is not known to validate its position (KIP-320), so it can skip records.")
 		}
 	}
 }
@@ -334,6 +358,11 @@ func (m *move) checkProducer() {
 		m.note(mayRepeat, "A batch that it retries can be stored twice.")
 	case slices.Contains(m.ProducerIDs, -1):
 		m.note(mayRepeat, "It is not idempotent, so a batch that it retries can be stored twice.")
+	}
+	if m.NoAcks {
+		m.block(rule{
+			code: status.RecordsMissing, summary: "producers with acks=0 lose the records that they send during the hold", remedy: "Stop them, or set acks=all.",
+		}, status.ScopeResource, m.Host, mayLose, "It uses acks=0, so it loses the records that it sends during the hold.")
 	}
 	if m.SASL {
 		m.note(continues, "Its SASL credentials must be valid on both clusters, which was not checked.")

@@ -204,6 +204,7 @@ func merge(a, b clientswitch.Client) clientswitch.Client {
 		return a // as in a survey, closed connections count only if none is open
 	}
 	a.Connections, a.SASL, a.Software = a.Connections+b.Connections, a.SASL || b.SASL, cmp.Or(a.Software, b.Software)
+	a.NoAcks = a.NoAcks || b.NoAcks
 	a.Produces, a.Consumes = union(a.Produces, b.Produces), union(a.Consumes, b.Consumes)
 	a.TransactionalIDs, a.Commits = union(a.TransactionalIDs, b.TransactionalIDs), union(a.Commits, b.Commits)
 	for _, m := range b.Members {

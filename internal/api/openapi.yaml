@@ -1571,13 +1571,14 @@ components:
         software: {type: string}
         connections: {type: integer}
         sasl: {type: boolean}
+        no_acks: {type: boolean}
         produces: {type: array, items: {type: string}}
         consumes: {type: array, items: {type: string}}
         producer_ids: {type: array, items: {type: integer, format: int64}}
         transactional_ids: {type: array, items: {type: string}}
         members: {type: array, items: {$ref: '#/components/schemas/GatewayMember'}}
         commits: {type: array, items: {type: string}}
-        outcome: {type: string, enum: [continues, rejoins, may_repeat, reinitializes, needs_restart, blocks]}
+        outcome: {type: string, enum: [continues, rejoins, may_repeat, reinitializes, may_lose, needs_restart, blocks]}
         detail: {type: string}
     GatewayMember:
       type: object

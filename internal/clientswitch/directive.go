@@ -54,7 +54,7 @@ type Phase string
 const (
 	// HoldGroups stops the delivery of records, and makes group members revoke their partitions and commit.
 	HoldGroups Phase = "groups"
-	// HoldTransactions holds the requests of all transactions except Hold.Finishing. EndTxn is never held.
+	// HoldTransactions holds the requests of all transactions except Hold.Finishing. It does not hold EndTxn.
 	HoldTransactions Phase = "transactions"
 	// HoldAll holds all other requests.
 	HoldAll Phase = "all"

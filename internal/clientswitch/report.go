@@ -99,6 +99,7 @@ type Client struct {
 	Software    string `json:"software,omitempty"` // the name and version from ApiVersions (KIP-511)
 	Connections int    `json:"connections"`
 	SASL        bool   `json:"sasl,omitempty"`
+	NoAcks      bool   `json:"no_acks,omitempty"` // it has produced with acks=0
 	// Produces and Consumes hold topic names. A topic whose name the gateway has not seen is listed by its topic ID on the
 	// active cluster.
 	Produces []string `json:"produces,omitempty"`

@@ -79,7 +79,7 @@ type topicRef struct {
 // topic reads a topic's name or, from version 13 of Produce and Fetch, its ID. It replaces an ID that is a key of ids.
 func (f *fields) topic(version int16, ids topicIDs) (t topicRef) {
 	if version < 13 {
-		return topicRef{name: f.string()}
+		return topicRef{name: clip(f.string())}
 	}
 	id := (*[16]byte)(f.fixed(len(t.id)))
 	ids.replace(id)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/purgatory"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -50,7 +51,7 @@ type follower struct {
 	source, target side
 	current        atomic.Pointer[generation] // nil until the active cluster is known
 	held           *purgatory.Purgatory[struct{}]
-	budget         *semaphore.Weighted // limits the total size of the buffered and the held requests, in bytes
+	small, large   *semaphore.Weighted // see budget
 
 	survey                 atomic.Pointer[clientswitch.Survey] // nil once the leader has received it
 	surveyWanted, surveyed chan struct{}
@@ -59,6 +60,7 @@ type follower struct {
 	state      storedState
 	unsaved    bool                // the state directory has an older directive
 	identity   clientswitch.Report // the fields of a report that identify the gateway
+	failing    bool                // the latest report has failed
 	reports    int64
 	surveySent *clientswitch.Survey
 	abandoned  string // a plan that the gateway no longer follows
@@ -68,10 +70,21 @@ func newFollower(g *Gateway, deps Deps) *follower {
 	return &follower{
 		gateway: g, cfg: g.cfg.Follow, deps: deps, log: g.log, metrics: newFollowerMetrics(deps.Route, deps.Reg),
 		source: side{Config: g.cfg.Upstream}, target: side{Config: g.cfg.Follow.Target},
-		held: purgatory.New[struct{}]("gateway", deps.Route, deps.Reg), budget: semaphore.NewWeighted(g.cfg.Follow.MaxHeldBytes),
+		held:  purgatory.New[struct{}]("gateway", deps.Route, deps.Reg),
+		small: semaphore.NewWeighted(g.cfg.Follow.MaxHeldBytes / 2), large: semaphore.NewWeighted(g.cfg.Follow.MaxHeldBytes / 2),
 		surveyWanted: make(chan struct{}, 1), surveyed: make(chan struct{}, 1),
 	}
 }
+
+// budget returns the limit, in bytes, for the buffered and the held requests of a size.
+func (f *follower) budget(size int64) *semaphore.Weighted {
+	if size > network.StreamBuffer {
+		return f.large
+	}
+	return f.small
+}
+
+func (f *follower) release(t *ticket) { f.budget(t.reserved).Release(t.reserved) }
 
 func (f *follower) side(target bool) *side {
 	if target {
@@ -117,7 +130,7 @@ func (f *follower) run(ctx context.Context) {
 	var surveys sync.WaitGroup
 	defer surveys.Wait()
 	surveys.Go(func() { f.runSurveys(ctx) })
-	for contact, failing := time.Now(), false; ctx.Err() == nil; {
+	for contact := time.Now(); ctx.Err() == nil; {
 		began, before := time.Now(), f.state.Directive
 		d, err := f.exchange(ctx)
 		if err == nil {
@@ -125,15 +138,15 @@ func (f *follower) run(ctx context.Context) {
 		}
 		switch {
 		case err == nil:
-			if failing {
+			if f.failing {
 				f.log.Info("following the route again")
 			}
-			contact, failing = time.Now(), false
+			contact, f.failing = time.Now(), false
 			f.metrics.contact.SetToCurrentTime()
 		case errors.Is(err, errOutdatedReport) || ctx.Err() != nil:
 			continue
-		case !failing:
-			failing = true
+		case !f.failing:
+			f.failing = true
 			f.log.Warn("failed to follow the route; retrying", "error", err, "active_cluster_known", f.state.Directive != nil)
 		}
 		f.apply(time.Since(contact))
@@ -157,6 +170,9 @@ func (f *follower) report() clientswitch.Report {
 		g.describe(&r, f.cfg.LateWriteWindow)
 		r.Confirmed = r.Confirmed && !f.unsaved // after a restart, the gateway would forward writes
 		r.Abandoned, r.SurveyID, r.Survey = d.Hold != nil && d.Hold.Plan == f.abandoned, d.SurveyID, f.survey.Load()
+	}
+	if f.failing { // a survey that is too large must not keep the gateway from getting directives
+		r.Survey = nil
 	}
 	return r
 }
@@ -276,7 +292,7 @@ func (f *follower) begin(p *policy) {
 	active, old := f.side(p.directive.OnTarget), f.current.Load()
 	g := &generation{
 		upstream: f.gateway.newUpstream(active.Config), mapping: newMapping(p.directive), started: time.Now(),
-		sessions: map[*session]bool{}, topicNames: map[route.TopicID]string{},
+		sessions: map[*session]bool{}, topicNames: map[route.TopicID]string{}, clusterID: p.directive.Active.ID,
 	}
 	g.policy.Store(p)
 	for name, t := range g.mapping.Topics {
@@ -297,15 +313,17 @@ func (f *follower) begin(p *policy) {
 	old.enforce(&ended)
 }
 
-// errSwapped marks a connection that leads to the standby.
+// errSwapped marks a connection that leads to another cluster than the active one.
 var errSwapped = errors.New("--upstream must be the route's configured source, and --target-upstream its configured target")
 
-// identify processes a response to listBrokers on a client's connection. It fails if the broker belongs to the standby. Any other
-// cluster ID only blocks a switch, because the clients must not depend on what the mirror knows about the active cluster.
+// identify processes a response to listBrokers on a client's connection. It fails if the broker belongs to the standby, or if a
+// switch has led to a third cluster. With SASL, the leader cannot check that beforehand. Before the first switch, an unknown
+// cluster ID is accepted, because the clients must not depend on what the mirror knows about their cluster.
 func (f *follower) identify(g *generation, resp *kmsg.MetadataResponse) error {
 	d := g.policy.Load().directive
-	if id := f.side(d.OnTarget).record(resp); id != "" && id == d.Standby.ID && id != d.Active.ID {
-		return fmt.Errorf("the broker belongs to the standby %s: %w", d.Standby.Name, errSwapped)
+	id := f.side(d.OnTarget).record(resp)
+	if id != "" && id != d.Active.ID && id != g.clusterID && (id == d.Standby.ID || d.Generation > 0 && g.clusterID != "") {
+		return fmt.Errorf("the broker has the cluster ID %s, which is not that of the active cluster %s: %w", id, d.Active.Name, errSwapped)
 	}
 	rewriteAddresses(resp, g.dir.translate)
 	return nil

@@ -19,9 +19,10 @@ import (
 type generation struct {
 	upstream
 
-	mapping *mapping
-	started time.Time
-	policy  atomic.Pointer[policy]
+	mapping   *mapping
+	clusterID string // of the active cluster, according to the first directive; may be empty
+	started   time.Time
+	policy    atomic.Pointer[policy]
 
 	mu           sync.Mutex // guards the fields below; acquired before session.mu
 	sessions     map[*session]bool
@@ -71,9 +72,10 @@ func mayWrite(key kmsg.Key) bool {
 
 // holds reports whether all requests of an API wait. That includes reads, because other gateways may already have switched, and
 // their clients must not get the offsets or the group state of the old cluster. In a planned switch no transaction is open any
-// more, so EndTxn writes no marker. It passes, so that a client whose response was lost learns the result of its commit.
+// more, so EndTxn writes no marker. It passes with FindCoordinator, so that a client whose response was lost can learn the result
+// of its commit.
 func (p *policy) holds(key kmsg.Key) bool {
-	return p.Phase == clientswitch.HoldAll && !handshake(key) && (key != kmsg.EndTxn || p.Forced)
+	return p.Phase == clientswitch.HoldAll && !handshake(key) && (key != kmsg.EndTxn && key != kmsg.FindCoordinator || p.Forced)
 }
 
 // waitsFor reports whether a request in flight delays the confirmation of the hold.

@@ -28,7 +28,7 @@ type mapping struct {
 	producerMask       int64
 	earlierRanges      map[int64]bool // the high bits of the producer IDs that clients got in earlier generations
 	lastSequences      map[producerPartition]int32
-	continued          sync.Map // the keys of lastSequences for which the active cluster is known to have stored a batch
+	continued          sync.Map // each moved producerPartition for which the active cluster is known to have stored a batch
 }
 
 type topicIDs map[route.TopicID]route.TopicID

@@ -61,6 +61,12 @@ type checkedBatch struct {
 // precedes reports whether a sequence number equals another one or is shortly before it.
 func precedes(a, b int32) bool { return (b-a)&math.MaxInt32 < maxRetriedRecords }
 
+// moved reports whether a producer may have written to a partition before a recent switch. A failover has no sequence numbers.
+func (m *mapping) moved(key producerPartition) bool {
+	_, known := m.lastSequences[key]
+	return (known || len(m.lastSequences) == 0 && m.issuedEarlier(key.producer.ID)) && time.Since(m.At) < clientswitch.RetryWindow
+}
+
 // check decides on a batch with a producer ID, after a switch. It returns false if the batch needs no attention.
 func (all firstBatches) check(m *mapping, at partitionRef, header batch.Batch) (checkedBatch, bool) {
 	b := checkedBatch{producer: clientswitch.Producer{ID: header.ProducerID(), Epoch: header.ProducerEpoch()}, sequence: header.BaseSequence()}
@@ -76,8 +82,11 @@ func (all firstBatches) check(m *mapping, at partitionRef, header batch.Batch) (
 	last, known := m.lastSequences[key]
 	_, continued := m.continued.Load(key)
 	retried := state.code != 0 && precedes(b.sequence, state.failed)
-	switch known = known && time.Since(m.At) < clientswitch.RetryWindow; {
-	case known && precedes(b.sequence, last):
+	if !known {
+		last = -1
+	}
+	switch moved := m.moved(key); {
+	case moved && known && precedes(b.sequence, last):
 		if b.diverted = true; !precedes(b.sequence+header.LastOffsetDelta(), last) { // the client has added records to the batch
 			b.code = kerr.OutOfOrderSequenceNumber.Code
 		}
@@ -85,7 +94,7 @@ func (all firstBatches) check(m *mapping, at partitionRef, header batch.Batch) (
 	case state.rejections > 0:
 		state.rejections--
 		all[key], b.diverted, b.code = state, true, state.code
-	case known && !continued && b.sequence != (last+1)&math.MaxInt32:
+	case moved && !continued && b.sequence != (last+1)&math.MaxInt32:
 		// The missing batches have either passed another gateway, or were lost with a connection: franz-go sends its queued
 		// requests over the next connection. After a retriable error, a producer starts with its oldest unacknowledged batch.
 		b.diverted, b.code = true, kerr.NotEnoughReplicas.Code
@@ -97,7 +106,7 @@ func (all firstBatches) check(m *mapping, at partitionRef, header batch.Batch) (
 // record stores the result of a batch that is not a duplicate.
 func (all firstBatches) record(m *mapping, at partitionRef, b checkedBatch, code int16) {
 	key, state := producerPartition{b.producer, at}, firstBatch{stored: code == 0}
-	if _, known := m.lastSequences[key]; known && state.stored {
+	if m.moved(key) && state.stored {
 		m.continued.Store(key, true)
 	}
 	if kerr.IsRetriable(kerr.ErrorForCode(code)) {

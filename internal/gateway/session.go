@@ -79,7 +79,7 @@ func (f *follower) wait(ctx context.Context, ready func() bool) bool {
 func (s *session) close() {
 	g := s.generation
 	for _, t := range s.inFlight {
-		if s.follower.budget.Release(t.reserved); mayWrite(t.key) {
+		if s.follower.release(t); mayWrite(t.key) {
 			g.noteUnknownWrite()
 		}
 	}
@@ -115,7 +115,7 @@ func (s *session) admit(ctx context.Context, t *ticket) error {
 			return nil
 		}
 		if t.reserved == 0 { // a streamed request keeps its buffer while it waits
-			if !s.follower.budget.TryAcquire(network.StreamBuffer) {
+			if !s.follower.small.TryAcquire(network.StreamBuffer) {
 				return errHeld
 			}
 			t.reserved = network.StreamBuffer
@@ -128,7 +128,7 @@ func (s *session) admit(ctx context.Context, t *ticket) error {
 
 func (s *session) admitLocked(t *ticket, p *policy) bool {
 	if t.transaction != nil {
-		s.usage.transactionalIDs.add(t.transaction.TransactionalID)
+		s.usage.transactionalIDs.add(clip(t.transaction.TransactionalID))
 		if p.Phase == clientswitch.HoldTransactions && !s.transactions.MayContinue(t.transaction, p.Finishing) {
 			return false
 		}
@@ -145,7 +145,7 @@ func (s *session) complete(t *ticket) {
 	s.mu.Lock()
 	s.inFlight = slices.DeleteFunc(s.inFlight, func(other *ticket) bool { return other == t })
 	s.mu.Unlock()
-	s.follower.budget.Release(t.reserved)
+	s.follower.release(t)
 }
 
 // forward is the forwarder of the connection.
@@ -153,7 +153,7 @@ func (s *session) forward(ctx context.Context, a pendingRequest, head []byte, le
 	t := &ticket{key: kmsg.Key(a.key), received: time.Now()}
 	defer func() {
 		if !t.admitted {
-			s.follower.budget.Release(t.reserved)
+			s.follower.release(t)
 		}
 	}()
 	// Most held requests wait here, before their bodies are read, and need no memory.
@@ -231,6 +231,7 @@ func (s *session) forwardStreamed(ctx context.Context, a pendingRequest, t *tick
 	}
 	s.mu.Lock()
 	s.usage.identify(clientID, software, t.key)
+	s.usage.noAcks = s.usage.noAcks || a.noResponse
 	s.mu.Unlock()
 	if f.Skip(f.Remaining()); f.Err() != nil {
 		return a.malformed(f.Err())
@@ -249,16 +250,37 @@ func (s *session) forwardStreamed(ctx context.Context, a pendingRequest, t *tick
 	return err
 }
 
+// readRequest buffers a request within the memory limits. A client that sends slowly, or that pipelines many requests, must not
+// delay the small requests of other clients.
+func (s *session) readRequest(ctx context.Context, t *ticket, head []byte, left int) (frame []byte, err error) {
+	size, pipelined := int64(len(head)+left), int64(0)
+	s.mu.Lock()
+	for _, earlier := range s.inFlight {
+		pipelined += earlier.reserved
+	}
+	s.mu.Unlock()
+	if pipelined+size > network.StreamBuffer && !s.window.AwaitEmpty() {
+		return nil, net.ErrClosed
+	}
+	if size > network.StreamBuffer {
+		defer time.AfterFunc(s.gateway.cfg.FrameTimeout, s.abort).Stop()
+	} else if frame, err = s.client.ReadFrame(head, left); err != nil {
+		return nil, err
+	}
+	if err = s.follower.budget(size).Acquire(ctx, size); err != nil {
+		return nil, err
+	}
+	if t.reserved = size; frame == nil {
+		return s.client.ReadFrame(head, left)
+	}
+	return frame, nil
+}
+
 func (s *session) forwardDecoded(ctx context.Context, a pendingRequest, t *ticket, head []byte, left int) error {
-	size := int64(len(head) + left)
-	if size > s.follower.cfg.MaxHeldBytes {
-		return &RequestError{a.key, a.version, fmt.Sprintf("its %d bytes exceed the limit of %d bytes", size, s.follower.cfg.MaxHeldBytes)}
+	if limit := s.follower.cfg.MaxHeldBytes / 8; int64(left) > limit { // a decoded request is many times larger
+		return &RequestError{a.key, a.version, fmt.Sprintf("its %d bytes exceed the limit of %d bytes", left, limit)}
 	}
-	if err := s.follower.budget.Acquire(ctx, size); err != nil {
-		return err
-	}
-	t.reserved = size
-	frame, err := s.client.ReadFrame(head, left)
+	frame, err := s.readRequest(ctx, t, head, left)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -20,6 +21,15 @@ import (
 
 // maxTracked limits each map whose keys a client chooses. It is above the number of partitions of a broker.
 const maxTracked = 100_000
+
+// clip limits the length of a name that a client has chosen. A valid topic name is not changed.
+func clip(name string) string {
+	const limit = 255
+	if len(name) > limit {
+		return strings.Clone(name[:limit])
+	}
+	return name
+}
 
 type set[T comparable] map[T]struct{}
 
@@ -45,7 +55,7 @@ type usage struct {
 	clientKey
 
 	software                  string
-	sasl                      bool
+	sasl, noAcks              bool
 	produces, consumes        set[topicRef]
 	producerIDs               set[int64]
 	transactionalIDs, commits set[string]
@@ -56,7 +66,7 @@ type usage struct {
 }
 
 func (u *usage) identify(clientID, software string, key kmsg.Key) {
-	u.clientID, u.software, u.sasl = clientID, cmp.Or(software, u.software), u.sasl || key == kmsg.SASLHandshake
+	u.clientID, u.software, u.sasl = clip(clientID), cmp.Or(clip(software), u.software), u.sasl || key == kmsg.SASLHandshake
 }
 
 // observe records a request that has been converted for the broker.
@@ -64,19 +74,19 @@ func (u *usage) observe(req kmsg.Request) {
 	switch req := req.(type) {
 	case *kmsg.FetchRequest:
 		for _, t := range req.Topics {
-			u.consumes.add(topicRef{t.Topic, t.TopicID})
+			u.consumes.add(topicRef{clip(t.Topic), t.TopicID})
 		}
 	case *kmsg.ShareFetchRequest:
 		for _, t := range req.Topics {
 			u.consumes.add(topicRef{id: t.TopicID})
 		}
 	case *kmsg.OffsetCommitRequest:
-		u.commits.add(req.Group)
+		u.commits.add(clip(req.Group))
 	case *kmsg.TxnOffsetCommitRequest:
-		u.commits.add(req.Group)
+		u.commits.add(clip(req.Group))
 	case *kmsg.InitProducerIDRequest:
 		if req.TransactionalID != nil {
-			u.transactionalIDs.add(*req.TransactionalID)
+			u.transactionalIDs.add(clip(*req.TransactionalID))
 		}
 	}
 }
@@ -85,6 +95,7 @@ func (u *usage) observe(req kmsg.Request) {
 func (u *usage) mergeInto(clients map[clientKey]*usage) *usage {
 	c := cmp.Or(clients[u.clientKey], &usage{clientKey: u.clientKey})
 	clients[u.clientKey], c.software, c.sasl = c, cmp.Or(c.software, u.software), c.sasl || u.sasl
+	c.noAcks = c.noAcks || u.noAcks
 	c.produces.addAll(u.produces)
 	c.consumes.addAll(u.consumes)
 	c.producerIDs.addAll(u.producerIDs)
@@ -132,7 +143,7 @@ func (g *generation) clients() []clientswitch.Client {
 	all := make([]clientswitch.Client, 0, len(merged))
 	for _, c := range merged {
 		all = append(all, clientswitch.Client{
-			ClientID: c.clientID, Host: c.host, Software: c.software, Connections: c.connections, SASL: c.sasl,
+			ClientID: c.clientID, Host: c.host, Software: c.software, Connections: c.connections, SASL: c.sasl, NoAcks: c.noAcks,
 			Produces: names(c.produces), Consumes: names(c.consumes), Members: mergeMembers(c.members),
 			ProducerIDs: slices.Sorted(maps.Keys(c.producerIDs)), Commits: slices.Sorted(maps.Keys(c.commits)),
 			TransactionalIDs: slices.Sorted(maps.Keys(c.transactionalIDs)),

@@ -158,7 +158,11 @@ func TestGatewaysFollowEveryCutover(t *testing.T) {
 	for i, to := range []*site{w.b, w.a, w.b} {
 		plan := m.promoteAndReverse()
 		require.Equal(t, []string{"one"}, plan.Gateways)
-		require.Empty(t, plan.Warnings)
+		if i == 0 { // the records are older than the gateway
+			require.Equal(t, []status.Code{status.GatewayBypassed}, codes(plan.Warnings))
+		} else {
+			require.Empty(t, plan.Warnings)
+		}
 		require.Equal(t, failover.Totals{Topics: 1, Partitions: 1, Groups: 1, ExactGroups: 1}, plan.Totals)
 		s := g.forwardsTo(to.name, int32(i+1))
 		topic := s.Topics["orders"]
@@ -221,7 +225,12 @@ func TestBlockersOfASwitch(t *testing.T) {
 	orders, forced := []string{"orders"}, accepting(failover.Failover, status.SourceReachable, status.OffsetsDiffer)
 	check(clientswitch.Client{Produces: []string{"deleted", route.TopicID(w.a.fake.TopicInfo("orders").TopicID).String()}}, request{}, "continues")
 	check(clientswitch.Client{Produces: orders}, forced, "may_repeat")
-	check(clientswitch.Client{Consumes: orders, Software: "sarama 1"}, forced, "needs_restart")
+	for software, outcome := range map[string]string{
+		"sarama 1": "needs_restart", "librdkafka 2.0.2": "needs_restart", "confluent-kafka-python 2.16.0-rdkafka-2.16.0": "continues",
+	} {
+		check(clientswitch.Client{Consumes: orders, Software: software}, forced, outcome)
+	}
+	check(clientswitch.Client{Produces: orders, NoAcks: true}, request{}, "may_lose")
 	check(clientswitch.Client{TransactionalIDs: orders}, request{}, "reinitializes")
 	check(clientswitch.Client{Produces: []string{"unmirrored"}}, request{}, "blocks", status.TopicNotMoved)
 	check(clientswitch.Client{Consumes: []string{"renamed"}}, request{}, "blocks", status.TopicNotMoved)
@@ -250,11 +259,12 @@ func TestBlockersOfASwitch(t *testing.T) {
 	w.a.send(w.a.connect(kgo.DisableIdempotentWrite()), "orders", 1)
 	for _, known := range [][]int64{{id}, {-1}, {-1, id}} {
 		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) {
-			r.Survey.ObservedSeconds, r.Survey.Clients = 100, []clientswitch.Client{{ProducerIDs: known}}
+			r.Survey.ObservedSeconds, r.Survey.Clients = 100, []clientswitch.Client{{ProducerIDs: known, Produces: orders}, {ProducerIDs: []int64{-1}}}
 		})
 		plan, err := m.request(request{Kind: failover.Promote, DryRun: true})
 		require.NoError(t, err)
 		require.Equal(t, len(known) == 1, slices.Contains(codes(plan.Blockers), status.GatewayBypassed), known)
+		require.Equal(t, known[0] == -1, slices.Contains(codes(plan.Warnings), status.GatewayBypassed), known)
 	}
 
 	w.a.transact("orders")

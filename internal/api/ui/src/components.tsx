@@ -50,6 +50,7 @@ const symbols: Record<string, string> = {
   rejoins: "✓",
   may_repeat: "!",
   reinitializes: "!",
+  may_lose: "✕",
   needs_restart: "✕",
   blocks: "✕",
   info: "·",
