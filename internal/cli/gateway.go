@@ -253,7 +253,9 @@ func serveGatewayMetrics(ctx context.Context, l net.Listener, reg *prometheus.Re
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
 		if !ready() {
 			http.Error(w, "the active cluster is not known, because the mirror's API has not responded", http.StatusServiceUnavailable)
+			return
 		}
+		_, _ = io.WriteString(w, "ok\n")
 	})
 	server := &http.Server{
 		Handler: mux, ReadHeaderTimeout: timeout, WriteTimeout: timeout,

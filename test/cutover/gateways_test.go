@@ -259,7 +259,7 @@ func TestBlockersOfASwitch(t *testing.T) {
 	w.a.send(w.a.connect(kgo.DisableIdempotentWrite()), "orders", 1)
 	for _, known := range [][]int64{{id}, {-1}, {-1, id}} {
 		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) {
-			r.Survey.ObservedSeconds, r.Survey.Clients = 100, []clientswitch.Client{{ProducerIDs: known, Produces: orders}, {ProducerIDs: []int64{-1}}}
+			r.Survey.ObservedSeconds, r.Survey.Clients = 100, []clientswitch.Client{{ProducerIDs: known, Produces: orders}, {ClientID: "other", ProducerIDs: []int64{-1}}}
 		})
 		plan, err := m.request(request{Kind: failover.Promote, DryRun: true})
 		require.NoError(t, err)
