@@ -108,7 +108,7 @@ func (r *run) awaitReady(ctx context.Context, a *attempt) error {
 		return err
 	}
 	if a.findings = *checkPromote(o, &a.Plan); o.source.err != nil || o.target.err != nil {
-		return nil
+		return nil //nolint:nilerr // the findings have the cause
 	}
 	synced, err := r.syncNow(ctx, a.storedPlan)
 	if err != nil {
@@ -277,6 +277,13 @@ func (r *run) drainHeld(ctx context.Context, a *attempt) error {
 		return err
 	}
 	a.findings = *checkPromote(o, &a.Plan)
+	defer func() {
+		for i := range a.findings {
+			if a.findings[i].code == status.Lagging { // the catalogue recommends a longer timeout
+				a.findings[i].remedy = "A hold has a fixed time limit, so retry when the mirror has less load."
+			}
+		}
+	}()
 	if err = r.checkLogEnds(ctx, a, o); err != nil || a.blocks(&a.Plan) {
 		return err
 	}
@@ -399,7 +406,8 @@ func (r *run) resumeCommitted(ctx context.Context, a *attempt) error {
 		maps.DeleteFunc(promoted, func(name string, _ *promotion) bool { return !a.active(name) })
 		a.setPartitions(promoted)
 		return nil
-	} else if a.Kind == Promote {
+	}
+	if a.Kind == Promote {
 		a.addGroups(groupsIn(r.lastSync(), a.active, false))
 	}
 	return r.addNewTopics(ctx, a)
@@ -473,6 +481,9 @@ func (r *run) moveWithoutGateways(ctx context.Context, a *attempt) error {
 func nextSwitch(v *gateways.View, o *observation, plan *Plan, producers map[route.Partition][]wire.ActiveProducer, now time.Time) *gateways.Switch {
 	next, previous := &gateways.Switch{Topics: map[string]clientswitch.MovedTopic{}}, cmp.Or(v.Switch, &gateways.Switch{})
 	listed, complete := producerIDs(v.Clients()), now.Sub(v.ObservedSince()) > clientswitch.ClientMemory
+	running := func(one wire.ActiveProducer) bool { // a broker remembers every short-lived producer for a day
+		return listed[one.ID] || !complete || now.Sub(time.UnixMilli(one.LastTimestamp)) < clientswitch.RetryWindow
+	}
 	undone := map[route.Partition]route.Offset{} // a consumer that has passed a fence marker must not skip a stranded record
 	for i := range plan.Partitions {
 		undone[plan.Partitions[i].source()] = plan.Partitions[i].SourceOffset
@@ -494,27 +505,35 @@ func nextSwitch(v *gateways.View, o *observation, plan *Plan, producers map[rout
 			before = clientswitch.MovedTopic{}
 		}
 		topic.PublicID, topic.ID, topic.Offsets = cmp.Or(topic.PublicID, before.PublicID, from), cmp.Or(topic.ID, to), append(topic.Offsets, end)
-		written := map[int64]bool{}
-		for _, one := range producers[p] {
-			id := clientswitch.MapProducerID(one.ID, v.Generation)
-			// A broker remembers a producer for a day, which can be millions of short-lived producers.
-			running := listed[one.ID] || !complete || now.Sub(time.UnixMilli(one.LastTimestamp)) < clientswitch.RetryWindow
-			if written[id] = true; running && one.LastSequence >= 0 {
-				topic.Sequences = append(topic.Sequences, clientswitch.Sequence{
-					Producer: clientswitch.Producer{ID: id, Epoch: one.Epoch}, Partition: p.Partition, Last: one.LastSequence,
-				})
-			}
+		if now.Sub(v.SwitchedAt) >= clientswitch.RetryWindow {
+			before.Sequences = nil
 		}
-		if _, known := producers[p]; (known || plan.Kind == Undo) && now.Sub(v.SwitchedAt) < clientswitch.RetryWindow {
-			for _, s := range before.Sequences { // the producer may still retry a batch from before the previous switch
-				if s.Partition == p.Partition && !written[s.ID] {
-					topic.Sequences = append(topic.Sequences, s)
-				}
-			}
+		if active, known := producers[p]; known || plan.Kind == Undo {
+			topic.Sequences = append(topic.Sequences, lastSequences(p.Partition, v.Generation, active, before.Sequences, running)...)
 		}
 		if next.Topics[p.Topic] = topic; c.ProducerID >= 0 && plan.Kind != Undo && !slices.Contains(next.MirrorIDs, c.ProducerID) {
 			next.MirrorIDs = append(next.MirrorIDs, c.ProducerID)
 		}
 	}
 	return next
+}
+
+// lastSequences returns the sequence numbers of a partition's running producers. A producer that has not written in this
+// generation keeps its entry, because it may still retry a batch from before the previous switch.
+func lastSequences(partition, generation int32, active []wire.ActiveProducer, previous []clientswitch.Sequence,
+	running func(wire.ActiveProducer) bool,
+) (all []clientswitch.Sequence) {
+	written := map[int64]bool{}
+	for _, one := range active {
+		known := clientswitch.Producer{ID: clientswitch.MapProducerID(one.ID, generation), Epoch: one.Epoch}
+		if written[known.ID] = true; running(one) && one.LastSequence >= 0 {
+			all = append(all, clientswitch.Sequence{Producer: known, Partition: partition, Last: one.LastSequence})
+		}
+	}
+	for _, s := range previous {
+		if s.Partition == partition && !written[s.ID] {
+			all = append(all, s)
+		}
+	}
+	return all
 }

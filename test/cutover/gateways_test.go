@@ -130,7 +130,8 @@ func (w *world) withGateway() (*process, *scripted) {
 	w.a.produce("orders", 3)
 	m := w.run()
 	m.caughtUp()
-	return m, m.gateway("one")
+	g := m.gateway("one")
+	return m, g
 }
 
 // awaitBlocker waits until a running plan waits because of a blocker.
