@@ -77,12 +77,15 @@ func TestFollowingGatewayKeepsItsStateAndReachesTheAPI(t *testing.T) {
 	requireService(t, all, set.ServiceName, set.Template.Labels)
 	require.Contains(t, pod.Containers[0].VolumeMounts, core.VolumeMount{Name: set.VolumeClaimTemplates[0].Name, MountPath: "/var/lib/causeway"})
 	require.EqualValues(t, "Delete", set.PersistentVolumeClaimRetentionPolicy.WhenScaled)
-	require.Contains(t, config, "api: https://mirror-causeway.mirrors.svc:443\napi_ca: /etc/causeway/auth/ca.crt\n")
+	require.Contains(t, config, "api: https://mirror-causeway-api.mirrors.svc:443\napi_ca: /etc/causeway/auth/ca.crt\n")
 	require.Equal(t, []core.KeyToPath{{Key: "ca.crt", Path: "ca.crt"}}, pod.Volumes[1].Projected.Sources[1].Secret.Items,
 		"the gateway must not get the private key of the API")
 	require.True(t, slices.ContainsFunc(of[networking.NetworkPolicy](all), func(p *networking.NetworkPolicy) bool {
 		return p.Name == "mirror-causeway" && matches(p.Spec.Ingress[0].From[0].PodSelector.MatchLabels, set.Template.Labels)
 	}))
+	require.True(t, slices.ContainsFunc(of[core.Service](all), func(s *core.Service) bool {
+		return s.Name == "mirror-causeway-api" && s.Spec.PublishNotReadyAddresses && matches(s.Spec.Selector, workloads(all)[1].template.Labels)
+	}), "no mirror pod becomes ready while the source is down")
 
 	other := workloads(renderedWith(t, "switch", `gateway: {config: {api: "https://other.example.com"}}`))[0]
 	require.NotContains(t, other.config(), "token_file", "the release's token must not be sent to another API")

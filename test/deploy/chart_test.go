@@ -171,7 +171,7 @@ func TestChartGatewayRestartsWithoutTheMirror(t *testing.T) {
 	require.NoError(t, err)
 	startGateway := func(api string) *kafkatest.Program {
 		text := strings.NewReplacer("kafka-a:9092", l.source.Bootstrap()[0], "kafka-b:9092", l.target.Bootstrap()[0],
-			"http://mirror-causeway.mirrors.svc:8080", api, ":9092", kafkad.Loopback(ports[0]), ":8080", kafkad.Loopback(ports[1]),
+			"http://mirror-causeway-api.mirrors.svc:8080", api, ":9092", kafkad.Loopback(ports[0]), ":8080", kafkad.Loopback(ports[1]),
 			"9100-9105", fmt.Sprintf("%d-%[1]d", ports[2]), "/var/lib/causeway", volume,
 			"/etc/causeway/auth/token", write(t, t.TempDir(), "token", "s3cret")).Replace(c.gateway)
 		h := host{files: []string{"/etc/causeway/gateway.yaml", write(t, t.TempDir(), "gateway.yaml", text)}}

@@ -105,7 +105,8 @@ tls:
   peer_name: {{ .Values.tls.peerName | default $service | quote }}
 {{- end }}
 {{- with (.Values.config.server).allowed_hosts }}
-allowed_hosts: {{ concat . (list $name (printf "%s.%s" $name $.Release.Namespace) $service (printf "%s.%s" $service $.Values.clusterDomain)) | toJson }}
+{{- $forGateways := ternary (list) (list (printf "%s-api.%s.svc" $name $.Release.Namespace)) (empty (include "causeway.gateway.ownAPI" $)) }}
+allowed_hosts: {{ concat . $forGateways (list $name (printf "%s.%s" $name $.Release.Namespace) $service (printf "%s.%s" $service $.Values.clusterDomain)) | toJson }}
 {{- end }}
 {{- end -}}
 

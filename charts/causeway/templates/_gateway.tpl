@@ -70,7 +70,7 @@ app.kubernetes.io/component: gateway
 {{- $_ := set $own "state" "/var/lib/causeway/gateway" -}}
 {{- end -}}
 {{- if include "causeway.gateway.ownAPI" . -}}
-{{- $host := printf "%s.%s.svc" (include "causeway.fullname" .) .Release.Namespace -}}
+{{- $host := printf "%s-api.%s.svc" (include "causeway.fullname" .) .Release.Namespace -}}
 {{- $_ := set $own "api" (printf "%s://%s:%d" (include "causeway.scheme" . | lower) $host (int .Values.service.port)) -}}
 {{- $_ := set $own "route" ($g.config.route | default "default") -}}
 {{- $_ := set $own "token_file" ($g.config.token_file | default "/etc/causeway/auth/token") -}}

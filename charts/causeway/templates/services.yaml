@@ -15,6 +15,22 @@ spec:
   selector:
     {{- include "causeway.selector" . | nindent 4 }}
     app.kubernetes.io/component: {{ ternary "controller" .Values.mode (eq .Values.mode "cluster") }}
+{{- if and .Values.gateway.enabled (include "causeway.gateway.ownAPI" .) }}
+---
+# The API for the gateways. A pod that starts while the source is down is not ready, but a failover must reach the gateways.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "causeway.fullname" . }}-api
+  labels: {{- include "causeway.labels" . | nindent 4 }}
+spec:
+  publishNotReadyAddresses: true
+  ports:
+    - {name: http, port: {{ .Values.service.port }}, targetPort: http}
+  selector:
+    {{- include "causeway.selector" . | nindent 4 }}
+    app.kubernetes.io/component: {{ ternary "controller" .Values.mode (eq .Values.mode "cluster") }}
+{{- end }}
 ---
 # All pods, for Prometheus and for the StatefulSets.
 apiVersion: v1

@@ -134,7 +134,7 @@ spec:
       annotations:
         causeway.io/config: |
           advertise: mirror-causeway-gateway.mirrors.svc.cluster.local
-          api: http://mirror-causeway.mirrors.svc:8080
+          api: http://mirror-causeway-api.mirrors.svc:8080
           drain_timeout: 30s
           listen: :9092
           log_format: json
@@ -371,6 +371,27 @@ metadata:
     helm.sh/chart: causeway-0.1.0
 spec:
   type: ClusterIP
+  ports:
+    - {name: http, port: 8080, targetPort: http}
+  selector:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/component: run
+---
+# Source: causeway/templates/services.yaml
+# The API for the gateways. A pod that starts while the source is down is not ready, but a failover must reach the gateways.
+apiVersion: v1
+kind: Service
+metadata:
+  name: mirror-causeway-api
+  labels:
+    app.kubernetes.io/name: causeway
+    app.kubernetes.io/instance: mirror
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: causeway-0.1.0
+spec:
+  publishNotReadyAddresses: true
   ports:
     - {name: http, port: 8080, targetPort: http}
   selector:
