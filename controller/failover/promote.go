@@ -42,9 +42,9 @@ func (d *draft) checkPromotion(ctx context.Context) error {
 	if a.Kind == Failover {
 		a.findings = *checkFailover(o.findFillers(ctx, d.deps.Target, d.cfg.ReadTimeout), &a.Plan)
 	} else {
-		a.activity.check(new(findings), o, time.Now(), d.cfg.Quiet, false)
 		a.findings = *checkPromote(o, &a.Plan)
-		if !a.movesClients() {
+		if !a.movesClients() { // the clients of gateways write until the hold
+			a.activity.check(new(findings), o, time.Now(), d.cfg.Quiet, false)
 			d.checkStalledTransactions(ctx, &a.findings, openTransactions(o))
 		}
 		if missing, found := status.Find(o.status.Route.Conditions, status.TopicMissing); found {

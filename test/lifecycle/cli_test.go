@@ -310,6 +310,8 @@ var (
 	unresponsiveBlocker = regexp.MustCompile(`^gateway_unresponsive$`)
 )
 
+const stillWritten = "source_still_written"
+
 type condition struct {
 	Code, Severity, Message, Remedy, Failover string
 	Subjects                                  []string

@@ -56,6 +56,7 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 		result = w.attempt(kind, s, nil, synced)
 	}
 	if accept && len(result.acceptable) > 0 {
+		expected = expected && !result.disturbed // the fault may still last
 		if w.accepted = result.acceptable; w.hasAccepted(gapBlockers) {
 			giveUpGaps(w.selected(s))
 		}
@@ -152,6 +153,9 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 		}
 	}
 	w.observe()
+	if w.clients != nil && kind == reverse && w.lastBypass.IsZero() && !s.topic.had("written") && slices.Contains(result.codes, stillWritten) {
+		w.violate(5, "refused/"+kind+"/"+stillWritten, s.topic, "all producers use a gateway: %s", result.output)
+	}
 	return result
 }
 
