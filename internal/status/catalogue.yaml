@@ -1109,6 +1109,7 @@
   summary: clients of gateways use topics that are not mirrored with the same name and partitions
   remedy: >-
     Mirror the topics with `causeway topics add TOPIC`, or connect these clients to their cluster directly.
+    If the standby has more partitions, add them on the active cluster too.
 - code: application_split
   severity: warning
   summary: the cutover has only some of the topics of applications that read and write

@@ -310,7 +310,10 @@ var (
 	unresponsiveBlocker = regexp.MustCompile(`^gateway_unresponsive$`)
 )
 
-const stillWritten = "source_still_written"
+const (
+	stillWritten  = "source_still_written"
+	topicNotMoved = "topic_not_moved" // the operator never accepts it, because the clients would lose a topic
+)
 
 type condition struct {
 	Code, Severity, Message, Remedy, Failover string
@@ -431,7 +434,7 @@ func (w *world) cutoverCommand(kind string, s selection, accept []string) func()
 				result.inexact = topicName.FindAllString(strings.Join(b.Subjects, " "), -1)
 			}
 		}
-		if !slices.ContainsFunc(p.Blockers, func(b condition) bool { return !b.Acceptable || b.Code == "topic_not_moved" }) {
+		if !slices.ContainsFunc(p.Blockers, func(b condition) bool { return !b.Acceptable || b.Code == topicNotMoved }) {
 			result.acceptable = result.codes
 		}
 		if result.purged = strings.Contains(out.text, "has already deleted"); out.ok {

@@ -51,7 +51,11 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	}
 	expected, source, mirrored := w.mustSucceed(kind, s), s.topic.active, s.topic.phase == mirroring
 	w.accepted, w.withoutExport = nil, false
-	if result = w.attempt(kind, s, nil, synced); len(result.acceptable) == 0 && slices.ContainsFunc(result.codes, offsetBlockers.MatchString) && w.stopAssignedConsumer() {
+	if result = w.attempt(kind, s, nil, synced); slices.Contains(result.codes, topicNotMoved) && w.alignPartitions() {
+		expected = expected && !result.disturbed
+		result = w.attempt(kind, s, nil, synced)
+	}
+	if len(result.acceptable) == 0 && slices.ContainsFunc(result.codes, offsetBlockers.MatchString) && w.stopAssignedConsumer() {
 		expected = expected && !result.disturbed
 		result = w.attempt(kind, s, nil, synced)
 	}
@@ -83,6 +87,21 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 		w.violate(5, "refused/"+kind+"/"+strings.Join(result.codes, "+"), s.topic, "%s", result.output)
 	}
 	return result
+}
+
+// alignPartitions follows the remedy for a topic of the running clients that has more partitions on the standby.
+func (w *world) alignPartitions() (grown bool) {
+	for _, t := range w.topics {
+		for w.usedByClients(t) && usable(t, t.active) && len(t.on[t.active].partitions) < len(t.on[t.active.other].partitions) {
+			w.grow(t, t.active)
+			w.read(true)
+			grown = true
+		}
+	}
+	if grown {
+		w.settle()
+	}
+	return grown
 }
 
 func (w *world) hasAccepted(blockers *regexp.Regexp) bool {
