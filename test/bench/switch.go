@@ -92,9 +92,9 @@ func (l *testEnv) switchPauses(ctx context.Context) (rep *report, err error) {
 			}
 		}
 	}
-	start(st.Franz, st.Idempotent, rate*2/5)
-	start(st.Java4, st.Idempotent, rate*2/5)
-	start(st.Librdkafka, st.Idempotent, rate/5)
+	start(st.Franz, st.Idempotent, rate*9/20)
+	start(st.Java4, st.Idempotent, rate*9/20)
+	start(st.Librdkafka, st.Idempotent, rate/10) // librdkafka sends a request for each partition, which here means for each record
 	start(st.Java4, st.Eager, 0)
 	start(st.Franz, st.Cooperative, 0)
 	err = errors.Join(err, pause(ctx, 15*time.Second)) // the JVMs warm up
