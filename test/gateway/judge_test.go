@@ -82,7 +82,10 @@ func (s *site) judge() {
 		}
 		s.none(unknown, c.Name+": acknowledged or consumed records that are not in the log")
 		switch c.Kind {
-		case st.Idempotent:
+		case st.Idempotent: // the Go clients can fail a record when a process is killed
+			if c.Library != st.Franz && c.Library != st.Sarama {
+				require.Empty(s.t, s.apps.History(c).Messages, c.Name)
+			}
 		case st.Transactional:
 			s.judgeTransactions(c, stored, start)
 		case st.Streams:

@@ -312,6 +312,7 @@ func (s *site) failOver() {
 	var report failover.Plan
 	require.NoError(s.t, s.command(&report, "failover", "--yes"))
 	s.finish(&report)
+	s.awaitProgress() // a member can read new records before it notices that it must rejoin
 	s.recoveredAt = time.Now()
 
 	onTarget := s.read(s.active)
