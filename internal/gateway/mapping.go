@@ -129,6 +129,17 @@ func (m *mapping) response(resp kmsg.Response) {
 		rejoin(&resp.ErrorCode)
 	case *kmsg.ShareGroupHeartbeatResponse:
 		rejoin(&resp.ErrorCode)
+	case *kmsg.TxnOffsetCommitResponse:
+		// Java does not expect INVALID_PRODUCER_ID_MAPPING in this response, and Kafka Streams shuts down. UNKNOWN_MEMBER_ID
+		// makes the producer abort, and its EndTxn request then gets the real error.
+		for _, t := range resp.Topics {
+			for i := range t.Partitions {
+				code := &t.Partitions[i].ErrorCode
+				if rejoin(code); *code == kerr.InvalidProducerIDMapping.Code {
+					*code = kerr.UnknownMemberID.Code
+				}
+			}
+		}
 	case *kmsg.OffsetCommitResponse:
 		for _, t := range resp.Topics {
 			for i := range t.Partitions {
