@@ -103,9 +103,7 @@ func (t *term) readClients(ctx context.Context, a *attempt, o *observation, sync
 	f := &clientFacts{observation: o, view: t.gateways.AwaitSurvey(ctx), synced: synced, filled: t.deps.Target.Filled, deleted: map[string]bool{}}
 	f.clients = withTopicNames(f.view.Clients(), o, a.Kind)
 	f.groups = groupsInUse(f.clients, synced, a.active)
-	f.unsynced = slices.DeleteFunc(slices.Clone(f.groups), func(group string) bool {
-		return t.deps.SyncsGroup(group) || status.Ignored(t.deps.Ignored(), status.GroupNotSelected.Of(status.ScopeGroup, group, ""))
-	})
+	f.unsynced, f.ignored = slices.DeleteFunc(slices.Clone(f.groups), t.deps.SyncsGroup), t.deps.Ignored()
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
 	defer cancel()
 	from, to := t.sides(a.Kind)

@@ -26,8 +26,9 @@ type clientFacts struct {
 	synced   *groupsync.Status // may be nil
 	groups   []string          // the result of groupsInUse
 	unsynced []string          // those that group sync does not select
-	deleted  map[string]bool   // the topics in use that do not exist
-	filled   bool              // see Cluster.Filled
+	ignored  []status.Ignore
+	deleted  map[string]bool // the topics in use that do not exist
+	filled   bool            // see Cluster.Filled
 	// classicOnly is true if the new cluster lacks the APIs of KIP-848.
 	classicOnly bool
 
@@ -336,7 +337,11 @@ func (m *move) checkGroups(f *clientFacts) {
 	}
 	for _, group := range groupsInUse([]clientswitch.Client{m.Client}, nil, nil) {
 		if m.plan.Kind != Undo && len(m.Consumes)+len(m.Commits) > 0 && slices.Contains(f.unsynced, group) {
-			m.block(rule{code: status.GroupNotSelected, effect: m.severity(), acceptable: true}, status.ScopeGroup, group, mayRepeat,
+			r := rule{code: status.GroupNotSelected, effect: m.severity(), acceptable: true}
+			if status.Ignored(f.ignored, r.code.Of(status.ScopeGroup, group, "")) { // the outcome for the client is the same
+				r.effect, r.acceptable = warns, false
+			}
+			m.block(r, status.ScopeGroup, group, mayRepeat,
 				"Group "+group+" is not synced, so its auto.offset.reset decides whether it repeats or skips records.")
 		}
 	}

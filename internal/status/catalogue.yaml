@@ -792,7 +792,8 @@
   summary: gateways do not report to the leader, so their clients cannot be moved
   remedy: >-
     Start the gateway, or repair its connection to the API. Otherwise make sure that it is stopped, delete its `--state`,
-    and run `causeway gateways remove ID`.
+    and run `causeway gateways remove ID`. If you continue without a gateway that still runs, the new cluster lacks the
+    records that the gateway forwards.
   details: >-
     A cutover that accepts this blocker removes the gateway. A removed gateway that still runs, or that starts from its old
     state without the API, forwards writes to the old cluster.
