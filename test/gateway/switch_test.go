@@ -155,10 +155,10 @@ func (s *site) promote(name string) {
 // finish waits until all gateways and clients use the cluster that is active after a cutover.
 func (s *site) finish(plan *failover.Plan) {
 	s.t.Helper()
-	steps := ""
+	var steps []string
 	for _, step := range plan.Steps {
 		if !step.Finished.IsZero() {
-			steps += fmt.Sprintf(" %s=%.1fs", step.Name, step.Finished.Sub(plan.Started).Seconds())
+			steps = append(steps, fmt.Sprintf("%s=%.1fs", step.Name, step.Finished.Sub(plan.Started).Seconds()))
 		}
 	}
 	s.t.Log(plan.Started.Format("15:04:05.000"), plan.State, plan.Reason, steps)

@@ -138,7 +138,7 @@ func (w *world) gatewayDialer(g *gateway) func(context.Context, string, string) 
 
 // clientDialer is the load balancer of the gateways. A client prefers one gateway, unless the scenario has "round-robin".
 func (w *world) clientDialer(name string) func(context.Context, string, string) (net.Conn, error) {
-	var turn, step = new(atomic.Int32), int32(0)
+	turn, step := new(atomic.Int32), int32(0)
 	if turn.Store(int32(slices.Index(clientNames, name))); w.has("round-robin") {
 		step = 1
 	}

@@ -57,10 +57,11 @@ func (d *Deployment) start(ctx context.Context, name, readyURL string, args []st
 	if err := errors.Join(os.MkdirAll(p.Dir, 0o750), p.Start()); err != nil {
 		return p, err
 	}
-	return p, p.Until(ctx, func(ctx context.Context) error {
+	notReady := p.Until(ctx, func(ctx context.Context) error {
 		_, err := get(ctx, readyURL)
 		return err
 	})
+	return p, notReady
 }
 
 // StartGateway starts a gateway that clients reach directly. The flags name its upstream clusters. The gateway follows the
