@@ -36,7 +36,7 @@ func (l *testEnv) openSwitchRoute(ctx context.Context, name string, partitions i
 	if err := source.createTopic(ctx, name, partitions, 1); err != nil {
 		return r, err
 	}
-	err = r.StartMirror(ctx, "--name", name, "--source", from, "--target", to, "--topics", name, "--groups", name+"-.*")
+	err := r.StartMirror(ctx, "--name", name, "--source", from, "--target", to, "--topics", name, "--groups", name+"-.*")
 	return r, err
 }
 

@@ -120,7 +120,7 @@ func TestQueries(t *testing.T) {
 	described, err := c.DescribeProducers(t.Context(), leaders[p0], []route.Partition{p0})
 	require.NoError(t, err)
 	require.NoError(t, described[p0].Err)
-	require.Equal(t, []ActiveProducer{{ID: id, Epoch: 7, LastSequence: 4, LastTimestamp: 99}}, described[p0].Active)
+	require.Equal(t, []ActiveProducer{{ID: id, Epoch: 7, LastSequence: 4, LastTimestamp: 99, InTransaction: true}}, described[p0].Active)
 
 	ends, err := c.OffsetsForLeaderEpoch(t.Context(), leaders[p0], []EpochQuery{{Partition: p0, CurrentLeaderEpoch: -1, LeaderEpoch: m.Topics["a"].Partitions[0].LeaderEpoch}})
 	require.NoError(t, err)
