@@ -64,6 +64,35 @@ func (d *draft) selectGateways(ctx context.Context) error {
 	return nil
 }
 
+// checkOtherGateways adds the clients that use the plan's topics through the gateways of another route, and that therefore stay
+// on the old cluster. A failover only warns, and does not wait for new surveys, because the other route must fail over too.
+func (d *draft) checkOtherGateways(ctx context.Context, o *observation) {
+	old := o.route.SourceCluster
+	if d.plan.Kind == Undo {
+		old = o.route.TargetCluster
+	}
+	for _, m := range d.deps.Opposite.Others().Managers {
+		other := m.loadedTerm()
+		if other == nil || !other.gateways.View().ForwardsTo(old) {
+			continue
+		}
+		v, r := other.gateways.View(), rule{
+			code: status.TopicNotMoved, remedy: "Stop these clients, or connect them to a gateway of this route.",
+			summary: "clients use the topics through the gateways of route " + route.NameOf(m.deps.Route.Key()) + ", which do not move",
+		}
+		if d.plan.Kind != Failover {
+			other.gateways.RequestSurvey()
+			v, r.effect, r.acceptable = other.gateways.AwaitSurvey(ctx), refuses, true
+		}
+		for _, id := range slices.Concat(v.Unresponsive(), v.Unsurveyed()) {
+			d.notes.addSubject(rule{
+				code: status.TopicNotMoved, summary: "the clients of another route's gateways are unknown", remedy: "Make sure that they do not use the topics.",
+			}, status.ScopeResource, id, "")
+		}
+		d.notes.addUsers(r, v, o, d.plan.Kind)
+	}
+}
+
 // removeUnresponsive removes the gateways that the operator has declared as stopped. The switch still needs a gateway that
 // becomes unresponsive later.
 func (d *draft) removeUnresponsive(ctx context.Context) (err error) {
@@ -98,11 +127,15 @@ func (t *term) surveyClients(ctx context.Context, a *attempt, o *observation, sy
 	return facts
 }
 
+// clientFactsOf returns the facts that need no further request.
+func (t *term) clientFactsOf(v *gateways.View, o *observation, kind Kind) *clientFacts {
+	return &clientFacts{observation: o, view: v, clients: withTopicNames(v.Clients(), o, kind), filled: t.deps.Target.Filled, deleted: map[string]bool{}}
+}
+
 // readClients waits for the requested surveys, and reads what the clusters know about their clients.
 func (t *term) readClients(ctx context.Context, a *attempt, o *observation, synced *groupsync.Status) *clientFacts {
-	f := &clientFacts{observation: o, view: t.gateways.AwaitSurvey(ctx), synced: synced, filled: t.deps.Target.Filled, deleted: map[string]bool{}}
-	f.clients = withTopicNames(f.view.Clients(), o, a.Kind)
-	f.groups = groupsInUse(f.clients, synced, a.active)
+	f := t.clientFactsOf(t.gateways.AwaitSurvey(ctx), o, a.Kind)
+	f.synced, f.groups = synced, groupsInUse(f.clients, synced, a.active)
 	f.unsynced, f.ignored = slices.DeleteFunc(slices.Clone(f.groups), t.deps.SyncsGroup), t.deps.Ignored()
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
 	defer cancel()
@@ -114,7 +147,7 @@ func (t *term) readClients(ctx context.Context, a *attempt, o *observation, sync
 	f.members, f.rebalancing, f.membersErr = from.members(ctx, f.groups)
 	var others []string // a survey lists a deleted topic until the connection is closed
 	for i := range f.clients {
-		others = append(others, slices.DeleteFunc(slices.Concat(f.clients[i].Produces, f.clients[i].Consumes), a.active)...)
+		others = append(others, slices.DeleteFunc(topicsInUse(&f.clients[i]), a.active)...)
 	}
 	if len(others) == 0 {
 		return f

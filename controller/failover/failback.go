@@ -216,7 +216,7 @@ func (t *term) checkPartitions(ctx context.Context, a *attempt, b *failback) err
 			}, p, fmt.Sprintf("offsets %d to %d", g.From, g.To-1))
 		}
 		t.checkSeed(a, p, &seed, b.target.of(seed.Partition).Start,
-			"Group sync translates the offsets. `causeway failback --rebuild` makes them identical again.")
+			"Group sync translates the offsets. `causeway failback --rebuild --route "+route.Direction(t.deps.Route.Key())+"` makes them identical again.")
 	}
 	return nil
 }
@@ -534,4 +534,5 @@ func (t *term) refreshVerdict(ctx context.Context) {
 	if t.deps.Inventory != nil {
 		_ = t.deps.Inventory.Refresh(ctx)
 	}
+	t.checkClientBlockers(ctx)
 }

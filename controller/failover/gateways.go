@@ -1,9 +1,11 @@
 package failover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -78,15 +80,32 @@ func (t *term) register(ctx context.Context, report *clientswitch.Report) error 
 		}
 	}
 	if report.Applied == nil && !report.Leaving {
-		marked, err := t.deps.Mirror.OnlyMarked(ctx)
-		if err == nil && len(marked) > 0 {
-			err = errors.New("the active cluster is unknown, because the state of a promotion was lost; `causeway status` shows the remedy")
-		}
-		if err = errors.Join(err, t.readClusterIDs(ctx)); err != nil {
+		if err := errors.Join(t.checkActiveKnown(ctx), t.readClusterIDs(ctx)); err != nil {
 			return err
 		}
+		defer backoff.Wake(t.watch.wake) // for checkClientBlockers
 	}
 	return t.gateways.Register(ctx, report)
+}
+
+// checkActiveKnown fails if the loop markers show a promotion that the state lacks. A gateway would then forward to the old
+// source. A state that has never had a gateway may be that of a renamed route, so the markers of all routes count for it.
+func (t *term) checkActiveKnown(ctx context.Context) error {
+	own, err := t.deps.Mirror.OnlyMarked(ctx)
+	marked := slices.Collect(maps.Keys(own))
+	if err == nil && len(marked) == 0 && !t.gateways.View().Used() {
+		marked, err = t.deps.Mirror.MarkedByAnyRoute(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("the active cluster is unknown, because the promotions cannot be read on %s: %w", t.deps.Route.Target, err)
+	}
+	s := t.state.Load()
+	if marked = slices.DeleteFunc(marked, func(name string) bool { return s.promoted[name] != nil }); len(marked) > 0 {
+		return fmt.Errorf("the active cluster is unknown, because topic %s was promoted to %s, and the route's state lacks that promotion; "+
+			"undo a rename of the mirror or the route, restore a later backup with `causeway restore`, or add the topic to route.topics.exclude",
+			slices.Min(marked), t.deps.Route.Target)
+	}
+	return nil
 }
 
 func (t *term) readClusterIDs(ctx context.Context) error {
@@ -140,11 +159,57 @@ func gatewayProblems(listed []clientswitch.Gateway) (all []status.Condition) {
 }
 
 func (t *term) gatewayConditions() []status.Condition {
-	all := gatewayProblems(t.listGateways())
-	if hold := t.gateways.View().Hold; hold != nil {
-		all = append(all, status.ClientsHeld.OfRoute(fmt.Sprintf("cutover %s, phase %s", hold.Plan, hold.Phase)))
+	v, all := t.gateways.View(), gatewayProblems(t.listGateways())
+	if v.Hold != nil {
+		all = append(all, status.ClientsHeld.OfRoute(fmt.Sprintf("cutover %s, phase %s", v.Hold.Plan, v.Hold.Phase)))
+	}
+	for _, id := range v.MayStillHold() {
+		if slices.Contains(v.Unresponsive(), id) {
+			all = append(all, status.GatewayHolding.Of(status.ScopeResource, id, ""))
+		}
+	}
+	if v.OnSource() {
+		for _, reason := range *cmp.Or(t.watch.clientBlockers.Load(), &[]string{"the clients of the gateways have not been checked yet"}) {
+			all = append(all, status.FailoverBlocked.OfRoute(reason))
+		}
 	}
 	return all
+}
+
+// checkClientBlockers runs the checks of a failover for the clients of the gateways, and keeps the blockers for the status.
+func (t *term) checkClientBlockers(ctx context.Context) {
+	if t.watch.checkingClients.Lock(ctx) != nil {
+		return
+	}
+	defer t.watch.checkingClients.Unlock()
+	mirrored, v := t.watch.mirrored.Load(), t.gateways.View()
+	if mirrored == nil || !v.OnSource() {
+		t.watch.clientBlockers.Store(nil)
+		return
+	} else if v.Hold != nil { // the reads would delay the switch
+		return
+	}
+	a := &attempt{storedPlan: t.newPlan(&Request{Options: Options{Kind: Failover}})}
+	for name, topic := range *mirrored {
+		a.include(name, topic)
+	}
+	v = t.gateways.AwaitSurvey(ctx)
+	limited, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
+	defer cancel()
+	var reasons []string
+	if o, err := t.observeLogs(limited, a.topics(), false); err != nil {
+		reasons = append(reasons, "the clients of the gateways cannot be checked: "+err.Error())
+	} else {
+		a.checkMoves(t.clientFactsOf(v, o, Failover))
+	}
+	for _, f := range a.list(&a.Plan, refuses, fails) {
+		if !status.Ignored(t.deps.Ignored(), f.Condition) {
+			reasons = append(reasons, fmt.Sprintf("%s: %s (%s)", f.Summary, f.Message, f.Code))
+		}
+	}
+	if ctx.Err() == nil {
+		t.watch.clientBlockers.Store(&reasons)
+	}
 }
 
 // limitHolds aborts each hold that is overdue, until ctx ends. It does not depend on the plan, whose attempt may hang.

@@ -95,6 +95,8 @@ type Mirror interface {
 	MarkPromoted(ctx context.Context) error
 	// Marks returns the promotions that the loop markers list, by source topic.
 	Marks(ctx context.Context) (map[string]loops.Promotion, error)
+	// MarkedByAnyRoute returns the selected source topics that are promoted according to the loop markers of all routes.
+	MarkedByAnyRoute(ctx context.Context) ([]string, error)
 	// DeleteLoopMarkers deletes the route's loop markers of the given target topics.
 	DeleteLoopMarkers(ctx context.Context, targets []string) error
 }
@@ -161,6 +163,8 @@ type Others struct {
 	Writers map[string]string
 	// SameSource lists the routes that mirror topics from the same source.
 	SameSource []string
+	// Managers has an entry for each direction of the routes.
+	Managers []*Manager
 	// Unknown is why Conflicts and Writers may be incomplete, or nil.
 	Unknown error
 }

@@ -45,6 +45,14 @@ func (f *clientFacts) surveyed(id string) bool {
 	})
 }
 
+// keepsPartitions reports whether the gateways hold the clients, and none of them has seen a member release its partitions.
+func (f *clientFacts) keepsPartitions(member clientswitch.Member) bool {
+	reported, _ := f.view.InHold()
+	return f.view.Hold != nil && !slices.ContainsFunc(reported, func(m clientswitch.Member) bool {
+		return m.Released && m.Group == member.Group && m.ID == member.ID
+	})
+}
+
 // validatesPosition matches the software that is known to implement KIP-320: Java, franz-go, and librdkafka from 2.1.
 var validatesPosition = regexp.MustCompile(`^(apache-kafka-java|kgo) |(rdkafka[ -]|^confluent-kafka-(go|dotnet) )v?(2\.[1-9]|[3-9]\.)`)
 
@@ -121,15 +129,28 @@ func withTopicNames(clients []clientswitch.Client, o *observation, kind Kind) []
 	return clients
 }
 
-func clientName(c *clientswitch.Client) string { return "client " + c.ClientID + " on " + c.Host }
+func topicsInUse(c *clientswitch.Client) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.Produces, c.Consumes))))
+}
 
-// checkGateways adds the gateways whose clients are unknown. If the clients move, it also adds the misconfigured gateways.
+func clientName(c *clientswitch.Client) string {
+	name := "client " + c.ClientID + " on " + c.Host
+	if c.Connections == 0 {
+		name += ", which was connected in the last 5 minutes"
+	}
+	return name
+}
+
+// checkGateways adds the unresponsive gateways. If the clients move, it also adds the misconfigured gateways.
 func (f *findings) checkGateways(v *gateways.View, moves bool) {
 	for _, c := range gatewayProblems(v.List("")) {
 		if unresponsive := c.Code == status.GatewayUnresponsive; unresponsive || moves {
 			f.addCondition(rule{effect: refuses, acceptable: unresponsive}, &c)
 		}
 	}
+}
+
+func (f *findings) checkSurveyed(v *gateways.View) {
 	for _, id := range v.Unsurveyed() {
 		f.addSubject(rule{
 			code: status.GatewayUnresponsive, effect: refuses, summary: "gateways have not listed their clients", remedy: "Check their logs.",
@@ -141,6 +162,7 @@ func (f *findings) checkGateways(v *gateways.View, moves bool) {
 // without a connection may have stopped, but it may also be waiting for a cluster that is down.
 func (f *findings) checkUnused(v *gateways.View, o *observation, kind Kind) {
 	f.checkGateways(v, false)
+	f.checkSurveyed(v)
 	for _, id := range v.MayLackClients() {
 		f.addSubject(rule{
 			code: status.TopicNotMoved, effect: refuses, acceptable: true,
@@ -148,14 +170,20 @@ func (f *findings) checkUnused(v *gateways.View, o *observation, kind Kind) {
 			remedy:  "Omit `--topics`, retry in 15 seconds, or make sure that no client of a gateway uses the topics.",
 		}, status.ScopeResource, id, "")
 	}
+	f.addUsers(rule{
+		code: status.TopicNotMoved, effect: refuses, summary: "clients of gateways use the topics, and they move only with all topics",
+		remedy: "Omit `--topics`, or stop these clients. If some topics are promoted, run `causeway failback` first.",
+	}, v, o, kind)
+}
+
+// addUsers adds the clients that use the observed topics. The blocker of a client without a connection is acceptable.
+func (f *findings) addUsers(connected rule, v *gateways.View, o *observation, kind Kind) {
 	for _, c := range withTopicNames(v.Clients(), o, kind) {
-		for _, name := range slices.Concat(c.Produces, c.Consumes) {
+		r := connected
+		r.acceptable = r.acceptable || r.effect > warns && c.Connections == 0
+		for _, name := range topicsInUse(&c) {
 			if o.selects(name) {
-				f.addTopic(rule{
-					code: status.TopicNotMoved, effect: refuses, acceptable: c.Connections == 0,
-					summary: "clients of gateways use the topics, and they move only with all topics",
-					remedy:  "Omit `--topics`, or stop these clients. If some topics are promoted, run `causeway failback` first.",
-				}, name, clientName(&c))
+				f.addTopic(r, name, clientName(&c))
 			}
 		}
 	}
@@ -213,6 +241,18 @@ func (a *attempt) checkClients(f *clientFacts) {
 			remedy: "Check their `--upstream` and `--target-upstream`.",
 		}, status.ScopeResource, id, "")
 	}
+	for _, id := range f.view.SharedIDs() {
+		a.addSubject(rule{
+			code: status.GatewayMisconfigured, summary: "several gateways have the same ID, so one that is cut off can count as restarted",
+			remedy: "Give each gateway its own host name or `--listen` port.",
+		}, status.ScopeResource, id, "")
+	}
+	a.checkMoves(f)
+}
+
+// checkMoves is the part of checkClients that concerns the clients, their groups and their topics.
+func (a *attempt) checkMoves(f *clientFacts) {
+	a.checkSurveyed(f.view)
 	for _, g := range groupsIn(f.synced, f.selects, false) {
 		if a.Kind == Promote && g.Problem == groupsync.ActiveOnTarget {
 			a.addSubject(rule{
@@ -284,7 +324,7 @@ func (m *move) block(r rule, scope status.Scope, subject, outcome, sentence stri
 }
 
 func (m *move) checkTopics(f *clientFacts, changed map[string]string, shifted []string) {
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(m.Produces, m.Consumes)))) {
+	for _, name := range topicsInUse(&m.Client) {
 		if changed[name] != "" || !m.plan.active(name) && !f.deleted[name] {
 			r := rule{code: status.TopicNotMoved, effect: refuses, acceptable: true}
 			if f.view.Hold != nil {
@@ -329,6 +369,8 @@ func (m *move) checkGroups(f *clientFacts) {
 			}, status.ScopeGroup, member.Group, needsRestart, "The standby lacks the protocol of group "+member.Group+".")
 		case m.plan.Kind == Promote && f.lacksCommit(member.Group):
 			m.note(mayRepeat, "Group "+member.Group+" has no committed offset in a partition with records, and would read it from the start.")
+		case m.plan.Kind == Promote && slices.Contains(m.plan.Accept, status.GroupActive) && f.keepsPartitions(member):
+			m.note(mayRepeat, "It has not released its partitions in group "+member.Group+", so it repeats the records after its last commit.")
 		case m.plan.Kind == Promote:
 			m.note(rejoins, "It rejoins group "+member.Group+".")
 		default:
@@ -336,6 +378,14 @@ func (m *move) checkGroups(f *clientFacts) {
 		}
 	}
 	for _, group := range groupsInUse([]clientswitch.Client{m.Client}, nil, nil) {
+		// Before the hold, a running group is ahead of its synced offsets.
+		if i := slices.IndexFunc(m.plan.Groups, func(g Group) bool { return g.Group == group }); i >= 0 && f.view.Hold != nil {
+			if g := &m.plan.Groups[i]; g.Skips != 0 {
+				m.note(mayLose, "Group "+group+" can skip records.")
+			} else if g.Repeats != 0 {
+				m.note(mayRepeat, "Group "+group+" can repeat records.")
+			}
+		}
 		if m.plan.Kind != Undo && len(m.Consumes)+len(m.Commits) > 0 && slices.Contains(f.unsynced, group) {
 			r := rule{code: status.GroupNotSelected, effect: m.severity(), acceptable: true}
 			if status.Ignored(f.ignored, r.code.Of(status.ScopeGroup, group, "")) { // the outcome for the client is the same

@@ -45,7 +45,9 @@ func (d *draft) checkPromotion(ctx context.Context) error {
 		a.findings = *checkPromote(o, &a.Plan)
 		if !a.movesClients() { // the clients of gateways write until the hold
 			a.activity.check(new(findings), o, time.Now(), d.cfg.Quiet, false)
-			d.checkStalledTransactions(ctx, &a.findings, openTransactions(o))
+			d.checkStalledTransactions(ctx, refuses, openTransactions(o))
+		} else if d.req.DryRun { // awaitReady waits for them
+			d.checkStalledTransactions(ctx, waits, openTransactions(o))
 		}
 		if missing, found := status.Find(o.status.Route.Conditions, status.TopicMissing); found {
 			d.notes.addCondition(rule{}, &missing)
@@ -62,6 +64,7 @@ func (d *draft) checkPromotion(ctx context.Context) error {
 	a.delayApplications(synced, o)
 	a.checkGroups(synced, o, a.Kind, d.recordEnds(ctx, a, o))
 	a.addGroups(groupsIn(synced, o.selects, a.Kind == Promote))
+	d.checkOtherGateways(ctx, o)
 	if d.checkApplications(synced, o); a.movesClients() {
 		if a.Kind == Promote {
 			a.omitRunningClients()
@@ -93,15 +96,15 @@ func (t *term) syncNow(ctx context.Context, p *storedPlan) (synced *groupsync.St
 	return synced, err
 }
 
-// checkStalledTransactions refuses a promote if a transaction stays open for the quiet period. A producer that commits
+// checkStalledTransactions adds the transactions that stay open for the quiet period. A producer that commits
 // regularly also has open transactions, and the promote waits for that producer to stop.
-func (d *draft) checkStalledTransactions(ctx context.Context, f *findings, open map[route.Partition]route.Offset) {
+func (d *draft) checkStalledTransactions(ctx context.Context, e effect, open map[route.Partition]route.Offset) {
 	for deadline := time.Now().Add(d.cfg.Quiet); len(open) > 0 && time.Now().Before(deadline) && backoff.Sleep(ctx, d.cfg.Poll); {
 		now := d.deps.Source.describe(ctx, d.plan.names(), d.cfg.ReadTimeout)
 		maps.DeleteFunc(open, func(p route.Partition, stable route.Offset) bool { return now.of(p).LastStable > stable })
 	}
 	for _, p := range slices.SortedFunc(maps.Keys(open), route.Partition.Compare) {
-		f.addPartition(rule{code: status.OpenTransaction, effect: refuses}, p, fmt.Sprintf("from offset %d", open[p]))
+		d.plan.addPartition(rule{code: status.OpenTransaction, effect: e}, p, fmt.Sprintf("from offset %d", open[p]))
 	}
 }
 

@@ -206,6 +206,7 @@ type run struct {
 	fetched  map[route.Partition]route.Offset // see flush
 	complete map[route.Partition]time.Time    // the recovery points of a failover, from before the workers were stopped
 
+	open     map[route.Partition]route.Offset // the first result of openTransactions in awaitReady
 	surveyed bool                             // the surveys were requested during HoldAll
 	heldEnds map[route.Partition]route.Offset // the first log end offsets of the source during HoldAll
 }

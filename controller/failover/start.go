@@ -339,8 +339,10 @@ func (d *draft) check(ctx context.Context) (err error) {
 		}
 	case a.Kind == Undo:
 		var m *measurement
-		if m, err = d.checkUndo(ctx, a); m != nil && a.movesClients() {
-			d.surveyClients(ctx, a, m.observation, nil)
+		if m, err = d.checkUndo(ctx, a); m != nil {
+			if d.checkOtherGateways(ctx, m.observation); a.movesClients() {
+				d.surveyClients(ctx, a, m.observation, nil)
+			}
 		}
 	default:
 		err = d.checkRetire(ctx, a)

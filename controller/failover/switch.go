@@ -75,7 +75,20 @@ func (t *term) abortHold(ctx context.Context, old, next *storedPlan) error {
 	if next.Outcome == "" || !slices.ContainsFunc(old.activeSteps(), old.beforeSwitch) {
 		return nil
 	}
-	return t.gateways.Abort(ctx, old.Generation, gateways.Abort{Plan: old.ID, Reason: "the cutover has ended early", TimedOut: next.Outcome == TimedOut})
+	err := t.gateways.Abort(ctx, old.Generation, gateways.Abort{Plan: old.ID, Reason: "the cutover has ended early", TimedOut: next.Outcome == TimedOut})
+	if err == nil {
+		var f findings
+		t.awaitResumed(ctx, &f, clientswitch.PollTimeout)
+		next.Warnings = append(slices.Clip(next.Warnings), f.list(&next.Plan, warns, warns)...)
+	}
+	return err
+}
+
+// awaitResumed adds the gateways that do not confirm the end of a hold in time.
+func (t *term) awaitResumed(ctx context.Context, f *findings, timeout time.Duration) {
+	for _, id := range t.gateways.Await(ctx, timeout, func(v *gateways.View) bool { return len(v.MayStillHold()) == 0 }).MayStillHold() {
+		f.addSubject(rule{code: status.GatewayHolding}, status.ScopeResource, id, "")
+	}
 }
 
 // aborted returns the end of a plan whose hold was aborted. It keeps the blockers of the last attempt.
@@ -121,6 +134,9 @@ func (r *run) awaitReady(ctx context.Context, a *attempt) error {
 	if a.blocks(&a.Plan) {
 		return nil
 	}
+	if r.open == nil {
+		r.open = openTransactions(o)
+	}
 	transactional := ""
 	for i := range a.Clients {
 		transactional = cmp.Or(transactional, cmp.Or(a.Clients[i].TransactionalIDs...))
@@ -139,7 +155,8 @@ func (f *findings) omitRunningClients() {
 	f.omit(status.Lagging, status.GroupActive, status.GroupRepeatsRecords)
 }
 
-// checkLag adds the partitions that do not reach the current end of the source within catchUpTime.
+// checkLag adds the partitions that do not reach the current end of the source within catchUpTime. It also waits for the
+// transactions in r.open, because one that its producer has abandoned would pause all clients until the hold times out.
 func (r *run) checkLag(ctx context.Context, a *attempt) error {
 	source := r.deps.Source.describe(ctx, a.names(), r.cfg.ReadTimeout)
 	for deadline := time.Now().Add(catchUpTime); ; backoff.Sleep(ctx, r.cfg.Poll) {
@@ -148,11 +165,16 @@ func (r *run) checkLag(ctx context.Context, a *attempt) error {
 		if err = cmp.Or(err, source.err); err != nil {
 			return err
 		}
-		behind := slices.DeleteFunc(o.parts, func(p route.Partition) bool { return o.checkpointOf(p).SourceOffset >= source.of(p).LastStable })
-		if len(behind) == 0 || last {
-			for _, p := range behind {
-				a.addPartition(rule{code: status.Lagging, effect: waits}, p, "")
+		var behind findings
+		for _, p := range o.parts {
+			if first, open := r.open[p]; open && o.source.of(p).LastStable == first {
+				behind.addPartition(rule{code: status.OpenTransaction, effect: waits}, p, fmt.Sprintf("from offset %d", first))
+			} else if o.checkpointOf(p).SourceOffset < source.of(p).LastStable {
+				behind.addPartition(rule{code: status.Lagging, effect: waits}, p, "")
 			}
+		}
+		if len(behind) == 0 || last {
+			a.findings = append(a.findings, behind...)
 			return nil
 		}
 	}
@@ -207,7 +229,9 @@ func (r *run) handOff(ctx context.Context, a *attempt) error {
 	if err != nil {
 		return err
 	}
-	open, unfinished := map[clientswitch.Producer]bool{}, rule{code: status.OpenTransaction, effect: waits}
+	open, unfinished := map[clientswitch.Producer]bool{}, rule{
+		code: status.OpenTransaction, effect: waits, remedy: "Let its producer commit or abort it, or restart the producer.",
+	}
 	for _, p := range slices.SortedFunc(maps.Keys(producers), route.Partition.Compare) {
 		for _, one := range producers[p] {
 			if one.InTransaction {
@@ -430,13 +454,7 @@ func (r *run) switchClients(ctx context.Context, a *attempt) error {
 			Message: fmt.Sprintf("the gateways %s move their clients from %s to %s", strings.Join(a.Gateways, ", "), from.Name, to.Name),
 		})
 	}
-	for _, id := range r.gateways.Await(ctx, r.cfg.StopTimeout, func(v *gateways.View) bool { return len(v.Unconfirmed()) == 0 }).Unconfirmed() {
-		a.addSubject(rule{
-			code: status.GatewayUnresponsive, summary: "gateways have not applied the switch yet, so their clients still wait",
-			remedy: "Check them with `causeway gateways list`.",
-		}, status.ScopeResource, id, "")
-	}
-	if a.Kind == Undo {
+	if r.awaitResumed(ctx, &a.findings, r.cfg.StopTimeout); a.Kind == Undo {
 		return nil
 	}
 	o, err := r.observeLogs(ctx, a.topics(), false)

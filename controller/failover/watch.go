@@ -21,12 +21,15 @@ import (
 
 // watch holds the latest results of the watcher. They let the status be computed without I/O.
 type watch struct {
-	wake chan struct{} // signals the end of a plan
+	wake chan struct{} // signals the end of a plan, and a new gateway
 	// mirrored is the latest result of Mirror.Topics, or nil.
 	mirrored atomic.Pointer[map[string]Topic]
 	listing  sync.Mutex // keeps an older result from replacing a newer one
 	// wrongTarget is the latest result of targetMismatch, or nil.
 	wrongTarget atomic.Pointer[string]
+	// clientBlockers is the latest result of checkClientBlockers, or nil.
+	clientBlockers  atomic.Pointer[[]string]
+	checkingClients backoff.Mutex // keeps an older result from replacing a newer one
 	// gaps is the table of known gaps. It is set before the state of the term.
 	gaps        atomic.Pointer[map[string][]offsets.Gap]
 	readingGaps backoff.Mutex
@@ -68,6 +71,7 @@ func (t *term) runWatcher(ctx context.Context) {
 	reported := map[string]report{}
 	for more := true; more; more = backoff.SleepOrWake(ctx, t.cfg.WatchInterval, t.watch.wake) {
 		_, err := t.topics(ctx)
+		t.checkClientBlockers(ctx)
 		if err = errors.Join(err, t.readGaps(ctx), t.tidyDirections(ctx), t.checkSource(ctx)); err != nil {
 			t.deps.Log.Debug("failed to check the promoted topics; retrying", "error", err)
 		}

@@ -139,9 +139,9 @@ func (m *cutoverMirror) DeleteLoopMarkers(ctx context.Context, targets []string)
 	return nil
 }
 
-// marks returns the route's own promotions in the loop markers, by source topic.
-func (c *Controller) marks(ctx context.Context) (map[string]loops.Promotion, error) {
-	stored, err := c.deps.Target.Groups.GroupMetadata(ctx, c.markerGroup())
+// marks returns the promotions in the loop markers of a group that concern the route's source and target topics, by source topic.
+func (c *Controller) marks(ctx context.Context, group string) (map[string]loops.Promotion, error) {
+	stored, err := c.deps.Target.Groups.GroupMetadata(ctx, group)
 	own, source := map[string]loops.Promotion{}, sync.OnceValue(func() string { return c.sourceID(ctx) })
 	for target, text := range stored {
 		for _, p := range loops.Promoted(text) {
@@ -155,13 +155,37 @@ func (c *Controller) marks(ctx context.Context) (map[string]loops.Promotion, err
 
 // Marks implements failover.Mirror.
 func (m *cutoverMirror) Marks(ctx context.Context) (map[string]loops.Promotion, error) {
-	marks, err := m.controller.marks(ctx)
+	marks, err := m.controller.marks(ctx, m.controller.markerGroup())
 	return marks, ignoreDenial(err)
+}
+
+// MarkedByAnyRoute implements failover.Mirror. The latest promotion of a topic decides, because a route that was removed cannot
+// end its own.
+func (m *cutoverMirror) MarkedByAnyRoute(ctx context.Context) (topics []string, err error) {
+	names, err := m.controller.deps.Target.Groups.Groups(ctx, loops.GroupPrefix)
+	latest := map[string]loops.Promotion{}
+	for _, group := range slices.DeleteFunc(names, func(name string) bool { return !loops.HoldsMarkers(name) }) {
+		marks, err := m.controller.marks(ctx, group)
+		if ignoreDenial(err) != nil {
+			return nil, err
+		}
+		for name, p := range marks {
+			if p.Plan >= latest[name].Plan {
+				latest[name] = p
+			}
+		}
+	}
+	for name, p := range latest {
+		if !p.Ended && m.controller.Selects(name) {
+			topics = append(topics, name)
+		}
+	}
+	return topics, ignoreDenial(err)
 }
 
 // markedPromoted implements controller.Deps.MarkedPromoted.
 func (c *Controller) markedPromoted(ctx context.Context) (topics []string, err error) {
-	marks, err := c.marks(ctx)
+	marks, err := c.marks(ctx, c.markerGroup())
 	if err != nil && ignoreDenial(err) == nil && c.file.Route.Start == connector.StartTarget {
 		c.deps.Events.Emit(events.Event{
 			Type: events.LoopsUnseen, Severity: events.Warning, Reason: err.Error(),

@@ -137,6 +137,7 @@ func (o opposite) Others() failover.Others {
 			continue
 		}
 		other := &c.file.Route
+		found.Managers = append(found.Managers, c.cutovers)
 		toSource, toTarget := sameCluster(&other.Target, &own.Source), sameCluster(&other.Target, &own.Target)
 		if _, err := c.Term(); err != nil && (toSource || toTarget) {
 			found.Unknown = fmt.Errorf("route %s may also write the topics on %s: %w", key, other.Target.Name, err)

@@ -119,7 +119,7 @@ func (r *Registry) Commit(ctx context.Context, checked *View, next *Switch) erro
 // Commit had no Switch.
 func (r *Registry) Move(ctx context.Context, from *View, build func() (*Switch, error)) error {
 	// Clients may outlive their last gateway. If there has never been a gateway, nothing needs to be rewritten for them.
-	used, blob := len(from.Instances) > 0 || !from.RemovedAt.IsZero(), from.Next
+	used, blob := from.Used(), from.Next
 	if used && blob.Chunks == 0 {
 		next, err := build()
 		if err == nil {

@@ -47,6 +47,10 @@ type Record struct {
 type Registration struct {
 	ID      string `json:"id"`
 	Address string `json:"address"`
+	// SharedID is true if the instance has run beside another instance with its ID.
+	SharedID bool `json:"shared_id,omitempty"`
+	// Held is true from HoldAll until the instance has applied a later directive without that phase.
+	Held bool `json:"held,omitempty"`
 }
 
 // Abort states why a hold has ended without a switch.
@@ -163,6 +167,7 @@ func (r *Registry) update(ctx context.Context, change func(*View) error) error {
 		}
 		v.remove(func(instance string, _ Registration) bool { return v.superseded(instance) })
 		if stored, rejected = old, change(v); rejected == nil {
+			v.updateRegistrations()
 			stored = v.Record
 		}
 		return stored, found || rejected == nil
@@ -182,6 +187,12 @@ func (r *Registry) update(ctx context.Context, change func(*View) error) error {
 		return nil
 	}
 	return rejected
+}
+
+func (v *View) updateRegistrations() {
+	for instance := range v.Instances {
+		v.Instances[instance] = v.registration(instance)
+	}
 }
 
 func (v *View) remove(matches func(instance string, r Registration) bool) {
@@ -215,7 +226,9 @@ func (r *Registry) Register(ctx context.Context, report *clientswitch.Report) er
 			return v.Instances[instance].ID == "" && time.Since(c.at) > clientswitch.ClientMemory
 		})
 	})
-	if v := r.View(); v.Instances[report.Instance].ID != "" && report.Applied != nil && !report.Leaving && !v.ahead(report) {
+	v := r.View()
+	if stored := v.Instances[report.Instance]; stored.ID != "" && stored == v.registration(report.Instance) &&
+		report.Applied != nil && !report.Leaving && !v.ahead(report) {
 		return nil
 	}
 	return r.update(ctx, func(v *View) error {
@@ -257,7 +270,9 @@ func (v *View) register(report *clientswitch.Report) error {
 	case len(v.Instances) >= maxInstances && v.Instances[report.Instance].ID == "":
 		return fmt.Errorf("the route has %d gateways; run `causeway gateways remove ID` for those that are stopped", maxInstances)
 	}
-	v.Instances[report.Instance] = Registration{report.ID, report.Address}
+	if v.Instances[report.Instance].ID == "" {
+		v.Instances[report.Instance] = Registration{ID: report.ID, Address: report.Address}
+	}
 	return nil
 }
 

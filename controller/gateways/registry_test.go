@@ -119,13 +119,16 @@ func TestInterruptedHandOverHasNoOwner(t *testing.T) {
 func TestOnlyARestartReplacesASilentInstance(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l := lead(t, &store{}, "r")
+		s := &store{}
+		l := lead(t, s, "r")
 		for range 2 {
 			l.confirm("restarted", "r1")
 			l.confirm("twin", "t1")
 			l.confirm("twin", "t2")
 			<-time.After(ResponseTimeout)
 		}
+		l = lead(t, s, "r") // the next leader has not seen the twins run together
+		<-time.After(ResponseTimeout)
 		l.confirm("restarted", "r2")
 		l.confirm("twin", "t2")
 		require.Equal(t, []string{"twin"}, l.View().Unresponsive())

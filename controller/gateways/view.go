@@ -15,14 +15,15 @@ const ResponseTimeout = 5 * clientswitch.PollTimeout
 
 // The values of clientswitch.Gateway.State.
 const (
-	Forwarding   = "forwarding"
-	Holding      = "holding"
-	Starting     = "starting"
-	Unresponsive = "unresponsive"
+	Forwarding    = "forwarding"
+	Holding       = "holding"
+	Starting      = "starting"
+	Unresponsive  = "unresponsive"
+	Misconfigured = "misconfigured"
 )
 
 // States returns all states of a gateway.
-func States() []string { return []string{Forwarding, Holding, Starting, Unresponsive} }
+func States() []string { return []string{Forwarding, Holding, Starting, Unresponsive, Misconfigured} }
 
 // contact is the latest report of an instance, with its latest survey.
 type contact struct {
@@ -53,6 +54,17 @@ func (v *View) Owned() bool { return v.Released == "" && (!v.reverse || v.Adopte
 // Moved reports whether the clients use the target of the direction.
 func (v *View) Moved() bool { return v.OnTarget != v.reverse }
 
+// Used reports whether a gateway has ever registered.
+func (v *View) Used() bool { return len(v.Instances) > 0 || !v.RemovedAt.IsZero() }
+
+// OnSource reports whether the direction has gateways that a promotion would move.
+func (v *View) OnSource() bool { return v.Owned() && !v.Moved() && len(v.Instances) > 0 }
+
+// ForwardsTo reports whether the direction has gateways whose active cluster may be the one with a cluster ID.
+func (v *View) ForwardsTo(id string) bool {
+	return v.Owned() && len(v.Instances) > 0 && cmp.Or(v.cluster(v.OnTarget).ID, id) == id
+}
+
 // cluster returns the configured target or the configured source of the route.
 func (v *View) cluster(target bool) clientswitch.Cluster {
 	if target != v.reverse {
@@ -65,15 +77,28 @@ func (v *View) silent(instance string) bool {
 	return v.now.Sub(cmp.Or(v.contacts[instance], &contact{at: v.since}).at) >= ResponseTimeout
 }
 
-// superseded reports whether an instance has ended with a restart of its gateway. An instance that has run beside another
-// instance with its ID may only have lost its connection.
+// registration returns the stored registration of an instance, with the changes that follow from the hold and the reports. The
+// next leader could not derive them.
+func (v *View) registration(instance string) Registration {
+	r, c := v.Instances[instance], cmp.Or(v.contacts[instance], &contact{})
+	r.Held = v.Hold != nil && v.Hold.Phase == clientswitch.HoldAll || r.Held && !v.applied(c)
+	for _, other := range v.contacts { // the margin allows for a late report of an instance that has ended
+		if other != c && other.ID == r.ID && min(c.at.Sub(other.first), other.at.Sub(c.first)) >= clientswitch.PollTimeout {
+			r.SharedID = true
+		}
+	}
+	return r
+}
+
+// superseded reports whether an instance has ended with a restart of its gateway. An instance with a shared ID may only have
+// lost its connection.
 func (v *View) superseded(instance string) bool {
-	if !v.silent(instance) {
+	if !v.silent(instance) || v.registration(instance).SharedID {
 		return false
 	}
 	last := cmp.Or(v.contacts[instance], &contact{}).at
 	for _, c := range v.contacts {
-		if c.ID == v.Instances[instance].ID && c.at.After(last) && last.Sub(c.first) < clientswitch.PollTimeout {
+		if c.ID == v.Instances[instance].ID && c.at.After(last) {
 			return true
 		}
 	}
@@ -123,6 +148,19 @@ func (v *View) Unresponsive() []string {
 // Unconfirmed lists the gateways that have not applied the directive, or have not confirmed its hold.
 func (v *View) Unconfirmed() []string {
 	return v.where(func(c *contact) bool { return !v.applied(c) || v.Hold != nil && (!c.Confirmed || c.Abandoned) })
+}
+
+// MayStillHold lists the gateways that have not confirmed the end of HoldAll.
+func (v *View) MayStillHold() []string {
+	return v.where(func(c *contact) bool {
+		return v.Owned() && v.Hold == nil && v.Instances[c.Instance].Held && !v.applied(c)
+	})
+}
+
+// SharedIDs lists the IDs that several registered gateways have.
+func (v *View) SharedIDs() []string {
+	count := map[string]int{}
+	return v.where(func(c *contact) bool { count[c.ID]++; return count[c.ID] > 1 && v.Instances[c.Instance].SharedID })
 }
 
 // Abandoned lists the gateways that have ended the current hold by themselves.
@@ -223,6 +261,10 @@ const lostState = "the gateway follows a directive that the route's state lacks;
 	"change it back; otherwise run `causeway restore FILE` with a backup from after the last cutover; only if the route's configured " +
 	"source has all records, you can instead stop all gateways, delete their --state, and restart them and their clients, which then use that source"
 
+func wrongCluster(found clientswitch.Upstream, want clientswitch.Cluster) bool {
+	return found.ClusterID != "" && want.ID != "" && found.ClusterID != want.ID
+}
+
 // problems returns the reasons why an instance cannot take part in a switch. An unreachable active cluster is not such a reason.
 func (v *View) problems(c *contact) (all []string) {
 	switch {
@@ -235,9 +277,9 @@ func (v *View) problems(c *contact) (all []string) {
 	case c.Survey.Standby.Error != "":
 		all = append(all, fmt.Sprintf("the gateway cannot reach cluster %s: %s", v.cluster(!v.OnTarget).Name, c.Survey.Standby.Error))
 	}
-	for i, found := range []string{c.Survey.Active.ClusterID, c.Survey.Standby.ClusterID} {
-		if want := v.cluster(v.OnTarget == (i == 0)); found != "" && want.ID != "" && found != want.ID {
-			all = append(all, fmt.Sprintf("the gateway's address of cluster %s leads to the cluster ID %s instead of %s", want.Name, found, want.ID))
+	for i, found := range []clientswitch.Upstream{c.Survey.Active, c.Survey.Standby} {
+		if want := v.cluster(v.OnTarget == (i == 0)); wrongCluster(found, want) {
+			all = append(all, fmt.Sprintf("the gateway's address of cluster %s leads to the cluster ID %s instead of %s", want.Name, found.ClusterID, want.ID))
 		}
 	}
 	return all
@@ -264,8 +306,10 @@ func (v *View) List(route string) []clientswitch.Gateway {
 		} else if c.Confirmed && v.ahead(&c.Report) || v.Hold != nil && c.Applied != nil && !c.Abandoned {
 			g.State = Holding
 		}
-		if v.survey(c) != nil {
-			g.Clients = append([]clientswitch.Client{}, c.Survey.Clients...)
+		if s := v.survey(c); s != nil {
+			if g.Clients = append([]clientswitch.Client{}, s.Clients...); wrongCluster(s.Active, v.cluster(c.OnTarget)) {
+				g.State, g.Cluster = Misconfigured, ""
+			}
 		}
 	}
 	return all

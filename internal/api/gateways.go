@@ -10,7 +10,7 @@ import (
 
 const (
 	gatewaysPath       = "/api/v1/gateways"
-	gatewayReportsPath = gatewaysPath + "/reports"
+	gatewayReportsPath = "/api/v1/gateway-reports"
 )
 
 // GatewayList is the response of GET /api/v1/gateways.

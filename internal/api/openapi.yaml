@@ -849,7 +849,7 @@ paths:
         '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
         '503': {$ref: '#/components/responses/Unavailable'}
-  /api/v1/gateways/reports:
+  /api/v1/gateway-reports:
     post:
       operationId: reportGateway
       summary: Register a gateway, and wait up to one second for a new directive. Only causeway gateway sends this request.
@@ -1555,7 +1555,7 @@ components:
         id: {type: string}
         route: {type: string}
         address: {type: string}
-        state: {type: string, enum: [forwarding, holding, starting, unresponsive]}
+        state: {type: string, enum: [forwarding, holding, starting, unresponsive, misconfigured]}
         cluster: {type: string, description: 'The cluster to which the gateway forwards. Empty if it is unknown.'}
         generation: {type: integer, description: The number of switches so far.}
         last_seen: {type: string, format: date-time}

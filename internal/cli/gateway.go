@@ -26,6 +26,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
@@ -62,6 +63,7 @@ func newGateway(stdout, stderr io.Writer) *cobra.Command {
 	set.String("target-upstream", "", "bootstrap servers of the route's target, as `HOST:PORT,...`; the gateway then follows the route, and --upstream is its source")
 	set.String("target-upstream-config", "", "Kafka client properties `FILE` for TLS to the brokers of --target-upstream")
 	c.api.registerConnection(cmd)
+	cmd.Flag("api").Usage = "the mirror's API, as `URL,...`; list all its processes, unless a load balancer reaches them (or CAUSEWAY_API)"
 	set.StringVar(&c.cfg.Proxy.Follow.Route, "route", "", "`NAME` of the route to follow; optional if there is only one route")
 	set.StringVar(&c.state, "state", "", "`DIR` in which the gateway stores the active cluster, so that it can start while the mirror is down")
 	set.StringVar(&c.cfg.Listen, "listen", c.cfg.Listen, "`HOST:PORT` of the bootstrap listener for clients")
@@ -109,14 +111,12 @@ func (c *gatewayCommand) run(ctx context.Context, stdout, stderr io.Writer) erro
 	defer finish()
 	deps := gateway.Deps{Log: f.Logger("causeway", logs), Route: cmp.Or(follow.Route, "gateway")}
 	if len(follow.Target.Bootstrap) > 0 {
-		leader, err := c.api.open()
-		if err != nil {
+		var mirror apiPool
+		defer mirror.close()
+		if err := mirror.open(c.api); err != nil {
 			return err
 		}
-		defer leader.Close()
-		deps.Report = func(ctx context.Context, name string, r *clientswitch.Report) (*clientswitch.Directive, error) {
-			return leader.ForRoute(name).ReportGateway(ctx, r)
-		}
+		deps.Report = mirror.report
 	}
 	if c.state != "" {
 		store, err := bolt.Open(c.state)
@@ -129,6 +129,41 @@ func (c *gatewayCommand) run(ctx context.Context, stdout, stderr io.Writer) erro
 		deps.Log.Warn("without --state, the gateway cannot start while the mirror is down")
 	}
 	return serveGateway(ctx, c.cfg, ports, deps, screen.printf)
+}
+
+// apiPool has a client for each URL in --api. Any process of the mirror forwards a report to the leader.
+type apiPool []*client.Client
+
+func (p *apiPool) open(flags apiFlags) error {
+	for address := range strings.SplitSeq(flags.url, ",") {
+		flags.url = strings.TrimSpace(address)
+		one, err := flags.open()
+		if err != nil {
+			return err
+		}
+		*p = append(*p, one)
+	}
+	return nil
+}
+
+func (p *apiPool) close() {
+	for _, one := range *p {
+		one.Close()
+	}
+}
+
+// report implements gateway.Deps.Report. It tries each URL once, starting with the one that has responded last.
+func (p *apiPool) report(ctx context.Context, name string, r *clientswitch.Report) (_ *clientswitch.Directive, errs error) {
+	for range *p {
+		d, err := (*p)[0].ForRoute(name).ReportGateway(ctx, r)
+		if err == nil || errors.Is(ctx.Err(), context.Canceled) {
+			return d, err
+		}
+		if *p, errs = append((*p)[1:], (*p)[0]), errors.Join(errs, err); ctx.Err() != nil {
+			break
+		}
+	}
+	return nil, errs
 }
 
 // gatewayFile is the gateway's configuration file. Its keys are the flag names with _ instead of -.

@@ -47,7 +47,7 @@ type Member struct {
 	// Protocol is classic, consumer (KIP-848), streams (KIP-1071) or share (KIP-932). Only the first two are handed off, and
 	// Report.Members omits the others.
 	Protocol string `json:"protocol"`
-	// Released is true if the member has revoked its partitions and waits for the end of the hold, or has left during the hold.
+	// Released is true if the member has revoked its partitions and waits for the end of the hold.
 	Released bool `json:"released,omitempty"`
 }
 

@@ -7,7 +7,7 @@ type Gateway struct {
 	ID      string `json:"id"`
 	Route   string `json:"route"`
 	Address string `json:"address"`
-	// State is forwarding, holding, starting or unresponsive.
+	// State is forwarding, holding, starting, unresponsive, or misconfigured if its address of the active cluster is wrong.
 	State string `json:"state"`
 	// Cluster is the name of the cluster to which the gateway last reported that it forwards. It is empty if that is unknown.
 	Cluster    string    `json:"cluster"`

@@ -58,7 +58,7 @@ type Follow struct {
 	Target cluster.Config
 	// Route is the name of the route. It may be empty if the deployment has one route.
 	Route string
-	// ID identifies the gateway, unless its state has an ID.
+	// ID identifies the gateway. It must be the same after a restart.
 	ID string
 	// MaxHeldBytes limits the total size of the requests that are decoded or held.
 	MaxHeldBytes int64

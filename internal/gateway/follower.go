@@ -93,20 +93,23 @@ func (f *follower) side(target bool) *side {
 	return &f.source
 }
 
-// load reads the state directory. A new directory gets the gateway's ID before the gateway registers.
+// load reads the state directory. It ignores the state of another gateway: that may be a copy, and no switch has waited for a copy.
 func (f *follower) load(ctx context.Context, address string) error {
-	f.state.ID = f.cfg.ID
 	if f.deps.State != nil {
 		entries, err := f.deps.State.Get(ctx, stateKey)
 		if entry, found := entries[stateKey]; found {
 			err = json.Unmarshal(entry.Value, &f.state)
-		} else if err == nil {
-			err = f.save(ctx)
 		}
 		if err != nil {
 			return fmt.Errorf("read the gateway's state in %s: %w", f.deps.State, err)
 		}
 	}
+	if f.state.Directive != nil && f.state.ID != f.cfg.ID {
+		f.log.Warn("--state belongs to a gateway with another host name or port, so this gateway needs the API to start; "+
+			"if it replaces that gateway, run `causeway gateways remove "+f.state.ID+"`", "id", f.cfg.ID)
+		f.state.Directive = nil
+	}
+	f.state.ID = f.cfg.ID
 	if d := f.state.Directive; d != nil && f.cfg.Route != "" && d.Route != f.cfg.Route {
 		return &ConfigError{"route", f.cfg.Route, fmt.Sprintf("%s belongs to a gateway of route %s; use another --state", f.deps.State, d.Route)}
 	}
@@ -147,7 +150,7 @@ func (f *follower) run(ctx context.Context) {
 			continue
 		case !f.failing:
 			f.failing = true
-			f.log.Warn("failed to follow the route; retrying", "error", err, "active_cluster_known", f.state.Directive != nil)
+			f.logFailure(err)
 		}
 		f.apply(time.Since(contact))
 		if f.state.Directive == before {
@@ -159,6 +162,18 @@ func (f *follower) run(ctx context.Context) {
 		if _, err := f.send(context.WithoutCancel(ctx), f.report()); err != nil && f.state.Directive != nil {
 			f.log.Warn("failed to end the registration; run `causeway gateways remove` unless this gateway starts again", "id", f.state.ID, "error", err)
 		}
+	}
+}
+
+func (f *follower) logFailure(err error) {
+	switch d := f.state.Directive; {
+	case d == nil:
+		f.log.Error("failed to get the active cluster, so nothing is forwarded; check --api, --token-file and --route; retrying", "error", err)
+	case f.current.Load() == nil:
+		f.log.Warn("failed to get the active cluster, so the gateway uses the one in --state; stop the gateway if that directory "+
+			"was restored from a backup; retrying", "cluster", d.Active.Name, "error", err)
+	default:
+		f.log.Warn("failed to follow the route; retrying", "error", err)
 	}
 }
 
@@ -236,8 +251,9 @@ func (f *follower) accept(ctx context.Context, d *clientswitch.Directive) error 
 		return fmt.Errorf("the leader's state %+v does not follow the gateway's state %+v; see `causeway gateways list`", d.Version, old.Version)
 	case d.Generation > 0 && d.Switch == nil:
 		return fmt.Errorf("the leader has not described switch %d", d.Generation)
-	case !reflect.DeepEqual(d, old):
-		f.state.Directive, f.unsaved = d, true
+	case !reflect.DeepEqual(d, old): // a new survey ID is not worth a write, for which held clients would wait
+		f.state.Directive = d
+		f.unsaved = f.unsaved || old == nil || d.Version != old.Version || d.Active != old.Active || d.Standby != old.Standby
 	}
 	if f.unsaved {
 		if err := f.save(ctx); err != nil {

@@ -25,7 +25,8 @@ type Deps struct {
 	Reg   prometheus.Registerer
 	Route string // value of the route label in metrics
 
-	// Report sends a report to the leader of a route. The name may be empty. If Report is nil, the gateway follows no route.
+	// Report sends a report to the leader of a route. The name may be empty, and the calls are not concurrent. If Report is
+	// nil, the gateway follows no route.
 	Report func(ctx context.Context, route string, r *clientswitch.Report) (*clientswitch.Directive, error)
 	// State lets a gateway that follows a route start without the API. It may be nil.
 	State kv.Store

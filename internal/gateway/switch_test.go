@@ -526,3 +526,18 @@ func TestIncompleteLargeRequestsDoNotDelayOtherClients(t *testing.T) {
 	s.until(func() bool { return !s.follower.large.TryAcquire(0) }) // a request waits for the budget
 	require.NotNil(t, begin[*kmsg.MetadataResponse](t, s.connect(t), listBrokers())())
 }
+
+func TestStateOfAnotherGatewayIsNotUsed(t *testing.T) {
+	t.Parallel()
+	state, err := bolt.Open(t.TempDir())
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = state.Close() })
+	s := newSwitch(t).start(state, func(f *Follow) { f.ID = "original" })
+	s.resume()
+	require.NoError(t, s.finish())
+	s.down.Store(true)
+	s.start(state, func(f *Follow) { f.ID = "copy" })
+	s.until(func() bool { return s.latest.Load().Number > 1 })
+	require.False(t, s.Ready())
+	require.Equal(t, "copy", s.latest.Load().ID)
+}

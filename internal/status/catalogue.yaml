@@ -787,6 +787,15 @@
   remedy: >-
     Follow the message. `causeway failover --dry-run` lists all blockers.
   failover: not ready
+- code: gateway_holding
+  severity: warning
+  summary: gateways have not confirmed the end of a hold, so their clients may still wait
+  remedy: >-
+    Repair the gateway's connection to the API, or restart it with the URLs of all processes in `--api`. If it is stopped for
+    good, delete its `--state`, and run `causeway gateways remove ID`.
+  details: >-
+    A gateway that holds all requests cannot resume by itself, because it does not know whether the other gateways have switched.
+  failover: not ready
 - code: gateway_unresponsive
   severity: info
   summary: gateways do not report to the leader, so their clients cannot be moved
@@ -1109,7 +1118,7 @@
   severity: warning
   summary: clients of gateways use topics that are not mirrored with the same name and partitions
   remedy: >-
-    Mirror the topics with `causeway topics add TOPIC`, or connect these clients to their cluster directly.
+    Add the topics to `route.topics.include`, or connect these clients to their cluster directly.
     If the standby has more partitions, add them on the active cluster too.
 - code: application_split
   severity: warning
@@ -1196,7 +1205,7 @@
   severity: info
   summary: the move to the target is final
   remedy: >-
-    None. Remove the route when you no longer need its reports.
+    None. Remove the route when no gateway follows it, and you no longer need its reports.
   state: retired
   explains: [retired, source_unreachable, source_unknown, source_broker_unreachable, no_worker, target_unreachable,
     target_broker_unreachable, route_paused, certificate_expiring]

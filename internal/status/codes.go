@@ -147,6 +147,7 @@ const (
 // Gateways and their clients. The last two codes occur only in cutovers.
 const (
 	ClientsHeld          Code = "clients_held"
+	GatewayHolding       Code = "gateway_holding"
 	GatewayUnresponsive  Code = "gateway_unresponsive"
 	GatewayMisconfigured Code = "gateway_misconfigured"
 	GatewayBypassed      Code = "gateway_bypassed"

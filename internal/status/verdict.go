@@ -166,10 +166,11 @@ func OfStopped(cause Condition, now time.Time) *Status {
 }
 
 // blocksFailover reports whether the failover command cannot succeed while a condition of the controller holds. The
-// command needs a leader, the state and every target partition. It does not need the source or the workers.
+// command needs a leader, the state, every target partition and every gateway. It does not need the source or the workers.
 func blocksFailover(c Condition) bool {
 	needed := []Code{TargetUnreachable, TargetUnknown, StateUnavailable, RouteStarting, RouteFailed, RouteNotAllowed, PromotionsUnknown, FailoverBlocked, FailedOver}
-	return c.Code == TargetPartitionOffline || c.Scope == ScopeRoute && slices.Contains(needed, c.Code)
+	return slices.Contains([]Code{TargetPartitionOffline, GatewayUnresponsive, GatewayMisconfigured}, c.Code) ||
+		c.Scope == ScopeRoute && slices.Contains(needed, c.Code)
 }
 
 // conditions returns the conditions of all observations other than the reports. Those of the sync features and of the

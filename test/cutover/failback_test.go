@@ -13,7 +13,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -93,8 +92,7 @@ func TestRoundTripOnZooKeeperWithANewLeaderInEachPlan(t *testing.T) {
 	testkit.Integration(t)
 	w := newWorld(t)
 	w.a.create("orders", 2)
-	w.extra = fmt.Sprintf("coordination: {zookeeper: %q, cluster: %s, session_timeout: 6s}\noffsets: {group: %[2]s}",
-		kafkatest.SharedZooKeeper(t).Addr(), kafkatest.Name(t, "mirror"))
+	w.useZooKeeper()
 	m := w.start("controller")
 	w.start("worker")
 	interrupt := func(req request, step string, release func()) {

@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/backoff"
@@ -20,6 +22,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // scripted sends the reports of a gateway. It has no clients and confirms every hold, unless its script changes the reports.
@@ -188,6 +191,22 @@ func TestGatewaysFollowEveryCutover(t *testing.T) {
 	require.Equal(t, s, m.gateway("three").forwardsTo("a", 4))
 }
 
+func TestGatewaysFollowARouteOnZooKeeper(t *testing.T) {
+	testkit.Integration(t)
+	w := newWorld(t)
+	w.a.create("orders", 1)
+	w.a.produce("orders", 3)
+	w.useZooKeeper()
+	m := w.start("controller")
+	w.start("worker")
+	g := m.gateway("one")
+	for i, to := range []string{"b", "a"} {
+		m.caughtUp()
+		m.promoteAndReverse()
+		require.Equal(t, []route.Offset{3}, g.forwardsTo(to, int32(i+1)).Topics["orders"].Offsets)
+	}
+}
+
 func TestFirstGatewayFindsTheActiveClusterAndUndoMovesItBack(t *testing.T) {
 	w := newWorld(t)
 	w.a.create("orders", 1)
@@ -208,6 +227,7 @@ func TestFirstGatewayFindsTheActiveClusterAndUndoMovesItBack(t *testing.T) {
 func TestBlockersOfASwitch(t *testing.T) {
 	w := newWorld(t)
 	w.topics = `include: [orders, renamed], mapping: {renamed: copy}`
+	w.route = `readiness: {ignore: ["group_not_selected:ignored"]}`
 	w.a.create("renamed", 1)
 	w.a.create("unmirrored", 1)
 	m, g := w.withGateway()
@@ -236,6 +256,7 @@ func TestBlockersOfASwitch(t *testing.T) {
 	check(clientswitch.Client{Produces: []string{"unmirrored"}}, request{}, "blocks", status.TopicNotMoved)
 	check(clientswitch.Client{Consumes: []string{"renamed"}}, request{}, "blocks", status.TopicNotMoved)
 	check(clientswitch.Client{Consumes: orders, Members: member("other", "classic")}, request{}, "blocks", status.GroupNotSelected)
+	check(clientswitch.Client{Consumes: orders, Members: member("ignored", "classic")}, request{}, "may_repeat")
 	check(clientswitch.Client{Members: member(group, "share")}, request{}, "blocks", status.GroupActive)
 	check(clientswitch.Client{Consumes: orders, Members: member(group, "consumer")}, request{}, "rejoins")
 	m.refused(status.TopicNotMoved, failover.Promote, "orders")
@@ -249,9 +270,14 @@ func TestBlockersOfASwitch(t *testing.T) {
 		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { r.Survey.Standby = standby })
 		m.refused(status.GatewayMisconfigured, failover.Promote)
 	}
+	g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { r.Survey.Active.ClusterID = "b" })
+	m.refused(status.GatewayMisconfigured, failover.Promote)
+	listed, err := m.Gateways(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, "misconfigured", listed[0].State)
 	g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { r.Applied.Generation = 5 })
 	m.refused(status.GatewayMisconfigured, failover.Promote)
-	_, err := m.ReportGateway(t.Context(), &clientswitch.Report{ID: "new", Instance: "new"})
+	_, err = m.ReportGateway(t.Context(), &clientswitch.Report{ID: "new", Instance: "new"})
 	require.Equal(t, "unavailable", codeOf(err), "the state is outdated")
 
 	id, _, err := w.a.client.ProducerID(t.Context())
@@ -325,12 +351,12 @@ func TestHoldEndsWithItsPlan(t *testing.T) {
 func TestSwitchWaitsForMembersTransactionsAndTheNextLeader(t *testing.T) {
 	w := newWorld(t)
 	m, g := w.withGateway()
-	_, end := w.a.begin("orders", 2)
 	g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) {
 		r.Members = []clientswitch.Member{{Group: "workers", ID: "m"}}
 	})
 	plan := m.begin(accepting(failover.Promote, status.OffsetsDiffer))
 	m.awaitBlocker(plan, status.GroupActive)
+	_, end := w.a.begin("orders", 2)
 	twin := m.gateway("one")
 	twin.holds(clientswitch.HoldGroups)
 	twin.stalls(clientswitch.HoldAll)
@@ -365,4 +391,125 @@ func TestStoppedGatewayBlocksUntilItIsRemoved(t *testing.T) {
 	listed, err := m.Gateways(t.Context())
 	require.NoError(t, err)
 	require.Len(t, listed, 1)
+}
+
+// useRoutes makes the next process run routes from site a to site b. The argument holds their sections "topics" by name.
+func (w *world) useRoutes(topics map[string]string) {
+	w.file = fmt.Sprintf("clusters: {a: {bootstrap: [%s]}, b: {bootstrap: [%s]}}\nserver: {listen: '127.0.0.1:0'}\n%s\nroutes:\n", w.a.address, w.b.address, w.extra)
+	for name, section := range topics {
+		w.file += fmt.Sprintf("  - {name: %s, source: a, target: b, topics: {%s}}\n", name, section)
+	}
+}
+
+func TestGatewayGetsNoDirectiveWithoutTheStateOfAPromotion(t *testing.T) {
+	for name, tc := range map[string]struct {
+		route    string
+		newState bool
+	}{"renamed route": {"renamed", false}, "renamed mirror": {route.DefaultName, true}, "both": {"renamed", true}} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			m, g := w.withGateway()
+			m.do(failover.Promote)
+			if g.stop(); tc.newState {
+				w.extra = ""
+			}
+			restart := func(topics string) {
+				require.NoError(t, m.run.Stop())
+				w.useRoutes(map[string]string{tc.route: topics})
+				m = w.run().on(tc.route)
+			}
+			restart(w.topics)
+			await(t, func() error { _, err := m.Gateways(t.Context()); return err })
+			_, err := m.ReportGateway(t.Context(), &clientswitch.Report{ID: "new", Instance: "new"})
+			require.ErrorContains(t, err, "orders")
+
+			restart(w.topics + ", exclude: [orders]")
+			m.gateway("new").forwardsTo("a", 0)
+		})
+	}
+}
+
+func TestPromoteFindsClientsOfAnotherRoute(t *testing.T) {
+	w := newWorld(t)
+	w.a.create("orders", 1)
+	w.a.create("other", 1)
+	w.useRoutes(map[string]string{"one": "include: [orders]", "two": "include: [other]"})
+	one := w.run().on("one")
+	two := one.on("two")
+	one.caughtUp()
+	two.caughtUp()
+	two.gateway("g").serves(clientswitch.Client{Produces: []string{"orders"}})
+	one.refused(status.TopicNotMoved, failover.Promote)
+	two.complete(accepting(failover.Promote, status.TopicNotMoved))
+	one.do(failover.Promote) // the client is on the target now
+}
+
+func TestRouteIsNotReadyIfClientsWouldBlockAFailover(t *testing.T) {
+	w := newWorld(t)
+	m, g := w.withGateway()
+	w.a.consume("orders", 3)
+	m.awaitProblems()
+	g.serves(clientswitch.Client{Produces: []string{"unmirrored"}})
+	m.awaitProblems(status.FailoverBlocked)
+	require.False(t, m.awaitStatus(status.StateMirroring, 0).FailoverPossible)
+	g.follows(nil)
+	m.awaitProblems()
+	w.a.transact("orders")
+	w.a.produce("orders", 1)
+	m.caughtUp()
+	m.refuses(status.OffsetsDiffer, accepting(failover.Failover, status.SourceReachable))
+	m.awaitProblems(status.FailoverBlocked)
+}
+
+func TestGatewayThatMissesTheEndOfAHoldIsReported(t *testing.T) {
+	w := newWorld(t)
+	m, g := w.withGateway()
+	g.stalls(clientswitch.HoldAll)
+	plan := m.begin(request{Kind: failover.Promote})
+	g.holds(clientswitch.HoldAll)
+	g.change(func() { g.api = m.on("unknown") })
+	plan, err := m.CancelCutover(t.Context(), plan.ID)
+	require.NoError(t, err)
+	require.Contains(t, codes(plan.Warnings), status.GatewayHolding)
+
+	require.NoError(t, m.run.Kill())
+	m = w.run()
+	m.awaitStatus(status.StateDegraded, 0, status.GatewayHolding)
+	g.change(func() { g.api = m })
+	m.awaitStatus(status.StateMirroring, 0)
+}
+
+func TestLongTransactionEndsBeforeTheHold(t *testing.T) {
+	w := newWorld(t)
+	m, g := w.withGateway()
+	_, end := w.a.begin("orders", 2)
+	plan, err := m.request(request{Kind: failover.Promote, DryRun: true})
+	require.NoError(t, err)
+	require.Contains(t, codes(plan.Warnings), status.OpenTransaction)
+	plan = m.begin(accepting(failover.Promote, status.OffsetsDiffer))
+	m.awaitBlocker(plan, status.OpenTransaction)
+	require.Zero(t, g.awaits(func(*clientswitch.Directive) bool { return true }).Revision)
+	end(kgo.TryCommit)
+	require.NotContains(t, codes(m.requireDone(plan).Warnings), status.OpenTransaction)
+}
+
+func TestMemberThatKeepsItsPartitionsMayRepeat(t *testing.T) {
+	w := newWorld(t)
+	m, g := w.withGateway()
+	g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) {
+		r.Members = []clientswitch.Member{{Group: "workers", ID: "1", Released: true}, {Group: "workers", ID: "2"}}
+		for i, member := range r.Members {
+			r.Survey.Clients = append(r.Survey.Clients, clientswitch.Client{ClientID: member.ID, Connections: 1, Members: r.Members[i : i+1]})
+		}
+	})
+	clients := m.complete(accepting(failover.Promote, status.GroupActive)).Clients
+	require.Equal(t, []string{"rejoins", "may_repeat"}, []string{clients[0].Outcome, clients[1].Outcome})
+}
+
+func TestStandbyWithoutTheGroupProtocolBlocksASwitch(t *testing.T) {
+	w := newWorld(t)
+	w.b = newSite(t, "b", kfake.MaxVersions(kversion.V3_4_0()))
+	m, g := w.withGateway()
+	g.serves(clientswitch.Client{Members: []clientswitch.Member{{Group: group, ID: "m", Protocol: clientswitch.ProtocolConsumer}}})
+	m.refused(status.GroupActive, failover.Promote)
 }

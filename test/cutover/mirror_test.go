@@ -85,6 +85,11 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
+func (w *world) useZooKeeper() {
+	w.extra = fmt.Sprintf("coordination: {zookeeper: %q, cluster: %s, session_timeout: 6s}\noffsets: {group: %[2]s}",
+		kafkatest.SharedZooKeeper(w.t).Addr(), kafkatest.Name(w.t, "mirror"))
+}
+
 // process is a running program. Its methods use the route Client.Route.
 type process struct {
 	*client.Client

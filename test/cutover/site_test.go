@@ -36,9 +36,9 @@ type site struct {
 }
 
 // newSite starts an embedded cluster.
-func newSite(t *testing.T, name string) *site {
+func newSite(t *testing.T, name string, opts ...kfake.Opt) *site {
 	t.Helper()
-	c, err := embedded.NewCluster(t.Context(), kfake.NumBrokers(1), kfake.ClusterID(name))
+	c, err := embedded.NewCluster(t.Context(), append(opts, kfake.NumBrokers(1), kfake.ClusterID(name))...)
 	require.NoError(t, err)
 	s := siteAt(t, name, c.ListenAddrs()[0])
 	s.use(c)

@@ -76,8 +76,12 @@ func logLevel(logs io.Writer) string {
 }
 
 func (w *world) runGateway(ctx context.Context, g *gateway, logs io.Writer) {
+	api := []string{apiService}
+	if g.stateful { // it has no load balancer
+		api = w.apiAddresses()
+	}
 	args := []string{
-		"gateway", "--upstream", w.sites[0].address, "--target-upstream", w.sites[1].address, "--api", "http://" + apiService,
+		"gateway", "--upstream", w.sites[0].address, "--target-upstream", w.sites[1].address, "--api", strings.Join(api, ","),
 		"--listen", g.address, "--advertise", gatewayService, "--port-range", "9100-9102", "--log-level", logLevel(logs),
 	}
 	if g.stateful {

@@ -113,16 +113,21 @@ func (w *world) applyLinks(g *gateway) {
 	}
 }
 
-func (w *world) gatewayDialer(g *gateway) func(context.Context, string, string) (net.Conn, error) {
-	host, apiHost := g.host, g.apiHost()
-	var processes []string
+func (w *world) apiAddresses() (all []string) {
 	for _, p := range w.processes {
-		processes = append(processes, p.address)
+		all = append(all, p.address)
 	}
+	return all
+}
+
+func (w *world) gatewayDialer(g *gateway) func(context.Context, string, string) (net.Conn, error) {
+	host, apiHost, processes := g.host, g.apiHost(), w.apiAddresses()
 	var turn atomic.Int32
 	return func(_ context.Context, _, address string) (net.Conn, error) {
 		if address == apiService {
 			return w.net.dial(apiHost, w.net.balance(processes, int(turn.Add(1))), w.tap.watchDirectives)
+		} else if slices.Contains(processes, address) {
+			return w.net.dial(apiHost, address, w.tap.watchDirectives)
 		}
 		return w.net.dial(host, address, func(c *conn) {
 			watchRequests(c, &w.tap.loseAtBroker, func(key kmsg.Key) {

@@ -246,7 +246,7 @@ const gatewaysPath = "/api/v1/gateways"
 // ReportGateway sends the report of a gateway. The response takes up to clientswitch.PollTimeout if there is no new directive.
 func (c *Client) ReportGateway(ctx context.Context, report *clientswitch.Report) (*clientswitch.Directive, error) {
 	directive := new(clientswitch.Directive)
-	if err := c.Send(ctx, http.MethodPost, gatewaysPath+"/reports", report, directive); err != nil {
+	if err := c.Send(ctx, http.MethodPost, "/api/v1/gateway-reports", report, directive); err != nil {
 		return nil, err
 	}
 	return directive, nil
