@@ -20,6 +20,11 @@ import (
 const (
 	switchPartitions = 100
 	costPartitions   = 8
+
+	// Without these limits on the request rate, the brokers use both cores of a small machine, and the clients pause for
+	// seconds without any switch. librdkafka sends a request for each partition.
+	switchLinger         = 100 * time.Millisecond
+	librdkafkaPartitions = 10
 )
 
 // switchRoute is a route with one topic, which has the name of the route's deployment.
@@ -72,10 +77,10 @@ func (l *testEnv) switchPauses(ctx context.Context) (rep *report, err error) {
 	bootstrap, err := r.StartBalanced(ctx, r.upstreams...)
 	apps, figures, rate := &st.Applications{Dir: r.Dir}, newMetricLog(), int(l.records(5000, 500))
 	defer apps.Close()
-	start := func(library, kind string, rate int) {
+	start := func(library, kind string, partitions, rate int) {
 		err = errors.Join(err, apps.Start(ctx, &st.Client{
 			Name: "switch-" + library + "-" + kind, Library: library, Kind: kind, Bootstrap: bootstrap,
-			Topics: []string{"switch"}, Partitions: switchPartitions, Rate: rate, FetchWait: 100 * time.Millisecond,
+			Topics: []string{"switch"}, Partitions: partitions, Rate: rate, Linger: switchLinger, FetchWait: switchLinger,
 		}))
 	}
 	measure := func(event string, heartbeat time.Duration) {
@@ -93,20 +98,29 @@ func (l *testEnv) switchPauses(ctx context.Context) (rep *report, err error) {
 			}
 		}
 	}
-	start(st.Franz, st.Idempotent, rate*9/20)
-	start(st.Java4, st.Idempotent, rate*9/20)
-	start(st.Librdkafka, st.Idempotent, rate/10) // librdkafka sends a request for each partition, which here means for each record
-	start(st.Java4, st.Eager, 0)
-	start(st.Franz, st.Cooperative, 0)
-	err = errors.Join(err, pause(ctx, 15*time.Second)) // the JVMs warm up
+	start(st.Franz, st.Idempotent, switchPartitions, rate*49/100)
+	start(st.Java4, st.Idempotent, switchPartitions, rate*49/100)
+	start(st.Librdkafka, st.Idempotent, librdkafkaPartitions, rate*2/100)
+	start(st.Java4, st.Eager, switchPartitions, 0)
+	start(st.Franz, st.Cooperative, switchPartitions, 0)
+	warmUp := 90 * time.Second // the JVMs compile their code
+	if l.opts.quick {
+		warmUp /= 6
+	}
+	err = errors.Join(err, pause(ctx, warmUp))
+	for _, c := range apps.Clients {
+		figures.note(metric{event: "no switch", name: "each client, pause in seconds", decimals: 2, goal: none},
+			apps.History(c).LongestPause(time.Now().Add(-warmUp/6), time.Now(), c.Partitions).Seconds())
+	}
 	measure("classic groups", 3*time.Second)
-	start(st.Java4, st.KIP848, 0)
+	start(st.Java4, st.KIP848, switchPartitions, 0)
 	measure("with a KIP-848 group", 5*time.Second)
 	rep = newReport(fmt.Sprintf("%d partitions, %s records/s of about 30 bytes, two gateways behind a TCP load balancer, and one Kafka %s broker in each cluster. "+
+		"Java and franz-go have `linger.ms=%d`, and librdkafka writes 2 %% of the records to %d of the partitions. "+
 		"A pause is the longest time without an acknowledged or consumed record in any one partition. "+
 		"The heartbeat intervals (3 s, and 5 s with KIP-848) and `group.initial.rebalance.delay.ms` (3 s) are Kafka's defaults. "+
 		"All groups wait for the slowest member, so their goal is the longest heartbeat interval plus 5 s.",
-		switchPartitions, thousands(float64(rate)), kafkatest.Kafka4))
+		switchPartitions, thousands(float64(rate)), kafkatest.Kafka4, switchLinger.Milliseconds(), librdkafkaPartitions))
 	rep.results = figures.ownTable()
 	return rep, err
 }
@@ -118,7 +132,7 @@ func (l *testEnv) switchOnce(ctx context.Context, r *switchRoute, apps *st.Appli
 	start, pauses := time.Now(), map[*st.Client]time.Duration{}
 	err := errors.Join(l.promoteRoute(ctx, r, "--reverse"), apps.AwaitProgress(ctx, apps.Clients))
 	for _, c := range apps.Clients {
-		pauses[c] = apps.History(c).LongestPause(start, time.Now(), switchPartitions)
+		pauses[c] = apps.History(c).LongestPause(start, time.Now(), c.Partitions)
 		l.logf("%s paused for %s", c.Name, pauses[c])
 	}
 	return pauses, err

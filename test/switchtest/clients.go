@@ -45,6 +45,7 @@ type Client struct {
 	Topics        []string
 	Partitions    int           // of each topic
 	Rate          int           // records per second
+	Linger        time.Duration // of a Java or franz-go producer; 0 means the default
 	FetchWait     time.Duration // sarama keeps its default, because its group requests wait for its Fetch requests
 	// CAFile turns on TLS and SASL.
 	CAFile, User, Password string
@@ -68,6 +69,7 @@ func (c *Client) settings() []string {
 	return []string{
 		"kind=" + c.Kind, "group=" + c.Name, "bootstrap=" + c.Bootstrap, "topics=" + strings.Join(c.Topics, ","),
 		"partitions=" + strconv.Itoa(c.Partitions), "rate=" + strconv.Itoa(c.Rate), "abort_every=" + strconv.Itoa(AbortEvery),
+		"linger_ms=" + strconv.FormatInt(c.Linger.Milliseconds(), 10),
 		"fetch_min_bytes=65536", "fetch_wait_ms=" + strconv.FormatInt(c.FetchWait.Milliseconds(), 10),
 		"mechanism=" + mechanism, "ca=" + c.CAFile, "user=" + c.User, "password=" + c.Password,
 	}

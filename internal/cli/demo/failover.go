@@ -122,7 +122,7 @@ func (d *failoverDemo) cutOver(ctx context.Context, request failover.Request) (f
 	for id := plan.ID; err == nil && !plan.State.Finished(); {
 		backoff.Sleep(ctx, failoverPoll)
 		if plan, err = d.api.Cutover(ctx, id); client.Retriable(err) {
-			plan.State, err = failover.Running, ctx.Err() // while a route reverses, its name can select the direction that lacks the plan
+			plan.State, err = failover.Running, ctx.Err() // a direction is unavailable while it starts or is removed
 		}
 	}
 	if err != nil {

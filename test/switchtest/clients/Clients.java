@@ -90,6 +90,9 @@ public class Clients extends Thread {
   }
 
   KafkaProducer<String, String> producer() {
+    if (!settings.get("linger_ms").equals("0")) {
+      config.put("linger.ms", settings.get("linger_ms"));
+    }
     return new KafkaProducer<>(config, new StringSerializer(), new StringSerializer());
   }
 

@@ -14,6 +14,9 @@ func newFranz(c client, opts ...kgo.Opt) (*kgo.Client, error) {
 	if c["mechanism"] != "" {
 		opts = append(opts, kgo.DialTLSConfig(c.tls()), kgo.SASL(scram.Auth{User: c["user"], Pass: c["password"]}.AsSha512Mechanism()))
 	}
+	if linger := c.number("linger_ms"); linger > 0 {
+		opts = append(opts, kgo.ProducerLinger(time.Duration(linger)*time.Millisecond))
+	}
 	return kgo.NewClient(append(opts, kgo.SeedBrokers(c["bootstrap"]), kgo.ClientID(c["name"]), kgo.DefaultProduceTopic(c["topics"]),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.WithLogger(kgo.BasicLogger(os.Stderr, kgo.LogLevelInfo, prefix)))...)
 }
