@@ -71,23 +71,27 @@ func (d *draft) checkOtherGateways(ctx context.Context, o *observation) {
 	if d.plan.Kind == Undo {
 		old = o.route.TargetCluster
 	}
+	unknown := rule{
+		code: status.TopicNotMoved, summary: "the clients of another route's gateways are not all known", remedy: "Make sure that they do not use the topics.",
+	}
 	for _, m := range d.deps.Opposite.Others().Managers {
-		other := m.loadedTerm()
+		other, name := m.loadedTerm(), route.NameOf(m.deps.Route.Key())
+		if other == nil && d.plan.Kind != Failover {
+			d.notes.add(unknown, "the state of route "+name+" has not been read")
+		}
 		if other == nil || !other.gateways.View().ForwardsTo(old) {
 			continue
 		}
 		v, r := other.gateways.View(), rule{
 			code: status.TopicNotMoved, remedy: "Stop these clients, or connect them to a gateway of this route.",
-			summary: "clients use the topics through the gateways of route " + route.NameOf(m.deps.Route.Key()) + ", which do not move",
+			summary: "clients use the topics through the gateways of route " + name + ", which do not move",
 		}
 		if d.plan.Kind != Failover {
 			other.gateways.RequestSurvey()
 			v, r.effect, r.acceptable = other.gateways.AwaitSurvey(ctx), refuses, true
-		}
-		for _, id := range slices.Concat(v.Unresponsive(), v.Unsurveyed()) {
-			d.notes.addSubject(rule{
-				code: status.TopicNotMoved, summary: "the clients of another route's gateways are unknown", remedy: "Make sure that they do not use the topics.",
-			}, status.ScopeResource, id, "")
+			for _, id := range v.MayLackClients() {
+				d.notes.add(unknown, "gateway "+id+" of route "+name)
+			}
 		}
 		d.notes.addUsers(r, v, o, d.plan.Kind)
 	}

@@ -105,7 +105,7 @@ func (*fakeRoute) Marks(context.Context) (map[string]loops.Promotion, error) {
 	return map[string]loops.Promotion{}, nil
 }
 
-func (*fakeRoute) MarkedByAnyRoute(context.Context) ([]string, error) { return nil, nil }
+func (*fakeRoute) MarkedTopics(context.Context, bool) ([]string, error) { return nil, nil }
 
 func (*fakeRoute) Permit(string, string) error                       { return nil }
 func (*fakeRoute) Paused() bool                                      { return false }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -79,32 +78,37 @@ func (t *term) register(ctx context.Context, report *clientswitch.Report) error 
 			}
 		}
 	}
-	if report.Applied == nil && !report.Leaving {
+	v := t.gateways.View()
+	if !report.Leaving && (report.Applied == nil || !v.Used() && !report.OnTarget) {
 		if err := errors.Join(t.checkActiveKnown(ctx), t.readClusterIDs(ctx)); err != nil {
 			return err
 		}
-		defer backoff.Wake(t.watch.wake) // for checkClientBlockers
 	}
-	return t.gateways.Register(ctx, report)
+	err := t.gateways.Register(ctx, report)
+	if !v.OnSource() && t.gateways.View().OnSource() {
+		backoff.Wake(t.watch.firstGateway)
+	}
+	return err
 }
 
 // checkActiveKnown fails if the loop markers show a promotion that the state lacks. A gateway would then forward to the old
 // source. A state that has never had a gateway may be that of a renamed route, so the markers of all routes count for it.
 func (t *term) checkActiveKnown(ctx context.Context) error {
-	own, err := t.deps.Mirror.OnlyMarked(ctx)
-	marked := slices.Collect(maps.Keys(own))
-	if err == nil && len(marked) == 0 && !t.gateways.View().Used() {
-		marked, err = t.deps.Mirror.MarkedByAnyRoute(ctx)
+	if t.activeKnown.Load() { // the state cannot go back during a term
+		return nil
 	}
+	marked, err := t.deps.Mirror.MarkedTopics(ctx, !t.gateways.View().Used())
 	if err != nil {
 		return fmt.Errorf("the active cluster is unknown, because the promotions cannot be read on %s: %w", t.deps.Route.Target, err)
 	}
 	s := t.state.Load()
 	if marked = slices.DeleteFunc(marked, func(name string) bool { return s.promoted[name] != nil }); len(marked) > 0 {
 		return fmt.Errorf("the active cluster is unknown, because topic %s was promoted to %s, and the route's state lacks that promotion; "+
-			"undo a rename of the mirror or the route, restore a later backup with `causeway restore`, or add the topic to route.topics.exclude",
-			slices.Min(marked), t.deps.Route.Target)
+			"undo a rename of the mirror or the route, or restore a later backup with `causeway restore`; only if no client of a gateway "+
+			"uses the topic, you can add it to route.topics.exclude, and the gateways then forward to %s",
+			slices.Min(marked), t.deps.Route.Target, t.deps.Route.Source)
 	}
+	t.activeKnown.Store(true)
 	return nil
 }
 
@@ -163,8 +167,8 @@ func (t *term) gatewayConditions() []status.Condition {
 	if v.Hold != nil {
 		all = append(all, status.ClientsHeld.OfRoute(fmt.Sprintf("cutover %s, phase %s", v.Hold.Plan, v.Hold.Phase)))
 	}
-	for _, id := range v.MayStillHold() {
-		if slices.Contains(v.Unresponsive(), id) {
+	if v.DirectiveAge() >= gateways.ResponseTimeout {
+		for _, id := range v.MayStillHold() {
 			all = append(all, status.GatewayHolding.Of(status.ScopeResource, id, ""))
 		}
 	}
@@ -182,28 +186,30 @@ func (t *term) checkClientBlockers(ctx context.Context) {
 		return
 	}
 	defer t.watch.checkingClients.Unlock()
-	mirrored, v := t.watch.mirrored.Load(), t.gateways.View()
-	if mirrored == nil || !v.OnSource() {
+	v := t.gateways.View()
+	if !v.OnSource() {
 		t.watch.clientBlockers.Store(nil)
 		return
 	} else if v.Hold != nil { // the reads would delay the switch
 		return
 	}
 	a := &attempt{storedPlan: t.newPlan(&Request{Options: Options{Kind: Failover}})}
-	for name, topic := range *mirrored {
+	mirrored, unknown := t.topics(ctx)
+	for name, topic := range mirrored {
 		a.include(name, topic)
 	}
 	v = t.gateways.AwaitSurvey(ctx)
-	limited, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
+	limited, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	var reasons []string
-	if o, err := t.observeLogs(limited, a.topics(), false); err != nil {
-		reasons = append(reasons, "the clients of the gateways cannot be checked: "+err.Error())
+	if o, err := t.observeLogs(limited, a.topics(), false); err != nil || unknown != nil {
+		reasons = append(reasons, "the clients of the gateways cannot be checked: "+cmp.Or(unknown, err).Error())
 	} else {
 		a.checkMoves(t.clientFactsOf(v, o, Failover))
 	}
 	for _, f := range a.list(&a.Plan, refuses, fails) {
-		if !status.Ignored(t.deps.Ignored(), f.Condition) {
+		outsideGroup := f.Code == status.OffsetsDiffer && f.Scope == status.ScopeTopic // ignoring the code is safe only for members
+		if outsideGroup || !status.Ignored(t.deps.Ignored(), f.Condition) {
 			reasons = append(reasons, fmt.Sprintf("%s: %s (%s)", f.Summary, f.Message, f.Code))
 		}
 	}

@@ -95,8 +95,8 @@ type Mirror interface {
 	MarkPromoted(ctx context.Context) error
 	// Marks returns the promotions that the loop markers list, by source topic.
 	Marks(ctx context.Context) (map[string]loops.Promotion, error)
-	// MarkedByAnyRoute returns the selected source topics that are promoted according to the loop markers of all routes.
-	MarkedByAnyRoute(ctx context.Context) ([]string, error)
+	// MarkedTopics returns the route's source topics that are promoted according to its loop markers, or to those of all routes.
+	MarkedTopics(ctx context.Context, allRoutes bool) ([]string, error)
 	// DeleteLoopMarkers deletes the route's loop markers of the given target topics.
 	DeleteLoopMarkers(ctx context.Context, targets []string) error
 }
@@ -163,7 +163,7 @@ type Others struct {
 	Writers map[string]string
 	// SameSource lists the routes that mirror topics from the same source.
 	SameSource []string
-	// Managers has an entry for each direction of the routes.
+	// Managers has an entry for each direction that uses one of the two clusters.
 	Managers []*Manager
 	// Unknown is why Conflicts and Writers may be incomplete, or nil.
 	Unknown error
@@ -217,6 +217,8 @@ type term struct {
 	watch    watch
 	gateways *gateways.Registry
 	attempts sync.Map // the context.CancelFunc of the latest attempt of each running plan, by ID
+
+	activeKnown atomic.Bool // checkActiveKnown has succeeded
 }
 
 // New returns a Manager. It does no I/O.
@@ -230,7 +232,8 @@ func New(cfg Config, deps Deps) *Manager {
 // when ctx has ended.
 func (m *Manager) Lead(ctx context.Context) func(context.Context) error {
 	t := &term{Manager: m, done: ctx.Done(), loaded: make(chan struct{}), wake: make(chan struct{}, 1)}
-	t.watch.wake, t.gateways = make(chan struct{}, 1), gateways.New(m.deps.Store, m.deps.Route)
+	t.watch.wake, t.watch.firstGateway = make(chan struct{}, 1), make(chan struct{}, 1)
+	t.gateways = gateways.New(m.deps.Store, m.deps.Route)
 	m.term.Store(t)
 	return t.run
 }
@@ -256,6 +259,11 @@ func (t *term) run(ctx context.Context) error {
 	defer watching.Wait()
 	watching.Go(func() { t.limitHolds(ctx) })
 	watching.Go(func() { t.runWatcher(ctx) })
+	watching.Go(func() {
+		for more := true; more; more = backoff.SleepOrWake(ctx, t.cfg.WatchInterval, t.watch.firstGateway) {
+			t.checkClientBlockers(ctx)
+		}
+	})
 	watching.Go(func() { backoff.Every(ctx, t.cfg.WatchInterval, func() { t.checkTargetID(ctx) }) })
 	watching.Go(func() {
 		backoff.Every(ctx, standbyWatchFactor*t.cfg.WatchInterval, func() {

@@ -243,7 +243,7 @@ func (a *attempt) checkClients(f *clientFacts) {
 	}
 	for _, id := range f.view.SharedIDs() {
 		a.addSubject(rule{
-			code: status.GatewayMisconfigured, summary: "several gateways have the same ID, so one that is cut off can count as restarted",
+			code: status.GatewayMisconfigured, summary: "several gateways have the same ID, so their restarts cannot be recognized",
 			remedy: "Give each gateway its own host name or `--listen` port.",
 		}, status.ScopeResource, id, "")
 	}

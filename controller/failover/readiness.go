@@ -36,7 +36,7 @@ func (m *Manager) Readiness(ctx context.Context, patterns []string) (Readiness, 
 	defer cancel()
 	checks.Go(func() { _ = t.discover(ctx) })
 	checks.Go(func() { t.checkTargetID(ctx) })
-	checks.Go(func() { t.checkClientBlockers(ctx) })
+	checks.Go(func() { t.checkClientBlockers(limited) })
 	if t.deps.Inventory != nil && len(topics) > 0 {
 		checks.Go(func() {
 			_ = t.deps.Inventory.Refresh(limited) // the verdict reports a failure

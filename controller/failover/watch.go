@@ -21,7 +21,8 @@ import (
 
 // watch holds the latest results of the watcher. They let the status be computed without I/O.
 type watch struct {
-	wake chan struct{} // signals the end of a plan, and a new gateway
+	wake         chan struct{} // signals the end of a plan
+	firstGateway chan struct{} // signals that clientBlockers is needed
 	// mirrored is the latest result of Mirror.Topics, or nil.
 	mirrored atomic.Pointer[map[string]Topic]
 	listing  sync.Mutex // keeps an older result from replacing a newer one
@@ -71,7 +72,6 @@ func (t *term) runWatcher(ctx context.Context) {
 	reported := map[string]report{}
 	for more := true; more; more = backoff.SleepOrWake(ctx, t.cfg.WatchInterval, t.watch.wake) {
 		_, err := t.topics(ctx)
-		t.checkClientBlockers(ctx)
 		if err = errors.Join(err, t.readGaps(ctx), t.tidyDirections(ctx), t.checkSource(ctx)); err != nil {
 			t.deps.Log.Debug("failed to check the promoted topics; retrying", "error", err)
 		}

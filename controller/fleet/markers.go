@@ -159,11 +159,14 @@ func (m *cutoverMirror) Marks(ctx context.Context) (map[string]loops.Promotion, 
 	return marks, ignoreDenial(err)
 }
 
-// MarkedByAnyRoute implements failover.Mirror. The latest promotion of a topic decides, because a route that was removed cannot
+// MarkedTopics implements failover.Mirror. The latest promotion of a topic decides, because a route that was removed cannot
 // end its own.
-func (m *cutoverMirror) MarkedByAnyRoute(ctx context.Context) (topics []string, err error) {
-	names, err := m.controller.deps.Target.Groups.Groups(ctx, loops.GroupPrefix)
-	latest := map[string]loops.Promotion{}
+func (m *cutoverMirror) MarkedTopics(ctx context.Context, allRoutes bool) (topics []string, err error) {
+	stopped, err := m.OnlyMarked(ctx) // it includes the topics that an operator has added
+	names, latest := []string{m.controller.markerGroup()}, map[string]loops.Promotion{}
+	if err == nil && allRoutes {
+		names, err = m.controller.deps.Target.Groups.Groups(ctx, loops.GroupPrefix)
+	}
 	for _, group := range slices.DeleteFunc(names, func(name string) bool { return !loops.HoldsMarkers(name) }) {
 		marks, err := m.controller.marks(ctx, group)
 		if ignoreDenial(err) != nil {
@@ -176,7 +179,7 @@ func (m *cutoverMirror) MarkedByAnyRoute(ctx context.Context) (topics []string, 
 		}
 	}
 	for name, p := range latest {
-		if !p.Ended && m.controller.Selects(name) {
+		if !p.Ended && (m.controller.Selects(name) || stopped[name].Partitions > 0) {
 			topics = append(topics, name)
 		}
 	}

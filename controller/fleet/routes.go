@@ -137,10 +137,12 @@ func (o opposite) Others() failover.Others {
 			continue
 		}
 		other := &c.file.Route
-		found.Managers = append(found.Managers, c.cutovers)
 		toSource, toTarget := sameCluster(&other.Target, &own.Source), sameCluster(&other.Target, &own.Target)
 		if _, err := c.Term(); err != nil && (toSource || toTarget) {
 			found.Unknown = fmt.Errorf("route %s may also write the topics on %s: %w", key, other.Target.Name, err)
+		}
+		if c.cutovers != nil && (toSource || toTarget || sameCluster(&other.Source, &own.Source) || sameCluster(&other.Source, &own.Target)) {
+			found.Managers = append(found.Managers, c.cutovers)
 		}
 		topics := c.syncedTopics()
 		if len(topics) > 0 && sameCluster(&other.Source, &own.Source) {

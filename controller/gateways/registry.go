@@ -182,7 +182,12 @@ func (r *Registry) update(ctx context.Context, change func(*View) error) error {
 	if err != nil {
 		return fmt.Errorf("access the stored state of the gateways: %w", err)
 	}
-	r.publish(func(v *View) { v.Record, v.Switch, v.since = stored, current, cmp.Or(v.since, time.Now()) })
+	r.publish(func(v *View) {
+		if v.Version != stored.Version {
+			v.directedAt = time.Now()
+		}
+		v.Record, v.Switch, v.since = stored, current, cmp.Or(v.since, time.Now())
+	})
 	if errors.Is(rejected, errUnchanged) {
 		return nil
 	}

@@ -41,6 +41,7 @@ type View struct {
 	Switch *Switch
 
 	now, since time.Time // since is when this leader began to accept reports
+	directedAt time.Time // when this leader first had the current version
 	reverse    bool
 	clusters   [2]clientswitch.Cluster // the source and the target of the direction
 	contacts   map[string]*contact     // by instance
@@ -53,6 +54,9 @@ func (v *View) Owned() bool { return v.Released == "" && (!v.reverse || v.Adopte
 
 // Moved reports whether the clients use the target of the direction.
 func (v *View) Moved() bool { return v.OnTarget != v.reverse }
+
+// DirectiveAge returns how long this leader has sent the current directive.
+func (v *View) DirectiveAge() time.Duration { return v.now.Sub(v.directedAt) }
 
 // Used reports whether a gateway has ever registered.
 func (v *View) Used() bool { return len(v.Instances) > 0 || !v.RemovedAt.IsZero() }
@@ -152,9 +156,7 @@ func (v *View) Unconfirmed() []string {
 
 // MayStillHold lists the gateways that have not confirmed the end of HoldAll.
 func (v *View) MayStillHold() []string {
-	return v.where(func(c *contact) bool {
-		return v.Owned() && v.Hold == nil && v.Instances[c.Instance].Held && !v.applied(c)
-	})
+	return v.where(func(c *contact) bool { return v.Owned() && v.Hold == nil && v.registration(c.Instance).Held })
 }
 
 // SharedIDs lists the IDs that several registered gateways have.
@@ -303,7 +305,7 @@ func (v *View) List(route string) []clientswitch.Gateway {
 		if slices.Contains(unresponsive, c.ID) {
 			g.State = Unresponsive
 			continue
-		} else if c.Confirmed && v.ahead(&c.Report) || v.Hold != nil && c.Applied != nil && !c.Abandoned {
+		} else if c.Confirmed || v.Hold != nil && c.Applied != nil && !c.Abandoned {
 			g.State = Holding
 		}
 		if s := v.survey(c); s != nil {

@@ -271,7 +271,7 @@ func bodies() map[string]string {
 		"from":5,"to":9,"at":"2026-01-02T15:04:05Z"}`
 	return map[string]string{
 		"POST /api/v1/gaps/accept":                                 `{"gaps":[` + gap + `]}`,
-		"POST /api/v1/gateway-reports":                            `{"id":"g","instance":"1"}`,
+		"POST /api/v1/gateway-reports":                             `{"id":"g","instance":"1"}`,
 		"POST /api/v1/gaps/records":                                gap,
 		"POST /api/v1/topics":                                      `{"topic":"orders"}`,
 		"POST /api/v1/topics/{topic}/expand":                       `{"partitions":6}`,

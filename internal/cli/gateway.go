@@ -134,6 +134,9 @@ func (c *gatewayCommand) run(ctx context.Context, stdout, stderr io.Writer) erro
 // apiPool has a client for each URL in --api. Any process of the mirror forwards a report to the leader.
 type apiPool []*client.Client
 
+// poolDialTimeout allows for one retransmission of the TCP SYN.
+const poolDialTimeout = 1500 * time.Millisecond
+
 func (p *apiPool) open(flags apiFlags) error {
 	for address := range strings.SplitSeq(flags.url, ",") {
 		flags.url = strings.TrimSpace(address)
@@ -154,6 +157,15 @@ func (p *apiPool) close() {
 
 // report implements gateway.Deps.Report. It tries each URL once, starting with the one that has responded last.
 func (p *apiPool) report(ctx context.Context, name string, r *clientswitch.Report) (_ *clientswitch.Directive, errs error) {
+	if host := program.HostOf(ctx); len(*p) > 1 { // the URLs of a lost site must not make the gateway unresponsive
+		dial := host.Dial
+		host.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(ctx, poolDialTimeout)
+			defer cancel()
+			return dial(ctx, network, address)
+		}
+		ctx = program.WithHost(ctx, host)
+	}
 	for range *p {
 		d, err := (*p)[0].ForRoute(name).ReportGateway(ctx, r)
 		if err == nil || errors.Is(ctx.Err(), context.Canceled) {

@@ -93,7 +93,7 @@ func (f *follower) side(target bool) *side {
 	return &f.source
 }
 
-// load reads the state directory. It ignores the state of another gateway: that may be a copy, and no switch has waited for a copy.
+// load reads the state directory. It ignores the state of another gateway, because a copied directory can name the old cluster.
 func (f *follower) load(ctx context.Context, address string) error {
 	if f.deps.State != nil {
 		entries, err := f.deps.State.Get(ctx, stateKey)
@@ -251,7 +251,7 @@ func (f *follower) accept(ctx context.Context, d *clientswitch.Directive) error 
 		return fmt.Errorf("the leader's state %+v does not follow the gateway's state %+v; see `causeway gateways list`", d.Version, old.Version)
 	case d.Generation > 0 && d.Switch == nil:
 		return fmt.Errorf("the leader has not described switch %d", d.Generation)
-	case !reflect.DeepEqual(d, old): // a new survey ID is not worth a write, for which held clients would wait
+	case !reflect.DeepEqual(d, old): // a new survey ID is not stored, because the write would delay held clients
 		f.state.Directive = d
 		f.unsaved = f.unsaved || old == nil || d.Version != old.Version || d.Active != old.Active || d.Standby != old.Standby
 	}

@@ -791,8 +791,8 @@
   severity: warning
   summary: gateways have not confirmed the end of a hold, so their clients may still wait
   remedy: >-
-    Repair the gateway's connection to the API, or restart it with the URLs of all processes in `--api`. If it is stopped for
-    good, delete its `--state`, and run `causeway gateways remove ID`.
+    Repair the gateway's connection to the API, or restart it with the URLs of all processes in `--api`. If it is stopped
+    permanently, delete its `--state`, and run `causeway gateways remove ID`.
   details: >-
     A gateway that holds all requests cannot resume by itself, because it does not know whether the other gateways have switched.
   failover: not ready
@@ -1115,11 +1115,15 @@
     The check uses the timestamps of the records, and covers only the time that all gateways have observed. It cannot
     distinguish two producers without idempotence. A write during the hold always ends the cutover.
 - code: topic_not_moved
-  severity: warning
+  severity: info
   summary: clients of gateways use topics that are not mirrored with the same name and partitions
   remedy: >-
     Add the topics to `route.topics.include`, or connect these clients to their cluster directly.
     If the standby has more partitions, add them on the active cluster too.
+  details: >-
+    The status shows this blocker as `failover_blocked`. A cutover needs `--accept topic_not_moved` even if the code is ignored.
+  failover: not ready
+  ignorable: true
 - code: application_split
   severity: warning
   summary: the cutover has only some of the topics of applications that read and write

@@ -144,7 +144,7 @@ const (
 	CutoverInProgress   Code = "cutover_in_progress"
 )
 
-// Gateways and their clients. The last two codes occur only in cutovers.
+// Gateways and their clients. The last two codes are blockers of cutovers.
 const (
 	ClientsHeld          Code = "clients_held"
 	GatewayHolding       Code = "gateway_holding"

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -419,9 +420,15 @@ func TestGatewayGetsNoDirectiveWithoutTheStateOfAPromotion(t *testing.T) {
 				m = w.run().on(tc.route)
 			}
 			restart(w.topics)
-			await(t, func() error { _, err := m.Gateways(t.Context()); return err })
-			_, err := m.ReportGateway(t.Context(), &clientswitch.Report{ID: "new", Instance: "new"})
-			require.ErrorContains(t, err, "orders")
+			for _, stored := range []*clientswitch.Version{{}, nil} {
+				await(t, func() error {
+					_, err := m.ReportGateway(t.Context(), &clientswitch.Report{ID: "new", Instance: "new", Applied: stored})
+					if require.Error(t, err); strings.Contains(err.Error(), "orders") {
+						return nil
+					}
+					return err
+				})
+			}
 
 			restart(w.topics + ", exclude: [orders]")
 			m.gateway("new").forwardsTo("a", 0)
@@ -446,14 +453,16 @@ func TestPromoteFindsClientsOfAnotherRoute(t *testing.T) {
 
 func TestRouteIsNotReadyIfClientsWouldBlockAFailover(t *testing.T) {
 	w := newWorld(t)
+	w.route = `readiness: {ignore: ["topic_not_moved:local"]}`
 	m, g := w.withGateway()
 	w.a.consume("orders", 3)
 	m.awaitProblems()
 	g.serves(clientswitch.Client{Produces: []string{"unmirrored"}})
 	m.awaitProblems(status.FailoverBlocked)
 	require.False(t, m.awaitStatus(status.StateMirroring, 0).FailoverPossible)
-	g.follows(nil)
+	g.serves(clientswitch.Client{Produces: []string{"local"}})
 	m.awaitProblems()
+	g.follows(nil)
 	w.a.transact("orders")
 	w.a.produce("orders", 1)
 	m.caughtUp()

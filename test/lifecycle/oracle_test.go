@@ -495,9 +495,13 @@ func (w *world) checkPromotedOffsets(t *topic, c *cutover) {
 		}
 	}
 	for i, p := range t.on[t.active].partitions {
-		_, listed := c.gaps[partitionID{t.name, i}]
-		if end := t.on[t.active.other].partition(i).end; listed && end < min(p.end, c.validUpTo(t, i)) {
-			w.violate(6, c.kind+"-leaves-shorter-log", t, "partition %d ends at offset %d instead of %d", i, end, p.end)
+		gap, listed := c.gaps[partitionID{t.name, i}]
+		want := min(p.end, c.validUpTo(t, i))
+		if w.usedByClients(t) && c.kind == reverse { // the reverse direction can copy new messages between the reads of the clusters
+			want = min(want, gap.from)
+		}
+		if end := t.on[t.active.other].partition(i).end; listed && end < want {
+			w.violate(6, c.kind+"-leaves-shorter-log", t, "partition %d ends at offset %d instead of %d", i, end, want)
 		}
 	}
 }
