@@ -123,6 +123,13 @@ func sameCluster(a, b *cluster.Config) bool {
 	return a.Name == b.Name || config.SameCluster(a.Bootstrap, b.Bootstrap)
 }
 
+func (c *Controller) sharesCluster(other *Controller) bool {
+	uses := func(one *cluster.Config) bool {
+		return sameCluster(one, &c.file.Route.Source) || sameCluster(one, &c.file.Route.Target)
+	}
+	return uses(&other.file.Route.Source) || uses(&other.file.Route.Target)
+}
+
 // Others implements failover.Opposite.
 func (o opposite) Others() failover.Others {
 	found := failover.Others{Conflicts: map[string]error{}, Writers: map[string]string{}}
@@ -141,7 +148,7 @@ func (o opposite) Others() failover.Others {
 		if _, err := c.Term(); err != nil && (toSource || toTarget) {
 			found.Unknown = fmt.Errorf("route %s may also write the topics on %s: %w", key, other.Target.Name, err)
 		}
-		if c.cutovers != nil && (toSource || toTarget || sameCluster(&other.Source, &own.Source) || sameCluster(&other.Source, &own.Target)) {
+		if c.cutovers != nil && o.sharesCluster(c) {
 			found.Managers = append(found.Managers, c.cutovers)
 		}
 		topics := c.syncedTopics()
