@@ -44,6 +44,15 @@ func (t *term) checkSeed(a *attempt, p route.Partition, seed *offsets.Checkpoint
 	}
 }
 
+// realignRemedy states how to get identical offsets if a failback does not keep them.
+func (t *term) realignRemedy() string {
+	if key := t.deps.Route.Key(); !route.IsReverse(key) {
+		return "`causeway failback --rebuild --route " + route.Direction(key) + "` makes them identical again."
+	}
+	// A reverse direction is removed after its failback, so that failback cannot be repeated.
+	return "`causeway failback --rebuild` makes them identical again, in place of this failback or after the next promotion."
+}
+
 // addShifts adds a partition if records from the source offset start on may have other offsets on the target. atEnd is true if
 // the difference between the checkpoint's own offsets counts too.
 func (f *findings) addShifts(r rule, p route.Partition, c *offsets.Checkpoint, start route.Offset, atEnd bool) {
