@@ -223,18 +223,20 @@ func TestRetriedBatchesAreNotStoredAgain(t *testing.T) {
 
 func TestBatchDoesNotOvertakeAFailedFirstBatch(t *testing.T) {
 	t.Parallel()
-	s, code := newSwitch(t).start(nil, nil), kerr.NotEnoughReplicas.Code
-	s.write(1, 1)
-	s.switchOver(clientswitch.Sequence{Producer: clientswitch.Producer{ID: 5}, Last: 9})
-	s.clusters[1].ControlKey(keyProduce, func(req kmsg.Request) (kmsg.Response, error, bool) {
-		return &kmsg.ProduceResponse{Version: req.GetVersion(), Topics: []kmsg.ProduceResponseTopic{
-			{Topic: "t", Partitions: []kmsg.ProduceResponseTopicPartition{{ErrorCode: code}}},
-		}}, nil, true
-	})
-	conn := s.connect(t)
-	require.Equal(t, slices.Repeat([]int16{code}, 5), s.send(conn, 5, 10, 11, 12, 13, 14)())
-	require.Equal(t, make([]int16, 5), s.send(conn, 5, 10, 11, 12, 13, 14)())
-	require.Equal(t, 6, s.end(1))
+	for _, producer := range []int64{5, 6} { // the switch has no sequence number of the second producer
+		s, code := newSwitch(t).start(nil, nil), kerr.NotEnoughReplicas.Code
+		s.write(1, 1)
+		s.switchOver(clientswitch.Sequence{Producer: clientswitch.Producer{ID: 5}, Last: 9})
+		s.clusters[1].ControlKey(keyProduce, func(req kmsg.Request) (kmsg.Response, error, bool) {
+			return &kmsg.ProduceResponse{Version: req.GetVersion(), Topics: []kmsg.ProduceResponseTopic{
+				{Topic: "t", Partitions: []kmsg.ProduceResponseTopicPartition{{ErrorCode: code}}},
+			}}, nil, true
+		})
+		conn := s.connect(t)
+		require.Equal(t, slices.Repeat([]int16{code}, 5), s.send(conn, producer, 10, 11, 12, 13, 14)())
+		require.Equal(t, make([]int16, 5), s.send(conn, producer, 10, 11, 12, 13, 14)())
+		require.Equal(t, 6, s.end(1))
+	}
 }
 
 func TestBatchDoesNotOvertakeABatchOfAnotherConnection(t *testing.T) {
