@@ -339,6 +339,7 @@ func (r *Registry) HandOver(ctx context.Context, to *Registry, wanted func(*View
 			return errUnchanged
 		}
 		v.Record = next
+		v.Instances = maps.Clone(next.Instances) // update changes the map, and other goroutines read the old view
 		return nil
 	})
 }

@@ -151,3 +151,21 @@ func TestGatewayRestoresLostStateOfTheSameCluster(t *testing.T) {
 	}
 	require.Equal(t, moved, l.Poll(t.Context(), &clientswitch.Report{}).Switch)
 }
+
+func TestHandOverChangesNoPublishedView(t *testing.T) {
+	t.Parallel()
+	a, b := &store{err: offsets.ErrUnavailable}, &store{}
+	forward, reverse := lead(t, b, "r"), lead(t, a, "r.reverse")
+	require.NoError(t, forward.hold("1"))
+	forward.confirm("g", "g1")
+	require.NoError(t, forward.commit())
+	require.NoError(t, forward.Move(t.Context(), forward.View(), nil))
+	require.Error(t, forward.HandOver(t.Context(), reverse.Registry, (*View).Moved))
+	resumed := &clientswitch.Report{ID: "g", Instance: "g1", Applied: &forward.View().Version, OnTarget: true}
+	require.ErrorIs(t, forward.Register(t.Context(), resumed), ErrNotOwned)
+
+	a.err = nil
+	require.NoError(t, forward.HandOver(t.Context(), reverse.Registry, (*View).Moved))
+	require.False(t, reverse.View().Instances["g1"].Held)
+	require.True(t, forward.View().Instances["g1"].Held, "other goroutines read this view without a lock")
+}
