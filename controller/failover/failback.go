@@ -215,7 +215,7 @@ func (t *term) checkPartitions(ctx context.Context, a *attempt, b *failback) err
 				remedy: "They cannot be copied.",
 			}, p, fmt.Sprintf("offsets %d to %d", g.From, g.To-1))
 		}
-		t.checkSeed(a, p, &seed, b.target.of(seed.Partition).Start, "Group sync translates the offsets. "+t.realignRemedy())
+		t.checkSeed(a, p, &seed, b.target.of(seed.Partition).Start, "Group sync translates the offsets. "+t.realignHint())
 	}
 	return nil
 }

@@ -44,8 +44,8 @@ func (t *term) checkSeed(a *attempt, p route.Partition, seed *offsets.Checkpoint
 	}
 }
 
-// realignRemedy states how to get identical offsets if a failback does not keep them.
-func (t *term) realignRemedy() string {
+// realignHint states how to get identical offsets if a failback does not keep them.
+func (t *term) realignHint() string {
 	if key := t.deps.Route.Key(); !route.IsReverse(key) {
 		return "`causeway failback --rebuild --route " + route.Direction(key) + "` makes them identical again."
 	}

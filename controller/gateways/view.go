@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 )
 
 // ResponseTimeout is the time without a report after which an instance of a gateway is unresponsive.
@@ -263,10 +264,6 @@ const lostState = "the gateway follows a directive that the route's state lacks;
 	"change it back; otherwise run `causeway restore FILE` with a backup from after the last cutover; only if the route's configured " +
 	"source has all records, you can instead stop all gateways, delete their --state, and restart them and their clients, which then use that source"
 
-func wrongCluster(found clientswitch.Upstream, want clientswitch.Cluster) bool {
-	return found.ClusterID != "" && want.ID != "" && found.ClusterID != want.ID
-}
-
 // problems returns the reasons why an instance cannot take part in a switch. An unreachable active cluster is not such a reason.
 func (v *View) problems(c *contact) (all []string) {
 	switch {
@@ -280,7 +277,7 @@ func (v *View) problems(c *contact) (all []string) {
 		all = append(all, fmt.Sprintf("the gateway cannot reach cluster %s: %s", v.cluster(!v.OnTarget).Name, c.Survey.Standby.Error))
 	}
 	for i, found := range []clientswitch.Upstream{c.Survey.Active, c.Survey.Standby} {
-		if want := v.cluster(v.OnTarget == (i == 0)); wrongCluster(found, want) {
+		if want := v.cluster(v.OnTarget == (i == 0)); coordination.IsReplaced(want.ID, found.ClusterID) {
 			all = append(all, fmt.Sprintf("the gateway's address of cluster %s leads to the cluster ID %s instead of %s", want.Name, found.ClusterID, want.ID))
 		}
 	}
@@ -309,7 +306,7 @@ func (v *View) List(route string) []clientswitch.Gateway {
 			g.State = Holding
 		}
 		if s := v.survey(c); s != nil {
-			if g.Clients = append([]clientswitch.Client{}, s.Clients...); wrongCluster(s.Active, v.cluster(c.OnTarget)) {
+			if g.Clients = append([]clientswitch.Client{}, s.Clients...); coordination.IsReplaced(v.cluster(c.OnTarget).ID, s.Active.ClusterID) {
 				g.State, g.Cluster = Misconfigured, ""
 			}
 		}
