@@ -21,6 +21,7 @@ import (
 	"helm.sh/helm/v3/pkg/engine"
 	"helm.sh/helm/v3/pkg/lint"
 	"helm.sh/helm/v3/pkg/lint/support"
+	"helm.sh/helm/v3/pkg/strvals"
 	apps "k8s.io/api/apps/v1"
 	autoscaling "k8s.io/api/autoscaling/v2"
 	core "k8s.io/api/core/v1"
@@ -306,6 +307,8 @@ func TestInvalidValuesAreRejected(t *testing.T) {
 		"/image/digest":                     `image: {digest: latest}`,
 		"remove it, or set mode: cluster":   `config: {coordination: {zookeeper: "zk:2181"}}`,
 		"auth.secret: must":                 `config: {clusters: {a: {}}}`,
+		`"anonymous" is reserved`:           `auth: {secret: s, tokens: [{name: anonymous, role: viewer, secret: other}]}`,
+		`"ci" must not use the token`:       `auth: {secret: s, tokens: [{name: ci, role: viewer, secret: s}]}`,
 		"/auth/tokens/0/role":               `auth: {tokens: [{name: ci, role: admin, secret: s}]}`,
 		`serviceMonitor.token "ci"`:         `serviceMonitor: {enabled: true, token: ci}`,
 		"networkPolicy.prometheus: must":    `{networkPolicy: {enabled: true, from: [{podSelector: {}}]}, serviceMonitor: {enabled: true}}`,
@@ -344,6 +347,31 @@ func TestInvalidValuesAreRejected(t *testing.T) {
 		_, err = render(t, values)
 		require.ErrorContains(t, err, want, text)
 	}
+}
+
+// Helm deletes a key whose value is null, so the templates do not get its default.
+func TestNullSectionCausesNoTemplateError(t *testing.T) {
+	t.Parallel()
+	var visit func(defaults map[string]any, prefix string)
+	visit = func(defaults map[string]any, prefix string) {
+		for key, value := range defaults {
+			section, ok := value.(map[string]any)
+			if !ok {
+				continue
+			}
+			for _, name := range []string{"switch", "everything", "platform", "standalone"} {
+				values, err := chartutil.ReadValuesFile(filepath.Join(chartDir, "ci", name+"-values.yaml"))
+				require.NoError(t, err)
+				require.NoError(t, strvals.ParseInto(prefix+key+"=null", values))
+				// The errors of the schema and of the function fail name the value. All others come from text/template.
+				if _, err = render(t, values); err != nil && strings.Contains(err.Error(), "executing ") {
+					t.Errorf("%s with %s%s=null: %v", name, prefix, key, err)
+				}
+			}
+			visit(section, prefix+key+".")
+		}
+	}
+	visit(load(t).Values, "")
 }
 
 func TestWorkersSpillToTheirVolumes(t *testing.T) {

@@ -31,8 +31,8 @@ metadata:
   {{- with ternary .name (list (include "causeway.fullname" .root) .suffix | compact | join "-") (hasKey . "name") }}
   name: {{ . }}
   {{- end }}
-  labels: {{- merge $labels (.labels | default dict) .root.Values.commonLabels | toYaml | nindent 4 }}
-  {{- with merge dict (.annotations | default dict) .root.Values.commonAnnotations }}
+  labels: {{- merge $labels (.labels | default dict) (.root.Values.commonLabels | default dict) | toYaml | nindent 4 }}
+  {{- with merge dict (.annotations | default dict) (.root.Values.commonAnnotations | default dict) }}
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 {{- end -}}

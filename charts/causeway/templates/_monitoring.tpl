@@ -52,8 +52,8 @@ inside the dashboard's JSON.
 {{- $_ := set .annotations "summary" "Prometheus has no metrics from any gateway. Either the gateways are down or scraping is broken." -}}
 {{- end -}}
 {{- $_ := set . "expr" (include "causeway.scoped" (list $ .expr)) -}}
-{{- $override := get $values.alerts .alert | default dict -}}
-{{- $_ = mergeOverwrite .labels $values.alertLabels -}}
+{{- $override := get ($values.alerts | default dict) .alert | default dict -}}
+{{- $_ = mergeOverwrite .labels ($values.alertLabels | default dict) -}}
 {{- $_ = mergeOverwrite . (omit $override "enabled") -}}
 {{- $_ = mergeOverwrite .labels (include "causeway.releaseLabels" $ | fromYaml) -}}
 {{- $_ = set $enabled .alert (dig "enabled" true $override) -}}

@@ -12,7 +12,7 @@ The metadata and the spec of every pod. Arguments:
 Each pod has its configuration file in an annotation. With a shared ConfigMap, an old pod that restarts would read
 the file of a failed upgrade.
 */ -}}
-{{- $annotations := merge (dict "causeway.io/config" .role.config) (.annotations | default dict) $values.podAnnotations -}}
+{{- $annotations := merge (dict "causeway.io/config" .role.config) (.annotations | default dict) ($values.podAnnotations | default dict) -}}
 {{ include "causeway.metadata" (dict "root" .root "name" .name "component" .component "labels" $values.podLabels "annotations" $annotations) }}
 spec:
   serviceAccountName: {{ .serviceAccount }}

@@ -1,5 +1,5 @@
 {{- if .Values.serviceAccount.create }}
-{{- $annotations := merge (include "causeway.earlyWave" . | fromYaml) .Values.serviceAccount.annotations }}
+{{- $annotations := merge (include "causeway.earlyWave" . | fromYaml) (.Values.serviceAccount.annotations | default dict) }}
 apiVersion: v1
 kind: ServiceAccount
 {{ include "causeway.metadata" (dict "root" $ "name" (include "causeway.serviceAccount" .) "annotations" $annotations) }}
