@@ -55,6 +55,8 @@ type Saved struct {
 type Restored struct {
 	// Warnings describe the parts of the backup that were not restored.
 	Warnings []string `json:"warnings,omitempty"`
+	// Skipped lists the topics of the backup that were not restored. Each has a warning.
+	Skipped []string `json:"skipped,omitempty"`
 }
 
 // SavedTopic is one topic of a backup.
@@ -79,16 +81,16 @@ const backupTimeout = 15 * time.Second
 // Backup returns a backup of the current state. It fails while the route waits for a restore, because a scheduled job would
 // otherwise replace the last good backup with an empty one.
 func (t *Term) Backup(ctx context.Context) (saved Saved, err error) {
+	ctx, cancel := context.WithTimeout(ctx, backupTimeout)
+	defer cancel()
+	if err = t.requireRestored(ctx); err != nil {
+		return saved, err
+	}
 	if saved = t.save(); t.deps.Contents == nil {
 		return saved, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, backupTimeout)
-	defer cancel()
 	if saved.Store, err = t.deps.Contents(ctx); err != nil {
 		return saved, fmt.Errorf("read the checkpoint store: %w", err)
-	}
-	if saved.Store != nil && t.awaitsRestore(saved.Store.Route.Discovered) {
-		return saved, errAwaitRestore
 	}
 	if t.deps.Owners != nil {
 		saved.Ownership, err = t.deps.Owners.Export(ctx)
@@ -143,13 +145,35 @@ func notAnOperatorSetting(name string, set control.Topic) bool {
 	return set.IsZero() || name != control.AllTopics && checkTopic(name, 0) != nil
 }
 
-// errAwaitRestore is the result of a topic discovery or a backup with Config.AwaitRestore.
+// errAwaitRestore rejects a topic discovery, a new topic or a backup with Config.AwaitRestore.
 var errAwaitRestore = errors.New("the route has no stored state and waits for `causeway restore FILE`; " +
 	"to start it without a backup, restart the processes without --await-restore (controller.await_restore)")
 
-// awaitsRestore reports whether the route has no state and waits for a backup. discovered is the field of the stored route.
-func (t *Term) awaitsRestore(discovered bool) bool {
-	return t.cfg.AwaitRestore && t.discovers() && !discovered && !t.discovery.restored.Load()
+// requireRestored returns errAwaitRestore while the route waits for a backup. Any other error means that this is unknown.
+func (t *Term) requireRestored(ctx context.Context) error {
+	if !t.cfg.AwaitRestore || t.discovery.restored.Load() {
+		return nil
+	}
+	switch found, err := t.hasState(ctx); {
+	case err != nil:
+		return fmt.Errorf("check whether the route waits for a restore: %w", err)
+	case !found:
+		return errAwaitRestore
+	}
+	t.discovery.restored.Store(true) // the state cannot go back during a term
+	return nil
+}
+
+// hasState reports whether the route has run with the stored state. A route without topic patterns never stores a first
+// discovery, so its topics and promotions decide. Exclusions are no evidence, because checkMarkers adds them to an empty state.
+func (t *Term) hasState(ctx context.Context) (bool, error) {
+	if t.discovers() && t.deps.Checkpoints != nil {
+		r, err := t.deps.Checkpoints.Route(ctx)
+		return r.Discovered, err
+	}
+	s := t.cluster.State()
+	promoted, err := t.promoted(ctx, slices.Collect(maps.Keys(s.Excluded)))
+	return len(s.Topics)+len(promoted) > 0, err
 }
 
 // Restore adds the items of a backup that the route lacks. It replaces no stored value, and never mirrors a promoted topic.
@@ -300,6 +324,7 @@ func (t *Term) restoreTopics(ctx context.Context, topics []SavedTopic, result *R
 		}
 		if message := "topic " + topic.Topic + " of the backup was not restored"; reason != "" {
 			result.Warnings = append(result.Warnings, message+": "+reason)
+			result.Skipped = append(result.Skipped, topic.Topic)
 			t.deps.Events.Emit(events.Event{Type: events.TopicDeselected, Severity: events.Warning, Topic: topic.Topic, Reason: reason, Message: message})
 		} else if err := t.restoreTopic(ctx, topic); err != nil {
 			return fmt.Errorf("restore topic %s: %w", topic.Topic, err)

@@ -7,12 +7,15 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -187,4 +190,43 @@ func TestBackupFromBeforeTheLossOfTheStateIsKept(t *testing.T) {
 	require.Len(t, files(7, 1), 1)
 	require.Len(t, files(7, 2), 1, "a new leader has the same state")
 	require.Len(t, files(-1, 0), 2)
+}
+
+// The rig has no Deps.Contents, like a route on ZooKeeper.
+func TestRouteThatAwaitsARestoreHasNoBackupAndNoTopics(t *testing.T) {
+	for name, include := range map[string][]string{"patterns": {"orders"}, "topics from the API": nil} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := discoveryRig(t, selecting(include), "orders", "manual")
+				r.cfg.AwaitRestore = true
+				term := r.lead(t)
+				pass(time.Minute)
+				_, err := term.Backup(t.Context())
+				require.ErrorIs(t, err, errAwaitRestore)
+				require.ErrorIs(t, term.Add(t.Context(), "manual", 2), control.ErrInvalid)
+				require.True(t, status.Has(topicConditions(term), status.AwaitingRestore))
+				require.Empty(t, term.Topics())
+
+				require.NoError(t, restore(t.Context(), term, Saved{Version: SavedVersion, Topics: []SavedTopic{{Topic: "orders", Partitions: 2}}}))
+				synctest.Wait()
+				require.False(t, status.Has(topicConditions(term), status.AwaitingRestore))
+				require.NoError(t, term.Add(t.Context(), "manual", 2))
+				saved, err := newTerm(r.Controller, r.cluster).Backup(t.Context())
+				require.NoError(t, err, "the next leader must not wait again")
+				require.Len(t, saved.Topics, 2)
+			})
+		})
+	}
+}
+
+func TestRouteWithOnlyPromotedTopicsAwaitsNoRestore(t *testing.T) {
+	term := termWithTopic(t, Backup{})
+	term.cfg.AwaitRestore = true
+	require.NoError(t, term.StopTopics(t.Context(), []string{"orders"}))
+	_, err := term.Backup(t.Context())
+	require.ErrorIs(t, err, errAwaitRestore, "a loop marker excludes a topic even after the state was lost")
+
+	term.deps.Promoted = func(context.Context, []string) (map[string]bool, error) { return map[string]bool{"orders": true}, nil }
+	_, err = term.Backup(t.Context())
+	require.NoError(t, err)
 }

@@ -28,7 +28,7 @@ type Config struct {
 	// StartAtTarget is true if partitions without a checkpoint resume by themselves. Discovery then adds no topic before
 	// it knows the promotions in the loop markers. Otherwise such partitions halt.
 	StartAtTarget bool
-	// AwaitRestore keeps discovery from adding topics to a route that has no state, until a backup has been restored.
+	// AwaitRestore keeps topics from being added to a route that has no state, until a backup has been restored.
 	AwaitRestore bool
 	// ResetError, if set, disables offset resets: every request to reset a partition fails with this error.
 	ResetError error

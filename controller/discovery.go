@@ -37,10 +37,10 @@ type discoveryState struct {
 	problems selection.Reporter
 
 	report     atomic.Pointer[discoveryReport]
-	failure    atomic.Pointer[string]    // the error of the last discovery; nil if it succeeded
-	validUntil atomic.Pointer[time.Time] // when the last result expires; nil until a discovery has succeeded
-	firstSaved atomic.Bool               // the result of the route's first discovery is already in the offset store
-	restored   atomic.Bool               // a backup has been restored during this term
+	failure    atomic.Pointer[status.Condition] // why the last discovery failed; nil if it succeeded
+	validUntil atomic.Pointer[time.Time]        // when the last result expires; nil until a discovery has succeeded
+	firstSaved atomic.Bool                      // the result of the route's first discovery is already in the offset store
+	restored   atomic.Bool                      // the route is known not to wait for a restore
 }
 
 // discoveryReport is the result of the last discovery that could list the topics of the source cluster.
@@ -91,7 +91,7 @@ func (t *Term) Discovered() bool {
 func (t *Term) TopicsObservation(now time.Time) status.Observation {
 	o := status.Observation{Conditions: append(t.discovery.problems.Conditions(), t.agreementConditions()...)}
 	if failure := t.discovery.failure.Load(); failure != nil {
-		o.Conditions = append(o.Conditions, status.DiscoveryFailed.OfRoute(*failure))
+		o.Conditions = append(o.Conditions, *failure)
 	}
 	if until := t.discovery.validUntil.Load(); until != nil && t.discovers() {
 		o.ValidUntil = *until
@@ -134,10 +134,12 @@ func (t *Term) discover(ctx context.Context) error {
 		}
 	case ctx.Err() == nil:
 		t.metrics.jobErrors.WithLabelValues("discovery").Inc()
-		if reason := err.Error(); t.discovery.failure.Swap(&reason) == nil {
-			t.deps.Events.Emit(events.Event{
-				Type: events.RouteDegraded, Severity: events.Error, Message: "topic discovery failed; retrying", Reason: reason,
-			})
+		failure, message := status.DiscoveryFailed.OfRoute(err.Error()), "topic discovery failed; retrying"
+		if errors.Is(err, errAwaitRestore) {
+			failure, message = status.AwaitingRestore.OfRoute(""), "no topic is mirrored"
+		}
+		if previous := t.discovery.failure.Swap(&failure); previous == nil || previous.Code != failure.Code {
+			t.deps.Events.Emit(events.Event{Type: events.RouteDegraded, Severity: events.Error, Message: message, Reason: err.Error()})
 		}
 	}
 	return err
@@ -151,6 +153,9 @@ func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
 	}
 	stopErr := errors.Join(t.publish(ctx), t.stopDeselected(ctx, d))
 	if err := t.checkMarkers(ctx); err != nil && t.cfg.StartAtTarget {
+		return errors.Join(stopErr, err)
+	}
+	if err := t.requireRestored(ctx); err != nil {
 		return errors.Join(stopErr, err)
 	}
 	source, err := listTopics(ctx, t.deps.Source)
@@ -397,9 +402,6 @@ func (t *Term) saveFirstDiscovery(ctx context.Context, s *coordination.State, so
 	r, err := t.deps.Checkpoints.Route(ctx)
 	if err != nil {
 		return fmt.Errorf("read the result of the first topic discovery from the offset store: %w", err)
-	}
-	if t.awaitsRestore(r.Discovered) {
-		return errAwaitRestore
 	}
 	if !r.Discovered {
 		// Only a new route waits for its target cluster, so that a wrong address is noticed before anything is stored.

@@ -194,6 +194,7 @@ func (t *Term) ResumeTopics(ctx context.Context, counts map[string]int32) error 
 	if err := t.claimReturned(ctx, counts); err != nil {
 		return err
 	}
+	t.discovery.restored.Store(true) // a direction that a failback creates has no backup to wait for
 	return t.change(ctx, func(s *coordination.State) error {
 		err := t.cluster.Exclude(ctx, false, slices.Sorted(maps.Keys(counts))...)
 		var topics []coordination.Topic

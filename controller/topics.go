@@ -63,13 +63,7 @@ func (t *Term) Add(ctx context.Context, name string, partitions int32) error {
 			return fmt.Errorf("%w: %w", control.ErrInvalid, err)
 		}
 	}
-	if err := t.checkMarkers(ctx); err != nil && t.cfg.StartAtTarget {
-		return err
-	}
-	if err := t.rejectPromoted(ctx, name); err != nil {
-		return err
-	}
-	if err := t.rejectTaken(ctx, name); err != nil {
+	if err := t.checkStateAllows(ctx, name); err != nil {
 		return err
 	}
 	if t.cluster.State().Excluded[name] {
@@ -90,6 +84,22 @@ func (t *Term) Add(ctx context.Context, name string, partitions int32) error {
 		}
 		return t.create(ctx, s, topic)
 	})
+}
+
+// checkStateAllows returns an error if the stored state, or the lack of it, forbids adding a topic.
+func (t *Term) checkStateAllows(ctx context.Context, name string) error {
+	if err := t.requireRestored(ctx); errors.Is(err, errAwaitRestore) {
+		return &control.InvalidError{Key: "topic", Value: name, Reason: "cannot be added: " + err.Error()}
+	} else if err != nil {
+		return err
+	}
+	if err := t.checkMarkers(ctx); err != nil && t.cfg.StartAtTarget {
+		return err
+	}
+	if err := t.rejectPromoted(ctx, name); err != nil {
+		return err
+	}
+	return t.rejectTaken(ctx, name)
 }
 
 // AddFromSource is like Add, but uses the partition count of the source and returns it. Additional errors:

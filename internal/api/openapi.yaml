@@ -1107,7 +1107,7 @@ paths:
       responses:
         '202':
           description: The backup was restored, except for the parts that the warnings describe.
-          content: {application/json: {schema: {type: object, properties: {warnings: {type: array, items: {type: string}}}}}}
+          content: {application/json: {schema: {type: object, properties: {warnings: {type: array, items: {type: string}}, skipped: {type: array, items: {type: string}, description: The topics that were not restored.}}}}}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
         '422': {$ref: '#/components/responses/Invalid'}

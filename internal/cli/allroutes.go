@@ -242,6 +242,8 @@ type routeQuery[T any] struct {
 	flags      func(set *pflag.FlagSet) // registers additional flags; may be nil
 	// get returns the items of the client's route. It is called concurrently.
 	get func(ctx context.Context, c *client.Client, args []string) ([]T, error)
+	// check can reject the items, if all routes have responded. It may be nil.
+	check func(ctx context.Context, c *client.Client, items []routed[T]) error
 	// merge combines the items of all routes. It may be nil.
 	merge func(items []routed[T]) []routed[T]
 	// table prints the items. A column with the heading ROUTE is omitted unless there are several routes.
@@ -258,6 +260,9 @@ func (q routeQuery[T]) command() (cmd *cobra.Command) {
 		use: q.use, short: q.short, flags: q.flags,
 		get: func(ctx context.Context, c *client.Client, args []string) (routeResults[T], error) {
 			found, err := readRoutes(ctx, c, func(c *client.Client) ([]T, error) { return q.get(ctx, c, args) })
+			if err == nil && found.err == nil && q.check != nil {
+				err = q.check(ctx, c, found.items)
+			}
 			if found.objects = q.object != nil; q.merge != nil {
 				found.items = q.merge(found.items)
 			}

@@ -31,11 +31,9 @@ import (
 
 // routeBackup is one object of a backup file, with the fields that the CLI needs. The controller defines the full format.
 type routeBackup struct {
-	Name       string             `json:"name,omitempty"`
-	Definition *control.RouteSpec `json:"definition,omitempty"`
-	Topics     []struct {
-		Partitions int64 `json:"partitions"`
-	} `json:"topics,omitempty"`
+	Name       string                  `json:"name,omitempty"`
+	Definition *control.RouteSpec      `json:"definition,omitempty"`
+	Topics     []controller.SavedTopic `json:"topics,omitempty"`
 	// Incomplete is set in the last object of a backup that lacks routes. That object has no other field.
 	Incomplete string `json:"incomplete,omitempty"`
 
@@ -68,7 +66,7 @@ func summarizeBackup(all []routeBackup) string {
 		routes[route.NameOf(one.Name)] = true
 		topics += len(one.Topics)
 		for _, topic := range one.Topics {
-			partitions += topic.Partitions
+			partitions += int64(topic.Partitions)
 		}
 	}
 	summary := human.Plural(topics, "topic") + " with " + human.Plural(partitions, "partition")
@@ -122,7 +120,7 @@ func newBackup() *cobra.Command {
 // writeIncomplete writes a backup that lacks routes, and returns the error of the command. It does not replace the file
 // of --file, which may have the last backup of the missing routes.
 func writeIncomplete(file outputFile, text []byte, cause error) error {
-	if file.path != "" {
+	if file.isSet() {
 		file.path += ".partial"
 	}
 	last, _ := json.Marshal(routeBackup{Incomplete: cause.Error()}) // a string can always be encoded
@@ -166,7 +164,7 @@ func newRestore() (cmd *cobra.Command) {
 const leaderWait = 20 * time.Second
 
 // restoreRoute restores one direction of a route. It first adds a missing run-time route or reverse direction, with the
-// checks of `causeway routes add`.
+// checks of `causeway routes add`. It removes the topics that the leader has skipped from backup.Topics.
 func restoreRoute(ctx context.Context, c *client.Client, backup *routeBackup, stderr io.Writer) (err error) {
 	if backup.Incomplete != "" {
 		return errors.New("the backup lacks routes; restore them from another file with --route: " + backup.Incomplete)
@@ -188,6 +186,7 @@ func restoreRoute(ctx context.Context, c *client.Client, backup *routeBackup, st
 		}
 		err = nil
 	}
+	backup.Topics = slices.DeleteFunc(backup.Topics, func(t controller.SavedTopic) bool { return slices.Contains(result.Skipped, t.Topic) })
 	for _, warning := range result.Warnings {
 		fmt.Fprintf(stderr, "warning: route %s: %s\n", backup.Name, warning)
 	}

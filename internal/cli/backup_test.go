@@ -122,7 +122,9 @@ func TestPromotedTopicReceivesNothingAfterTheStateWentBack(t *testing.T) {
 		"local/older backup": func(r *repairRig, _ string) {
 			r.loseState()
 			r.start("--await-restore")
-			require.Contains(r.t, r.run("restore "+r.file), "topic orders of the backup was not restored")
+			output := r.run("restore " + r.file)
+			require.Contains(r.t, output, "topic orders of the backup was not restored")
+			require.Contains(r.t, output, "2 topics")
 		},
 		"local/older state": func(r *repairRig, oldState string) { // as after a truncation of the state topic
 			r.loseState()
@@ -184,7 +186,7 @@ func TestRestoreBringsBackEverythingAfterTheStateWasLost(t *testing.T) {
 			} else {
 				r.write(r.a, "secret")
 				r.start(append(flags, "--await-restore")...)
-				r.await(string(status.DiscoveryFailed), "status -o json")
+				r.await(string(status.AwaitingRestore), "status -o json")
 			}
 			require.Equal(t, words[1] == "at-least-once", strings.Contains(r.run("restore "+r.file), "too old"))
 			r.run("restore " + r.file)

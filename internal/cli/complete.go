@@ -13,6 +13,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -108,6 +109,7 @@ func namesInMirror(cmd *cobra.Command, list string) []string {
 func listNames(ctx context.Context, c *client.Client, list string) ([]string, error) {
 	type item struct{ ID, Group, Topic string }
 	items, err := client.All[item](ctx, c, "/api/v1/"+list, nil)
+	items = slices.DeleteFunc(items, func(i item) bool { return selection.Internal(i.Topic) }) // no command accepts these
 	return namesOf(items, func(i *item) string { return cmp.Or(i.ID, i.Group, i.Topic) }), err
 }
 

@@ -571,7 +571,7 @@ func checkWritable(flag, path string) error {
 	if path == "" {
 		return nil
 	}
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+	if info, err := os.Stat(path); path == standardOutput || err == nil && !info.Mode().IsRegular() {
 		return config.InvalidValue(flag, path, "is not a regular file")
 	}
 	file, err := createBeside(path)

@@ -403,9 +403,9 @@ func TestFailbackAcceptsOnlyTheExportedGaps(t *testing.T) {
 
 func TestGapsCommandsSelectGapsAndRejectAnUnknownEnd(t *testing.T) {
 	t.Parallel()
-	accepted, truncated := strandedGap("orders", 42), strandedGap("orders", 42)
-	accepted.Accepted, truncated.Kind = time.Now(), offsets.GapTruncated
-	f := &fakeCutovers{gaps: []failover.Gap{strandedGap("orders", 42), truncated, accepted, strandedGap("lost", route.NoOffset)}}
+	accepted, old, truncated := strandedGap("orders", 42), strandedGap("old", 42), strandedGap("orders", 42)
+	accepted.Accepted, old.Accepted, truncated.Kind = time.Now(), time.Now(), offsets.GapTruncated
+	f := &fakeCutovers{gaps: []failover.Gap{strandedGap("orders", 42), truncated, accepted, old, strandedGap("lost", route.NoOffset)}}
 	for flags, want := range map[string]struct{ code, records int }{
 		"--topics orders": {exitOK, 2}, "--topics orders --all": {exitOK, 4}, "": {exitFailure, 2},
 	} {
@@ -416,7 +416,7 @@ func TestGapsCommandsSelectGapsAndRejectAnUnknownEnd(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want.records, bytes.Count(lines, []byte("\n")), flags)
 
-		code, _, stderr = f.run(t, "gaps export "+file+" --topics none")
+		code, _, stderr = f.run(t, "gaps export "+file+" --topics old")
 		require.Equal(t, exitOK, code, stderr)
 		kept, err := os.ReadFile(file)
 		require.NoError(t, err)

@@ -26,15 +26,15 @@ import (
 	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
-func newSupportBundle() *cobra.Command {
+func newSupportBundle() (cmd *cobra.Command) {
 	var (
 		path    string
 		cpuTime time.Duration
 	)
-	return mutation{
+	cmd = mutation{
 		use: "support-bundle", short: "Save the status, events, masked configuration and profiles to one file",
 		flags: func(cmd *cobra.Command) {
-			cmd.Flags().StringVar(&path, "file", "", "the tar.gz `FILE` to write (default: causeway-support-TIME.tar.gz)")
+			cmd.Flags().StringVar(&path, "file", "", "the tar.gz `FILE` to write, or - for standard output (default: causeway-support-TIME.tar.gz)")
 			cmd.Flags().DurationVar(&cpuTime, "cpu-profile", 5*time.Second, "how long to record the CPU profile if server.pprof is set; 0 omits that profile")
 			coversAllRoutes(cmd)
 		},
@@ -53,12 +53,20 @@ func newSupportBundle() *cobra.Command {
 			if err != nil {
 				return "", err
 			}
+			if path == standardOutput {
+				_, err = cmd.OutOrStdout().Write(archive)
+				for _, failure := range collected.failures {
+					cmd.PrintErrln("warning:", failure)
+				}
+				return "", err
+			}
 			if err = program.ReplaceFile(path, archive); err != nil {
 				return "", writeError("--file", path, err)
 			}
 			return strings.Join(append([]string{path + ": support bundle written"}, collected.failures...), "\n  "), nil
 		},
 	}.command()
+	return cmd
 }
 
 // wholeList selects the largest page that the API allows.

@@ -37,7 +37,20 @@ func (s *gapSelection) read(ctx context.Context, c *client.Client) ([]routed[fai
 	if err != nil {
 		return nil, err
 	}
-	return readGaps(ctx, c, directionsOf(&list), s.selects)
+	gaps, err := readGaps(ctx, c, directionsOf(&list), func(*failover.Gap) bool { return true })
+	if err == nil {
+		err = s.checkPatterns(ctx, c, gaps)
+	}
+	return slices.DeleteFunc(gaps, func(g routed[failover.Gap]) bool { return !s.selects(&g.item) }), err
+}
+
+// checkPatterns rejects a mistyped pattern, because an empty result would suggest that the topic has no gaps.
+func (s *gapSelection) checkPatterns(ctx context.Context, c *client.Client, gaps []routed[failover.Gap]) error {
+	var topics []string
+	for i := range gaps {
+		topics = append(topics, gaps[i].item.Topic, gaps[i].item.ClusterTopic)
+	}
+	return s.topics.requireKnown(ctx, c, topics, "topics", "promotions")
 }
 
 // readGaps returns the selected gaps of some directions, each with its direction as the route.
@@ -56,7 +69,7 @@ func newGaps(stderr io.Writer) *cobra.Command {
 	s := gapSelection{accepted: true}
 	list := routeQuery[failover.Gap]{
 		use: "list", short: "List the known gaps, including the accepted ones", table: gapRows,
-		flags: s.topics.flag,
+		flags: s.topics.flag, check: s.checkPatterns,
 		get: func(ctx context.Context, c *client.Client, _ []string) ([]failover.Gap, error) {
 			gaps, err := c.Gaps(ctx)
 			return slices.DeleteFunc(gaps, func(g failover.Gap) bool { return !s.selects(&g) }), err

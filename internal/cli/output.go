@@ -44,6 +44,9 @@ func (o *output) Set(text string) error {
 	}
 }
 
+// standardOutput is the value of --file that selects standard output.
+const standardOutput = "-"
+
 // outputFile is the flag --file of a command that produces a JSON document.
 type outputFile struct {
 	cmd  *cobra.Command
@@ -55,10 +58,12 @@ func (f *outputFile) flag(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.path, "file", "", "write the JSON to this `FILE` instead of standard output")
 }
 
+func (f *outputFile) isSet() bool { return f.path != "" && f.path != standardOutput }
+
 // write saves the document, and returns a summary to print. Without a file, it prints the document and returns "".
 func (f *outputFile) write(content []byte, summary string) (string, error) {
 	content = append(content, '\n')
-	if f.path != "" {
+	if f.isSet() {
 		return f.path + ": " + summary, writeError("--file", f.path, program.ReplaceFile(f.path, content))
 	}
 	if flagText(f.cmd, "output") == "yaml" {

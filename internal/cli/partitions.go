@@ -44,15 +44,10 @@ func newPartitionsList() *cobra.Command {
 		},
 		get: func(ctx context.Context, c *client.Client, _ []string) ([]status.Partition, error) {
 			parts, err := client.All[status.Partition](ctx, c, "/api/v1/partitions", url.Values{"filter": {filter}})
-			parts = slices.DeleteFunc(parts, func(p status.Partition) bool { return !topics.selects(p.Topic) })
-			if err != nil || len(parts) > 0 || len(topics.texts) == 0 {
-				return parts, err
-			}
-			names, err := listNames(ctx, c, "topics") // distinguish an unknown topic from a filter that matches nothing
-			if err == nil && !slices.ContainsFunc(names, topics.selects) {
-				err = topics.requireMatches(names)
-			}
-			return parts, err
+			return slices.DeleteFunc(parts, func(p status.Partition) bool { return !topics.selects(p.Topic) }), err
+		},
+		check: func(ctx context.Context, c *client.Client, parts []routed[status.Partition]) error {
+			return topics.requireKnown(ctx, c, namesOf(parts, func(p *routed[status.Partition]) string { return p.item.Topic }), "topics")
 		},
 		table: partitionRows,
 	}.command()

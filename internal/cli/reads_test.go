@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
+	"net/http"
 	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -324,4 +327,25 @@ func TestWaitNeedsAMatchForEachPattern(t *testing.T) {
 	base, _, _ := serveAPI(t, 1)
 	require.Contains(t, exits(t, exitFailure, "wait --topics orders,pay.* --timeout 0s --api", base), `"pay.*"`)
 	require.Contains(t, exits(t, exitUsage, "wait --topics ( --api", base), `--topics "("`)
+}
+
+func TestWaitNamesAnUnmatchedPatternIfItsLastAttemptTimesOut(t *testing.T) {
+	t.Parallel()
+	var attempts atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == routesPath:
+			attempts.Add(1)
+			fmt.Fprint(w, `{"routes":[{"name":"a","label":"a"},{"name":"b","label":"b"}]}`)
+		case attempts.Load() > 1:
+			w.WriteHeader(http.StatusServiceUnavailable)
+		case r.URL.Query().Get("topic") == "typo":
+			w.WriteHeader(http.StatusNotFound)
+			fmt.Fprint(w, `{"error":{"code":"not_found","message":"unknown topic"}}`)
+		default:
+			fmt.Fprint(w, `{}`)
+		}
+	}))
+	defer server.Close()
+	require.Contains(t, exits(t, exitFailure, "wait --topics orders,typo --timeout 1s --api", server.URL), `"typo"`)
 }

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"regexp"
@@ -61,6 +63,22 @@ func (p *topicPatterns) requireMatches(topics []string) error {
 		}
 	}
 	return nil
+}
+
+// requireKnown distinguishes a mistyped pattern from an empty result. Each pattern must match one of the topics that a
+// command has found, or a topic in one of the named lists of the API.
+func (p *topicPatterns) requireKnown(ctx context.Context, c *client.Client, topics []string, lists ...string) error {
+	for _, list := range lists {
+		if p.requireMatches(topics) == nil {
+			break
+		}
+		found, err := readRoutes(ctx, c, func(c *client.Client) ([]string, error) { return listNames(ctx, c, list) })
+		if err = cmp.Or(err, found.err); err != nil {
+			return fmt.Errorf("failed to check --topics: %w", err)
+		}
+		topics = append(topics, namesOf(found.items, func(r *routed[string]) string { return r.item })...)
+	}
+	return p.requireMatches(topics)
 }
 
 // argsFromUsage checks that exactly the positional arguments in the command's Use line were passed.

@@ -437,11 +437,23 @@
   state: starting
   records: true
   failover: not ready
+- code: awaiting_restore
+  severity: warning
+  summary: the route waits for a restore
+  remedy: >-
+    Run `causeway restore FILE`. To start without a backup, restart the processes without `--await-restore`.
+  details: >-
+    See [Back up and restore](../guides/backup.md#restore-a-backup).
+  state: degraded
+  records: true
+  failover: not ready
+  explains: [topics_unknown, nothing_mirrored]
 - code: topic_missing
   severity: error
   summary: a configured topic is not mirrored
   remedy: >-
-    Correct the name, create the topic, or grant Describe on it to the principal of the mirror.
+    Correct the cause that the message names. If the source does not list the topic, correct its name, create it, or grant
+    Describe on it to the principal of the mirror.
   records: true
   failover: not ready
   explains: [nothing_mirrored]

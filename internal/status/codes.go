@@ -100,6 +100,7 @@ const (
 	FingerprintMismatch    Code = "fingerprint_mismatch"
 	LeaderOutdated         Code = "leader_outdated"
 	TopicMissing           Code = "topic_missing"
+	AwaitingRestore        Code = "awaiting_restore"
 	DiscoveryFailed        Code = "discovery_failed"
 	TargetDeletedRecords   Code = "target_deleted_records"
 	TargetMayLackRecords   Code = "target_may_lack_records"
