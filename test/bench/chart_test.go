@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"html"
 	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -55,19 +56,36 @@ func measured(t *testing.T, document string, c chartCase, mirror, column string)
 	return ""
 }
 
+// commonMachine returns the machine on which the cases ran. The bars of a panel share one scale, so all cases must come
+// from the same machine and commit.
+func commonMachine(t *testing.T, document string, cases []chartCase) string {
+	t.Helper()
+	var first []string
+	for _, c := range cases {
+		conditions := regexp.MustCompile("bench " + c.part + `: generated, begin -->\nMeasured \S+ (.*), Linux .* Causeway (\w+)`).FindStringSubmatch(document)
+		require.NotNil(t, conditions, c.part)
+		if first == nil {
+			first = conditions[1:]
+		}
+		require.Equal(t, first, conditions[1:], "part %s comes from another run; run: make bench-readme", c.part)
+	}
+	return first[0]
+}
+
 // drawChart returns an SVG with one panel of horizontal bars per measurement. The chart has an opaque background, so
 // it is readable in both light and dark themes.
 func drawChart(t *testing.T, document string) string {
 	t.Helper()
 	const (
-		width, height         = 900, 364
-		left, panelWidth      = 160, 246
+		width, height         = 900, 440
+		left, panelWidth      = 172, 242
 		top, caseHeight       = 100, 58
 		longestBar, barHeight = 160, 18
 		dark, muted           = "#1f2328", "#59636e"
 	)
 	cases := []chartCase{
 		{"volume", "8, lz4, 64 KB", "64 KB batches", "8 partitions, 1 replica"},
+		{"tls", "8, lz4, 64 KB", "64 KB batches, TLS", "8 partitions, 1 replica"},
 		{"volume", "8, lz4, 16 KB", "16 KB batches", "8 partitions, 1 replica"},
 		{"replicas", "3 replicas", "16 KB batches", "1 partition, 3 replicas"},
 		{"tiny", "8 partitions", "1-record batches", "8 partitions, 1 replica"},
@@ -78,7 +96,7 @@ func drawChart(t *testing.T, document string) string {
 		{"peak MB", "Peak memory, MB", "lower is better"},
 	}
 	mirrors := []struct{ name, label, color string }{
-		{"causeway", "Causeway (exactly-once)", "#0969da"},
+		{"causeway", "causeway run (exactly-once)", "#0969da"},
 		{"mm2", "MirrorMaker 2 (at-least-once)", "#9aa4af"},
 	}
 
@@ -129,8 +147,9 @@ func drawChart(t *testing.T, document string) string {
 			}
 		}
 	}
-	text(20, height-18, 12, "normal", muted, fmt.Sprintf(
+	text(20, height-36, 12, "normal", muted, fmt.Sprintf(
 		"Medians with lz4 and %d-byte records (%d bytes in the last row). MirrorMaker 2 is tuned for throughput and has a 2 GB heap.",
 		valueSize, smallValue))
+	text(20, height-18, 12, "normal", muted, "The brokers and the mirror shared one machine: "+commonMachine(t, document, cases)+".")
 	return b.String() + "</svg>\n"
 }
