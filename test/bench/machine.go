@@ -33,11 +33,14 @@ func thisMachine(ctx context.Context) machine {
 func (m machine) conditions(at time.Time, busy float64) string {
 	text := fmt.Sprintf("Measured %s: %s, %d cores, %.0f GB, Linux %s; %s, Java %s, Kafka %s, Causeway %s.",
 		at.UTC().Format(time.DateOnly), m.cpu, runtime.NumCPU(), m.memory, m.kernel, runtime.Version(), m.java, kafkatest.Kafka3, m.revision)
-	if busy > float64(runtime.NumCPU())/10 {
+	if !isIdle(busy) {
 		text += fmt.Sprintf(" **The machine was not idle** (%.1f cores were busy before the run), so the absolute values are less reliable.", busy)
 	}
 	return text
 }
+
+// isIdle reports whether a number of busy cores is too low to disturb a benchmark.
+func isIdle(busy float64) bool { return busy <= float64(runtime.NumCPU())/10 }
 
 // javaVersion finds "17.0.15" in what `java -version` prints.
 func javaVersion(printed string) string {

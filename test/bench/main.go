@@ -101,10 +101,17 @@ func run(ctx context.Context, args []string, stdout io.Writer) (err error) {
 	return errors.Join(append(errs, ctx.Err())...)
 }
 
+// settleTimeout limits how long a benchmark waits for an idle machine. The brokers are still busy after their start, and
+// while they delete the topics of the previous benchmark.
+const settleTimeout = time.Minute
+
 // runPart runs one benchmark, prints its report and writes the report to the results document.
 func (l *testEnv) runPart(ctx context.Context, p part) error {
 	startTime := time.Now()
 	busy := busyCores(ctx)
+	for !isIdle(busy) && !l.opts.quick && time.Since(startTime) < settleTimeout {
+		busy = busyCores(ctx)
+	}
 	l.logf("part %s", p.name)
 	rep, err := p.measure(l, ctx)
 	if err != nil {
