@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -122,4 +123,28 @@ func TestVerifyExplainsOffsetOutOfRange(t *testing.T) {
 	_, err = s.read(route.Partition{Topic: "orders"}, 0).record(t.Context(), 4)
 	require.ErrorContains(t, err, "orders-0 on the source no longer has offset 0")
 	require.ErrorContains(t, err, "verify again")
+}
+
+// The mirror purges the copy of a repartition topic at any time.
+func TestVerifyRestartsIfRecordsAreDeletedAfterItListedTheOffsets(t *testing.T) {
+	t.Parallel()
+	for deleted, equal := range map[int64]bool{2: true, 3: false} {
+		source, target := embedded(t, "orders"), embedded(t, "orders")
+		records := sampleRecords()[:4] // one partition
+		for i := range records {
+			records[i].Timestamp = time.Now() // the source must still retain them
+		}
+		fill(t, source, "orders", records...)
+		fill(t, target, "orders", records...)
+		require.NoError(t, source.DeleteRecords("orders", 0, 2))
+		deletion := make(chan error, 1)
+		source.ControlKey(int16(kmsg.Fetch), func(kmsg.Request) (kmsg.Response, error, bool) {
+			source.DropControl()
+			deletion <- target.DeleteRecords("orders", 0, deleted)
+			return nil, nil, false
+		})
+		found := mustRun(t, source, target, "orders", "")
+		require.NoError(t, <-deletion)
+		require.Equal(t, equal, found.Equal, found)
+	}
 }

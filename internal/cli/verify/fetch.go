@@ -166,11 +166,14 @@ func retriableFetch(err error) bool {
 	return true
 }
 
+// errOutOfRange means that a log has lost records since its offsets were listed.
+var errOutOfRange = errors.New("OFFSET_OUT_OF_RANGE")
+
 func (r *partitionReader) explain(err error) error {
 	if errors.Is(err, kerr.OffsetOutOfRange) {
-		return fmt.Errorf("%s on the %s no longer has offset %d (OFFSET_OUT_OF_RANGE): retention deleted it during the comparison, or the log was truncated. "+
+		return fmt.Errorf("%s on the %s no longer has offset %d (%w): retention deleted it during the comparison, or the log was truncated. "+
 			"This does not mean that the copy is wrong. Run verify again with --from earliest; if the error recurs, compare fewer --topics at once or temporarily increase the retention",
-			r.at, r.side.name, r.next)
+			r.at, r.side.name, r.next, errOutOfRange)
 	}
 	// The cause is not wrapped, because callers would mistake the io.EOF of a closed connection for the end of the
 	// partition.

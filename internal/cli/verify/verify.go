@@ -27,6 +27,13 @@ import (
 // maxConcurrentPartitions is how many partitions are read at the same time.
 const maxConcurrentPartitions = 4
 
+// A comparison restarts with new offsets if records are deleted before it reads them, for example because the mirror purges
+// the copy of a repartition topic. A long comparison does not restart, because retention would probably interrupt it again.
+const (
+	maxRestarts   = 2
+	restartWindow = time.Minute
+)
+
 // Config describes one comparison of two clusters.
 type Config struct {
 	// File is the validated configuration of the mirror.
@@ -162,7 +169,11 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 		return Result{}, err
 	}
 	v := &verification{Config: cfg, topics: topics, handler: h, committed: r.Isolation == "read_committed"}
+	start := time.Now()
 	found, err := v.run(ctx)
+	for n := 0; errors.Is(err, errOutOfRange) && n < maxRestarts && time.Since(start) < restartWindow; n++ {
+		found, err = v.run(ctx)
+	}
 	found.GapsUnknown = cfg.GapsUnknown
 	return found, err
 }
