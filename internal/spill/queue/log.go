@@ -19,8 +19,9 @@ type log struct {
 	disk        *disk
 
 	mu          sync.Mutex
-	segments    []segment            // oldest first; appends go to the last one if file is open
+	segments    []segment            // oldest first; appends go to the last one if it is open and not corrupt
 	file        *os.File             // the last segment's file; if nil, the next append starts a new segment
+	appending   bool                 // an append is writing to file without holding mu, so trim must keep the last segment
 	unsynced    []*os.File           // files written since the last sync, which closes all but the current one
 	newNames    bool                 // the directory has new entries since the last sync
 	written     route.Offset         // offset after the last append
@@ -147,11 +148,13 @@ func (l *log) append(items []Item, segmentBytes int64) error {
 	first, next := items[0].First, items[len(items)-1].Next
 	l.mu.Lock()
 	broken, file := l.broken, l.file
-	at := int64(0)
+	var last segment
 	if n := len(l.segments); n > 0 {
-		at = l.segments[n-1].end
+		last = l.segments[n-1]
 	}
-	fits := file != nil && l.written == first && at+int64(len(b)) <= segmentBytes
+	end := last.end + int64(len(b))
+	fits := file != nil && !last.corrupt && l.written == first && end <= segmentBytes
+	l.appending = fits && broken == nil
 	l.mu.Unlock()
 	if broken != nil {
 		return broken
@@ -159,13 +162,15 @@ func (l *log) append(items []Item, segmentBytes int64) error {
 	if !fits {
 		return l.startSegment(b, items)
 	}
-	if err := l.write(file, b, at); err != nil {
-		return err
-	}
+	err = l.write(file, b, last.end)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.appending = false
+	if err != nil {
+		return err
+	}
 	s := &l.segments[len(l.segments)-1]
-	s.end, s.next, s.items = at+int64(len(b)), next, s.items+int64(len(items))
+	s.end, s.next, s.items = end, next, s.items+int64(len(items))
 	l.written = next
 	l.dirtyLocked(file)
 	return nil
@@ -196,7 +201,7 @@ func (l *log) startSegment(b []byte, items []Item) error {
 }
 
 // retireFileLocked stops appending to the current file. The next sync closes it. It cannot be closed here, because a
-// sync may be in progress.
+// sync may be in progress. It must not be called while an append is writing to the file.
 func (l *log) retireFileLocked() {
 	if l.file != nil {
 		l.dirtyLocked(l.file)
@@ -267,12 +272,15 @@ func (l *log) sync() error {
 	return nil
 }
 
-// trim removes the segments that end at or before an offset.
+// trim removes the segments that end at or before an offset. It keeps a segment that an append is extending.
 func (l *log) trim(at route.Offset) error {
 	l.mu.Lock()
 	n := 0
 	for n < len(l.segments) && l.segments[n].next <= at && (n == len(l.segments)-1 || l.segments[n+1].base <= at) {
 		n++
+	}
+	if l.appending {
+		n = min(n, len(l.segments)-1)
 	}
 	gone := slices.Clone(l.segments[:n])
 	l.segments = slices.Delete(l.segments, 0, n)
@@ -339,7 +347,7 @@ func (l *log) itemsFrom(base route.Offset) int64 {
 	return n
 }
 
-// markCorrupt records corruption at a byte position of a segment. Nothing more is appended to the segment, and trim
+// markCorrupt records corruption at a byte position of a segment. No new append uses the segment, and trim
 // moves it to the set-aside directory instead of deleting it. markCorrupt returns the segment's metadata as it was when
 // this corruption was first detected. Data that was appended later is not affected by the corruption.
 func (l *log) markCorrupt(s segment, off int64) segment {
@@ -348,9 +356,6 @@ func (l *log) markCorrupt(s segment, off int64) segment {
 	for i := range l.segments {
 		if l.segments[i].base == s.base {
 			l.segments[i].corrupt = true
-			if i == len(l.segments)-1 {
-				l.retireFileLocked()
-			}
 		}
 	}
 	key := location{s.base, off}

@@ -1,8 +1,10 @@
 package queue
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"testing"
 
@@ -38,6 +40,7 @@ func TestQueueMatchesTheReferenceModel(t *testing.T) {
 			"":           func(*rapid.T) { m.check() },
 			"put":        func(t *rapid.T) { m.put(rapid.IntRange(1, 5).Draw(t, "items")) },
 			"put more":   func(t *rapid.T) { m.put(rapid.IntRange(1, 5).Draw(t, "items")) },
+			"slow put":   m.slowPut,
 			"abandon":    func(*rapid.T) { m.abandon() },
 			"take":       func(t *rapid.T) { m.take(rapid.IntRange(1, 6).Draw(t, "items")) },
 			"commit":     func(t *rapid.T) { m.commit(rapid.Float64Range(0, 1).Draw(t, "share")) },
@@ -84,6 +87,26 @@ func (m *machine) put(n int) {
 		return
 	}
 	m.want.next = items[n-1].Next
+}
+
+// slowPut runs random operations of other goroutines during each disk write of a put. Real goroutines rarely run in that
+// short interval.
+func (m *machine) slowPut(t *rapid.T) {
+	operations := map[string]func(){
+		"take":       func() { m.take(2) },
+		"commit":     func() { m.commit(1) },
+		"drain":      m.drain,
+		"roll back":  m.rollBack,
+		"checkpoint": m.checkpoint,
+		"sync":       func() { require.NoError(t, m.rig.queue.log.sync()) },
+	}
+	names := rapid.SliceOfN(rapid.SampledFrom(slices.Sorted(maps.Keys(operations))), 0, 6)
+	defer m.rig.duringWrites(func() {
+		for _, name := range names.Draw(t, "during the write") {
+			operations[name]()
+		}
+	})()
+	m.put(rapid.IntRange(1, 3).Draw(t, "items"))
 }
 
 func (m *machine) abandon() {

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -53,6 +54,45 @@ func TestConcurrentOperations(t *testing.T) {
 	require.Equal(t, items, count(s.metrics.takenItems))
 	require.NoError(t, s.Close())
 	require.Zero(t, budget.Used())
+}
+
+// While a put writes to the last segment, other goroutines read that segment to its end, and then trim or sync the log.
+// The segment must stay open until the write has ended.
+func TestAppendSurvivesOtherOperationsOnItsSegment(t *testing.T) {
+	t.Parallel()
+	for name, during := range map[string]func(r *rig){
+		"trim": func(r *rig) {
+			_, next := r.take()
+			require.NoError(r.t, r.queue.Trim(next))
+		},
+		"corruption and sync": func(r *rig) {
+			path := r.queue.log.path(0)
+			data, err := os.ReadFile(path)
+			require.NoError(r.t, err)
+			data[bytes.Index(data, source{}.item(0).Data)] ^= 1
+			require.NoError(r.t, os.WriteFile(path, data, 0o600))
+			lost, _ := r.take()
+			require.Len(r.t, lost, 1)
+			require.NoError(r.t, r.queue.log.sync())
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cfg := small(t.TempDir())
+			cfg.Limits.MemoryCapacity, cfg.SegmentBytes = 0, 1<<20
+			r := newRig(t, cfg, 0)
+			end := r.fill(0, 2)
+
+			defer r.duringWrites(sync.OnceFunc(func() { during(r) }))()
+			end = r.fill(end, 2)
+
+			lost, next := r.take()
+			require.Empty(t, lost)
+			require.Equal(t, end, next)
+			require.NoError(t, r.queue.Trim(end))
+			require.Zero(t, r.queue.Stats().DiskBytes)
+		})
+	}
 }
 
 func putAll(t *testing.T, q *Queue, alloc func(int) ([]byte, Holder), items int) {

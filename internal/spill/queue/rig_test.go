@@ -138,6 +138,17 @@ func (r *rig) crash() {
 	require.NoError(r.t, r.store.Close())
 }
 
+// duringWrites calls f after the log has chosen the file for a write, and before it writes. It does so until stop is called.
+func (r *rig) duringWrites(f func()) (stop func()) {
+	disk := r.store.disk
+	write := disk.writeAt
+	disk.writeAt = func(file *os.File, b []byte, at int64) (int, error) {
+		f()
+		return write(file, b, at)
+	}
+	return func() { disk.writeAt = write }
+}
+
 // put commits one transaction.
 func (r *rig) put(items ...Item) error {
 	p := r.queue.Put()
