@@ -19,6 +19,18 @@ import (
 // faults.
 const smokeSeed = 104
 
+// smokeRun reports whether this is the default short run, which shares the machine with other tests.
+func smokeRun() bool { return !testkit.Long() && os.Getenv("CHAOS_FOR") == "" }
+
+// feedRate returns the records per second of each topic. Tiny batches at the full rate would saturate the brokers of a
+// short run.
+func feedRate() int {
+	if smokeRun() {
+		return 60
+	}
+	return 200
+}
+
 // settings reads CHAOS_SEED and CHAOS_FOR. Without CHAOS_SEED, the default short run uses smokeSeed and all other runs
 // use a random seed. It skips the test if CHAOS_BACKEND selects another backend.
 func settings(t *testing.T, backend string) (seed uint64, duration time.Duration) {
@@ -28,7 +40,7 @@ func settings(t *testing.T, backend string) (seed uint64, duration time.Duration
 		t.Skip("CHAOS_BACKEND is", selected)
 	}
 	seed, duration = smokeSeed, 12*time.Second
-	if testkit.Long() || os.Getenv("CHAOS_FOR") != "" {
+	if !smokeRun() {
 		seed = rand.Uint64()
 	}
 	if testkit.Long() {

@@ -23,7 +23,8 @@ const (
 	memory     = 128             // memory limit of a worker in MiB
 	group      = "chaos"         // Helix cluster name and offsets group
 
-	recoveryTimeout = 2 * time.Minute // time allowed from the last fault until the target has all records
+	recoveryTimeout = 2 * time.Minute  // time allowed from the last fault until the target has all records
+	responseTimeout = 10 * time.Second // time allowed for an API response, in addition to any wait that was requested
 )
 
 // Each topic covers a different scenario.
@@ -89,7 +90,7 @@ func newEnvironment(t *testing.T, versions ...string) *environment {
 		s.target().CreateTopic(t, topic+".copy", partitions, nil) // first, because the mirror creates it when it discovers the source topic
 		s.source().CreateTopic(t, topic, partitions, nil)
 		s.feeds[topic] = &feed{
-			topic: topic, bootstrap: s.source().Bootstrap(), rate: 200, txn: topic == transactional || topic == refunds, ledger: map[int32][]entry{},
+			topic: topic, bootstrap: s.source().Bootstrap(), rate: feedRate(), txn: topic == transactional || topic == refunds, ledger: map[int32][]entry{},
 			tiny: topic == plain || topic == transactional,
 		}
 		s.feeds[topic].start(t.Context())
@@ -121,10 +122,7 @@ server: {listen: %q}
 func (s *environment) caughtUp(ctx context.Context) error {
 	deadline := time.Now().Add(recoveryTimeout)
 	for topic := range s.feeds {
-		err := kafkad.Poll(ctx, time.Until(deadline), func(ctx context.Context) error {
-			return callAPI(ctx, http.MethodGet, s.controllers[0].base+"/api/v1/wait?lag=0&timeout=5s&topic="+topic, "", nil)
-		})
-		if err != nil {
+		if err := awaitNoLag(ctx, s.controllers[0], "topic="+topic, deadline); err != nil {
 			var all json.RawMessage
 			_ = callAPI(ctx, http.MethodGet, s.controllers[0].base+"/api/v1/partitions?limit=1000", "", &all) // best effort, only for the error message
 			return fmt.Errorf("topic %s has not caught up: %w\n%s", topic, err, all)
@@ -133,11 +131,26 @@ func (s *environment) caughtUp(ctx context.Context) error {
 	return nil
 }
 
-// callAPI sends a request and decodes the JSON response into the argument "into", if that is not nil. Any status other
-// than 2xx is an error.
+// awaitNoLag waits until a process reports no lag for the route and topic in query. Each request may use all the
+// remaining time, because a new request waits for newer log end offsets. While the producers are running, short requests
+// would all fail if the brokers need longer for a record than one request waits.
+func awaitNoLag(ctx context.Context, of *actor, query string, deadline time.Time) error {
+	return kafkad.Poll(ctx, time.Until(deadline)+responseTimeout, func(ctx context.Context) error {
+		left := max(time.Until(deadline), responseTimeout)
+		return sendRequest(ctx, http.MethodGet, fmt.Sprintf("%s/api/v1/wait?lag=0&timeout=%s&%s", of.base, left, query), "", nil)
+	})
+}
+
+// callAPI is sendRequest with the time limit responseTimeout.
 func callAPI(ctx context.Context, method, address, body string, into any) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
+	return sendRequest(ctx, method, address, body, into)
+}
+
+// sendRequest sends a request and decodes the JSON response into the argument "into", if that is not nil. Any status
+// other than 2xx is an error.
+func sendRequest(ctx context.Context, method, address, body string, into any) error {
 	req, err := http.NewRequestWithContext(ctx, method, address, strings.NewReader(body))
 	if err != nil {
 		return fmt.Errorf("create request: %w", err)

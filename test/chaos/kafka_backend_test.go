@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"strconv"
 	"strings"
@@ -129,7 +128,7 @@ func newDeployment(t *testing.T, brokers [3]int) *deployment {
 		}
 		d.clusters[r.source].CreateTopic(t, r.topic, partitions, nil)
 		f := &feed{
-			topic: r.topic, bootstrap: d.clusters[r.source].Bootstrap(), rate: 200, ledger: map[int32][]entry{},
+			topic: r.topic, bootstrap: d.clusters[r.source].Bootstrap(), rate: feedRate(), ledger: map[int32][]entry{},
 			txn: r.topic == transactional, tiny: r.topic == plain,
 		}
 		f.start(t.Context())
@@ -198,9 +197,8 @@ func (d *deployment) awaitHealthy(t *testing.T) {
 func (d *deployment) awaitCaughtUp(t *testing.T) {
 	t.Helper()
 	for _, r := range chaosRoutes() {
-		require.NoError(t, kafkad.Poll(t.Context(), recoveryTimeout, func(ctx context.Context) error {
-			return callAPI(ctx, http.MethodGet, d.processes[0].base+"/api/v1/wait?lag=0&timeout=5s&route="+r.name()+"&topic="+r.topic, "", nil)
-		}), r.name())
+		query := "route=" + r.name() + "&topic=" + r.topic
+		require.NoError(t, awaitNoLag(t.Context(), d.processes[0], query, time.Now().Add(recoveryTimeout)), r.name())
 	}
 }
 
