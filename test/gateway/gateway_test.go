@@ -24,8 +24,12 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// clientTimeout limits the total run time of one client.
-const clientTimeout = 2 * time.Minute
+// clientTimeout limits the total run time of one client. One consumer runs while four producers run and a broker restarts.
+const clientTimeout = 4 * time.Minute
+
+// produceRetries makes the producers retry for about a minute. By default, each of them gives up after three or four
+// attempts, which can be before a busy broker has created a new partition or has become its leader.
+const produceRetries = 600
 
 // gatewayProcess is a running gateway.
 type gatewayProcess struct {
@@ -88,10 +92,11 @@ func java(t *testing.T, version string, stdin io.Reader, class string, args ...s
 	ctx, cancel := context.WithTimeout(t.Context(), clientTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, append([]string{"-Xmx128m", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(libs, "*"), class}, args...)...)
-	cmd.Stdin = stdin
+	var stderr strings.Builder
+	cmd.Stdin, cmd.Stderr = stdin, &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		err = fmt.Errorf("%s: %w\n%s", class, err, out)
+		err = fmt.Errorf("%s: %w\n%s\n%.2000s", class, err, &stderr, out)
 	}
 	return string(out), err
 }
@@ -120,7 +125,7 @@ func numbers(from, to int) (lines []string) {
 
 func viaKgo(t *testing.T, at, topic string, lines []string) {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(at))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(at), kgo.UnknownTopicRetries(produceRetries))
 	require.NoError(t, err)
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), clientTimeout)
@@ -137,6 +142,8 @@ func viaSarama(t *testing.T, at, topic string, lines []string) {
 	t.Helper()
 	cfg := sarama.NewConfig()
 	cfg.Version, cfg.Producer.Return.Successes = sarama.V2_8_0_0, true
+	cfg.Producer.Retry.Max, cfg.Metadata.Retry.Max = produceRetries, produceRetries
+	cfg.Producer.RequiredAcks = sarama.WaitForAll // the consumer below rejects an offset above the high watermark
 	producer, err := sarama.NewSyncProducer([]string{at}, cfg)
 	require.NoError(t, err)
 	defer producer.Close()
@@ -164,7 +171,10 @@ func viaSarama(t *testing.T, at, topic string, lines []string) {
 func TestClientsWorkThroughTheGateway(t *testing.T) {
 	clusters, gateways := map[string]*kafkatest.Cluster{}, map[string]*gatewayProcess{}
 	for version, brokers := range map[string]int{kafkatest.Kafka3: 1, kafkatest.Kafka4: 3} {
-		clusters[version] = kafkatest.Start(t, kafkatest.Options{Version: version, Brokers: brokers})
+		clusters[version] = kafkatest.Start(t, kafkatest.Options{Version: version, Brokers: brokers, Config: map[string]string{
+			// Kafka's defaults. No broker is killed, and a busy one must not lose its session.
+			"zookeeper.session.timeout.ms": "18000", "broker.session.timeout.ms": "9000",
+		}})
 		gateways[version] = startGateway(t, clusters[version])
 		t.Run("clients of "+version, func(t *testing.T) { clients(t, clusters[version], gateways[version]) })
 	}
@@ -197,12 +207,13 @@ func clients(t *testing.T, c *kafkatest.Cluster, g *gatewayProcess) {
 		read <- output{text, err}
 	}()
 	typed := strings.NewReader(strings.Join(numbers(0, each), "\n") + "\n")
-	_, err = java(t, version, typed, producerTool(version), "--bootstrap-server", g.at, "--topic", "words")
+	_, err = java(t, version, typed, producerTool(version), "--bootstrap-server", g.at, "--topic", "words",
+		"--message-send-max-retries", strconv.Itoa(produceRetries), "--request-timeout-ms", "30000")
 	require.NoError(t, err)
 	viaKgo(t, g.at, "words", numbers(each, 2*each))
 	require.NoError(t, c.Broker(brokers-1).Stop())
 	require.NoError(t, c.Broker(brokers-1).Start(t.Context()))
-	// By default, sarama retries for less than a second while a partition has no leader.
+	// sarama's producer is not idempotent here, and the consumers would count its duplicates.
 	c.AwaitInSync(t, "words")
 	c.AwaitInSync(t, "__consumer_offsets")
 	viaKgo(t, g.at, "words", numbers(2*each, 3*each))
