@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
@@ -46,6 +47,7 @@ type testEnv struct {
 type kafkaCluster struct {
 	*kafkatest.Cluster
 
+	client *kgo.Client
 	adm    *kadm.Client
 	shared bool // the brokers were started by another process, so their CPU time is not measured
 }
@@ -114,7 +116,7 @@ func newKafkaCluster(c *kafkatest.Cluster) (*kafkaCluster, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create client: %w", err)
 	}
-	s := &kafkaCluster{Cluster: c, adm: kadm.NewClient(cl)}
+	s := &kafkaCluster{Cluster: c, client: cl, adm: kadm.NewClient(cl)}
 	s.adm.SetTimeoutMillis(60_000) // creating 1,000 partitions is slow
 	return s, nil
 }
@@ -194,18 +196,24 @@ func (s *kafkaCluster) createTopic(ctx context.Context, topic string, partitions
 	})
 }
 
+// topics lists the topics that start with one of the prefixes. It sends its own request, because the admin client's
+// cached metadata does not show that a topic was just created or deleted.
+func (s *kafkaCluster) topics(ctx context.Context, prefixes ...string) (names []string, err error) {
+	all, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, s.client)
+	if err != nil {
+		return nil, fmt.Errorf("list topics: %w", err)
+	}
+	for _, t := range all.Topics {
+		if !t.IsInternal && slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(*t.Topic, p) }) {
+			names = append(names, *t.Topic)
+		}
+	}
+	return names, nil
+}
+
 // clean deletes the topics that start with one of the prefixes and waits until deletion completes.
 func (s *kafkaCluster) clean(ctx context.Context, prefixes ...string) error {
-	doomed := func() ([]string, error) {
-		all, err := s.adm.ListTopics(ctx)
-		if err != nil {
-			return nil, err
-		}
-		return slices.DeleteFunc(all.Names(), func(name string) bool {
-			return !slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(name, p) })
-		}), nil
-	}
-	names, err := doomed()
+	names, err := s.topics(ctx, prefixes...)
 	if err != nil || len(names) == 0 {
 		return err
 	}
@@ -213,7 +221,7 @@ func (s *kafkaCluster) clean(ctx context.Context, prefixes ...string) error {
 		return fmt.Errorf("delete topics: %w", err)
 	}
 	return until(ctx, topicGone, func() (bool, error) {
-		left, err := doomed()
+		left, err := s.topics(ctx, prefixes...)
 		return len(left) == 0, err
 	})
 }

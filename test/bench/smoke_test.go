@@ -35,9 +35,9 @@ func smokeEnv(t *testing.T) *testEnv {
 // requireNoTopics fails the test if a topic whose name contains prefix still exists.
 func (l *testEnv) requireNoTopics(ctx context.Context, t *testing.T, prefix string) {
 	t.Helper()
-	topics, err := l.target.adm.ListTopics(ctx)
+	topics, err := l.target.topics(ctx, "")
 	require.NoError(t, err)
-	for name := range topics {
+	for _, name := range topics {
 		require.NotContains(t, name, prefix, "topics must be deleted")
 	}
 }
