@@ -111,7 +111,7 @@ $(LINT): test/tools/go.mod test/tools/go.sum
 # In Go 1.26, the timers of a synctest bubble share one context of the race detector, which crashes if two threads fire
 # timers at the same time. -cpu 1 prevents that. The detector needs no parallel execution to find a race.
 race: ## run the quick tests with the race detector
-	GORACE=atexit_sleep_ms=50 CGO_ENABLED=1 $(GO) test -race -cpu 1 -short -count=1 -timeout 15m $(RACED)
+	GORACE=atexit_sleep_ms=50 CGO_ENABLED=1 $(GO) test -vet=off -race -cpu 1 -short -count=1 -timeout 15m $(RACED)
 
 fuzz: ## run every fuzz test for FUZZTIME (30s)
 	@set -e; for pkg in $$($(GO) list $(PKG)); do \
@@ -122,7 +122,7 @@ fuzz: ## run every fuzz test for FUZZTIME (30s)
 
 # Not part of `make test`, because the fuzzer is installed with pip.
 api-fuzz: api-fuzzer kafka-if-possible ## fuzz the REST API of running processes from its OpenAPI spec (needs python3; CAUSEWAY_LONG=1: 100 requests per operation)
-	CAUSEWAY_SCHEMATHESIS=$(CURDIR)/$(FUZZER) $(GO) test -count=1 -timeout 30m ./test/apifuzz
+	CAUSEWAY_SCHEMATHESIS=$(CURDIR)/$(FUZZER) $(GO) test -vet=off -count=1 -timeout 30m ./test/apifuzz
 
 api-fuzzer: $(FUZZER)
 
@@ -131,7 +131,7 @@ $(FUZZER):
 	$(dir $(FUZZER))pip install -q --disable-pip-version-check schemathesis==4.32.5
 
 bench: ## run every benchmark once as a smoke test
-	$(GO) test -run '^$$' -bench . -benchtime 1x -timeout 10m $(BENCHED)
+	$(GO) test -vet=off -run '^$$' -bench . -benchtime 1x -timeout 10m $(BENCHED)
 
 bench-kafka: kafka ## run the comparison benchmarks on real brokers
 	$(GO) run ./test/bench

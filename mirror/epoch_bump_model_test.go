@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // bumpExpected reports whether the scenario allows an epoch bump with this cause.
@@ -164,6 +165,7 @@ func (w *world) checkGaps(c offsets.Checkpoint, atEnd bool) {
 
 // If the source deletes records before they are copied, an event must report every missing record.
 func TestTargetHoldsEveryRecordOnceExceptDeletedOnes(t *testing.T) {
+	testkit.Sequential(t)
 	t.Parallel()
 	seeds := seedCount(100, 5000)
 	for seed := range seeds {

@@ -273,6 +273,7 @@ func TestEveryInterleavingOfASmallWorld(t *testing.T) {
 }
 
 func TestExhaustiveSearchDetectsInjectedBugs(t *testing.T) {
+	testkit.Sequential(t)
 	t.Parallel()
 	for name, in := range map[string]space{
 		"response before the batch is replicated":               {owners: 1, batches: 3, variant: variant{leaderOnly: true}},

@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 const testMergeBytes = 512 << 10
@@ -195,6 +196,7 @@ func TestPartitionHaltsAtTheRejectedSourceBatch(t *testing.T) {
 }
 
 func TestOwnersThatMergeDifferentlyStoreEveryRecordOnce(t *testing.T) {
+	testkit.Sequential(t)
 	t.Parallel()
 	for name, v := range map[string]variant{
 		"competing owners": {merges: true},

@@ -634,6 +634,7 @@ func seedCount(normal, long uint64) uint64 {
 }
 
 func TestTargetHoldsEveryRecordOnceInOrder(t *testing.T) {
+	testkit.Sequential(t)
 	t.Parallel()
 	seeds := seedCount(150, 20_000)
 	for seed := range seeds {
@@ -645,10 +646,11 @@ func TestTargetHoldsEveryRecordOnceInOrder(t *testing.T) {
 
 // A passing model test is meaningful only if the model detects deliberately injected bugs.
 func TestModelDetectsInjectedBugs(t *testing.T) {
+	testkit.Sequential(t)
 	t.Parallel()
 	for name, v := range map[string]variant{
 		"response before the batch is replicated":      {leaderOnly: true},
-		"pipelining before confirmation":               {openAtOnce: true, from: 95},
+		"pipelining before confirmation":               {openAtOnce: true, from: 140},
 		"query result trusted in an unconfirmed epoch": {trustUnopened: true, from: 5700},
 		"one stale query result trusted":               {trustStaleResult: true},
 		"offsets counted instead of records":           {countOffsets: true},

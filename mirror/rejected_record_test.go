@@ -11,6 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 const badTime = "INVALID_TIMESTAMP"
@@ -182,6 +183,7 @@ func TestOversizedBatchIsNotResentByTheRetryTimer(t *testing.T) {
 // Workers in different producer epochs are killed at random points. Exactly the rejected records must be skipped, and
 // no record may be stored twice or out of order.
 func TestTargetHoldsEveryRecordOnceExceptRejectedOnes(t *testing.T) {
+	testkit.Sequential(t)
 	t.Parallel()
 	seeds := seedCount(100, 5000)
 	for seed := range seeds {

@@ -135,8 +135,11 @@ func TestBoundaryNeverOmitsARecordBetweenFilledOffsets(t *testing.T) {
 
 func checkBoundaries(t *testing.T, filled bool) {
 	t.Helper()
-	const seeds = 150
-	source, target := embeddedLogs(t, seeds), embeddedLogs(t, seeds)
+	seeds := 150
+	if testing.Short() {
+		seeds = 30
+	}
+	source, target := embeddedLogs(t, int32(seeds)), embeddedLogs(t, int32(seeds))
 	source.Records, target.Filled = testFilter, filled
 	var outages []*outage
 	var parts []cutPartition

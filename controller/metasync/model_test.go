@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 var seeds = flag.Int("seeds", 10, "the number of seeds of the generated tests")
@@ -478,6 +479,7 @@ func withSeedsThatFoundFaults(all ...uint64) []uint64 {
 }
 
 func TestGeneratedCutovers(t *testing.T) {
+	testkit.Sequential(t)
 	t.Parallel()
 	for _, seed := range withSeedsThatFoundFaults(307, 316, 389) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

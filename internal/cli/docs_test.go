@@ -12,6 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // documents returns the pages whose example commands are checked against the CLI. An ADR may name a removed command.
@@ -87,6 +89,7 @@ func parseCommand(t *testing.T, line string) error {
 
 // A command in a code block must be complete. A command in inline code may omit required arguments and flags.
 func TestDocumentedCommandsParse(t *testing.T) {
+	testkit.Sequential(t)
 	t.Parallel()
 	missing := regexp.MustCompile(`(?m)^((--[^:\n]+|[A-Z]+):|either --.*,) is required\n?`)
 	for _, name := range documents(t) {
@@ -135,6 +138,7 @@ func TestDocumentedConfigurationsAreValid(t *testing.T) {
 
 // Every relative link in a Markdown file must point to an existing file and heading.
 func TestDocumentLinksResolve(t *testing.T) {
+	testkit.Sequential(t)
 	t.Parallel()
 	root := filepath.Join("..", "..")
 	followed := 0

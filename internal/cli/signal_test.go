@@ -148,7 +148,11 @@ func TestKilledUnderLoad(t *testing.T) {
 	for _, topic := range demo.Topics() {
 		require.NoError(t, source.CreateTopic(topic.Name, topic.Partitions, nil))
 	}
-	g, err := demo.NewGenerator(source.ListenAddrs(), 5000)
+	rate := 5000
+	if testing.Short() { // under the race detector, the generator alone would use a whole core
+		rate = 500
+	}
+	g, err := demo.NewGenerator(source.ListenAddrs(), rate)
 	require.NoError(t, err)
 	t.Cleanup(g.Close)
 	clusters := []string{"--source", strings.Join(source.ListenAddrs(), ","), "--target", strings.Join(target.ListenAddrs(), ","), "--topics", ".*"}
@@ -169,7 +173,7 @@ func TestKilledUnderLoad(t *testing.T) {
 		p := launch(t, args...)
 		p.api(t)
 		before := copied()
-		if !eventually(func() bool { return copied() > before+4000 }, time.Minute) {
+		if !eventually(func() bool { return copied() > before+int64(rate)*4/5 }, time.Minute) {
 			_, stdout, _ := command(t.Context(), "partitions", "list", "--api", p.api(t))
 			t.Fatalf("%d records copied, %d before the restart\n%s\n%s", copied(), before, stdout, p.errs.String())
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 var now = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
@@ -161,6 +162,7 @@ func badness(s *Status) map[string]float64 {
 }
 
 func TestRemovingOrAgeingAFactNeverImprovesTheVerdict(t *testing.T) {
+	testkit.Sequential(t)
 	t.Parallel()
 	worsened := map[string]bool{}
 	for seed := range uint64(20_000) {

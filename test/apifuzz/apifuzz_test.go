@@ -119,6 +119,7 @@ const otherMethods = "allow_header_conformance"
 const routeChanges = "^(addRoute|pauseRoute)$"
 
 func TestRunMatchesOpenAPI(t *testing.T) {
+	t.Parallel()
 	l := newLab(t)
 	address := l.start(t, "causeway", fmt.Sprintf("offsets: {dir: %q}\n", filepath.Join(l.dir, "state")), "run")
 	awaitReady(t, address)
@@ -127,6 +128,7 @@ func TestRunMatchesOpenAPI(t *testing.T) {
 }
 
 func TestClusterMatchesOpenAPI(t *testing.T) {
+	t.Parallel()
 	l := newLab(t)
 	coordination := fmt.Sprintf("coordination: {zookeeper: %q, cluster: fuzzed}\nworker: {id: mirror-1}\n", kafkatest.SharedZooKeeper(t).Addr())
 	worker := l.start(t, "worker", coordination)

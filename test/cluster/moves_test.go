@@ -149,14 +149,15 @@ func TestC9AllPartitionsAdvanceAfterEachKill(t *testing.T) {
 	t.Parallel()
 	l, b, workers := startCluster(t, 3)
 	l.connect(t)
-	const topic, parts = "deaths", 300
+	const topic = "deaths"
+	parts := rounds(60, 300)
 	l.kafka.CreateTopic(t, topic, parts, nil)
 	// The broker blocks on disk I/O when it writes the first index entry of a partition, which stalls all requests.
 	// Mirror some records first, so that this does not affect the measurement.
 	kafkatest.Load(t, l.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 20 * parts, ValueBytes: 1000, Codec: "none", BatchBytes: 4 << 10})
 	b.post(t, "/topics", fmt.Sprintf(`{"topic":%q,"numPartitions":%d}`, topic, parts), http.StatusOK)
 	b.caughtUp(t, topic)
-	f := l.startFeed(t, topic, 900)
+	f := l.startFeed(t, topic, 3*parts)
 	within := startTimeout // a generous limit, because other tests run on the machine at the same time
 	if testkit.Long() {
 		within = 15 * time.Second

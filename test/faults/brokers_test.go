@@ -20,7 +20,7 @@ func TestBrokersKilledAndRestarted(t *testing.T) {
 	m := newMirrorProcess(t, "mirror", routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--commit-interval", "300ms")...)
 	m.start(t)
 	m.awaitMirroring(t, src, topic)
-	f := startPlainFeed(t, src.Bootstrap(), topic, 3000)
+	f := startPlainFeed(t, src.Bootstrap(), topic, restartRate())
 	bounce := func(b *kafkatest.Broker) {
 		m.caughtUp(t, topic)
 		randomDelay(t, 2*time.Second)

@@ -36,7 +36,7 @@ func everythingAtOnce(t *testing.T, dst *kafkatest.Cluster) {
 	owners[0].copyTo(t, owners[1])
 	owners[0].start(t)
 	owners[1].start(t)
-	f := startFeed(t, src.Bootstrap(), topic, 3000)
+	f := startFeed(t, src.Bootstrap(), topic, restartRate())
 	for range rounds(16, 100) {
 		randomDelay(t, 600*time.Millisecond)
 		m, b := owners[rand.IntN(2)], dst.Broker(rand.IntN(3))

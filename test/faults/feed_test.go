@@ -19,6 +19,10 @@ type feed struct {
 	err     error // valid after the ended channel is closed
 }
 
+// restartRate returns the records per second for a test that restarts brokers. A feed takes CPU time from a broker that is
+// starting, and builds a backlog meanwhile. On a busy machine, the full rate makes such a test several times as long.
+func restartRate() int { return rounds(600, 3000) }
+
 // startFeed produces about rate records per second, in one group of records per second. Rate-limited groups (small
 // batches) alternate with bursts (large batches), and record sizes and codecs vary. Every fourth group uses
 // transactions and aborts some of them. Producing stops when the test ends.

@@ -56,7 +56,7 @@ func leaderLostWhileFollowerPaused(t *testing.T, dst *kafkatest.Cluster) {
 	m := newMirrorProcess(t, "mirror", routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--commit-interval", "200ms")...)
 	m.start(t)
 	m.awaitMirroring(t, src, topic)
-	f := startFeed(t, src.Bootstrap(), topic, 2000)
+	f := startFeed(t, src.Bootstrap(), topic, restartRate())
 	for round := range rounds(2, 12) {
 		leader, follower := leaderAndFollower(t, dst, topic)
 		require.NoError(t, follower.Pause())

@@ -56,7 +56,7 @@ func unreplicatedBatchesLost(t *testing.T, dst *kafkatest.Cluster) {
 	m.stop(t)
 	wrapSoon(t, m, topic, 2)
 	m.start(t)
-	f := startFeed(t, src.Bootstrap(), topic, 3000)
+	f := startFeed(t, src.Bootstrap(), topic, restartRate())
 	kafkatest.AwaitRecords(t, dst.Bootstrap(), topic, 3000, catchUpTimeout) // the sequence numbers have wrapped around
 	for round := range rounds(3, 15) {
 		leader, follower := leaderAndFollower(t, dst, topic)

@@ -62,7 +62,10 @@ func (i Install) Command(dir, heap, main string, args ...string) ([]string, erro
 	// The serial collector and a small initial heap let several servers share a small machine.
 	options := []string{i.Java, "-Xmx" + heap, "-Xms64m", "-XX:+UseSerialGC", "-Xshare:auto", "-XX:-UsePerfData"}
 	if i.ShortLived {
-		options = append(options, "-XX:TieredStopAtLevel=1")
+		// Bytecode verification, page faults and collections of a small young generation take a tenth of the CPU time.
+		// Only Linux has the option for huge pages.
+		options = append(options, "-XX:TieredStopAtLevel=1", "-Xmn48m", "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote",
+			"-XX:+IgnoreUnrecognizedVMOptions", "-XX:+UseTransparentHugePages")
 	}
 	return slices.Concat(options, i.Flags, []string{
 		"-Dlog4j.configuration=file:" + conf, "-Dcauseway.log.level=" + level, "-Dcauseway.log.file=" + filepath.Join(dir, "server.log"),

@@ -2,6 +2,7 @@ package testkit
 
 import (
 	"os"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -41,3 +42,12 @@ func checkMark(t *testing.T, mark string) {
 // Long reports whether tests should run at full length (CAUSEWAY_LONG=1, set by make test-long), with longer chaos
 // runs, more seeds and more crashes. Otherwise a test runs the same scenarios with fewer repetitions.
 func Long() bool { return os.Getenv("CAUSEWAY_LONG") == "1" }
+
+// Sequential marks an expensive test that runs on one goroutine, such as the search of a model. The test is skipped under
+// the race detector, which would have nothing to find and makes it about ten times as slow.
+func Sequential(t testing.TB) {
+	t.Helper()
+	if build, ok := debug.ReadBuildInfo(); ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		t.Skip("sequential tests do not run under the race detector")
+	}
+}

@@ -11,6 +11,8 @@ import (
 	"github.com/pierrec/lz4/v4"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // franz-go must be able to decompress the output. The test reuses one compressor, and covers sizes near the block size
@@ -130,6 +132,7 @@ func TestXerial(t *testing.T) {
 
 // A small batch must not be able to decompress to an unlimited size.
 func TestMaxDecoded(t *testing.T) {
+	testkit.Sequential(t)
 	t.Parallel()
 	const size = 12 << 20
 	bomb := dense(10, None, 1, 0)
@@ -157,6 +160,7 @@ func TestMaxDecoded(t *testing.T) {
 
 // A corrupted payload yields either records or an error, but never a panic.
 func TestDamagedPayload(t *testing.T) {
+	testkit.Sequential(t)
 	t.Parallel()
 	for _, codec := range codecs() {
 		t.Run(codec.String(), func(t *testing.T) {

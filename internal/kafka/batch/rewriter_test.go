@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // This test checks every header field that the target broker validates.
@@ -415,6 +416,7 @@ func TestRewriteDoesNotFailOnRecordsThatHardlyCompress(t *testing.T) {
 
 // Base64 has no repeated strings, but standard gzip and zstd still shrink it by 25%. The rewriter must do the same.
 func TestRecordInBase64DoesNotOutgrowItsLimit(t *testing.T) {
+	testkit.Sequential(t)
 	t.Parallel()
 	noise := make([]byte, 900_000)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
