@@ -118,7 +118,7 @@ const otherMethods = "allow_header_conformance"
 // second route makes the server reject every request that does not name a route.
 const routeChanges = "^(addRoute|pauseRoute)$"
 
-func TestRunMatchesOpenAPI(t *testing.T) {
+func TestRunMatchesOpenAPI(t *testing.T) { //nolint:tparallel // the subtests share the servers
 	t.Parallel()
 	l := newLab(t)
 	address := l.start(t, "causeway", fmt.Sprintf("offsets: {dir: %q}\n", filepath.Join(l.dir, "state")), "run")
@@ -127,7 +127,7 @@ func TestRunMatchesOpenAPI(t *testing.T) {
 	l.fuzz(t, address, "--include-operation-id-regex", routeChanges, "--exclude-checks", otherMethods)
 }
 
-func TestClusterMatchesOpenAPI(t *testing.T) {
+func TestClusterMatchesOpenAPI(t *testing.T) { //nolint:tparallel // the subtests share the servers
 	t.Parallel()
 	l := newLab(t)
 	coordination := fmt.Sprintf("coordination: {zookeeper: %q, cluster: fuzzed}\nworker: {id: mirror-1}\n", kafkatest.SharedZooKeeper(t).Addr())
