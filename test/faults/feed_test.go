@@ -20,7 +20,7 @@ type feed struct {
 }
 
 // restartRate returns the records per second for a test that restarts brokers. A feed takes CPU time from a broker that is
-// starting, and builds a backlog meanwhile. On a busy machine, the full rate makes such a test several times as long.
+// starting, and builds a backlog meanwhile. Only long runs, which have the machine to themselves, use the full rate.
 func restartRate() int { return rounds(600, 3000) }
 
 // startFeed produces about rate records per second, in one group of records per second. Rate-limited groups (small

@@ -117,6 +117,12 @@ func TestMirrorMakerIsReplaced(t *testing.T) {
 		return strings.Contains(body, `"state":"halted"`)
 	}, waitTimeout, pollInterval)
 	s.do(t, s.tagged(t, "reset", 1)[0])
+	// Without this wait, the final check could pass with a status from before the gap.
+	require.Eventually(t, func() bool {
+		_, body := fetch(t, http.MethodGet, listen+"/api/v1/status", "")
+		return strings.Contains(body, `"code":"known_gaps"`)
+	}, waitTimeout, pollInterval)
+	s.do(t, s.tagged(t, "accept", 1)[0])
 	s.do(t, s.tagged(t, "verify", 1)[0])
 	awaitReady(t, listen)
 	require.Empty(t, s.blocks, "commands that no test runs")
