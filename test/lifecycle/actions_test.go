@@ -101,7 +101,7 @@ func actions() []action {
 		return func(w *world, a arguments) { w.cutOver(kind, a.selection(), a.is("accept")) }
 	}
 	consumer := with(groups, []string{"all", "all", "p0", "p1"}, amounts)
-	return append(gatewayActions(), []action{
+	return slices.Concat(gatewayActions(), standbyActions(), []action{
 		{"promote", operator, 1, with(some, accept), cutOver(promote)},
 		{"reverse", operator, 1, with(some, accept), cutOver(reverse)},
 		{"failover", operator, 1, with(some, accept), cutOver(failover)},
@@ -170,7 +170,7 @@ func actions() []action {
 		{"replace", fault, 1, with(topics, standby), func(w *world, a arguments) { w.replace(a.site()) }},
 		{"compact", fault, 3, with([]string{"t1"}, either), func(w *world, a arguments) { w.compact(a.topic(), a.site()) }},
 		{"heal", fault, 2, nil, func(w *world, _ arguments) { w.heal() }},
-	}...)
+	})
 }
 
 // gatewayActions have no weight, because only generateWithGateways chooses them.

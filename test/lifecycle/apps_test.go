@@ -54,18 +54,64 @@ func usable(t *topic, s *site) bool {
 	return !s.down && !t.offline[s] && t.on[s].exists() && !t.moving
 }
 
-// write produces a batch to each partition. The value of a record is its ID.
-func (w *world) write(client *kgo.Client, t *topic, s *site, count int) (written []*record) {
+// The filters drop the records with this key, and those without this header.
+const (
+	droppedKey     = "k3"
+	audienceHeader = "audience"
+)
+
+// idHeader has the ID of a tombstone. The ID of another record is its value.
+const idHeader = "id"
+
+func recordID(value []byte, headers []kgo.RecordHeader) string {
+	for _, h := range headers {
+		if h.Key == idHeader {
+			return string(h.Value)
+		}
+	}
+	return string(value)
+}
+
+func (w *world) encode(r *record, topic string) *kgo.Record {
+	encoded := &kgo.Record{Topic: topic, Partition: int32(r.partition), Key: []byte(r.key), Value: []byte(r.id)}
+	encoded.Timestamp = time.Now().Add(-r.age)
+	addHeader := func(key, value string) {
+		encoded.Headers = append(encoded.Headers, kgo.RecordHeader{Key: key, Value: []byte(value)})
+	}
+
+	if r.tombstone {
+		encoded.Value = nil
+		addHeader(idHeader, r.id)
+	}
+	if w.has("header-filter") && !r.private {
+		addHeader(audienceHeader, "public")
+	}
+	if r.large {
+		addHeader("attachment", strings.Repeat("x", standbySizeLimit))
+	}
+	return encoded
+}
+
+// write produces a batch to each partition. adjust may be nil.
+func (w *world) write(client *kgo.Client, t *topic, s *site, count int, adjust func(*record)) (written []*record) {
 	var batch []*kgo.Record
 	for p := range t.on[s].partitions {
 		for range count {
 			r := &record{id: w.unique("r"), origin: s, stray: s != t.active, aborted: true, partition: p, generation: t.generation}
 			r.key = fmt.Sprint("k", w.serial%4)
+			r.tombstone = w.has("drop-tombstones") && w.serial%3 == 0
+			r.private = w.has("header-filter") && w.serial%5 < 2
+			if adjust != nil {
+				adjust(r)
+			}
 			w.records[r.id], written = r, append(written, r)
-			batch = append(batch, &kgo.Record{Topic: w.nameOn(s, t), Partition: int32(p), Key: []byte(r.key), Value: []byte(r.id)})
+			batch = append(batch, w.encode(r, w.nameOn(s, t)))
 		}
 	}
 	require.NoError(w.t, client.ProduceSync(w.t.Context(), batch...).FirstErr())
+	for i, r := range written {
+		r.firstOffset = batch[i].Offset
+	}
 	w.lastBypass = time.Now()
 	return written
 }
@@ -79,11 +125,14 @@ func acknowledge(t *topic, written []*record) {
 	}
 }
 
-func (w *world) produce(t *topic, s *site, count int) (written []*record) {
+func (w *world) produce(t *topic, s *site, count int) []*record { return w.produceAs(t, s, count, nil) }
+
+func (w *world) produceAs(t *topic, s *site, count int, adjust func(*record)) (written []*record) {
 	if usable(t, s) {
 		client := w.newClient(s)
 		defer client.Close()
-		written = w.write(client, t, s, count)
+		written = w.write(client, t, s, count, adjust)
+		t.noteWritten(s, written)
 		if acknowledge(t, written); s != t.active {
 			t.note("written", s)
 		}
@@ -110,7 +159,7 @@ func (w *world) transact(t *topic, end string) {
 	}
 	client := w.newClient(t.active, kgo.TransactionalID(w.unique("tx")), kgo.TransactionTimeout(15*time.Minute))
 	require.NoError(w.t, client.BeginTransaction())
-	w.transaction = &transaction{client, t, t.active, w.write(client, t, t.active, 2), nil}
+	w.transaction = &transaction{client, t, t.active, w.write(client, t, t.active, 2, nil), nil}
 	if t.transactional = true; end != "open" {
 		w.endTransaction(end)
 	}
@@ -201,31 +250,44 @@ func (w *world) commit(t *topic, s *site, group string, partition int, offset in
 	w.retry(func(ctx context.Context) error { return s.admin.CommitAllOffsets(ctx, group, offsets) })
 }
 
-func (w *world) compacted(t *topic) bool { return w.has("compacted") && t == w.topics[0] }
+// compacted reports whether at least one cluster compacts a topic.
+func (w *world) compacted(t *topic) bool {
+	return w.has("compacted") && t == w.topics[0] || w.hasAny("standby-compacts", "existing-compacts")
+}
 
 func (w *world) create(t *topic, s *site) {
 	if s.down || t.moving || t.on[s].exists() || t == w.topics[2] && !w.has("pattern") {
 		return
 	}
-	partitions, configs := int32(1), map[string]*string{}
-	if w.has("two-partitions") {
-		partitions = 2
-	}
-	if w.compacted(t) {
-		configs["cleanup.policy"], configs["segment.ms"] = new("compact"), new("1000")
-	}
-	_, _ = s.admin.CreateTopic(w.t.Context(), partitions, 1, configs, w.nameOn(s, t)) // the mirror may have been faster
-	w.await(t, s, (*replica).exists)
-	if w.read(true); t == w.topics[2] {
+	w.createAs(t, s, w.newDefinition(t, s))
+	if t == w.topics[2] {
 		t.note("created", s)
 		w.produce(t, s, 1)
 	}
+}
+
+func (w *world) createAs(t *topic, s *site, d *definition) {
+	configs := map[string]*string{}
+	for key, value := range d.configs {
+		configs[key] = &value
+	}
+	_, err := s.admin.CreateTopic(w.t.Context(), int32(d.partitions), int16(d.replicas), configs, w.nameOn(s, t))
+	w.await(t, s, (*replica).exists)
+
+	if err == nil { // otherwise the mirror has been faster
+		t.definitions[s] = d
+		for key, value := range w.readReplica(t, s, settings{}).configs {
+			t.chosen[setting{key, value}] = true
+		}
+	}
+	w.read(true)
 }
 
 func (w *world) grow(t *topic, s *site) {
 	if count := len(t.on[s].partitions) + 1; usable(t, s) && count <= 3 {
 		_, _ = s.admin.UpdatePartitions(w.t.Context(), count, w.nameOn(s, t)) // the mirror may have been faster
 		w.await(t, s, func(r *replica) bool { return len(r.partitions) >= count })
+		t.definitions[s].partitions = count
 		t.note("grown", s)
 	}
 }
@@ -235,12 +297,21 @@ func (w *world) purge(t *topic, s *site, count int) {
 	if !usable(t, s) || w.compacted(t) {
 		return
 	}
+	var starts []int64
+	for _, p := range t.on[s].partitions {
+		starts = append(starts, min(p.start+int64(count), p.stable))
+	}
+	w.deleteRecords(t, s, starts)
+	t.removedOn = s
+}
+
+// deleteRecords moves the log start offset of each partition.
+func (w *world) deleteRecords(t *topic, s *site, starts []int64) {
 	var offsets kadm.Offsets
 	for i, p := range t.on[s].partitions {
-		end := min(p.start+int64(count), p.stable)
-		offsets.AddOffset(w.nameOn(s, t), int32(i), end, -1)
+		offsets.AddOffset(w.nameOn(s, t), int32(i), starts[i], -1)
 		for _, e := range p.entries {
-			e.purged = e.purged || e.offset < end
+			e.purged = e.purged || e.offset < starts[i]
 		}
 	}
 	_, err := s.admin.DeleteRecords(w.t.Context(), offsets)
@@ -256,6 +327,7 @@ func (w *world) deleteTopic(t *topic, s *site) bool {
 	_, err := s.admin.DeleteTopic(w.t.Context(), w.nameOn(s, t))
 	require.NoError(w.t, err)
 	w.await(t, s, func(r *replica) bool { return !r.exists() })
+	t.noteDeleted(s)
 	if t.note("deleted", s); s == t.active {
 		t.groups = newGroups()
 	}
@@ -267,7 +339,11 @@ func (w *world) setRetention(t *topic, s *site, value string) {
 	if usable(t, s) {
 		_, err := s.admin.AlterTopicConfigs(w.t.Context(), []kadm.AlterConfig{{Name: "retention.ms", Value: &value}}, w.nameOn(s, t))
 		require.NoError(w.t, err)
-		w.await(t, s, func(r *replica) bool { return r.retention == value })
+		w.await(t, s, func(r *replica) bool { return r.configs[retentionMs] == value })
+		t.chosen[setting{retentionMs, value}] = true
+		if own := t.definitions[s].configs; own != nil {
+			own[retentionMs] = value
+		}
 		t.note("configured", s)
 	}
 }

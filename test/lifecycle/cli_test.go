@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -20,6 +21,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/cli"
 )
@@ -52,20 +54,66 @@ func (w *world) writeConfig(patterns ...string) {
 	}
 	// A franz-go member stores its ID as the metadata of its offsets, and does not need it again.
 	ignored := choose("processor", "stateful_application", choose("gateway", "offset_metadata_dropped", ""))
+	replicas := 0
+	if w.has("standby-replicas") {
+		replicas = w.sites[1].cluster.replicas(standbyReplicas)
+	}
 	text := fmt.Sprintf(`route:
   source: {name: a, bootstrap: [%q]}
   target: {name: b, bootstrap: [%q]}
-  topics: {include: [%s], rename: %q, discover_interval: 10s}
-  sync: {groups: {include: ["g.*"], outputs: {%s}}, acls: {enabled: %t}, configs: {include: [segment.ms]}}
+  topics: {include: [%s], rename: %q, discover_interval: 10s, replication_factor: %d, overrides: %s}
+  sync: {groups: {include: ["g.*"], outputs: {%s}}, acls: {enabled: %t}, configs: %s}
+  start: %s
+  on: {oversized: %s}
   preserve_offsets: %t
   readiness: {ignore: [%s]}
 worker: {memory: 2GiB, commit_interval: %s, streams: 1, fetchers: 1}
 controller: {rebalance: {settle_time: 1s}}
 coordination: {backend: kafka, session_timeout: 10s}
 `, w.sites[0].address, w.sites[1].address, strings.Join(append(patterns, choose("pattern", "t.*", "t1, t2")), ", "),
-		choose("rename", "copy.{topic}", "{topic}"), choose("processor", processor+`: [".*t2"]`, ""), w.has("acls"), w.has("same-offsets"),
+		choose("rename", "copy.{topic}", "{topic}"), replicas, w.topicOverrides(),
+		choose("processor", processor+`: [".*t2"]`, ""), w.has("acls"), w.configPolicy(),
+		choose("start-latest", "latest", choose("start-time", "24h", "earliest")), choose("size-limit", "skip", "halt"),
+		w.has("same-offsets"),
 		ignored, choose("slow-commits", "10m", "5s"))
 	require.NoError(w.t, os.WriteFile(w.path("causeway.yaml"), []byte(text), 0o600))
+}
+
+// topicOverrides returns route.topics.overrides. All topics have the same filter and transform.
+func (w *world) topicOverrides() string {
+	var conditions, parts []string
+	if w.has("key-filter") {
+		conditions = append(conditions, `key: {matches: "^k[0-2]$"}`)
+	}
+	if w.has("header-filter") {
+		conditions = append(conditions, "header: {name: "+audienceHeader+", matches: public}")
+	}
+	if w.has("drop-tombstones") {
+		conditions = append(conditions, "tombstones: drop")
+	}
+
+	if len(conditions) > 0 {
+		parts = append(parts, "filter: {"+strings.Join(conditions, ", ")+"}")
+	}
+	if w.has("add-headers") {
+		parts = append(parts, "transform: {add_headers: {origin: a}}")
+	}
+	if len(parts) == 0 {
+		return "{}"
+	}
+	return fmt.Sprintf("{t1: {%[1]s}, t2: {%[1]s}, t3: {%[1]s}}", strings.Join(parts, ", "))
+}
+
+// configPolicy returns route.sync.configs.
+func (w *world) configPolicy() []byte {
+	policy, err := json.Marshal(map[string]any{
+		"include":         []string{"segment.ms"},
+		"exclude":         w.excludedConfigs(),
+		"overrides":       w.overrides(),
+		"existing_topics": w.has("sync-existing"),
+	})
+	require.NoError(w.t, err)
+	return policy
 }
 
 func logLevel(logs io.Writer) string {
@@ -222,9 +270,12 @@ func readExport(file string) []string {
 	}
 	ids := []string{}
 	for line := range bytes.Lines(lines) {
-		var r struct{ Value []byte }
+		var r struct {
+			Value   []byte
+			Headers []kgo.RecordHeader
+		}
 		_ = json.Unmarshal(line, &r) // the record then counts as missing
-		ids = append(ids, string(r.Value))
+		ids = append(ids, recordID(r.Value, r.Headers))
 	}
 	return ids
 }
@@ -244,6 +295,30 @@ func (w *world) listGaps(route string) (gaps []knownGap, known bool) {
 	var list struct{ Items []knownGap }
 	known = w.get(&list, "gaps", route) == http.StatusOK
 	return list.Items, known
+}
+
+// uniqueRange is a range in which a rebuild would delete records that the other cluster lacks.
+type uniqueRange struct {
+	Topic, Code string
+	TopicID     string `json:"topic_id"`
+	Partition   int
+	From, To    int64
+}
+
+func (u uniqueRange) has(t *topic, c storedCopy) bool {
+	sameTopic := modelName(u.Topic) == t.name && u.TopicID == base64.RawURLEncoding.EncodeToString(c.topicID[:])
+	return sameTopic && u.Partition == c.partition && u.From <= c.offset && c.offset < u.To
+}
+
+// listUniqueRecords returns what the dry run of a rebuild lists.
+func (w *world) listUniqueRecords(s selection) []uniqueRange {
+	var report struct {
+		Unique []uniqueRange `json:"unique_records"`
+	}
+	args := slices.Concat(strings.Fields(rebuild), []string{"--dry-run", "-o", "json"}, w.selectionFlags(s))
+	_ = json.Unmarshal(w.command(args...)().stdout, &report) // the operator has then seen no list
+	w.logf("the dry run lists %+v", report.Unique)
+	return report.Unique
 }
 
 // offsetClaim is what the status says about the offsets of a partition.
@@ -688,7 +763,7 @@ func (w *world) remediesOf(route string, c condition) (all []remedy) {
 		return []remedy{r}
 	}
 	for _, subject := range subjects {
-		r.topic = w.topics[slices.IndexFunc(w.topics, func(t *topic) bool { return t.name == subject[1] })]
+		r.topic = w.topicNamed(subject[1])
 		if r.intent == reset && r.position != "target" {
 			r.partition = cmp.Or(subject[2], "0")
 		}

@@ -1,10 +1,12 @@
 package lifecycle
 
 import (
+	"cmp"
 	"encoding/binary"
 	"io"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -25,6 +27,8 @@ type cluster interface {
 	compact(topic string)
 	// setOffline takes away or restores the leader of a partition. It reports whether the cluster can do that.
 	setOffline(topic string, partition int32, offline bool) bool
+	// replicas returns the replication factor that the cluster can give a topic instead of the wanted one.
+	replicas(wanted int) int
 	close()
 }
 
@@ -100,6 +104,20 @@ func (e *embedded) setOffline(topic string, partition int32, offline bool) bool 
 	return true
 }
 
+func (*embedded) replicas(wanted int) int { return wanted }
+
+// withOneReplica returns the frame of a request that kfake accepts, although it has only one broker. The metadata still
+// reports the requested replication factor.
+func withOneReplica(header []byte, request kmsg.CreateTopicsRequest) []byte {
+	request.Topics = slices.Clone(request.Topics)
+	for i := range request.Topics {
+		request.Topics[i].ReplicationFactor = min(request.Topics[i].ReplicationFactor, 1)
+	}
+	frame := request.AppendTo(slices.Clone(header))
+	binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
+	return frame
+}
+
 func readFrame(r io.Reader) ([]byte, error) {
 	frame := make([]byte, 4)
 	if _, err := io.ReadFull(r, frame); err != nil {
@@ -129,6 +147,9 @@ func (e *embedded) serveRequest(client, fake net.Conn) error {
 	}
 	if err = request.ReadFrom(r.Src); err != nil {
 		return err
+	}
+	if create, ok := request.(*kmsg.CreateTopicsRequest); ok {
+		frame = withOneReplica(frame[:len(frame)-len(r.Src)], *create)
 	}
 	var response kmsg.Response
 	if id != nil && strings.HasPrefix(*id, clientPrefix) {
@@ -160,11 +181,11 @@ func (e *embedded) observe(request kmsg.Request, body []byte) kmsg.Response {
 	switch request := request.(type) {
 	case *kmsg.CreateTopicsRequest:
 		for _, t := range request.Topics {
-			e.refreshLocked(t.Topic)
+			e.refreshLocked(t.Topic, max(int(t.ReplicationFactor), 1))
 		}
-	case *kmsg.CreatePartitionsRequest, *kmsg.DeleteTopicsRequest:
+	case *kmsg.CreatePartitionsRequest, *kmsg.DeleteTopicsRequest, *kmsg.IncrementalAlterConfigsRequest, *kmsg.AlterConfigsRequest:
 		for topic := range e.ids {
-			e.refreshLocked(topic)
+			e.refreshLocked(topic, 1)
 		}
 	case *kmsg.MetadataRequest:
 		response := &kmsg.MetadataResponse{Version: request.Version}
@@ -172,8 +193,13 @@ func (e *embedded) observe(request kmsg.Request, body []byte) kmsg.Response {
 		for _, t := range response.Topics {
 			for i := range t.Partitions {
 				p := &t.Partitions[i]
-				if l, code := e.logLocked(*t.Topic, t.TopicID, p.Partition, -1); code == 0 {
+				l, code := e.logLocked(*t.Topic, t.TopicID, p.Partition, -1)
+				for l != nil && len(p.Replicas) < l.replicas {
+					p.Replicas = append(p.Replicas, int32(len(p.Replicas)))
+				}
+				if code == 0 {
 					p.LeaderEpoch = l.epoch()
+					p.ISR = p.Replicas
 				} else if l != nil {
 					p.ErrorCode, p.Leader, p.LeaderEpoch, p.ISR = kerr.LeaderNotAvailable.Code, -1, l.epoch(), nil
 				}
@@ -184,7 +210,8 @@ func (e *embedded) observe(request kmsg.Request, body []byte) kmsg.Response {
 	return nil
 }
 
-func (e *embedded) refreshLocked(topic string) {
+// refreshLocked uses the replication factor only if the topic is new.
+func (e *embedded) refreshLocked(topic string, replicas int) {
 	info := e.fake.TopicInfo(topic)
 	if info == nil {
 		delete(e.logs, e.ids[topic])
@@ -192,8 +219,17 @@ func (e *embedded) refreshLocked(topic string) {
 		return
 	}
 	e.ids[topic] = info.TopicID
+	if known := e.logs[info.TopicID]; len(known) > 0 {
+		replicas = known[0].replicas
+	}
 	for range len(e.fake.PartitionInfos(topic)) - len(e.logs[info.TopicID]) {
-		e.logs[info.TopicID] = append(e.logs[info.TopicID], &partitionLog{epochStarts: []int64{0}})
+		e.logs[info.TopicID] = append(e.logs[info.TopicID], &partitionLog{epochStarts: []int64{0}, replicas: replicas})
+	}
+
+	config := func(key string) string { return *cmp.Or(info.Configs[key], new("")) }
+	for _, l := range e.logs[info.TopicID] {
+		l.appendTime = config(timestampType) == "LogAppendTime"
+		l.sizeLimit, _ = strconv.Atoi(config("max.message.bytes")) // 0 if it is not set
 	}
 }
 
@@ -323,8 +359,15 @@ func (e *embedded) produce(request *kmsg.ProduceRequest) kmsg.Response {
 			if code == 0 && b.ReadFrom(p.Records) != nil {
 				code = kerr.CorruptMessage.Code
 			}
+			if code == 0 && l.sizeLimit > 0 && len(p.Records) > l.sizeLimit {
+				code = kerr.MessageTooLarge.Code
+			}
 			if code == 0 {
 				code = e.verifyBatch(request, &b)
+			}
+			if code == 0 && l.appendTime {
+				b = withAppendTime(b)
+				out.LogAppendTime = b.MaxTimestamp
 			}
 			if code == 0 {
 				end := l.end

@@ -78,6 +78,7 @@ func (w *world) loseNewest(t *topic, s *site, batches int) {
 		w.endTransaction("commit")
 		s.cluster.loseNewest(w.nameOn(s, t), batches)
 		w.net.reset(s.name)
+		t.removedOn = s
 		t.note("lost-newest", s)
 		w.readAfterLoss(t, s)
 	}
@@ -108,12 +109,16 @@ func (w *world) replace(s *site) {
 	if slices.ContainsFunc(w.topics, func(t *topic) bool { return t.moving || t.active == s && t.on[s].exists() }) {
 		return
 	}
+	if s == w.sites[1] && w.has("start-latest") { // the route would lose its state, and start at an unknown offset
+		return
+	}
 	w.endTransaction("abort")
 	s.client.Close()
 	s.cluster.close()
 	w.net.reset(s.name)
 	w.startSite(s)
 	for _, t := range w.topics {
+		t.noteDeleted(s)
 		t.note("replaced", s)
 	}
 }
@@ -121,6 +126,7 @@ func (w *world) replace(s *site) {
 func (w *world) compact(t *topic, s *site) {
 	if w.compacted(t) {
 		s.cluster.compact(w.nameOn(s, t))
+		t.removedOn = s
 	}
 }
 

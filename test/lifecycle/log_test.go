@@ -14,6 +14,7 @@ import (
 // Attributes of a record batch.
 const (
 	codecBits        = 0x07
+	appendTimeBit    = 0x08
 	transactionalBit = 0x10
 	controlBit       = 0x20
 )
@@ -24,6 +25,10 @@ type partitionLog struct {
 	start, end  int64
 	epochStarts []int64 // the first offset of each leader epoch
 	offline     bool
+
+	replicas   int  // only reported
+	appendTime bool // message.timestamp.type is LogAppendTime
+	sizeLimit  int  // max.message.bytes, or 0 if the topic does not set it
 }
 
 func nextOffset(b *kmsg.RecordBatch) int64 { return b.FirstOffset + int64(b.LastOffsetDelta) + 1 }
@@ -193,12 +198,25 @@ func withRecords(b kmsg.RecordBatch, records []kmsg.Record) kmsg.RecordBatch {
 	return b
 }
 
+// withAppendTime returns the batch as a topic with LogAppendTime stores it.
+func withAppendTime(b kmsg.RecordBatch) kmsg.RecordBatch {
+	records, _ := kfake.BatchRecords(b)
+	b.Attributes |= appendTimeBit
+	b.MaxTimestamp = time.Now().UnixMilli()
+	return withRecords(b, records)
+}
+
 // offsetAt returns the first record that has at least the given timestamp, or -1.
 func (l *partitionLog) offsetAt(timestamp int64) (offset, found int64) {
 	for _, b := range l.batches {
 		records, _ := kfake.BatchRecords(b)
 		for _, r := range records {
-			if offset, found = b.FirstOffset+int64(r.OffsetDelta), b.FirstTimestamp+r.TimestampDelta64; offset >= l.start && found >= timestamp {
+			offset = b.FirstOffset + int64(r.OffsetDelta)
+			found = b.FirstTimestamp + r.TimestampDelta64
+			if b.Attributes&appendTimeBit != 0 {
+				found = b.MaxTimestamp
+			}
+			if offset >= l.start && found >= timestamp {
 				return offset, found
 			}
 		}

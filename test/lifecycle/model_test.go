@@ -21,6 +21,7 @@ type model struct {
 	records       map[string]*record
 	cutovers      map[string]bool // the IDs of the finished cutovers that the model includes
 	accepted      []string        // the blockers of the latest cutover that the operator has accepted
+	givenUp       []uniqueRange   // the records that a dry run has listed under the codes that the latest command accepts
 	settled       bool            // nothing has changed and nothing has failed for settleTime
 	aclsSynced    bool            // the mirror has settled since the last change of an ACL or a topic, and since the last cutover
 	pending       pendingCutover
@@ -44,6 +45,14 @@ type record struct {
 	saved      bool // the operator has exported it, and has accepted its gap
 	copied     bool // both clusters have had it
 
+	firstOffset int64         // on its origin
+	timestamp   time.Time     // on its origin, once the oracle has read it there
+	age         time.Duration // of the timestamp that the producer has set
+	tombstone   bool
+	private     bool // it has the header that the filter drops
+	large       bool // it exceeds the size limit of the cluster b
+	beforeStart bool // it precedes route.start
+
 	results     [][]*record // what the processor has written for it, each time that it has read it
 	unprotected bool        // its results may be lost, because the mirror did not know of them or of the group
 }
@@ -58,6 +67,8 @@ const (
 
 // topic is a topic with its copy.
 type topic struct {
+	possessions
+
 	name       string // on the cluster a
 	route      string // the direction that mirrors the topic, or has promoted it
 	active     *site  // the cluster that applications must use
@@ -101,9 +112,14 @@ func newModel(active *site) model {
 		m.topics = append(m.topics, &topic{
 			name: name, route: forward, active: active, groups: newGroups(), on: map[*site]*replica{active: {}, active.other: {}},
 			offline: map[*site]bool{}, revoked: map[string]bool{}, ownACLs: map[string]bool{},
+			possessions: newPossessions(),
 		})
 	}
 	return m
+}
+
+func (m *model) topicNamed(name string) *topic {
+	return m.topics[slices.IndexFunc(m.topics, func(t *topic) bool { return t.name == name })]
 }
 
 // note adds an event to the history, with the role that the cluster had then.
@@ -150,9 +166,12 @@ type replicas map[*site]*replica
 
 // replica is a topic as a client has read it from one cluster.
 type replica struct {
-	partitions []*partition
-	retention  string
-	access     map[string]bool // by "PRINCIPAL OPERATION"
+	id           [16]byte
+	partitions   []*partition
+	replicas     int
+	configs      map[string]string // including the broker's defaults
+	topicConfigs map[string]string // those that are set on the topic
+	access       map[string]bool   // by "PRINCIPAL OPERATION"
 }
 
 func (r *replica) exists() bool { return len(r.partitions) > 0 }
@@ -167,9 +186,15 @@ func (r *replica) partition(i int) *partition {
 
 type partition struct {
 	start, stable, end int64
-	entries            []entry         // the committed records
-	messages           []storedMessage // the committed records of the running clients
+	entries            []entry             // the committed records
+	messages           []storedMessage     // the committed records of the running clients
+	timestamps         map[int64]time.Time // of the entries, by offset
 	commits            map[string]int64
+}
+
+// restamped reports whether an entry has another timestamp than the record has on its origin.
+func (p *partition) restamped(e entry) bool {
+	return !e.timestamp.IsZero() && !p.timestamps[e.offset].Equal(e.timestamp)
 }
 
 type entry struct {
@@ -240,11 +265,14 @@ func (w *world) readReplica(t *topic, s *site, all settings) *replica {
 	}
 	w.retry(func(ctx context.Context) error {
 		r.partitions = nil
+		r.id = [16]byte{}
 		metadata, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}).RequestWith(ctx, s.client)
 		if err != nil || metadata.Topics[0].ErrorCode == kerr.UnknownTopicOrPartition.Code {
 			return err
 		}
-		for i := range metadata.Topics[0].Partitions {
+		r.id = metadata.Topics[0].TopicID
+		for i, described := range metadata.Topics[0].Partitions {
+			r.replicas = len(described.Replicas)
 			p, err := w.readPartition(ctx, s, name, metadata.Topics[0].TopicID, int32(i))
 			if err != nil && !t.offline[s] {
 				return err
@@ -258,20 +286,31 @@ func (w *world) readReplica(t *topic, s *site, all settings) *replica {
 				}
 			}
 		}
-		configs, err := s.admin.DescribeTopicConfigs(ctx, name)
-		for _, resource := range configs {
-			if i := slices.IndexFunc(resource.Configs, func(c kadm.Config) bool { return c.Key == "retention.ms" }); i >= 0 {
-				r.retention = resource.Configs[i].MaybeValue()
-			}
-		}
-		return err
+		return r.readConfigs(ctx, s, name)
 	})
 	return r
 }
 
+func (r *replica) readConfigs(ctx context.Context, s *site, name string) error {
+	resources, err := s.admin.DescribeTopicConfigs(ctx, name)
+	if err != nil {
+		return err
+	}
+
+	r.configs = map[string]string{}
+	r.topicConfigs = map[string]string{}
+	for _, c := range resources[0].Configs {
+		r.configs[c.Key] = c.MaybeValue()
+		if c.Source == kmsg.ConfigSourceDynamicTopicConfig {
+			r.topicConfigs[c.Key] = c.MaybeValue()
+		}
+	}
+	return resources[0].Err
+}
+
 // readPartition reads a whole partition with the isolation level read_committed.
 func (w *world) readPartition(ctx context.Context, s *site, name string, id [16]byte, number int32) (*partition, error) {
-	broker, p := s.client.SeedBrokers()[0], &partition{}
+	broker, p := s.client.SeedBrokers()[0], &partition{timestamps: map[int64]time.Time{}}
 	earliest, err := (&kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{
 		Topic: name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: number, CurrentLeaderEpoch: -1, Timestamp: -2}},
 	}}}).RequestWith(ctx, broker)
@@ -290,8 +329,12 @@ func (w *world) readPartition(ctx context.Context, s *site, name string, id [16]
 		options := kgo.ProcessFetchPartitionOpts{Offset: next, IsolationLevel: kgo.ReadCommitted(), Topic: name, Partition: number}
 		fetched, after := kgo.ProcessFetchPartition(options, &response.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
 		for _, r := range fetched.Records {
-			if known := w.records[string(r.Value)]; known != nil { // other records are fillers
+			if known := w.records[recordID(r.Value, r.Headers)]; known != nil { // other records are fillers
 				p.entries = append(p.entries, entry{known, r.Offset})
+				p.timestamps[r.Offset] = r.Timestamp
+				if known.timestamp.IsZero() && known.origin == s {
+					known.timestamp = r.Timestamp
+				}
 			} else if m := w.clients.find(r.Value); m != nil {
 				p.messages = append(p.messages, storedMessage{m, r.Offset})
 			}

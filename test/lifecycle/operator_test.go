@@ -31,6 +31,14 @@ type selection struct {
 
 func (t *topic) selection(whole bool) selection { return selection{t, whole, t.route} }
 
+// forRebuild selects the direction that has failed the topic back, if the rebuild repeats a failback.
+func (s selection) forRebuild() selection {
+	if s.topic.phase == mirroring && s.topic.generation > 0 {
+		s.route = opposite(s.route)
+	}
+	return s
+}
+
 func (w *world) selected(s selection) []*topic {
 	return slices.DeleteFunc(slices.Clone(w.topics), func(t *topic) bool { return t != s.topic && (!s.whole || t.route != s.topic.route) })
 }
@@ -41,8 +49,8 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	if w.moving() {
 		return result // the operator waits for the running cutover
 	}
-	if kind == rebuild && s.topic.phase == mirroring && s.topic.generation > 0 { // it repeats the failback
-		s.route = opposite(s.route)
+	if kind == rebuild {
+		s = s.forRebuild()
 	}
 	synced := len(w.faults) <= 1 && w.aclsSynced
 	if kind == failover && len(w.faults) > 0 {
@@ -50,7 +58,8 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 		w.observe()
 	}
 	expected, source, mirrored := w.mustSucceed(kind, s), s.topic.active, s.topic.phase == mirroring
-	w.accepted, w.withoutExport = nil, false
+	w.accepted = nil
+	w.withoutExport = kind == rebuild && w.has("no-export")
 	if result = w.attempt(kind, s, nil, synced); slices.Contains(result.codes, topicNotMoved) && w.alignPartitions() {
 		expected = expected && !result.disturbed
 		result = w.attempt(kind, s, nil, synced)
@@ -87,6 +96,28 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 		w.violate(5, "refused/"+kind+"/"+strings.Join(result.codes, "+"), s.topic, "%s", result.output)
 	}
 	return result
+}
+
+// rebuildAccepting runs a rebuild without an export, and accepts one code, whatever the other blockers are.
+func (w *world) rebuildAccepting(s selection, code string) {
+	if w.moving() {
+		return
+	}
+	w.accepted = []string{code}
+	w.withoutExport = true
+	if w.attempt(rebuild, s.forRebuild(), w.accepted, false).done {
+		giveUpGaps(w.selected(s))
+	}
+}
+
+// review lets the operator read the dry run of a rebuild, and give up the records that it lists under the accepted codes.
+func (w *world) review(s selection, accept []string) {
+	listed := w.listUniqueRecords(s)
+	w.read(false)
+	if len(w.faults) == 0 && s.topic.phase != mirroring { // otherwise the logs may have changed since the dry run
+		w.checkListed(listed)
+	}
+	w.givenUp = slices.DeleteFunc(listed, func(one uniqueRange) bool { return !slices.Contains(accept, one.Code) })
 }
 
 // alignPartitions follows the remedy for a topic of the running clients that has more partitions on the standby.
@@ -127,16 +158,27 @@ func (w *world) mustSucceed(kind string, s selection) bool {
 
 // attempt runs a cutover command once, with the postponed step in it.
 func (w *world) attempt(kind string, s selection, accept []string, synced bool) (result cutoverResult) {
-	w.pending = pendingCutover{s, synced, w.postponed != nil, time.Now()}
+	if !w.moving() { // otherwise the previous command continues on the server
+		w.givenUp = nil
+	}
+	if kind == rebuild && len(accept) > 0 {
+		w.review(s, accept)
+	}
+
 	before := map[*topic]replicas{} // a rebuild deletes the exported records
+	w.pending = pendingCutover{s, synced, w.postponed != nil, time.Now(), before}
 	for _, t := range w.selected(s) {
 		before[t] = maps.Clone(t.on)
 	}
 	command, finished := w.cutoverCommand(kind, s, accept), make(chan struct{})
 	reached := make(chan struct{})
-	if w.beforeCutover(kind); w.phase == "" {
+	w.beforeCutover(kind)
+	switch w.phase {
+	case "":
 		close(reached)
-	} else {
+	case deletionPhase:
+		w.deletion.Store(&reached)
+	default:
 		w.tap.trigger.Store(&trigger{directiveOf(w.phase), reached})
 	}
 	go func() {
@@ -151,7 +193,7 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	if st := w.postponed; w.pending.disturbed {
 		time.Sleep(w.delay)
 		w.postponed, w.delay, w.phase, w.racing = nil, 0, "", true
-		w.perform(st)
+		w.race(kind, st)
 		w.racing = false
 	}
 	<-finished
@@ -178,6 +220,19 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	return result
 }
 
+// race performs a step within a cutover. The reads show whether a rebuild has deleted a topic before the step, within the
+// raceWindow, or later.
+func (w *world) race(kind string, st step) {
+	if kind != rebuild {
+		w.perform(st)
+		return
+	}
+	w.read(false)
+	w.perform(st)
+	time.Sleep(raceWindow)
+	w.read(false)
+}
+
 // pendingCutover describes the latest cutover command.
 type pendingCutover struct {
 	selection
@@ -185,6 +240,7 @@ type pendingCutover struct {
 	synced    bool // the mirror had the time to sync the ACLs
 	disturbed bool // a step has happened within the command
 	started   time.Time
+	before    map[*topic]replicas // the selected topics, when the command started
 }
 
 // learnCutovers moves the applications as the finished cutovers say. They stay stopped while a cutover is running.
@@ -232,6 +288,9 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 	if promotes(c.kind) && t.phase == mirroring {
 		w.checkCutover(t, c)
 	}
+	if c.kind == rebuild || (c.kind == failback || c.kind == reverse) && t.phase != mirroring {
+		w.checkAddedPartitions(t, c)
+	}
 	switch {
 	case c.kind == retire && t.phase == promoted:
 		t.phase = retired
@@ -243,6 +302,7 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 		for _, p := range t.on[t.active].partitions {
 			for _, e := range p.entries {
 				e.inGap, e.copied = false, false
+				e.beforeStart = false
 			}
 		}
 		t.note("rebuilt", t.active.other)
@@ -366,7 +426,7 @@ func (w *world) follow(r remedy, nested bool) {
 		case reset:
 			w.resetPartition(t, r)
 		case alignConfig:
-			w.setRetention(t, t.active.other, t.on[t.active].retention)
+			w.setRetention(t, t.active.other, t.on[t.active].configs[retentionMs])
 		case createTopic:
 			if w.create(t, t.active); t.removed {
 				w.addTopic(t)

@@ -51,6 +51,12 @@ func (w *world) read(byApplication bool) {
 		}
 		w.checkResults(s)
 	}
+	for _, t := range w.topics {
+		w.checkLosses(t)
+		for _, s := range w.sites {
+			w.checkDefinition(t, s)
+		}
+	}
 }
 
 // checkResults checks that a cluster has the results of all records that are before the processor's committed offsets there.
@@ -108,8 +114,9 @@ func (w *world) checkActive(t *topic, before *replica, byApplication bool) {
 	if byApplication || !before.exists() || !now.exists() {
 		return
 	}
-	if before.retention != now.retention {
-		w.violate(4, "config-changed-on-active", t, "retention.ms on %s: %s became %s", t.active.name, before.retention, now.retention)
+	if before.configs[retentionMs] != now.configs[retentionMs] {
+		w.violate(4, "config-changed-on-active", t, "retention.ms on %s: %s became %s", t.active.name,
+			before.configs[retentionMs], now.configs[retentionMs])
 	}
 	for _, access := range w.accesses() {
 		if before.access[access] && !now.access[access] {
@@ -136,7 +143,7 @@ func (w *world) lacking(t *topic, s *site, i int) (missing []entry) {
 	entries, copied := t.on[s].partition(i).entries, t.on[s.other].partition(i)
 	for at, e := range entries {
 		cleaned := w.compactable(t, entries[at:]) || e.copied && w.compactable(t, append([]entry{e}, copied.entries...))
-		if !copied.has(e.record) && !cleaned && !e.purged {
+		if !copied.has(e.record) && !cleaned && !e.purged && !w.omits(s, e.record) {
 			missing = append(missing, e)
 		}
 	}
@@ -446,7 +453,8 @@ func (w *world) checkRoute(t *topic, route *routeStatus) {
 	w.checkCopied("ready", t)
 	for _, g := range t.groups {
 		for r, unread := range g.unread {
-			if unread && r.purged && !r.copied && !r.inGap && !t.on[t.active].partition(r.partition).has(r) {
+			reported := r.inGap || w.omits(t.active, r)
+			if unread && r.purged && !r.copied && !reported && !t.on[t.active].partition(r.partition).has(r) {
 				w.violate(1, "ready-despite-truncation", t, "%s was deleted before it was copied or read, and the status shows no gap", r.id)
 			}
 		}

@@ -25,6 +25,8 @@ func startReal(t *testing.T, n *network, s *site, _ string) cluster {
 	r := &realCluster{t: t, kafka: kafkatest.Start(t, kafkatest.Options{Heap: "256m", Config: map[string]string{
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
 		"broker.session.timeout.ms": "15000", // a busy machine must not fence the only broker
+		// The step `clean` applies the retention, so that the oracle knows who has deleted a record.
+		"log.initial.task.delay.ms": "86400000", "log.retention.check.interval.ms": "86400000",
 	}})}
 	advertised := r.kafka.Broker(0).Addr()
 	for _, address := range []string{s.address, advertised} {
@@ -70,6 +72,8 @@ func (r *realCluster) loseNewest(topic string, batches int) {
 
 // compact only waits, because the log cleaner runs by itself. The oracle accepts compaction at any time.
 func (*realCluster) compact(string) { time.Sleep(2 * time.Second) }
+
+func (*realCluster) replicas(int) int { return 1 }
 
 // setOffline is impossible with one broker.
 func (*realCluster) setOffline(string, int32, bool) bool { return false }

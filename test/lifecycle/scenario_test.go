@@ -98,6 +98,9 @@ func generate(seed uint64) scenario {
 	if seed%3 == 0 {
 		return g.generateWithGateways()
 	}
+	if seed%3 == 2 {
+		return g.generateWithShortfalls()
+	}
 	g.choose(options)
 	var unusual []*action
 	for _, a := range actions() {

@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"net"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -16,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/program"
 )
@@ -56,8 +59,9 @@ type world struct {
 	gateways     []*gateway
 	clients      *runningClients // nil without gateways
 	tap          wiretap
-	running      sync.WaitGroup // the processes, including the killed ones
-	serial       int            // makes names unique
+	deletion     atomic.Pointer[chan struct{}] // closed when the deletionPhase starts
+	running      sync.WaitGroup                // the processes, including the killed ones
+	serial       int                           // makes names unique
 
 	faults      []string // the kinds of the faults since the last heal
 	repairs     []func() // end those faults
@@ -135,6 +139,7 @@ func (w *world) open() {
 	w.read(true)
 	for _, t := range w.topics[:2] {
 		w.create(t, a)
+		w.prepareTopic(t)
 	}
 	for _, principal := range principals {
 		for _, t := range w.topics[:2] {
@@ -186,12 +191,29 @@ func (w *world) startSite(s *site) {
 
 func (w *world) hostContext(host string, hangups chan os.Signal) context.Context {
 	return program.WithHost(context.Background(), program.Host{
-		Dial: w.net.dialer(host),
+		Dial: func(_ context.Context, _, address string) (net.Conn, error) {
+			return w.net.dial(host, address, w.watchDeletions)
+		},
 		Listen: func(_ context.Context, _, address string) (net.Listener, error) {
 			return w.net.listen(host, address), nil
 		},
 		Hangups: func() <-chan os.Signal { return hangups },
 	})
+}
+
+// deletionPhase is the phase of the action `at` that starts with the first DeleteTopics request of a rebuild.
+const deletionPhase = "deletion"
+
+// watchDeletions starts the deletionPhase. The mirror's clients send each request in one write.
+func (w *world) watchDeletions(c *conn) {
+	c.afterWrite = func(request []byte) {
+		if len(request) < 6 || kmsg.Key(binary.BigEndian.Uint16(request[4:])) != kmsg.DeleteTopics {
+			return
+		}
+		if reached := w.deletion.Swap(nil); reached != nil {
+			close(*reached)
+		}
+	}
 }
 
 func (w *world) launch(p *process) {

@@ -1,0 +1,351 @@
+package lifecycle
+
+// This file has the options and the actions with which the standby holds less than its source, or has other settings.
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const (
+	cleanupPolicy  = "cleanup.policy"
+	retentionMs    = "retention.ms"
+	retentionBytes = "retention.bytes"
+	timestampType  = "message.timestamp.type"
+
+	// The three replication factors differ, so each shows where it has come from. The brokers' default is 1.
+	standbyReplicas = 2
+	ownReplicas     = 3
+
+	// standbySizeLimit is the max.message.bytes of the option "size-limit". Only the records of produce-large exceed it.
+	standbySizeLimit = 2000
+	// historyAge is more than the brokers' default retention.
+	historyAge = 10 * 24 * time.Hour
+)
+
+// shortfall is one way in which a standby holds less than its source.
+type shortfall struct {
+	options string
+	step    string // makes the clusters differ; empty if the options are enough
+}
+
+var shortfalls = []shortfall{
+	{"start-latest", ""},
+	{"start-time", ""}, // between the old and the recent records that exist at the start
+	{"key-filter", ""},
+	{"header-filter", ""},
+	{"drop-tombstones", ""},
+	{"append-time", ""},           // an override; the standby lacks the timestamps
+	{"short-retention", "clean"},  // an override of retention.ms
+	{"small-retention", "clean"},  // an override of retention.bytes
+	{"standby-compacts", "clean"}, // an override of cleanup.policy
+	{"exclude-retention", "clean"},
+	{"existing-target existing-retention", "clean"}, // a conflict, unless the config is excluded or synced
+	{"existing-target existing-retention exclude-retention", "clean"},
+	{"existing-target existing-compacts", "clean"}, // cleanup.policy is excluded
+	{"size-limit", "produce-large"},                // route.on.oversized is skip
+	{"", "skip"},
+	{"", "purge"},
+	{"add-headers", ""}, // nothing is missing
+}
+
+// settingOptions give the topics settings that a rebuild or a round trip could lose.
+var settingOptions = []option{
+	{"own-settings", 60},     // a replication factor and topic-level configs
+	{"own-append-time", 15},  // the topics on the cluster a use LogAppendTime
+	{"standby-replicas", 40}, // route.topics.replication_factor
+	{"standby-segments", 30}, // an override that deletes nothing
+	{"existing-target", 10},  // the topics exist on the cluster b before the mirror starts
+	{"more-partitions", 15},  // the topics have one more partition on the cluster b
+	{"sync-existing", 20},    // route.sync.configs.existing_topics
+	{"add-headers", 15},
+	{"no-export", 50}, // the operator rebuilds without --export-stranded
+}
+
+// standbyActions have no weight, because only generateWithShortfalls chooses them.
+func standbyActions() []action {
+	var (
+		topics = []string{"t1", "t2"}
+		some   = []string{"all", "all", "t1", "t2"}
+		codes  = []string{"stranded_records", "only_copy"}
+	)
+	return []action{
+		{"clean", fault, 0, [][]string{topics, {"active", "standby"}}, func(w *world, a arguments) {
+			w.clean(a.topic(), a.site())
+		}},
+		{"produce-large", application, 0, [][]string{topics}, func(w *world, a arguments) { w.produceLarge(a.topic()) }},
+		{"skip", operator, 0, [][]string{topics}, func(w *world, a arguments) { w.skip(a.topic()) }},
+		{"rebuild-accepting", operator, 0, [][]string{some, codes}, func(w *world, a arguments) {
+			w.rebuildAccepting(a.selection(), a.values[1])
+		}},
+	}
+}
+
+func (s scenario) hasAny(options ...string) bool { return slices.ContainsFunc(options, s.has) }
+
+// overrides returns route.sync.configs.overrides. No application sets these values by accident.
+func (s scenario) overrides() map[string]string {
+	overrides := map[string]string{}
+	for option, override := range map[string]setting{
+		"short-retention":  {retentionMs, "10000"},
+		"small-retention":  {retentionBytes, "200"},
+		"standby-compacts": {cleanupPolicy, "compact"},
+		"append-time":      {timestampType, "LogAppendTime"},
+		"size-limit":       {"max.message.bytes", strconv.Itoa(standbySizeLimit)},
+		"standby-segments": {"segment.bytes", "50000000"},
+	} {
+		if s.has(option) {
+			overrides[override.key] = override.value
+		}
+	}
+	return overrides
+}
+
+// excludedConfigs returns route.sync.configs.exclude, which must not name an override.
+func (s scenario) excludedConfigs() []string {
+	excluded := []string{}
+	if s.has("exclude-retention") && !s.has("short-retention") {
+		excluded = append(excluded, retentionMs)
+	}
+	if s.has("existing-compacts") && !s.has("standby-compacts") {
+		excluded = append(excluded, cleanupPolicy)
+	}
+	return excluded
+}
+
+// hasHistory reports whether the topics have records before the mirror starts.
+func (s scenario) hasHistory() bool {
+	return s.hasAny("start-latest", "start-time", "exclude-retention")
+}
+
+// filters reports whether the route's filter drops a record.
+func (s scenario) filters(r *record) bool {
+	if r.tombstone && s.has("drop-tombstones") {
+		return true
+	}
+	return s.has("key-filter") && r.key == droppedKey || r.private && !r.tombstone
+}
+
+// omits reports whether the configuration says that a record of a cluster is not copied. The reverse direction has no
+// filter and no start position.
+func (w *world) omits(s *site, r *record) bool {
+	return s == w.sites[0] && (r.beforeStart || r.large || w.filters(r))
+}
+
+// newDefinition returns the settings with which an application creates a topic.
+func (w *world) newDefinition(t *topic, s *site) *definition {
+	d := &definition{partitions: 1, replicas: 1, configs: map[string]string{}}
+	if w.has("two-partitions") {
+		d.partitions = 2
+	}
+	if w.has("compacted") && t == w.topics[0] {
+		d.configs[cleanupPolicy] = "compact"
+		d.configs["segment.ms"] = "1000"
+	}
+	if w.hasHistory() || w.has("own-settings") {
+		d.configs[retentionMs] = "-1"
+	}
+	if w.has("own-append-time") && s == w.sites[0] {
+		d.configs[timestampType] = "LogAppendTime"
+	}
+
+	if w.has("own-settings") {
+		d.replicas = s.cluster.replicas(ownReplicas)
+		d.configs["max.message.bytes"] = "3000000"
+		d.configs["segment.bytes"] = "200000000" // config sync does not copy it before a cutover
+		if w.has("standby-replicas") {
+			d.configs["min.insync.replicas"] = strconv.Itoa(s.cluster.replicas(standbyReplicas))
+		}
+	}
+	return d
+}
+
+// prepareTopic does what precedes the first start of the mirror.
+func (w *world) prepareTopic(t *topic) {
+	source := w.sites[0]
+	if w.hasHistory() {
+		old := w.produceAs(t, source, 3, func(r *record) { r.age = historyAge })
+		recent := w.produce(t, source, 2)
+		for _, r := range old {
+			// With LogAppendTime, the broker has replaced the old timestamp.
+			r.beforeStart = w.has("start-latest") || w.has("start-time") && !w.has("own-append-time")
+		}
+		for _, r := range recent {
+			r.beforeStart = w.has("start-latest")
+		}
+	}
+	if !w.hasAny("existing-target", "more-partitions") {
+		return
+	}
+
+	d := w.newDefinition(t, source.other)
+	if w.has("more-partitions") {
+		d.partitions++
+		t.note("grown", source.other)
+	}
+	if w.has("existing-retention") {
+		d.configs[retentionMs] = "12000"
+		t.note("configured", source.other)
+	}
+	if w.has("existing-compacts") {
+		d.configs[cleanupPolicy] = "compact"
+	}
+	w.createAs(t, source.other, d)
+}
+
+// produceLarge writes records that the cluster a accepts, and that the mirror skips.
+func (w *world) produceLarge(t *topic) {
+	source := w.sites[0]
+	limit, _ := strconv.Atoi(t.on[source].configs["max.message.bytes"]) // 0 if the topic does not exist
+	if w.has("size-limit") && t.active == source && limit > standbySizeLimit {
+		w.produceAs(t, source, 1, func(r *record) { r.large = true })
+	}
+}
+
+// skip lets the operator move the mirror past some records.
+func (w *world) skip(t *topic) {
+	if !t.replicated() || t.paused || len(w.faults) > 0 {
+		return
+	}
+	w.setTopicPaused(t.route, t, true)
+	time.Sleep(time.Second)
+	w.produce(t, t.active, 2)
+	w.read(true)
+
+	for i := range t.on[t.active].partitions {
+		w.resetPartition(t, remedy{route: t.route, partition: strconv.Itoa(i), position: "latest"})
+	}
+	w.setTopicPaused(t.route, t, false)
+	w.settled = false
+}
+
+func (r *replica) hasPolicy(policy string) bool {
+	return strings.Contains(r.configs[cleanupPolicy], policy)
+}
+
+// clean applies the retention and the compaction that a topic has now, whoever has set them. The brokers never check the
+// retention themselves, so that the scenario decides when records expire.
+func (w *world) clean(t *topic, s *site) {
+	if !usable(t, s) {
+		return
+	}
+	r := t.on[s]
+	if r.hasPolicy("compact") {
+		s.cluster.compact(w.nameOn(s, t))
+	}
+	if !r.hasPolicy("delete") {
+		return
+	}
+
+	var starts []int64
+	expired := false
+	for _, p := range r.partitions {
+		start := firstRetained(r, p)
+		starts = append(starts, start)
+		expired = expired || start > p.start
+	}
+	if !expired {
+		return
+	}
+	w.deleteRecords(t, s, starts)
+	if w.isIntended(t, s, cleanupPolicy) && w.isIntended(t, s, retentionMs) && w.isIntended(t, s, retentionBytes) {
+		t.removedOn = s
+	}
+}
+
+// firstRetained returns the log start offset after retention has run. Each record counts as a segment of 100 bytes.
+func firstRetained(r *replica, p *partition) int64 {
+	maxAge, _ := strconv.ParseInt(r.configs[retentionMs], 10, 64) // brokers report both configs
+	maxBytes, _ := strconv.Atoi(r.configs[retentionBytes])
+	start := p.start
+	for i, e := range p.entries {
+		tooOld := maxAge >= 0 && time.Since(p.timestamps[e.offset]).Milliseconds() > maxAge
+		tooMuch := maxBytes >= 0 && (len(p.entries)-i)*100 > maxBytes
+		if !tooOld && !tooMuch {
+			break
+		}
+		start = e.offset + 1
+	}
+	return start
+}
+
+// generateWithShortfalls returns round trips with a standby that holds less than its source. Most of them have a rebuild.
+func (g *generator) generateWithShortfalls() scenario {
+	g.choose(options)
+	g.choose(settingOptions)
+	g.applyProcessCount()
+	steps := []string{g.pick([]string{"", "purge", "skip"})} // the options have no effect on the reverse direction
+	for range 1 + g.IntN(2) {
+		way := shortfalls[g.IntN(len(shortfalls))]
+		g.options = append(g.options, strings.Fields(way.options)...)
+		steps = append(steps, way.step)
+	}
+	g.options = slices.Compact(slices.Sorted(slices.Values(g.options)))
+
+	others := strings.Fields("transact transact grow configure produce-wrong accept-gaps restart kill lose-newest recreate verify")
+	for _, name := range []string{"produce", "consume", g.pick(others), g.pick(others)} {
+		g.enabled = append(g.enabled, actionNamed(name))
+	}
+	g.focus = g.pick([]string{"t1", "t1", "t2"})
+
+	for range 1 + g.IntN(2) {
+		g.add("produce", g.focus, "active", "x9")
+		g.maybe(30, "transact", g.focus, "abort")
+		g.shortfallSteps(steps)
+		topics, mirrored := g.cutover()
+		if g.chance(30) { // the new active cluster deletes what the old source still has
+			g.add("settle")
+			g.add("clean", g.focus, "active")
+		}
+		if g.chance(80) {
+			g.rebuildSteps(topics)
+		} else if !mirrored {
+			g.add("failback", topics, "accept")
+		}
+		if g.chance(30) { // an override that has reached the other cluster now deletes records there
+			g.add("settle")
+			g.add("clean", g.focus, "active")
+			g.add("clean", g.focus, "standby")
+		}
+	}
+	return g.scenario
+}
+
+func (g *generator) shortfallSteps(names []string) {
+	for _, name := range names {
+		switch name {
+		case "":
+		case "clean":
+			g.add("settle")
+			g.add(name, g.focus, "standby")
+		case "purge":
+			g.add(name, g.focus, "standby")
+		default:
+			g.add(name, g.focus)
+		}
+	}
+}
+
+// rebuildSteps adds a rebuild, often with a fault in it.
+func (g *generator) rebuildSteps(topics string) {
+	g.maybe(15, "replace", g.focus)
+	g.maybe(15, "accept-gaps", topics) // an accepted gap does not allow a deletion
+	if g.chance(35) {
+		if g.chance(40) { // the operator has not seen the effect of this step listed
+			g.add("during", g.pick([]string{"300ms", "1s"}))
+			late := strings.Fields(g.pick([]string{"produce-wrong standby", "purge active"}))
+			g.add(late[0], g.focus, late[1])
+		}
+		g.add("rebuild-accepting", topics)
+	}
+
+	if g.chance(40) {
+		g.add("at", deletionPhase, g.pick([]string{"1ms", "3ms", "6ms", "12ms", "50ms"}))
+		fault := strings.Fields(g.pick([]string{"kill-leader restart", "kill-leader restart", "restart"}))
+		g.add(fault[0], fault[1:]...)
+	}
+	g.maybe(40, "rebuild", topics, "careful")
+	g.add("rebuild", topics, "accept")
+}
