@@ -99,6 +99,7 @@ func (w *world) write(client *kgo.Client, t *topic, s *site, count int, adjust f
 		for range count {
 			r := &record{id: w.unique("r"), origin: s, stray: s != t.active, aborted: true, partition: p, generation: t.generation}
 			r.key = fmt.Sprint("k", w.serial%4)
+			r.topic = t.name
 			r.tombstone = w.has("drop-tombstones") && w.serial%3 == 0
 			r.private = w.has("header-filter") && w.serial%5 < 2
 			if adjust != nil {

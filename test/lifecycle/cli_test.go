@@ -79,7 +79,7 @@ coordination: {backend: kafka, session_timeout: 10s}
 	require.NoError(w.t, os.WriteFile(w.path("causeway.yaml"), []byte(text), 0o600))
 }
 
-// topicOverrides returns route.topics.overrides. All topics have the same filter and transform.
+// topicOverrides returns route.topics.overrides. An entry for t3 would be reported until that topic exists.
 func (w *world) topicOverrides() string {
 	var conditions, parts []string
 	if w.has("key-filter") {
@@ -101,7 +101,7 @@ func (w *world) topicOverrides() string {
 	if len(parts) == 0 {
 		return "{}"
 	}
-	return fmt.Sprintf("{t1: {%[1]s}, t2: {%[1]s}, t3: {%[1]s}}", strings.Join(parts, ", "))
+	return fmt.Sprintf("{t1: {%[1]s}, t2: {%[1]s}}", strings.Join(parts, ", "))
 }
 
 // configPolicy returns route.sync.configs.
@@ -250,7 +250,11 @@ func (w *world) caughtUp(within time.Duration) bool {
 }
 
 func (w *world) verify(t *topic) (equal bool, text string) {
-	out := w.causeway("verify", "--config", w.path("causeway.yaml"), "--route", routeName, "--topics", t.name, "--timeout", "5s")
+	args := []string{"verify", "--config", w.path("causeway.yaml"), "--route", routeName, "--topics", t.name, "--timeout", "5s"}
+	if w.startedLate(t) {
+		args = append(args, "--from", "mirror-start")
+	}
+	out := w.causeway(args...)
 	return out.ok, out.text + "\n" + string(out.stdout)
 }
 

@@ -6,8 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/klauspost/compress/zstd"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -106,8 +108,32 @@ func (l *partitionLog) transactions(from int64) (stable int64, aborted []kmsg.Fe
 	return stable, aborted
 }
 
+// decompressor closes each zstd decoder itself. franz-go closes them in a finalizer, which crashes the process if the decoder
+// belongs to a synctest bubble. The fillers of route.preserve_offsets use zstd.
+type decompressor struct{}
+
+func (decompressor) Decompress(compressed []byte, codec kgo.CompressionCodecType) ([]byte, error) {
+	if codec != kgo.CodecZstd {
+		return kgo.DefaultDecompressor().Decompress(compressed, codec)
+	}
+	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1))
+	if err != nil {
+		return nil, err
+	}
+	defer decoder.Close()
+	return decoder.DecodeAll(compressed, nil)
+}
+
+// batchRecords returns no records for a corrupt batch.
+func batchRecords(b kmsg.RecordBatch) []kmsg.Record {
+	b.Records, _ = decompressor{}.Decompress(b.Records, kgo.CompressionCodecType(b.Attributes&codecBits))
+	b.Attributes &^= codecBits
+	records, _ := kfake.BatchRecords(b)
+	return records
+}
+
 func isAbortMarker(b *kmsg.RecordBatch) bool {
-	records, _ := kfake.BatchRecords(*b)
+	records := batchRecords(*b)
 	return records[0].Key[3] == 0
 }
 
@@ -171,7 +197,7 @@ func (l *partitionLog) compact() {
 		if b.Attributes&transactionalBit != 0 {
 			continue
 		}
-		records, _ := kfake.BatchRecords(b)
+		records := batchRecords(b)
 		var kept []kmsg.Record
 		for _, r := range slices.Backward(records) {
 			if !keys[string(r.Key)] {
@@ -200,7 +226,7 @@ func withRecords(b kmsg.RecordBatch, records []kmsg.Record) kmsg.RecordBatch {
 
 // withAppendTime returns the batch as a topic with LogAppendTime stores it.
 func withAppendTime(b kmsg.RecordBatch) kmsg.RecordBatch {
-	records, _ := kfake.BatchRecords(b)
+	records := batchRecords(b)
 	b.Attributes |= appendTimeBit
 	b.MaxTimestamp = time.Now().UnixMilli()
 	return withRecords(b, records)
@@ -209,7 +235,7 @@ func withAppendTime(b kmsg.RecordBatch) kmsg.RecordBatch {
 // offsetAt returns the first record that has at least the given timestamp, or -1.
 func (l *partitionLog) offsetAt(timestamp int64) (offset, found int64) {
 	for _, b := range l.batches {
-		records, _ := kfake.BatchRecords(b)
+		records := batchRecords(b)
 		for _, r := range records {
 			offset = b.FirstOffset + int64(r.OffsetDelta)
 			found = b.FirstTimestamp + r.TimestampDelta64

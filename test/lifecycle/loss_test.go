@@ -182,7 +182,7 @@ func (w *world) whyUnique(t *topic, id string, c storedCopy) string {
 		return "compaction"
 	case r.copied:
 		return "lost-copy"
-	case r.large || t.had("reset"):
+	case r.large || r.skipped:
 		return "skipped"
 	}
 	return "stranded"
@@ -258,7 +258,7 @@ func (w *world) checkOwnConfigs(t *topic, s *site, inUse bool) {
 		// A config that was lifted returns as a topic-level config, even if it had the broker's default.
 		restored := lifted && own[key] == "" && t.chosen[setting{key, value}]
 		if now.topicConfigs[key] != own[key] && !synced && !restored && (inUse || !lifted) {
-			w.violate(10, "config-changed/"+key, t, "%s had the topic-level configs %v, and has %v", s.name, own, now.topicConfigs)
+			w.violate(10, "configs-changed", t, "%s had the topic-level configs %v, and has %v", s.name, own, now.topicConfigs)
 		}
 	}
 }

@@ -34,6 +34,7 @@ type model struct {
 // record is a record that an application has produced.
 type record struct {
 	id, key    string
+	topic      string
 	partition  int
 	origin     *site
 	generation int // of its topic, when the record was produced
@@ -51,6 +52,7 @@ type record struct {
 	tombstone   bool
 	private     bool // it has the header that the filter drops
 	large       bool // it exceeds the size limit of the cluster b
+	skipped     bool // the operator has moved the mirror past it
 	beforeStart bool // it precedes route.start
 
 	results     [][]*record // what the processor has written for it, each time that it has read it
@@ -327,7 +329,7 @@ func (w *world) readPartition(ctx context.Context, s *site, name string, id [16]
 			return nil, cmp.Or(err, errors.New("the fetch response has no topic"))
 		}
 		options := kgo.ProcessFetchPartitionOpts{Offset: next, IsolationLevel: kgo.ReadCommitted(), Topic: name, Partition: number}
-		fetched, after := kgo.ProcessFetchPartition(options, &response.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
+		fetched, after := kgo.ProcessFetchPartition(options, &response.Topics[0].Partitions[0], decompressor{}, nil)
 		for _, r := range fetched.Records {
 			if known := w.records[recordID(r.Value, r.Headers)]; known != nil { // other records are fillers
 				p.entries = append(p.entries, entry{known, r.Offset})

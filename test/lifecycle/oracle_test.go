@@ -320,7 +320,9 @@ func (w *world) checkExport(t *topic, ids []string) {
 		for _, e := range w.lacking(t, old, i) {
 			// An earlier cutover has reported the records that are older than the last period in which the cluster was active.
 			recent := e.generation == t.generation || e.generation == t.generation-1 && !e.stray
-			if !slices.Contains(ids, e.id) && !e.copied && recent && (!e.saved || t.phase == promoted) {
+			// Of the gaps that the operator has exported and accepted, only the stranded tail is exported again.
+			saved := e.saved && (t.phase != promoted || e.skipped)
+			if !slices.Contains(ids, e.id) && !e.copied && recent && !saved {
 				w.violate(4, "export-incomplete", t, "the export lacks %v of partition %d, which only %s has", e, i, old.name)
 			}
 		}
@@ -402,7 +404,7 @@ func (w *world) checkVerify(t *topic, caughtUp bool) {
 	equal, output := w.verify(t)
 	if w.observe(); equal {
 		w.checkCopied("equal", t)
-	} else if caughtUp && (len(w.unmirrored(t)) == 0 || t.phase == promoted) && t.phase != retired && !w.mayDiffer(t) {
+	} else if caughtUp && (len(w.unmirrored(t)) == 0 || t.phase == promoted) && t.phase != retired && !w.mayDiffer(t) && !w.differsInReverse(t) {
 		w.violate(4, fmt.Sprint("verify-rejects-correct-copy/", min(t.generation, 3), "-cutovers"), t, "%s", output)
 	}
 }

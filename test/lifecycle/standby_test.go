@@ -122,6 +122,9 @@ func (s scenario) hasHistory() bool {
 
 // filters reports whether the route's filter drops a record.
 func (s scenario) filters(r *record) bool {
+	if r.topic == "t3" {
+		return false
+	}
 	if r.tombstone && s.has("drop-tombstones") {
 		return true
 	}
@@ -132,6 +135,31 @@ func (s scenario) filters(r *record) bool {
 // filter and no start position.
 func (w *world) omits(s *site, r *record) bool {
 	return s == w.sites[0] && (r.beforeStart || r.large || w.filters(r))
+}
+
+// startedLate reports whether the cluster a has records that precede the start position.
+func (w *world) startedLate(t *topic) bool {
+	return slices.ContainsFunc(t.on[w.sites[0]].partitions, func(p *partition) bool {
+		return slices.ContainsFunc(p.entries, func(e entry) bool { return e.beforeStart })
+	})
+}
+
+// differsInReverse reports whether the cluster b has a record of its own that the forward direction would not have produced
+// from the copy on a. `verify` compares as if every record came from a.
+func (w *world) differsInReverse(t *topic) bool {
+	for _, p := range t.on[w.sites[0]].partitions {
+		for _, e := range p.entries {
+			if e.origin == w.sites[1] && (w.filters(e.record) || p.restamped(e)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// startsWithConflict reports whether the route is degraded until the operator changes the retention on the standby.
+func (s scenario) startsWithConflict() bool {
+	return s.has("existing-retention") && !slices.Contains(s.excludedConfigs(), retentionMs)
 }
 
 // newDefinition returns the settings with which an application creates a topic.
@@ -211,7 +239,9 @@ func (w *world) skip(t *topic) {
 	}
 	w.setTopicPaused(t.route, t, true)
 	time.Sleep(time.Second)
-	w.produce(t, t.active, 2)
+	for _, r := range w.produce(t, t.active, 2) {
+		r.skipped = true
+	}
 	w.read(true)
 
 	for i := range t.on[t.active].partitions {

@@ -156,7 +156,8 @@ func (w *world) open() {
 		}
 	}
 	time.Sleep(time.Second)
-	require.True(w.t, w.caughtUp(time.Minute), "the mirror has not started:\n%s", strings.Join(w.trace, "\n"))
+	started := w.caughtUp(time.Minute) || w.startsWithConflict()
+	require.True(w.t, started, "the mirror has not started:\n%s", strings.Join(w.trace, "\n"))
 	if w.observe(); w.has("gateway") {
 		w.openGateways()
 	}
