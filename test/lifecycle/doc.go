@@ -23,6 +23,11 @@
 //     skips a record unless the operator has accepted a blocker, and the group repeats records only after a fault.
 //  9. Outside a cutover, an outage of the mirror or of the standby does not delay the running clients. When the faults end,
 //     all clients make progress, `gateways list` is true, and a correct setup can switch without a blocker.
+//  10. Causeway removes no record, and no original timestamp, from the last cluster that has it, unless the record is in an
+//     export, or a dry run has listed it under a code that the same command accepts. That includes retention and compaction
+//     under a config that no user has chosen. A range is listed only if it has such a record. A topic keeps its replication
+//     factor, its partitions and its own configs, a cutover announces the partitions that it adds, and no setting that the
+//     route has for b appears on a.
 //
 // Both clusters are read after every step. The status may be some seconds old, so it is checked in the step `settle`.
 //
@@ -43,6 +48,23 @@
 // like `during`, but counts from the first directive with that phase. The other applications bypass the gateways.
 //
 //	gateway second-gateway same-offsets transactions; at all 3ms; kill-leader restart; reverse all careful
+//
+// Another third of the seeds has a standby that holds less than its source: because of route.start, a filter, a skip policy,
+// `partitions reset`, DeleteRecords, or a retention, cleanup policy or timestamp type that is overridden, excluded or set on an
+// existing topic. The properties 1 to 6 count such a record as mirrored. The topics also get settings of their own, and most
+// round trips have a rebuild. The step `clean` applies the retention and the compaction that a topic has at that time. The
+// step `rebuild-accepting` accepts one code and exports nothing. The step `at deletion` counts from the DeleteTopics request.
+//
+//	short-retention own-settings; produce t1 active x3; settle; clean t1 standby; promote all careful; rebuild all careful
+//
+// These ways to hold less are not generated:
+//
+//   - route.on with `dead-letter`, or `skip` for refused records. The mirror skips the record as it does with `oversized: skip`.
+//   - route.on with `continue` for target_lost and diverged. The same records are missing until the operator resets the partition.
+//   - route.loops `drop`, and several sources for one target topic. A failback is refused for them.
+//   - `partition_mismatch: modulo`. The oracle expects each record in the partition with its own number.
+//   - Tombstones that expire. The embedded log cleaner keeps them.
+//   - A replaced cluster b with `start: latest`. The oracle cannot know the offsets at which the route starts again.
 //
 // # Search, replay and shrink
 //
@@ -65,8 +87,9 @@
 // `go test` again. To save that step or to use a debugger, pass -tags simulatedclock -ldflags=-checklinkname=0 yourself.
 //
 // A killed process is cut off and then stopped. A frozen process is cut off by links that deliver its bytes later, but its
-// timers still run. Each cluster has one broker, so on real brokers the step `offline` does nothing. The step `consume` commits
-// offsets without joining the group. The running clients use neither TLS nor SASL, and commit no offsets in transactions.
+// timers still run. Each cluster has one broker, so on real brokers the step `offline` does nothing, and every topic has one
+// replica. An embedded cluster only reports a higher replication factor. The step `consume` commits offsets without joining
+// the group. The running clients use neither TLS nor SASL, and commit no offsets in transactions.
 //
 // # Files
 //
@@ -76,6 +99,7 @@
 //	model_test.go     what the clients know, and how they read the clusters
 //	oracle_test.go    the properties 1 to 6
 //	switch_test.go    the properties 7 to 9, for gateways_test.go and the running clients of clients_test.go
+//	loss_test.go      the property 10, for the options, actions and scenarios of standby_test.go
 //	world_test.go     one run, with its processes
 //	network_test.go, embedded_test.go, log_test.go, coordinator_test.go, real_test.go  the network and the two kinds of clusters
 package lifecycle

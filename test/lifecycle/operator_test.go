@@ -463,7 +463,13 @@ func (w *world) resetPartition(t *topic, r remedy) {
 	}
 	t.note("reset", t.active)
 	for i, p := range t.on[t.active].partitions { // see "Copying lost records again" in guarantees.md
-		for _, missing := range w.lacking(t, t.active, i) {
+		lost := w.lacking(t, t.active, i)
+		for _, e := range p.entries { // a recreated topic is also filled with the records that it need not have
+			if t.had("deleted-standby") && (e.purged || e.beforeStart) && !t.on[t.active.other].partition(i).has(e.record) {
+				lost = append(lost, e)
+			}
+		}
+		for _, missing := range lost {
 			t.recopied = t.recopied || slices.ContainsFunc(p.entries, func(e entry) bool {
 				return e.offset > missing.offset && t.on[t.active.other].partition(i).has(e.record)
 			})
