@@ -194,8 +194,8 @@ func (e *embedded) observe(request kmsg.Request, body []byte) kmsg.Response {
 			for i := range t.Partitions {
 				p := &t.Partitions[i]
 				l, code := e.logLocked(*t.Topic, t.TopicID, p.Partition, -1)
-				for l != nil && len(p.Replicas) < l.replicas {
-					p.Replicas = append(p.Replicas, int32(len(p.Replicas)))
+				if l != nil {
+					addReplicas(response, p, l.replicas)
 				}
 				if code == 0 {
 					p.LeaderEpoch = l.epoch()
@@ -208,6 +208,18 @@ func (e *embedded) observe(request kmsg.Request, body []byte) kmsg.Response {
 		return response
 	}
 	return nil
+}
+
+// addReplicas reports more replicas of a partition, on brokers that have the address of the only one.
+func addReplicas(response *kmsg.MetadataResponse, p *kmsg.MetadataResponseTopicPartition, replicas int) {
+	for len(p.Replicas) < replicas {
+		p.Replicas = append(p.Replicas, int32(len(p.Replicas)))
+	}
+	for len(response.Brokers) < replicas {
+		alias := response.Brokers[0]
+		alias.NodeID = int32(len(response.Brokers))
+		response.Brokers = append(response.Brokers, alias)
+	}
 }
 
 // refreshLocked uses the replication factor only if the topic is new.
