@@ -116,6 +116,25 @@ func (w *world) configPolicy() []byte {
 	return policy
 }
 
+// secondDeployment returns a function that runs a deployment with one topic.
+func (w *world) secondDeployment(source, target string) func(context.Context) {
+	text := fmt.Sprintf(`route:
+  source: {name: a, bootstrap: [%[1]q]}
+  target: {name: b, bootstrap: [%[2]q]}
+  topics: {include: [%[3]s], mapping: {%[3]s: %[4]s}, discover_interval: 10s}
+  sync: {configs: {existing_topics: true}}
+worker: {memory: 2GiB, streams: 1, fetchers: 1}
+coordination: {backend: kafka, name: second}
+server: {listen: "127.0.0.1:8090"}
+`, w.sites[0].address, w.sites[1].address, source, target)
+	file := w.path("second.yaml")
+	require.NoError(w.t, os.WriteFile(file, []byte(text), 0o600))
+
+	return func(ctx context.Context) {
+		cli.Run(ctx, []string{"run", "--config", file, "--log-level", "off"}, io.Discard, io.Discard)
+	}
+}
+
 func logLevel(logs io.Writer) string {
 	if logs == io.Discard {
 		return "off"

@@ -96,6 +96,9 @@ func (w *world) checkLosses(t *topic) {
 	}
 
 	for id, before := range t.holdings {
+		if w.records[id] == nil && w.clients == nil { // the oracle reads no messages after the running clients have ended
+			continue
+		}
 		now := holding{copies: current[id], since: before.since}
 		var destroyed holding
 		for _, c := range before.copies {
@@ -244,6 +247,9 @@ func (w *world) checkDefinition(t *topic, s *site) {
 	if s == w.sites[0] {
 		w.checkNoOverride(t)
 	}
+	if now.configs[retentionMs] == secondRetention {
+		w.violate(10, "retention-of-second-source", t, "%s deletes records earlier than the topic's first source", s.name)
+	}
 }
 
 // checkOwnConfigs checks the configs of a topic that an application has created.
@@ -254,7 +260,9 @@ func (w *world) checkOwnConfigs(t *topic, s *site, inUse bool) {
 		// A standby must accept mirrored records of any age and keep their timestamps. Padding needs an early compaction.
 		lifted := strings.HasPrefix(key, "message.timestamp.") || key == "max.compaction.lag.ms"
 		// With route.sync.configs.existing_topics, the topic follows the choices that were made for the other cluster.
-		synced := w.has("sync-existing") && (s == w.sites[1] || t.chosen[setting{key, value}])
+		// It keeps everything if the other topic is compacted, and it is not.
+		follows := t.chosen[setting{key, value}] || value == "-1" && w.compacted(t)
+		synced := w.has("sync-existing") && follows || w.hasAny("sync-existing", "second-deployment") && s == w.sites[1]
 		// A config that was lifted returns as a topic-level config, even if it had the broker's default.
 		restored := lifted && own[key] == "" && t.chosen[setting{key, value}]
 		if now.topicConfigs[key] != own[key] && !synced && !restored && (inUse || !lifted) {

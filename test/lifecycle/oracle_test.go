@@ -572,6 +572,9 @@ func (w *world) checkCorrectSetup() {
 	}
 	for _, t := range w.topics {
 		if route := status.routes[t.route]; t.replicated() && route != nil && !route.ready && !slices.ContainsFunc(w.topics, w.mayLimitReadiness) {
+			if slices.Equal(slices.Compact(route.limits), []string{"config_differs"}) && w.keepsOwnConfigs() {
+				continue
+			}
 			w.violate(4, "correct-but-not-ready/"+strings.Join(route.limits, "+"), t, "%s", status)
 		}
 	}

@@ -3,10 +3,13 @@ package lifecycle
 // This file has the options and the actions with which the standby holds less than its source, or has other settings.
 
 import (
+	"context"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 const (
@@ -21,6 +24,8 @@ const (
 
 	// standbySizeLimit is the max.message.bytes of the option "size-limit". Only the records of produce-large exceed it.
 	standbySizeLimit = 2000
+	// secondRetention is the retention.ms of the source topic of the second deployment.
+	secondRetention = "11000"
 	// historyAge is more than the brokers' default retention.
 	historyAge = 10 * 24 * time.Hour
 )
@@ -113,6 +118,11 @@ func (s scenario) excludedConfigs() []string {
 		excluded = append(excluded, cleanupPolicy)
 	}
 	return excluded
+}
+
+// keepsOwnConfigs reports whether the two topics can have different configs that the route may not change.
+func (s scenario) keepsOwnConfigs() bool {
+	return !s.has("sync-existing") && s.hasAny("own-append-time", "existing-target", "more-partitions")
 }
 
 // hasHistory reports whether the topics have records before the mirror starts.
@@ -223,6 +233,19 @@ func (w *world) prepareTopic(t *topic) {
 	w.createAs(t, source.other, d)
 }
 
+// startSecondDeployment lets another deployment mirror an empty topic with a short retention into the copy of t1.
+func (w *world) startSecondDeployment() {
+	const name = "other"
+	source := w.sites[0]
+	_, err := source.admin.CreateTopic(w.t.Context(), 1, 1, map[string]*string{retentionMs: new(secondRetention)}, name)
+	require.NoError(w.t, err)
+
+	ctx, stop := context.WithCancel(w.hostContext(name, nil))
+	w.stopSecond = stop
+	run := w.secondDeployment(name, w.nameOn(source.other, w.topics[0]))
+	w.running.Go(func() { run(ctx) })
+}
+
 // produceLarge writes records that the cluster a accepts, and that the mirror skips.
 func (w *world) produceLarge(t *topic) {
 	source := w.sites[0]
@@ -306,6 +329,10 @@ func (g *generator) generateWithShortfalls() scenario {
 	g.choose(options)
 	g.choose(settingOptions)
 	g.applyProcessCount()
+	if g.chance(8) {
+		return g.generateWithSecondDeployment()
+	}
+
 	steps := []string{g.pick([]string{"", "purge", "skip"})} // the options have no effect on the reverse direction
 	for range 1 + g.IntN(2) {
 		way := shortfalls[g.IntN(len(shortfalls))]
@@ -339,6 +366,20 @@ func (g *generator) generateWithShortfalls() scenario {
 			g.add("clean", g.focus, "active")
 			g.add("clean", g.focus, "standby")
 		}
+	}
+	return g.scenario
+}
+
+// generateWithSecondDeployment lets the standby become the last cluster that has some records, and applies its retention.
+// It has no round trip, because a failback is refused for a topic with several sources.
+func (g *generator) generateWithSecondDeployment() scenario {
+	g.options = append(g.options, "second-deployment")
+	for range 2 + g.IntN(3) {
+		g.add("produce", "t1")
+		g.add("settle")
+		g.add("purge", "t1", "active")
+		g.add(g.pick([]string{"restart", "reload", "wait"}))
+		g.add("clean", "t1", "standby")
 	}
 	return g.scenario
 }

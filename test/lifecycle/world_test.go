@@ -56,6 +56,7 @@ type world struct {
 	startCluster func(t *testing.T, n *network, s *site, id string) cluster
 	sites        [2]*site
 	processes    []*process
+	stopSecond   context.CancelFunc // stops the second deployment; nil without one
 	gateways     []*gateway
 	clients      *runningClients // nil without gateways
 	tap          wiretap
@@ -158,6 +159,9 @@ func (w *world) open() {
 	time.Sleep(time.Second)
 	started := w.caughtUp(time.Minute) || w.startsWithConflict()
 	require.True(w.t, started, "the mirror has not started:\n%s", strings.Join(w.trace, "\n"))
+	if w.has("second-deployment") {
+		w.startSecondDeployment()
+	}
 	if w.observe(); w.has("gateway") {
 		w.openGateways()
 	}
@@ -173,6 +177,9 @@ func (w *world) close() {
 	}
 	for _, p := range w.processes {
 		w.kill(p, false)
+	}
+	if w.stopSecond != nil {
+		w.stopSecond()
 	}
 	w.running.Wait()
 	for _, s := range w.sites {
