@@ -28,6 +28,7 @@ type rules struct {
 // processing is the compiled filter and transform of one topic.
 type processing struct {
 	records     transform
+	headers     []batch.Header
 	fingerprint string
 }
 
@@ -37,6 +38,8 @@ type Topic struct {
 	// Records filters and transforms one record. It is nil if the topic has no filter or transform, in which case
 	// batches are forwarded raw.
 	Records func(*batch.Record) (batch.Verdict, error)
+	// AddedHeaders are the headers that Records appends. The caller must not change them.
+	AddedHeaders []batch.Header
 	// Fingerprint is a hash of the filter and transform configuration. The same configuration has the same fingerprint
 	// in every process and release. It is empty if batches are forwarded raw.
 	Fingerprint string
@@ -68,7 +71,7 @@ func New(cfg Config, source, target string) (*Handler, error) {
 		if err != nil {
 			return nil, fmt.Errorf("fingerprint topic %s: %w", topic, err)
 		}
-		r.topics[topic] = processing{records: records, fingerprint: hash}
+		r.topics[topic] = processing{records: records, headers: tc.Transform.headers(), fingerprint: hash}
 	}
 	h := &Handler{}
 	h.rules.Store(r)
@@ -104,7 +107,7 @@ func (h *Handler) Topic(topic string) (Topic, error) {
 		return Topic{}, err
 	}
 	w := r.topics[topic]
-	t := Topic{Source: topic, Target: target, Records: w.records, Fingerprint: w.fingerprint}
+	t := Topic{Source: topic, Target: target, Records: w.records, AddedHeaders: w.headers, Fingerprint: w.fingerprint}
 	if r.mapping.shared(topic, target) {
 		t.Mapped = target + " (shared)"
 	} else if target != r.mapping.renamed(topic) {

@@ -20,13 +20,14 @@ type transform = func(r *batch.Record) (batch.Verdict, error)
 // headers. The function is nil if the topic has neither a filter nor a transform. configKey identifies the topic in
 // errors.
 func compile(configKey string, cfg TopicConfig) (transform, error) {
-	keep, headers := &filter{}, []batch.Header(nil)
+	keep := &filter{}
+	headers := cfg.Transform.headers()
 	var filterErr, headersErr error
 	if cfg.Filter != nil {
 		keep, filterErr = newFilter(configKey+".filter", *cfg.Filter)
 	}
 	if cfg.Transform != nil {
-		headers, headersErr = newHeaders(configKey+".transform.add_headers", cfg.Transform.AddHeaders)
+		headersErr = validateHeaders(configKey+".transform.add_headers", cfg.Transform.AddHeaders)
 	}
 	if err := errors.Join(filterErr, headersErr); err != nil || cfg.Filter == nil && cfg.Transform == nil {
 		return nil, err
@@ -95,16 +96,23 @@ func (f *filter) matches(h batch.Header) bool {
 	return h.Key == f.headerName && f.header.Match(h.Value)
 }
 
-// newHeaders returns the headers to append after each record's own headers, in the order of their names.
-func newHeaders(configKey string, values map[string]string) (headers []batch.Header, _ error) {
+func validateHeaders(configKey string, values map[string]string) error {
 	if len(values) == 0 {
-		return nil, &ConfigError{Key: configKey, Reason: "is empty"}
+		return &ConfigError{Key: configKey, Reason: "is empty"}
 	}
-	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if name == "" {
-			return nil, &ConfigError{Key: configKey, Reason: "has a header with an empty name"}
-		}
-		headers = append(headers, batch.Header{Key: name, Value: []byte(values[name])})
+	if _, found := values[""]; found {
+		return &ConfigError{Key: configKey, Reason: "has a header with an empty name"}
 	}
-	return headers, nil
+	return nil
+}
+
+// headers returns the headers to append after each record's own headers, in the order of their names. c may be nil.
+func (c *TransformConfig) headers() (headers []batch.Header) {
+	if c == nil {
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.AddHeaders)) {
+		headers = append(headers, batch.Header{Key: name, Value: []byte(c.AddHeaders[name])})
+	}
+	return headers
 }

@@ -37,6 +37,7 @@ type Cluster struct {
 type logs struct {
 	err       error // the cluster is unreachable
 	clusterID string
+	brokers   int // the number of live brokers
 	topics    map[string]wire.TopicMetadata
 	offsets   map[route.Partition]wire.LogOffsets
 }
@@ -96,7 +97,7 @@ func (c *Cluster) describe(ctx context.Context, topics []string, timeout time.Du
 	if err != nil {
 		return &logs{err: err}
 	}
-	return &logs{clusterID: m.ClusterID, topics: m.Topics, offsets: c.Client.LogOffsets(ctx, m.Leaders(topics))}
+	return &logs{clusterID: m.ClusterID, brokers: len(m.Brokers), topics: m.Topics, offsets: c.Client.LogOffsets(ctx, m.Leaders(topics))}
 }
 
 func (c *Cluster) open(ctx context.Context, p route.Partition, committed bool) (logscan.Log, error) {

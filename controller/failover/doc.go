@@ -15,6 +15,8 @@
 //   - The cutover offsets of a partition are a pair, up to which both logs have the same records (boundary.go). The opposite
 //     direction starts there, with the reversed offset map. No mirrored record is copied back.
 //   - Every other record that only one cluster has is in a known gap (watch.go, gaps.go).
+//   - A rebuild deletes a record only if it has just found a copy on the target, or if the operator has discarded the record
+//     (unique.go). The topic returns with its own settings (rebuild.go).
 //   - The clients of gateways move with all topics, or not at all (switch.go).
 //   - A number of missing records is exact, or it is -1. It is exact only if the source was read.
 //

@@ -99,7 +99,7 @@ func (t *term) outcome(p *Promotion, s *state) status.Condition {
 		return status.Retired.OfRoute("").From(p.Retired)
 	case p.FailedBack:
 		return status.FailedOver.OfRoute(fmt.Sprintf("topic %s was failed back, but the state of that direction was not found; "+
-			"repair cluster %s, or run `causeway failback --rebuild` if it was replaced", p.Topic, t.deps.Route.Source))
+			"repair cluster %s, or run `%s` if it was replaced", p.Topic, t.deps.Route.Source, RebuildCommand([]string{p.Topic})))
 	}
 	return status.FailedOver.OfRoute("cutover " + p.Plan).From(p.At)
 }

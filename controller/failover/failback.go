@@ -94,7 +94,7 @@ func (t *term) checkFailback(ctx context.Context, a *attempt) (*failback, error)
 	if o.replacement != nil && a.Rebuild {
 		o.source = o.replacement
 	} else if o.replacement != nil {
-		remedy = "Correct its address. If {source} was replaced, `causeway failback --rebuild` copies the topics to the new cluster."
+		remedy = "Correct its address. If {source} was replaced, `" + RebuildCommand(a.names()) + "` copies the topics to the new cluster."
 	}
 	if !a.checkClusters(o, remedy) {
 		return nil, nil //nolint:nilnil // the findings have the cause
@@ -108,7 +108,7 @@ func (t *term) checkFailback(ctx context.Context, a *attempt) (*failback, error)
 		} else if mirrored[name] {
 			a.addTopic(rule{
 				code: status.RouteConflict, effect: fails, summary: "the route mirrors the topics from {target} to {source} already",
-				remedy: "Add `--rebuild` to replace that copy.",
+				remedy: "`causeway failback --rebuild --topics TOPIC` replaces that copy.",
 			}, name, "")
 		}
 	}
@@ -134,6 +134,43 @@ func (t *term) checkFailback(ctx context.Context, a *attempt) (*failback, error)
 	}
 	a.checkBoundaries(b.measurement, &a.Plan)
 	return b, cmp.Or(t.checkPartitions(ctx, a, b), err)
+}
+
+// checkNewFailback is checkFailback, and the checks that no step repeats in the same way.
+func (d *draft) checkNewFailback(ctx context.Context) error {
+	a := d.plan
+	if err := d.includeNewTopics(ctx, a); err != nil {
+		return err
+	}
+	b, err := d.checkFailback(ctx, a)
+	if b == nil || err != nil && !isProgress(err) {
+		return err
+	}
+
+	d.checkPartitionCounts(b.observation)
+	if a.Rebuild {
+		d.checkDefinitions(ctx, b)
+		d.listUniqueRecords(ctx, b)
+	}
+	return ctx.Err()
+}
+
+// checkPartitionCounts announces the partitions that the opposite direction adds to the source as soon as it starts.
+func (d *draft) checkPartitionCounts(o *observation) {
+	if !d.cfg.AddsPartitions {
+		return
+	}
+	topics := d.plan.topics()
+	for _, name := range d.plan.names() {
+		have := len(o.source.partitions(name))
+		if saved := o.state.rebuilt(name); have == 0 && saved != nil {
+			have = int(saved.Partitions)
+		}
+		want := len(o.target.partitions(topics[name].Target))
+		if 0 < have && have < want {
+			d.notes.addTopic(rule{code: status.PartitionsAdded}, name, fmt.Sprintf("from %d to %d on {source}", have, want))
+		}
+	}
 }
 
 // checkTopics decides which topics are copied in full, and checks that the others are the topics that were promoted.
@@ -231,7 +268,7 @@ func (t *term) gapsOf(name, target string) []offsets.Gap {
 }
 
 // findForeignOnSource stores the records that applications have written to the source since a failback, as gaps of the
-// opposite direction. That direction may not have found them yet, and a rebuild deletes them.
+// opposite direction. That direction may not have found them yet, and a rebuild lists them as stranded.
 func (t *term) findForeignOnSource(ctx context.Context, opposite *term, b *failback) error {
 	back := map[route.Partition]route.Partition{}
 	for name, topic := range b.inFull {
@@ -251,7 +288,7 @@ func (t *term) findForeignOnSource(ctx context.Context, opposite *term, b *failb
 	return opposite.addGaps(ctx, gaps)
 }
 
-// checkRebuild checks that deleting the topics on the source loses only records that the operator has accepted to lose.
+// checkRebuild checks that the topics on the source can be replaced. Their records and their settings have separate checks.
 func (t *term) checkRebuild(ctx context.Context, a *attempt, b *failback) error {
 	opposite := t.oppositeTerm()
 	if opposite != nil {
@@ -281,14 +318,6 @@ func (t *term) checkRebuild(ctx context.Context, a *attempt, b *failback) error 
 			a.addTopic(cannotReverse(), name, "route.topics.create is false, so recreate the topic on {source} yourself")
 		}
 		a.addTopic(rule{code: status.TopicRebuilt}, name, "")
-		for _, g := range t.gapsOf(name, target) {
-			if !g.OnTarget && g.Accepted.IsZero() && g.Kind != offsets.GapTruncated && !b.source.recreated(name, g.TopicID) {
-				a.addPartition(rule{
-					code: codeOf(&g), effect: fails, acceptable: true, summary: "the rebuild would delete records that only {source} has",
-					remedy: "Add `--export-stranded FILE` to save them first.",
-				}, route.Partition{Topic: name, Partition: g.Partition}, describeGap(&g, "{source}", "{target}"))
-			}
-		}
 		for _, p := range b.source.partitions(name) {
 			if err := cmp.Or(b.failed[p], b.source.offline(p)); err != nil {
 				a.addPartition(notCompared(), p, err.Error())
@@ -303,61 +332,16 @@ func (b *failback) deletes(name string) bool {
 	return !b.source.empty(name) && !b.target.missing(route.Partition{Topic: b.inFull[name].Target})
 }
 
+// deletedTopics returns the topics that a rebuild has yet to delete, sorted.
+func (b *failback) deletedTopics() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(b.inFull)), func(name string) bool { return !b.deletes(name) })
+}
+
 // awaitSource waits until the stranded tails have stopped growing.
 func (r *run) awaitSource(ctx context.Context, a *attempt) error {
 	err := errors.Join(r.findUnmirrored(ctx), r.includeNewTopics(ctx, a))
 	if err == nil {
 		_, err = r.checkFailback(ctx, a)
-	}
-	return err
-}
-
-// deleteTopics deletes the topics of a rebuild on the source. The opposite direction creates them again. Each attempt
-// repeats the check, because a producer may have written to the source since the previous one.
-func (r *run) deleteTopics(ctx context.Context, a *attempt) error {
-	opposite, err := r.opposite(ctx, a)
-	if err != nil {
-		return err
-	}
-	o, err := r.observePromoted(ctx, a)
-	if err != nil {
-		return err
-	}
-	if o.source = cmp.Or(o.replacement, o.source); !a.checkClusters(o, "Wait until it is back.") {
-		return nil
-	}
-	b := &failback{inFull: o.topics}
-	if b.measurement, err = r.measure(ctx, o, forGrowth); err == nil {
-		err = r.checkRebuild(ctx, a, b)
-	}
-	if o.omit(a.delayed(&a.Plan)); err != nil || a.blocks(&a.Plan) {
-		return err
-	}
-	targets := targetsOf(o.topics)
-	var back []route.Partition
-	for _, target := range targets {
-		back = append(back, o.target.partitions(target)...)
-	}
-	if err = opposite.deps.Mirror.Stop(ctx, targets); err != nil {
-		return err
-	}
-	if err = errors.Join(r.deps.Mirror.Rebind(ctx), opposite.deps.Mirror.Rebind(ctx), opposite.deps.Mirror.Stopped(ctx, targets)); err != nil {
-		return err
-	}
-	// Kafka forgets a fence together with the topic. The seal at least keeps a late worker from starting again.
-	sealed, _ := seal(ctx, opposite.deps.Store, back)
-	_, err = opposite.topics(ctx)
-	for p := range sealed {
-		err = cmp.Or(err, sealed[p].Err)
-	}
-	for name := range o.topics {
-		if err == nil && b.deletes(name) {
-			if err := r.deps.DeleteOnSource(ctx, name); err != nil {
-				a.addTopic(rule{code: status.TopicRebuilt, effect: delays, summary: "{source} cannot delete topics", remedy: "Resolve the error."}, name, err.Error())
-				continue
-			}
-			a.addTopic(rule{code: status.TopicRebuilt, effect: delays, summary: "{source} is deleting topics", remedy: "Wait."}, name, "")
-		}
 	}
 	return err
 }
@@ -389,13 +373,18 @@ func (r *run) seedOpposite(ctx context.Context, a *attempt) error {
 		if delayed[name] {
 			continue
 		} else if a.Rebuild && b.deletes(name) {
-			return fmt.Errorf("topic %s has been written on %s since it was deleted; stop its producers there", name, a.Source)
+			a.addTopic(rule{
+				code: status.SourceStillWritten, effect: fails, summary: "producers have written to {source} since the topics were deleted",
+				remedy: "Stop them, and run `causeway failback --rebuild --topics TOPIC`.",
+			}, name, "")
+			return nil
 		}
 		sealed := cmp.Or(opposite.state.Load().promoted[topic.Target], &promotion{}).Partitions
 		for n := range int32(max(len(sealed), len(b.target.partitions(topic.Target)))) {
 			seeds = append(seeds, fullCopySeed(route.Partition{Topic: topic.Target, Partition: n}))
 		}
 		own := slices.DeleteFunc(r.gapsOf(name, topic.Target), func(g offsets.Gap) bool { return g.OnTarget }) // they are copied now
+		b.state.rebuilt(name).acceptDeleted(own)
 		gaps[topic.Target] = flipped(offsets.WithGaps(own, cmp.Or(b.promoted[name], &promotion{}).abandonedTails()...))
 	}
 	targets := slices.Sorted(maps.Keys(gaps))
@@ -466,7 +455,10 @@ func (r *run) startOpposite(ctx context.Context, a *attempt) error {
 			return refusal(rule{code: status.NotPromoted}, name)
 		}
 		next := cmp.Or(s.promoted[name], &promotion{Target: topic.Target, Kind: a.Kind, Plan: a.ID, At: a.Started, Recorded: true}).clone()
-		next.Failback, next.Retired, failedBack[keyPromoted+name] = a.ID, time.Time{}, row{Promoted: next}
+		next.Failback = a.ID
+		next.Retired = time.Time{}
+		next.Rebuilt = nil
+		failedBack[keyPromoted+name] = row{Promoted: next}
 	}
 	if err = r.deps.Mirror.DeleteLoopMarkers(ctx, targetsOf(topics)); err != nil {
 		return err

@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -131,6 +132,7 @@ func (r *fakeRoute) Manager() (*Manager, bool)                       { return r.
 type pair struct {
 	t                *testing.T
 	a, b             *Cluster
+	admin            TopicAdmin // of cluster a; only a rebuild needs it
 	forward, reverse *fakeRoute
 	writesLeft       atomic.Int64 // the leader is killed when this reaches 0
 	kill             func()
@@ -169,7 +171,7 @@ func (p *pair) start(ctx context.Context) *sync.WaitGroup {
 
 			Log: log, Registerer: reg, Events: events.NewLog(route.Route{}, "", 10, log, reg),
 			Route: route.Route{Name: name}, Store: r, Mirror: r, Opposite: other, Source: source, Target: target,
-			DeleteOnSource: func(context.Context, string) error { return kerr.TopicAuthorizationFailed },
+			SourceAdmin: p.admin, AddedHeaders: func(string) []batch.Header { return nil },
 		})
 	}
 	manage("a-b", p.forward, p.reverse, p.a, p.b)
@@ -277,27 +279,6 @@ func TestFailoverRecordsAPromotionWhosePlanWasLost(t *testing.T) {
 	p.forward.changeRow(t, keyPromoted+"orders", func(row) row { return row{Promoted: &promotion{Target: "orders", Partitions: make([]cutover, 1)}} })
 	p.run(Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}})
 	p.run(Options{Kind: Failback})
-}
-
-func TestRebuildCanBeRepeatedAndKeepsTheRecordsWrittenSinceAFailback(t *testing.T) {
-	t.Parallel()
-	p := newPair(t, newCluster(t, 5, 1), newCluster(t, 3, 1))
-	p.run(Options{Kind: Promote})
-	p.run(Options{Kind: Failback})
-	req := Request{Options: Options{Kind: Failback, Rebuild: true}, TimeoutSeconds: 0.001}
-	for range 2 { // the source denies the deletion
-		plan, _ := p.lead(req)
-		require.Equal(t, TimedOut, plan.State)
-		require.Contains(t, plan.Reason, kerr.TopicAuthorizationFailed.Message)
-	}
-	p.a, req.DryRun = newCluster(t, 6, 1), true
-	ctx, cancel := context.WithCancel(t.Context())
-	defer p.start(ctx).Wait()
-	defer cancel()
-	plan, err := p.forward.manager.Start(ctx, req)
-	require.NoError(t, err)
-	require.Len(t, plan.Blockers, 1)
-	require.Equal(t, status.StrandedRecords, plan.Blockers[0].Code)
 }
 
 func TestOnlyOfflinePartitionsLetTheOtherTopicsContinue(t *testing.T) {

@@ -3,6 +3,7 @@ package failover
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -22,7 +23,8 @@ const (
 )
 
 // rule is a kind of finding. Its texts are those of the catalogue, unless the cutover knows more specific ones. These may
-// have the placeholders {source} and {target}, for the names of the clusters.
+// have the placeholders {source} and {target}, for the names of the clusters. In a remedy, `--topics TOPIC` stands for the
+// topics of the finding.
 type rule struct {
 	code            status.Code
 	effect          effect
@@ -101,6 +103,9 @@ func (f *findings) list(p *Plan, lowest, highest effect) []Finding {
 		one := &(*f)[i]
 		c, e, entry := one.condition, one.effectIn(p), one.code.Entry()
 		c.Summary, c.Remedy = names.Replace(cmp.Or(one.summary, entry.Summary)), names.Replace(cmp.Or(one.remedy, entry.Remedy))
+		if len(one.topics) > 0 {
+			c.Remedy = strings.ReplaceAll(c.Remedy, "--topics TOPIC", topicsFlag(one.topics))
+		}
 		if e != one.effect {
 			c.Remedy = "" // the operator has accepted it
 		} else if one.acceptable {
@@ -114,6 +119,22 @@ func (f *findings) list(p *Plan, lowest, highest effect) []Finding {
 		}
 	}
 	return all
+}
+
+// topicsFlag returns the flag that selects exactly the given topics, or the first status.MaxSubjects of them.
+func topicsFlag(topics []string) string {
+	names := slices.Compact(slices.Sorted(slices.Values(topics)))
+	list := strings.Join(names[:min(len(names), status.MaxSubjects)], ",")
+	if pattern := regexp.QuoteMeta(list); pattern != list { // a dot would also match the names of other topics
+		return "--topics '" + pattern + "'"
+	}
+	return "--topics " + list
+}
+
+// RebuildCommand returns the command line that rebuilds some source topics. It always names them, because a rebuild of the
+// whole route would also delete the healthy topics.
+func RebuildCommand(topics []string) string {
+	return "causeway failback --rebuild " + topicsFlag(topics)
 }
 
 // appendFinding merges findings that have the same texts. For example, both the inventory and the clients of a gateway can

@@ -216,14 +216,15 @@ func (m *Manager) AcceptGaps(ctx context.Context, listed []Gap) error {
 	})
 }
 
-// GapRecords returns the first page of the records of a gap that Gaps has returned. For the next page, set From to
-// GapPage.Next. Errors: *control.NotFoundError and *RefusedError.
+// GapRecords returns the first page of the records of a gap that Gaps has returned, or of a UniqueRange that the latest dry run
+// has listed. For the next page, set From to GapPage.Next. Errors: *control.NotFoundError and *RefusedError.
 func (m *Manager) GapRecords(ctx context.Context, g Gap) (GapPage, error) {
 	t, err := m.leading(ctx)
 	if err != nil {
 		return GapPage{}, err
 	}
-	if !slices.ContainsFunc(t.knownGaps()[g.Topic], func(stored offsets.Gap) bool { return contains(&stored, &g) }) {
+	known := slices.ContainsFunc(t.knownGaps()[g.Topic], func(stored offsets.Gap) bool { return contains(&stored, &g) })
+	if !known && !t.scans.hasListed(&g) {
 		return GapPage{}, notListed(&g)
 	}
 	target := t.deps.TargetName(g.Topic)

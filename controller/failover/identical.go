@@ -47,10 +47,10 @@ func (t *term) checkSeed(a *attempt, p route.Partition, seed *offsets.Checkpoint
 // realignHint states how to get identical offsets if a failback does not keep them.
 func (t *term) realignHint() string {
 	if key := t.deps.Route.Key(); !route.IsReverse(key) {
-		return "`causeway failback --rebuild --route " + route.Direction(key) + "` makes them identical again."
+		return "`causeway failback --rebuild --topics TOPIC --route " + route.Direction(key) + "` makes them identical again."
 	}
 	// A reverse direction is removed after its failback, so that failback cannot be repeated.
-	return "`causeway failback --rebuild` makes them identical again, in place of this failback or after the next promotion."
+	return "`causeway failback --rebuild --topics TOPIC` makes them identical again, in place of this failback or after the next promotion."
 }
 
 // addShifts adds a partition if records from the source offset start on may have other offsets on the target. atEnd is true if

@@ -18,6 +18,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -41,6 +43,10 @@ type Config struct {
 	AtLeastOnce bool
 	// CreatesTopics is route.topics.create.
 	CreatesTopics bool
+	// AddsPartitions is true if a direction adds partitions to a target topic that has fewer than its source topic.
+	AddsPartitions bool
+	// SyncsConfigs is route.sync.configs.enabled.
+	SyncsConfigs bool
 	// Spills is true if workers may have spill files that they do not report, for example because they are down.
 	Spills bool
 	// ReadOnly is true if the API of this process cannot start a cutover. A stored plan is then not executed either.
@@ -122,6 +128,14 @@ type ConfigSyncer interface {
 	Reclaim(ctx context.Context, topics []metasync.Topic) ([]metasync.Change, error)
 }
 
+// TopicAdmin manages the topics of a cluster. *cluster.Admin implements it and documents the methods.
+type TopicAdmin interface {
+	DescribeTopicSettings(ctx context.Context, names []string, topics ...string) (map[string]cluster.TopicSettings, map[string]error)
+	TryTopics(ctx context.Context, specs ...cluster.TopicSpec) map[string]error
+	CreateTopic(ctx context.Context, spec cluster.TopicSpec) error
+	DeleteTopic(ctx context.Context, topic string) error
+}
+
 // Inventory is the route's inventory of the source. The verdict includes its result.
 type Inventory interface {
 	Refresh(ctx context.Context) error
@@ -192,8 +206,10 @@ type Deps struct {
 	SyncsGroup func(group string) bool
 	// Ignored returns the entries of route.readiness.ignore.
 	Ignored func() []status.Ignore
-	// DeleteOnSource deletes a topic of the source.
-	DeleteOnSource func(ctx context.Context, topic string) error
+	// AddedHeaders returns the headers that the direction appends to the records of a source topic.
+	AddedHeaders func(topic string) []batch.Header
+	// SourceAdmin serves a rebuild, which deletes and creates topics on the source.
+	SourceAdmin TopicAdmin
 }
 
 // Manager runs the cutovers of one direction of a route. It is safe for concurrent use. Its methods fail with control.ErrNotLeader
@@ -216,6 +232,7 @@ type term struct {
 	state    atomic.Pointer[state]
 	watch    watch
 	gateways *gateways.Registry
+	scans    *scanner
 	attempts sync.Map // the context.CancelFunc of the latest attempt of each running plan, by ID
 
 	activeKnown atomic.Bool // checkActiveKnown has succeeded
@@ -234,6 +251,7 @@ func (m *Manager) Lead(ctx context.Context) func(context.Context) error {
 	t := &term{Manager: m, done: ctx.Done(), loaded: make(chan struct{}), wake: make(chan struct{}, 1)}
 	t.watch.wake, t.watch.firstGateway = make(chan struct{}, 1), make(chan struct{}, 1)
 	t.gateways = gateways.New(m.deps.Store, m.deps.Route)
+	t.scans = newScanner(ctx, m.deps.Source, m.deps.Target)
 	m.term.Store(t)
 	return t.run
 }
@@ -255,6 +273,7 @@ func (t *term) run(ctx context.Context) error {
 		}
 	}
 	close(t.loaded)
+	defer t.scans.wait()
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	watching.Go(func() { t.limitHolds(ctx) })

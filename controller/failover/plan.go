@@ -50,6 +50,9 @@ type Request struct {
 	// Topics holds regular expressions that match whole source topic names. Each must match a topic. Without
 	// patterns, the request covers the whole route.
 	Topics []string `json:"topics,omitempty"`
+	// Discard lists the records that a rebuild may delete, for example because the client has exported them. The entries are
+	// from Report.UniqueRecords of a dry run.
+	Discard []UniqueRange `json:"discard,omitempty"`
 	// TimeoutSeconds limits the steps that change nothing; 0 means Config.Timeout.
 	TimeoutSeconds float64 `json:"timeout_seconds,omitempty"`
 	// DryRun returns the plan and changes no topic. It may find and store known gaps.
@@ -90,6 +93,9 @@ type Plan struct {
 	WholeRoute bool `json:"whole_route"`
 	// Gateways lists the IDs of the gateways that were registered at the start, if the plan moves their clients.
 	Gateways []string `json:"gateways,omitempty"`
+	// Compared is true if all topics that a rebuild deletes were compared with the target before the plan started. Otherwise
+	// UniqueRecords may be incomplete.
+	Compared bool `json:"compared,omitempty"`
 
 	Started  time.Time `json:"started,omitzero"`
 	Deadline time.Time `json:"deadline,omitzero"` // for the steps that change nothing
@@ -118,6 +124,22 @@ type Report struct {
 	Changes []Difference `json:"changes,omitempty"`
 	// Clients lists the clients of the gateways, and what the cutover means for each.
 	Clients []clientswitch.Move `json:"clients,omitempty"`
+	// UniqueRecords lists the records that a rebuild deletes although the target has no copy of them, sorted. A plan that has
+	// started deletes no other such record.
+	UniqueRecords []UniqueRange `json:"unique_records,omitempty"`
+}
+
+// UniqueRange is a range of offsets on the source that has records of which the target has no copy.
+type UniqueRange struct {
+	Topic     string        `json:"topic"`
+	TopicID   route.TopicID `json:"topic_id,omitzero"` // zero if the brokers have no topic IDs
+	Partition int32         `json:"partition"`
+	From      route.Offset  `json:"from"`
+	To        route.Offset  `json:"to"` // the offset after the range
+	// Records is the number of records without a copy. The range can also have other records.
+	Records int64 `json:"records"`
+	// Code is that of the blocker: stranded_records or only_copy.
+	Code status.Code `json:"code"`
 }
 
 // Step is one idempotent step of a plan.

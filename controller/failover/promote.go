@@ -39,6 +39,9 @@ func (d *draft) checkPromotion(ctx context.Context) error {
 	}
 	o.gaps, a.WithSource = d.knownGaps(), o.source.err == nil
 	a.setPartitions(o.promotions(&a.Plan))
+	if a.Reverse {
+		d.checkPartitionCounts(o)
+	}
 	if a.Kind == Failover {
 		a.findings = *checkFailover(o.findFillers(ctx, d.deps.Target, d.cfg.ReadTimeout), &a.Plan)
 	} else {
@@ -523,7 +526,7 @@ func (r *run) reclaim(ctx context.Context, a *attempt, direction *term, counts m
 	var topics []metasync.Topic
 	for name := range counts {
 		if target := direction.deps.TargetName(name); target != "" && direction.deps.Mirror.Permit(name, target) == nil {
-			topics = append(topics, metasync.Topic{Source: name, Target: target})
+			topics = append(topics, metasync.Topic{Source: name, Target: target, Rebuilt: a.Rebuild})
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadTimeout)

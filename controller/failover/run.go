@@ -57,7 +57,8 @@ func (o *Options) steps() []step {
 		}, promote...)
 	case Failback:
 		if o.Rebuild {
-			return append([]step{prepare, check, {"delete", "Delete the topics on {source}", false, (*run).deleteTopics}}, reverse...)
+			replace := step{"delete", "Compare the topics, delete them on {source}, and create them again", false, (*run).replaceTopics}
+			return append([]step{prepare, check, replace}, reverse...)
 		}
 		return append([]step{prepare, check}, reverse...)
 	case Undo:
@@ -135,12 +136,14 @@ func (p *storedPlan) setStates(now time.Time) {
 // end ends the plan for the topics at a step that does not commit. It reports whether there are such topics. An operator can
 // also cancel an overdue step "start", which would otherwise wait for ever for a cluster that is lost.
 func (p *storedPlan) end(position int, outcome State, reason string) bool {
-	steps, ended := p.steps(), 0
+	steps := p.steps()
+	var ended []string
 	givenUp := steps[position].name == "start" && outcome == Canceled && time.Now().After(p.Deadline) && (p.Kind != Undo || !p.movesClients())
 	for name, at := range p.Progress {
 		if p.active(name) && at.Step == position && (!steps[position].commits || givenUp) {
-			at.Ended, ended = true, ended+1
+			at.Ended = true
 			p.Progress[name] = at
+			ended = append(ended, name)
 		}
 	}
 	changes := "nothing was changed"
@@ -152,15 +155,15 @@ func (p *storedPlan) end(position int, outcome State, reason string) bool {
 	case slices.ContainsFunc(steps[:position], func(s step) bool { return s.commits }):
 		changes = "the topics are promoted, and are not mirrored until you run `causeway failback`"
 	case p.Rebuild && position >= slices.IndexFunc(steps, func(s step) bool { return s.name == "delete" }):
-		changes = "the topics may be deleted on " + p.Source + ", and may not be mirrored until you run `causeway failback --rebuild` again"
+		changes = "the topics may be deleted on " + p.Source + ", and may not be mirrored until you run `" + RebuildCommand(ended) + "` again"
 	}
-	if ended < len(p.Progress) {
-		changes = fmt.Sprintf("for %s of %d, %s", human.Plural(ended, "topic"), len(p.Progress), changes)
+	if len(ended) < len(p.Progress) {
+		changes = fmt.Sprintf("for %s of %d, %s", human.Plural(len(ended), "topic"), len(p.Progress), changes)
 	}
-	if ended > 0 {
+	if len(ended) > 0 {
 		p.Outcome, p.Reason = outcome, strings.TrimSuffix(reason, ".")+"; "+changes
 	}
-	return ended > 0
+	return len(ended) > 0
 }
 
 // attempt is one attempt at a step of a plan, or the check before a plan starts.
@@ -189,8 +192,18 @@ func (a *attempt) include(name string, topic Topic) {
 	a.Progress[name] = progress{Topic: topic, Step: a.position}
 }
 
-// errWatching means that a step has found no problem yet, but has not observed the source for long enough.
-var errWatching = errors.New("checking that the source topics have stopped growing")
+// progressError means that a step has found no problem, but is not finished. It does not make a plan time out.
+type progressError string
+
+func (e progressError) Error() string { return string(e) }
+
+func isProgress(err error) bool {
+	_, found := errors.AsType[progressError](err)
+	return found
+}
+
+// errWatching means that a step has not observed the source for long enough.
+const errWatching progressError = "checking that the source topics have stopped growing"
 
 var errReadOnly = errors.New("the leader has server.read_only, so it does not execute cutovers")
 
@@ -209,6 +222,8 @@ type run struct {
 	open     map[route.Partition]route.Offset // the first result of openTransactions in awaitReady
 	surveyed bool                             // the surveys were requested during HoldAll
 	heldEnds map[route.Partition]route.Offset // the first log end offsets of the source during HoldAll
+
+	replaced map[string]int // see createAgain
 }
 
 // wait describes the failed attempts at a step.
@@ -220,7 +235,7 @@ type wait struct {
 }
 
 func (t *term) newRun(id string) *run {
-	return &run{term: t, id: id, waiting: map[int]*wait{}, heldEnds: map[route.Partition]route.Offset{}}
+	return &run{term: t, id: id, waiting: map[int]*wait{}, heldEnds: map[route.Partition]route.Offset{}, replaced: map[string]int{}}
 }
 
 // execute runs the plan until it is finished or ctx ends. The topics that are furthest come first, so a topic that is
@@ -277,7 +292,7 @@ func (r *run) try(ctx context.Context, position int) bool {
 		next.Steps[position].Detail = err.Error()
 	}
 	r.show(p, next)
-	if w.attempts++; err != nil && !errors.Is(err, errWatching) && err.Error() != w.logged {
+	if w.attempts++; err != nil && !isProgress(err) && err.Error() != w.logged {
 		w.logged = err.Error()
 		r.deps.Log.Info("cutover step is not finished; retrying", "plan", r.id, "step", name, "reason", err)
 	}
@@ -310,7 +325,7 @@ func (r *run) attempt(ctx context.Context, p *storedPlan, position int) (next *s
 		held := r.gateways.View().Phase(p.ID) != "" // a hold has its own deadline
 		if len(a.list(&p.Plan, fails, fails)) > 0 {
 			moved = next.end(position, Failed, detail)
-		} else if now.After(p.Deadline) && !held && (len(blockers) > 0 || !errors.Is(err, errWatching)) {
+		} else if now.After(p.Deadline) && !held && (len(blockers) > 0 || !isProgress(err)) {
 			moved = next.end(position, TimedOut, "timed out: "+detail)
 		}
 	}

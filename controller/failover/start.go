@@ -33,6 +33,8 @@ func (r *Request) validate() error {
 		return &control.InvalidError{Key: "reverse", Value: r.Reverse, Reason: "applies only to a promote"}
 	case r.Rebuild && r.Kind != Failback:
 		return &control.InvalidError{Key: "rebuild", Value: r.Rebuild, Reason: "applies only to a failback"}
+	case len(r.Discard) > 0 && !r.Rebuild:
+		return &control.InvalidError{Key: "discard", Value: human.Plural(len(r.Discard), "range"), Reason: "applies only to a rebuild"}
 	case unknown >= 0:
 		return &control.InvalidError{Key: "accept", Value: r.Accept[unknown], Reason: "is not the code of a blocker; a dry run lists the codes"}
 	}
@@ -231,7 +233,7 @@ func (d *draft) returnedRule() rule {
 		remedy: "Use `--route " + route.Direction(route.Opposite(d.deps.Route.Key())) + "`.",
 	}
 	if _, exists := d.deps.Opposite.Manager(); !exists {
-		r.remedy = "That direction keeps its state on {source}, so repair that cluster. If it was replaced, run `causeway failback --rebuild`."
+		r.remedy = "That direction keeps its state on {source}, so repair that cluster. If it was replaced, run `causeway failback --rebuild --topics TOPIC`."
 	}
 	return r
 }
@@ -334,9 +336,7 @@ func (d *draft) check(ctx context.Context) (err error) {
 	case a.Kind.promotes():
 		err = d.checkPromotion(ctx)
 	case a.Kind == Failback:
-		if err = d.includeNewTopics(ctx, a); err == nil {
-			_, err = d.checkFailback(ctx, a)
-		}
+		err = d.checkNewFailback(ctx)
 	case a.Kind == Undo:
 		var m *measurement
 		if m, err = d.checkUndo(ctx, a); m != nil {
@@ -347,7 +347,7 @@ func (d *draft) check(ctx context.Context) (err error) {
 	default:
 		err = d.checkRetire(ctx, a)
 	}
-	if err != nil && !errors.Is(err, errWatching) {
+	if err != nil && !isProgress(err) {
 		return err
 	}
 	d.checkOtherDirections(ctx) // after the other findings, because an unreachable cluster may be the cause
@@ -393,7 +393,7 @@ func (d *draft) submit(ctx context.Context) (Plan, error) {
 	}
 	p.Deadline = now.Add(cmp.Or(time.Duration(d.req.TimeoutSeconds*float64(time.Second)), d.cfg.Timeout))
 	if p.Kind != Retire { // the steps of the other kinds repeat the checks
-		p.Report, p.Warnings = Report{Clients: p.Clients}, d.notes.list(&p.Plan, warns, waits)
+		p.Report, p.Warnings = Report{Clients: p.Clients, UniqueRecords: p.UniqueRecords}, d.notes.list(&p.Plan, warns, waits)
 	}
 	forecast := p.Totals // the response shows it, because the steps have no results yet
 	p.setStates(now)

@@ -22,6 +22,8 @@ func (c *Controller) newCutovers() *failover.Manager {
 	cfg := failover.DefaultConfig()
 	cfg.AtLeastOnce, cfg.Spills = c.file.AtLeastOnce(), c.file.Worker.Spill.MaxBytes > 0
 	cfg.ReadOnly, cfg.CreatesTopics = c.file.Server.ReadOnly, c.file.Route.Topics.Create
+	cfg.AddsPartitions = c.file.Route.Topics.Create
+	cfg.SyncsConfigs = c.file.Route.Sync.Configs.Enabled
 	records := func(topic string) func(*batch.Record) (batch.Verdict, error) {
 		return mappingOf(c.deps.Handler, topic).Records
 	}
@@ -31,7 +33,8 @@ func (c *Controller) newCutovers() *failover.Manager {
 		Source:    &failover.Cluster{Name: name.Source, Client: c.deps.Source.Unbound, ReadCommitted: c.readCommitted(), Records: records},
 		Target:    &failover.Cluster{Name: name.Target, Client: c.deps.Target.Control, ReadCommitted: c.readCommitted(), Filled: c.file.Route.PreserveOffsets},
 		Inventory: c.inventory, Mirror: &cutoverMirror{c}, Opposite: opposite{c}, Ignored: func() []status.Ignore { return *c.ignored.Load() },
-		TargetName: c.targetName, Uncompacted: c.uncompacted, PurgedOnTarget: c.deps.Target.Groups.Purged, DeleteOnSource: c.deps.Source.Admin.DeleteTopic,
+		TargetName: c.targetName, Uncompacted: c.uncompacted, PurgedOnTarget: c.deps.Target.Groups.Purged, SourceAdmin: c.deps.Source.Admin,
+		AddedHeaders: func(topic string) []batch.Header { return mappingOf(c.deps.Handler, topic).AddedHeaders },
 	}
 	deps.Source.Groups, deps.Target.Groups = c.deps.Source.GroupSync, c.deps.Target.GroupSync
 	deps.SyncsGroup = new(c.file.Route.Sync.Groups.Selection()).Selects

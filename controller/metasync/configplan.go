@@ -120,10 +120,10 @@ func (t *topicConfigs) planRemaining(policy topicconfig.Policy, synced bool, rem
 	return changes
 }
 
-// lifted returns the timestamp limits that planStandby has lifted, unless an operator has changed them since.
+// lifted returns the timestamp configs that planStandby has lifted, unless an operator has changed them since.
 func (t *topicConfigs) lifted() map[string]string {
 	lifted := topicconfig.With(t.record.Lifted, nil)
-	maps.DeleteFunc(lifted, func(key, _ string) bool { return t.overrides[key] != topicconfig.Unlimited })
+	maps.DeleteFunc(lifted, func(key, _ string) bool { return !topicconfig.KeepsTimestamps(key, t.overrides[key]) })
 	return lifted
 }
 
@@ -131,12 +131,16 @@ func (t *topicConfigs) lifted() map[string]string {
 // their timestamps, and the topic's next record. A topic that is not synced gets its limits back when it is promoted.
 func planStandby(cfg Config, t *topicConfigs) (changes []Change, next topicconfig.Record) {
 	created, lifted := t.record.Owns(t.targetID, t.overrides), t.lifted()
-	for key, value := range t.desired(cfg.Configs, created) {
+	// With LogAppendTime, the whole history of a rebuilt topic would get the time of the rebuild.
+	rebuilt := t.sources[0].Rebuilt
+	for key, value := range t.desired(cfg.Configs, created || rebuilt) {
 		c := t.change(key, Pending, "")
 		c.Current, c.Desired = t.target.Configs[key], value
 		switch {
 		case !topicconfig.ForTimestamps(key):
 			continue
+		case key == topicconfig.TimestampType && rebuilt && !created && topicconfig.KeepsTimestamps(key, value):
+			lifted[key] = c.Current
 		case created || cfg.Configs.ExistingTopics:
 		case value != topicconfig.Unlimited, key == topicconfig.TimestampAfterMaxMs && t.overrides[key] == "":
 			continue // a broker's default for future timestamps matters only if a producer's clock is wrong

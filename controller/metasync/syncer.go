@@ -39,6 +39,8 @@ type Topic struct {
 	Rewritten      bool  // a filter or a transform re-encodes the records
 	// Promoted is true if applications move to the target topic. Only Release sets it.
 	Promoted bool
+	// Rebuilt is true if all records are about to be copied to the target topic again. Only Reclaim reads it.
+	Rebuilt bool
 }
 
 // Store is the route's checkpoint store. offsets.Store implements it.

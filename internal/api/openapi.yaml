@@ -1638,6 +1638,7 @@ components:
         accept: {type: array, nullable: true, items: {type: string}, description: 'The codes of acceptable blockers that become warnings. stranded_records and known_gaps also accept the gaps that are known when the plan starts.'}
         reverse: {type: boolean, nullable: true, description: 'Add a failback to a promote, so that the source becomes the standby.'}
         rebuild: {type: boolean, nullable: true, description: 'Make a failback delete the topics on the source, and copy them again in full.'}
+        discard: {type: array, nullable: true, items: {$ref: '#/components/schemas/UniqueRange'}, description: 'The entries of unique_records of a dry run that a rebuild may delete, for example because they were exported.'}
         dry_run: {type: boolean, nullable: true, description: 'Return the plan and change nothing. The viewer role is sufficient.'}
     CutoverList:
       type: object
@@ -1674,6 +1675,19 @@ components:
         changes: {type: array, items: {$ref: '#/components/schemas/Difference'}, description: 'The ACLs and topic configs that a promotion changes on the target.'}
         gateways: {type: array, items: {type: string}, description: 'The IDs of the gateways at the start. Absent unless the plan moves their clients.'}
         clients: {type: array, items: {$ref: '#/components/schemas/GatewayClient'}}
+        compared: {type: boolean, description: 'True if all topics that a rebuild deletes were compared with the target before the plan started. Repeat a dry run while it has the warning comparing_records.'}
+        unique_records: {type: array, items: {$ref: '#/components/schemas/UniqueRange'}, description: 'The records that a rebuild deletes although the target has no copy. POST /api/v1/gaps/records reads them after a dry run.'}
+    UniqueRange:
+      type: object
+      required: [topic, partition, from, to, records, code]
+      properties:
+        topic: {type: string}
+        topic_id: {type: string}
+        partition: {type: integer, format: int32}
+        from: {type: integer, format: int64}
+        to: {type: integer, format: int64, description: The offset after the range.}
+        records: {type: integer, format: int64, description: The number of records without a copy. The range can also have other records.}
+        code: {type: string, enum: [stranded_records, only_copy]}
     GatewayList:
       type: object
       required: [gateways]

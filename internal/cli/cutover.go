@@ -99,18 +99,45 @@ func (c *cutoverCommand) parse() error {
 	errs := []error{checkWritable("--report", c.reportFile), checkWritable("--export-stranded", c.exportFile)}
 	c.request.Topics, c.request.TimeoutSeconds = c.topics.texts, c.timeout.Seconds()
 	for _, code := range c.accept {
-		// The server would also accept the records that were written after the export, so acceptsExported handles this code.
-		if c.exportFile == "" || status.Code(code) != status.StrandedRecords {
+		// The server would also accept the records that were written after the export, so acceptsExported handles these codes.
+		if c.exportFile == "" || !concernsRecords(status.Code(code)) {
 			c.request.Accept = append(c.request.Accept, status.Code(code))
 		}
 	}
 	if c.timeout <= 0 {
 		errs = append(errs, config.InvalidValue("--timeout", c.timeout.String(), "must be more than 0s"))
 	}
-	if c.reportFile != "" && c.reportFile == c.exportFile {
+	if c.reportFile != "" && c.exportFile != "" && sameFile(c.reportFile, c.exportFile) {
 		errs = append(errs, config.InvalidValue("--report", c.reportFile, "must differ from --export-stranded"))
 	}
 	return errors.Join(errs...)
+}
+
+// concernsRecords reports whether accepting a code gives up records that only the old source has.
+func concernsRecords(code status.Code) bool {
+	return code == status.StrandedRecords || code == status.OnlyCopy
+}
+
+// sameFile reports whether two paths lead to one file, which need not exist yet.
+func sameFile(a, b string) bool {
+	return resolvedPath(a) == resolvedPath(b)
+}
+
+// resolvedPath returns an absolute path without symbolic links, as far as they can be read.
+func resolvedPath(path string) string {
+	if target, err := os.Readlink(path); err == nil {
+		if !filepath.IsAbs(target) {
+			target = filepath.Join(filepath.Dir(path), target)
+		}
+		path = target
+	}
+	if absolute, err := filepath.Abs(path); err == nil {
+		path = absolute
+	}
+	if dir, err := filepath.EvalSymlinks(filepath.Dir(path)); err == nil {
+		path = filepath.Join(dir, filepath.Base(path))
+	}
+	return path
 }
 
 func (c *cutoverCommand) run(ctx context.Context, all *client.Client) error {
@@ -127,7 +154,7 @@ func (c *cutoverCommand) run(ctx context.Context, all *client.Client) error {
 		return err
 	}
 	shown := false
-	if c.request.DryRun || !c.yes || c.exportFile != "" {
+	if c.request.DryRun || !c.yes || c.exportFile != "" || c.request.Rebuild {
 		r, err := c.forecast(ctx, mirror)
 		if err != nil {
 			return err
@@ -302,7 +329,8 @@ func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, li
 
 // forecast returns the result of a dry run.
 func (c *cutoverCommand) forecast(ctx context.Context, mirror *client.Client) (r cutoverReport, err error) {
-	if r.Plan, err = c.start(ctx, mirror, true); err == nil && c.request.DryRun && r.Kind == failover.Failover && r.State == failover.Planned {
+	r.Plan, err = c.completeDryRun(ctx, mirror)
+	if err == nil && c.request.DryRun && r.Kind == failover.Failover && r.State == failover.Planned {
 		r.Readiness = new(failover.Readiness)
 		*r.Readiness, err = mirror.Readiness(ctx, c.request.Topics)
 	}
@@ -317,9 +345,28 @@ func (c *cutoverCommand) forecast(ctx context.Context, mirror *client.Client) (r
 	return r, err
 }
 
-// acceptsExported reports whether the command accepts the gaps with a code after it has exported them.
+// completeDryRun repeats a dry run until the server has compared the records of a rebuild. Each request waits for a while.
+func (c *cutoverCommand) completeDryRun(ctx context.Context, mirror *client.Client) (failover.Plan, error) {
+	progress := stepProgress{w: c.stderr}
+	for {
+		plan, err := c.start(ctx, mirror, true)
+		comparing := slices.IndexFunc(plan.Warnings, func(f failover.Finding) bool { return f.Code == status.ComparingRecords })
+		if err != nil || comparing < 0 {
+			return plan, err
+		}
+		progress.note(plan.Warnings[comparing].Message, time.Now())
+	}
+}
+
+// acceptsExported reports whether the command accepts the records with a code after it has exported them.
 func (c *cutoverCommand) acceptsExported(code status.Code) bool {
-	return c.exportFile != "" && (code == status.StrandedRecords || code == status.KnownGaps) && (c.request.Rebuild || slices.Contains(c.accept, string(code)))
+	switch {
+	case c.exportFile == "":
+		return false
+	case c.request.Rebuild:
+		return concernsRecords(code)
+	}
+	return (code == status.StrandedRecords || code == status.KnownGaps) && slices.Contains(c.accept, string(code))
 }
 
 // prepare does what precedes the start: the confirmation, the export, and the acceptance of the exported gaps. It reports
@@ -349,18 +396,26 @@ func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, pla
 	if err != nil {
 		return shown, fmt.Errorf("%w; nothing was changed. To continue without a complete export, omit --export-stranded", err)
 	}
+	if plan.Rebuild && planned {
+		// No blocker is left, so each listed record is exported or accepted. A code would also accept later records.
+		c.request.Discard = plan.UniqueRecords
+		c.request.Accept = slices.DeleteFunc(c.request.Accept, concernsRecords)
+	}
 	return shown, acceptGaps(ctx, mirror, slices.DeleteFunc(exported, func(g routed[failover.Gap]) bool { return !c.acceptsExported(g.item.Code) }))
 }
 
 // exportStranded exports the gaps that the source of a plan has in its topics, and returns them. It does nothing without
 // --export-stranded. It also writes no file if the plan is refused before the source is read, because an empty file would
-// claim that no record is stranded.
+// claim that no record is stranded. For a rebuild, it exports the unique records instead, and returns no gaps.
 func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Client, plan *failover.Plan) ([]routed[failover.Gap], error) {
 	if c.exportFile == "" || len(plan.Topics) == 0 || hasFinding(plan.Blockers, status.SourceUnreachable) {
 		return nil, nil
 	}
+	if c.request.Rebuild {
+		return nil, exportUniqueRecords(ctx, mirror, plan, c.exportFile, c.stderr)
+	}
 	directions := []string{mirror.Route}
-	if plan.State != failover.Planned || plan.Rebuild { // a failback hands the gaps to the opposite direction
+	if plan.State != failover.Planned { // a failback hands the gaps to the opposite direction
 		list, err := selectedRoutes(ctx, mirror.ForRoute(nameOfSelector(mirror.Route)))
 		if err != nil {
 			return nil, err
@@ -377,10 +432,10 @@ func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Clie
 		// The tail of this cutover is included although it is accepted, so that a repeated command writes the same file.
 		start, known := tails[route.Partition{Topic: g.ClusterTopic, Partition: g.Partition}]
 		tail := g.Kind == offsets.GapStranded && known && g.To > start
-		// The tail of a replaced cluster or topic is never read. A rebuild waits for a partition that is only offline.
-		lost := g.To < 0 && (plan.Rebuild || slices.ContainsFunc(plan.Warnings, func(f failover.Finding) bool {
+		// The tail of a topic that no longer exists is never read.
+		lost := g.To < 0 && slices.ContainsFunc(plan.Warnings, func(f failover.Finding) bool {
 			return f.Code == status.TopicMissing && slices.Contains(f.Subjects, g.ClusterTopic)
-		}))
+		})
 		return g.Cluster == plan.Source && slices.Contains(plan.Topics, g.ClusterTopic) && (g.Accepted.IsZero() || tail) && !lost
 	})
 	if err != nil {

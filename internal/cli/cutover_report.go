@@ -33,6 +33,8 @@ func (r *cutoverReport) refusal(out output) error {
 		return fmt.Errorf("the %s would be refused because of %s", r.Kind, human.Plural(len(blockers), "blocker"))
 	case len(blockers) > 0:
 		return errors.Join(fmt.Errorf("the %s would be refused", r.Kind), findingErrors(blockers))
+	case r.Rebuild && !r.Compared && !slices.ContainsFunc(r.Warnings, r.delays):
+		return errors.New("the rebuild would wait for the topics that could not be compared")
 	case slices.ContainsFunc(r.Warnings, r.delays):
 		return fmt.Errorf("the %s would wait for the topics that have a partition without a leader", r.Kind)
 	}
@@ -49,6 +51,7 @@ func (r *cutoverReport) delays(f failover.Finding) bool {
 func (r *cutoverReport) rows(t *table) {
 	if r.State == failover.Planned || r.State == failover.Done || r.Next != "" { // otherwise the offsets are an outdated forecast
 		partitionOffsets(t, &r.Plan)
+		uniqueRows(t, &r.Plan)
 		groupOffsets(t, &r.Plan)
 		differenceRows(t, "CHANGE ON "+r.Target, r.Changes)
 		moveRows(t, r.Clients)
@@ -140,6 +143,32 @@ func planSummary(t *table, p *failover.Plan) {
 	if partitions != "" || p.Kind != failover.Failback {
 		t.row(missing, p.Totals.MissingText())
 	}
+	if p.Rebuild {
+		t.row("Only on "+p.Source+":", uniqueText(p))
+	}
+}
+
+// uniqueText describes the records that a rebuild deletes although the other cluster lacks them.
+func uniqueText(p *failover.Plan) string {
+	count := human.Plural(countUnique(p), "record")
+	switch {
+	case p.Compared:
+		return count
+	case p.State == failover.Planned:
+		return "unknown"
+	}
+	return "at most " + count + " that the rebuild may delete"
+}
+
+func uniqueRows(t *table, p *failover.Plan) {
+	if len(p.UniqueRecords) == 0 {
+		return
+	}
+	t.row("ONLY ON "+p.Source, "FIRST", "LAST", "RECORDS", "CODE")
+	for _, r := range p.UniqueRecords {
+		t.row(fmt.Sprintf("%s-%d", r.Topic, r.Partition), human.Count(r.From), human.Count(r.To-1), human.Count(r.Records), string(r.Code))
+	}
+	t.row("")
 }
 
 func planSteps(t *table, p *failover.Plan) {

@@ -314,6 +314,7 @@ func TestCutoverDoesNotStartWithInvalidFlags(t *testing.T) {
 		{"promote", "--timeout", "0s"},
 		{"promote", "--report", filepath.Join(dir, "missing", "report.json")},
 		{"failback", "--export-stranded", dir},
+		{"failback", "--report", dir + "/./saved.json", "--export-stranded", filepath.Join(dir, "saved.json")},
 	} {
 		code, _, stderr := command(t.Context(), append(args, "--api", address)...)
 		require.Equal(t, exitFailure, code, args)
@@ -376,28 +377,56 @@ func TestExportOfStrandedRecordsIsNeverSilentlyIncomplete(t *testing.T) {
 
 func TestFailbackAcceptsOnlyTheExportedGaps(t *testing.T) {
 	t.Parallel()
-	stranded := []failover.Finding{{Condition: status.StrandedRecords.OfRoute(""), Acceptable: true}}
 	gaps := []failover.Gap{strandedGap("orders", 42), strandedGap("other", 42)}
+	for flags, accepted := range map[string][]failover.Gap{"": nil, "--accept stranded_records": gaps[:1]} {
+		f := &fakeCutovers{result: failover.Done, gaps: gaps}
+		file := filepath.Join(t.TempDir(), "stranded.jsonl")
+		code, _, stderr := f.run(t, "failback --yes --export-stranded "+file+" "+flags)
+		require.Equal(t, exitOK, code, stderr)
+		require.Equal(t, accepted, f.accepted, flags)
+		require.Empty(t, f.options.Accept, flags)
+		require.FileExists(t, file, flags)
+	}
+}
+
+func TestRebuildDiscardsOnlyTheRecordsThatItHasExported(t *testing.T) {
+	t.Parallel()
+	onlyCopy := []failover.Finding{{Condition: status.OnlyCopy.OfRoute(""), Acceptable: true}}
+	recreated := []failover.Finding{{Condition: status.TopicRecreated.OfRoute("")}}
 	for name, row := range map[string]struct {
-		flags    string
-		f        *fakeCutovers
-		starts   bool
-		accepted []failover.Gap
+		blockers     []failover.Finding
+		listed       int64 // the range has two records
+		slow, failed bool  // the comparison
+		starts, file bool
 	}{
-		"export only":       {"", &fakeCutovers{}, true, nil},
-		"accept":            {"--accept stranded_records", &fakeCutovers{}, true, gaps[:1]},
-		"rebuild":           {"--rebuild", &fakeCutovers{blockers: stranded}, true, gaps[:1]},
-		"incomplete export": {"--rebuild", &fakeCutovers{blockers: stranded, deleted: 1}, false, nil},
-		"other blocker":     {"--rebuild", &fakeCutovers{blockers: []failover.Finding{{Condition: status.TopicRecreated.OfRoute("")}}}, false, nil},
+		"exported":          {blockers: onlyCopy, listed: 2, starts: true, file: true},
+		"slow comparison":   {blockers: onlyCopy, listed: 2, slow: true, starts: true, file: true},
+		"failed comparison": {listed: 2, failed: true},
+		"incomplete export": {blockers: onlyCopy, listed: 3, file: true},
+		"other blocker":     {blockers: recreated, listed: 2, file: true},
 	} {
-		f, file := row.f, filepath.Join(t.TempDir(), "stranded.jsonl")
-		f.result, f.gaps = failover.Done, gaps
-		code, _, stderr := f.run(t, "failback --yes --export-stranded "+file+" "+row.flags)
+		unique := []failover.UniqueRange{{Topic: "orders", From: 40, To: 42, Records: row.listed, Code: status.OnlyCopy}}
+		f := &fakeCutovers{result: failover.Done, blockers: row.blockers, deleted: 7} // compaction has removed offsets
+		f.change = func(_ string, p *failover.Plan) {
+			if row.slow {
+				p.Warnings = []failover.Finding{{Condition: status.ComparingRecords.OfRoute("")}}
+				row.slow = false
+				return
+			}
+			p.UniqueRecords = unique
+			p.Compared = !row.failed
+		}
+		file := filepath.Join(t.TempDir(), "unique.jsonl")
+
+		code, _, stderr := f.run(t, "failback --rebuild --accept only_copy --yes --export-stranded "+file)
 		require.Equal(t, row.starts, code == exitOK, "%s: %s", name, stderr)
 		require.Equal(t, row.starts, len(f.started) == 1, name)
-		require.Equal(t, row.accepted, f.accepted, name)
-		require.Empty(t, f.options.Accept, name)
-		require.FileExists(t, file, name)
+		if row.starts {
+			require.Equal(t, unique, f.started[0].Discard, name)
+			require.Empty(t, f.started[0].Accept, name)
+		}
+		_, err := os.Stat(file)
+		require.Equal(t, row.file, err == nil, name)
 	}
 }
 

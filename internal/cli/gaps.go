@@ -18,6 +18,8 @@ import (
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -138,7 +140,7 @@ func newGapsAccept(stderr io.Writer) *cobra.Command {
 			_ = t.flush() // a failed write to stderr cannot be reported
 			if err = unknownEnds(gaps); err != nil {
 				return "", fmt.Errorf("%w; nothing was accepted. If the cluster is lost for good, run `causeway cutovers retire`. "+
-					"If it was replaced, run `causeway failback --rebuild`", err)
+					"If it was replaced, run `%s`", err, failover.RebuildCommand(topicsWithUnknownEnds(gaps)))
 			}
 			if !p.yes {
 				if err = p.ask(ctx, stderr, "Accept "+count+"?"); err != nil {
@@ -164,6 +166,15 @@ func unknownEnds(gaps []routed[failover.Gap]) error {
 	return fmt.Errorf("the end of the stranded tail cannot be read for %s", firstNames(names))
 }
 
+func topicsWithUnknownEnds(gaps []routed[failover.Gap]) (topics []string) {
+	for i := range gaps {
+		if g := &gaps[i].item; g.To < 0 {
+			topics = append(topics, g.ClusterTopic)
+		}
+	}
+	return topics
+}
+
 // acceptGaps accepts exactly the given ranges, although a stranded tail may have grown since they were listed.
 func acceptGaps(ctx context.Context, c *client.Client, gaps []routed[failover.Gap]) error {
 	byDirection := map[string][]failover.Gap{}
@@ -181,7 +192,7 @@ func acceptGaps(ctx context.Context, c *client.Client, gaps []routed[failover.Ga
 }
 
 // exportGaps writes the records of gaps to a file, with one JSON object for each record. It returns the gaps
-// that the file covers. The file appears only after all pages have been read.
+// that the file covers.
 func exportGaps(ctx context.Context, c *client.Client, gaps []routed[failover.Gap], path string, messages io.Writer) ([]routed[failover.Gap], error) {
 	gaps = slices.DeleteFunc(gaps, func(one routed[failover.Gap]) bool {
 		g := &one.item
@@ -191,38 +202,94 @@ func exportGaps(ctx context.Context, c *client.Client, gaps []routed[failover.Ga
 		}
 		return g.Kind == offsets.GapTruncated
 	})
+	check := func(_, deleted int64) error {
+		incomplete := unknownEnds(gaps)
+		if deleted > 0 {
+			incomplete = errors.Join(incomplete, fmt.Errorf("the cluster has already deleted %s of the gaps", human.Plural(deleted, "offset")))
+		}
+		return incomplete
+	}
+	if err := writeExport(ctx, c, gaps, check, path, messages); err != nil {
+		return nil, err
+	}
+	return gaps, nil
+}
+
+// exportUniqueRecords writes the records that the dry run of a rebuild has listed to a file, like exportGaps.
+func exportUniqueRecords(ctx context.Context, c *client.Client, plan *failover.Plan, path string, messages io.Writer) error {
+	_, missing := os.Stat(path)
+	switch {
+	case plan.State != failover.Planned && missing == nil: // the operator has repeated the command
+		fmt.Fprintf(messages, "%s: the rebuild has started already, so the existing file was kept\n", path)
+		return nil
+	case plan.State != failover.Planned:
+		return fmt.Errorf("%s was not written, because the rebuild %s has started already", path, plan.ID)
+	case !plan.Compared && len(plan.Blockers) > 0: // the caller reports them
+		return nil
+	case !plan.Compared:
+		return fmt.Errorf("%s was not written, because some topics could not be compared: %w", path, findingErrors(plan.Warnings))
+	}
+
+	var ranges []routed[failover.Gap]
+	for i := range plan.UniqueRecords {
+		r := &plan.UniqueRecords[i]
+		gap := failover.Gap{Gap: r.Gap(), Topic: r.Topic, Cluster: plan.Source, ClusterTopic: r.Topic, Code: status.StrandedRecords}
+		ranges = append(ranges, routed[failover.Gap]{route: c.Route, item: gap})
+	}
+	// The ranges come from the present logs, so offsets without a record are no loss. A compacted topic has many of them.
+	check := func(records, _ int64) error {
+		if listed := countUnique(plan); records < listed {
+			return fmt.Errorf("%s had %s a moment ago, but has deleted some of them", plan.Source, human.Plural(listed, "record"))
+		}
+		return nil
+	}
+	return writeExport(ctx, c, ranges, check, path, messages)
+}
+
+func countUnique(plan *failover.Plan) (records int64) {
+	for i := range plan.UniqueRecords {
+		records += plan.UniqueRecords[i].Records
+	}
+	return records
+}
+
+// writeExport writes the records of gaps to a file, which appears only after all pages have been read. check gets the results of
+// copyGaps, and returns why the export is incomplete. An incomplete export is an error, and never replaces a file.
+func writeExport(ctx context.Context, c *client.Client, gaps []routed[failover.Gap], check func(records, deleted int64) error,
+	path string, messages io.Writer,
+) error {
 	file, err := createBeside(path)
 	if err != nil {
-		return nil, writeError("export file", path, err)
+		return writeError("export file", path, err)
 	}
 	defer func() { _ = os.Remove(file.Name()) }() // fails after the rename
 	buffer := bufio.NewWriter(file)
 	records, deleted, err := copyGaps(ctx, c, gaps, json.NewEncoder(buffer))
 	if err = errors.Join(err, buffer.Flush(), file.Sync(), file.Close()); err != nil {
-		return nil, fmt.Errorf("failed to export the records to %s; run the command again: %w", path, err)
+		return fmt.Errorf("failed to export the records to %s; run the command again: %w", path, err)
 	}
-	incomplete := unknownEnds(gaps)
-	if deleted > 0 {
-		incomplete = errors.Join(incomplete, fmt.Errorf("the cluster has already deleted %s of the gaps", human.Plural(deleted, "offset")))
-	}
+	incomplete := check(records, deleted)
+
 	// An earlier export may have the only copy of records that have been deleted or accepted since.
 	existing, err := os.Stat(path)
 	switch {
 	case incomplete != nil && err == nil:
-		return nil, fmt.Errorf("the export is incomplete: %w; the existing file %s was kept, so choose another file name", incomplete, path)
+		return fmt.Errorf("the export is incomplete: %w; the existing file %s was kept, so choose another file name", incomplete, path)
 	case incomplete != nil:
 		incomplete = fmt.Errorf("the export is incomplete: %w", incomplete)
 	case records == 0 && err == nil && existing.Size() > 0:
 		fmt.Fprintf(messages, "%s: there are no records to export, so the existing file was kept\n", path)
-		return gaps, nil
+		return nil
 	case err == nil && !hasAllLines(file.Name(), path):
-		return nil, fmt.Errorf("the existing file %s has records that this export lacks, so it was kept; choose another file name", path)
+		return fmt.Errorf("the existing file %s has records that this export lacks, so it was kept; choose another file name", path)
 	}
-	if err = os.Rename(file.Name(), path); err != nil {
-		return nil, writeError("export file", path, err)
+
+	// A rebuild deletes the records next, so the new name must survive a crash of this machine.
+	if err = program.RenameDurably(file.Name(), path); err != nil {
+		return writeError("export file", path, err)
 	}
 	fmt.Fprintf(messages, "%s: %s written\n", path, human.Plural(records, "record"))
-	return gaps, incomplete
+	return incomplete
 }
 
 // hasAllLines reports whether a file is known to have every line of an older file.

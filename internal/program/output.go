@@ -142,10 +142,18 @@ func ReplaceFile(path string, content []byte) error {
 	}
 	_, err = next.Write(content)
 	if err = errors.Join(err, next.Sync(), next.Close()); err == nil {
-		err = os.Rename(next.Name(), path)
+		err = RenameDurably(next.Name(), path)
 	}
 	if err != nil {
-		return errors.Join(err, os.Remove(next.Name()))
+		_ = os.Remove(next.Name()) // it no longer exists if only the sync has failed
+	}
+	return err
+}
+
+// RenameDurably is like os.Rename within one directory, but returns only when the new name is on the disk.
+func RenameDurably(old, path string) error {
+	if err := os.Rename(old, path); err != nil {
+		return err
 	}
 	dir, err := os.Open(filepath.Dir(path))
 	if err != nil {

@@ -1143,7 +1143,7 @@
   severity: error
   summary: the logs no longer show where the mirrored records end, so some records may be copied a second time
   remedy: >-
-    `causeway failback --rebuild` copies the topics in full, without duplicates.
+    `causeway failback --rebuild --topics TOPIC` copies the topics in full, without duplicates.
 - code: topic_created_on_target
   severity: warning
   summary: topics that match the route's patterns exist only on the target, so the failback copies them in full
@@ -1159,7 +1159,31 @@
   severity: warning
   summary: the rebuild deletes topics on the old source, with their committed offsets
   remedy: >-
-    The route creates the topics again, with the configs that it syncs. Set other configs again afterwards.
+    None. The rebuild creates the topics again, with their own partitions, replication factor and configs.
+- code: only_copy
+  severity: error
+  summary: the rebuild would delete records of which the other cluster has no copy
+  remedy: >-
+    Save them first with `causeway failback --rebuild --topics TOPIC --export-stranded FILE`. A failback without `--rebuild`
+    keeps them.
+  details: >-
+    The rebuild compares the key, value, headers and timestamp of every record. Typical causes are `route.start`, a filter, and a
+    shorter retention or compaction on the other cluster. Stranded records have the code `stranded_records` instead.
+- code: comparing_records
+  severity: info
+  summary: the records of the two clusters are still being compared
+  remedy: >-
+    Repeat the dry run to see the result. The comparison reads the topics on both clusters in full.
+- code: topic_settings_lost
+  severity: error
+  summary: the rebuild cannot create topics again with their own settings
+  remedy: >-
+    Resolve the cause. Otherwise the mirror creates such a topic like any new target topic.
+- code: partitions_added
+  severity: warning
+  summary: mirroring back adds partitions to topics, which cannot be undone
+  remedy: >-
+    None. Producers may then choose other partitions for their keys than they did on this cluster before.
 - code: records_missing
   severity: warning
   summary: the target may lack records

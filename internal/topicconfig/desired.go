@@ -245,6 +245,14 @@ func ForTimestamps(key string) bool {
 	return key == TimestampType || slices.Contains(timestampBounds(), key)
 }
 
+// KeepsTimestamps reports whether the value of a config of ForTimestamps lets a broker store every timestamp unchanged.
+func KeepsTimestamps(key, value string) bool {
+	if key == TimestampType {
+		return value == "CreateTime"
+	}
+	return value == Unlimited
+}
+
 // SameValue reports whether two spellings mean the same. A broker returns the value that it has parsed, such as 0.5 for
 // 0.50. Comparing the text would alter such a config again in every round.
 func SameValue(a, b string) bool {

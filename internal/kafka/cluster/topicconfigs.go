@@ -81,8 +81,8 @@ func (a *Admin) describeTopicSettings(ctx context.Context, names, topics []strin
 type TopicSettings struct {
 	Effective map[string]string // including broker defaults
 	Overrides map[string]string // the configs that are set on the topic itself
-	// hiddenOverride names a sensitive config that is set on the topic. Brokers do not return its value.
-	hiddenOverride string
+	// HiddenOverride names a sensitive config that is set on the topic. Brokers do not return its value.
+	HiddenOverride string
 }
 
 // settingsOf converts a DescribeConfigs result.
@@ -99,7 +99,7 @@ func settingsOf(result *sarama.ConfigResourceResult) (TopicSettings, error) {
 		switch {
 		case entry.Source != sarama.SourceTopic && entry.Source != sarama.SourceUnknown:
 		case entry.Sensitive:
-			s.hiddenOverride = entry.Name
+			s.HiddenOverride = entry.Name
 		default:
 			s.Overrides[entry.Name] = entry.Value
 		}
@@ -174,9 +174,9 @@ func (s *session) replaceTopicConfigs(topic string, changes map[string]string, v
 	if err != nil {
 		return err
 	}
-	if current.hiddenOverride != "" {
+	if current.HiddenOverride != "" {
 		return fmt.Errorf("a broker before Kafka 2.3 would reset the sensitive config %s; change the topic manually: %w",
-			current.hiddenOverride, sarama.ErrUnsupportedVersion)
+			current.HiddenOverride, sarama.ErrUnsupportedVersion)
 	}
 	maps.Copy(current.Overrides, changes)
 	entries := make(map[string]*string, len(current.Overrides))

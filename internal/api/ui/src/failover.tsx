@@ -39,7 +39,7 @@ const actionsOf = ({ source, target }: RouteInfo): Record<string, { options: Opt
   rebuild: {
     options: { kind: "failback", rebuild: true },
     verb: "Rebuild",
-    effect: `Deletes promoted topics on ${source}, and copies them from ${target} in full. Export the known gaps first.`,
+    effect: `Deletes promoted topics on ${source}, and copies them from ${target} in full. The plan lists the records that only ${source} has; the CLI can export them.`,
   },
   undo: {
     options: { kind: "undo" },
@@ -52,6 +52,13 @@ const actionsOf = ({ source, target }: RouteInfo): Record<string, { options: Opt
     effect: `Makes the move to ${target} final, and accepts the known gaps. The topics are no longer checked on ${source}. No records are deleted.`,
   },
 });
+
+/** Returns the request that starts a plan. A rebuild may delete exactly the records that the plan shows. */
+function confirmed(request: CutoverRequest, plan: Plan): CutoverRequest {
+  if (!plan.rebuild) return request;
+  const accept = (request.accept ?? []).filter((code) => code !== "stranded_records" && code !== "only_copy");
+  return { ...request, accept, discard: plan.unique_records ?? [] };
+}
 
 const reportLink = (id: string): string => "#/failover?id=" + encodeURIComponent(id);
 
@@ -208,7 +215,7 @@ function CutoverForm({ info, preselected }: { info: RouteInfo; preselected: stri
               type="button"
               class="destructive"
               disabled={busy || Boolean(denial) || Boolean(shown.plan.blockers?.length)}
-              onClick={() => send(shown.request, false)}
+              onClick={() => send(confirmed(shown.request, shown.plan), false)}
             >
               {action.verb} {plural(shown.plan.totals.topics, "topic")}
               {shown.plan.gateways?.[0] && " and move the clients"}

@@ -89,6 +89,7 @@ export function PlanOffsets({ of: p }: { of: Plan }): JSX.Element {
     exact(o.target_offset),
     exact(o.missing),
   ]);
+  const unique = (p.unique_records ?? []).map((r) => [`${r.topic}-${r.partition}`, exact(r.from), exact(r.to - 1), exact(r.records), r.code]);
   const groups = (p.groups ?? []).flatMap((g) =>
     g.partitions?.length
       ? g.partitions.map((o) => [g.group, `${o.topic}-${o.partition}`, exact(o.source_offset), exact(o.target_offset), exact(o.skips), exact(o.repeats), <Explained state={o.state} reason={o.reason} />])
@@ -97,6 +98,7 @@ export function PlanOffsets({ of: p }: { of: Plan }): JSX.Element {
   return (
     <>
       <Table title="Cutover offsets" head={[`On ${p.source}`, `Offset on ${p.source}`, `On ${p.target}`, `Offset on ${p.target}`, promotes(p) ? "Missing" : "Stranded"]} rows={partitions} />
+      <Table title={`Records that only ${p.source} has`} head={["Partition", "First offset", "Last offset", "Records", "Code"]} rows={unique} />
       <Table title="Consumer groups" head={["Group", "Partition", `Offset on ${p.source}`, `Resumes on ${p.target} at`, "Skips", "Repeats", "State"]} rows={groups} />
     </>
   );

@@ -1,0 +1,378 @@
+package failover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// This file has the step of a rebuild that deletes topics on the source, and creates them again. The workers of the opposite
+// direction could create them too, but they would use the settings of the other cluster.
+
+// definition is what a topic of the source consists of, apart from its records.
+type definition struct {
+	ID route.TopicID `json:"topic_id,omitzero"`
+	// Partitions is 0 if the operator has accepted the loss of the settings. The rebuild then does not create the topic.
+	Partitions        int32             `json:"partitions,omitempty"`
+	ReplicationFactor int16             `json:"replication_factor,omitempty"`
+	Configs           map[string]string `json:"configs,omitempty"` // those that are set on the topic itself
+	// Record is what the opposite direction has stored about the topic. Config sync deletes it together with the topic.
+	Record topicconfig.Record `json:"record,omitzero"`
+
+	timestampType string // the effective value
+}
+
+// rebuilt returns the definition of a topic whose rebuild has begun, or nil.
+func (s *state) rebuilt(topic string) *definition {
+	return cmp.Or(s.promoted[topic], &promotion{}).Rebuilt
+}
+
+func (d *definition) spec(topic string) cluster.TopicSpec {
+	return cluster.TopicSpec{Name: topic, Partitions: d.Partitions, ReplicationFactor: d.ReplicationFactor, Configs: d.Configs}
+}
+
+func (d *definition) String() string {
+	parts := []string{fmt.Sprintf("partitions=%d", d.Partitions), fmt.Sprintf("replication factor=%d", d.ReplicationFactor)}
+	for _, key := range slices.Sorted(maps.Keys(d.Configs)) {
+		parts = append(parts, key+"="+d.Configs[key])
+	}
+	return strings.Join(parts, " ")
+}
+
+// metBy reports whether a topic has these settings. It may have more, because a cluster can add configs to each new topic.
+func (d *definition) metBy(other *definition) bool {
+	for key, value := range d.Configs {
+		if !topicconfig.SameValue(value, other.Configs[key]) {
+			return false
+		}
+	}
+	return other.Partitions == d.Partitions && other.ReplicationFactor >= d.ReplicationFactor
+}
+
+// changesTimestamps reports whether the topic would reject old records, or replace their timestamps.
+func (d *definition) changesTimestamps() bool {
+	for key, value := range d.Configs {
+		if topicconfig.ForTimestamps(key) && !topicconfig.KeepsTimestamps(key, value) {
+			return true
+		}
+	}
+	return d.timestampType == "LogAppendTime"
+}
+
+// acceptDeleted accepts the gaps that the deleted topic had, in place. Their records were exported or accepted before the
+// deletion. d may be nil.
+func (d *definition) acceptDeleted(gaps []offsets.Gap) {
+	for i := range gaps {
+		g := &gaps[i]
+		if d != nil && g.Kind != offsets.GapTruncated && !g.TopicID.Differs(d.ID) {
+			g.Accepted = cmp.Or(g.Accepted, time.Now().UTC())
+		}
+	}
+}
+
+// describeDefinitions reads the settings of topics that the source has. Each topic is in one of the two results.
+func (t *term) describeDefinitions(ctx context.Context, source *logs, names []string) (map[string]*definition, map[string]error) {
+	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
+	defer cancel()
+	all, failed := t.deps.SourceAdmin.DescribeTopicSettings(ctx, nil, names...)
+
+	found := map[string]*definition{}
+	for name, settings := range all {
+		topic := source.topics[name]
+		if len(topic.Partitions) == 0 {
+			failed[name] = fmt.Errorf("the partitions are unknown: %w", source.of(route.Partition{Topic: name}).Err)
+			continue
+		}
+		if settings.HiddenOverride != "" {
+			failed[name] = fmt.Errorf("the broker does not return the value of the sensitive config %s", settings.HiddenOverride)
+			continue
+		}
+		replicas := len(topic.Partitions[0].Replicas)
+		for i := range topic.Partitions { // a partition has more replicas while it is reassigned
+			replicas = min(replicas, len(topic.Partitions[i].Replicas))
+		}
+		found[name] = &definition{
+			ID: topic.ID, Partitions: int32(len(topic.Partitions)), ReplicationFactor: int16(replicas),
+			Configs: settings.Overrides, timestampType: settings.Effective[topicconfig.TimestampType],
+		}
+	}
+	return found, failed
+}
+
+// settingsLost is the rule for a topic that cannot be created from its definition.
+func settingsLost(e effect) rule {
+	return rule{code: status.TopicSettingsLost, effect: e, acceptable: true}
+}
+
+// readDefinitions returns the definitions from which the topics to delete would be created again. If that is not possible for a
+// topic, it adds a finding with the given effect, and the definition has only an ID.
+func (t *term) readDefinitions(ctx context.Context, a *attempt, b *failback, e effect) map[string]*definition {
+	var unsaved []string
+	saved := map[string]*definition{}
+	for _, name := range b.deletedTopics() {
+		// After an interrupted rebuild, a producer can have made the broker create the topic with its default settings.
+		if earlier := b.state.rebuilt(name); earlier != nil && b.source.recreated(name, earlier.ID) {
+			saved[name] = earlier
+		} else {
+			unsaved = append(unsaved, name)
+		}
+	}
+	found, failed := t.describeDefinitions(ctx, b.source, unsaved)
+
+	var specs []cluster.TopicSpec
+	for name, d := range found {
+		specs = append(specs, d.spec(name))
+	}
+	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
+	defer cancel()
+	maps.Copy(failed, t.deps.SourceAdmin.TryTopics(ctx, specs...)) // the topics exist, so this checks little more than the ACLs
+
+	for _, name := range unsaved {
+		err := failed[name]
+		if err == nil && int(found[name].ReplicationFactor) > b.source.brokers {
+			err = fmt.Errorf("its replication factor is %d, but the number of live brokers is %d", found[name].ReplicationFactor, b.source.brokers)
+		}
+		saved[name] = found[name]
+		if err != nil {
+			a.addTopic(settingsLost(e), name, err.Error())
+			saved[name] = &definition{ID: b.source.topics[name].ID}
+		}
+	}
+	return saved
+}
+
+// checkDefinitions checks that a new plan can create the topics again.
+func (d *draft) checkDefinitions(ctx context.Context, b *failback) {
+	definitions := d.readDefinitions(ctx, d.plan, b, refuses)
+	for _, name := range b.deletedTopics() {
+		if !d.cfg.SyncsConfigs && definitions[name].changesTimestamps() {
+			d.notes.addTopic(rule{
+				code: status.ConfigDiffers, summary: "topics on {source} reject old records or replace their timestamps",
+				remedy: "Enable `route.sync.configs`, which lifts these configs until the topics are promoted, or change them on {source} first.",
+			}, name, "")
+		}
+	}
+}
+
+// replaceTopics deletes the topics of a rebuild on the source, and creates them again. A topic advances when it is empty and
+// has its own settings. Each attempt starts from what the clusters hold, so the next leader can continue at any point.
+func (r *run) replaceTopics(ctx context.Context, a *attempt) error {
+	opposite, err := r.opposite(ctx, a)
+	if err != nil {
+		return err
+	}
+	o, err := r.observePromoted(ctx, a)
+	if err != nil {
+		return err
+	}
+	o.source = cmp.Or(o.replacement, o.source)
+	if !a.checkClusters(o, "Wait until it is back.") {
+		return nil
+	}
+
+	b := &failback{inFull: o.topics}
+	if b.measurement, err = r.measure(ctx, o, forGrowth); err != nil {
+		return err
+	}
+	if err = r.checkRebuild(ctx, a, b); err != nil {
+		return err
+	}
+	definitions := r.readDefinitions(ctx, a, b, delays)
+	o.omit(a.delayed(&a.Plan))
+	if a.blocks(&a.Plan) {
+		return nil
+	}
+
+	// The source must not grow during the comparison.
+	if err = r.stopOpposite(ctx, opposite, o); err != nil {
+		return err
+	}
+	return errors.Join(r.createAgain(ctx, a, opposite, b), r.deleteCompared(ctx, a, opposite, b, definitions))
+}
+
+// stopOpposite stops the mirroring of the observed topics to the source.
+func (r *run) stopOpposite(ctx context.Context, opposite *term, o *observation) error {
+	targets := targetsOf(o.topics)
+	if err := opposite.deps.Mirror.Stop(ctx, targets); err != nil {
+		return err
+	}
+	if err := errors.Join(r.deps.Mirror.Rebind(ctx), opposite.deps.Mirror.Rebind(ctx), opposite.deps.Mirror.Stopped(ctx, targets)); err != nil {
+		return err
+	}
+
+	// Kafka forgets a fence together with the topic. The seal at least keeps a late worker from starting again.
+	var back []route.Partition
+	for _, target := range targets {
+		back = append(back, o.target.partitions(target)...)
+	}
+	sealed, _ := seal(ctx, opposite.deps.Store, back)
+	_, err := opposite.topics(ctx)
+	for p := range sealed {
+		err = cmp.Or(err, sealed[p].Err)
+	}
+	return err
+}
+
+const (
+	errReplacing progressError = "waiting until the topics are deleted and created again"
+	errChanged   progressError = "comparing the topics again, because one of them has changed during the comparison"
+)
+
+// deleteCompared deletes the topics that have records. It is the only function that does so.
+func (r *run) deleteCompared(ctx context.Context, a *attempt, opposite *term, b *failback, definitions map[string]*definition) error {
+	names := b.deletedTopics()
+	results, err := r.scanTopics(ctx, a, b, names, scanForDeletion)
+	if err != nil {
+		return err
+	}
+	r.checkDiscarded(a, b, results)
+	if a.blocks(&a.Plan) {
+		return nil
+	}
+
+	delayed := a.delayed(&a.Plan)
+	names = slices.DeleteFunc(names, func(name string) bool { return delayed[name] })
+	if err = r.saveDefinitions(ctx, opposite, names, definitions); err != nil {
+		return err
+	}
+
+	byTopic := map[string][]scanResult{}
+	for i := range results {
+		byTopic[results[i].source.Topic] = append(byTopic[results[i].source.Topic], results[i])
+	}
+	for _, name := range names {
+		if r.unchangedSince(ctx, byTopic[name]) {
+			r.replaceTopic(ctx, a, name, definitions[name])
+			err = cmp.Or[error](err, errReplacing)
+		} else {
+			err = errChanged
+		}
+	}
+	return err
+}
+
+// unchangedSince reads the offsets of a topic on both clusters, and reports whether the results of its partitions still hold.
+func (t *term) unchangedSince(ctx context.Context, results []scanResult) bool {
+	if len(results) == 0 {
+		return false
+	}
+	name := results[0].source.Topic
+	target := t.deps.Target.describe(ctx, []string{results[0].target.Topic}, t.cfg.ReadTimeout)
+	source := t.deps.Source.describe(ctx, []string{name}, t.cfg.ReadTimeout)
+	for i := range results {
+		if !results[i].holds(source, target) {
+			return false
+		}
+	}
+	return len(source.partitions(name)) == len(results)
+}
+
+// saveDefinitions stores the definitions of some topics with their promotions.
+func (t *term) saveDefinitions(ctx context.Context, opposite *term, names []string, definitions map[string]*definition) error {
+	records, err := topicconfig.Records(opposite.deps.Store).Get(ctx, names)
+	if err != nil {
+		return fmt.Errorf("read which topics the route has created on %s: %w", t.deps.Route.Source, err)
+	}
+	return t.update(ctx, func(s *state) (map[string]row, error) {
+		rows := map[string]row{}
+		for _, name := range names {
+			if s.promoted[name] == nil {
+				return nil, refusal(rule{code: status.NotPromoted}, name)
+			}
+			if s.rebuilt(name) == definitions[name] {
+				continue
+			}
+			next := s.promoted[name].clone()
+			next.Rebuilt = definitions[name]
+			next.Rebuilt.Record = records[name]
+			rows[keyPromoted+name] = row{Promoted: next}
+		}
+		return rows, nil
+	})
+}
+
+// replaceTopic deletes a topic and creates it at once, which leaves little time for a client to cause an automatic creation.
+// The next attempt checks the result. A broker that is still deleting the topic responds that it exists.
+func (r *run) replaceTopic(ctx context.Context, a *attempt, name string, d *definition) {
+	if err := r.deps.SourceAdmin.DeleteTopic(ctx, name); err != nil {
+		a.addTopic(rule{code: status.TopicRebuilt, effect: delays, summary: "{source} cannot delete topics", remedy: "Resolve the error."}, name, err.Error())
+		return
+	}
+	r.createTopic(ctx, a, name, d)
+}
+
+// createTopic reports whether the source has accepted the request.
+func (r *run) createTopic(ctx context.Context, a *attempt, name string, d *definition) bool {
+	if d.Partitions == 0 {
+		return false
+	}
+	err := r.deps.SourceAdmin.CreateTopic(ctx, d.spec(name))
+	if err != nil {
+		a.addTopic(settingsLost(delays), name, fmt.Sprintf("%s: %v", d, err))
+	}
+	return err == nil
+}
+
+// maxReplacements limits how often a leader deletes an empty topic that has other settings than its definition.
+const maxReplacements = 3
+
+// createAgain finishes the topics that the rebuild has deleted. If such a topic is empty and has other settings, a broker has
+// probably created it automatically. Its replication factor cannot be changed by a config, so it is replaced.
+func (r *run) createAgain(ctx context.Context, a *attempt, opposite *term, b *failback) (err error) {
+	var existing []string
+	for _, name := range slices.Sorted(maps.Keys(b.inFull)) {
+		saved := b.state.rebuilt(name)
+		switch {
+		case saved == nil || saved.Partitions == 0 || !b.source.empty(name):
+		case !b.source.missing(route.Partition{Topic: name}):
+			existing = append(existing, name)
+		case r.createTopic(ctx, a, name, saved):
+			err = errReplacing
+		}
+	}
+
+	found, failed := r.describeDefinitions(ctx, b.source, existing)
+	var created []string
+	for _, name := range existing {
+		saved := b.state.rebuilt(name)
+		switch {
+		case failed[name] != nil:
+			a.addTopic(settingsLost(delays), name, failed[name].Error())
+		case saved.metBy(found[name]):
+			created = append(created, name)
+		case r.replaced[name] >= maxReplacements || slices.Contains(a.Accept, status.TopicSettingsLost):
+			a.addTopic(settingsLost(delays), name, fmt.Sprintf("it had %s, and now has %s", saved, found[name]))
+		default:
+			r.replaced[name]++
+			if r.deps.Source.describe(ctx, []string{name}, r.cfg.ReadTimeout).empty(name) {
+				r.replaceTopic(ctx, a, name, saved)
+			}
+			err = errReplacing
+		}
+	}
+
+	// Config sync changes only the topics that its direction has created, and recognizes them by their IDs.
+	stored := topicconfig.Records(opposite.deps.Store).Update(ctx, created, func(name string, _ topicconfig.Record, _ bool) (topicconfig.Record, bool) {
+		saved := b.state.rebuilt(name)
+		record := saved.Record
+		if record.Owns(saved.ID, saved.Configs) {
+			record.Created = found[name].ID
+		}
+		return record, true
+	})
+	if stored != nil {
+		return fmt.Errorf("store which topics the route has created on %s: %w", a.Source, stored)
+	}
+	return err
+}
