@@ -277,9 +277,10 @@ func (w *world) verify(t *topic) (equal bool, text string) {
 	return out.ok, out.text + "\n" + string(out.stdout)
 }
 
-// exportAndAccept returns the IDs of the exported records, or nil if the export has failed.
+// exportAndAccept returns the IDs of the exported records, or nil without an export.
 func (w *world) exportAndAccept(s selection) (exported []string) {
-	if file := w.path(w.unique("export")); w.causeway(append([]string{"gaps", "export", "--all", file}, w.selectionFlags(s)...)...).ok {
+	file := w.path(w.unique("export"))
+	if !w.has("no-export") && w.causeway(append([]string{"gaps", "export", "--all", file}, w.selectionFlags(s)...)...).ok {
 		exported = readExport(file)
 	}
 	w.causeway(append([]string{"gaps", "accept", "--yes"}, w.selectionFlags(s)...)...)
@@ -304,10 +305,11 @@ func readExport(file string) []string {
 }
 
 type knownGap struct {
-	Topic, Cluster string
-	Partition      int
-	From, To       int64
-	Inexact        bool
+	Topic, Cluster, Code string
+	TopicID              string `json:"topic_id"`
+	Partition            int
+	From, To             int64
+	Inexact              bool
 }
 
 func (g knownGap) has(t *topic, s *site, e entry) bool {
@@ -414,8 +416,10 @@ var (
 )
 
 const (
-	stillWritten  = "source_still_written"
-	topicNotMoved = "topic_not_moved" // the operator never accepts it, because the clients would lose a topic
+	strandedRecords = "stranded_records"
+	onlyCopy        = "only_copy"
+	stillWritten    = "source_still_written"
+	topicNotMoved   = "topic_not_moved" // the operator never accepts it, because the clients would lose a topic
 )
 
 type condition struct {

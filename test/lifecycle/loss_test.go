@@ -149,10 +149,11 @@ func (w *world) isIntended(t *topic, s *site, key string) bool {
 	return overridden || t.chosen[setting{key, value}] || slices.Contains(w.excludedConfigs(), key)
 }
 
-// checkGivenUp checks that the operator has accepted the loss of a record for the latest command, or has it in a file.
+// checkGivenUp checks that the operator has accepted the loss of a record, or has it in a file.
 func (w *world) checkGivenUp(t *topic, id string, destroyed []storedCopy, class string) {
+	accepted := slices.Concat(w.givenUp, w.abandoned)
 	for _, c := range destroyed {
-		if slices.ContainsFunc(w.givenUp, func(listed uniqueRange) bool { return listed.has(t, c) }) {
+		if slices.ContainsFunc(accepted, func(listed uniqueRange) bool { return listed.has(t, c) }) {
 			return
 		}
 	}
@@ -164,7 +165,7 @@ func (w *world) checkGivenUp(t *topic, id string, destroyed []storedCopy, class 
 
 	last := destroyed[0]
 	w.violate(10, class, t, "%s was at offset %d of partition %d on %s, and is in no export; the operator has accepted %+v",
-		id, last.offset, last.partition, last.site.name, w.givenUp)
+		id, last.offset, last.partition, last.site.name, accepted)
 }
 
 // whyUnique names the likely reason why only one cluster had a record. It only tells the classes of violations apart.

@@ -22,6 +22,7 @@ type model struct {
 	cutovers      map[string]bool // the IDs of the finished cutovers that the model includes
 	accepted      []string        // the blockers of the latest cutover that the operator has accepted
 	givenUp       []uniqueRange   // the records that a dry run has listed under the codes that the latest command accepts
+	abandoned     []uniqueRange   // the exact stranded gaps that the operator has seen listed, and has accepted for good
 	settled       bool            // nothing has changed and nothing has failed for settleTime
 	aclsSynced    bool            // the mirror has settled since the last change of an ACL or a topic, and since the last cutover
 	pending       pendingCutover

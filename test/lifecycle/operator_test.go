@@ -82,7 +82,7 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	}
 	purged := func(t *topic) bool { return w.compacted(t) || t.had("purged", "deleted", "replaced", "lost") }
 	if result.purged && slices.ContainsFunc(w.selected(s), purged) {
-		w.withoutExport, w.accepted = true, append(w.accepted, "stranded_records", "known_gaps")
+		w.withoutExport, w.accepted = true, append(w.accepted, strandedRecords, onlyCopy, "known_gaps")
 		giveUpGaps(w.selected(s))
 		result = w.attempt(kind, s, w.accepted, synced)
 	}
@@ -163,6 +163,9 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	}
 	if kind == rebuild && len(accept) > 0 {
 		w.review(s, accept)
+	}
+	if kind == failback && w.withoutExport && slices.Contains(accept, strandedRecords) {
+		w.abandonStranded(s)
 	}
 
 	before := map[*topic]replicas{} // a rebuild deletes the exported records
@@ -322,6 +325,7 @@ func (w *world) acceptGaps(s selection) {
 	if slices.ContainsFunc(all, func(t *topic) bool { return t.moving }) {
 		return
 	}
+	w.abandonStranded(s)
 	exported := w.exportAndAccept(s)
 	for _, t := range all {
 		if exported != nil && t.phase == promoted {
@@ -335,6 +339,18 @@ func (w *world) acceptGaps(s selection) {
 	}
 	giveUpGaps(all)
 	w.settled = false
+}
+
+// abandonStranded notes the stranded records that the operator is about to accept. A later rebuild may delete them without
+// a blocker. That is not true of any other accepted gap, because an inexact or skipped range says less about what is lost.
+func (w *world) abandonStranded(s selection) {
+	gaps, _ := w.listGaps(s.route)
+	for _, g := range gaps {
+		selected := slices.Contains(w.selected(s), w.topicNamed(modelName(g.Topic)))
+		if selected && g.Code == strandedRecords && !g.Inexact {
+			w.abandoned = append(w.abandoned, uniqueRange{g.Topic, g.Code, g.TopicID, g.Partition, g.From, g.To})
+		}
+	}
 }
 
 // giveUpGaps lets the groups skip the records that are in gaps.

@@ -66,7 +66,7 @@ var settingOptions = []option{
 	{"more-partitions", 15},  // the topics have one more partition on the cluster b
 	{"sync-existing", 20},    // route.sync.configs.existing_topics
 	{"add-headers", 15},
-	{"no-export", 50}, // the operator rebuilds without --export-stranded
+	{"no-export", 50}, // the operator exports nothing before a rebuild or `gaps accept`
 }
 
 // standbyActions have no weight, because only generateWithShortfalls chooses them.
@@ -74,7 +74,7 @@ func standbyActions() []action {
 	var (
 		topics = []string{"t1", "t2"}
 		some   = []string{"all", "all", "t1", "t2"}
-		codes  = []string{"stranded_records", "only_copy"}
+		codes  = []string{strandedRecords, onlyCopy}
 	)
 	return []action{
 		{"clean", fault, 0, [][]string{topics, {"active", "standby"}}, func(w *world, a arguments) {
@@ -402,7 +402,7 @@ func (g *generator) shortfallSteps(names []string) {
 // rebuildSteps adds a rebuild, often with a fault in it.
 func (g *generator) rebuildSteps(topics string) {
 	g.maybe(15, "replace", g.focus)
-	g.maybe(15, "accept-gaps", topics) // an accepted gap does not allow a deletion
+	g.maybe(15, "accept-gaps", topics) // only an exact stranded gap then allows a deletion
 	if g.chance(35) {
 		if g.chance(40) { // the operator has not seen the effect of this step listed
 			g.add("during", g.pick([]string{"300ms", "1s"}))
