@@ -327,7 +327,10 @@ func (w *world) checkExport(t *topic, ids []string) {
 			}
 		}
 		for _, e := range p.entries {
-			if slices.Contains(ids, e.id) && t.on[t.active].partition(i).has(e.record) && !w.hasInexactGap(t) {
+			other := t.on[t.active].partition(i)
+			copied, found := other.find(e.record)
+			identical := found && !p.restamped(e) && !other.restamped(copied)
+			if slices.Contains(ids, e.id) && identical && !w.hasInexactGap(t) {
 				w.violate(4, "export-has-mirrored-record", t, "the export has %v of partition %d, which both clusters have", e, i)
 			}
 		}

@@ -326,10 +326,11 @@ func firstRetained(r *replica, p *partition) int64 {
 
 // generateWithShortfalls returns round trips with a standby that holds less than its source. Most of them have a rebuild.
 func (g *generator) generateWithShortfalls() scenario {
+	shared := g.chance(7)
 	g.choose(options)
 	g.choose(settingOptions)
 	g.applyProcessCount()
-	if g.chance(8) {
+	if shared {
 		return g.generateWithSecondDeployment()
 	}
 
