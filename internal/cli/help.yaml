@@ -160,10 +160,15 @@ causeway cutovers undo:
   text: The clients of gateways move back to the source. If they have written, use `causeway failback`.
   examples: causeway cutovers undo --topics orders
 causeway failback:
-  text: The command waits until the producers on the old source have stopped, and gives up after `--timeout`.
+  text: |
+    The command waits until the producers on the old source have stopped, and gives up after `--timeout`.
+
+    `--rebuild` first reads the topics on both clusters. It deletes records that only the old source has only if they are
+    exported or accepted. The topics keep their partitions, replication factor and configs.
   examples: |
     causeway failback --dry-run
     causeway failback --export-stranded stranded.jsonl --accept stranded_records
+    causeway failback --rebuild --topics orders --export-stranded orders.jsonl
 causeway failover:
   text: |
     Records that were not mirrored stay on the source. The command waits for buffered records until `--timeout`, and then
