@@ -208,8 +208,8 @@ type Deps struct {
 	Ignored func() []status.Ignore
 	// AddedHeaders returns the headers that the direction appends to the records of a source topic.
 	AddedHeaders func(topic string) []batch.Header
-	// SourceAdmin serves a rebuild, which deletes and creates topics on the source.
-	SourceAdmin TopicAdmin
+	// SourceAdmin and TargetAdmin serve a rebuild, which deletes and creates topics on the source.
+	SourceAdmin, TargetAdmin TopicAdmin
 }
 
 // Manager runs the cutovers of one direction of a route. It is safe for concurrent use. Its methods fail with control.ErrNotLeader

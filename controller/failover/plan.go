@@ -51,8 +51,8 @@ type Request struct {
 	// patterns, the request covers the whole route.
 	Topics []string `json:"topics,omitempty"`
 	// Discard lists the records that a rebuild may delete, for example because the client has exported them. The entries are
-	// from Report.UniqueRecords of a dry run.
-	Discard []UniqueRange `json:"discard,omitempty"`
+	// from Report.UniqueRecords of a dry run. Unless it is nil, Accept covers no other record.
+	Discard []UniqueRange `json:"discard,omitzero"`
 	// TimeoutSeconds limits the steps that change nothing; 0 means Config.Timeout.
 	TimeoutSeconds float64 `json:"timeout_seconds,omitempty"`
 	// DryRun returns the plan and changes no topic. It may find and store known gaps.

@@ -30,7 +30,7 @@ type definition struct {
 	// Record is what the opposite direction has stored about the topic. Config sync deletes it together with the topic.
 	Record topicconfig.Record `json:"record,omitzero"`
 
-	timestampType string // the effective value
+	effective map[string]string // Configs with the defaults of the brokers; it is not stored
 }
 
 // rebuilt returns the definition of a topic whose rebuild has begun, or nil.
@@ -67,7 +67,7 @@ func (d *definition) changesTimestamps() bool {
 			return true
 		}
 	}
-	return d.timestampType == "LogAppendTime"
+	return d.effective[topicconfig.TimestampType] == "LogAppendTime"
 }
 
 // acceptDeleted accepts the gaps that the deleted topic had, in place. Their records were exported or accepted before the
@@ -104,7 +104,7 @@ func (t *term) describeDefinitions(ctx context.Context, source *logs, names []st
 		}
 		found[name] = &definition{
 			ID: topic.ID, Partitions: int32(len(topic.Partitions)), ReplicationFactor: int16(replicas),
-			Configs: settings.Overrides, timestampType: settings.Effective[topicconfig.TimestampType],
+			Configs: settings.Overrides, effective: settings.Effective,
 		}
 	}
 	return found, failed
@@ -161,6 +161,32 @@ func (d *draft) checkDefinitions(ctx context.Context, b *failback) {
 				code: status.ConfigDiffers, summary: "topics on {source} reject old records or replace their timestamps",
 				remedy: "Enable `route.sync.configs`, which lifts these configs until the topics are promoted, or change them on {source} first.",
 			}, name, "")
+		}
+	}
+	d.checkRetention(ctx, b, definitions)
+}
+
+// checkRetention warns of the topics whose records the target may delete before they are copied back, although the source would
+// have kept them.
+func (d *draft) checkRetention(ctx context.Context, b *failback, definitions map[string]*definition) {
+	ctx, cancel := context.WithTimeout(ctx, d.cfg.ReadTimeout)
+	defer cancel()
+	settings, failed := d.deps.TargetAdmin.DescribeTopicSettings(ctx, nil, targetsOf(b.inFull)...)
+
+	earlier := rule{
+		code: status.ConfigDiffers, summary: "{target} has the only copy until the rebuild has caught up, and may delete records earlier than {source}",
+		remedy: "If that can happen during the copy, raise these configs on {target} for that time.",
+	}
+	for _, name := range b.deletedTopics() {
+		target := b.inFull[name].Target
+		if failed[target] != nil {
+			d.notes.addTopic(earlier, name, failed[target].Error())
+			continue
+		}
+		own := []topicconfig.Source{{Partitions: 1, Configs: definitions[name].effective}}
+		conflicts := topicconfig.Policy{}.Conflicts(own, topicconfig.Target{Partitions: 1, Configs: settings[target].Effective})
+		for _, c := range topicconfig.Deleting(conflicts) {
+			d.notes.addTopic(earlier, name, c.Key+"="+c.Value)
 		}
 	}
 }

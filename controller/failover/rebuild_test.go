@@ -126,7 +126,7 @@ func TestRebuildIsBlockedByEachKindOfUniqueRecordSeparately(t *testing.T) {
 	require.Equal(t, []status.Code{status.OnlyCopy, status.StrandedRecords}, codesOf(plan.Blockers))
 	require.Equal(t, []status.Code{status.OnlyCopy}, codesOf(a.dryRun(rebuild(status.StrandedRecords, status.KnownGaps)).Blockers))
 
-	exported := rebuild()
+	exported := rebuild(status.StrandedRecords)
 	exported.Discard = plan.UniqueRecords
 	require.Empty(t, a.dryRun(exported).Blockers)
 	a.produce(1)

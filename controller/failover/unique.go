@@ -148,41 +148,54 @@ func (d *draft) listUniqueRecords(ctx context.Context, b *failback) {
 				continue
 			}
 			a.UniqueRecords = append(a.UniqueRecords, r)
-			d.notes.addPartition(uniqueRule(&r, allowed.covers(&r)), r.partition(), r.describe())
+			switch {
+			case allowed.covers(&r):
+				d.notes.addPartition(discardedRule(r.Code), r.partition(), r.describe())
+			case d.req.Discard != nil:
+				d.notes.addPartition(unseenRule(r.Code), r.partition(), r.describe())
+			default:
+				d.notes.addPartition(uniqueRule(r.Code), r.partition(), r.describe())
+			}
 		}
 	}
 	slices.SortStableFunc(a.UniqueRecords, func(x, y UniqueRange) int { return x.partition().Compare(y.partition()) })
 }
 
-func uniqueRule(r *UniqueRange, discarded bool) rule {
-	if discarded {
-		return rule{code: r.Code, summary: "the rebuild deletes exported or accepted records that only {source} has", remedy: "None."}
-	}
-	kind := "records"
-	if r.Code == status.StrandedRecords {
-		kind = "stranded records"
-	}
-	return rule{
-		code: r.Code, effect: fails, acceptable: true,
-		summary: "the rebuild would delete " + kind + " that only {source} has",
-		remedy:  "Add `--export-stranded FILE` to save them first.",
-	}
-}
-
-// checkDiscarded ends a running plan if a scan has found unique records that the operator has not seen. Options.Accept does not
-// cover them, because it applies to the records that were listed when the plan started.
+// checkDiscarded ends a running plan if a scan has found unique records that the plan does not list.
 func (t *term) checkDiscarded(a *attempt, b *failback, results []scanResult) {
 	allowed := t.discardedIn(b, a.UniqueRecords)
 	for i := range results {
 		for _, r := range results[i].unique {
-			if allowed.covers(&r) {
-				continue
+			if !allowed.covers(&r) {
+				a.addPartition(unseenRule(r.Code), r.partition(), r.describe())
 			}
-			a.addPartition(rule{
-				code: r.Code, effect: fails, summary: "only {source} has records that were neither exported nor accepted",
-				remedy: "If retention on {target} is deleting the copies, raise it for the time of the rebuild. " +
-					"Then run `causeway failback --rebuild --topics TOPIC --export-stranded FILE`.",
-			}, r.partition(), r.describe())
 		}
+	}
+}
+
+// uniqueRule is the rule for unique records that are listed for the first time.
+func uniqueRule(code status.Code) rule {
+	kind := "records"
+	if code == status.StrandedRecords {
+		kind = "stranded records"
+	}
+	return rule{
+		code: code, effect: fails, acceptable: true,
+		summary: "the rebuild would delete " + kind + " that only {source} has",
+		remedy:  "Save them first with `causeway failback --rebuild --topics TOPIC --export-stranded FILE`.",
+	}
+}
+
+func discardedRule(code status.Code) rule {
+	return rule{code: code, summary: "the rebuild deletes exported or accepted records that only {source} has", remedy: "None."}
+}
+
+// unseenRule is the rule for unique records that have appeared since the listing. It cannot be accepted, because the
+// operator has made the decision without them.
+func unseenRule(code status.Code) rule {
+	return rule{
+		code: code, effect: fails, summary: "only {source} has records that were neither exported nor accepted",
+		remedy: "If retention on {target} is deleting the copies, raise it for the time of the rebuild. " +
+			"Then run `causeway failback --rebuild --topics TOPIC --export-stranded FILE`.",
 	}
 }

@@ -33,7 +33,8 @@ func (c *Controller) newCutovers() *failover.Manager {
 		Source:    &failover.Cluster{Name: name.Source, Client: c.deps.Source.Unbound, ReadCommitted: c.readCommitted(), Records: records},
 		Target:    &failover.Cluster{Name: name.Target, Client: c.deps.Target.Control, ReadCommitted: c.readCommitted(), Filled: c.file.Route.PreserveOffsets},
 		Inventory: c.inventory, Mirror: &cutoverMirror{c}, Opposite: opposite{c}, Ignored: func() []status.Ignore { return *c.ignored.Load() },
-		TargetName: c.targetName, Uncompacted: c.uncompacted, PurgedOnTarget: c.deps.Target.Groups.Purged, SourceAdmin: c.deps.Source.Admin,
+		TargetName: c.targetName, Uncompacted: c.uncompacted, PurgedOnTarget: c.deps.Target.Groups.Purged,
+		SourceAdmin: c.deps.Source.Admin, TargetAdmin: c.deps.Target.Admin,
 		AddedHeaders: func(topic string) []batch.Header { return mappingOf(c.deps.Handler, topic).AddedHeaders },
 	}
 	deps.Source.Groups, deps.Target.Groups = c.deps.Source.GroupSync, c.deps.Target.GroupSync

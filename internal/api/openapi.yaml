@@ -1638,7 +1638,7 @@ components:
         accept: {type: array, nullable: true, items: {type: string}, description: 'The codes of acceptable blockers that become warnings. stranded_records and known_gaps also accept the gaps that are known when the plan starts.'}
         reverse: {type: boolean, nullable: true, description: 'Add a failback to a promote, so that the source becomes the standby.'}
         rebuild: {type: boolean, nullable: true, description: 'Make a failback delete the topics on the source, and copy them again in full.'}
-        discard: {type: array, nullable: true, items: {$ref: '#/components/schemas/UniqueRange'}, description: 'The entries of unique_records of a dry run that a rebuild may delete, for example because they were exported.'}
+        discard: {type: array, nullable: true, items: {$ref: '#/components/schemas/UniqueRange'}, description: 'The entries of unique_records of a dry run that a rebuild may delete, for example because they were exported. If it is present, accept covers no other record.'}
         dry_run: {type: boolean, nullable: true, description: 'Return the plan and change nothing. The viewer role is sufficient.'}
     CutoverList:
       type: object

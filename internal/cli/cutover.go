@@ -397,9 +397,8 @@ func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, pla
 		return shown, fmt.Errorf("%w; nothing was changed. To continue without a complete export, omit --export-stranded", err)
 	}
 	if plan.Rebuild && planned {
-		// No blocker is left, so each listed record is exported or accepted. A code would also accept later records.
-		c.request.Discard = plan.UniqueRecords
-		c.request.Accept = slices.DeleteFunc(c.request.Accept, concernsRecords)
+		// No blocker is left, so each listed record is exported or accepted. An empty list also excludes later records.
+		c.request.Discard = append([]failover.UniqueRange{}, plan.UniqueRecords...)
 	}
 	return shown, acceptGaps(ctx, mirror, slices.DeleteFunc(exported, func(g routed[failover.Gap]) bool { return !c.acceptsExported(g.item.Code) }))
 }

@@ -423,7 +423,6 @@ func TestRebuildDiscardsOnlyTheRecordsThatItHasExported(t *testing.T) {
 		require.Equal(t, row.starts, len(f.started) == 1, name)
 		if row.starts {
 			require.Equal(t, unique, f.started[0].Discard, name)
-			require.Empty(t, f.started[0].Accept, name)
 		}
 		_, err := os.Stat(file)
 		require.Equal(t, row.file, err == nil, name)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -51,6 +52,8 @@ func TestRebuildExportsWhatTheStandbyLacksAndKeepsTheSettings(t *testing.T) {
 	stranded := w.a.produce("orders", 2)
 	_, err := w.b.admin.CreatePartitions(t.Context(), 1, "orders")
 	require.NoError(t, err)
+	_, err = w.b.admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "retention.ms", Value: new("86400000")}}, "orders")
+	require.NoError(t, err)
 
 	_, err = m.command("failback", "--rebuild", "--accept", "stranded_records", "--yes")
 	require.ErrorContains(t, err, string(status.OnlyCopy))
@@ -59,7 +62,7 @@ func TestRebuildExportsWhatTheStandbyLacksAndKeepsTheSettings(t *testing.T) {
 	file := filepath.Join(w.dir, "unique.jsonl")
 	var plan failover.Plan
 	require.NoError(t, json.Unmarshal(m.succeed("failback", "--rebuild", "--export-stranded", file, "--yes", "-o", "json"), &plan))
-	require.Contains(t, codes(plan.Warnings), status.PartitionsAdded)
+	require.Subset(t, codes(plan.Warnings), []status.Code{status.PartitionsAdded, status.ConfigDiffers})
 	require.Len(t, plan.UniqueRecords, 2)
 	lines, err := os.ReadFile(file)
 	require.NoError(t, err)

@@ -55,9 +55,7 @@ const actionsOf = ({ source, target }: RouteInfo): Record<string, { options: Opt
 
 /** Returns the request that starts a plan. A rebuild may delete exactly the records that the plan shows. */
 function confirmed(request: CutoverRequest, plan: Plan): CutoverRequest {
-  if (!plan.rebuild) return request;
-  const accept = (request.accept ?? []).filter((code) => code !== "stranded_records" && code !== "only_copy");
-  return { ...request, accept, discard: plan.unique_records ?? [] };
+  return plan.rebuild ? { ...request, discard: plan.unique_records ?? [] } : request;
 }
 
 const reportLink = (id: string): string => "#/failover?id=" + encodeURIComponent(id);
