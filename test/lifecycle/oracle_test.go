@@ -176,7 +176,8 @@ func (w *world) resume(t *topic, name string, i int) (skipped, repeated []entry,
 		original, onActive := from.find(e.record)
 		passed := onActive && original.offset < from.commits[name]
 		again := slices.ContainsFunc(to.entries, func(later entry) bool { return later.record == e.record && later.offset >= position })
-		if e.offset < position && g.unread[e.record] && !passed && !again && !e.purged && !w.compactable(t, to.entries[at:]) {
+		absent := e.purged || !onActive && w.omits(t.active.other, e.record)
+		if e.offset < position && g.unread[e.record] && !passed && !again && !absent && !w.compactable(t, to.entries[at:]) {
 			skipped = append(skipped, e)
 		} else if e.offset >= position && passed && !e.stray {
 			repeated = append(repeated, e)

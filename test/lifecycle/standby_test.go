@@ -159,7 +159,7 @@ func (w *world) startedLate(t *topic) bool {
 func (w *world) differsInReverse(t *topic) bool {
 	for _, p := range t.on[w.sites[0]].partitions {
 		for _, e := range p.entries {
-			if e.origin == w.sites[1] && (w.filters(e.record) || p.restamped(e)) {
+			if e.origin == w.sites[1] && (w.filters(e.record) || p.restamped(e) || w.has("add-headers")) {
 				return true
 			}
 		}
@@ -287,6 +287,9 @@ func (w *world) clean(t *topic, s *site) {
 	r := t.on[s]
 	if r.hasPolicy("compact") {
 		s.cluster.compact(w.nameOn(s, t))
+		if w.isIntended(t, s, cleanupPolicy) {
+			t.removedOn = s
+		}
 	}
 	if !r.hasPolicy("delete") {
 		return
@@ -348,7 +351,7 @@ func (g *generator) generateWithShortfalls() scenario {
 	}
 	g.focus = g.pick([]string{"t1", "t1", "t2"})
 
-	for range 1 + g.IntN(2) {
+	for range min(2, 1+g.IntN(3)) { // the second rebuild deletes the topics of the cluster b
 		g.add("produce", g.focus, "active", "x9")
 		g.maybe(30, "transact", g.focus, "abort")
 		g.shortfallSteps(steps)
@@ -402,6 +405,9 @@ func (g *generator) shortfallSteps(names []string) {
 
 // rebuildSteps adds a rebuild, often with a fault in it.
 func (g *generator) rebuildSteps(topics string) {
+	if last := len(g.steps) - 2; g.steps[last][0] == "during" && g.chance(70) { // it would take the place of the faults below
+		g.steps = g.steps[:last]
+	}
 	g.maybe(15, "replace", g.focus)
 	g.maybe(15, "accept-gaps", topics) // only an exact stranded gap then allows a deletion
 	if g.chance(35) {
@@ -414,7 +420,7 @@ func (g *generator) rebuildSteps(topics string) {
 	}
 
 	if g.chance(40) {
-		g.add("at", deletionPhase, g.pick([]string{"1ms", "3ms", "6ms", "12ms", "50ms"}))
+		g.add("at", deletionPhase, g.pick([]string{"1ms", "1ms", "1ms", "3ms", "6ms", "50ms"})) // a request takes 2 ms
 		fault := strings.Fields(g.pick([]string{"kill-leader restart", "kill-leader restart", "restart"}))
 		g.add(fault[0], fault[1:]...)
 	}
