@@ -186,7 +186,11 @@ func partitionOffsets(t *table, p *failover.Plan) {
 	if len(p.Partitions) == 0 {
 		return
 	}
-	t.row("ON "+p.Source, "CUTOVER-OFFSET", "ON "+p.Target, "CUTOVER-OFFSET", "END ON "+p.Source, "ONLY ON "+p.Source)
+	missing := "ONLY ON " + p.Source
+	if p.Rebuild { // uniqueRows has all such records
+		missing = "STRANDED"
+	}
+	t.row("ON "+p.Source, "CUTOVER-OFFSET", "ON "+p.Target, "CUTOVER-OFFSET", "END ON "+p.Source, missing)
 	for _, part := range p.Partitions {
 		target := "-"
 		if part.TargetPartition >= 0 {
