@@ -44,7 +44,7 @@ type record struct {
 	stray      bool // it was produced to the standby
 	purged     bool // an application or retention has deleted it on a cluster
 	inGap      bool // the mirror has reported that it does not copy the record, or the operator has skipped it
-	saved      bool // the operator has exported it, and has accepted its gap
+	saved      bool // the operator has accepted its gap, and has exported it or does not need it
 	copied     bool // both clusters have had it
 
 	firstOffset int64         // on its origin

@@ -328,6 +328,9 @@ func (w *world) acceptGaps(s selection) {
 	w.abandonStranded(s)
 	exported := w.exportAndAccept(s)
 	for _, t := range all {
+		if w.has("no-export") {
+			w.skipExport(t)
+		}
 		if exported != nil && t.phase == promoted {
 			w.checkExport(t, exported)
 		}
@@ -339,6 +342,18 @@ func (w *world) acceptGaps(s selection) {
 	}
 	giveUpGaps(all)
 	w.settled = false
+}
+
+// skipExport counts the records of the accepted gaps as saved, so a later failback need not export them.
+func (w *world) skipExport(t *topic) {
+	gaps, _ := w.listGaps(t.route)
+	for s, r := range t.on {
+		for _, p := range r.partitions {
+			for _, e := range p.entries {
+				e.saved = e.saved || slices.ContainsFunc(gaps, func(g knownGap) bool { return g.has(t, s, e) })
+			}
+		}
+	}
 }
 
 // abandonStranded notes the stranded records that the operator is about to accept. A later rebuild may delete them without

@@ -406,9 +406,11 @@ func (w *world) checkVerify(t *topic, caughtUp bool) {
 		return
 	}
 	equal, output := w.verify(t)
-	if w.observe(); equal {
+	w.observe()
+	complete := caughtUp && (len(w.unmirrored(t)) == 0 || t.phase == promoted) && t.phase != retired
+	if equal {
 		w.checkCopied("equal", t)
-	} else if caughtUp && (len(w.unmirrored(t)) == 0 || t.phase == promoted) && t.phase != retired && !w.mayDiffer(t) && !w.differsInReverse(t) {
+	} else if complete && !w.mayDiffer(t) && !w.differsInReverse(t) && !w.hasUnknownStart(t) {
 		w.violate(4, fmt.Sprint("verify-rejects-correct-copy/", min(t.generation, 3), "-cutovers"), t, "%s", output)
 	}
 }

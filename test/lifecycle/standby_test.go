@@ -154,6 +154,12 @@ func (w *world) startedLate(t *topic) bool {
 	})
 }
 
+// hasUnknownStart reports whether `verify --from mirror-start` finds no first record in a partition of the cluster b.
+func (w *world) hasUnknownStart(t *topic) bool {
+	empty := func(p *partition) bool { return len(p.entries) == 0 }
+	return w.startedLate(t) && slices.ContainsFunc(t.on[w.sites[1]].partitions, empty)
+}
+
 // differsInReverse reports whether the cluster b has a record of its own that the forward direction would not have produced
 // from the copy on a. `verify` compares as if every record came from a.
 func (w *world) differsInReverse(t *topic) bool {
