@@ -351,7 +351,14 @@ func (g *generator) generateWithShortfalls() scenario {
 	}
 	g.options = slices.Compact(slices.Sorted(slices.Values(g.options)))
 
-	others := strings.Fields("transact transact grow configure produce-wrong accept-gaps restart kill lose-newest recreate verify")
+	// A log that loses a marker has a hanging transaction, which only an administrator can abort (KIP-664).
+	transactions := g.chance(70)
+	others := strings.Fields("grow configure produce-wrong accept-gaps restart kill recreate verify")
+	if transactions {
+		others = append(others, "transact", "transact")
+	} else {
+		others = append(others, "lose-newest", "lose-newest")
+	}
 	for _, name := range []string{"produce", "consume", g.pick(others), g.pick(others)} {
 		g.enabled = append(g.enabled, actionNamed(name))
 	}
@@ -359,7 +366,9 @@ func (g *generator) generateWithShortfalls() scenario {
 
 	for range min(2, 1+g.IntN(3)) { // the second rebuild deletes the topics of the cluster b
 		g.add("produce", g.focus, "active", "x9")
-		g.maybe(30, "transact", g.focus, "abort")
+		if transactions {
+			g.maybe(50, "transact", g.focus, "abort")
+		}
 		g.shortfallSteps(steps)
 		topics, mirrored := g.cutover()
 		if g.chance(30) { // the new active cluster deletes what the old source still has
