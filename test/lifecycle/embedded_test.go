@@ -138,7 +138,8 @@ func (e *embedded) serveRequest(client, fake net.Conn) error {
 	request.SetVersion(r.Int16())
 	header := kbin.AppendInt32(make([]byte, 4), r.Int32())
 	id := r.NullableString()
-	if id == nil || !strings.HasPrefix(*id, apps) {
+	byApplication := id != nil && strings.HasPrefix(*id, apps)
+	if !byApplication {
 		time.Sleep(latency)
 	}
 	if request.IsFlexible() {
@@ -164,6 +165,9 @@ func (e *embedded) serveRequest(client, fake net.Conn) error {
 			return err
 		}
 		response = e.observe(request, frame[len(header):])
+	}
+	if metadata, ok := response.(*kmsg.MetadataResponse); ok && !byApplication { // the oracle's reads must take no time
+		addBrokers(metadata)
 	}
 	if response != nil {
 		response.SetVersion(request.GetVersion())
@@ -194,8 +198,8 @@ func (e *embedded) observe(request kmsg.Request, body []byte) kmsg.Response {
 			for i := range t.Partitions {
 				p := &t.Partitions[i]
 				l, code := e.logLocked(*t.Topic, t.TopicID, p.Partition, -1)
-				if l != nil {
-					addReplicas(response, p, l.replicas)
+				for l != nil && len(p.Replicas) < l.replicas {
+					p.Replicas = append(p.Replicas, int32(len(p.Replicas)))
 				}
 				if code == 0 {
 					p.LeaderEpoch = l.epoch()
@@ -210,15 +214,14 @@ func (e *embedded) observe(request kmsg.Request, body []byte) kmsg.Response {
 	return nil
 }
 
-// addReplicas reports more replicas of a partition, on brokers that have the address of the only one.
-func addReplicas(response *kmsg.MetadataResponse, p *kmsg.MetadataResponseTopicPartition, replicas int) {
-	for len(p.Replicas) < replicas {
-		p.Replicas = append(p.Replicas, int32(len(p.Replicas)))
-	}
-	for len(response.Brokers) < replicas {
-		alias := response.Brokers[0]
-		alias.NodeID = int32(len(response.Brokers))
-		response.Brokers = append(response.Brokers, alias)
+// addBrokers reports a broker for each replica, with the address of the only real one. A rebuild needs enough live brokers.
+func addBrokers(response *kmsg.MetadataResponse) {
+	for _, t := range response.Topics {
+		for len(t.Partitions) > 0 && len(response.Brokers) < len(t.Partitions[0].Replicas) {
+			alias := response.Brokers[0]
+			alias.NodeID = int32(len(response.Brokers))
+			response.Brokers = append(response.Brokers, alias)
+		}
 	}
 }
 

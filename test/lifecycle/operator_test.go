@@ -212,7 +212,7 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 		if result.done && !result.disturbed && slices.Contains(result.topics, t.name) && result.exported != nil {
 			now := t.on
 			t.on = on
-			w.checkExport(t, result.exported)
+			w.checkExport(t, result.exported, kind == rebuild)
 			t.on = now
 		}
 	}
@@ -328,11 +328,10 @@ func (w *world) acceptGaps(s selection) {
 	w.abandonStranded(s)
 	exported := w.exportAndAccept(s)
 	for _, t := range all {
-		if w.has("no-export") {
+		if exported == nil {
 			w.skipExport(t)
-		}
-		if exported != nil && t.phase == promoted {
-			w.checkExport(t, exported)
+		} else if t.phase == promoted {
+			w.checkExport(t, exported, false)
 		}
 	}
 	for _, id := range exported {

@@ -314,8 +314,9 @@ func (w *world) checkGroupMove(t *topic, c *cutover, name string, i int) {
 	}
 }
 
-// checkExport checks that an export has the records that only the old source has, and no others.
-func (w *world) checkExport(t *topic, ids []string) {
+// checkExport checks that an export has the records that only the old source has, and no others. A rebuild joins the ranges
+// of such records if there are many, so its export can have the records between them.
+func (w *world) checkExport(t *topic, ids []string, joinsRanges bool) {
 	old := t.active.other
 	for i, p := range t.on[old].partitions {
 		for _, e := range w.lacking(t, old, i) {
@@ -327,11 +328,15 @@ func (w *world) checkExport(t *topic, ids []string) {
 				w.violate(4, "export-incomplete", t, "the export lacks %v of partition %d, which only %s has", e, i, old.name)
 			}
 		}
-		for _, e := range p.entries {
-			other := t.on[t.active].partition(i)
+
+		other := t.on[t.active].partition(i)
+		unique := func(e entry) bool {
 			copied, found := other.find(e.record)
-			identical := found && !p.restamped(e) && !other.restamped(copied)
-			if slices.Contains(ids, e.id) && identical && !w.hasInexactGap(t) {
+			return !found || p.restamped(e) || other.restamped(copied)
+		}
+		for at, e := range p.entries {
+			between := joinsRanges && slices.ContainsFunc(p.entries[:at], unique) && slices.ContainsFunc(p.entries[at:], unique)
+			if slices.Contains(ids, e.id) && !unique(e) && !between && !w.hasInexactGap(t) {
 				w.violate(4, "export-has-mirrored-record", t, "the export has %v of partition %d, which both clusters have", e, i)
 			}
 		}
