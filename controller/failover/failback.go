@@ -149,8 +149,9 @@ func (d *draft) checkNewFailback(ctx context.Context) error {
 
 	d.checkPartitionCounts(b.observation)
 	if a.Rebuild {
-		d.checkDefinitions(ctx, b)
-		d.listUniqueRecords(ctx, b)
+		definitions := d.checkDefinitions(ctx, b)
+		expiredBefore := d.checkTargetConfigs(ctx, b, definitions)
+		d.listUniqueRecords(ctx, b, expiredBefore)
 	}
 	return ctx.Err()
 }
@@ -163,7 +164,7 @@ func (d *draft) checkPartitionCounts(o *observation) {
 	topics := d.plan.topics()
 	for _, name := range d.plan.names() {
 		have := len(o.source.partitions(name))
-		if saved := o.state.rebuilt(name); have == 0 && saved != nil {
+		if saved := o.state.rebuilt(name); saved != nil && o.source.recreated(name, saved.ID) {
 			have = int(saved.Partitions)
 		}
 		want := len(o.target.partitions(topics[name].Target))
@@ -314,6 +315,8 @@ func (t *term) checkRebuild(ctx context.Context, a *attempt, b *failback) error 
 			continue
 		case one == nil || one.Failback != "" && opposite == nil:
 			a.addTopic(cannotReverse(), name, "{source} may have newer records than {target}; delete the topic on {source} if that is wrong")
+		case one.mergesPartitions():
+			a.addTopic(cannotReverse(), name, "partitions were mirrored to other numbers, so their keys would not return to them")
 		case !t.cfg.CreatesTopics:
 			a.addTopic(cannotReverse(), name, "route.topics.create is false, so recreate the topic on {source} yourself")
 		}
@@ -385,6 +388,7 @@ func (r *run) seedOpposite(ctx context.Context, a *attempt) error {
 		}
 		own := slices.DeleteFunc(r.gapsOf(name, topic.Target), func(g offsets.Gap) bool { return g.OnTarget }) // they are copied now
 		b.state.rebuilt(name).acceptDeleted(own)
+		own = append(own, b.state.rebuilt(name).lostCopies(b.target, topic.Target)...)
 		gaps[topic.Target] = flipped(offsets.WithGaps(own, cmp.Or(b.promoted[name], &promotion{}).abandonedTails()...))
 	}
 	targets := slices.Sorted(maps.Keys(gaps))

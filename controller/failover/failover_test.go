@@ -132,10 +132,11 @@ func (r *fakeRoute) Manager() (*Manager, bool)                       { return r.
 type pair struct {
 	t                *testing.T
 	a, b             *Cluster
-	admin            TopicAdmin // of cluster a, so both clusters seem to have the same configs; only a rebuild needs it
 	forward, reverse *fakeRoute
 	writesLeft       atomic.Int64 // the leader is killed when this reaches 0
 	kill             func()
+
+	sourceAdmin, targetAdmin TopicAdmin // only a rebuild needs them
 }
 
 func newPair(t *testing.T, a, b *Cluster) *pair {
@@ -171,7 +172,7 @@ func (p *pair) start(ctx context.Context) *sync.WaitGroup {
 
 			Log: log, Registerer: reg, Events: events.NewLog(route.Route{}, "", 10, log, reg),
 			Route: route.Route{Name: name}, Store: r, Mirror: r, Opposite: other, Source: source, Target: target,
-			SourceAdmin: p.admin, TargetAdmin: p.admin, AddedHeaders: func(string) []batch.Header { return nil },
+			SourceAdmin: p.sourceAdmin, TargetAdmin: p.targetAdmin, AddedHeaders: func(string) []batch.Header { return nil },
 		})
 	}
 	manage("a-b", p.forward, p.reverse, p.a, p.b)

@@ -29,6 +29,8 @@ type definition struct {
 	Configs           map[string]string `json:"configs,omitempty"` // those that are set on the topic itself
 	// Record is what the opposite direction has stored about the topic. Config sync deletes it together with the topic.
 	Record topicconfig.Record `json:"record,omitzero"`
+	// Copies holds the target offsets of the copies that have allowed the deletion, by partition.
+	Copies []route.Range `json:"copies,omitempty"`
 
 	effective map[string]string // Configs with the defaults of the brokers; it is not stored
 }
@@ -60,6 +62,9 @@ func (d *definition) metBy(other *definition) bool {
 	return other.Partitions == d.Partitions && other.ReplicationFactor >= d.ReplicationFactor
 }
 
+// mayBeAutomatic reports whether a broker may have created the topic for a client (auto.create.topics.enable).
+func (d *definition) mayBeAutomatic() bool { return len(d.Configs) == 0 }
+
 // changesTimestamps reports whether the topic would reject old records, or replace their timestamps.
 func (d *definition) changesTimestamps() bool {
 	for key, value := range d.Configs {
@@ -79,6 +84,24 @@ func (d *definition) acceptDeleted(gaps []offsets.Gap) {
 			g.Accepted = cmp.Or(g.Accepted, time.Now().UTC())
 		}
 	}
+}
+
+// lostCopies returns the gaps for the copies that the target has deleted since the deletion on the source, for example while
+// there was no leader. The opposite direction starts at the log start offset, so it would not notice them. d may be nil.
+func (d *definition) lostCopies(target *logs, topic string) (gaps []offsets.Gap) {
+	if d == nil {
+		return nil
+	}
+	for n, copies := range d.Copies {
+		log := target.of(route.Partition{Topic: topic, Partition: int32(n)})
+		if log.Err == nil && copies.From < min(log.Start, copies.To) {
+			gaps = append(gaps, offsets.Gap{
+				Kind: offsets.GapTruncated, OnTarget: true, TopicID: target.topics[topic].ID, Partition: int32(n),
+				From: copies.From, To: min(log.Start, copies.To), At: time.Now().UTC(),
+			})
+		}
+	}
+	return gaps
 }
 
 // describeDefinitions reads the settings of topics that the source has. Each topic is in one of the two results.
@@ -118,77 +141,110 @@ func settingsLost(e effect) rule {
 // readDefinitions returns the definitions from which the topics to delete would be created again. If that is not possible for a
 // topic, it adds a finding with the given effect, and the definition has only an ID.
 func (t *term) readDefinitions(ctx context.Context, a *attempt, b *failback, e effect) map[string]*definition {
-	var unsaved []string
-	saved := map[string]*definition{}
-	for _, name := range b.deletedTopics() {
+	names := b.deletedTopics()
+	found, failed := t.describeDefinitions(ctx, b.source, names)
+	for name, d := range found {
 		// After an interrupted rebuild, a producer can have made the broker create the topic with its default settings.
-		if earlier := b.state.rebuilt(name); earlier != nil && b.source.recreated(name, earlier.ID) {
-			saved[name] = earlier
-		} else {
-			unsaved = append(unsaved, name)
+		earlier := b.state.rebuilt(name)
+		if earlier != nil && b.source.recreated(name, earlier.ID) && d.mayBeAutomatic() {
+			found[name] = earlier
 		}
 	}
-	found, failed := t.describeDefinitions(ctx, b.source, unsaved)
 
 	var specs []cluster.TopicSpec
 	for name, d := range found {
-		specs = append(specs, d.spec(name))
+		if d.Partitions > 0 {
+			specs = append(specs, d.spec(name))
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
 	defer cancel()
 	maps.Copy(failed, t.deps.SourceAdmin.TryTopics(ctx, specs...)) // the topics exist, so this checks little more than the ACLs
 
-	for _, name := range unsaved {
+	for _, name := range names {
 		err := failed[name]
 		if err == nil && int(found[name].ReplicationFactor) > b.source.brokers {
 			err = fmt.Errorf("its replication factor is %d, but the number of live brokers is %d", found[name].ReplicationFactor, b.source.brokers)
 		}
-		saved[name] = found[name]
 		if err != nil {
 			a.addTopic(settingsLost(e), name, err.Error())
-			saved[name] = &definition{ID: b.source.topics[name].ID}
+			found[name] = &definition{ID: b.source.topics[name].ID}
 		}
 	}
-	return saved
+	return found
 }
 
-// checkDefinitions checks that a new plan can create the topics again.
-func (d *draft) checkDefinitions(ctx context.Context, b *failback) {
+// checkDefinitions checks that a new plan can create the topics again, and returns their definitions.
+func (d *draft) checkDefinitions(ctx context.Context, b *failback) map[string]*definition {
 	definitions := d.readDefinitions(ctx, d.plan, b, refuses)
 	for _, name := range b.deletedTopics() {
 		if !d.cfg.SyncsConfigs && definitions[name].changesTimestamps() {
 			d.notes.addTopic(rule{
-				code: status.ConfigDiffers, summary: "topics on {source} reject old records or replace their timestamps",
-				remedy: "Enable `route.sync.configs`, which lifts these configs until the topics are promoted, or change them on {source} first.",
+				code: status.ConfigDiffers, effect: refuses, acceptable: true,
+				summary: "topics on {source} would reject old records or replace their timestamps",
+				remedy:  "First enable `route.sync.configs`, which lifts these configs until the topics are promoted, or change them on {source}.",
 			}, name, "")
 		}
 	}
-	d.checkRetention(ctx, b, definitions)
+	return definitions
 }
 
-// checkRetention warns of the topics whose records the target may delete before they are copied back, although the source would
-// have kept them.
-func (d *draft) checkRetention(ctx context.Context, b *failback, definitions map[string]*definition) {
+// maxExpiryMargin is how long a copy must at least remain on the target, so that the rebuild can copy it back. The margin is a
+// quarter of the retention if that is shorter.
+const maxExpiryMargin = time.Hour
+
+// checkTargetConfigs warns of the topics whose records may not return to the source, because the target deletes them earlier
+// than the source would, or because the source rejects their size. For a topic with a shorter retention.ms on the target, it
+// returns the timestamp before which a copy expires too soon to count.
+func (d *draft) checkTargetConfigs(ctx context.Context, b *failback, definitions map[string]*definition) map[string]int64 {
 	ctx, cancel := context.WithTimeout(ctx, d.cfg.ReadTimeout)
 	defer cancel()
 	settings, failed := d.deps.TargetAdmin.DescribeTopicSettings(ctx, nil, targetsOf(b.inFull)...)
 
-	earlier := rule{
+	deletesEarlier := rule{
 		code: status.ConfigDiffers, summary: "{target} has the only copy until the rebuild has caught up, and may delete records earlier than {source}",
 		remedy: "If that can happen during the copy, raise these configs on {target} for that time.",
 	}
+	rejects := rule{
+		code: status.ConfigDiffers, summary: "{source} may reject large records that {target} has",
+		remedy: "If a partition halts for that reason, raise the config on {source}.",
+	}
+	expiredBefore := map[string]int64{}
 	for _, name := range b.deletedTopics() {
 		target := b.inFull[name].Target
 		if failed[target] != nil {
-			d.notes.addTopic(earlier, name, failed[target].Error())
+			d.notes.addTopic(deletesEarlier, name, failed[target].Error())
 			continue
 		}
-		own := []topicconfig.Source{{Partitions: 1, Configs: definitions[name].effective}}
-		conflicts := topicconfig.Policy{}.Conflicts(own, topicconfig.Target{Partitions: 1, Configs: settings[target].Effective})
-		for _, c := range topicconfig.Deleting(conflicts) {
-			d.notes.addTopic(earlier, name, c.Key+"="+c.Value)
+		own := definitions[name].effectiveConfigs()
+		other := settings[target].Effective
+		for _, c := range topicconfig.Deleting(conflicts(own, other)) {
+			d.notes.addTopic(deletesEarlier, name, c.Key+"="+c.Value)
+		}
+		for _, c := range conflicts(other, own) {
+			if c.Key == topicconfig.MaxMessageBytes {
+				d.notes.addTopic(rejects, name, c.Key+"="+c.Value)
+			}
+		}
+
+		ownAge, ownExpires := topicconfig.TimeRetention(own)
+		otherAge, otherExpires := topicconfig.TimeRetention(other)
+		if otherExpires && (!ownExpires || otherAge < ownAge) {
+			margin := min(maxExpiryMargin, otherAge/4)
+			expiredBefore[name] = time.Now().Add(margin - otherAge).UnixMilli()
 		}
 	}
+	return expiredBefore
+}
+
+// effectiveConfigs returns the configs with the defaults of the brokers. A stored definition has only the topic's own.
+func (d *definition) effectiveConfigs() map[string]string {
+	return topicconfig.With(d.effective, d.Configs)
+}
+
+// conflicts lists the configs of one topic that put the records of another topic at risk.
+func conflicts(from, to map[string]string) []topicconfig.Conflict {
+	return topicconfig.Policy{}.Conflicts([]topicconfig.Source{{Partitions: 1, Configs: from}}, topicconfig.Target{Partitions: 1, Configs: to})
 }
 
 // replaceTopics deletes the topics of a rebuild on the source, and creates them again. A topic advances when it is empty and
@@ -224,7 +280,20 @@ func (r *run) replaceTopics(ctx context.Context, a *attempt) error {
 	if err = r.stopOpposite(ctx, opposite, o); err != nil {
 		return err
 	}
-	return errors.Join(r.createAgain(ctx, a, opposite, b), r.deleteCompared(ctx, a, opposite, b, definitions))
+	if err = r.createAgain(ctx, a, opposite, b); err != nil {
+		return err
+	}
+
+	// The empty topics advance first, because a blocker of another topic would end the plan for them too.
+	o.omit(a.delayed(&a.Plan))
+	remaining := b.deletedTopics()
+	if len(remaining) < len(b.inFull) {
+		for _, name := range remaining {
+			a.addTopic(rule{code: status.ComparingRecords, effect: delays, remedy: "Wait."}, name, "")
+		}
+		return nil
+	}
+	return r.deleteCompared(ctx, a, opposite, b, definitions)
 }
 
 // stopOpposite stops the mirroring of the observed topics to the source.
@@ -257,25 +326,25 @@ const (
 
 // deleteCompared deletes the topics that have records. It is the only function that does so.
 func (r *run) deleteCompared(ctx context.Context, a *attempt, opposite *term, b *failback, definitions map[string]*definition) error {
-	names := b.deletedTopics()
-	results, err := r.scanTopics(ctx, a, b, names, scanForDeletion)
+	results, err := r.scanTopics(ctx, a, b, scanForDeletion, nil)
 	if err != nil {
 		return err
 	}
-	r.checkDiscarded(a, b, results)
+	allowed := r.discardedIn(b, a.UniqueRecords)
+	byTopic := map[string][]scanResult{}
+	for i := range results {
+		a.addUnseen(allowed, results[i].unique)
+		name := results[i].source.Topic
+		byTopic[name] = append(byTopic[name], results[i])
+	}
 	if a.blocks(&a.Plan) {
 		return nil
 	}
 
-	delayed := a.delayed(&a.Plan)
-	names = slices.DeleteFunc(names, func(name string) bool { return delayed[name] })
-	if err = r.saveDefinitions(ctx, opposite, names, definitions); err != nil {
+	b.omit(a.delayed(&a.Plan))
+	names := b.deletedTopics()
+	if err = r.saveDefinitions(ctx, opposite, names, definitions, byTopic); err != nil {
 		return err
-	}
-
-	byTopic := map[string][]scanResult{}
-	for i := range results {
-		byTopic[results[i].source.Topic] = append(byTopic[results[i].source.Topic], results[i])
 	}
 	for _, name := range names {
 		if r.unchangedSince(ctx, byTopic[name]) {
@@ -305,7 +374,9 @@ func (t *term) unchangedSince(ctx context.Context, results []scanResult) bool {
 }
 
 // saveDefinitions stores the definitions of some topics with their promotions.
-func (t *term) saveDefinitions(ctx context.Context, opposite *term, names []string, definitions map[string]*definition) error {
+func (t *term) saveDefinitions(ctx context.Context, opposite *term, names []string, definitions map[string]*definition,
+	results map[string][]scanResult,
+) error {
 	records, err := topicconfig.Records(opposite.deps.Store).Get(ctx, names)
 	if err != nil {
 		return fmt.Errorf("read which topics the route has created on %s: %w", t.deps.Route.Source, err)
@@ -316,12 +387,15 @@ func (t *term) saveDefinitions(ctx context.Context, opposite *term, names []stri
 			if s.promoted[name] == nil {
 				return nil, refusal(rule{code: status.NotPromoted}, name)
 			}
-			if s.rebuilt(name) == definitions[name] {
-				continue
+			saved := *definitions[name]
+			if definitions[name] != s.rebuilt(name) { // otherwise it describes the topic that was deleted earlier
+				saved.Record = records[name]
+				for i := range results[name] {
+					saved.Copies = append(saved.Copies, results[name][i].copies)
+				}
 			}
 			next := s.promoted[name].clone()
-			next.Rebuilt = definitions[name]
-			next.Rebuilt.Record = records[name]
+			next.Rebuilt = &saved
 			rows[keyPromoted+name] = row{Promoted: next}
 		}
 		return rows, nil
@@ -353,8 +427,9 @@ func (r *run) createTopic(ctx context.Context, a *attempt, name string, d *defin
 // maxReplacements limits how often a leader deletes an empty topic that has other settings than its definition.
 const maxReplacements = 3
 
-// createAgain finishes the topics that the rebuild has deleted. If such a topic is empty and has other settings, a broker has
-// probably created it automatically. Its replication factor cannot be changed by a config, so it is replaced.
+// createAgain finishes the topics that the rebuild has deleted. A client can have made a broker create such a topic with
+// the default settings. It is then replaced while it is empty, because no config changes a replication factor. A topic with
+// configs of its own is the work of an operator.
 func (r *run) createAgain(ctx context.Context, a *attempt, opposite *term, b *failback) (err error) {
 	var existing []string
 	for _, name := range slices.Sorted(maps.Keys(b.inFull)) {
@@ -377,7 +452,7 @@ func (r *run) createAgain(ctx context.Context, a *attempt, opposite *term, b *fa
 			a.addTopic(settingsLost(delays), name, failed[name].Error())
 		case saved.metBy(found[name]):
 			created = append(created, name)
-		case r.replaced[name] >= maxReplacements || slices.Contains(a.Accept, status.TopicSettingsLost):
+		case !found[name].mayBeAutomatic(), r.replaced[name] >= maxReplacements, slices.Contains(a.Accept, status.TopicSettingsLost):
 			a.addTopic(settingsLost(delays), name, fmt.Sprintf("it had %s, and now has %s", saved, found[name]))
 		default:
 			r.replaced[name]++

@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // oldSource is cluster a of a pair, with a topic that has settings of its own. It implements TopicAdmin.
@@ -27,7 +28,15 @@ type oldSource struct {
 	t           *testing.T
 	fake        *kfake.Cluster
 	pair        *pair
+	onTarget    map[string]string // the configs of cluster b
 	afterDelete func()
+}
+
+// fixedConfigs is the TopicAdmin of cluster b.
+type fixedConfigs struct{ *oldSource }
+
+func (f fixedConfigs) DescribeTopicSettings(context.Context, []string, ...string) (map[string]cluster.TopicSettings, map[string]error) {
+	return map[string]cluster.TopicSettings{"orders": {Effective: f.onTarget}}, nil
 }
 
 func ownSettings() cluster.TopicSpec {
@@ -53,7 +62,8 @@ func newPromotedPair(t *testing.T) *oldSource {
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
 	a.pair = newPair(t, &Cluster{ReadCommitted: true, Client: client}, newCluster(t, 3, 1))
-	a.pair.admin = a
+	a.pair.sourceAdmin = a
+	a.pair.targetAdmin = fixedConfigs{a}
 	a.pair.run(Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}})
 	return a
 }
@@ -131,6 +141,64 @@ func TestRebuildIsBlockedByEachKindOfUniqueRecordSeparately(t *testing.T) {
 	require.Empty(t, a.dryRun(exported).Blockers)
 	a.produce(1)
 	require.Equal(t, []status.Code{status.StrandedRecords}, codesOf(a.dryRun(exported).Blockers), "a record after the export")
+}
+
+func TestRebuildDoesNotRelyOnCopiesThatAreAboutToExpire(t *testing.T) {
+	t.Parallel()
+	a := newPromotedPair(t)
+	a.onTarget = map[string]string{"cleanup.policy": "delete", "retention.ms": "86400000"}
+	listed := a.dryRun(rebuild()).UniqueRecords
+	require.Len(t, listed, 1)
+	require.EqualValues(t, 5, listed[0].Records)
+
+	exported := rebuild()
+	exported.Discard = listed
+	plan, _ := a.pair.lead(exported)
+	require.Equal(t, Done, plan.State, plan.Reason)
+	require.Equal(t, listed, plan.UniqueRecords)
+}
+
+func TestCopiesThatAreLostDuringARebuildBecomeAKnownGap(t *testing.T) {
+	t.Parallel()
+	a := newPromotedPair(t)
+	a.afterDelete = func() {
+		b, err := a.pair.b.open(t.Context(), orders(), false)
+		require.NoError(t, err)
+		require.NoError(t, a.pair.b.Client.DeleteRecords(t.Context(), b.Leader(), map[route.Partition]route.Offset{orders(): 2}))
+	}
+	a.pair.run(rebuild(status.OnlyCopy).Options)
+	gaps, err := offsets.Gaps(a.pair.reverse).Load(t.Context())
+	require.NoError(t, err)
+	require.Len(t, gaps["orders"], 1)
+	require.EqualValues(t, 2, gaps["orders"][0].To)
+	require.Zero(t, gaps["orders"][0].Accepted)
+}
+
+func TestRebuildIsRefusedIfPartitionsWereMerged(t *testing.T) {
+	t.Parallel()
+	a := newPromotedPair(t)
+	a.pair.forward.changeRow(t, keyPromoted+"orders", func(r row) row {
+		r.Promoted.Partitions[1].TargetPartition = 0
+		return r
+	})
+	require.Equal(t, []status.Code{status.FailbackImpossible}, codesOf(a.dryRun(rebuild(status.OnlyCopy)).Blockers))
+}
+
+func TestRebuildKeepsATopicThatAnOperatorHasCreated(t *testing.T) {
+	t.Parallel()
+	a := newPromotedPair(t)
+	a.afterDelete = func() { a.pair.kill() }
+	req := rebuild(status.OnlyCopy)
+	req.TimeoutSeconds = 0.001
+	_, survived := a.pair.lead(req)
+	require.False(t, survived)
+	manual := cluster.TopicSpec{Name: "orders", Partitions: 6, ReplicationFactor: 1, Configs: map[string]string{"segment.ms": "1000"}}
+	require.NoError(t, a.CreateTopic(t.Context(), manual))
+
+	plan, _ := a.pair.lead(req)
+	require.Equal(t, []status.Code{status.TopicSettingsLost}, codesOf(plan.Blockers))
+	a.pair.run(rebuild(status.TopicSettingsLost).Options)
+	require.Len(t, a.logs().partitions("orders"), 6)
 }
 
 func TestRebuildKeepsARecordThatIsWrittenAfterItsStart(t *testing.T) {

@@ -407,7 +407,7 @@ func (t *term) nextStep(p *storedPlan) string {
 	if !p.WholeRoute && len(p.Patterns) > 0 && !renamed {
 		options += " --topics '" + strings.Join(p.Patterns, ",") + "'"
 	}
-	stranded := slices.ContainsFunc(p.Topics, func(name string) bool { return hasStranded(t.knownGaps()[name]) })
+	stranded := !p.Rebuild && slices.ContainsFunc(p.Topics, func(name string) bool { return hasStranded(t.knownGaps()[name]) })
 	clients, stop := "Start the clients on "+p.Target, "stop them and "
 	switch _, active := t.sides(p.Kind); {
 	case p.movesClients():

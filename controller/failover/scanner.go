@@ -26,7 +26,7 @@ const (
 	scanLifetime = 5 * time.Minute
 	// maxUniqueRanges is the number of ranges of a partition after which a range also takes in records that have a copy. With
 	// a filter, every other record can be unique.
-	maxUniqueRanges = 8
+	maxUniqueRanges = 16
 )
 
 // scanner compares the records of source partitions with those of the target. A scan reads both logs in full, which can take
@@ -44,7 +44,8 @@ type scanner struct {
 
 // scanInput describes one partition to compare.
 type scanInput struct {
-	source, target route.Partition
+	source, target route.Partition // they have the same number
+	expiredBefore  int64           // see logscan.CopySearch
 	addedHeaders   []batch.Header
 	stranded       []offsets.Gap // they decide only the code of a range
 }
@@ -193,7 +194,9 @@ func (s *scanner) scanPartition(ctx context.Context, r *scanResult, progress fun
 	r.targetID = other.TopicID
 
 	ranges := rangeBuilder{result: r}
-	search := logscan.CopySearch{Log: readable, Other: other, AddedHeaders: r.addedHeaders, Window: scanWindow, Progress: progress}
+	search := logscan.CopySearch{
+		Log: readable, Other: other, AddedHeaders: r.addedHeaders, ExpiredBefore: r.expiredBefore, Window: scanWindow, Progress: progress,
+	}
 	if err = search.Run(ctx, ranges.add); err != nil {
 		return err
 	}

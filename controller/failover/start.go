@@ -35,6 +35,8 @@ func (r *Request) validate() error {
 		return &control.InvalidError{Key: "rebuild", Value: r.Rebuild, Reason: "applies only to a failback"}
 	case len(r.Discard) > 0 && !r.Rebuild:
 		return &control.InvalidError{Key: "discard", Value: human.Plural(len(r.Discard), "range"), Reason: "applies only to a rebuild"}
+	case slices.ContainsFunc(r.Discard, func(u UniqueRange) bool { return !u.valid() }):
+		return &control.InvalidError{Key: "discard", Value: human.Plural(len(r.Discard), "range"), Reason: "must be unique_records of a dry run"}
 	case unknown >= 0:
 		return &control.InvalidError{Key: "accept", Value: r.Accept[unknown], Reason: "is not the code of a blocker; a dry run lists the codes"}
 	}

@@ -123,6 +123,16 @@ func (p *promotion) clone() *promotion {
 	return &next
 }
 
+// mergesPartitions reports whether a partition was mirrored to a target partition with another number.
+func (p *promotion) mergesPartitions() bool {
+	for n := range p.Partitions {
+		if p.Partitions[n].TargetPartition != int32(n) {
+			return true
+		}
+	}
+	return false
+}
+
 // settled reports whether an operator has failed the topic back or retired it. The source is then no longer watched.
 func (p *promotion) settled() bool { return p.Failback != "" || !p.Retired.IsZero() }
 

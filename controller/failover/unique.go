@@ -1,7 +1,6 @@
 package failover
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -19,6 +18,10 @@ import (
 // Gap returns the range in the form that Manager.GapRecords takes.
 func (r *UniqueRange) Gap() offsets.Gap {
 	return offsets.Gap{Kind: offsets.GapStranded, TopicID: r.TopicID, Partition: r.Partition, From: r.From, To: r.To}
+}
+
+func (r *UniqueRange) valid() bool {
+	return (r.Code == status.StrandedRecords || r.Code == status.OnlyCopy) && 0 <= r.From && r.From < r.To && r.Records > 0
 }
 
 func (r *UniqueRange) partition() route.Partition {
@@ -64,22 +67,22 @@ func (t *term) strandedOnSource(b *failback, name string) []offsets.Gap {
 	})
 }
 
-// scanTopics compares source topics with the target. It returns a progressError if that takes longer than Config.ReadTimeout,
-// and the next call continues the scan. A topic that cannot be read gets a finding that delays it.
-func (t *term) scanTopics(ctx context.Context, a *attempt, b *failback, names []string, purpose string) ([]scanResult, error) {
+// scanTopics compares the topics to delete with the target. It returns a progressError if that takes longer than
+// Config.ReadTimeout, and the next call continues the scan. A topic that cannot be read gets a finding that delays it.
+// expiredBefore holds logscan.CopySearch.ExpiredBefore by topic, and may be nil.
+func (t *term) scanTopics(ctx context.Context, a *attempt, b *failback, purpose string, expiredBefore map[string]int64) ([]scanResult, error) {
 	var inputs []scanInput
-	for _, name := range names {
+	for _, name := range b.deletedTopics() {
 		target := b.inFull[name].Target
 		stranded := t.strandedOnSource(b, name)
-		mapped := cmp.Or(b.state.promoted[name], &promotion{}).Partitions
 		for _, p := range b.source.partitions(name) {
-			in := scanInput{source: p, target: route.Partition{Topic: target, Partition: p.Partition}}
-			if int(p.Partition) < len(mapped) {
-				in.target.Partition = mapped[p.Partition].TargetPartition
-			}
-			in.addedHeaders = t.addedHeaders(name, target)
-			in.stranded = slices.DeleteFunc(slices.Clone(stranded), func(g offsets.Gap) bool { return g.Partition != p.Partition })
-			inputs = append(inputs, in)
+			inputs = append(inputs, scanInput{
+				source:        p,
+				target:        route.Partition{Topic: target, Partition: p.Partition},
+				expiredBefore: expiredBefore[name],
+				addedHeaders:  t.addedHeaders(name, target),
+				stranded:      slices.DeleteFunc(slices.Clone(stranded), func(g offsets.Gap) bool { return g.Partition != p.Partition }),
+			})
 		}
 	}
 	if len(inputs) == 0 {
@@ -115,74 +118,54 @@ const (
 )
 
 // listUniqueRecords adds the records that only the source has to a new plan. They block it unless the request discards them,
-// or accepts their code.
-func (d *draft) listUniqueRecords(ctx context.Context, b *failback) {
+// or accepts their code. expiredBefore is the result of checkTargetConfigs.
+func (d *draft) listUniqueRecords(ctx context.Context, b *failback, expiredBefore map[string]int64) {
 	a := d.plan
 	purpose := scanForDeletion
 	if d.req.DryRun {
 		purpose = scanForDryRun
 	}
-	results, err := d.scanTopics(ctx, a, b, b.deletedTopics(), purpose)
+	decided := d.req.Discard != nil
+	if decided { // more copies expire every moment, so the listing would never match the export
+		expiredBefore = nil
+	}
+	results, err := d.scanTopics(ctx, a, b, purpose, expiredBefore)
 	if err != nil {
 		a.add(rule{code: status.ComparingRecords}, err.Error())
 	}
+	delayed := a.delayed(&a.Plan)
+	a.Compared = err == nil && len(delayed) == 0
 
-	// The plan compares the remaining topics later. It may then delete only what the request names.
-	unknown := a.delayed(&a.Plan)
-	for _, name := range b.deletedTopics() {
-		if err != nil {
-			unknown[name] = true
+	var found []UniqueRange
+	for i := range results {
+		if !delayed[results[i].source.Topic] {
+			found = append(found, results[i].unique...)
 		}
 	}
-	a.Compared = len(unknown) == 0
-	for _, r := range d.req.Discard {
-		if unknown[r.Topic] {
-			a.UniqueRecords = append(a.UniqueRecords, r)
-		}
-	}
-
 	allowed := d.discardedIn(b, d.req.Discard)
-	for i := range results {
-		for _, r := range results[i].unique {
-			if unknown[r.Topic] {
-				continue
-			}
-			a.UniqueRecords = append(a.UniqueRecords, r)
-			switch {
-			case allowed.covers(&r):
-				d.notes.addPartition(discardedRule(r.Code), r.partition(), r.describe())
-			case d.req.Discard != nil:
-				d.notes.addPartition(unseenRule(r.Code), r.partition(), r.describe())
-			default:
-				d.notes.addPartition(uniqueRule(r.Code), r.partition(), r.describe())
-			}
-		}
+	a.UniqueRecords = found
+	if decided {
+		d.notes.addUnseen(allowed, found)
+		a.UniqueRecords = slices.DeleteFunc(slices.Clone(d.req.Discard), func(r UniqueRange) bool { return !a.active(r.Topic) })
 	}
-	slices.SortStableFunc(a.UniqueRecords, func(x, y UniqueRange) int { return x.partition().Compare(y.partition()) })
-}
-
-// checkDiscarded ends a running plan if a scan has found unique records that the plan does not list.
-func (t *term) checkDiscarded(a *attempt, b *failback, results []scanResult) {
-	allowed := t.discardedIn(b, a.UniqueRecords)
-	for i := range results {
-		for _, r := range results[i].unique {
-			if !allowed.covers(&r) {
-				a.addPartition(unseenRule(r.Code), r.partition(), r.describe())
-			}
+	for _, r := range a.UniqueRecords {
+		finding := uniqueRule(r.Code)
+		if allowed.covers(&r) {
+			finding = discardedRule(r.Code)
 		}
+		d.notes.addPartition(finding, r.partition(), r.describe())
 	}
 }
 
 // uniqueRule is the rule for unique records that are listed for the first time.
 func uniqueRule(code status.Code) rule {
-	kind := "records"
+	summary := "the rebuild would delete records that {target} lacks or is about to delete"
 	if code == status.StrandedRecords {
-		kind = "stranded records"
+		summary = "the rebuild would delete stranded records that only {source} has"
 	}
 	return rule{
-		code: code, effect: fails, acceptable: true,
-		summary: "the rebuild would delete " + kind + " that only {source} has",
-		remedy:  "Save them first with `causeway failback --rebuild --topics TOPIC --export-stranded FILE`.",
+		code: code, effect: fails, acceptable: true, summary: summary,
+		remedy: "Save them first with `causeway failback --rebuild --topics TOPIC --export-stranded FILE`.",
 	}
 }
 
@@ -190,12 +173,18 @@ func discardedRule(code status.Code) rule {
 	return rule{code: code, summary: "the rebuild deletes exported or accepted records that only {source} has", remedy: "None."}
 }
 
-// unseenRule is the rule for unique records that have appeared since the listing. It cannot be accepted, because the
-// operator has made the decision without them.
-func unseenRule(code status.Code) rule {
-	return rule{
-		code: code, effect: fails, summary: "only {source} has records that were neither exported nor accepted",
-		remedy: "If retention on {target} is deleting the copies, raise it for the time of the rebuild. " +
-			"Then run `causeway failback --rebuild --topics TOPIC --export-stranded FILE`.",
+// addUnseen adds the unique records that have appeared since the listing. They cannot be accepted, because the operator has
+// decided without them.
+func (f *findings) addUnseen(allowed discarded, found []UniqueRange) {
+	for _, r := range found {
+		if allowed.covers(&r) {
+			continue
+		}
+		f.addPartition(rule{
+			code: r.Code, effect: fails, summary: "only {source} has records that were neither exported nor accepted",
+			remedy: "Stop the producers on {source}. If {target} is deleting or compacting the copies, raise its retention or " +
+				"`min.compaction.lag.ms` for the time of the rebuild. Then run " +
+				"`causeway failback --rebuild --topics TOPIC --export-stranded FILE` with a new file.",
+		}, r.partition(), r.describe())
 	}
 }

@@ -238,8 +238,13 @@ func exportUniqueRecords(ctx context.Context, c *client.Client, plan *failover.P
 	}
 	// The ranges come from the present logs, so offsets without a record are no loss. A compacted topic has many of them.
 	check := func(records, _ int64) error {
-		if listed := countUnique(plan); records < listed {
+		listed := countUnique(plan)
+		if records < listed {
 			return fmt.Errorf("%s had %s a moment ago, but has deleted some of them", plan.Source, human.Plural(listed, "record"))
+		}
+		if records > listed {
+			fmt.Fprintf(messages, "%s: the export also has %s that %s has, because they lie between the others\n",
+				path, human.Plural(records-listed, "record"), plan.Target)
 		}
 		return nil
 	}

@@ -1168,7 +1168,8 @@
     keeps them.
   details: >-
     The rebuild compares the key, value, headers and timestamp of every record. Typical causes are `route.start`, a filter, and a
-    shorter retention or compaction on the other cluster. Stranded records have the code `stranded_records` instead.
+    shorter retention or compaction on the other cluster. A copy that a shorter `retention.ms` is about to delete does not count.
+    Stranded records have the code `stranded_records` instead.
 - code: comparing_records
   severity: info
   summary: the records of the two clusters are still being compared
@@ -1178,7 +1179,7 @@
   severity: error
   summary: the rebuild cannot create topics again with their own settings
   remedy: >-
-    Resolve the cause. Otherwise the mirror creates such a topic like any new target topic.
+    Resolve the cause. Otherwise a topic that exists stays as it is, and the mirror creates a missing one like any new target topic.
 - code: partitions_added
   severity: warning
   summary: mirroring back adds partitions to topics, which cannot be undone

@@ -3,6 +3,7 @@ package topicconfig
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -96,6 +97,15 @@ func (p Policy) LosesData(sources []Source, target Target, defaults map[string]s
 // RemovesTombstonesWithin reports whether a reader of a topic can miss a tombstone if it lags by the given time.
 func RemovesTombstonesWithin(configs map[string]string, lag time.Duration) bool {
 	return Compacts(configs) && limitOrUnlimited(configs, DeleteRetentionMs) < lag.Milliseconds()
+}
+
+// TimeRetention returns the age at which a topic may delete a record. limited is false if it keeps records of any age.
+func TimeRetention(configs map[string]string) (age time.Duration, limited bool) {
+	ms := limitOrUnlimited(configs, RetentionMs)
+	if !parseCleanup(configs[CleanupPolicy]).deletes || ms > math.MaxInt64/int64(time.Millisecond) {
+		return 0, false
+	}
+	return time.Duration(ms) * time.Millisecond, true
 }
 
 // TemporaryLagSuffix is the last three digits of every max.compaction.lag.ms that a padding sets. Any worker can thus

@@ -21,6 +21,8 @@ type CopySearch struct {
 	Log, Other Log
 	// AddedHeaders are the headers that the mirror appends to its copies. They are ignored at the end of a record.
 	AddedHeaders []batch.Header
+	// ExpiredBefore is a timestamp in milliseconds. An older record has no copy, because Other is about to delete it.
+	ExpiredBefore int64
 	// Window is the number of records of each log that are kept in memory. Each takes about 100 bytes.
 	Window int
 	// Progress, if set, is called with the number of records of each batch that is read from either log.
@@ -49,6 +51,9 @@ func (s CopySearch) Run(ctx context.Context, visit func(offset, copyOffset route
 		copies, ownPaired, otherPaired := pair(own.records, other.records)
 		if ownPaired > 0 {
 			for i, r := range own.take(ownPaired) {
+				if s.expires(r) {
+					copies[i] = route.NoOffset
+				}
 				visit(r.offset, copies[i])
 			}
 			other.take(otherPaired)
@@ -75,6 +80,11 @@ func (s CopySearch) Run(ctx context.Context, visit func(offset, copyOffset route
 			}
 		}
 	}
+}
+
+// expires is false for a record without a timestamp, whose retention depends on the age of its segment file.
+func (s *CopySearch) expires(r hashedRecord) bool {
+	return r.content.timestamp >= 0 && r.content.timestamp < s.ExpiredBefore
 }
 
 // content identifies a record without its offset.

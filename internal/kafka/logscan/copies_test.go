@@ -116,6 +116,10 @@ func TestCopySearchComparesWholeRecords(t *testing.T) {
 	search.Other.Start = 1 // within a batch, as after DeleteRecords
 	require.Equal(t, []int{0, 1, 2, 3, 4}, withoutCopy(t, search))
 
+	search.ExpiredBefore = at.UnixMilli() + 1
+	require.Len(t, withoutCopy(t, search), len(own))
+
+	search.ExpiredBefore = 0
 	search.Other = Log{}
 	require.Len(t, withoutCopy(t, search), len(own))
 }
