@@ -46,8 +46,9 @@ type Config struct {
 	// Start is the start position for the partitions that exist when the route first runs: earliest, latest, or a time
 	// (RFC 3339). If the value is "target", a partition without a checkpoint resumes after the last record of its
 	// target partition.
-	Start        string
-	CreateTopics bool // create missing topics on the target
+	Start         string
+	CreateTopics  bool // create missing topics on the target
+	AddPartitions bool // add missing partitions to existing target topics
 	// PreserveOffsets pads unused target partitions, so that records get the same offsets as on the source.
 	PreserveOffsets bool
 	// Padding has the limits of the padding. They have no config keys.
@@ -171,7 +172,7 @@ func (c Config) fetcher(rack string) fetcher.Config {
 func (c Config) topics() topics.Config {
 	return topics.Config{
 		Create: c.CreateTopics, ReplicationFactor: c.ReplicationFactor, Policy: c.TopicConfigs, Selection: c.Selection,
-		RequestTimeout: requestTimeout,
+		AddPartitions: c.AddPartitions, RequestTimeout: requestTimeout,
 	}
 }
 

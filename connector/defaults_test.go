@@ -16,6 +16,7 @@ func ConfigForTests() Config {
 	c.CommitInterval, c.ShutdownTimeout = 5*time.Second, 30*time.Second
 	c.LoopInterval, c.TransactionStallTimeout = 30*time.Second, 30*time.Second
 	c.Isolation, c.Start, c.CreateTopics = ReadCommitted, StartEarliest, true
+	c.AddPartitions = true
 	c.On, c.DeadLetter, c.Spill = mirror.PoliciesOf(nil), route.DefaultDeadLetter, queue.DefaultConfig()
 	return c
 }

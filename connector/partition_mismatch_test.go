@@ -19,7 +19,8 @@ import (
 )
 
 func modulo(cfg *connector.Config, h *handler.Config) {
-	cfg.CreateTopics, h.PartitionMismatch = false, handler.Modulo
+	cfg.AddPartitions = false
+	h.PartitionMismatch = handler.Modulo
 }
 
 // Regression test: the source topic gains partitions, but the route may not add partitions to the target topic. Two

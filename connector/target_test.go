@@ -25,6 +25,7 @@ func startMonitoring(t *testing.T, k *kafkatest.Cluster, topic string, create bo
 	require.NoError(t, err)
 	c, log, _ := startAs(t, k.Bootstrap(), k.Bootstrap(), store, func(cfg *connector.Config, h *handler.Config) {
 		cfg.LoopInterval, cfg.CreateTopics, h.PartitionMismatch = 300*time.Millisecond, create, handler.Modulo
+		cfg.AddPartitions = create
 	})
 	c.Add(parts(topic, 2)...)
 	caughtUp(t, c, topic)
@@ -156,6 +157,7 @@ func (o *outage) startMonitoring() *events.Log {
 	c, log, _ := startAs(o.t, o.source.ListenAddrs(), o.target.ListenAddrs(), store, func(cfg *connector.Config, _ *handler.Config) {
 		o.spills(cfg)
 		cfg.LoopInterval, cfg.CreateTopics = 300*time.Millisecond, false
+		cfg.AddPartitions = false
 	})
 	o.produce(10)
 	c.Add(parts("orders", 1)...)

@@ -34,8 +34,9 @@ type Config struct {
 	// MappingFile is a Java properties file with source=target lines, in uReplicator's format. Blank targets are
 	// ignored. The file is read at startup and on SIGHUP.
 	MappingFile string `yaml:"mapping_file" reload:"route worker controller"`
-	// PartitionMismatch is the policy for a target topic with fewer partitions than its source: "halt" (also when
-	// empty) or "modulo".
+	// PartitionMismatch is the policy for a target topic with fewer partitions than its source. With "halt" (also when
+	// empty), the mirror adds the missing partitions if create is true, and otherwise halts the topic. With "modulo", it
+	// never adds partitions, and copies partition p to p modulo the target's partition count.
 	PartitionMismatch string `yaml:"partition_mismatch" fingerprint:"true"`
 	// Overrides holds per-topic settings. Each key is the exact name of a source topic.
 	Overrides map[string]TopicConfig `yaml:"overrides" reload:"route worker controller"`

@@ -132,7 +132,7 @@ func (m *Manager) updateCache(target string, now Snapshot) (changes map[string]s
 // grewWithSource reports whether a target topic has more partitions only because this route added them to match the
 // source topic.
 func (m *Manager) grewWithSource(ctx context.Context, sources []string, partitions int32) bool {
-	if !m.cfg.Create {
+	if !m.cfg.AddPartitions {
 		return false
 	}
 	meta, err := m.deps.Source.Metadata(ctx, sources...)

@@ -27,7 +27,8 @@ import (
 
 // Config configures a Manager.
 type Config struct {
-	Create            bool  // create missing topics and add missing partitions
+	Create            bool  // create missing topics
+	AddPartitions     bool  // add missing partitions to existing topics
 	ReplicationFactor int16 // replication factor of created topics; 0 means the target's default
 	Policy            topicconfig.Policy
 	Selection         loops.Selection // the source topics that the route selects by name
@@ -52,11 +53,14 @@ type Manager struct {
 
 	mu    sync.Mutex
 	cache map[string]*cachedTopic // by target topic; guarded by mu
+	// unconfirmed holds the previous partition count of each target topic whose CreatePartitions request has an unknown
+	// outcome. It is guarded by mu.
+	unconfirmed map[string]int32
 }
 
 // NewManager returns a Manager. It does no I/O.
 func NewManager(cfg Config, deps Deps) *Manager {
-	m := &Manager{cfg: cfg, deps: deps, cache: map[string]*cachedTopic{}}
+	m := &Manager{cfg: cfg, deps: deps, cache: map[string]*cachedTopic{}, unconfirmed: map[string]int32{}}
 	m.SetSelection(&cfg.Selection)
 	return m
 }
@@ -64,23 +68,22 @@ func NewManager(cfg Config, deps Deps) *Manager {
 // SetSelection replaces Config.Selection.
 func (m *Manager) SetSelection(s *loops.Selection) { m.selection.Store(s) }
 
-// Provision creates the missing target topics with one request, and adds partitions to target topics that have fewer
-// partitions than their source topic. It returns the errors by source topic, and whether the target's metadata has
-// changed.
+// Provision creates the missing target topics with one request. With Config.AddPartitions, it adds partitions to target
+// topics that have fewer than their source topic. It returns the errors by source topic, and whether the target's
+// metadata has changed.
 func (m *Manager) Provision(ctx context.Context, pairs []*Pair, target *wire.Metadata) (failed map[string]error, changed bool) {
 	failed, missing := map[string]error{}, Groups{}
 	for _, p := range pairs {
 		want, name := int32(len(p.Source.Partitions)), p.Mapping.Target
 		switch have := int32(len(target.Topics[name].Partitions)); {
 		case have >= want:
+			m.confirmGrowth(ctx, p.Mapping, have)
 		case have == 0 && !m.cfg.Create:
 			failed[p.Mapping.Source] = status.TargetTopicUnusable.Haltf("target topic %s: does not exist, and create-topics is false", name)
 		case have == 0:
 			missing[name] = append(missing[name], p.Mapping.Source)
-		case m.cfg.Create: // if adding partitions fails, the topic can still start if its partition mapping allows that
-			if p.growErr = m.deps.TargetAdmin.CreatePartitions(ctx, name, want); p.growErr != nil {
-				m.deps.Log.Warn("failed to add partitions to the target topic", "topic", name, "partitions", want, "error", p.growErr)
-			}
+		case m.cfg.AddPartitions: // if that fails, the topic can still start if its partition mapping allows that
+			p.growErr = m.addPartitions(ctx, p.Mapping, have, want)
 			changed = changed || p.growErr == nil
 		}
 	}

@@ -159,7 +159,8 @@ type Topics struct {
 	Include []string `yaml:"include" reload:"process worker controller" flag:"topics REGEX,..." help:"topics to mirror, as REGEX,... (RE2; must match the whole name)"`
 	// Patterns of topics that are not mirrored, even if they are included.
 	Exclude []string `yaml:"exclude" reload:"worker controller" flag:"exclude REGEX,..." help:"topics to exclude, as REGEX,... (RE2; must match the whole name)"`
-	// Whether to create missing topics on the target. If false, discovery skips them, unless the workers spill.
+	// Whether to create missing topics on the target, and to add missing partitions to existing ones (see
+	// partition_mismatch). If false, the mirror does neither, and discovery skips missing topics unless the workers spill.
 	Create bool `yaml:"create" default:"true" flag:"create-topics" help:"create missing topics on the target"`
 	// How often to check the source for new topics and partitions.
 	DiscoverInterval conf.Duration `yaml:"discover_interval" default:"30s" above:"0s"`
@@ -168,6 +169,16 @@ type Topics struct {
 	ReplicationFactor int `yaml:"replication_factor" min:"-1" max:"32767"`
 
 	handler.Config `yaml:",inline"`
+
+	// ModuloAsFallback is set by uReplicator's options. Their workers add partitions, and use modulo only if that fails.
+	ModuloAsFallback bool `yaml:"-"`
+}
+
+// AddsPartitions reports whether the route adds partitions to an existing target topic that has fewer than its source
+// topic. Kafka cannot remove a partition, and the topic's other producers then map their keys to other partitions. With
+// modulo, the operator has declared that the target topic has fewer partitions on purpose.
+func (t Topics) AddsPartitions() bool {
+	return t.Create && (t.PartitionMismatch != handler.Modulo || t.ModuloAsFallback)
 }
 
 // Worker configures the process that copies records.

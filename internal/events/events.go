@@ -50,7 +50,8 @@ const (
 const (
 	// A source topic matches the patterns and is now mirrored.
 	TopicDiscovered Type = "topic_discovered"
-	// A source topic has new partitions. With `--create-topics=false`, add them to the target topic.
+	// As a warning: the mirror has added partitions to a target topic, which changes the key mapping of its other producers.
+	// As information: a source topic has new partitions. With `--create-topics=false`, add them to the target topic.
 	PartitionsAdded Type = "partitions_added"
 	// The source topic was recreated. By default it is copied from its start, and the target keeps the old records too.
 	TopicRecreated Type = "topic_recreated"

@@ -36,6 +36,7 @@ func Config(f *config.File, now time.Time) (connector.Config, error) {
 	cfg.Merge, cfg.Linger = f.Worker.MergeBatches, f.Worker.Linger.Duration()
 	cfg.CommitInterval, cfg.ShutdownTimeout = f.Worker.CommitInterval.Duration(), f.Worker.ShutdownTimeout.Duration()
 	cfg.Isolation, cfg.CreateTopics = f.Route.Isolation, f.Route.Topics.Create
+	cfg.AddPartitions = f.Route.Topics.AddsPartitions()
 	cfg.ReplicationFactor, cfg.TopicConfigs = int16(f.Route.Topics.ReplicationFactor), f.Route.Sync.Configs
 	cfg.Limits = mirror.Limits{RecordsPerSecond: f.Route.Limits.RecordsPerSecond, BytesPerSecond: float64(f.Route.Limits.BytesPerSecond)}
 	cfg.Selection = Selection(f)

@@ -11,6 +11,28 @@ import (
 	"github.com/causeway-mirror/causeway/mirror"
 )
 
+func TestPartitionsAreAddedOnlyAsConfigured(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct {
+		create, fallback bool
+		mismatch         string
+		adds             bool
+	}{
+		"default":     {create: true, mismatch: "halt", adds: true},
+		"no creation": {mismatch: "halt"},
+		"modulo":      {create: true, mismatch: "modulo"},
+		"uReplicator": {create: true, fallback: true, mismatch: "modulo", adds: true},
+	} {
+		f := config.Default()
+		f.Route.Topics.Create = row.create
+		f.Route.Topics.PartitionMismatch = row.mismatch
+		f.Route.Topics.ModuloAsFallback = row.fallback
+		c, err := Config(&f, time.Now())
+		require.NoError(t, err)
+		require.Equal(t, row.adds, c.AddPartitions, name)
+	}
+}
+
 func TestConnectorConfig(t *testing.T) {
 	t.Parallel()
 	f := config.Default()

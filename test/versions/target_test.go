@@ -34,6 +34,7 @@ func TestRecreatedTargetIsNoticedWithoutTraffic(t *testing.T) {
 	t.Parallel()
 	onVersions(t, withAndWithoutTopicIDs(), func(r *rig) {
 		r.cfg.CreateTopics = false
+		r.cfg.AddPartitions = false
 		r.produce(0, 20)
 		r.start()
 		r.awaitCopied(20)

@@ -176,7 +176,7 @@ func TestCheckReportsTopicProblems(t *testing.T) {
 
 	r = l.check(t, l.file(t, `include: [grown, new, large]`, "", ""))
 	require.Zero(t, r.Count(Error), r.Findings)
-	requireFinding(t, r, OK, "target partitions", "3", "grown")
+	requireFinding(t, r, Warning, "target partitions", "3", "grown")
 }
 
 // Simulate a route in the opposite direction. That route has stored a loop marker on our source cluster, which says

@@ -87,9 +87,9 @@ func (p *checker) checkConflicts(t *topicPair) {
 		return // several source topics can share a target topic, which is checked only once
 	}
 	sources, partitions := t.configSources()
-	// If topic creation is enabled and the target has too few partitions, a worker adds the missing partitions. In all
-	// other cases the target's partition count stays as it is.
-	if !p.file.Route.Topics.Create || t.target.partitions > partitions {
+	// The target's partition count stays as it is, unless a worker creates the topic or adds the missing partitions.
+	grows := p.file.Route.Topics.AddsPartitions() || p.file.Route.Topics.Create && t.target.partitions == 0
+	if !grows || t.target.partitions > partitions {
 		partitions = t.target.partitions
 	}
 	target := topicconfig.Target{Partitions: partitions, Configs: t.target.configs}

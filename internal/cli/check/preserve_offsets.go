@@ -104,7 +104,8 @@ func (p *checker) listRanges(ctx context.Context, source, target *clusterInfo, p
 
 // sharesPartitions reports whether several source partitions are copied into one target partition.
 func (p *checker) sharesPartitions(t *topicPair) bool {
-	return len(t.merged) > 1 || !p.file.Route.Topics.Create && t.target.partitions > 0 && t.target.partitions < t.source.partitions
+	hasFewer := t.target.partitions > 0 && t.target.partitions < t.source.partitions
+	return len(t.merged) > 1 || hasFewer && !p.file.Route.Topics.AddsPartitions()
 }
 
 // countFillers returns how many offsets the padding of a topic takes. It reports target partitions that are not empty.

@@ -400,7 +400,7 @@ func (p *checker) checkGrowth(ctx context.Context, target *clusterInfo, t *topic
 	}
 	_, alignErr := p.handler.Align(t.Source, want, have)
 	at := result{Key: "target partitions", Value: strconv.Itoa(int(have))}
-	if !p.file.Route.Topics.Create {
+	if !p.file.Route.Topics.AddsPartitions() {
 		if alignErr != nil {
 			at.Severity, at.Reason = Error, fmt.Sprintf("the source topic has %d partitions, and route.topics.create is false", want)
 			at.Fix = "add partitions, enable route.topics.create, or set route.topics.partition_mismatch to " + handler.Modulo
@@ -414,7 +414,10 @@ func (p *checker) checkGrowth(ctx context.Context, target *clusterInfo, t *topic
 			at.Severity = Warning // several source partitions then share a target partition
 		}
 	} else {
-		at.Severity, at.Reason = OK, fmt.Sprintf("the source topic has %d partitions; the mirror will add the missing ones", want)
+		at.Severity = Warning
+		at.Reason = fmt.Sprintf("the source topic has %d partitions, so the mirror will add the missing ones; "+
+			"that cannot be undone, and other producers of the topic then map their keys differently", want)
+		at.Fix = "to keep the partition count, set route.topics.partition_mismatch to " + handler.Modulo
 	}
 	p.add(at, t.Target)
 }

@@ -69,9 +69,11 @@ func TestAdminTopics(t *testing.T) {
 	require.Equal(t, "99", configs["payments"]["retention.ms"])
 	require.NotEmpty(t, configs["orders"])
 
-	require.NoError(t, admin.CreatePartitions(ctx, "payments", 5))
-	require.NoError(t, admin.CreatePartitions(ctx, "payments", 5), "requesting the current count succeeds")
-	require.NoError(t, admin.CreatePartitions(ctx, "payments", 1), "requesting a lower count succeeds")
+	for i, count := range []int32{5, 1} { // requesting a lower count succeeds
+		added, err := admin.CreatePartitions(ctx, "payments", count)
+		require.NoError(t, err)
+		require.Equal(t, i == 0, added)
+	}
 	topics, err = partitionCounts(ctx, admin)
 	require.NoError(t, err)
 	require.Equal(t, 5, topics["payments"])
@@ -111,7 +113,7 @@ func TestAdminFailures(t *testing.T) {
 	configs, err = admin.TopicConfigs(ctx)
 	require.NoError(t, err)
 	require.Empty(t, configs)
-	require.Equal(t, NotFound, Classify(admin.CreatePartitions(ctx, "nosuch", 2)))
+	require.Equal(t, NotFound, Classify(errorOf(admin.CreatePartitions(ctx, "nosuch", 2))))
 
 	for code, want := range map[*kerr.Error]Class{
 		kerr.TopicAuthorizationFailed: Authorization, kerr.ClusterAuthorizationFailed: Authorization, kerr.PolicyViolation: Invalid, kerr.InvalidReplicationFactor: Invalid,
@@ -175,14 +177,14 @@ func TestAdminInvalidPartitions(t *testing.T) {
 		response.Topics = append(response.Topics, topic)
 		return response, nil, true
 	})
-	require.NoError(t, admin.CreatePartitions(t.Context(), "orders", 3))
+	require.NoError(t, errorOf(admin.CreatePartitions(t.Context(), "orders", 3)))
 	admin.metadataDelay = 0
-	err := admin.CreatePartitions(t.Context(), "orders", 9)
+	_, err := admin.CreatePartitions(t.Context(), "orders", 9)
 	require.Equal(t, Invalid, Classify(err), "%v", err)
 	admin.metadataDelay = time.Minute
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
-	require.ErrorIs(t, admin.CreatePartitions(ctx, "orders", 9), context.DeadlineExceeded)
+	require.ErrorIs(t, errorOf(admin.CreatePartitions(ctx, "orders", 9)), context.DeadlineExceeded)
 }
 
 // Each mechanism succeeds with the correct password. A wrong password is classified as an authentication error.
@@ -376,3 +378,5 @@ func TestAdminWrongConfig(t *testing.T) {
 		})
 	}
 }
+
+func errorOf(_ bool, err error) error { return err }

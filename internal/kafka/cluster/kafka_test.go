@@ -67,9 +67,9 @@ func administer(t *testing.T, admin *Admin, topic string) {
 	spec := TopicSpec{Name: topic, Partitions: 2, ReplicationFactor: -1, Configs: map[string]string{"compression.type": "producer", "max.message.bytes": "4242"}}
 	require.NoError(t, admin.CreateTopic(ctx, spec))
 	require.NoError(t, admin.CreateTopic(ctx, spec))
-	require.NoError(t, admin.CreatePartitions(ctx, topic, 3))
-	require.NoError(t, admin.CreatePartitions(ctx, topic, 3))
-	require.NoError(t, admin.CreatePartitions(ctx, topic, 2))
+	require.NoError(t, errorOf(admin.CreatePartitions(ctx, topic, 3)))
+	require.NoError(t, errorOf(admin.CreatePartitions(ctx, topic, 3)))
+	require.NoError(t, errorOf(admin.CreatePartitions(ctx, topic, 2)))
 	require.Eventually(t, func() bool {
 		topics, err := partitionCounts(ctx, admin)
 		return err == nil && topics[topic] == 3
@@ -84,7 +84,7 @@ func administer(t *testing.T, admin *Admin, topic string) {
 		require.NotEmpty(t, broker[key], key)
 	}
 
-	require.Equal(t, NotFound, Classify(admin.CreatePartitions(ctx, "nosuch", 2)))
+	require.Equal(t, NotFound, Classify(errorOf(admin.CreatePartitions(ctx, "nosuch", 2))))
 	_, err = admin.TopicConfigs(ctx, "nosuch")
 	require.Equal(t, NotFound, Classify(err), "%v", err)
 	require.Equal(t, Invalid, Classify(admin.CreateTopic(ctx, TopicSpec{Name: "in valid", Partitions: 1, ReplicationFactor: 1})))

@@ -89,25 +89,29 @@ func (s TopicSpec) detail() *sarama.TopicDetail {
 }
 
 // CreatePartitions increases a topic's partition count to count. It succeeds without a change if the topic already has
-// at least that many partitions.
-func (a *Admin) CreatePartitions(ctx context.Context, topic string, count int32) error {
+// at least that many partitions, and added is then false.
+func (a *Admin) CreatePartitions(ctx context.Context, topic string, count int32) (added bool, err error) {
 	return a.createPartitions(ctx, "create partitions of", topic, count, false)
 }
 
 // TryPartitions checks whether CreatePartitions would succeed, without creating anything (KIP-195, validate only).
 func (a *Admin) TryPartitions(ctx context.Context, topic string, count int32) error {
-	return a.createPartitions(ctx, "validate adding partitions to", topic, count, true)
+	_, err := a.createPartitions(ctx, "validate adding partitions to", topic, count, true)
+	return err
 }
 
-func (a *Admin) createPartitions(ctx context.Context, operation, topic string, count int32, validateOnly bool) error {
-	_, err := do(ctx, a, operation+" "+topic, func(s *session) (struct{}, error) {
+func (a *Admin) createPartitions(
+	ctx context.Context, operation, topic string, count int32, validateOnly bool,
+) (added bool, err error) {
+	attempts := 0
+	return do(ctx, a, operation+" "+topic, func(s *session) (bool, error) {
+		attempts++
 		err := s.admin.CreatePartitions(topic, count, nil, validateOnly)
 		if errors.Is(err, sarama.ErrInvalidPartitions) && s.hasPartitions(ctx, topic, count, a.metadataDelay) {
-			err = nil
+			return attempts > 1, nil // the response to an earlier attempt may have been lost
 		}
-		return struct{}{}, a.denied(TopicACL("Alter", topic), err)
+		return err == nil, a.denied(TopicACL("Alter", topic), err)
 	})
-	return err
 }
 
 // createTopics sends one CreateTopics request and returns the errors by topic. It bypasses sarama's ClusterAdmin, which

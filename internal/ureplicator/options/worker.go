@@ -79,6 +79,7 @@ func (r *workerReader) read() error {
 	}
 	r.Route.Sync.Configs.Enabled = false // a controller with uReplicator's options does not sync, so the worker reports all conflicts
 	r.Route.Topics.PartitionMismatch = "modulo"
+	r.Route.Topics.ModuloAsFallback = true
 	r.Route.Topics.MappingFile = r.v.text("topic_mappings")
 	_, securityErr := readZooKeeperSecurity(r.v, "zookeeper_security_config", r.File)
 	return errors.Join(r.readServer(), r.readHelix(), r.readConsumer(), r.readProducer(), securityErr)
