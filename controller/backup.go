@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -49,6 +48,10 @@ type Saved struct {
 	Store *offsets.Contents `json:"store,omitempty"`
 	// Ownership holds the route's entries in the owner records, if Store is set.
 	Ownership ownership.Exported `json:"ownership,omitempty"`
+
+	// Unfinished is set only in a request to restore. The client has other routes to add, so backups of this route fail
+	// until the client sends another request without the field.
+	Unfinished bool `json:"unfinished,omitempty"`
 }
 
 // Restored is the result of Restore.
@@ -78,29 +81,42 @@ const SavedVersion = 1
 // backupTimeout limits how long a backup waits for an unavailable store.
 const backupTimeout = 15 * time.Second
 
-// Backup returns a backup of the current state. It fails while the route waits for a restore, because a scheduled job would
-// otherwise replace the last good backup with an empty one.
-func (t *Term) Backup(ctx context.Context) (saved Saved, err error) {
+// Backup returns a backup of the current state. It fails while the route waits for a restore, and with ErrIncomplete,
+// because a scheduled job would otherwise replace the last good backup with one that lacks a part of the route.
+func (t *Term) Backup(ctx context.Context) (Saved, error) {
 	ctx, cancel := context.WithTimeout(ctx, backupTimeout)
 	defer cancel()
-	if err = t.requireRestored(ctx); err != nil {
-		return saved, err
+	saved, s, err := t.readBackup(ctx)
+	if err != nil {
+		return Saved{}, err
 	}
-	if saved = t.save(); t.deps.Contents == nil {
-		return saved, nil
+	if err := t.checkComplete(ctx, s, saved.Store); err != nil {
+		return Saved{}, err
+	}
+	return saved, nil
+}
+
+// readBackup returns a backup that may be incomplete, and the coordination state from which it was made.
+func (t *Term) readBackup(ctx context.Context) (saved Saved, s *coordination.State, err error) {
+	if err = t.requireRestored(ctx); err != nil {
+		return saved, nil, err
+	}
+	s = t.cluster.State()
+	saved = t.save(s)
+	if t.deps.Contents == nil {
+		return saved, s, nil
 	}
 	if saved.Store, err = t.deps.Contents(ctx); err != nil {
-		return saved, fmt.Errorf("read the checkpoint store: %w", err)
+		return saved, nil, fmt.Errorf("read the checkpoint store: %w", err)
 	}
 	if t.deps.Owners != nil {
 		saved.Ownership, err = t.deps.Owners.Export(ctx)
 	}
-	return saved, err
+	return saved, s, err
 }
 
 // save returns a backup without the checkpoint store. It does no I/O.
-func (t *Term) save() Saved {
-	s := t.cluster.State()
+func (t *Term) save(s *coordination.State) Saved {
 	out := Saved{Version: SavedVersion, Route: t.deps.Route.String(), Time: time.Now().UTC(), Topics: []SavedTopic{}, Excluded: []string{}, Draining: []string{}, BalancingOff: !s.Balancing}
 	if out.Name, out.Settings = t.deps.Route.Key(), maps.Clone(s.Settings); t.deps.Definition != nil {
 		out.Definition = t.deps.Definition()
@@ -140,7 +156,7 @@ func (t *Term) save() Saved {
 	return out
 }
 
-// notAnOperatorSetting reports whether an entry of the topic settings is empty, or is a fingerprint.
+// notAnOperatorSetting reports whether an entry of the topic settings is empty, or belongs to the leader.
 func notAnOperatorSetting(name string, set control.Topic) bool {
 	return set.IsZero() || name != control.AllTopics && checkTopic(name, 0) != nil
 }
@@ -179,8 +195,7 @@ func (t *Term) hasState(ctx context.Context) (bool, error) {
 // Restore adds the items of a backup that the route lacks. It replaces no stored value, and never mirrors a promoted topic.
 // An unassigned partition goes to the worker that the backup names, if that worker is usable. Restore can be repeated
 // after an error. It returns *control.InvalidError if the backup is invalid.
-//
-// The order of the steps keeps a partition from running before its pause, its exclusion or its promotion is stored.
+// Backups fail from its first write until a Restore has finished, also in a later term.
 func (t *Term) Restore(ctx context.Context, saved Saved) (result Restored, err error) {
 	if err = saved.check(); err != nil {
 		return result, err
@@ -193,10 +208,28 @@ func (t *Term) Restore(ctx context.Context, saved Saved) (result Restored, err e
 	if err = t.checkMarkers(ctx); err != nil && saved.Store != nil {
 		return result, err
 	}
-	if err = t.restoreSettings(ctx, &saved); err != nil {
+
+	if err = t.restoring.Lock(ctx); err != nil {
 		return result, err
 	}
-	outdated, err := t.restoreStore(ctx, &saved)
+	defer t.restoring.Unlock()
+	if err = t.setRestoring(ctx, true); err != nil {
+		return result, err
+	}
+	result, err = t.restoreAll(ctx, &saved)
+	if err != nil || saved.Unfinished {
+		return result, err
+	}
+	return result, t.setRestoring(ctx, false)
+}
+
+// restoreAll runs the steps of a restore. Their order keeps a partition from running before its pause, its exclusion or
+// its promotion is stored.
+func (t *Term) restoreAll(ctx context.Context, saved *Saved) (result Restored, err error) {
+	if err = t.restoreSettings(ctx, saved); err != nil {
+		return result, err
+	}
+	outdated, err := t.restoreStore(ctx, saved)
 	if errors.Is(err, control.ErrUnsupported) { // the topics of a backup may still be useful for another route
 		result.Warnings = append(result.Warnings, "the checkpoints and the promotions were not restored: "+err.Error())
 	} else if err != nil {
@@ -446,15 +479,16 @@ type backups struct {
 
 func newBackups(t *Term) *backups { return &backups{term: t} }
 
-// run writes a backup if the state has changed since the last run. It skips a route without topics and checkpoints, so
-// that an emptied cluster does not overwrite a good backup.
+// run writes a backup if the state has changed since the last run. It skips a route without topics and checkpoints.
 func (b *backups) run(ctx context.Context) error {
-	if unreadable := b.term.State().Unreadable; len(unreadable) > 0 {
-		return fmt.Errorf("backup skipped and previous backup kept: cannot read the ideal states of %s", strings.Join(slices.Sorted(maps.Keys(unreadable)), ", "))
-	}
-	saved, err := b.term.Backup(ctx)
-	if err != nil || len(saved.Topics) == 0 && (saved.Store == nil || len(saved.Store.Checkpoints) == 0) {
+	ctx, cancel := context.WithTimeout(ctx, backupTimeout)
+	defer cancel()
+	saved, s, err := b.term.readBackup(ctx)
+	if err != nil {
 		return err
+	}
+	if len(saved.Topics)+len(s.Unreadable)+len(checkpointsOf(saved.Store)) == 0 {
+		return nil
 	}
 	at := saved.Time
 	saved.Time = time.Time{} // a different timestamp does not count as a change
@@ -463,38 +497,42 @@ func (b *backups) run(ctx context.Context) error {
 		return err
 	}
 	saved.Time = at
-	dir := b.term.cfg.Backup.Dir
-	if err = os.MkdirAll(dir, 0o750); err != nil {
-		return fmt.Errorf("create the backup directory: %w", err)
+
+	// Only a changed state is checked, because the check reads all checkpoints from ZooKeeper.
+	if err = b.term.checkComplete(ctx, s, saved.Store); err != nil {
+		return fmt.Errorf("backup skipped and previous backup kept: %w", err)
 	}
-	if b.last == nil {
-		if err = keepIfLost(filepath.Join(dir, b.term.backupName("causeway-backup")+".json"), saved.Store); err != nil {
-			return fmt.Errorf("keep the backup from before the loss of the state: %w", err)
-		}
-	}
-	for name, body := range b.term.backupFiles(saved) {
-		if err = writeJSON(filepath.Join(dir, name), body); err != nil {
-			return fmt.Errorf("write a backup: %w", err)
-		}
+	if err = b.write(saved); err != nil {
+		return fmt.Errorf("write a backup: %w", err)
 	}
 	b.last = content
 	return nil
 }
 
-// keepIfLost renames the backup at path if it is from a state that has been lost, because the operator still needs it.
-// A store never loses a checkpoint or a document otherwise, and a route keeps its producer ID.
-func keepIfLost(path string, now *offsets.Contents) error {
-	var old Saved
-	text, err := os.ReadFile(path)
-	if err != nil || json.Unmarshal(text, &old) != nil || old.Store == nil || now == nil {
-		return nil //nolint:nilerr // there is no usable backup to keep
+// write replaces the files of the previous backup. It keeps copies of them if the new backup lacks something.
+func (b *backups) write(saved Saved) error {
+	dir := b.term.cfg.Backup.Dir
+	if err := os.MkdirAll(dir, 0o750); err != nil {
+		return err
 	}
-	was := old.Store
-	if len(was.Checkpoints) <= len(now.Checkpoints) && len(was.Documents) <= len(now.Documents) &&
-		(was.Route.ProducerID < 0 || was.Route.ProducerID == now.Route.ProducerID) {
-		return nil
+	own := filepath.Join(dir, b.term.backupName("causeway-backup")+".json")
+	replacement, err := CompareWithFile(own, []Saved{saved})
+	if err != nil {
+		return err
 	}
-	return os.Rename(path, path+"."+old.Time.Format("20060102T150405Z"))
+
+	files := b.term.backupFiles(saved)
+	for name := range files { // all copies come first, because only one of the files is compared
+		if _, err := replacement.Keep(filepath.Join(dir, name)); err != nil {
+			return err
+		}
+	}
+	for name, body := range files {
+		if err := writeJSON(filepath.Join(dir, name), body); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // backupName returns the name of a backup file, without an extension.

@@ -91,9 +91,9 @@ func TestRestoreNeverStartsBlacklistedPartitions(t *testing.T) {
 func TestRestoreKeepsBalancingOff(t *testing.T) {
 	old := newTerm(newRig(t, DefaultConfig(), "w1").Controller, newFakeCluster(t, "w1"))
 	require.NoError(t, old.SetBalancing(t.Context(), false))
-	off := old.save()
+	off := old.save(old.State())
 	require.NoError(t, old.SetBalancing(t.Context(), true))
-	on := old.save()
+	on := old.save(old.State())
 	on.Time = off.Time
 	require.NotEqual(t, on, off, "disabling balancing must count as a change")
 
@@ -107,7 +107,7 @@ func TestRestoreKeepsBalancingOff(t *testing.T) {
 	require.False(t, term.Balancing(), "a restore must not enable balancing that was disabled after the backup")
 	r.cluster.edit(func(s *coordination.State) { s.Balancing, s.Maintenance = true, true })
 	require.False(t, term.Balancing())
-	require.False(t, term.save().BalancingOff, "Helix maintenance mode must not be saved as disabled balancing")
+	require.False(t, term.save(term.State()).BalancingOff, "Helix maintenance mode must not be saved as disabled balancing")
 }
 
 // Regression test: a restore must keep partitions pinned to their workers. Otherwise balancing would move partitions
@@ -117,7 +117,7 @@ func TestRestoreKeepsPins(t *testing.T) {
 	require.NoError(t, old.Add(t.Context(), "orders", 3))
 	require.NoError(t, old.Move(t.Context(), part("orders", 0), "w2"))
 	require.NoError(t, old.Move(t.Context(), part("orders", 1), "w2"))
-	text, err := json.Marshal(old.save())
+	text, err := json.Marshal(old.save(old.State()))
 	require.NoError(t, err)
 	var saved Saved
 	require.NoError(t, json.Unmarshal(text, &saved))
@@ -151,7 +151,9 @@ func (w *watched) Create(ctx context.Context, topics ...coordination.Topic) erro
 }
 
 func (w *watched) Configure(ctx context.Context, topic string, change func(*control.Topic)) error {
-	w.did = append(w.did, "pause "+topic)
+	if topic != restoreKey {
+		w.did = append(w.did, "pause "+topic)
+	}
 	return w.fakeCluster.Configure(ctx, topic, change)
 }
 
@@ -190,6 +192,82 @@ func TestBackupFromBeforeTheLossOfTheStateIsKept(t *testing.T) {
 	require.Len(t, files(7, 1), 1)
 	require.Len(t, files(7, 2), 1, "a new leader has the same state")
 	require.Len(t, files(-1, 0), 2)
+}
+
+// On ZooKeeper, a backup has no checkpoints that could show the loss. uReplicator's tools read the other two files.
+func TestBackupWithATopicThatTheStateLacksIsKept(t *testing.T) {
+	dir := t.TempDir()
+	term := termWithTopic(t, Backup{Dir: dir})
+	require.NoError(t, term.Add(t.Context(), "payments", 1))
+	require.NoError(t, newBackups(term).run(t.Context()))
+	require.NoError(t, newBackups(termWithTopic(t, Backup{Dir: dir})).run(t.Context()))
+
+	kept, err := filepath.Glob(filepath.Join(dir, "*Z"))
+	require.NoError(t, err)
+	require.Len(t, kept, 3)
+	for _, path := range kept {
+		text, err := os.ReadFile(path)
+		require.NoError(t, err)
+		require.Contains(t, string(text), "payments")
+	}
+}
+
+// creating is a Cluster that calls a function before it creates topics.
+type creating struct {
+	*fakeCluster
+
+	before func() error
+}
+
+func (c creating) Create(ctx context.Context, topics ...coordination.Topic) error {
+	if err := c.before(); err != nil {
+		return err
+	}
+	return c.fakeCluster.Create(ctx, topics...)
+}
+
+// Regression test: a backup during a restore had only the topics that were restored so far.
+func TestBackupFailsUntilARestoreHasFinished(t *testing.T) {
+	dir := t.TempDir()
+	cfg := DefaultConfig()
+	cfg.Backup.Dir = dir
+	r := newRig(t, cfg, "w1")
+	saved := Saved{Version: SavedVersion, Topics: []SavedTopic{{Topic: "a", Partitions: 1}, {Topic: "b", Partitions: 1}}}
+	requireNoBackup := func() {
+		next := newTerm(r.Controller, r.cluster)
+		_, err := next.Backup(t.Context())
+		require.ErrorIs(t, err, ErrIncomplete)
+		require.ErrorIs(t, newBackups(next).run(t.Context()), ErrIncomplete)
+		require.NoFileExists(t, filepath.Join(dir, "causeway-backup.json"))
+	}
+
+	interrupted := newTerm(r.Controller, creating{r.cluster, func() error {
+		if len(r.cluster.State().Topics) == 0 {
+			return nil
+		}
+		requireNoBackup()
+		return control.ErrNotLeader
+	}})
+	require.ErrorIs(t, restore(t.Context(), interrupted, saved), control.ErrNotLeader)
+	requireNoBackup()
+
+	term := newTerm(r.Controller, r.cluster)
+	saved.Unfinished = true
+	require.NoError(t, restore(t.Context(), term, saved))
+	requireNoBackup()
+
+	require.NoError(t, restore(t.Context(), term, Saved{Version: SavedVersion}))
+	complete, err := term.Backup(t.Context())
+	require.NoError(t, err)
+	require.Len(t, complete.Topics, 2)
+	require.Empty(t, complete.Settings)
+}
+
+func TestBackupFailsWhileATopicIsUnreadable(t *testing.T) {
+	r := newRig(t, DefaultConfig(), "w1")
+	r.cluster.edit(func(s *coordination.State) { s.Unreadable = map[string]bool{"orders": true} })
+	_, err := newTerm(r.Controller, r.cluster).Backup(t.Context())
+	require.ErrorIs(t, err, ErrIncomplete)
 }
 
 // The rig has no Deps.Contents, like a route on ZooKeeper.

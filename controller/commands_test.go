@@ -60,11 +60,11 @@ func TestLimitsAreSetAndRemoved(t *testing.T) {
 		require.ErrorAs(t, term.LimitPartition(ctx, part("orders", 2), slow), &gone)
 
 		// Restoring a backup sets the topic's rate limits only if the topic currently has no limits.
-		saved := term.save()
+		saved := term.save(term.State())
 		require.NoError(t, term.LimitTopic(ctx, "orders", control.Limits{}))
 		require.NoError(t, term.LimitPartition(ctx, part("orders", 1), control.Limits{}))
 		require.True(t, r.cluster.State().Settings["orders"].IsZero())
-		require.Nil(t, term.save().Topics[0].Settings)
+		require.Nil(t, term.save(term.State()).Topics[0].Settings)
 		require.NoError(t, restore(ctx, term, saved))
 		require.Equal(t, slow, r.cluster.State().Settings["orders"].Limits)
 		require.NoError(t, term.LimitTopic(ctx, "orders", slower))

@@ -46,6 +46,9 @@ type Deps struct {
 	Promoted func(ctx context.Context, topics []string) (map[string]bool, error)
 	// MarkedPromoted returns the topics that the route's loop markers on the target list as promoted. It may be nil.
 	MarkedPromoted func(ctx context.Context) ([]string, error)
+	// MarkedTopics returns the source topics that the route has copied according to its loop markers, each with true if it
+	// is promoted. The result is nil if the principal may not read the markers. The function may be nil.
+	MarkedTopics func(ctx context.Context) (map[string]bool, error)
 	// FailedBack returns the topics that a failback has added to the route. It may be nil.
 	FailedBack func(ctx context.Context) ([]string, error)
 	// Contents reads the checkpoint store for a backup. RestoreContents adds what the store lacks, and returns the
@@ -196,6 +199,7 @@ type Term struct {
 	schedule  *schedule
 	discovery discoveryState
 	markers   markerState
+	restoring backoff.Mutex // allows one restore at a time, so that the first to finish does not hide the other
 }
 
 func newTerm(c *Controller, cluster coordination.Cluster) *Term {

@@ -150,6 +150,7 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 		c.buildFeatures()
 		inputs.StartJobs, inputs.Discovers = c.startFeatures, c.discovers
 		inputs.MarkedPromoted, inputs.FailedBack = c.markedPromoted, c.failedBack
+		inputs.MarkedTopics = c.markedTopics
 		if !f.OnZooKeeper() { // ZooKeeper has its own snapshots, and reading all checkpoints every minute would load it
 			inputs.Contents = func(ctx context.Context) (*offsets.Contents, error) { return offsets.ReadContents(ctx, deps.Store) }
 			inputs.RestoreContents = c.cutovers.Restore

@@ -203,3 +203,38 @@ func (c *Controller) markedPromoted(ctx context.Context) (topics []string, err e
 	}
 	return topics, ignoreDenial(err)
 }
+
+// markedTopics implements controller.Deps.MarkedTopics. Another deployment can have a route with the same name and other
+// topics, so a topic counts only if this route selects it, or if the marker was written with this route's patterns.
+func (c *Controller) markedTopics(ctx context.Context) (map[string]bool, error) {
+	stored, err := c.deps.Target.Groups.GroupMetadata(ctx, c.markerGroup())
+	if err != nil {
+		return nil, ignoreDenial(err)
+	}
+	source := c.sourceID(ctx)
+	include := c.topicKeys.Load().Include
+
+	topics := map[string]bool{}
+	for target, text := range stored {
+		marker, _ := loops.Parse(text) // an invalid marker is empty
+		copiesHere := func(topic string) bool {
+			name := c.targetName(topic)
+			return name == "" || name == target
+		}
+
+		for _, hop := range loops.Fresh(marker.Hops) {
+			samePatterns := hop.Selection != nil && slices.Equal(hop.Selection.Include, include)
+			sameSource := source == "" || hop.Cluster == source
+			if sameSource && copiesHere(hop.Topic) && (samePatterns || c.Selects(hop.Topic)) {
+				topics[hop.Topic] = false
+			}
+		}
+		for _, p := range marker.Promoted {
+			_, copied := topics[p.Topic]
+			if !p.Ended && p.From(source) && copiesHere(p.Topic) && (copied || c.Selects(p.Topic)) {
+				topics[p.Topic] = true
+			}
+		}
+	}
+	return topics, nil
+}

@@ -11,6 +11,7 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/control"
@@ -177,7 +178,7 @@ func (s *Server) adminRoutes(all endpoints) {
 		"POST " + gatewayReportsPath:              s.cutover(s.reportGateway),
 		"DELETE " + gatewaysPath + "/{id}":        s.cutover(s.removeGateway),
 		"GET /api/v1/backup":                      backup,
-		"POST /api/v1/restore":                    restore,
+		"POST /api/v1/restore":                    s.restore,
 	} {
 		limit := int64(maxBodyBytes)
 		if pattern == "POST /api/v1/restore" || pattern == "POST "+gatewayReportsPath {
@@ -369,7 +370,13 @@ func backup(w http.ResponseWriter, r *http.Request, admin Admin) {
 	writeResult(w, http.StatusOK, saved, err)
 }
 
-func restore(w http.ResponseWriter, r *http.Request, admin Admin) {
+// RestoreTimeout limits the restore of one route, which writes to the state for each topic.
+const RestoreTimeout = 10 * time.Minute
+
+func (s *Server) restore(w http.ResponseWriter, r *http.Request, admin Admin) {
+	r, cancel := s.slow(w, r, RestoreTimeout)
+	defer cancel()
+
 	var body json.RawMessage
 	var saved controller.Saved
 	var result controller.Restored

@@ -172,6 +172,8 @@ func (s *Server) waitTime(r *http.Request) (wait time.Duration) {
 		wait, _ = s.parseWait(r.URL.Query(), "wait", 0)
 	case path == "/api/v1/events", path == "/api/v1/offsets/translate", strings.HasPrefix(path, "/api/v1/dead-letters/"):
 		wait = s.cfg.MaxWait // a stream is closed after this time, and the client reconnects with Last-Event-ID
+	case path == "/api/v1/restore":
+		wait = RestoreTimeout
 	case path == "/api/v1/sync/plan":
 		wait = SyncPlanTimeout
 	case path == "/api/v1/readiness", strings.HasPrefix(path, "/api/v1/cutovers"), strings.HasPrefix(path, "/api/v1/promotions"),

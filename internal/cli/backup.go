@@ -34,7 +34,7 @@ type routeBackup struct {
 	Name       string                  `json:"name,omitempty"`
 	Definition *control.RouteSpec      `json:"definition,omitempty"`
 	Topics     []controller.SavedTopic `json:"topics,omitempty"`
-	// Incomplete is set in the last object of a backup that lacks routes. That object has no other field.
+	// Incomplete is set in the last object of an incomplete backup. That object has no other field.
 	Incomplete string `json:"incomplete,omitempty"`
 
 	text json.RawMessage
@@ -105,30 +105,64 @@ func newBackup() *cobra.Command {
 				objects = append(objects, one.item)
 			}
 			text := []byte(strings.Join(objects, "\n"))
-			if err = errors.Join(found.err, incomplete(&list)); err != nil {
-				return "", writeIncomplete(file, text, err)
-			}
-			all, err := parseBackup(text)
-			if err != nil {
-				return "", fmt.Errorf("failed to parse the backup: %w", err)
-			}
-			return file.write(text, summarizeBackup(all)+" written")
+			return writeBackup(&file, text, errors.Join(found.err, incomplete(&list)), file.cmd.ErrOrStderr())
 		},
 	}.command())
 }
 
-// writeIncomplete writes a backup that lacks routes, and returns the error of the command. It does not replace the file
-// of --file, which may have the last backup of the missing routes.
-func writeIncomplete(file outputFile, text []byte, cause error) error {
-	if file.isSet() {
-		file.path += ".partial"
+// writeBackup writes a backup, and returns the result of the command. missing is the reason why the backup lacks routes, or
+// nil. An incomplete backup does not replace the file of --file, which may have the only backup of the missing parts.
+func writeBackup(file *outputFile, text []byte, missing error, stderr io.Writer) (string, error) {
+	all, err := parseBackup(text)
+	if err != nil {
+		return "", errors.Join(missing, fmt.Errorf("failed to parse the backup: %w", err))
 	}
-	last, _ := json.Marshal(routeBackup{Incomplete: cause.Error()}) // a string can always be encoded
-	done, err := file.write(fmt.Appendf(text, "\n%s", last), "the other routes were written")
-	if err == nil && done != "" {
-		err = errors.New(done)
+	replacement, err := compareWithFile(file, all)
+	if err != nil {
+		return "", errors.Join(missing, err)
 	}
-	return errors.Join(fmt.Errorf("the backup is incomplete: %w", cause), err)
+	if missing == nil && replacement.StateLost && replacement.Lacks != "" {
+		missing = fmt.Errorf("it lacks %s, so the state was lost after %s was written; run `causeway restore %[2]s`, "+
+			"or move that file away if you no longer need it", replacement.Lacks, file.path)
+	}
+
+	summary := summarizeBackup(all) + " written"
+	if missing != nil {
+		last, _ := json.Marshal(routeBackup{Incomplete: missing.Error()}) // a string can always be encoded
+		text = fmt.Appendf(text, "\n%s", last)
+		file = file.partial()
+		if replacement, err = compareWithFile(file, all); err != nil {
+			return "", errors.Join(missing, err)
+		}
+	}
+
+	kept, err := replacement.Keep(file.path)
+	if err != nil {
+		return "", errors.Join(missing, writeError("--file", file.path, err))
+	}
+	if kept != "" {
+		fmt.Fprintf(stderr, "warning: the earlier backup may have state that the new one lacks, and is kept as %s\n", kept)
+	}
+	done, err := file.write(text, summary)
+	if missing != nil {
+		return "", incompleteError("backup", missing, done, err)
+	}
+	return done, err
+}
+
+// compareWithFile returns what would be lost if a backup replaced the file of --file.
+func compareWithFile(file *outputFile, all []routeBackup) (controller.Replacement, error) {
+	if !file.isSet() {
+		return controller.Replacement{}, nil
+	}
+	routes := make([]controller.Saved, len(all))
+	for i := range all {
+		if err := json.Unmarshal(all[i].text, &routes[i]); err != nil {
+			return controller.Replacement{}, fmt.Errorf("failed to parse the backup: %w", err)
+		}
+	}
+	replacement, err := controller.CompareWithFile(file.path, routes)
+	return replacement, writeError("--file", file.path, err)
 }
 
 func newRestore() (cmd *cobra.Command) {
@@ -150,14 +184,34 @@ func newRestore() (cmd *cobra.Command) {
 			}
 			// A forward direction precedes its reverse direction, which may copy only the topics that the forward one has promoted.
 			slices.SortStableFunc(all, func(a, b routeBackup) int { return cmp.Compare(a.Name, b.Name) })
-			var errs []error
-			for i := range all { // a route whose cluster is down does not keep the others from being restored
-				errs = append(errs, restoreRoute(ctx, c, &all[i], cmd.ErrOrStderr()))
-			}
-			return fmt.Sprintf("%s: restored %s", args[0], summarizeBackup(all)), errors.Join(errs...)
+			err = restoreRoutes(ctx, c, all, cmd.ErrOrStderr())
+			return fmt.Sprintf("%s: restored %s", args[0], summarizeBackup(all)), err
 		},
 	}.command()
 	return coversAllRoutes(cmd)
+}
+
+// restoreRoutes restores every route of a backup. A route whose cluster is down does not keep the others from being restored.
+//
+// A backup cannot see that a run-time route has not been added again yet. The restore of the first route therefore stays
+// unfinished until all routes are restored, so that a backup in the meantime fails.
+func restoreRoutes(ctx context.Context, c *client.Client, all []routeBackup, stderr io.Writer) error {
+	addsRoutes := slices.ContainsFunc(all[1:], func(b routeBackup) bool { return b.Definition != nil })
+	first := slices.IndexFunc(all, func(b routeBackup) bool { return b.Name != "" })
+	if addsRoutes && first >= 0 {
+		all[first].text = append([]byte(`{"unfinished":true,`), all[first].text[1:]...) // the object has other fields
+	}
+
+	var errs []error
+	for i := range all {
+		errs = append(errs, restoreRoute(ctx, c, &all[i], stderr))
+	}
+	if err := errors.Join(errs...); err != nil || !addsRoutes || first < 0 {
+		return err
+	}
+
+	nothing := routeBackup{Name: all[first].Name, text: fmt.Appendf(nil, `{"v":%d}`, controller.SavedVersion)}
+	return restoreRoute(ctx, c, &nothing, stderr)
 }
 
 // leaderWait is how long a restore waits for the leader of a route that has just started.
@@ -167,7 +221,7 @@ const leaderWait = 20 * time.Second
 // checks of `causeway routes add`. It removes the topics that the leader has skipped from backup.Topics.
 func restoreRoute(ctx context.Context, c *client.Client, backup *routeBackup, stderr io.Writer) (err error) {
 	if backup.Incomplete != "" {
-		return errors.New("the backup lacks routes; restore them from another file with --route: " + backup.Incomplete)
+		return errors.New("the backup is incomplete; restore the rest from another file, with --route for a single route: " + backup.Incomplete)
 	}
 	own := backup.isOf(c.Route)
 	if own { // the name alone may select the other direction
@@ -180,7 +234,7 @@ func restoreRoute(ctx context.Context, c *client.Client, backup *routeBackup, st
 	}
 	var result controller.Restored
 	for deadline := time.Now().Add(leaderWait); err == nil; {
-		err = c.Send(ctx, http.MethodPost, "/api/v1/restore", backup.text, &result)
+		err = c.Waiting(api.RestoreTimeout).Send(ctx, http.MethodPost, "/api/v1/restore", backup.text, &result)
 		if !hasStatus(err, http.StatusServiceUnavailable) || time.Now().After(deadline) || !backoff.Sleep(ctx, time.Second) {
 			break
 		}

@@ -254,3 +254,66 @@ routes: [{name: ab, source: a, target: b, topics: {include: [orders]}}, {name: a
 	require.Equal(t, exitFailure, code, output)
 	r.run("restore --route ab "+r.file+".partial", "backup --route ab")
 }
+
+// Regression test: without --await-restore, a backup after the loss of the state replaced the last good one.
+func TestBackupAndExportFailAfterTheStateWasLost(t *testing.T) {
+	t.Parallel()
+	for name, row := range map[string]struct {
+		before, flags []string
+		// onlyFileShowsLoss is set if the route has recovered all its topics, and the target has no evidence of the rest.
+		onlyFileShowsLoss bool
+	}{
+		"checkpoints":    {},
+		"an added topic": {before: []string{"topics add manual", "wait"}, flags: []string{"--start", "target"}},
+		"a promotion":    {before: []string{"promote --yes --topics orders"}, flags: []string{"--start", "target"}},
+		"an added route": {
+			before: []string{"routes add extra --source source --target target --topics manual", "wait --topic manual"},
+			flags:  []string{"--start", "target"}, onlyFileShowsLoss: true,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRepairRig(t, "local", "orders", "clicks", "secret", "manual")
+			r.write(r.a, "orders", "clicks", "manual")
+			r.start()
+			r.run("wait")
+			r.run(row.before...)
+			r.run("backup --file " + r.file)
+			complete, err := os.ReadFile(r.file)
+			require.NoError(t, err)
+
+			r.loseState()
+			r.start(row.flags...)
+			if len(row.flags) > 0 {
+				r.run("wait --topic clicks")
+			}
+			lines := []string{"backup --file " + r.file, "backup", "offsets export --file " + r.file}
+			if row.onlyFileShowsLoss {
+				lines = lines[:1]
+			}
+			for _, line := range lines {
+				code, output := r.try(line)
+				require.Equal(t, exitFailure, code, "%s: %s", line, output)
+			}
+			kept, err := os.ReadFile(r.file)
+			require.NoError(t, err)
+			require.Equal(t, complete, kept)
+
+			r.run("restore "+r.file, "backup --file "+r.file)
+		})
+	}
+}
+
+func TestBackupSucceedsAfterTopicsAndRoutesWereRemoved(t *testing.T) {
+	t.Parallel()
+	r := newRepairRig(t, "local", "orders", "clicks", "secret", "manual", "audit")
+	r.write(r.a, "orders", "manual", "audit")
+	r.start()
+	r.run("wait", "topics add manual", "wait", "routes add extra --source source --target target --topics audit",
+		"wait --topic audit", "backup --file "+r.file)
+
+	r.run("routes remove --yes extra", "topics remove --yes manual", "topics remove --yes orders", "backup --file "+r.file)
+	kept, err := filepath.Glob(r.file + ".*")
+	require.NoError(t, err)
+	require.Len(t, kept, 1, "only the earlier file has the removed route")
+}

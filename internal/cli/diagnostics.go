@@ -12,6 +12,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"os"
 	"runtime"
 	"strconv"
 	"strings"
@@ -53,20 +54,30 @@ func newSupportBundle() (cmd *cobra.Command) {
 			if err != nil {
 				return "", err
 			}
-			if path == standardOutput {
-				_, err = cmd.OutOrStdout().Write(archive)
-				for _, failure := range collected.failures {
-					cmd.PrintErrln("warning:", failure)
-				}
-				return "", err
-			}
-			if err = program.ReplaceFile(path, archive); err != nil {
-				return "", writeError("--file", path, err)
-			}
-			return strings.Join(append([]string{path + ": support bundle written"}, collected.failures...), "\n  "), nil
+			return collected.write(cmd.OutOrStdout(), path, archive)
 		},
 	}.command()
 	return cmd
+}
+
+// write saves the archive, and returns the result of the command. An incomplete bundle is still useful, so it gets the
+// requested name unless it would replace a file.
+func (b *supportBundle) write(stdout io.Writer, path string, archive []byte) (done string, err error) {
+	info, statErr := os.Stat(path)
+	replaces := path != standardOutput && statErr == nil && info.Mode().IsRegular()
+	if replaces && len(b.failures) > 0 {
+		path += partialSuffix
+	}
+	if path == standardOutput {
+		_, err = stdout.Write(archive)
+	} else {
+		done = path + ": support bundle written"
+		err = writeError("--file", path, program.ReplaceFile(path, archive))
+	}
+	if len(b.failures) > 0 {
+		return "", incompleteError("support bundle", errors.New(strings.Join(b.failures, "\n")), done, err)
+	}
+	return done, err
 }
 
 // wholeList selects the largest page that the API allows.

@@ -200,7 +200,8 @@ causeway promote:
     causeway promote --reverse
 
 causeway backup:
-  text: The output has one JSON object for each route.
+  text: |
+    The output has one JSON object for each route. An incomplete backup exits with 1, and never replaces the file of `--file`.
   examples: causeway backup --file backup.json
 causeway dead-letters list:
   examples: causeway dead-letters list orders
@@ -211,6 +212,7 @@ causeway log-level get:
 causeway log-level set:
   examples: causeway log-level set debug
 causeway offsets export:
+  text: If an offset is unknown or the state of the route is incomplete, the command writes `FILE.partial` and exits with 1.
   examples: causeway offsets export --topics orders --file offsets.json
 causeway offsets import:
   examples: causeway offsets import offsets.json

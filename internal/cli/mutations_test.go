@@ -396,7 +396,12 @@ func TestOffsetsAreShownSavedAndSet(t *testing.T) {
 	require.Contains(t, stdout, "  committed: 120\n")
 
 	file := filepath.Join(t.TempDir(), "offsets.json")
-	require.Equal(t, file+": 2 offsets written; skipped 1 partition without a committed offset", runOK(t, base, "offsets export --file "+file))
+	exits(t, exitFailure, "offsets export --api", base)
+	exits(t, exitFailure, "offsets export --file "+file+" --api", base)
+	require.NoFileExists(t, file, "one offset is unknown")
+	require.FileExists(t, file+".partial")
+	mirror.partitions = mirror.partitions[:2]
+	require.Equal(t, file+": 2 offsets written", runOK(t, base, "offsets export --file "+file))
 	code, _, stderr = command(t.Context(), "offsets", "export", "--file", "/nowhere/off.json", "--api", base)
 	require.Equal(t, exitFailure, code)
 	require.Contains(t, stderr, `--file "/nowhere/off.json": cannot be written: no such file or directory`)

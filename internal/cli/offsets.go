@@ -32,6 +32,8 @@ type exportFile struct {
 	Route   string            `json:"route"`
 	Time    time.Time         `json:"time"`
 	Offsets []committedOffset `json:"offsets"`
+	// Incomplete is the reason why the file lacks offsets, or is empty.
+	Incomplete string `json:"incomplete,omitempty"`
 }
 
 // committedOffset is the source offset in a partition's checkpoint, which is the next offset to copy.
@@ -66,21 +68,40 @@ func newOffsetsExport() *cobra.Command {
 			file.flag(cmd)
 		},
 		do: func(ctx context.Context, c *client.Client, _ []string) (string, error) {
+			missing := checkState(ctx, c) // first, because a restore may finish while the partitions are listed
 			saved, unknown, err := export(ctx, c, &topics)
 			if err != nil {
 				return "", err
 			}
+			if unknown > 0 && missing == nil {
+				missing = fmt.Errorf("the committed offset is unknown for %s; `causeway partitions list` shows why, "+
+					"and --topics selects other topics", human.Plural(unknown, "partition"))
+			}
+			if missing != nil {
+				saved.Incomplete = missing.Error()
+			}
+
 			text, err := json.MarshalIndent(saved, "", "  ")
 			if err != nil {
 				return "", fmt.Errorf("failed to encode the offsets: %w", err)
 			}
 			summary := human.Plural(len(saved.Offsets), "offset") + " written"
-			if unknown > 0 {
-				summary += fmt.Sprintf("; skipped %s without a committed offset", human.Plural(unknown, "partition"))
+			if missing != nil {
+				done, err := file.partial().write(text, summary)
+				return "", incompleteError("export", missing, done, err)
 			}
 			return file.write(text, summary)
 		},
 	}.command()
+}
+
+// checkState returns an error if the route may have more partitions than it lists, for example during a restore. The leader
+// decides that for backups. Only a process without a controller has no such endpoint, and its view is marked if it is partial.
+func checkState(ctx context.Context, c *client.Client) error {
+	if err := c.Get(ctx, "/api/v1/backup", nil, new(json.RawMessage)); !client.IsNotFound(err) {
+		return err
+	}
+	return nil
 }
 
 // export returns the committed offsets, and the number of partitions that have none.

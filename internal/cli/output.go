@@ -73,6 +73,26 @@ func (f *outputFile) write(content []byte, summary string) (string, error) {
 	return "", err
 }
 
+// partial returns the destination of an incomplete document, which must not replace the last complete one.
+func (f *outputFile) partial() *outputFile {
+	other := *f
+	if f.isSet() {
+		other.path += partialSuffix
+	}
+	return &other
+}
+
+const partialSuffix = ".partial"
+
+// incompleteError returns the error of a command that has written an incomplete document. done and err are the results of
+// outputFile.write.
+func incompleteError(document string, cause error, done string, err error) error {
+	if err == nil && done != "" {
+		err = errors.New(done)
+	}
+	return errors.Join(fmt.Errorf("the %s is incomplete: %w", document, cause), err)
+}
+
 func (o *output) flag(cmd *cobra.Command) {
 	*o = "table"
 	cmd.Flags().VarP(o, "output", "o", "output format")

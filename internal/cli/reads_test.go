@@ -316,7 +316,7 @@ func TestAPartialViewIsMarked(t *testing.T) {
 		require.Contains(t, stderr, partialView, line)
 	}
 	path := filepath.Join(t.TempDir(), "bundle.tar.gz")
-	require.Contains(t, exits(t, exitOK, "support-bundle --file "+path, at), partialView)
+	require.Contains(t, exits(t, exitFailure, "support-bundle --file "+path, at), partialView)
 	files := readBundle(t, path)
 	require.Contains(t, files["failures.txt"], partialView)
 	require.Contains(t, files["route-default/partitions.json"], "orders")

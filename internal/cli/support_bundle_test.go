@@ -86,9 +86,10 @@ server: {listen: "127.0.0.1:0", pprof: true, auth: {token_file: %[4]q}}
 
 	// Without the token, the configuration and the profiles are missing, and the command says so.
 	code, stdout, stderr = command(t.Context(), "support-bundle", "--route", "healthy", "--file", path, "--api", api)
-	require.Equal(t, 0, code, stderr)
-	require.Contains(t, stdout, "route-healthy/config.yaml")
-	files = readBundle(t, path)
+	require.Equal(t, exitFailure, code, stdout)
+	require.Contains(t, stderr, "route-healthy/config.yaml")
+	require.Equal(t, files, readBundle(t, path), "the complete bundle is kept")
+	files = readBundle(t, path+".partial")
 	require.Contains(t, files, "route-healthy/status.json")
 	require.NotContains(t, files, "route-broken/status.json")
 	require.NotContains(t, files, "profiles/heap.pprof")

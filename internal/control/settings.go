@@ -40,7 +40,7 @@ type Topic struct {
 	Settings
 
 	Partitions map[int32]Settings `json:"partitions,omitempty"` // only partitions with their own settings
-	Digests    Digests            `json:"digests,omitempty"`    // only under a FingerprintKey
+	Digests    Digests            `json:"digests,omitempty"`    // only under a key that is not a topic name
 }
 
 // IsPaused reports whether a partition or its topic is paused.

@@ -382,9 +382,9 @@ func (w *Watch) fetchUpstream(ctx context.Context, requested map[string]map[int6
 	return before, nil
 }
 
-// fresh returns the loop marker entries that were renewed within staleAfter. That includes entries with a timestamp in
+// Fresh returns the loop marker entries that were renewed within staleAfter. That includes entries with a timestamp in
 // the future.
-func fresh(hops []Hop) []Hop {
+func Fresh(hops []Hop) []Hop {
 	oldest := time.Now().Add(-staleAfter).UnixMilli()
 	return slices.DeleteFunc(slices.Clone(hops), func(h Hop) bool { return h.Renewed < oldest })
 }
@@ -398,7 +398,7 @@ func (w *Watch) ownHop(topic string, c *watchedTopic) Hop {
 	if w.ends.Producer >= 0 {
 		h.Producers = c.ids.with(w.ends.Producer)
 	}
-	upstream := mapHops(fresh(w.upstream[topic]), func(h Hop, _ int) (Hop, bool) {
+	upstream := mapHops(Fresh(w.upstream[topic]), func(h Hop, _ int) (Hop, bool) {
 		h.Renewed, h.Producers, h.DroppedIDs = 0, nil, nil // only the next route downstream needs these fields
 		return h, true
 	}, 0)
@@ -422,7 +422,7 @@ func (w *Watch) evaluate() {
 		w.restoreFromMarker(topic, c)
 		producers[topic] = c.ids
 		hop := w.ownHop(topic, c)
-		hop.Upstream = fresh(w.upstream[topic])
+		hop.Upstream = Fresh(w.upstream[topic])
 		if why := Detect(Candidate{Hop: hop, Target: ClusterTopic{w.ends.Target, c.target}}); why != nil {
 			rejected[topic] = why
 		}
@@ -457,7 +457,7 @@ func (w *Watch) changedMarkers(topics map[string]string) map[string]string {
 		}
 	}
 	for target := range hops {
-		for _, h := range fresh(w.stored[target].Hops) {
+		for _, h := range Fresh(w.stored[target].Hops) {
 			if c := w.topics[h.Topic]; w.isOwnHop(h, h.Topic) && c != nil && c.target == target {
 				continue // this entry is rebuilt below, or removed
 			}

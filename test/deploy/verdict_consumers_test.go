@@ -400,7 +400,8 @@ func requireGrowth(t *testing.T, what string, value func() float64) {
 func (p *mirrorProcess) requirePartialBundle(t *testing.T, name string) {
 	t.Helper()
 	bundle := filepath.Join(t.TempDir(), "bundle.tar.gz")
-	p.succeed(t, "support-bundle", "--file", bundle)
+	exit, _, stderr := p.command(t, "support-bundle", "--file", bundle)
+	require.Equal(t, 1, exit, "the bundle is incomplete: %s", stderr)
 	names, err := exec.CommandContext(t.Context(), "tar", "-tzf", bundle).Output()
 	require.NoError(t, err)
 	for _, file := range []string{"status.json", "partitions.json", "events.json"} {

@@ -1,0 +1,111 @@
+package controller
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/internal/program"
+)
+
+// This file decides whether a new backup may replace an earlier one. A route that has continued after the loss of its state
+// is complete again, but only the earlier file has the topics, routes and settings that nobody has added again.
+
+// Replacement describes what would be lost if a new backup replaced a file.
+type Replacement struct {
+	// Lacks names one thing that only the file has, or is empty.
+	Lacks string
+	// StateLost is set if a route has lost its state since the file was written.
+	StateLost bool
+
+	suffix string
+}
+
+// CompareWithFile compares the routes of a new backup with the backup in a file. Nothing would be lost if the file does not
+// exist, or is not a backup.
+func CompareWithFile(path string, now []Saved) (Replacement, error) {
+	var r Replacement
+	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && !info.Mode().IsRegular() {
+		return r, nil
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return r, err
+	}
+
+	for objects := json.NewDecoder(bytes.NewReader(text)); ; {
+		var earlier Saved
+		if objects.Decode(&earlier) != nil || earlier.Version == 0 {
+			return r, nil //nolint:nilerr // the rest of the file is not a backup
+		}
+		r.suffix = "." + earlier.Time.Format("20060102T150405.000Z")
+		i := slices.IndexFunc(now, func(s Saved) bool { return s.Name == earlier.Name })
+		if i < 0 {
+			r.Lacks = "route " + earlier.Name
+		} else {
+			r.compare(&earlier, &now[i])
+		}
+	}
+}
+
+// compare adds the differences between two backups of a route. A store never loses a checkpoint or a document, and a route
+// keeps its producer ID, unless the state is lost.
+func (r *Replacement) compare(earlier, now *Saved) {
+	checkpoints := checkpointsOf(now.Store)
+	known := map[string]bool{}
+	for p := range checkpoints {
+		known[p.Topic] = true
+	}
+	for _, name := range now.Excluded {
+		known[name] = true
+	}
+	for i := range now.Topics {
+		known[now.Topics[i].Topic] = true
+	}
+	for i := range earlier.Topics {
+		if name := earlier.Topics[i].Topic; !known[name] { // on ZooKeeper, an operator may also have removed the topic
+			r.Lacks = fmt.Sprintf("topic %s of route %s", name, now.Name)
+			r.StateLost = r.StateLost || len(known) == 0
+		}
+	}
+
+	if earlier.Store == nil {
+		return
+	}
+	for p := range checkpointsOf(earlier.Store) {
+		if !checkpoints[p] {
+			r.Lacks = fmt.Sprintf("the checkpoint of %s of route %s", p, now.Name)
+			r.StateLost = true
+		}
+	}
+	if now.Store != nil {
+		producerID := earlier.Store.Route.ProducerID
+		otherProducer := producerID >= 0 && producerID != now.Store.Route.ProducerID
+		r.StateLost = r.StateLost || otherProducer || len(earlier.Store.Documents) > len(now.Store.Documents)
+	}
+}
+
+// Keep copies a file to a name with the time of its backup, if something would be lost without it. It returns that name,
+// or "". The file stays in place, so that a failure to replace it changes nothing.
+func (r Replacement) Keep(path string) (string, error) {
+	if r.Lacks == "" && !r.StateLost {
+		return "", nil
+	}
+	kept := path + r.suffix
+	if _, err := os.Stat(kept); err == nil { // an earlier attempt has made the copy, and may have replaced the file
+		return kept, nil
+	}
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	if err != nil {
+		return "", err
+	}
+	return kept, program.ReplaceFile(kept, text)
+}
