@@ -162,7 +162,7 @@ func (b *supportBundle) addProfiles(ctx context.Context, c *client.Client, cpuTi
 	for _, p := range profiles {
 		var content []byte
 		err := b.get(ctx, c.Waiting(cpuTime), "profiles/"+p[0], api.ProfilePath+p[1], &content)
-		if failed, ok := errors.AsType[*client.Error](err); ok && failed.Code == api.CodeProfilingDisabled {
+		if profilingDisabled(err) {
 			return
 		}
 		if err == nil {
@@ -171,11 +171,16 @@ func (b *supportBundle) addProfiles(ctx context.Context, c *client.Client, cpuTi
 	}
 }
 
-// get sends a request and records its failure. A 404 for a list is not a failure, because the lists that a process
-// serves depend on its role and its configuration.
+func profilingDisabled(err error) bool {
+	failed, ok := errors.AsType[*client.Error](err)
+	return ok && failed.Code == api.CodeProfilingDisabled
+}
+
+// get sends a request and records its failure. A 404 for a list or a profile is not a failure, because what a process
+// serves depends on its role and its configuration.
 func (b *supportBundle) get(ctx context.Context, c *client.Client, name, path string, into any) error {
 	err := c.Get(ctx, path, nil, into)
-	notServed := client.IsNotFound(err) && strings.HasSuffix(path, wholeList)
+	notServed := client.IsNotFound(err) && strings.HasSuffix(path, wholeList) || profilingDisabled(err)
 	if err != nil && !notServed {
 		b.failures = append(b.failures, "missing "+name+": "+redact.Text(err.Error()))
 	}

@@ -283,6 +283,10 @@ func (operatorOnly) Leader(context.Context) coordination.Leader {
 }
 func (operatorOnly) Loads() []controller.Load { return nil }
 
+func (operatorOnly) Backup(context.Context) (controller.Saved, error) {
+	return controller.Saved{Version: controller.SavedVersion}, nil
+}
+
 // leadership is one controller's view of the leader election.
 type leadership struct {
 	fleet  *fakeCluster // nil if another controller is the leader
