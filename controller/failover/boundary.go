@@ -122,14 +122,33 @@ func (c *Cluster) deleteFillers(ctx context.Context, p *cutPartition, permit fun
 		return logscan.CheckNoFillers(ctx, c.Client, p.Target)
 	}
 	log, err := c.open(ctx, p.Target, false)
-	if err != nil || log.Start >= p.Ending.End {
-		return err
-	} else if len(p.Ending.Foreign) > 0 {
-		return errors.New("records lie between the fillers")
-	} else if err := permit(p.Checkpoint.Partition.Topic, p.Target.Topic); err != nil {
+	if err != nil {
 		return err
 	}
-	return c.Client.DeleteRecords(ctx, log.Leader(), map[route.Partition]route.Offset{p.Target: p.Ending.End})
+
+	// The checkpoint may be older than the log, for example after a restore. The ending then includes copied records, which
+	// the lost source may no longer have. Only the log shows which batches are fillers.
+	fillersEnd := log.Start
+	sawRecord := false
+	err = log.Each(ctx, log.Start, p.Ending.End, func(b batch.Batch) (bool, error) {
+		switch {
+		case b.ProducerID() != padding.ProducerID:
+			sawRecord = true
+		case sawRecord:
+			return false, errors.New("records lie between the fillers")
+		default:
+			fillersEnd = b.NextOffset()
+		}
+		return true, nil
+	})
+	if err != nil || fillersEnd == log.Start {
+		return err
+	}
+
+	if err := permit(p.Checkpoint.Partition.Topic, p.Target.Topic); err != nil {
+		return err
+	}
+	return c.Client.DeleteRecords(ctx, log.Leader(), map[route.Partition]route.Offset{p.Target: fillersEnd})
 }
 
 // eachPartition calls find concurrently. Each source partition gets either a result or an error.
