@@ -348,6 +348,9 @@ func (m *Manager) GroupRules(ctx context.Context) (groupsync.Cutovers, error) {
 	for name := range s.returned {
 		rules.FailedBack[name] = true
 	}
+	rules.Returned = func(source route.Partition, target route.TopicID) route.Offset {
+		return s.returned[source.Topic].start(target, source.Partition)
+	}
 	return rules, nil
 }
 

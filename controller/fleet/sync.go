@@ -35,7 +35,7 @@ func (c *Controller) newGroupSync() *groupsync.Syncer {
 		Source: c.deps.Source.GroupSync, Target: c.deps.Target.GroupSync, Mirror: mirroredRoute{c.deps.Store, c},
 		Cutovers: func(ctx context.Context) (groupsync.Cutovers, error) { return c.cutovers.GroupRules(ctx) },
 
-		DeleteRecords: c.deps.Target.GroupSync.DeleteRecords,
+		PurgeCopies: c.deps.Target.GroupSync.PurgeCopies,
 	})
 }
 

@@ -20,23 +20,33 @@ func (r *round) purgeCopies(ctx context.Context, plans map[string]*plan) {
 	if r.req.Force != "" || len(r.req.Topics) > 0 || r.req.WithoutSource {
 		return
 	}
-	before := map[route.Partition]route.Offset{} // by target partition, which several source partitions may share
+	purges := map[route.Partition]groups.Purge{} // by target partition, which several source partitions may share
 	for name, topic := range r.topics {
 		names := groups.PurgingGroups(name)
 		for n := int32(0); n < topic.Partitions && len(names) > 0 && !topic.reversed; n++ {
 			source := route.Partition{Topic: name, Partition: n}
 			target := r.partition(source).target
 			limit := min(r.purgeLimit(source), r.readOnTarget(names, target, plans))
-			if other, shared := before[target]; !shared || limit < other {
-				before[target] = limit
+
+			purge, shared := purges[target]
+			if !shared || limit < purge.Before {
+				purge.Before = limit
 			}
+			checkpoint := r.partition(source).checkpoint
+			purge.Checkpoints = append(purge.Checkpoints, checkpoint)
+			if r.cutovers.Returned != nil {
+				purge.Returned = r.cutovers.Returned(source, checkpoint.TargetTopicID)
+			}
+			purges[target] = purge
 		}
 	}
-	maps.DeleteFunc(before, func(target route.Partition, offset route.Offset) bool {
-		return offset <= 0 || offset <= r.target.topics[target.Topic].Logs[target.Partition].Start
+
+	maps.DeleteFunc(purges, func(target route.Partition, purge groups.Purge) bool {
+		return purge.Before <= 0 || purge.Before <= r.target.topics[target.Topic].Logs[target.Partition].Start
 	})
-	if r.term.purgeErr = nil; len(before) > 0 {
-		r.term.purgeErr = r.deps.DeleteRecords(ctx, before)
+	r.term.purgeErr = nil
+	if len(purges) > 0 {
+		r.term.purgeErr = r.deps.PurgeCopies(ctx, purges)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -58,8 +59,8 @@ func TestPurgeOfACopyKeepsWhatAFailoverNeeds(t *testing.T) {
 			var deleted route.Offset
 			r.deps.Mirror = repartitionMirror{r}
 			r.deps.Cutovers = func(context.Context) (Cutovers, error) { return cutovers, nil }
-			r.deps.DeleteRecords = func(_ context.Context, before map[route.Partition]route.Offset) error {
-				deleted = max(deleted, before[p])
+			r.deps.PurgeCopies = func(_ context.Context, purges map[route.Partition]groups.Purge) error {
+				deleted = max(deleted, purges[p].Before)
 				return nil
 			}
 			if row.change != nil {

@@ -101,6 +101,9 @@ type Cutovers struct {
 	Ended bool
 	// FailedBack holds the topics that the route mirrors because of a failback.
 	FailedBack map[string]bool
+	// Returned returns the offset of a target topic at which the copy of a source partition began after a failback, or 0. It
+	// may be nil.
+	Returned func(source route.Partition, target route.TopicID) route.Offset
 	// Gaps holds the known gaps, including the accepted ones. A gap on the target must be listed before the route's
 	// checkpoint passes it.
 	Gaps map[string][]offsets.Gap
@@ -116,8 +119,8 @@ type Deps struct {
 	Mirror         Mirror
 	// Cutovers is called at the start of each round. It may be nil.
 	Cutovers func(ctx context.Context) (Cutovers, error)
-	// DeleteRecords is groups.Client.DeleteRecords for the target.
-	DeleteRecords func(ctx context.Context, before map[route.Partition]route.Offset) error
+	// PurgeCopies is groups.Client.PurgeCopies for the target.
+	PurgeCopies func(ctx context.Context, purges map[route.Partition]groups.Purge) error
 }
 
 // Syncer syncs the consumer groups of one route. Its methods are safe for concurrent use.

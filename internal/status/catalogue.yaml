@@ -1013,7 +1013,8 @@
   summary: the copies of repartition topics are not purged, so they grow without a limit
   remedy: >-
     Add the `application.id` of the Kafka Streams application to `route.sync.groups.include` (`--groups`), and grant the
-    mirror `Delete` on the repartition topics of the target. Then wait for the next round of group sync.
+    mirror `Read` and `Delete` on the repartition topics of the target. Then wait for the next round of group sync. A purge
+    stops at a record of another producer; delete it with `kafka-delete-records.sh` if it is not needed.
   ignorable: true
 
 # Blockers and warnings that only the plan of a cutover has. A plan also uses some of the codes above.

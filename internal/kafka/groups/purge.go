@@ -3,14 +3,20 @@ package groups
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"regexp"
 	"slices"
+	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // Kafka Streams purges its repartition topics: it deletes the records below its committed offsets with DeleteRecords.
@@ -78,28 +84,88 @@ func (c *Client) Purged(ctx context.Context, starts map[route.Partition]route.Of
 	return purged, err
 }
 
-// DeleteRecords deletes the records below the given offsets, with one request to each leader.
-func (c *Client) DeleteRecords(ctx context.Context, before map[route.Partition]route.Offset) error {
-	topics := map[string]bool{}
-	for p := range before {
-		topics[p.Topic] = true
-	}
-	names := slices.Collect(maps.Keys(topics))
-	m, err := c.metadata(ctx, names)
-	if err != nil {
-		return err
-	}
+// Purge describes the copies that may be deleted from a partition.
+type Purge struct {
+	// Before is the offset below which the source has deleted the originals.
+	Before route.Offset
+	// Checkpoints belong to the source partitions that are copied into the partition. They identify the copies.
+	Checkpoints []offsets.Checkpoint
+	// Returned is the offset at which the route began to write after a failback, or 0. The cutovers have compared the
+	// records before it with the other cluster, and have listed the differences as known gaps.
+	Returned route.Offset
+}
+
+// ErrNotACopy means that a purge has stopped at a record that the route has not written.
+var ErrNotACopy = errors.New("another producer has written a record, which may have no other copy; " +
+	"if it is not needed, delete it with kafka-delete-records.sh")
+
+const (
+	// purgeScanTimeout limits how long a purge reads logs. The next purge continues where this one has stopped.
+	purgeScanTimeout = 5 * time.Second
+	concurrentScans  = 8
+)
+
+// PurgeCopies deletes the copies at the start of each partition. DeleteRecords can only delete a prefix of a log, so it
+// stops at the first record of an application or of another route, and then returns ErrNotACopy.
+func (c *Client) PurgeCopies(ctx context.Context, purges map[route.Partition]Purge) error {
+	logs := logscan.OpenAll(ctx, c.wire, slices.Collect(maps.Keys(purges)))
+	defer logs.Close()
+	scanning, cancel := context.WithTimeout(ctx, purgeScanTimeout)
+	defer cancel()
+
+	var mu sync.Mutex
 	byLeader := map[int32]map[route.Partition]route.Offset{}
-	for p, leader := range m.Leaders(names) {
-		if offset, wanted := before[p]; wanted && byLeader[leader] == nil {
-			byLeader[leader] = map[route.Partition]route.Offset{p: offset}
-		} else if wanted {
-			byLeader[leader][p] = offset
-		}
+	var scans errgroup.Group
+	scans.SetLimit(concurrentScans)
+	for p, purge := range purges {
+		scans.Go(func() error {
+			log, err := logs.Log(p, false)
+			if err != nil {
+				return err
+			}
+			end, err := purge.endOfCopies(scanning, log)
+			if end > log.Start {
+				mu.Lock()
+				defer mu.Unlock()
+				if byLeader[log.Leader()] == nil {
+					byLeader[log.Leader()] = map[route.Partition]route.Offset{}
+				}
+				byLeader[log.Leader()][p] = end
+			}
+			return err
+		})
 	}
+	scanErr := scans.Wait()
+
 	var requests errgroup.Group
-	for leader, some := range byLeader {
-		requests.Go(func() error { return c.wire.DeleteRecords(ctx, leader, some) })
+	for leader, before := range byLeader {
+		requests.Go(func() error { return c.wire.DeleteRecords(ctx, leader, before) })
 	}
-	return requests.Wait()
+	return errors.Join(scanErr, requests.Wait())
+}
+
+// endOfCopies returns the offset below which a log is known to have only copies, but at most p.Before. The offset is also
+// valid together with an error.
+func (p Purge) endOfCopies(ctx context.Context, log logscan.Log) (route.Offset, error) {
+	limit := min(p.Before, log.End)
+	end := min(limit, max(log.Start, p.Returned))
+	err := log.Each(ctx, end, limit, func(b batch.Batch) (bool, error) {
+		i := slices.IndexFunc(p.Checkpoints, func(c offsets.Checkpoint) bool { return c.ProducerID == b.ProducerID() })
+		if i < 0 {
+			return false, ErrNotACopy
+		}
+		end = min(limit, b.NextOffset())
+		return !isContiguousUpTo(&p.Checkpoints[i], b), nil
+	})
+	if err != nil {
+		return end, err
+	}
+	return limit, nil
+}
+
+// isContiguousUpTo reports whether the route's sequence numbers account for every offset from one of its batches to its
+// checkpoint. No other producer can then have written in between, so the usual purge reads only one batch.
+func isContiguousUpTo(c *offsets.Checkpoint, b batch.Batch) bool {
+	sameEpoch := c.Idempotent() && b.ProducerEpoch() == c.ProducerEpoch
+	return sameEpoch && offsets.Ahead(b.BaseSequence(), c.Sequence) == int64(c.TargetOffset-b.BaseOffset())
 }
