@@ -26,7 +26,7 @@ type fakeDeps struct {
 	ignored atomic.Bool // the lower value never applies
 }
 
-func (f *fakeDeps) CheckCompactionLag(context.Context, string, string) error { return f.denied }
+func (f *fakeDeps) CheckCompactionLag(context.Context, string) error { return f.denied }
 func (f *fakeDeps) LowerCompactionLag(context.Context, string, time.Duration) (bool, error) {
 	f.lowered.Store(true)
 	return !f.ignored.Load(), nil

@@ -231,7 +231,7 @@ func (j *job) deleteRecords(ctx context.Context, log targetLog, before route.Off
 	case errors.Is(err, kerr.PolicyViolation):
 		// Another worker restores the policy when its own partition is done, so this can happen more than once.
 		j.changedPolicy = true // the change may be applied even if its request fails
-		if err := j.deps.Policies.AllowDeleteRecords(ctx, j.Source.Topic, j.Target.Topic); err != nil {
+		if err := j.deps.Policies.AllowDeleteRecords(ctx, j.Target.Topic); err != nil {
 			return err
 		}
 		if j.policyChanges++; j.policyChanges < maxQuietPolicyChanges {
@@ -267,7 +267,7 @@ func (j *job) restorePolicy(ctx context.Context) error {
 	if j.CopyTo < 0 || !j.changedPolicy && !topicconfig.Compacts(j.Configs) {
 		return nil
 	}
-	return j.deps.Policies.RestoreCleanupPolicy(ctx, j.Source.Topic, j.Target.Topic, j.changedPolicy)
+	return j.deps.Policies.RestoreCleanupPolicy(ctx, j.Target.Topic, j.changedPolicy)
 }
 
 func (j *job) setReached(offset route.Offset) {

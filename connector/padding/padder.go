@@ -47,11 +47,11 @@ func DefaultConfig() Config {
 type CleanupPolicies interface {
 	// AllowDeleteRecords changes the policy without changing which records the topic retains. It returns a *status.HaltError
 	// if a retry cannot help.
-	AllowDeleteRecords(ctx context.Context, source, target string) error
+	AllowDeleteRecords(ctx context.Context, target string) error
 	// RestoreCleanupPolicy undoes the change that any worker has made. changed is set if the caller has made one.
-	RestoreCleanupPolicy(ctx context.Context, source, target string, changed bool) error
+	RestoreCleanupPolicy(ctx context.Context, target string, changed bool) error
 
-	CheckCompactionLag(ctx context.Context, source, target string) error
+	CheckCompactionLag(ctx context.Context, target string) error
 	LowerCompactionLag(ctx context.Context, target string, age time.Duration) (applies bool, err error)
 	RestoreCompactionLag(ctx context.Context, source, target string, changed bool) error
 }

@@ -81,7 +81,7 @@ func (c *copier) checkTarget(ctx context.Context, target logscan.Log) error {
 	if err := c.deps.Target.CheckMarkers(ctx); err != nil {
 		return err
 	}
-	return c.deps.Policies.CheckCompactionLag(ctx, c.Source.Topic, c.Target.Topic)
+	return c.deps.Policies.CheckCompactionLag(ctx, c.Target.Topic)
 }
 
 // estimate describes the gaps in a range of source offsets.

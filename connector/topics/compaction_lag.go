@@ -12,17 +12,16 @@ import (
 
 const maxLag = topicconfig.MaxCompactionLagMs
 
-// CheckCompactionLag returns a *status.HaltError if the max.compaction.lag.ms of a target topic cannot be lowered and
-// restored. It changes nothing.
-func (m *Manager) CheckCompactionLag(ctx context.Context, source, target string) error {
-	configs, errs := m.describeConfigs(ctx, m.deps.TargetAdmin, []string{target})
-	desired, err := m.desiredConfigs(ctx, source, target)
-	if err = cmp.Or(errs[target], err); err == nil {
-		current := configs[target][maxLag]
-		if current != cmp.Or(desired[maxLag], topicconfig.Unlimited) && !topicconfig.HasTemporaryLag(configs[target]) {
-			return status.TargetTopicUnusable.Haltf("the %s of target topic %s differs from the source's, and could not be restored", maxLag, target)
-		}
-		err = m.deps.TargetAdmin.AlterTopicConfigs(ctx, map[string]map[string]string{target: lowered(configs[target], 0)}, true)[target]
+func lagConfigs() temporaryConfigs {
+	return temporaryConfigs{name: "compaction-lag", keys: []string{maxLag}, inEffect: topicconfig.HasTemporaryLag}
+}
+
+// CheckCompactionLag returns a *status.HaltError if the max.compaction.lag.ms of a target topic cannot be lowered. It changes
+// nothing.
+func (m *Manager) CheckCompactionLag(ctx context.Context, target string) error {
+	now, err := m.observe(ctx, lagConfigs(), target)
+	if err == nil {
+		err = m.deps.TargetAdmin.AlterTopicConfigs(ctx, map[string]map[string]string{target: lowered(now.effective, 0)}, true)[target]
 	}
 	if rejected(err) {
 		return status.TargetTopicUnusable.Halt(err)
@@ -41,24 +40,30 @@ func lowered(configs map[string]string, age time.Duration) map[string]string {
 // lowers it if not. The next append then rolls that record's segment, and the log cleaner ignores
 // min.cleanable.dirty.ratio for it (KIP-354).
 func (m *Manager) LowerCompactionLag(ctx context.Context, target string, age time.Duration) (applies bool, err error) {
-	configs, errs := m.describeConfigs(ctx, m.deps.TargetAdmin, []string{target})
-	current, err := strconv.ParseInt(configs[target][maxLag], 10, 64)
-	if err = cmp.Or(errs[target], err); err != nil {
+	now, err := m.observe(ctx, lagConfigs(), target)
+	if err != nil {
 		return false, err
 	}
-	wanted := lowered(configs[target], age)
+	current, err := strconv.ParseInt(now.effective[maxLag], 10, 64)
+	if err != nil {
+		return false, err
+	}
+	wanted := lowered(now.effective, age)
 	if lag, _ := strconv.ParseInt(wanted[maxLag], 10, 64); current > lag {
-		return false, m.setConfigs(ctx, target, wanted)
+		return false, m.changeTemporarily(ctx, lagConfigs(), target, now, wanted)
 	}
 	return current < age.Milliseconds(), nil
 }
 
 // RestoreCompactionLag undoes the LowerCompactionLag of any worker. The argument changed is as for RestoreCleanupPolicy.
 func (m *Manager) RestoreCompactionLag(ctx context.Context, source, target string, changed bool) error {
-	configs, errs := m.describeConfigs(ctx, m.deps.TargetAdmin, []string{target})
-	if !changed && !topicconfig.HasTemporaryLag(configs[target]) {
-		return errs[target]
+	unknown, err := m.restoreOwnValues(ctx, lagConfigs(), target, changed)
+	if err != nil || !unknown {
+		return err
 	}
+
+	// The state was lost, or another route has lowered the value. It must not stay low, because the topic would keep
+	// rolling segments.
 	desired, err := m.desiredConfigs(ctx, source, target)
 	if err != nil {
 		return err

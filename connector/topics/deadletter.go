@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"strconv"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -18,7 +20,7 @@ import (
 func (m *Manager) WriteDeadLetter(ctx context.Context, pair *Pair, topic string, source route.Partition, b batch.Batch) error {
 	err := m.writeDeadLetter(ctx, pair, topic, source, b)
 	if errors.Is(err, wire.ErrTooLarge) { // raise the limit, because the dead-letter topic must accept oversized records
-		if err = m.deps.TargetAdmin.SetTopicConfig(ctx, topic, maxMessageBytes, limitFor(len(b))); err == nil {
+		if err = m.raiseDeadLetterLimit(ctx, topic, len(b)); err == nil {
 			err = m.writeDeadLetter(ctx, pair, topic, source, b)
 		}
 	}
@@ -26,6 +28,23 @@ func (m *Manager) WriteDeadLetter(ctx context.Context, pair *Pair, topic string,
 		return status.TargetTopicUnusable.Halt(err)
 	}
 	return err
+}
+
+// raiseDeadLetterLimit never lowers max.message.bytes. A broker also rejects a batch as too large because of segment.bytes,
+// and another worker may have raised the limit further in the meantime.
+func (m *Manager) raiseDeadLetterLimit(ctx context.Context, topic string, batchBytes int) error {
+	configs, errs := m.deps.TargetAdmin.DescribeTopicConfigs(ctx, []string{maxMessageBytes}, topic)
+	if errs[topic] != nil {
+		return errs[topic]
+	}
+	limit, err := strconv.Atoi(configs[topic][maxMessageBytes])
+	if err != nil {
+		return fmt.Errorf("read the %s of topic %s: %w", maxMessageBytes, topic, err)
+	}
+	if batchBytes <= limit {
+		return nil
+	}
+	return m.deps.TargetAdmin.SetTopicConfig(ctx, topic, maxMessageBytes, limitFor(batchBytes))
 }
 
 func (m *Manager) writeDeadLetter(ctx context.Context, pair *Pair, topic string, source route.Partition, b batch.Batch) error {

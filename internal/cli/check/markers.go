@@ -178,7 +178,7 @@ func (p *checker) checkFillers(target *clusterInfo, t *topicPair, backlog gapSam
 	default:
 		p.add(result{OK, preserveKey, "true", fmt.Sprintf(
 			"estimated from samples, the first copy needs %s fillers, which take about %s and up to %s on each replica until the log cleaner has run; "+
-				"the target topic must be empty, allow AlterConfigs, and have the source's max.compaction.lag.ms",
+				"the target topic must be empty and allow AlterConfigs",
 			human.Count(int64(missing)), time.Duration(missing/padding.CompactedOffsetsPerSecond+1)*time.Second, human.Bytes(missing*fillerBytes)), ""}, t.Source)
 		return true
 	}

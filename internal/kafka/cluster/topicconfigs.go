@@ -107,6 +107,9 @@ func settingsOf(result *sarama.ConfigResourceResult) (TopicSettings, error) {
 	return s, nil
 }
 
+// Inherit is a value for AlterTopicConfigs. It deletes the config of the topic, so that the broker's default applies.
+const Inherit = "\x00inherit"
+
 // AlterTopicConfigs sets configs, given by topic and key, and leaves all other configs unchanged. It returns the errors
 // by topic. The broker applies either all changes of a topic or none. With validateOnly, nothing is changed.
 func (a *Admin) AlterTopicConfigs(ctx context.Context, changes map[string]map[string]string, validateOnly bool) map[string]error {
@@ -140,6 +143,9 @@ func (s *session) alterTopicConfigs(topics []string, changes map[string]map[stri
 		entries := map[string]sarama.IncrementalAlterConfigsEntry{}
 		for key, value := range changes[topic] {
 			entries[key] = sarama.IncrementalAlterConfigsEntry{Operation: sarama.IncrementalAlterConfigsOperationSet, Value: &value}
+			if value == Inherit {
+				entries[key] = sarama.IncrementalAlterConfigsEntry{Operation: sarama.IncrementalAlterConfigsOperationDelete}
+			}
 		}
 		request.Resources = append(request.Resources, &sarama.IncrementalAlterConfigsResource{
 			Type: sarama.TopicResource, Name: topic, ConfigEntries: entries,
@@ -179,6 +185,7 @@ func (s *session) replaceTopicConfigs(topic string, changes map[string]string, v
 			current.hiddenOverride, sarama.ErrUnsupportedVersion)
 	}
 	maps.Copy(current.Overrides, changes)
+	maps.DeleteFunc(current.Overrides, func(_, value string) bool { return value == Inherit })
 	entries := make(map[string]*string, len(current.Overrides))
 	for key, value := range current.Overrides {
 		entries[key] = &value
