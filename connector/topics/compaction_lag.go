@@ -21,7 +21,8 @@ func lagConfigs() temporaryConfigs {
 func (m *Manager) CheckCompactionLag(ctx context.Context, target string) error {
 	now, err := m.observe(ctx, lagConfigs(), target)
 	if err == nil {
-		err = m.deps.TargetAdmin.AlterTopicConfigs(ctx, map[string]map[string]string{target: lowered(now.effective, 0)}, true)[target]
+		change := map[string]map[string]string{target: lowered(now.effective, 0)}
+		err = m.deps.TargetAdmin.AlterTopicConfigs(ctx, change, true)[target]
 	}
 	if rejected(err) {
 		return status.TargetTopicUnusable.Halt(err)

@@ -18,14 +18,15 @@ func compactWithDeleteRecords() map[string]string {
 
 func cleanupConfigs() temporaryConfigs {
 	values := compactWithDeleteRecords()
-	return temporaryConfigs{name: "cleanup", keys: slices.Collect(maps.Keys(values)), inEffect: func(configs map[string]string) bool {
+	inEffect := func(configs map[string]string) bool {
 		for key, value := range values {
 			if configs[key] != value {
 				return false
 			}
 		}
 		return true
-	}}
+	}
+	return temporaryConfigs{name: "cleanup", keys: slices.Collect(maps.Keys(values)), inEffect: inEffect}
 }
 
 // AllowDeleteRecords makes a target topic with cleanup.policy=compact accept DeleteRecords. It returns a *status.HaltError if

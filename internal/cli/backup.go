@@ -221,7 +221,7 @@ const leaderWait = 20 * time.Second
 // checks of `causeway routes add`. It removes the topics that the leader has skipped from backup.Topics.
 func restoreRoute(ctx context.Context, c *client.Client, backup *routeBackup, stderr io.Writer) (err error) {
 	if backup.Incomplete != "" {
-		return errors.New("the backup is incomplete; restore the rest from another file, with --route for a single route: " + backup.Incomplete)
+		return errors.New("the backup is incomplete; restore the rest from another file with --route: " + backup.Incomplete)
 	}
 	own := backup.isOf(c.Route)
 	if own { // the name alone may select the other direction

@@ -317,3 +317,16 @@ func TestBackupSucceedsAfterTopicsAndRoutesWereRemoved(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, kept, 1, "only the earlier file has the removed route")
 }
+
+func TestBackupFailsIfTheStateTopicIsDeletedWhileTheMirrorRuns(t *testing.T) {
+	t.Parallel()
+	r := newRepairRig(t, "kafka", "orders", "clicks", "secret")
+	r.write(r.a, "orders")
+	r.start()
+	r.run("wait", "backup")
+	_, err := r.admin(r.b).DeleteTopic(t.Context(), stateTopic)
+	require.NoError(t, err)
+
+	code, output := r.try("backup")
+	require.Equal(t, exitFailure, code, output)
+}

@@ -96,7 +96,7 @@ func newOffsetsExport() *cobra.Command {
 }
 
 // checkState returns an error if the route may have more partitions than it lists, for example during a restore. The leader
-// decides that for backups. Only a process without a controller has no such endpoint, and its view is marked if it is partial.
+// decides that for backups. A process without a controller has no such endpoint, but marks a partial view.
 func checkState(ctx context.Context, c *client.Client) error {
 	if err := c.Get(ctx, "/api/v1/backup", nil, new(json.RawMessage)); !client.IsNotFound(err) {
 		return err

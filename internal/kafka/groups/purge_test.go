@@ -69,7 +69,8 @@ func TestPurgeDeletesOnlyCopies(t *testing.T) {
 				}
 			}
 
-			client, err := NewClient(cluster.Config{Name: "target", Bootstrap: fake.ListenAddrs()}, time.Minute, hclog.NewNullLogger())
+			cfg := cluster.Config{Name: "target", Bootstrap: fake.ListenAddrs()}
+			client, err := NewClient(cfg, time.Minute, hclog.NewNullLogger())
 			require.NoError(t, err)
 			t.Cleanup(client.Close)
 			purge := Purge{Before: 4, Checkpoints: []offsets.Checkpoint{checkpoint}, Returned: row.returned}
