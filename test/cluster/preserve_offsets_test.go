@@ -40,7 +40,7 @@ func TestCompactedTopicIsPaddedByWorkersThatAreKilled(t *testing.T) {
 	require.NoError(t, l.kafka.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(t.Context(), records...).FirstErr())
 	l.kafka.SetTopicConfig(t, topic, "cleanup.policy", "compact")
 	// With such small batches, the padding cannot finish before the kill.
-	l.kafka.CreateTopic(t, copied, 2, map[string]string{"cleanup.policy": "compact", "max.message.bytes": "150"})
+	l.kafka.CreateTopic(t, copied, 2, map[string]string{"cleanup.policy": "compact", "retention.ms": "9000000", "max.message.bytes": "150"})
 	var workers []*worker
 	for _, id := range []string{"one", "two", "three", "four"} {
 		workers = append(workers, newWorker(t, id, preserving(workerConfig(l, id, l.zookeeper.Addr()))))
@@ -72,7 +72,7 @@ func TestCompactedTopicIsPaddedByWorkersThatAreKilled(t *testing.T) {
 	b.caughtUp(t, topic)
 	kafkatest.RequireSameOffsets(t, l.kafka.Bootstrap(), l.kafka.Bootstrap(), topic, copied)
 	require.Eventually(t, func() bool {
-		return l.kafka.TopicConfig(t, copied, "cleanup.policy") == "compact" && l.kafka.TopicConfig(t, copied, "retention.ms") == "7200000"
+		return l.kafka.TopicConfig(t, copied, "cleanup.policy") == "compact" && l.kafka.TopicConfig(t, copied, "retention.ms") == "9000000"
 	}, catchUpTimeout, poll)
 	workers[2].stop(t)
 	workers[3].stop(t)
