@@ -22,7 +22,7 @@ func (c *Controller) newCutovers() *failover.Manager {
 	cfg := failover.DefaultConfig()
 	cfg.AtLeastOnce, cfg.Spills = c.file.AtLeastOnce(), c.file.Worker.Spill.MaxBytes > 0
 	cfg.ReadOnly, cfg.CreatesTopics = c.file.Server.ReadOnly, c.file.Route.Topics.Create
-	cfg.AddsPartitions = c.file.Route.Topics.Create
+	cfg.AddsPartitions = c.file.Route.Topics.AddsPartitions()
 	cfg.SyncsConfigs = c.file.Route.Sync.Configs.Enabled
 	records := func(topic string) func(*batch.Record) (batch.Verdict, error) {
 		return mappingOf(c.deps.Handler, topic).Records
