@@ -169,9 +169,10 @@ func (c Config) fetcher(rack string) fetcher.Config {
 }
 
 func (c Config) topics() topics.Config {
+	c.TopicConfigs.TwoWay = c.TopicConfigs.TwoWay || c.DropLoops
 	return topics.Config{
 		Create: c.CreateTopics, ReplicationFactor: c.ReplicationFactor, Policy: c.TopicConfigs, Selection: c.Selection,
-		RequestTimeout: requestTimeout,
+		RequestTimeout: requestTimeout, JoinWait: 2 * requestTimeout,
 	}
 }
 

@@ -28,6 +28,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
 	"github.com/causeway-mirror/causeway/internal/spill"
+	"github.com/causeway-mirror/causeway/internal/writers"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/producer"
@@ -141,6 +142,7 @@ func (c *Connector) buildComponents() {
 	c.topics = topics.NewManager(cfg.topics(), topics.Deps{
 		Log: deps.Log, Events: deps.Events, Handler: deps.Handler, Store: deps.Store,
 		Source: c.source, Target: c.target, SourceAdmin: deps.Source.DataAdmin, TargetAdmin: deps.Target.DataAdmin,
+		Writers: writers.NewRegistry(deps.Route, deps.Source.Config.Bootstrap, deps.Target.Groups, deps.Store),
 	})
 	c.conflicts = topics.NewConflictMonitor(c.topics, c.topicAssignment)
 	c.padder = padding.New(cfg.Padding, padding.Deps{

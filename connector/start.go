@@ -256,7 +256,31 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 	if err != nil {
 		return err
 	}
-	return a.claimTopics(ctx)
+	if err = a.claimTopics(ctx); err != nil {
+		return err
+	}
+	a.joinTargets(ctx)
+	return nil
+}
+
+// joinTargets calls topics.Manager.Join for the topics that the route has not written yet, and removes those that must wait.
+// A topic with a checkpoint never waits, because Join needs the group coordinators and copying does not.
+func (a *startAttempt) joinTargets(ctx context.Context) {
+	var parts []route.Partition
+	for _, t := range a.topics {
+		parts = append(parts, sourcesOf(t.parts)...)
+	}
+	stored, _ := a.c.deps.Store.Load(ctx, parts) // an error is reported later, when the partitions start
+	unwritten := slices.DeleteFunc(a.pairs(), func(pair *topics.Pair) bool {
+		return slices.ContainsFunc(a.topics[pair.Mapping.Source].parts, func(p *partition) bool {
+			checkpoint, found := stored[p.source]
+			return found && !checkpoint.TargetTopicID.Differs(pair.Target.ID)
+		})
+	})
+	for name, reason := range a.c.topics.Join(ctx, unwritten) {
+		a.c.markWaiting(a.topics[name].parts, starting, reason)
+		delete(a.topics, name)
+	}
 }
 
 // admit excludes the topics that Deps.Admit rejects.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
@@ -229,7 +230,8 @@ func (m *Manager) readConflicts(ctx context.Context, targets []string, local Gro
 	sources := m.describeSources(ctx, groups)
 	configs, errs := m.describeConfigs(ctx, m.deps.TargetAdmin, targets)
 	meta, err := m.deps.Target.Metadata(ctx, targets...)
-	states, synced := make(map[string]configState, len(targets)), m.syncedTopics(ctx)
+	states := make(map[string]configState, len(targets))
+	view := m.newSyncView(ctx)
 	for _, target := range targets {
 		state := configState{readAt: readAt, err: cmp.Or(err, sources[target].err, errs[target])}
 		switch {
@@ -237,16 +239,37 @@ func (m *Manager) readConflicts(ctx context.Context, targets []string, local Gro
 			state.err = fmt.Errorf("target topic %s: %w", target, ErrUnknown)
 		case state.err == nil:
 			have := topicconfig.Target{Partitions: int32(len(meta.Topics[target].Partitions)), Configs: configs[target]}
-			state.conflicts = m.cfg.Policy.Conflicts(sources[target].topics, have)
-			for _, c := range state.conflicts {
-				if m.cfg.Policy.Changes(sources[target].topics, have)[c.Key] != "" && synced(target, meta.Topics[target].ID) {
-					state.syncing = append(state.syncing, c.Key)
-				}
-			}
+			state.conflicts, state.syncing = view.conflicts(target, meta.Topics[target].ID, sources[target], have)
 		}
 		states[target] = state
 	}
 	return states
+}
+
+// conflicts returns configState.conflicts and configState.syncing for one target topic.
+func (v syncView) conflicts(
+	name string, id route.TopicID, sources sourceSet, have topicconfig.Target,
+) (conflicts []topicconfig.Conflict, syncing []string) {
+	policy := v.manager.cfg.Policy
+	conflicts = policy.Conflicts(sources.topics, have)
+	// Only retention.bytes can be enough for this route, and too low for all routes together.
+	limitsSize := !topicconfig.SameValue(cmp.Or(have.Configs[topicconfig.RetentionBytes], "-1"), "-1")
+	if len(conflicts) == 0 && (!limitsSize || !v.wasShared(name)) {
+		return nil, nil
+	}
+
+	others := v.others(name, id, sources)
+	policy = policy.SharedWith(others)
+	conflicts = slices.DeleteFunc(policy.Conflicts(sources.topics, have), func(c topicconfig.Conflict) bool {
+		return c.Effect == topicconfig.KeepsMore && v.wasShared(name)
+	})
+	changes := policy.Changes(sources.topics, have)
+	for _, c := range conflicts {
+		if changes[c.Key] != "" && v.synced(name, id, others) {
+			syncing = append(syncing, c.Key)
+		}
+	}
+	return conflicts, syncing
 }
 
 func conflictEvent(source, message, reason string) events.Event {

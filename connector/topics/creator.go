@@ -31,6 +31,10 @@ type Topic struct {
 	Name       string
 	Partitions int32
 	Sources    []topicconfig.Source
+	// ReplicationFactor replaces Creator.ReplicationFactor, unless it is 0.
+	ReplicationFactor int16
+	// Configs are set in addition to those that the policy asks for.
+	Configs map[string]string
 }
 
 // Result is the outcome for one topic.
@@ -77,9 +81,10 @@ type attempt struct {
 func (c Creator) Create(ctx context.Context, topics []Topic) map[string]Result {
 	attempts := make([]*attempt, len(topics))
 	for i, t := range topics {
+		desired := c.Policy.Desired(t.Sources, topicconfig.Target{Partitions: t.Partitions, Configs: c.Defaults})
 		attempts[i] = &attempt{sources: t.Sources, spec: cluster.TopicSpec{
-			Name: t.Name, Partitions: t.Partitions, ReplicationFactor: cmp.Or(c.ReplicationFactor, -1),
-			Configs: c.Policy.Desired(t.Sources, topicconfig.Target{Partitions: t.Partitions, Configs: c.Defaults}),
+			Name: t.Name, Partitions: t.Partitions, ReplicationFactor: cmp.Or(t.ReplicationFactor, c.ReplicationFactor, -1),
+			Configs: topicconfig.With(t.Configs, desired),
 		}}
 	}
 	c.send(ctx, attempts)

@@ -22,6 +22,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/internal/writers"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -32,6 +33,7 @@ type Config struct {
 	Policy            topicconfig.Policy
 	Selection         loops.Selection // the source topics that the route selects by name
 	RequestTimeout    time.Duration
+	JoinWait          time.Duration // see Manager.Join
 }
 
 // Deps are the clients that a Manager uses. The caller closes them.
@@ -42,6 +44,7 @@ type Deps struct {
 	Store                    offsets.DocumentStore
 	Source, Target           *wire.Client
 	SourceAdmin, TargetAdmin *cluster.Admin
+	Writers                  *writers.Registry
 }
 
 // Manager manages the target topics of one route on one worker. It is safe for concurrent use.
@@ -50,13 +53,14 @@ type Manager struct {
 	deps      Deps
 	selection atomic.Pointer[loops.Selection] // the current topic selection; used instead of cfg.Selection
 
-	mu    sync.Mutex
-	cache map[string]*cachedTopic // by target topic; guarded by mu
+	mu           sync.Mutex
+	cache        map[string]*cachedTopic // by target topic; guarded by mu
+	joiningSince map[string]time.Time    // when Join first held back a target topic; guarded by mu
 }
 
 // NewManager returns a Manager. It does no I/O.
 func NewManager(cfg Config, deps Deps) *Manager {
-	m := &Manager{cfg: cfg, deps: deps, cache: map[string]*cachedTopic{}}
+	m := &Manager{cfg: cfg, deps: deps, cache: map[string]*cachedTopic{}, joiningSince: map[string]time.Time{}}
 	m.SetSelection(&cfg.Selection)
 	return m
 }
@@ -102,7 +106,8 @@ func (m *Manager) createTargets(ctx context.Context, groups Groups) map[string]e
 	defer cancel()
 	failed := map[string]error{}
 	var specs []Topic
-	for target, sources := range m.describeSources(describing, groups) {
+	sets := m.describeSources(describing, groups)
+	for target, sources := range sets {
 		if errors.Is(sources.err, cluster.ErrUnsupported) { // unlike a missing ACL, an operator cannot fix this
 			sources = m.assumeUnknownConfigs(target, sources)
 		}
@@ -120,9 +125,19 @@ func (m *Manager) createTargets(ctx context.Context, groups Groups) map[string]e
 			specs = append(specs, topic)
 		}
 	}
-	if len(specs) > 0 {
-		maps.Copy(failed, m.create(ctx, Creator{Policy: m.cfg.Policy, BeforeCreate: m.recordCreation}, specs, groups))
+	if len(specs) == 0 {
+		return failed
 	}
+
+	deviations, err := m.restoreOriginals(describing, specs, sets)
+	if err != nil {
+		for _, spec := range specs {
+			failed[spec.Name] = err
+		}
+		return failed
+	}
+	maps.Copy(failed, m.create(ctx, Creator{Policy: m.cfg.Policy, BeforeCreate: m.recordCreation}, specs, groups))
+	m.reportDeviations(ctx, deviations, groups, failed)
 	return failed
 }
 

@@ -13,13 +13,20 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/internal/writers"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // sourceSet is the source topics of one target topic, or the reason why their configs are unknown.
 type sourceSet struct {
 	topics []topicconfig.Source
+	ids    []route.TopicID // of topics
 	err    error
+
+	// These fields are set only in a reverse direction. They are used if the target topic does not exist.
+	replicas int               // the topic's former replication factor, or 0
+	restored map[string]string // see topicconfig.Policy.Restored
+	unknown  []string
 }
 
 // describeSources reads the source topics of each target topic. That includes source topics that other workers mirror
@@ -43,6 +50,7 @@ func (m *Manager) describeSources(ctx context.Context, groups Groups) map[string
 	if m.cfg.Policy.NeedsSource() {
 		configs, errs = m.describeConfigs(ctx, m.deps.SourceAdmin, names)
 	}
+	originals := m.readOriginals(ctx, names, slices.Collect(maps.Keys(groups)))
 	for target, sources := range merged {
 		var set sourceSet
 		for _, name := range sources {
@@ -52,9 +60,12 @@ func (m *Manager) describeSources(ctx context.Context, groups Groups) map[string
 			}
 			topic, _ := m.deps.Handler.Topic(name) // this cannot fail, because the topic is known to map to the target
 			set.err = cmp.Or(set.err, errs[name])
-			set.topics = append(set.topics, topicconfig.Source{
-				Partitions: partitions, Configs: configs[name], Rewritten: topic.Records != nil,
-			})
+			source := topicconfig.Source{Partitions: partitions, Configs: configs[name], Rewritten: topic.Records != nil}
+			if m.cfg.Policy.IsReverse() {
+				source = originals.apply(m.cfg.Policy, &set, source, name, target)
+			}
+			set.topics = append(set.topics, source)
+			set.ids = append(set.ids, meta.Topics[name].ID)
 		}
 		sets[target] = set
 	}
@@ -103,6 +114,19 @@ func (m *Manager) RetainedSince(ctx context.Context, source string, now time.Tim
 	if errs[source] != nil {
 		return 0, false, fmt.Errorf("source: %w", errs[source])
 	}
+	if m.cfg.Policy.IsReverse() { // the source may keep records longer only because of an override
+		target := m.deps.Handler.TargetName(source)
+		var set sourceSet
+		found := topicconfig.Source{Configs: configs[source]}
+		found = m.readOriginals(ctx, []string{source}, []string{target}).apply(m.cfg.Policy, &set, found, source, target)
+		if rejected(set.err) {
+			return 0, false, nil
+		}
+		if set.err != nil {
+			return 0, false, set.err
+		}
+		configs[source] = found.Configs
+	}
 	since, known = m.cfg.Policy.RetainedSince(configs[source], now)
 	return since, known, nil
 }
@@ -127,28 +151,69 @@ func (m *Manager) recordCreation(ctx context.Context, specs []cluster.TopicSpec)
 	return nil
 }
 
-// syncedTopics returns a function that reports whether the controller syncs the configs of a target topic. The function
-// reads the store at most once. If that fails, it returns false, so that a difference is not left unreported.
-func (m *Manager) syncedTopics(ctx context.Context) func(target string, id route.TopicID) bool {
-	load := sync.OnceValue(func() map[string]topicconfig.Record {
-		records, _ := topicconfig.Records(m.deps.Store).Load(ctx)
-		return records
-	})
-	return func(target string, id route.TopicID) bool {
-		return m.cfg.Policy.Enabled && (m.cfg.Policy.ExistingTopics || load()[target].MayOwn(id))
+// need returns what the route needs on a target topic. It has no configs if those of the source are unknown.
+func (m *Manager) need(sources sourceSet, target topicconfig.Target, id route.TopicID) topicconfig.Need {
+	need := m.cfg.Policy.Need(sources.topics, target)
+	if sources.err != nil {
+		need.Configs = nil
+	}
+	return m.deps.Writers.Identify(need, sources.ids, id)
+}
+
+// syncView shows which routes change the configs of target topics. It reads the store and the needs of other routes at
+// most once, and only if it is asked. After a failed read, a topic counts as not synced and not shared, so that a
+// difference is not left unreported.
+type syncView struct {
+	manager   *Manager
+	records   func() map[string]topicconfig.Record
+	published func() writers.Published
+}
+
+func (m *Manager) newSyncView(ctx context.Context) syncView {
+	return syncView{
+		manager: m,
+		records: sync.OnceValue(func() map[string]topicconfig.Record {
+			records, _ := topicconfig.Records(m.deps.Store).Load(ctx)
+			return records
+		}),
+		published: sync.OnceValue(func() writers.Published {
+			limited, cancel := context.WithTimeout(ctx, joinTimeout)
+			defer cancel()
+			published, _ := m.deps.Writers.Read(limited)
+			return published
+		}),
 	}
 }
 
+// others returns the needs of the other routes that write a target topic.
+func (v syncView) others(name string, id route.TopicID, sources sourceSet) []topicconfig.Need {
+	return v.published().Others(name, v.manager.deps.Writers.Identify(topicconfig.Need{}, sources.ids, id))
+}
+
+// wasShared reports whether the controller has seen another route write a target topic.
+func (v syncView) wasShared(name string) bool { return len(v.records()[name].Writers) > 0 }
+
+// synced reports whether the controller syncs the configs of a target topic.
+func (v syncView) synced(name string, id route.TopicID, others []topicconfig.Need) bool {
+	policy := v.manager.cfg.Policy
+	return policy.Enabled && (policy.ExistingTopics || topicconfig.AnyCreated(others) || v.records()[name].MayOwn(id))
+}
+
 // withoutSynced removes from the keys of changed configs those that now have the value that config sync sets. The
-// controller reports such a change itself.
+// controller of this route or of another one reports such a change itself.
 func (m *Manager) withoutSynced(ctx context.Context, target string, sources []string, now Snapshot, keys []string) []string {
-	if len(keys) == 0 || !m.syncedTopics(ctx)(target, now.ID) {
+	if len(keys) == 0 {
 		return keys
 	}
 	set := m.describeSources(ctx, Groups{target: sources})[target]
 	if set.err != nil {
 		return keys
 	}
-	desired := m.cfg.Policy.Desired(set.topics, topicconfig.Target{Partitions: now.Partitions})
+	view := m.newSyncView(ctx)
+	others := view.others(target, now.ID, set)
+	if len(others) == 0 && !view.synced(target, now.ID, nil) {
+		return keys
+	}
+	desired := m.cfg.Policy.SharedWith(others).Desired(set.topics, topicconfig.Target{Partitions: now.Partitions})
 	return slices.DeleteFunc(keys, func(key string) bool { return desired[key] == now.Configs[key] })
 }

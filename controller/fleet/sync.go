@@ -301,7 +301,7 @@ func PlanSync(ctx context.Context, f *config.File) (plan metasync.Plan, err erro
 		return plan, err
 	}
 	var topics []metasync.Topic
-	deps := metasync.Deps{TargetName: h.TargetName, Topics: func() []metasync.Topic { return topics }}
+	deps := metasync.Deps{Route: f.RouteName(), TargetName: h.TargetName, Topics: func() []metasync.Topic { return topics }}
 	if deps.Source, err = clients.New(cluster.RoleSource, f.Route.Source, hclog.NewNullLogger()); err != nil {
 		return plan, err
 	}

@@ -60,8 +60,17 @@ func uncoveredGroups(all map[string]group, selected selection.Groups, matters fu
 
 func (f *facts) uncoveredConfigs(policy topicconfig.Policy) (found []status.Condition) {
 	sources := map[string][]topicconfig.Source{}
+	set := map[string]map[string]string{} // by source topic
 	for _, t := range f.topics {
-		sources[t.Target] = append(sources[t.Target], topicconfig.Source{Partitions: t.Partitions, Configs: f.source.configs[t.Source].Effective})
+		settings := f.source.configs[t.Source]
+		source := topicconfig.Source{Partitions: t.Partitions, Configs: settings.Effective, Set: settings.Overrides}
+		source = policy.WithoutStandbySettings(source, f.failover.Originals[t.Source], f.target.configs[t.Target].Effective)
+		sources[t.Target] = append(sources[t.Target], source)
+
+		set[t.Source] = source.Set
+		if f.failover.Shared[t.Target] { // the workers report a synced config that puts records at risk
+			set[t.Source] = policy.WithoutSynced(source.Set)
+		}
 	}
 	for _, t := range f.topics {
 		target := topicconfig.Target{Partitions: f.target.partitions[t.Target], Configs: f.target.configs[t.Target].Effective}
@@ -69,7 +78,7 @@ func (f *facts) uncoveredConfigs(policy topicconfig.Policy) (found []status.Cond
 			continue
 		}
 		target.Configs = topicconfig.With(target.Configs, f.failover.Configs[t.Target])
-		if differences := policy.Differences(f.source.configs[t.Source].Overrides, sources[t.Target], target); len(differences) > 0 {
+		if differences := policy.Differences(set[t.Source], sources[t.Target], target); len(differences) > 0 {
 			found = append(found, status.ConfigDiffers.Of(status.ScopeTopic, t.Source, "topic "+t.Source+" has "+strings.Join(differences, ", ")))
 		}
 	}

@@ -15,6 +15,7 @@ import (
 // topicConfigs is the input for planning the configs of one target topic.
 type topicConfigs struct {
 	*mirrored
+	sharing
 
 	from      []topicconfig.Source // nil if the source is not read
 	sourceIDs map[string]route.TopicID
@@ -23,54 +24,61 @@ type topicConfigs struct {
 	replicas  int               // the lowest replication factor of the target's partitions
 	overrides map[string]string // the topic-level configs of the target topic
 	record    topicconfig.Record
+
+	sourceReplicas int // like replicas, for the source topic
 }
 
 // planConfigs returns the config changes of one target topic, and the topic's next record.
 func planConfigs(cfg Config, t *topicConfigs) ([]Change, topicconfig.Record) {
 	created := t.record.Owns(t.targetID, t.overrides)
-	synced := created || cfg.Configs.ExistingTopics
+	synced := created || t.adopted || cfg.Configs.ExistingTopics
 	if t.from == nil {
 		return t.planRemaining(cfg.Configs, synced, t.record.Withheld, t.target.Configs), t.record
 	}
-	desired, remaining := t.desired(cfg.Configs, created), cfg.Configs.Remaining(t.from, t.target)
+
+	desired := t.desired(cfg.Configs.SharedWith(t.others), created || t.adopted)
+	remaining := cfg.Configs.Remaining(t.from, t.target)
 	if t.promoted() && synced { // the mirror no longer needs its own values
 		maps.DeleteFunc(desired, func(key, _ string) bool { return remaining[key] != "" && cfg.Configs.Overrides[key] == "" })
 	}
-	replaced := t.replacedSource()
-	var destructive []string
-	if replaced != "" {
-		destructive = topicconfig.Destructive(t.target.Configs, desired)
-	}
-	// A shorter retention is harmless on a compacted topic. But the operator is asked to set the cleanup.policy, and
-	// that step alone would then delete the old records.
-	if key := topicconfig.CleanupPolicy; slices.Contains(destructive, key) {
-		afterwards := topicconfig.With(t.target.Configs, map[string]string{key: desired[key]})
-		destructive = append(destructive, topicconfig.Destructive(afterwards, desired)...)
-	}
+	risky := topicconfig.Risky(t.target.Configs, desired)
+
 	changes, afterwards := make([]Change, 0, len(desired)), maps.Clone(t.target.Configs)
 	for _, key := range slices.Sorted(maps.Keys(desired)) {
 		c := t.change(key, Pending, "")
 		c.Current, c.Desired = t.target.Configs[key], desired[key]
 		switch {
-		case !synced && cfg.Configs.Agrees(t.from, t.target, key), synced && cfg.keepsSizeLimit(&c):
+		case !synced && cfg.Configs.Agrees(t.from, t.target, key), synced && t.keepsSizeLimit(cfg, &c):
 			continue
 		case !synced:
 			c.Status, c.Reason = Skipped, notCreated
 		case t.waiting != "":
 			c.Status, c.Reason = Waiting, t.waiting
-		case slices.Contains(destructive, key):
-			c.block(fmt.Sprintf("source topic %s was recreated or is no longer mirrored, and the change could delete its old "+
-				"records from the target; if that is intended, set the config on the target topic manually", replaced))
+		case slices.Contains(risky, key):
+			t.guardDeletion(cfg, &c)
+		case t.mayAlternate(key):
+			t.awaitWriters(&c, cfg.manualRemedy(&c))
 		}
 		if changes = append(changes, c); synced {
 			afterwards[key] = c.Desired
 		}
 	}
-	withheld, next := t.planRemaining(cfg.Configs, synced, remaining, afterwards), t.nextRecord(created, len(destructive) > 0)
+
+	withheld := t.planRemaining(cfg.Configs, synced, remaining, afterwards)
+	changes = append(changes, withheld...)
+	next := t.withWriters(t.nextRecord(created, t.protectsOldRecords(cfg.Configs)))
 	if values := valuesOf(pointers(withheld)); !t.promoted() && !maps.Equal(values, next.Withheld) {
 		next.Withheld = values
 	}
-	return append(changes, withheld...), next
+	if !cfg.Configs.IsReverse() {
+		next.Original = t.original(cfg.Configs, changes)
+	}
+	return changes, next
+}
+
+// protectsOldRecords reports whether the configs of the source would delete records of an earlier source topic.
+func (t *topicConfigs) protectsOldRecords(policy topicconfig.Policy) bool {
+	return t.replacedSource() != "" && len(topicconfig.Destructive(t.target.Configs, policy.Changes(t.from, t.target))) > 0
 }
 
 const notCreated = "the mirror did not create the target topic; set route.sync.configs.existing_topics to change it"
@@ -102,6 +110,8 @@ func (t *topicConfigs) planRemaining(policy topicconfig.Policy, synced bool, rem
 		switch override := policy.Overrides[key]; {
 		case topicconfig.SameValue(c.Current, c.Desired), !synced && key == topicconfig.MaxMessageBytes:
 			continue
+		case key == topicconfig.MaxMessageBytes && t.shared(): // the limit must suit all writers
+			continue
 		case override != "" && !topicconfig.SameValue(override, c.Desired):
 			c.Status, c.Reason = Skipped, overridden
 		case !topicconfig.Portable(key): // this also limits what a forged record can change
@@ -112,6 +122,8 @@ func (t *topicConfigs) planRemaining(policy topicconfig.Policy, synced bool, rem
 			c.lose(fmt.Sprintf("the replication factor of the target topic is %d, so it would reject every record with acks=all", t.replicas))
 		case !synced && lifted[key] == "":
 			c.lose(notCreated)
+		case t.contested(&c) != "":
+			c.lose(t.contested(&c))
 		case !t.promoted():
 			c.withhold()
 		}
@@ -153,10 +165,12 @@ func planStandby(cfg Config, t *topicConfigs) (changes []Change, next topicconfi
 
 // keepsSizeLimit reports whether a change would lower max.message.bytes although the mirror may need the current value.
 // The source can still hold records from before its own limit was lowered, and a worker may have raised the limit.
-func (cfg Config) keepsSizeLimit(c *Change) bool {
+// The workers of another route may have raised it too.
+func (t *topicConfigs) keepsSizeLimit(cfg Config, c *Change) bool {
 	current, _ := strconv.Atoi(c.Current)
 	desired, _ := strconv.Atoi(c.Desired)
-	return c.Name == topicconfig.MaxMessageBytes && desired < current && (cfg.RaisesSizeLimit || cfg.Configs.Overrides[c.Name] == "")
+	mayBeNeeded := cfg.RaisesSizeLimit || cfg.Configs.Overrides[c.Name] == "" || t.shared()
+	return c.Name == topicconfig.MaxMessageBytes && desired < current && mayBeNeeded
 }
 
 // replacedSource names a source topic whose records the target holds, but whose configs no longer describe those
@@ -210,7 +224,7 @@ func sourceMissing(r topicconfig.Record, source string) topicconfig.Record {
 // alone would delete records that both clusters have kept so far.
 func (t *topicConfigs) unsafeWithout(policy topicconfig.Policy, accepted map[string]string) []string {
 	result := topicconfig.Target{Partitions: t.target.Partitions, Configs: topicconfig.With(t.target.Configs, accepted)}
-	if len(topicconfig.Deleting(policy.Conflicts(t.from, result))) == 0 {
+	if !t.shared() && len(topicconfig.Deleting(policy.Conflicts(t.from, result))) == 0 {
 		return nil
 	}
 	return topicconfig.Destructive(t.target.Configs, accepted)

@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/internal/writers"
 )
 
 // configRound is one round of config sync.
@@ -23,6 +24,15 @@ type configRound struct {
 	inputs  map[string]*topicConfigs      // by target topic
 	records map[string]topicconfig.Record // the next records of the mirrored topics
 	err     error                         // the first retriable error of a single topic
+
+	unplanned []Change                        // the reasons why topics have no input
+	originals map[string]topicconfig.Original // by source topic; only a reverse direction has them
+
+	// share sets these fields.
+	published writers.Published
+	unread    error                       // why published is empty
+	needs     map[string]topicconfig.Need // the needs to publish, by target topic
+	unshared  map[string]topicconfig.Need // see publication.needs; nil unless this is a periodic round
 }
 
 // described holds the configs of some topics, or the reasons why they are unknown.
@@ -49,6 +59,7 @@ func (s *Syncer) planAllConfigs(ctx context.Context, now *snapshot, plan configP
 	// All configs of the target are read, because a record can list configs that the current policy no longer sets.
 	var to, from described
 	to.settings, to.failed = s.deps.Target.Admin.DescribeTopicSettings(ctx, nil, targets...)
+	var originals map[string]topicconfig.Original
 	if now.source != nil {
 		if s.cfg.Configs.NeedsSource() {
 			from.settings, from.failed = s.deps.Source.Admin.DescribeTopicSettings(ctx, nil, sources...)
@@ -59,16 +70,49 @@ func (s *Syncer) planAllConfigs(ctx context.Context, now *snapshot, plan configP
 		if now.source, err = Metadata(ctx, s.deps.Source, now.sourceNames()); err != nil {
 			return nil, err
 		}
+		if originals, err = s.readOriginals(ctx, sources); err != nil {
+			return nil, err
+		}
 	}
 	r := &configRound{Syncer: s, now: now, inputs: map[string]*topicConfigs{}, records: map[string]topicconfig.Record{}}
+	r.originals = originals
 	for _, m := range now.topics {
 		r.records[m.name] = now.records[m.name]
 		if t := r.input(m, from, to); t != nil {
-			changes, next := plan(s.cfg, t)
-			r.changes, r.inputs[m.name], r.records[m.name] = append(r.changes, changes...), t, next
+			r.inputs[m.name] = t
 		}
 	}
+	r.unplanned = r.changes
+	r.planTopics(plan)
 	return r, nil
+}
+
+// planTopics sets the changes and the next records. It replaces the result of an earlier call.
+func (r *configRound) planTopics(plan configPlanner) {
+	r.changes = slices.Clone(r.unplanned)
+	for _, m := range r.now.topics {
+		if t := r.inputs[m.name]; t != nil {
+			changes, next := plan(r.cfg, t)
+			r.changes = append(r.changes, changes...)
+			r.records[m.name] = next
+		}
+	}
+}
+
+// planConfigRound reads both clusters and plans all mirrored topics as if no other route wrote them. Call share or
+// shareIfDue before the round is applied.
+func (s *Syncer) planConfigRound(ctx context.Context) (*configRound, error) {
+	now, err := s.read(ctx, s.deps.Topics, true)
+	if err != nil {
+		return nil, err
+	}
+	return s.planAllConfigs(ctx, now, planConfigs)
+}
+
+// lowestReplicas returns the replication factor of a topic. A partition has more replicas while it is reassigned.
+func lowestReplicas(topic wire.TopicMetadata) int {
+	fewer := func(a, b wire.PartitionMetadata) int { return len(a.Replicas) - len(b.Replicas) }
+	return len(slices.MinFunc(topic.Partitions, fewer).Replicas)
 }
 
 // input returns the input for planning one topic. If a part of it is unknown, input lists the reason in the plan and
@@ -84,7 +128,7 @@ func (r *configRound) input(m *mirrored, from, to described) *topicConfigs {
 		r.changes = append(r.changes, m.change("*", Waiting, "the target topic does not exist yet, or the principal may not describe it"))
 		return nil
 	}
-	t.replicas = len(slices.MinFunc(target.Partitions, func(a, b wire.PartitionMetadata) int { return len(a.Replicas) - len(b.Replicas) }).Replicas)
+	t.replicas = lowestReplicas(target)
 	err := to.failed[m.name]
 	for _, topic := range m.sources {
 		if r.now.source == nil {
@@ -99,10 +143,12 @@ func (r *configRound) input(m *mirrored, from, to described) *topicConfigs {
 		}
 		err = cmp.Or(err, from.failed[topic.Source])
 		t.sourceIDs[topic.Source] = source.ID
-		t.from = append(t.from, topicconfig.Source{
+		t.sourceReplicas = lowestReplicas(source)
+		found := topicconfig.Source{
 			Partitions: int32(len(source.Partitions)), Rewritten: topic.Rewritten,
 			Configs: from.settings[topic.Source].Effective, Set: from.settings[topic.Source].Overrides,
-		})
+		}
+		t.from = append(t.from, r.cfg.Configs.WithoutStandbySettings(found, r.originals[topic.Source], t.target.Configs))
 	}
 	if err != nil {
 		r.unreadable(t, err)
@@ -130,12 +176,22 @@ func (r *configRound) plan() []Change { return r.changes }
 
 // apply stores the records and alters the topics.
 func (r *configRound) apply(ctx context.Context) error {
-	// The records are stored first, so that the ID of a source topic is known before its configs are followed.
-	if err := r.storeRecords(ctx, r.now, r.records); err != nil {
+	if err := r.store(ctx); err != nil {
 		return err
 	}
 	r.send(ctx, r.withStatus(Pending), false)
 	return r.err
+}
+
+// store stores the records and publishes the needs. That precedes every change, so that the ID of a source topic is known
+// before its configs are followed, and so that other routes do not revert the change.
+func (r *configRound) store(ctx context.Context) error {
+	if err := r.storeRecords(ctx, r.now, r.records); err != nil {
+		return err
+	}
+	unpublished := r.publish(ctx)
+	r.err = cmp.Or(r.err, unpublished)
+	return nil
 }
 
 // validate asks the target whether it would accept the changes with a status, and marks the others as lost.

@@ -86,6 +86,12 @@ func (c *Change) String() string {
 // block marks a change as needing an operator.
 func (c *Change) block(reason string) { c.Status, c.Reason, c.warn = Blocked, reason, true }
 
+// skip marks a change that is not applied by design.
+func (c *Change) skip(reason string) {
+	c.Status = Skipped
+	c.Reason = reason
+}
+
 // lose marks a change that a cutover should apply, but cannot. It causes no event, because mirroring does not need it.
 func (c *Change) lose(reason string) {
 	c.Status, c.Reason, c.warn, c.lost = Skipped, reason, false, true

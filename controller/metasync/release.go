@@ -116,21 +116,36 @@ func (s *Syncer) Release(ctx context.Context, req Request) (result Released, err
 func (s *Syncer) planReleasedConfigs(ctx context.Context, now snapshot, dryRun bool) (r *configRound, err error) {
 	if now.source == nil { // a failover reads only the topics that it may change
 		now.topics = slices.DeleteFunc(slices.Clone(now.topics), func(m *mirrored) bool {
-			return len(now.records[m.name].Withheld)+len(now.records[m.name].Lifted) == 0
+			record := now.records[m.name]
+			return len(record.Withheld)+len(record.Lifted)+len(record.Writers) == 0
 		})
 	}
-	if s.enabled(Configs) {
-		if r, err = s.planAllConfigs(ctx, &now, planConfigs); err == nil && dryRun {
-			r.validate(ctx, Pending)
-		}
+	if !s.enabled(Configs) {
+		return nil, nil
 	}
-	return r, err
+	if r, err = s.planAllConfigs(ctx, &now, planConfigs); err != nil {
+		return nil, err
+	}
+	if r.dependsOnWriters() {
+		r.share(ctx)
+	}
+	if dryRun {
+		r.validate(ctx, Pending)
+	}
+	return r, nil
 }
 
 // Reclaim prepares target topics that applications have used for mirroring: it lifts their timestamp limits, and lets them keep
 // the timestamps of mirrored records. A round would do that only after the first records. Reclaim does not read the source, and
-// it is idempotent. It returns the changes that an operator has to make.
+// it is idempotent. It returns the changes that an operator has to make. A reverse direction also learns which configs of
+// its source topics are settings for that cluster.
 func (s *Syncer) Reclaim(ctx context.Context, topics []Topic) (unapplied []Change, err error) {
+	uncopied := s.copyOriginals(ctx, topics)
+	unapplied, err = s.liftTimestampLimits(ctx, topics)
+	return unapplied, errors.Join(uncopied, err)
+}
+
+func (s *Syncer) liftTimestampLimits(ctx context.Context, topics []Topic) (unapplied []Change, err error) {
 	if !s.enabled(Configs) {
 		return nil, nil
 	}
@@ -156,6 +171,10 @@ type Forecast struct {
 	Configs map[string]map[string]string
 	// Limits have the codes config_differs and prefix_not_released.
 	Limits []status.Condition
+	// Shared has the target topics that other routes write too. Their synced configs need not equal those of the source.
+	Shared map[string]bool
+	// Originals are the arguments for topicconfig.Policy.WithoutStandbySettings, by source topic.
+	Originals map[string]topicconfig.Original
 }
 
 // AfterFailover returns the result of a dry run for all topics of the route. It does not need the source.
@@ -175,6 +194,10 @@ func (s *Syncer) AfterFailover(ctx context.Context, topics []Topic) (Forecast, e
 			f.Limits = append(f.Limits, status.ConfigDiffers.Of(status.ScopeTopic, c.source, fmt.Sprintf("a failover cannot %s: %s", c, c.Reason)))
 		}
 	}
+	if err != nil {
+		return f, err
+	}
+	err = s.forecastDifferences(ctx, topics, &f)
 	return f, err
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/internal/writers"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -30,6 +32,8 @@ type Config struct {
 	RaisesSizeLimit bool
 	// DropLoops is true if another route may mirror the same topics in the opposite direction.
 	DropLoops bool
+
+	targetAddress string // a bootstrap server for the commands in messages
 }
 
 // Topic is a mirrored source topic.
@@ -77,6 +81,9 @@ type Syncer struct {
 	deps    Deps
 	metrics *metrics
 
+	registry    *writers.Registry
+	publication publication
+
 	clock func() time.Time
 
 	syncing sync.Mutex // allows one round at a time; lock it before applying and mu
@@ -110,8 +117,13 @@ type result struct {
 
 // New returns a Syncer. It does no I/O.
 func New(cfg Config, deps Deps) *Syncer {
+	cfg.Configs.TwoWay = cfg.Configs.TwoWay || cfg.DropLoops
 	s := &Syncer{cfg: cfg, deps: deps, clock: time.Now, results: map[Kind]result{}}
 	s.metrics = newMetrics(s)
+	if deps.Source != nil && deps.Target != nil {
+		s.cfg.targetAddress = strings.Join(deps.Target.Config.Bootstrap, ",")
+		s.registry = writers.NewRegistry(deps.Route, deps.Source.Config.Bootstrap, deps.Target.Groups, deps.Store)
+	}
 	return s
 }
 
@@ -119,14 +131,20 @@ func (s *Syncer) enabled(kind Kind) bool {
 	return kind == Configs && s.cfg.Configs.Enabled || kind == ACLs && s.cfg.ACLs
 }
 
-// planKind plans one kind. The two kinds read the clusters separately, so that they fail separately.
-func (s *Syncer) planKind(ctx context.Context, kind Kind) (round, error) {
+// planKind plans one kind. The two kinds read the clusters separately, so that they fail separately. share is
+// configRound.share or configRound.shareIfDue.
+func (s *Syncer) planKind(ctx context.Context, kind Kind, share func(*configRound, context.Context)) (round, error) {
+	if kind == Configs {
+		r, err := s.planConfigRound(ctx)
+		if err != nil {
+			return nil, err
+		}
+		share(r, ctx)
+		return r, nil
+	}
 	now, err := s.read(ctx, s.deps.Topics, true)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case kind == Configs:
-		return s.planAllConfigs(ctx, now, planConfigs)
 	}
 	return s.planAllACLs(ctx, now)
 }
@@ -141,7 +159,7 @@ func (s *Syncer) Plan(ctx context.Context) Plan {
 		if !last.lastSync.IsZero() {
 			state.LastSync = &last.lastSync
 		}
-		if r, err := s.planKind(ctx, kind); err != nil {
+		if r, err := s.planKind(ctx, kind, (*configRound).share); err != nil {
 			state.Error = err.Error()
 		} else {
 			if configs, ok := r.(*configRound); ok {
@@ -182,6 +200,9 @@ func (s *Syncer) Sync(ctx context.Context) (ready bool, err error) {
 			err = errors.Join(err, kindErr)
 		}
 	}
+	if !s.enabled(Configs) && !s.observeConfigs(ctx) {
+		ready = false
+	}
 	return ready, err
 }
 
@@ -214,7 +235,7 @@ func (s *Syncer) syncKind(ctx context.Context, kind Kind) (changes []Change, err
 func (s *Syncer) planAndApply(ctx context.Context, kind Kind) (round, error) {
 	for {
 		releases := s.releases.Load()
-		r, err := s.planKind(ctx, kind)
+		r, err := s.planKind(ctx, kind, (*configRound).shareIfDue)
 		if err != nil {
 			return nil, err
 		}

@@ -90,6 +90,8 @@ func (c *checkCommand) checkAll(ctx context.Context, routes []*config.File) (*ch
 	if err := checks.Wait(); err != nil {
 		return nil, err
 	}
+	check.CheckSharedTopics(reports)
+
 	all := &check.Report{}
 	for i, report := range reports {
 		for _, finding := range report.Findings {

@@ -181,7 +181,8 @@ func (f *File) routeOf(spec *control.RouteSpec) (NamedRoute, error) {
 }
 
 // reverseOf returns the reverse direction of a route. It has the settings of the route, so that a round trip changes
-// nothing. The patterns and the mapping still name the topics of the route's source (see File.Filter).
+// nothing. The patterns and the mapping still name the topics of the route's source (see File.Filter). The replication
+// factor and the config overrides are settings for the route's target, so they do not apply to the route's source.
 func (f *File) reverseOf(spec *control.RouteSpec) (r NamedRoute, err error) {
 	forward := *spec
 	forward.Name, forward.Source, forward.Target = route.NameOf(spec.Name), spec.Target, spec.Source
@@ -196,6 +197,8 @@ func (f *File) reverseOf(spec *control.RouteSpec) (r NamedRoute, err error) {
 	s := r.RouteSettings
 	// The copies have passed the filters and the transforms already, and the other settings concern only the source.
 	s.Topics.Reversed, s.Topics.Overrides, s.Start, s.ProgressGroup = true, nil, "earliest", ""
+	s.Topics.ReplicationFactor = 0
+	s.Sync.Configs = s.Sync.Configs.Reverse()
 	return NamedRoute{Name: spec.Name, Source: spec.Source, Target: spec.Target, RouteSettings: s}, nil
 }
 

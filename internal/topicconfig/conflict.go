@@ -78,6 +78,9 @@ func (p Policy) Conflicts(sources []Source, target Target) []Conflict {
 	if legacyFormat(target.Configs) {
 		c.differs(MessageFormatVersion, batchFormat, RejectsAll, "rejects record headers, and all batches of an idempotent producer")
 	}
+	if len(p.others) > 0 {
+		return p.sharedConflicts(c.found, sources, target)
+	}
 	return c.found
 }
 

@@ -33,6 +33,14 @@ const rewriteHeadroom = 64 << 10
 // Desired returns the configs to set on a target topic. target.Configs holds the values that apply if nothing is set.
 // For a new topic, pass the result of BrokerDefaults, or nil if the defaults are unknown.
 func (p Policy) Desired(sources []Source, target Target) map[string]string {
+	if len(p.others) > 0 {
+		return p.desiredShared(p.Need(sources, target))
+	}
+	return p.desiredAlone(sources, target)
+}
+
+// desiredAlone is Desired for a topic that no other route writes.
+func (p Policy) desiredAlone(sources []Source, target Target) map[string]string {
 	desired := merge(sources, target.Partitions)
 	for _, key := range p.Include {
 		if value := commonValue(sources, key); value != "" && !slices.Contains(CopiedKeys(), key) {
@@ -40,7 +48,7 @@ func (p Policy) Desired(sources []Source, target Target) map[string]string {
 		}
 	}
 	policy, overridden := p.Overrides[CleanupPolicy]
-	mayDelete := p.excludes(CleanupPolicy) || overridden && parseCleanup(policy).deletes
+	mayDelete := p.excludes(CleanupPolicy) && !p.reversed || overridden && parseCleanup(policy).deletes
 	// The source topic uses only compaction, so its retention configs have no effect. The target topic may delete by
 	// retention, so the target's retention must be unlimited.
 	if mayDelete && desired[CleanupPolicy] == "compact" {
@@ -277,6 +285,18 @@ func Destructive(current, changes map[string]string) (keys []string) {
 		}
 	}
 	slices.Sort(keys)
+	return keys
+}
+
+// Risky is like Destructive, for changes of which an operator may apply the destructive ones later. A shorter retention is
+// harmless on a compacted topic. But if the operator is asked to set the cleanup.policy, that step alone would then delete
+// the old records. Risky lists such a retention too.
+func Risky(current, changes map[string]string) []string {
+	keys := Destructive(current, changes)
+	if slices.Contains(keys, CleanupPolicy) {
+		afterwards := With(current, map[string]string{CleanupPolicy: changes[CleanupPolicy]})
+		keys = append(keys, Destructive(afterwards, changes)...)
+	}
 	return keys
 }
 

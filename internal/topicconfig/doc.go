@@ -6,6 +6,13 @@
 // override causes the conflict. Policy.Changes returns what config sync must change on an existing topic, and a Record
 // shows whether the route created that topic.
 //
+// Several routes can write one topic. Each has a Need, Merge combines the needs, and Policy.SharedWith makes the methods
+// above use that result.
+//
+// Overrides and exclusions are settings for the route's target cluster. The reverse direction has Policy.Reverse, and
+// passes its source topics through Policy.WithoutStandbySettings, which uses the Original that the forward direction has
+// stored.
+//
 // All inputs are effective values, as DescribeConfigs returns them for a topic: the broker has already resolved its
 // defaults and their synonyms. BrokerDefaults does the same for a topic that does not exist yet. A key that is missing
 // from an input is unknown to that broker, and is neither copied nor compared.

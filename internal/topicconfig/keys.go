@@ -48,6 +48,11 @@ func CopiedKeys() []string {
 	}
 }
 
+// LimitsRetention reports whether a config decides when a topic deletes records.
+func LimitsRetention(key string) bool {
+	return slices.Contains(CopiedKeys(), key) && key != MaxMessageBytes && key != CompressionType
+}
+
 func timestampBounds() []string {
 	return []string{TimestampBeforeMaxMs, TimestampAfterMaxMs, TimestampDifferenceMaxMs}
 }

@@ -26,6 +26,13 @@ type Policy struct {
 	Overrides map[string]string `yaml:"overrides"`
 	// Exclude lists topic configs that are neither copied nor compared.
 	Exclude []string `yaml:"exclude"`
+
+	// TwoWay is true if the source topics may receive the records of the target topics.
+	TwoWay bool `yaml:"-"`
+
+	reversed        bool              // see Reverse
+	sourceOverrides map[string]string // the overrides of the forward direction
+	others          []Need            // see SharedWith
 }
 
 // Validate reports all invalid entries. The target broker validates the overrides that this package does not know.

@@ -24,6 +24,13 @@ type Record struct {
 	// Lifted has the timestamp limits that a topic had before a failback or an undo lifted them. It is set only for a topic
 	// that config sync does not change otherwise.
 	Lifted map[string]string `json:"lifted,omitempty"`
+	// Original describes the source topic for the reverse direction. Only a forward direction sets it.
+	Original Original `json:"original,omitzero"`
+	// Writers has the names of the other routes that have written the topic, by Need.Group. Their records can outlive
+	// their needs, which the brokers expire.
+	Writers map[string]string `json:"writers,omitempty"`
+	// WritersOf is the ID of the target topic that Writers describes.
+	WritersOf route.TopicID `json:"writers_of,omitzero"`
 }
 
 // Records returns the table of a route's records. Its keys are the names of target topics.

@@ -93,7 +93,9 @@ func (p *checker) checkConflicts(t *topicPair) {
 		partitions = t.target.partitions
 	}
 	target := topicconfig.Target{Partitions: partitions, Configs: t.target.configs}
-	for _, c := range p.file.Route.Sync.Configs.Conflicts(sources, target) {
+	shared := p.writes[t.Target]
+	target.Configs = shared.afterJoining(t, sources, target)
+	for _, c := range p.file.Route.Sync.Configs.SharedWith(shared.others).Conflicts(sources, target) {
 		level := Warning
 		hint := topicconfig.IntendedHint
 		switch {

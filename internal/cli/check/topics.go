@@ -33,6 +33,7 @@ import (
 // topicInfo holds the metadata and configs of one topic on one cluster.
 type topicInfo struct {
 	err        error // the topic's error in the Metadata response
+	id         route.TopicID
 	partitions int32
 	leaderless int
 	leaders    map[route.Partition]int32
@@ -85,6 +86,7 @@ func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) 
 	}
 	if p.describePairs(ctx, source, target, pairs) {
 		groupByTarget(pairs)
+		p.readWriters(ctx, target, pairs)
 		for _, t := range pairs {
 			p.checkSource(t)
 			p.checkRequestSize(target, t)
@@ -209,7 +211,7 @@ func (s *clusterInfo) describeTopics(ctx context.Context, topics []string) (map[
 	for name, t := range metadata.Topics {
 		f := &topicInfo{
 			err: t.Err, partitions: int32(len(t.Partitions)), leaders: metadata.Leaders([]string{name}), isr: math.MaxInt,
-			operations: t.Operations,
+			operations: t.Operations, id: t.ID,
 		}
 		for _, part := range t.Partitions {
 			if part.Leader < 0 {

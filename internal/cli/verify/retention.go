@@ -97,12 +97,15 @@ func (v *verification) checkRetention(ctx context.Context, source, target *side,
 			return nil, err
 		}
 		standby := topicconfig.Target{Partitions: target.partitions[name], Configs: targetConfigs[name]}
+		rules := policy
 		if v.promotionOf(sourcesOf[name][0]).Reversed { // a failback needs a target topic that has only one source topic
 			sources = []topicconfig.Source{{Partitions: standby.Partitions, Configs: standby.Configs}}
 			name = sourcesOf[name][0]
 			standby = topicconfig.Target{Partitions: source.partitions[name], Configs: sourceConfigs[name]}
+			rules = policy.Reverse()
+			sources[0] = rules.WithoutStandbySettings(sources[0], topicconfig.Original{}, standby.Configs)
 		}
-		conflicts := policy.Conflicts(sources, standby)
+		conflicts := rules.Conflicts(sources, standby)
 		if risk := topicconfig.Describe(name, topicconfig.Deleting(conflicts)); risk != "" {
 			found.AtRisk = append(found.AtRisk, risk)
 		}

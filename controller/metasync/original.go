@@ -1,0 +1,107 @@
+package metasync
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+)
+
+// original returns Record.Original. changes are all planned changes of the topic.
+func (t *topicConfigs) original(policy topicconfig.Policy, changes []Change) topicconfig.Original {
+	planned := topicconfig.With(t.target.Configs, nil)
+	for i := range changes {
+		c := &changes[i]
+		if policy.Enabled && slices.Contains([]Status{Pending, Waiting, Withheld}, c.Status) {
+			planned[c.Name] = c.Desired
+		}
+	}
+	return topicconfig.Original{
+		Replicas: t.sourceReplicas,
+		Configs:  policy.Settings(t.record.Original, t.from, t.target.Configs, t.overrides, planned),
+	}
+}
+
+// readOriginals returns what the forward direction remembers about the given source topics of a reverse direction. It
+// prefers the copies that Reclaim has stored, because the forward direction's state is on the source.
+func (s *Syncer) readOriginals(ctx context.Context, sources []string) (map[string]topicconfig.Original, error) {
+	if s.deps.Forward == nil || len(sources) == 0 {
+		return nil, nil
+	}
+	originals, err := topicconfig.Originals(s.deps.Store).Get(ctx, sources)
+	if err != nil {
+		return nil, fmt.Errorf("read which topic configs are settings for the source cluster: %w", err)
+	}
+	missing := slices.DeleteFunc(slices.Clone(sources), func(name string) bool {
+		_, found := originals[name]
+		return found
+	})
+	records, err := s.forwardRecords(ctx, missing)
+	if err != nil {
+		return nil, err
+	}
+	for name, record := range records {
+		originals[name] = record.Original
+	}
+	return originals, nil
+}
+
+func (s *Syncer) forwardRecords(ctx context.Context, sources []string) (map[string]topicconfig.Record, error) {
+	if len(sources) == 0 {
+		return nil, nil
+	}
+	records, err := topicconfig.Records(s.deps.Forward).Get(ctx, sources)
+	if err != nil {
+		return nil, fmt.Errorf("read which topic configs the forward direction has set: %w", err)
+	}
+	return records, nil
+}
+
+// copyOriginals copies Record.Original from the forward direction into the state of a reverse direction. Its workers
+// cannot reach the forward direction's state, and need the copy before they create a topic.
+func (s *Syncer) copyOriginals(ctx context.Context, topics []Topic) error {
+	if s.deps.Forward == nil {
+		return nil
+	}
+	sources := make([]string, len(topics))
+	for i, t := range topics {
+		sources[i] = t.Source
+	}
+	records, err := s.forwardRecords(ctx, sources)
+	if err != nil {
+		return err
+	}
+	copyRow := func(name string, _ topicconfig.Original, _ bool) (topicconfig.Original, bool) {
+		return records[name].Original, true
+	}
+	if err := topicconfig.Originals(s.deps.Store).Update(ctx, sources, copyRow); err != nil {
+		return fmt.Errorf("store the original configs of the topics: %w", err)
+	}
+	return nil
+}
+
+// forecastDifferences adds to a forecast which differences between the clusters are intended.
+func (s *Syncer) forecastDifferences(ctx context.Context, topics []Topic, f *Forecast) error {
+	if s.deps.Store == nil || len(topics) == 0 {
+		return nil
+	}
+	var sources, targets []string
+	for _, t := range topics {
+		sources = append(sources, t.Source)
+		targets = append(targets, t.Target)
+	}
+	records, err := topicconfig.Records(s.deps.Store).Get(ctx, targets)
+	if err != nil {
+		return fmt.Errorf("read which topics other routes write: %w", err)
+	}
+	f.Shared = map[string]bool{}
+	for name, record := range records {
+		f.Shared[name] = len(record.Writers) > 0
+	}
+
+	if s.deps.Forward != nil {
+		f.Originals, err = topicconfig.Originals(s.deps.Store).Get(ctx, sources)
+	}
+	return err
+}

@@ -1,0 +1,158 @@
+package cutover
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/internal/events"
+)
+
+// pairs converts a text such as "retention.ms=5 segment.ms=7".
+func pairs(text string) map[string]string {
+	all := map[string]string{}
+	for pair := range strings.FieldsSeq(text) {
+		key, value, _ := strings.Cut(pair, "=")
+		all[key] = value
+	}
+	return all
+}
+
+func (s *site) createWith(topic, configs string) {
+	s.t.Helper()
+	require.NoError(s.t, s.fake.CreateTopic(topic, 1, pairs(configs)))
+}
+
+func (s *site) alter(topic, key, value string) {
+	s.t.Helper()
+	_, err := s.admin.AlterTopicConfigs(s.t.Context(), []kadm.AlterConfig{{Name: key, Value: &value}}, topic)
+	require.NoError(s.t, err)
+}
+
+// checkConfigs returns an error unless a topic has the given configs.
+func (s *site) checkConfigs(topic, configs string) error {
+	described, err := s.admin.DescribeTopicConfigs(s.t.Context(), topic)
+	if err != nil {
+		return err
+	}
+	have := map[string]string{}
+	for _, c := range described[0].Configs {
+		have[c.Key] = c.MaybeValue()
+	}
+	for key, want := range pairs(configs) {
+		if have[key] != want {
+			return fmt.Errorf("topic %s on site %s has %s=%s instead of %s", topic, s.name, key, have[key], want)
+		}
+	}
+	return nil
+}
+
+func (s *site) awaitConfigs(topic, configs string) {
+	s.t.Helper()
+	await(s.t, func() error { return s.checkConfigs(topic, configs) })
+}
+
+// syncConfigs sets route.sync.configs for the next process.
+func (w *world) syncConfigs(section string) {
+	w.file = fmt.Sprintf(`route:
+  source: {name: a, bootstrap: [%s]}
+  target: {name: b, bootstrap: [%s]}
+  topics: {discover_interval: 300ms, %s}
+  sync: {groups: {include: [billing], interval: 200ms}, configs: {%s}}
+server: {listen: "127.0.0.1:0"}
+%s
+`, w.a.address, w.b.address, w.topics, section, w.extra)
+}
+
+// The deployments have the same route name and the same source cluster ID, and share only the target.
+func TestJoiningDeploymentRaisesTheRetentionBeforeItsFirstRecord(t *testing.T) {
+	short := newWorld(t)
+	long := &world{t: t, a: newSite(t, "a"), b: short.b, dir: t.TempDir(), topics: short.topics}
+	long.extra = fmt.Sprintf("offsets: {dir: %q}", long.dir+"/state")
+	short.a.createWith("sales", "retention.ms=86400000 compression.type=zstd")
+	long.a.createWith("sales", "cleanup.policy=compact")
+	short.syncConfigs("")
+	long.syncConfigs("enabled: false")
+	first := short.run()
+	short.b.awaitConfigs("sales", "retention.ms=86400000")
+
+	var raised, writtenEarly atomic.Bool
+	short.b.fake.ControlKey(int16(kmsg.IncrementalAlterConfigs), func(kmsg.Request) (kmsg.Response, error, bool) {
+		short.b.fake.KeepControl()
+		raised.Store(true)
+		return nil, nil, false
+	})
+	short.b.fake.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
+		short.b.fake.KeepControl()
+		writtenEarly.CompareAndSwap(false, !raised.Load())
+		return nil, nil, false
+	})
+	values := long.a.produce("sales", 3)
+	second := long.run()
+	short.b.await("sales", values)
+	require.False(t, writtenEarly.Load())
+
+	const settled = "cleanup.policy=delete retention.ms=-1 compression.type=producer"
+	short.b.awaitConfigs("sales", settled)
+	for _, p := range []*process{first, second} {
+		p.awaitProblems()
+		require.Zero(t, p.count(events.ConfigConflict))
+		require.Zero(t, p.count(events.TargetChanged))
+	}
+	require.NoError(t, short.b.checkConfigs("sales", settled))
+}
+
+func TestOverridesStayOnTheStandbyThroughRoundTrips(t *testing.T) {
+	const own = "retention.ms=-1 delete.retention.ms=1000 segment.ms=600000 max.message.bytes=500000"
+	const overridden = "retention.ms=86400000 delete.retention.ms=9000 segment.ms=60000 max.message.bytes=900000"
+	w := newWorld(t)
+	w.a.createWith("orders", own)
+	w.a.produce("orders", 3)
+	w.syncConfigs(`existing_topics: true, overrides: {retention.ms: "86400000", delete.retention.ms: "9000",
+    segment.ms: "60000", max.message.bytes: "900000"}`)
+	p := w.run()
+
+	for range 2 {
+		for range 2 {
+			p.caughtUp()
+			p.awaitProblems()
+			p.promoteAndReverse()
+			require.NoError(t, w.a.checkConfigs("orders", own))
+			require.NoError(t, w.b.checkConfigs("orders", overridden))
+		}
+	}
+	require.Zero(t, p.count(events.ConfigConflict))
+}
+
+func TestReplacedSourceGetsItsOwnConfigsBack(t *testing.T) {
+	const own = "retention.ms=-1 segment.ms=600000 compression.type=zstd"
+	w := newWorld(t)
+	w.a.createWith("orders", own)
+	values := w.a.produce("orders", 3)
+	w.syncConfigs(`overrides: {retention.ms: "86400000", segment.ms: "60000"}, exclude: [compression.type]`)
+	p := w.run()
+	p.caughtUp()
+	p.awaitProblems()
+	p.do(failover.Promote)
+	w.b.createWith("born", "retention.ms=5000000")
+	w.b.produce("born", 1)
+
+	require.NoError(t, p.run.Kill())
+	w.a.replace()
+	w.syncConfigs("") // the overrides are no longer in the file
+	p = w.run()
+	p.complete(request{Kind: failover.Failback, Rebuild: true})
+	w.a.await("orders", values)
+	require.NoError(t, w.a.checkConfigs("orders", own))
+	w.a.awaitConfigs("born", "retention.ms=5000000")
+
+	p.caughtUp()
+	p.promoteAndReverse()
+	require.NoError(t, w.a.checkConfigs("orders", own))
+}
