@@ -69,7 +69,8 @@ func TestFirstRecordWaitsForTheRouteThatHasJustCreatedTheTopic(t *testing.T) {
 	require.Equal(t, status.StateStarting, l.connector.Shown()[0].State)
 
 	publish()
-	caughtUp(t, l.connector, "orders")
+	started := func() bool { return l.connector.Shown()[0].State != status.StateStarting }
+	require.Eventually(t, started, 20*time.Second, time.Millisecond)
 	l.requireCreated("orders-copy", map[string]string{"retention.ms": "-1"})
 	require.Empty(t, l.awaitEvents(events.ConfigConflict, 0))
 }

@@ -65,6 +65,7 @@ func (m *Manager) Join(ctx context.Context, pairs []*Pair) (waiting map[string]e
 	if unpublished != nil && !errors.Is(unpublished, context.Canceled) {
 		m.deps.Log.Debug("failed to publish the topic configs that the route needs; the controller retries", "error", unpublished)
 	}
+	m.refreshShared(ctx, joiners)
 	for _, j := range joiners {
 		j.decide(m.cfg.Policy, unpublished)
 	}
@@ -159,6 +160,25 @@ func (m *Manager) publishNeeds(ctx context.Context, joiners []*joiner) error {
 		needs[j.name] = need
 	}
 	return m.deps.Writers.Publish(ctx, published, needs)
+}
+
+// refreshShared reads the configs of shared topics again. Another route may have shortened the retention after the first
+// read, and before it could see this route's need.
+func (m *Manager) refreshShared(ctx context.Context, joiners []*joiner) {
+	var names []string
+	for _, j := range joiners {
+		if len(j.others) > 0 {
+			names = append(names, j.name)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	defer cancel()
+	configs, _ := m.deps.TargetAdmin.DescribeTopicConfigs(ctx, nil, names...) // after an error, the first read counts
+	for _, j := range joiners {
+		if configs[j.name] != nil {
+			j.target.Configs = configs[j.name]
+		}
+	}
 }
 
 // decide sets changes and unsafe. unpublished is the reason why the route's need may not be on the target.

@@ -2,14 +2,18 @@
 //
 // A Syncer runs on the leading controller. In each round it reads both clusters, computes a Plan, applies only the
 // differences and emits an event for each change. The planners (configplan.go and aclplan.go) do no I/O. Syncer.Plan
-// computes the same plan without applying it, also for a feature that is disabled.
+// computes the same plan without applying it, also for a feature that is disabled. If config sync is disabled, a round
+// still publishes the route's needs and stores its records.
 //
 // A client ACL is an ACL on a group or on a transactional ID, or one for IdempotentWrite.
 //
 // The package guarantees the following:
 //   - A failed read changes nothing. ACLs are not deleted either if the source lists no ACL at all.
-//   - Configs change only on topics that the route created, unless topicconfig.Policy.ExistingTopics is set. The one
-//     exception is the timestamp limits that Reclaim lifts and Release restores.
+//   - Configs change only on topics that this route or another one created, unless topicconfig.Policy.ExistingTopics is
+//     set. The one exception is the timestamp limits that Reclaim lifts and Release restores.
+//   - A target topic deletes data earlier only if the needs of all routes that have written it were read in the same round,
+//     and allow that (guardDeletion in shared.go). Routes that read the same needs set the same configs.
+//   - A reverse direction does not copy a value that its source topic has as a setting for that cluster (original.go).
 //   - Only ACLs that the route created are deleted. An ACL is recorded in the checkpoint store before it is created.
 //   - A target topic does not delete data earlier because its source topic was recreated, or because the target
 //     rejected one of several changes.

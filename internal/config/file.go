@@ -164,7 +164,8 @@ type Topics struct {
 	// How often to check the source for new topics and partitions.
 	DiscoverInterval conf.Duration `yaml:"discover_interval" default:"30s" above:"0s"`
 
-	// The replication factor of created topics; 0 or -1 uses the target's default.replication.factor.
+	// The replication factor of created topics; 0 or -1 uses the target's default.replication.factor. It does not apply to
+	// the source after a failback.
 	ReplicationFactor int `yaml:"replication_factor" min:"-1" max:"32767"`
 
 	handler.Config `yaml:",inline"`

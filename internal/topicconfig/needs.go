@@ -15,8 +15,8 @@ import (
 type Need struct {
 	// Route is the name of the route in messages. Routes of different deployments can have the same name.
 	Route string `json:"route"`
-	// Origin identifies the route and its source topics without stored state. It lets `causeway check`, and a route
-	// that has lost its state, recognize the route's own need.
+	// Origin identifies the source topics without stored state. It lets `causeway check`, and a route that has lost its
+	// state, recognize the route's own need.
 	Origin string `json:"origin"`
 	// Topic is the ID of the target topic.
 	Topic route.TopicID `json:"topic_id,omitzero"`

@@ -46,7 +46,8 @@ func NewRegistry(r route.Route, sourceBootstrap []string, target loops.MarkerSto
 
 // Identify returns a need with the fields that identify the route, its source topics and the target topic.
 func (r *Registry) Identify(need topicconfig.Need, sources []route.TopicID, target route.TopicID) topicconfig.Need {
-	parts := []string{r.route.String()}
+	// The route's name is omitted, because a topic can be handed over to another route between the same clusters.
+	parts := []string{r.route.Source + "@" + r.route.Target + "@" + r.route.ID}
 	for _, id := range sources {
 		parts = append(parts, cmp.Or(id.String(), r.sourceAddress)) // brokers before Kafka 2.8 have no topic IDs
 	}
@@ -124,8 +125,8 @@ func (p Published) Own(topic string, id route.TopicID) (topicconfig.Need, bool) 
 	return e.Need, true
 }
 
-// Others returns the needs of the other routes that write a target topic. own is a result of Registry.Identify. A route
-// that has lost its state publishes in a new group, so only the newest need of each origin counts.
+// Others returns the needs of the other routes that write a target topic. own is a result of Registry.Identify. After
+// a loss of the state or a handover, the same records have a need in a new group, so only the newest need of each origin counts.
 func (p Published) Others(topic string, own topicconfig.Need) (others []topicconfig.Need) {
 	seen := map[string]bool{own.Origin: true}
 	for _, e := range p.others[topic] {
