@@ -63,7 +63,7 @@ func (p Policy) Settings(previous Original, sources []Source, current, set, plan
 	for _, key := range keys {
 		own := commonValue(sources, key)
 		configured := p.Overrides[key] != "" || p.excludes(key)
-		keepsTimestamps := ForTimestamps(key) && (planned[key] == Unlimited || planned[key] == "CreateTime")
+		keepsTimestamps := ForTimestamps(key) && KeepsTimestamps(key, planned[key])
 		forMirroring := keepsTimestamps || notCompared.MatchString(key)
 		differs := own != "" && !SameValue(own, planned[key]) && !forMirroring
 		leftOver := previous.Configs[key].onStandby(current[key]) && !SameValue(own, current[key])
