@@ -202,8 +202,8 @@ func (t *topicConfigs) guardDeletion(cfg Config, c *Change) {
 // awaitWriters holds back a change because the needs of other routes could not be read.
 func (t *topicConfigs) awaitWriters(c *Change, manually string) {
 	// The text of a network error changes with every attempt, and each new reason is an event.
-	reason := "failed to read which other routes write the topic, because the target does not respond for the consumer groups " +
-		writers.GroupPrefix + "*; the next round retries"
+	reason := "failed to read which other routes write the topic, because the target does not respond " +
+		"for the consumer groups " + writers.GroupPrefix + "*; the next round retries"
 	if needsOperator(t.unknown) {
 		reason = "failed to read which other routes write the topic: " + t.unknown.Error()
 	}

@@ -3,6 +3,7 @@ package metasync
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -183,7 +184,7 @@ func TestOtherRouteKeepsTheRecordsOfARecreatedSource(t *testing.T) {
 	f.settle("retention.ms=-1", second, first)
 }
 
-func TestRouteThatHasLostItsStateIsNotItsOwnNeighbour(t *testing.T) {
+func TestRouteThatHasLostItsStateIgnoresItsOldNeed(t *testing.T) {
 	t.Parallel()
 	f := newFanIn(t, "retention.bytes=100")
 	only := f.add(topicconfig.Policy{Enabled: true, ExistingTopics: true}, "retention.bytes=100")
@@ -262,9 +263,14 @@ func TestCutoverLeavesASharedTopicWritableForTheOtherRoute(t *testing.T) {
 func oneOf[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(choices))] }
 
 func randomConfigs(rng *rand.Rand) string {
-	return fmt.Sprintf("cleanup.policy=%s retention.ms=%s retention.bytes=%s delete.retention.ms=%s compression.type=%s segment.ms=%s",
-		oneOf(rng, "delete", "delete", "compact", "compact,delete"), oneOf(rng, "-1", "5000", "9000"), oneOf(rng, "-1", "100", "300"),
-		oneOf(rng, "1000", "2000"), oneOf(rng, "producer", "zstd"), oneOf(rng, "1000", "2000"))
+	return strings.Join([]string{
+		"cleanup.policy=" + oneOf(rng, "delete", "delete", "compact", "compact,delete"),
+		"retention.ms=" + oneOf(rng, "-1", "5000", "9000"),
+		"retention.bytes=" + oneOf(rng, "-1", "100", "300"),
+		"delete.retention.ms=" + oneOf(rng, "1000", "2000"),
+		"compression.type=" + oneOf(rng, "producer", "zstd"),
+		"segment.ms=" + oneOf(rng, "1000", "2000"),
+	}, " ")
 }
 
 func randomPolicy(rng *rand.Rand) topicconfig.Policy {
@@ -282,7 +288,8 @@ func (f *fixture) requireNoConflict() {
 	f.t.Helper()
 	source, err := f.deps.Source.Admin.TopicConfigs(f.t.Context(), "orders")
 	require.NoError(f.t, err)
-	wanted := f.cfg.Configs.Desired([]topicconfig.Source{{Partitions: 1, Configs: source["orders"]}}, topicconfig.Target{Partitions: 1})
+	alone := []topicconfig.Source{{Partitions: 1, Configs: source["orders"]}}
+	wanted := f.cfg.Configs.Desired(alone, topicconfig.Target{Partitions: 1})
 	target := topicconfig.Target{Partitions: 1, Configs: f.targetConfigs()}
 	policy := topicconfig.Policy{Exclude: f.cfg.Configs.Exclude}
 	sources := []topicconfig.Source{{Partitions: 1, Configs: topicconfig.With(source["orders"], wanted)}}

@@ -57,8 +57,8 @@ func TestCheckExpectsARouteToRaiseTheRetentionOfAnotherDeploymentsTopic(t *testi
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, store.Close()) })
 	other := writers.NewRegistry(route.Route{}, nil, target.Groups, store)
-	needs := map[string]topicconfig.Need{"sales": other.Identify(topicconfig.Need{Configs: short, Created: true}, nil, route.TopicID{})}
-	require.NoError(t, other.Publish(t.Context(), writers.Published{}, needs))
+	need := other.Identify(topicconfig.Need{Configs: short, Created: true}, nil, route.TopicID{})
+	require.NoError(t, other.Publish(t.Context(), writers.Published{}, map[string]topicconfig.Need{"sales": need}))
 	l.mu.Lock()
 	l.changes = nil
 	l.reads = []string{"FindCoordinator", "OffsetFetch"}
