@@ -211,7 +211,7 @@ func (t *topicConfigs) awaitWriters(c *Change, manually string) {
 	switch {
 	case !t.shared():
 		c.block(reason + "; " + manually)
-	case needsOperator(t.unknown): // the desired value ignores a known writer, so nobody should set it
+	case needsOperator(t.unknown): // the desired value ignores a known writer, so the operator must not set it
 		c.block(reason)
 	default: // publish returns the error, so the route reports a lasting failure
 		c.Status = Waiting
@@ -219,7 +219,7 @@ func (t *topicConfigs) awaitWriters(c *Change, manually string) {
 	}
 }
 
-// manualRemedy tells an operator how to apply a change that config sync holds back.
+// manualRemedy returns the command for a change that config sync holds back.
 func (cfg Config) manualRemedy(c *Change) string {
 	value := c.Desired
 	if strings.Contains(value, ",") {
