@@ -170,9 +170,10 @@ func (c Config) fetcher(rack string) fetcher.Config {
 }
 
 func (c Config) topics() topics.Config {
+	c.TopicConfigs.TwoWay = c.TopicConfigs.TwoWay || c.DropLoops
 	return topics.Config{
 		Create: c.CreateTopics, ReplicationFactor: c.ReplicationFactor, Policy: c.TopicConfigs, Selection: c.Selection,
-		AddPartitions: c.AddPartitions, RequestTimeout: requestTimeout,
+		AddPartitions: c.AddPartitions, RequestTimeout: requestTimeout, JoinWait: 2 * requestTimeout,
 	}
 }
 
