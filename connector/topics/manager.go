@@ -140,7 +140,8 @@ func (m *Manager) createTargets(ctx context.Context, groups Groups) map[string]e
 		}
 		return failed
 	}
-	maps.Copy(failed, m.create(ctx, Creator{Policy: m.cfg.Policy, BeforeCreate: m.recordCreation}, specs, groups))
+	record := func(ctx context.Context, specs []cluster.TopicSpec) error { return m.recordCreation(ctx, specs, sets) }
+	maps.Copy(failed, m.create(ctx, Creator{Policy: m.cfg.Policy, BeforeCreate: record}, specs, groups))
 	m.reportDeviations(ctx, deviations, groups, failed)
 	return failed
 }

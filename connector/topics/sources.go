@@ -133,13 +133,26 @@ func (m *Manager) RetainedSince(ctx context.Context, source string, now time.Tim
 
 // recordCreation stores that this route is about to create topics, so that the controller syncs their configs. Only an
 // unreachable store delays the creation, because the partitions could not start without the store anyway.
-func (m *Manager) recordCreation(ctx context.Context, specs []cluster.TopicSpec) error {
+func (m *Manager) recordCreation(ctx context.Context, specs []cluster.TopicSpec, sources map[string]sourceSet) error {
+	// A topic with a filter or a transform gets a higher size limit than its source. A failover must restore the limit even if
+	// the source is lost before the first round of config sync.
+	withheld := map[string]map[string]string{}
+	for _, spec := range specs {
+		limit := m.cfg.Policy.Remaining(sources[spec.Name].topics, topicconfig.Target{Partitions: spec.Partitions})[maxMessageBytes]
+		if limit != "" && limit != spec.Configs[maxMessageBytes] {
+			withheld[spec.Name] = map[string]string{maxMessageBytes: limit}
+		}
+	}
+
 	keys := make(map[string][]string, len(specs))
 	for _, spec := range specs {
 		keys[spec.Name] = slices.Sorted(maps.Keys(spec.Configs))
 	}
 	err := topicconfig.Records(m.deps.Store).Update(ctx, slices.Collect(maps.Keys(keys)),
 		func(name string, r topicconfig.Record, _ bool) (topicconfig.Record, bool) {
+			if r.Withheld == nil {
+				r.Withheld = withheld[name]
+			}
 			return r.BeforeCreate(keys[name]), true
 		})
 	if errors.Is(err, offsets.ErrUnavailable) || err != nil && ctx.Err() != nil {
