@@ -22,16 +22,19 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/internal/writers"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // Config configures a Manager.
 type Config struct {
-	Create            bool  // create missing topics and add missing partitions
+	Create            bool  // create missing topics
+	AddPartitions     bool  // add missing partitions to existing topics
 	ReplicationFactor int16 // replication factor of created topics; 0 means the target's default
 	Policy            topicconfig.Policy
 	Selection         loops.Selection // the source topics that the route selects by name
 	RequestTimeout    time.Duration
+	JoinWait          time.Duration // see Manager.Join
 }
 
 // Deps are the clients that a Manager uses. The caller closes them.
@@ -42,6 +45,7 @@ type Deps struct {
 	Store                    offsets.DocumentStore
 	Source, Target           *wire.Client
 	SourceAdmin, TargetAdmin *cluster.Admin
+	Writers                  *writers.Registry
 }
 
 // Manager manages the target topics of one route on one worker. It is safe for concurrent use.
@@ -50,13 +54,18 @@ type Manager struct {
 	deps      Deps
 	selection atomic.Pointer[loops.Selection] // the current topic selection; used instead of cfg.Selection
 
-	mu    sync.Mutex
-	cache map[string]*cachedTopic // by target topic; guarded by mu
+	mu           sync.Mutex // guards the maps, whose keys are target topics
+	cache        map[string]*cachedTopic
+	joiningSince map[string]time.Time // when Join first held back the topic
+	unconfirmed  map[string]int32     // the partition count before a CreatePartitions request with an unknown outcome
 }
 
 // NewManager returns a Manager. It does no I/O.
 func NewManager(cfg Config, deps Deps) *Manager {
-	m := &Manager{cfg: cfg, deps: deps, cache: map[string]*cachedTopic{}}
+	m := &Manager{
+		cfg: cfg, deps: deps,
+		cache: map[string]*cachedTopic{}, joiningSince: map[string]time.Time{}, unconfirmed: map[string]int32{},
+	}
 	m.SetSelection(&cfg.Selection)
 	return m
 }
@@ -64,23 +73,22 @@ func NewManager(cfg Config, deps Deps) *Manager {
 // SetSelection replaces Config.Selection.
 func (m *Manager) SetSelection(s *loops.Selection) { m.selection.Store(s) }
 
-// Provision creates the missing target topics with one request, and adds partitions to target topics that have fewer
-// partitions than their source topic. It returns the errors by source topic, and whether the target's metadata has
-// changed.
+// Provision creates the missing target topics with one request. With Config.AddPartitions, it adds partitions to target
+// topics that have fewer than their source topic. It returns the errors by source topic, and whether the target's
+// metadata has changed.
 func (m *Manager) Provision(ctx context.Context, pairs []*Pair, target *wire.Metadata) (failed map[string]error, changed bool) {
 	failed, missing := map[string]error{}, Groups{}
 	for _, p := range pairs {
 		want, name := int32(len(p.Source.Partitions)), p.Mapping.Target
 		switch have := int32(len(target.Topics[name].Partitions)); {
 		case have >= want:
+			m.confirmGrowth(ctx, p.Mapping, have)
 		case have == 0 && !m.cfg.Create:
 			failed[p.Mapping.Source] = status.TargetTopicUnusable.Haltf("target topic %s: does not exist, and create-topics is false", name)
 		case have == 0:
 			missing[name] = append(missing[name], p.Mapping.Source)
-		case m.cfg.Create: // if adding partitions fails, the topic can still start if its partition mapping allows that
-			if p.growErr = m.deps.TargetAdmin.CreatePartitions(ctx, name, want); p.growErr != nil {
-				m.deps.Log.Warn("failed to add partitions to the target topic", "topic", name, "partitions", want, "error", p.growErr)
-			}
+		case m.cfg.AddPartitions: // if that fails, the topic can still start if its partition mapping allows that
+			p.growErr = m.addPartitions(ctx, p.Mapping, have, want)
 			changed = changed || p.growErr == nil
 		}
 	}
@@ -102,7 +110,8 @@ func (m *Manager) createTargets(ctx context.Context, groups Groups) map[string]e
 	defer cancel()
 	failed := map[string]error{}
 	var specs []Topic
-	for target, sources := range m.describeSources(describing, groups) {
+	sets := m.describeSources(describing, groups)
+	for target, sources := range sets {
 		if errors.Is(sources.err, cluster.ErrUnsupported) { // unlike a missing ACL, an operator cannot fix this
 			sources = m.assumeUnknownConfigs(target, sources)
 		}
@@ -120,9 +129,20 @@ func (m *Manager) createTargets(ctx context.Context, groups Groups) map[string]e
 			specs = append(specs, topic)
 		}
 	}
-	if len(specs) > 0 {
-		maps.Copy(failed, m.create(ctx, Creator{Policy: m.cfg.Policy, BeforeCreate: m.recordCreation}, specs, groups))
+	if len(specs) == 0 {
+		return failed
 	}
+
+	deviations, err := m.restoreOriginals(describing, specs, sets)
+	if err != nil {
+		for _, spec := range specs {
+			failed[spec.Name] = err
+		}
+		return failed
+	}
+	record := func(ctx context.Context, specs []cluster.TopicSpec) error { return m.recordCreation(ctx, specs, sets) }
+	maps.Copy(failed, m.create(ctx, Creator{Policy: m.cfg.Policy, BeforeCreate: record}, specs, groups))
+	m.reportDeviations(ctx, deviations, groups, failed)
 	return failed
 }
 

@@ -35,7 +35,7 @@ func (c *Controller) newGroupSync() *groupsync.Syncer {
 		Source: c.deps.Source.GroupSync, Target: c.deps.Target.GroupSync, Mirror: mirroredRoute{c.deps.Store, c},
 		Cutovers: func(ctx context.Context) (groupsync.Cutovers, error) { return c.cutovers.GroupRules(ctx) },
 
-		DeleteRecords: c.deps.Target.GroupSync.DeleteRecords,
+		PurgeCopies: c.deps.Target.GroupSync.PurgeCopies,
 	})
 }
 
@@ -301,7 +301,7 @@ func PlanSync(ctx context.Context, f *config.File) (plan metasync.Plan, err erro
 		return plan, err
 	}
 	var topics []metasync.Topic
-	deps := metasync.Deps{TargetName: h.TargetName, Topics: func() []metasync.Topic { return topics }}
+	deps := metasync.Deps{Route: f.RouteName(), TargetName: h.TargetName, Topics: func() []metasync.Topic { return topics }}
 	if deps.Source, err = clients.New(cluster.RoleSource, f.Route.Source, hclog.NewNullLogger()); err != nil {
 		return plan, err
 	}

@@ -1013,7 +1013,8 @@
   summary: the copies of repartition topics are not purged, so they grow without a limit
   remedy: >-
     Add the `application.id` of the Kafka Streams application to `route.sync.groups.include` (`--groups`), and grant the
-    mirror `Delete` on the repartition topics of the target. Then wait for the next round of group sync.
+    mirror `Read` and `Delete` on the repartition topics of the target. Then wait for the next round of group sync. A purge
+    stops at a record of another producer; delete it with `kafka-delete-records.sh` if it is not needed.
   ignorable: true
 
 # Blockers and warnings that only the plan of a cutover has. A plan also uses some of the codes above.
@@ -1168,7 +1169,8 @@
     keeps them.
   details: >-
     The rebuild compares the key, value, headers and timestamp of every record. Typical causes are `route.start`, a filter, and a
-    shorter retention or compaction on the other cluster. Stranded records have the code `stranded_records` instead.
+    shorter retention or compaction on the other cluster. A copy that a shorter `retention.ms` is about to delete does not count.
+    Stranded records have the code `stranded_records` instead.
 - code: comparing_records
   severity: info
   summary: the records of the two clusters are still being compared
@@ -1178,7 +1180,7 @@
   severity: error
   summary: the rebuild cannot create topics again with their own settings
   remedy: >-
-    Resolve the cause. Otherwise the mirror creates such a topic like any new target topic.
+    Resolve the cause. Otherwise a topic that exists stays as it is, and the mirror creates a missing one like any new target topic.
 - code: partitions_added
   severity: warning
   summary: mirroring back adds partitions to topics, which cannot be undone

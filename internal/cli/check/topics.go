@@ -33,6 +33,7 @@ import (
 // topicInfo holds the metadata and configs of one topic on one cluster.
 type topicInfo struct {
 	err        error // the topic's error in the Metadata response
+	id         route.TopicID
 	partitions int32
 	leaderless int
 	leaders    map[route.Partition]int32
@@ -85,6 +86,7 @@ func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) 
 	}
 	if p.describePairs(ctx, source, target, pairs) {
 		groupByTarget(pairs)
+		p.readWriters(ctx, target, pairs)
 		for _, t := range pairs {
 			p.checkSource(t)
 			p.checkRequestSize(target, t)
@@ -209,7 +211,7 @@ func (s *clusterInfo) describeTopics(ctx context.Context, topics []string) (map[
 	for name, t := range metadata.Topics {
 		f := &topicInfo{
 			err: t.Err, partitions: int32(len(t.Partitions)), leaders: metadata.Leaders([]string{name}), isr: math.MaxInt,
-			operations: t.Operations,
+			operations: t.Operations, id: t.ID,
 		}
 		for _, part := range t.Partitions {
 			if part.Leader < 0 {
@@ -400,7 +402,7 @@ func (p *checker) checkGrowth(ctx context.Context, target *clusterInfo, t *topic
 	}
 	_, alignErr := p.handler.Align(t.Source, want, have)
 	at := result{Key: "target partitions", Value: strconv.Itoa(int(have))}
-	if !p.file.Route.Topics.Create {
+	if !p.file.Route.Topics.AddsPartitions() {
 		if alignErr != nil {
 			at.Severity, at.Reason = Error, fmt.Sprintf("the source topic has %d partitions, and route.topics.create is false", want)
 			at.Fix = "add partitions, enable route.topics.create, or set route.topics.partition_mismatch to " + handler.Modulo
@@ -414,7 +416,10 @@ func (p *checker) checkGrowth(ctx context.Context, target *clusterInfo, t *topic
 			at.Severity = Warning // several source partitions then share a target partition
 		}
 	} else {
-		at.Severity, at.Reason = OK, fmt.Sprintf("the source topic has %d partitions; the mirror will add the missing ones", want)
+		at.Severity = Warning
+		at.Reason = fmt.Sprintf("the source topic has %d partitions, so the mirror will add the missing ones; "+
+			"that cannot be undone, and other producers of the topic then map their keys differently", want)
+		at.Fix = "to keep the partition count, set route.topics.partition_mismatch to " + handler.Modulo
 	}
 	p.add(at, t.Target)
 }
