@@ -513,6 +513,7 @@ type cutoverResult struct {
 	codes      []string // of the blockers
 	acceptable []string // the codes, if the operator can accept all blockers
 	remedies   []remedy
+	stopped    bool     // the topics may not be mirrored until the operator repeats the rebuild
 	purged     bool     // the export has failed, because records of a gap were deleted
 	inexact    []string // the topics for which a blocker announces duplicates
 	exported   []string // the IDs of the exported records; nil without an export
@@ -544,6 +545,7 @@ func (w *world) cutoverCommand(kind string, s selection, accept []string) func()
 		if !slices.ContainsFunc(p.Blockers, func(b condition) bool { return !b.Acceptable || b.Code == topicNotMoved }) {
 			result.acceptable = result.codes
 		}
+		result.stopped = strings.Contains(out.text, "may not be mirrored until")
 		if result.purged = strings.Contains(out.text, "has already deleted"); out.ok {
 			result.exported = readExport(export)
 		}

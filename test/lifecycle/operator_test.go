@@ -143,7 +143,7 @@ func (w *world) hasAccepted(blockers *regexp.Regexp) bool {
 func (w *world) mustSucceed(kind string, s selection) bool {
 	for _, t := range w.selected(s) {
 		if t == s.topic && !t.on[t.active].exists() || (t.phase == mirroring) != promotes(kind) || t.active != s.topic.active ||
-			t.removed || t.paused && (kind == promote || kind == reverse) || kind == undo && hasOwnRecords(t) || t.had("lost", "deleted", "replaced", "created-standby", "created-old") {
+			t.removed || t.stopped || t.paused && (kind == promote || kind == reverse) || kind == undo && hasOwnRecords(t) || t.had("lost", "deleted", "replaced", "created-standby", "created-old") {
 			return false
 		}
 	}
@@ -205,6 +205,7 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	}
 	for _, t := range w.selected(s) {
 		t.moving = true
+		t.stopped = t.stopped || result.stopped && t.phase == mirroring
 	}
 	w.settled, result.disturbed = false, w.pending.disturbed
 	w.aclsSynced = w.aclsSynced && !result.done
@@ -308,6 +309,7 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 				e.beforeStart = false
 			}
 		}
+		t.stopped = false
 		t.note("rebuilt", t.active.other)
 	case (c.kind == failback || c.kind == reverse) && t.phase != mirroring:
 		t.phase, t.route, t.paused, t.removed = mirroring, opposite(c.route), false, false
@@ -409,6 +411,12 @@ func (w *world) addTopic(t *topic) {
 // followRemedies does what the status tells the operator to do.
 func (w *world) followRemedies() {
 	status := w.status()
+	for _, t := range w.topics {
+		if t.stopped {
+			w.cutOver(rebuild, t.selection(false), true)
+		}
+	}
+
 	var done []remedy
 	for _, r := range status.remedies() {
 		if !slices.Contains(done, r) {

@@ -429,7 +429,7 @@ func (w *world) checkStatus(status status) {
 		if status.healthy {
 			w.checkCopied("healthy", t)
 		}
-		if route := status.routes[t.route]; t.replicated() && route != nil {
+		if route := status.routes[t.route]; t.replicated() && !t.stopped && route != nil {
 			w.checkRoute(t, route)
 		}
 	}
