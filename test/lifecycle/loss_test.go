@@ -211,14 +211,15 @@ func (w *world) checkListed(listed []uniqueRange) {
 	}
 }
 
-// isUniqueIn reports whether a range has the record, and the other cluster has no copy with the same timestamp.
+// isUniqueIn reports whether a range has the record, and the other cluster has no lasting copy with the same timestamp.
 func (h holding) isUniqueIn(t *topic, listed uniqueRange) bool {
 	i := slices.IndexFunc(h.copies, func(c storedCopy) bool { return listed.has(t, c) })
 	if i < 0 {
 		return false
 	}
 	return !slices.ContainsFunc(h.copies, func(other storedCopy) bool {
-		return other.site != h.copies[i].site && !other.restamped && !h.copies[i].restamped
+		identical := !other.restamped && !h.copies[i].restamped
+		return other.site != h.copies[i].site && identical && !t.on[other.site].expiresSoon(other.partition, other.offset)
 	})
 }
 

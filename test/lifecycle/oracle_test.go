@@ -316,7 +316,7 @@ func (w *world) checkGroupMove(t *topic, c *cutover, name string, i int) {
 
 // checkExport checks that an export has the records that only the old source has, and no others. A rebuild joins the ranges
 // of such records if there are many, so its export can have the records between them.
-func (w *world) checkExport(t *topic, ids []string, joinsRanges bool) {
+func (w *world) checkExport(t *topic, ids []string, rebuilds bool) {
 	old := t.active.other
 	for i, p := range t.on[old].partitions {
 		for _, e := range w.lacking(t, old, i) {
@@ -332,10 +332,11 @@ func (w *world) checkExport(t *topic, ids []string, joinsRanges bool) {
 		other := t.on[t.active].partition(i)
 		unique := func(e entry) bool {
 			copied, found := other.find(e.record)
-			return !found || p.restamped(e) || other.restamped(copied)
+			expiring := rebuilds && t.on[t.active].expiresSoon(i, copied.offset)
+			return !found || expiring || p.restamped(e) || other.restamped(copied)
 		}
 		for at, e := range p.entries {
-			between := joinsRanges && slices.ContainsFunc(p.entries[:at], unique) && slices.ContainsFunc(p.entries[at:], unique)
+			between := rebuilds && slices.ContainsFunc(p.entries[:at], unique) && slices.ContainsFunc(p.entries[at:], unique)
 			if slices.Contains(ids, e.id) && !unique(e) && !between && !w.hasInexactGap(t) {
 				w.violate(4, "export-has-mirrored-record", t, "the export has %v of partition %d, which both clusters have", e, i)
 			}

@@ -284,6 +284,13 @@ func (r *replica) hasPolicy(policy string) bool {
 	return strings.Contains(r.configs[cleanupPolicy], policy)
 }
 
+// expiresSoon reports whether a record has passed half of the retention.ms, so that a rebuild need not rely on it.
+func (r *replica) expiresSoon(partition int, offset int64) bool {
+	maxAge, _ := strconv.ParseInt(r.configs[retentionMs], 10, 64) // brokers always report it
+	age := time.Since(r.partition(partition).timestamps[offset])
+	return r.hasPolicy("delete") && maxAge >= 0 && age.Milliseconds() > maxAge/2
+}
+
 // clean applies the retention and the compaction that a topic has now, whoever has set them. The brokers never check the
 // retention themselves, so that the scenario decides when records expire.
 func (w *world) clean(t *topic, s *site) {
