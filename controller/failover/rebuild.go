@@ -3,7 +3,6 @@ package failover
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -302,7 +301,13 @@ func (r *run) stopOpposite(ctx context.Context, opposite *term, o *observation) 
 	if err := opposite.deps.Mirror.Stop(ctx, targets); err != nil {
 		return err
 	}
-	if err := errors.Join(r.deps.Mirror.Rebind(ctx), opposite.deps.Mirror.Rebind(ctx), opposite.deps.Mirror.Stopped(ctx, targets)); err != nil {
+	if err := r.deps.Mirror.Rebind(ctx); err != nil {
+		return err
+	}
+	if err := opposite.deps.Mirror.Rebind(ctx); err != nil {
+		return err
+	}
+	if err := opposite.deps.Mirror.Stopped(ctx, targets); err != nil {
 		return err
 	}
 

@@ -271,7 +271,7 @@ func TestRebuildReplacesATopicThatABrokerHasCreatedAutomatically(t *testing.T) {
 			plan, _ = a.pair.lead(rebuild(status.StrandedRecords))
 		}
 		require.Equal(t, Done, plan.State, plan.Reason)
-		a.requireRebuilt(fmt.Sprint(records))
+		a.requireRebuilt(fmt.Sprint(records, " records"))
 	}
 }
 

@@ -292,7 +292,8 @@ func (r *run) try(ctx context.Context, position int) bool {
 		next.Steps[position].Detail = err.Error()
 	}
 	r.show(p, next)
-	if w.attempts++; err != nil && !isProgress(err) && err.Error() != w.logged {
+	w.attempts++
+	if err != nil && !isProgress(err) && err.Error() != w.logged {
 		w.logged = err.Error()
 		r.deps.Log.Info("cutover step is not finished; retrying", "plan", r.id, "step", name, "reason", err)
 	}

@@ -395,7 +395,8 @@ func (d *draft) submit(ctx context.Context) (Plan, error) {
 	}
 	p.Deadline = now.Add(cmp.Or(time.Duration(d.req.TimeoutSeconds*float64(time.Second)), d.cfg.Timeout))
 	if p.Kind != Retire { // the steps of the other kinds repeat the checks
-		p.Report, p.Warnings = Report{Clients: p.Clients, UniqueRecords: p.UniqueRecords}, d.notes.list(&p.Plan, warns, waits)
+		p.Report = Report{Clients: p.Clients, UniqueRecords: p.UniqueRecords}
+		p.Warnings = d.notes.list(&p.Plan, warns, waits)
 	}
 	forecast := p.Totals // the response shows it, because the steps have no results yet
 	p.setStates(now)

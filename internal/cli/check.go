@@ -90,7 +90,7 @@ func (c *checkCommand) checkAll(ctx context.Context, routes []*config.File) (*ch
 	if err := checks.Wait(); err != nil {
 		return nil, err
 	}
-	check.CheckSharedTopics(reports)
+	check.AddSharedTopics(reports)
 
 	all := &check.Report{}
 	for i, report := range reports {

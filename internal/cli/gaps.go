@@ -209,7 +209,7 @@ func exportGaps(ctx context.Context, c *client.Client, gaps []routed[failover.Ga
 		}
 		return incomplete
 	}
-	if err := writeExport(ctx, c, gaps, check, path, messages); err != nil {
+	if err := (recordExport{gaps, check}).write(ctx, c, path, messages); err != nil {
 		return nil, err
 	}
 	return gaps, nil
@@ -248,7 +248,7 @@ func exportUniqueRecords(ctx context.Context, c *client.Client, plan *failover.P
 		}
 		return nil
 	}
-	return writeExport(ctx, c, ranges, check, path, messages)
+	return recordExport{ranges, check}.write(ctx, c, path, messages)
 }
 
 func countUnique(plan *failover.Plan) (records int64) {
@@ -258,22 +258,27 @@ func countUnique(plan *failover.Plan) (records int64) {
 	return records
 }
 
-// writeExport writes the records of gaps to a file, which appears only after all pages have been read. check gets the results of
-// copyGaps, and returns why the export is incomplete. An incomplete export is an error, and never replaces a file.
-func writeExport(ctx context.Context, c *client.Client, gaps []routed[failover.Gap], check func(records, deleted int64) error,
-	path string, messages io.Writer,
-) error {
+// recordExport is the content of an export file.
+type recordExport struct {
+	gaps []routed[failover.Gap]
+	// check gets the results of copyGaps, and returns why the export is incomplete.
+	check func(records, deleted int64) error
+}
+
+// write writes the records to a file, which appears only after all pages have been read. An incomplete export is an error, and
+// never replaces a file.
+func (e recordExport) write(ctx context.Context, c *client.Client, path string, messages io.Writer) error {
 	file, err := createBeside(path)
 	if err != nil {
 		return writeError("export file", path, err)
 	}
 	defer func() { _ = os.Remove(file.Name()) }() // fails after the rename
 	buffer := bufio.NewWriter(file)
-	records, deleted, err := copyGaps(ctx, c, gaps, json.NewEncoder(buffer))
+	records, deleted, err := copyGaps(ctx, c, e.gaps, json.NewEncoder(buffer))
 	if err = errors.Join(err, buffer.Flush(), file.Sync(), file.Close()); err != nil {
 		return fmt.Errorf("failed to export the records to %s; run the command again: %w", path, err)
 	}
-	incomplete := check(records, deleted)
+	incomplete := e.check(records, deleted)
 
 	// An earlier export may have the only copy of records that have been deleted or accepted since.
 	existing, err := os.Stat(path)

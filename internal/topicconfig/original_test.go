@@ -1,6 +1,7 @@
 package topicconfig
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -20,11 +21,11 @@ func TestReverseDirectionReportsOnlyRealConflicts(t *testing.T) {
 	} {
 		policy := Policy{Overrides: map[string]string{RetentionMs: "20000"}}.Reverse()
 		source := policy.WithoutStandbySettings(Source{Partitions: 1, Configs: retention(tc.standby)}, original, retention(tc.have))
-		want := ""
+		var want []string
 		for _, c := range policy.Conflicts([]Source{source}, Target{Partitions: 1, Configs: retention(tc.have)}) {
-			want += c.Want
+			want = append(want, c.Want)
 		}
-		require.Equal(t, tc.want, want, name)
+		require.Equal(t, tc.want, strings.Join(want, " "), name)
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -52,8 +51,7 @@ func TestRebuildExportsWhatTheStandbyLacksAndKeepsTheSettings(t *testing.T) {
 	stranded := w.a.produce("orders", 2)
 	_, err := w.b.admin.CreatePartitions(t.Context(), 1, "orders")
 	require.NoError(t, err)
-	_, err = w.b.admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "retention.ms", Value: new("86400000")}}, "orders")
-	require.NoError(t, err)
+	w.b.alter("orders", "retention.ms", "86400000")
 
 	_, err = m.command("failback", "--rebuild", "--accept", "stranded_records", "--yes")
 	require.ErrorContains(t, err, string(status.OnlyCopy))

@@ -69,9 +69,9 @@ func (w *write) afterJoining(t *topicPair, sources []topicconfig.Source, target 
 	return topicconfig.With(target.Configs, w.file.Route.Sync.Configs.SharedWith(w.others).Raises(sources, target))
 }
 
-// CheckSharedTopics adds a finding with the resulting configs of each target topic that several routes write. The
+// AddSharedTopics adds a finding with the resulting configs of each target topic that several routes write. The
 // reports belong to the routes of one configuration file. The routes of other deployments count if they have run.
-func CheckSharedTopics(reports []*Report) {
+func AddSharedTopics(reports []*Report) {
 	for _, report := range reports {
 		for _, topic := range slices.Sorted(maps.Keys(report.writes)) {
 			own := report.writes[topic]

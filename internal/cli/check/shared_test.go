@@ -37,7 +37,7 @@ func TestCheckShowsTheConfigsOfATopicThatTwoRoutesWrite(t *testing.T) {
 		second.check(t, second.file(t, "include: [sales]", "", "  sync: {configs: {overrides: {retention.ms: 5000}}}\n")),
 	}
 
-	CheckSharedTopics(reports)
+	AddSharedTopics(reports)
 	require.Len(t, findingsOf(reports[0]), 1)
 	require.Contains(t, findingsOf(reports[0])[sharedKey].Reason, "retention.ms=-1")
 	require.Equal(t, Warning, findingsOf(reports[1])["target retention.ms"].Severity)
@@ -65,7 +65,7 @@ func TestCheckExpectsARouteToRaiseTheRetentionOfAnotherDeploymentsTopic(t *testi
 	l.mu.Unlock()
 
 	report := l.check(t, l.file(t, "include: [sales]", "", ""))
-	CheckSharedTopics([]*Report{report})
+	AddSharedTopics([]*Report{report})
 	require.Len(t, findingsOf(report), 1)
 	require.Contains(t, findingsOf(report)[sharedKey].Reason, "retention.ms=9000")
 }

@@ -46,40 +46,52 @@ func (s CopySearch) Run(ctx context.Context, visit func(offset, copyOffset route
 		if err := other.fill(ctx); err != nil {
 			return err
 		}
-
-		// Records after the last pair stay in their windows, because their partners may not have been read yet.
-		copies, ownPaired, otherPaired := pair(own.records, other.records)
-		if ownPaired > 0 {
-			for i, r := range own.take(ownPaired) {
-				if s.expires(r) {
-					copies[i] = route.NoOffset
-				}
-				visit(r.offset, copies[i])
-			}
-			other.take(otherPaired)
+		if s.visitPaired(own, other, visit) {
 			behind = nil
 			continue
 		}
 
-		if other.atEnd() {
-			behind = own
+		var err error
+		if behind, err = findBehind(ctx, own, other, behind); err != nil {
+			return err
 		}
-		if behind == nil {
-			found, err := own.overlapsLater(ctx, other)
-			if err != nil {
-				return err
-			}
-			behind = other
-			if found {
-				behind = own
-			}
+		if behind == other {
+			other.take(len(other.records))
+			continue
 		}
-		for _, r := range behind.take(len(behind.records)) {
-			if behind == own {
-				visit(r.offset, route.NoOffset)
-			}
+		for _, r := range own.take(len(own.records)) {
+			visit(r.offset, route.NoOffset)
 		}
 	}
+}
+
+// visitPaired advances both windows to the last record that they have in common, and reports whether there is one. The later
+// records stay, because their partners may not have been read yet.
+func (s *CopySearch) visitPaired(own, other *window, visit func(offset, copyOffset route.Offset)) bool {
+	copies, ownPaired, otherPaired := pair(own.records, other.records)
+	for i, r := range own.take(ownPaired) {
+		if s.expires(r) {
+			copies[i] = route.NoOffset
+		}
+		visit(r.offset, copies[i])
+	}
+	other.take(otherPaired)
+	return ownPaired > 0
+}
+
+// findBehind returns which of two windows without a common record must advance. known is the previous result, or nil.
+func findBehind(ctx context.Context, own, other, known *window) (*window, error) {
+	switch {
+	case other.atEnd():
+		return own, nil
+	case known != nil:
+		return known, nil
+	}
+	found, err := own.overlapsLater(ctx, other)
+	if found {
+		return own, err
+	}
+	return other, err
 }
 
 // expires is false for a record without a timestamp, whose retention depends on the age of its segment file.

@@ -20,11 +20,11 @@ func logOf(t *testing.T, records []kgo.Record) Log {
 	b := newBroker(t)
 	writer := b.writer()
 	for some := range slices.Chunk(records, 3) {
-		var batch []*kgo.Record
+		var pointers []*kgo.Record
 		for _, r := range some {
-			batch = append(batch, &r)
+			pointers = append(pointers, &r)
 		}
-		require.NoError(t, writer.ProduceSync(t.Context(), batch...).FirstErr())
+		require.NoError(t, writer.ProduceSync(t.Context(), pointers...).FirstErr())
 	}
 	log, err := Open(t.Context(), b.client, part, true)
 	require.NoError(t, err)
