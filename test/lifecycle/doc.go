@@ -62,10 +62,13 @@
 //   - route.on with `dead-letter`, or `skip` for refused records. The mirror skips the record as it does with `oversized: skip`.
 //   - route.on with `continue` for target_lost and diverged. The same records are missing until the operator resets the partition.
 //   - route.loops `drop`. It needs two routes that write at the same time, so no cluster is the active one.
-//   - A second source that writes records to the target topic. The topic of the option `second-deployment` only has a shorter retention.
+//   - A second source that writes records to the target topic. With the option `second-deployment`, that source is empty, and
+//     has a shorter retention.
 //   - `partition_mismatch: modulo`. The oracle expects each record in the partition with its own number.
 //   - Tombstones that expire. The embedded log cleaner keeps them.
 //   - A replaced cluster b with `start: latest`. The oracle cannot know the offsets at which the route starts again.
+//
+// A rejection by `verify` is not checked if a filter, added headers or LogAppendTime apply to records that came from b.
 //
 // # Search, replay and shrink
 //
