@@ -305,7 +305,7 @@ func readExport(file string) []string {
 }
 
 type knownGap struct {
-	Topic, Cluster, Code string
+	Topic, Cluster, Kind string
 	TopicID              string `json:"topic_id"`
 	Partition            int
 	From, To             int64

@@ -24,10 +24,11 @@
 //  9. Outside a cutover, an outage of the mirror or of the standby does not delay the running clients. When the faults end,
 //     all clients make progress, `gateways list` is true, and a correct setup can switch without a blocker.
 //  10. Causeway removes no record, and no original timestamp, from the last cluster that has it, unless the record is in an
-//     export, or in an exact stranded gap that the operator has accepted, or a dry run has listed it under a code that the
-//     same command accepts. That includes retention and compaction under a config that no user has chosen. A rebuild lists a
-//     range only if the other cluster lacks one of its records. A topic keeps its replication factor, its partitions and its
-//     own configs, a cutover announces the partitions that it adds, and no setting that the route has for b appears on a.
+//     export, or in an exact stranded or foreign gap that the operator has accepted, or a dry run has listed it under a code
+//     that the same command accepts. That includes retention and compaction under a config that no user has chosen. A rebuild
+//     lists a range only if the other cluster lacks one of its records, or is about to delete it. A topic keeps its replication
+//     factor, its partitions and its own configs, a cutover announces the partitions that it adds, and no setting that the
+//     route has for b appears on a.
 //
 // Both clusters are read after every step. The status may be some seconds old, so it is checked in the step `settle`.
 //

@@ -357,14 +357,14 @@ func (w *world) skipExport(t *topic) {
 	}
 }
 
-// abandonStranded notes the stranded records that the operator is about to accept. A later rebuild may delete them without
-// a blocker. That is not true of any other accepted gap, because an inexact or skipped range says less about what is lost.
+// abandonStranded notes the stranded and foreign records that the operator is about to accept. A later rebuild may delete
+// them without a blocker. That is not true of an inexact or skipped range, which says less about what is lost.
 func (w *world) abandonStranded(s selection) {
 	gaps, _ := w.listGaps(s.route)
 	for _, g := range gaps {
 		selected := slices.Contains(w.selected(s), w.topicNamed(modelName(g.Topic)))
-		if selected && g.Code == strandedRecords && !g.Inexact {
-			w.abandoned = append(w.abandoned, uniqueRange{g.Topic, g.Code, g.TopicID, g.Partition, g.From, g.To})
+		if selected && (g.Kind == "stranded" || g.Kind == "foreign") && !g.Inexact {
+			w.abandoned = append(w.abandoned, uniqueRange{g.Topic, strandedRecords, g.TopicID, g.Partition, g.From, g.To})
 		}
 	}
 }
