@@ -109,6 +109,12 @@ func (w *world) replace(s *site) {
 	if slices.ContainsFunc(w.topics, func(t *topic) bool { return t.moving || t.active == s && t.on[s].exists() }) {
 		return
 	}
+	hidesMessages := func(t *topic) bool {
+		return w.usedByClients(t) && slices.ContainsFunc(t.on[s].partitions, func(p *partition) bool { return p.stable < p.end })
+	}
+	if slices.ContainsFunc(w.topics, hidesMessages) { // the oracle has yet to see which messages are in the reported gap
+		return
+	}
 	if s == w.sites[1] && w.has("start-latest") { // the route would lose its state, and start at an unknown offset
 		return
 	}
