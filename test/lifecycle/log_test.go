@@ -48,7 +48,11 @@ func (l *partitionLog) endOfEpoch(epoch int32) int64 {
 // elect starts a leader epoch on a replica that lacks the given number of batches.
 func (l *partitionLog) elect(lost int) {
 	for ; lost > 0 && len(l.batches) > 0; lost-- {
-		l.end, l.batches = max(l.start, l.batches[len(l.batches)-1].FirstOffset), l.batches[:len(l.batches)-1]
+		l.batches = l.batches[:len(l.batches)-1]
+		l.end = l.start
+		if len(l.batches) > 0 { // compaction may have removed the batches before the lost one
+			l.end = max(l.start, nextOffset(&l.batches[len(l.batches)-1]))
+		}
 	}
 	for i := range l.epochStarts {
 		l.epochStarts[i] = min(l.epochStarts[i], l.end)
