@@ -264,7 +264,7 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 }
 
 // joinTargets calls topics.Manager.Join for the topics that the route has not written yet, and removes those that must wait.
-// A topic with a checkpoint never waits, because Join needs the group coordinators and copying does not.
+// A topic with a readable checkpoint never waits, because Join needs the group coordinators and copying does not.
 func (a *startAttempt) joinTargets(ctx context.Context) {
 	var parts []route.Partition
 	for _, t := range a.topics {

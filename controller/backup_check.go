@@ -192,8 +192,9 @@ func (t *Term) withRecordsOnTarget(ctx context.Context, parts []route.Partition)
 
 	targets := map[route.Partition]route.Partition{}
 	for _, p := range parts {
-		if name := targetName(p.Topic); counts[name] > 0 {
-			targets[p] = route.Partition{Topic: name, Partition: p.Partition % counts[name]}
+		// A new source partition can lack its target partition. With modulo, the other partitions show a lost state.
+		if name := targetName(p.Topic); p.Partition < counts[name] {
+			targets[p] = route.Partition{Topic: name, Partition: p.Partition}
 		}
 	}
 	if len(targets) == 0 {

@@ -156,10 +156,14 @@ func (d *draft) checkNewFailback(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// checkPartitionCounts announces the partitions that the opposite direction adds to the source as soon as it starts.
+// checkPartitionCounts announces what the opposite direction does with topics that have fewer partitions on the source.
 func (d *draft) checkPartitionCounts(o *observation) {
+	fewer := rule{code: status.PartitionsAdded}
 	if !d.cfg.AddsPartitions {
-		return
+		fewer = rule{
+			code: status.ConfigDiffers, summary: "topics need more partitions on {source}, and the route does not add any",
+			remedy: "Add them. Otherwise the topics halt, or share partitions if `route.topics.partition_mismatch` is `modulo`.",
+		}
 	}
 	topics := d.plan.topics()
 	for _, name := range d.plan.names() {
@@ -169,7 +173,7 @@ func (d *draft) checkPartitionCounts(o *observation) {
 		}
 		want := len(o.target.partitions(topics[name].Target))
 		if 0 < have && have < want {
-			d.notes.addTopic(rule{code: status.PartitionsAdded}, name, fmt.Sprintf("from %d to %d on {source}", have, want))
+			d.notes.addTopic(fewer, name, fmt.Sprintf("from %d to %d on {source}", have, want))
 		}
 	}
 }
@@ -318,7 +322,7 @@ func (t *term) checkRebuild(ctx context.Context, a *attempt, b *failback) error 
 		case one.mergesPartitions():
 			a.addTopic(cannotReverse(), name, "partitions were mirrored to other numbers, so their keys would not return to them")
 		case !t.cfg.CreatesTopics:
-			a.addTopic(cannotReverse(), name, "route.topics.create is false, so recreate the topic on {source} yourself")
+			a.addTopic(cannotReverse(), name, "route.topics.create is false, so the rebuild may not create the topic; recreate it on {source} yourself")
 		}
 		a.addTopic(rule{code: status.TopicRebuilt}, name, "")
 		for _, p := range b.source.partitions(name) {
@@ -335,8 +339,8 @@ func (b *failback) deletes(name string) bool {
 	return !b.source.empty(name) && !b.target.missing(route.Partition{Topic: b.inFull[name].Target})
 }
 
-// deletedTopics returns the topics that a rebuild has yet to delete, sorted.
-func (b *failback) deletedTopics() []string {
+// topicsToDelete returns the topics that a rebuild has yet to delete, sorted.
+func (b *failback) topicsToDelete() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(b.inFull)), func(name string) bool { return !b.deletes(name) })
 }
 

@@ -104,7 +104,7 @@ func (f *findings) list(p *Plan, lowest, highest effect) []Finding {
 		c, e, entry := one.condition, one.effectIn(p), one.code.Entry()
 		c.Summary, c.Remedy = names.Replace(cmp.Or(one.summary, entry.Summary)), names.Replace(cmp.Or(one.remedy, entry.Remedy))
 		if len(one.topics) > 0 {
-			c.Remedy = strings.ReplaceAll(c.Remedy, "--topics TOPIC", topicsFlag(one.topics))
+			c.Remedy = withTopics(c.Remedy, one.topics)
 		}
 		if e != one.effect {
 			c.Remedy = "" // the operator has accepted it
@@ -119,6 +119,16 @@ func (f *findings) list(p *Plan, lowest, highest effect) []Finding {
 		}
 	}
 	return all
+}
+
+// withTopics replaces the placeholder for the topics in a remedy.
+func withTopics(remedy string, topics []string) string {
+	const placeholder = "--topics TOPIC"
+	names := slices.Compact(slices.Sorted(slices.Values(topics)))
+	if len(names) > status.MaxSubjects && strings.Contains(remedy, placeholder) {
+		remedy += fmt.Sprintf(" The command names the first %d of %d topics.", status.MaxSubjects, len(names))
+	}
+	return strings.ReplaceAll(remedy, placeholder, topicsFlag(names))
 }
 
 // topicsFlag returns the flag that selects exactly the given topics, or the first status.MaxSubjects of them.

@@ -3,12 +3,14 @@ package failover
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -51,14 +53,18 @@ func (d *definition) String() string {
 	return strings.Join(parts, " ")
 }
 
-// metBy reports whether a topic has these settings. It may have more, because a cluster can add configs to each new topic.
-func (d *definition) metBy(other *definition) bool {
+// matches reports whether a topic has these settings. It may have more, because a cluster can add configs to each new topic.
+func (d *definition) matches(other *definition) bool {
 	for key, value := range d.Configs {
 		if !topicconfig.SameValue(value, other.Configs[key]) {
 			return false
 		}
 	}
 	return other.Partitions == d.Partitions && other.ReplicationFactor >= d.ReplicationFactor
+}
+
+func (d *definition) describeChange(now *definition) string {
+	return fmt.Sprintf("it had %s, and now has %s", d, now)
 }
 
 // mayBeAutomatic reports whether a broker may have created the topic for a client (auto.create.topics.enable).
@@ -120,12 +126,8 @@ func (t *term) describeDefinitions(ctx context.Context, source *logs, names []st
 			failed[name] = fmt.Errorf("the broker does not return the value of the sensitive config %s", settings.HiddenOverride)
 			continue
 		}
-		replicas := len(topic.Partitions[0].Replicas)
-		for i := range topic.Partitions { // a partition has more replicas while it is reassigned
-			replicas = min(replicas, len(topic.Partitions[i].Replicas))
-		}
 		found[name] = &definition{
-			ID: topic.ID, Partitions: int32(len(topic.Partitions)), ReplicationFactor: int16(replicas),
+			ID: topic.ID, Partitions: int32(len(topic.Partitions)), ReplicationFactor: int16(topic.ReplicationFactor()),
 			Configs: settings.Overrides, effective: settings.Effective,
 		}
 	}
@@ -140,13 +142,17 @@ func settingsLost(e effect) rule {
 // readDefinitions returns the definitions from which the topics to delete would be created again. If that is not possible for a
 // topic, it adds a finding with the given effect, and the definition has only an ID.
 func (t *term) readDefinitions(ctx context.Context, a *attempt, b *failback, e effect) map[string]*definition {
-	names := b.deletedTopics()
+	names := b.topicsToDelete()
 	found, failed := t.describeDefinitions(ctx, b.source, names)
 	for name, d := range found {
-		// After an interrupted rebuild, a producer can have made the broker create the topic with its default settings.
-		earlier := b.state.rebuilt(name)
-		if earlier != nil && b.source.recreated(name, earlier.ID) && d.mayBeAutomatic() {
+		// After an interrupted rebuild, the stored definition may be the only copy of the topic's settings.
+		switch earlier := b.state.rebuilt(name); {
+		case earlier == nil || earlier.Partitions == 0:
+		case d.ID == earlier.ID && d.ID != route.TopicID{}: // the topic was not deleted
+		case d.mayBeAutomatic() || earlier.matches(d):
 			found[name] = earlier
+		default:
+			a.addTopic(settingsLost(e), name, earlier.describeChange(d))
 		}
 	}
 
@@ -176,7 +182,7 @@ func (t *term) readDefinitions(ctx context.Context, a *attempt, b *failback, e e
 // checkDefinitions checks that a new plan can create the topics again, and returns their definitions.
 func (d *draft) checkDefinitions(ctx context.Context, b *failback) map[string]*definition {
 	definitions := d.readDefinitions(ctx, d.plan, b, refuses)
-	for _, name := range b.deletedTopics() {
+	for _, name := range b.topicsToDelete() {
 		if !d.cfg.SyncsConfigs && definitions[name].changesTimestamps() {
 			d.notes.addTopic(rule{
 				code: status.ConfigDiffers, effect: refuses, acceptable: true,
@@ -209,10 +215,13 @@ func (d *draft) checkTargetConfigs(ctx context.Context, b *failback, definitions
 		remedy: "If a partition halts for that reason, raise the config on {source}.",
 	}
 	expiredBefore := map[string]int64{}
-	for _, name := range b.deletedTopics() {
+	for _, name := range b.topicsToDelete() {
 		target := b.inFull[name].Target
 		if failed[target] != nil {
-			d.notes.addTopic(deletesEarlier, name, failed[target].Error())
+			d.notes.addTopic(rule{
+				code: status.ConfigDiffers, effect: refuses, acceptable: true,
+				summary: "it is unknown how long {target} keeps the copies", remedy: "Resolve the error.",
+			}, name, failed[target].Error())
 			continue
 		}
 		own := definitions[name].effectiveConfigs()
@@ -285,10 +294,10 @@ func (r *run) replaceTopics(ctx context.Context, a *attempt) error {
 
 	// The empty topics advance first, because a blocker of another topic would end the plan for them too.
 	o.omit(a.delayed(&a.Plan))
-	remaining := b.deletedTopics()
+	remaining := b.topicsToDelete()
 	if len(remaining) < len(b.inFull) {
 		for _, name := range remaining {
-			a.addTopic(rule{code: status.ComparingRecords, effect: delays, remedy: "Wait."}, name, "")
+			a.addTopic(rule{code: status.ComparingRecords, effect: delays, summary: "topics are compared next", remedy: "Wait."}, name, "")
 		}
 		return nil
 	}
@@ -324,12 +333,12 @@ func (r *run) stopOpposite(ctx context.Context, opposite *term, o *observation) 
 	return err
 }
 
-const (
-	errReplacing progressError = "waiting until the topics are deleted and created again"
-	errChanged   progressError = "comparing the topics again, because one of them has changed during the comparison"
+var (
+	errReplacing = errors.New("waiting until the topics are deleted and created again")
+	errChanged   = errors.New("comparing the topics again, because one of them has changed during the comparison")
 )
 
-// deleteCompared deletes the topics that have records. It is the only function that does so.
+// deleteCompared compares the topics that have records, and deletes them. No other function deletes such a topic.
 func (r *run) deleteCompared(ctx context.Context, a *attempt, opposite *term, b *failback, definitions map[string]*definition) error {
 	results, err := r.scanTopics(ctx, a, b, scanForDeletion, nil)
 	if err != nil {
@@ -338,7 +347,7 @@ func (r *run) deleteCompared(ctx context.Context, a *attempt, opposite *term, b 
 	allowed := r.discardedIn(b, a.UniqueRecords)
 	byTopic := map[string][]scanResult{}
 	for i := range results {
-		a.addUnseen(allowed, results[i].unique)
+		a.blockUnlisted(allowed, results[i].unique)
 		name := results[i].source.Topic
 		byTopic[name] = append(byTopic[name], results[i])
 	}
@@ -347,14 +356,14 @@ func (r *run) deleteCompared(ctx context.Context, a *attempt, opposite *term, b 
 	}
 
 	b.omit(a.delayed(&a.Plan))
-	names := b.deletedTopics()
+	names := b.topicsToDelete()
 	if err = r.saveDefinitions(ctx, opposite, names, definitions, byTopic); err != nil {
 		return err
 	}
 	for _, name := range names {
 		if r.unchangedSince(ctx, byTopic[name]) {
 			r.replaceTopic(ctx, a, name, definitions[name])
-			err = cmp.Or[error](err, errReplacing)
+			err = cmp.Or(err, errReplacing)
 		} else {
 			err = errChanged
 		}
@@ -362,7 +371,7 @@ func (r *run) deleteCompared(ctx context.Context, a *attempt, opposite *term, b 
 	return err
 }
 
-// unchangedSince reads the offsets of a topic on both clusters, and reports whether the results of its partitions still hold.
+// unchangedSince reads the offsets of a topic on both clusters, and reports whether the results of its partitions are still valid.
 func (t *term) unchangedSince(ctx context.Context, results []scanResult) bool {
 	if len(results) == 0 {
 		return false
@@ -371,7 +380,7 @@ func (t *term) unchangedSince(ctx context.Context, results []scanResult) bool {
 	target := t.deps.Target.describe(ctx, []string{results[0].target.Topic}, t.cfg.ReadTimeout)
 	source := t.deps.Source.describe(ctx, []string{name}, t.cfg.ReadTimeout)
 	for i := range results {
-		if !results[i].holds(source, target) {
+		if !results[i].stillValid(source, target) {
 			return false
 		}
 	}
@@ -417,8 +426,16 @@ func (r *run) replaceTopic(ctx context.Context, a *attempt, name string, d *defi
 	r.createTopic(ctx, a, name, d)
 }
 
+// creationGrace is how long a plan does not time out after it has first requested the creation of a topic. The comparison, or
+// a change of the leader, may have used up its timeout, and a new topic needs a moment until its partitions have leaders.
+const creationGrace = time.Minute
+
 // createTopic reports whether the source has accepted the request.
 func (r *run) createTopic(ctx context.Context, a *attempt, name string, d *definition) bool {
+	if _, requested := r.replaced[name]; !requested {
+		r.replaced[name] = 0
+		r.graceUntil = time.Now().Add(creationGrace)
+	}
 	if d.Partitions == 0 {
 		return false
 	}
@@ -455,12 +472,13 @@ func (r *run) createAgain(ctx context.Context, a *attempt, opposite *term, b *fa
 		switch {
 		case failed[name] != nil:
 			a.addTopic(settingsLost(delays), name, failed[name].Error())
-		case saved.metBy(found[name]):
+		case saved.matches(found[name]):
 			created = append(created, name)
 		case !found[name].mayBeAutomatic(), r.replaced[name] >= maxReplacements, slices.Contains(a.Accept, status.TopicSettingsLost):
-			a.addTopic(settingsLost(delays), name, fmt.Sprintf("it had %s, and now has %s", saved, found[name]))
+			a.addTopic(settingsLost(delays), name, saved.describeChange(found[name]))
 		default:
 			r.replaced[name]++
+			backoff.Sleep(ctx, r.cfg.Quiet) // a producer that has caused the creation is about to write
 			if r.deps.Source.describe(ctx, []string{name}, r.cfg.ReadTimeout).empty(name) {
 				r.replaceTopic(ctx, a, name, saved)
 			}

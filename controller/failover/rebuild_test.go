@@ -341,13 +341,13 @@ func TestScanResultIsVoidIfALogHasChanged(t *testing.T) {
 		scanInput: scanInput{source: orders(), target: orders()},
 		sourceID:  route.TopicID{1}, targetID: route.TopicID{2}, sourceEnd: 5, copies: route.Range{From: 10, To: 15},
 	}
-	require.True(t, r.holds(logsOf(1, 2, 5), logsOf(2, 10, 99)))
-	require.False(t, r.holds(logsOf(1, 0, 6), logsOf(2, 10, 99)), "the source has grown")
-	require.False(t, r.holds(logsOf(3, 0, 5), logsOf(2, 10, 99)), "the source topic was recreated")
-	require.False(t, r.holds(logsOf(1, 0, 5), logsOf(2, 11, 99)), "retention has deleted a copy")
-	require.False(t, r.holds(logsOf(1, 0, 5), logsOf(2, 10, 14)), "the target has lost a copy")
-	require.False(t, r.holds(logsOf(1, 0, 5), logsOf(3, 10, 99)), "the target topic was recreated")
-	require.False(t, r.holds(logsOf(1, 0, 5), &logs{err: kerr.RequestTimedOut}), "the target is unreachable")
+	require.True(t, r.stillValid(logsOf(1, 2, 5), logsOf(2, 10, 99)))
+	require.False(t, r.stillValid(logsOf(1, 0, 6), logsOf(2, 10, 99)), "the source has grown")
+	require.False(t, r.stillValid(logsOf(3, 0, 5), logsOf(2, 10, 99)), "the source topic was recreated")
+	require.False(t, r.stillValid(logsOf(1, 0, 5), logsOf(2, 11, 99)), "retention has deleted a copy")
+	require.False(t, r.stillValid(logsOf(1, 0, 5), logsOf(2, 10, 14)), "the target has lost a copy")
+	require.False(t, r.stillValid(logsOf(1, 0, 5), logsOf(3, 10, 99)), "the target topic was recreated")
+	require.False(t, r.stillValid(logsOf(1, 0, 5), &logs{err: kerr.RequestTimedOut}), "the target is unreachable")
 }
 
 func TestTopicsFlagSelectsOnlyItsTopics(t *testing.T) {

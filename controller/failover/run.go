@@ -223,7 +223,8 @@ type run struct {
 	surveyed bool                             // the surveys were requested during HoldAll
 	heldEnds map[route.Partition]route.Offset // the first log end offsets of the source during HoldAll
 
-	replaced map[string]int // see createAgain
+	replaced   map[string]int // has the topics that a rebuild has created, with the number of replacements; see createAgain
+	graceUntil time.Time      // the plan does not time out earlier; see creationGrace
 }
 
 // wait describes the failed attempts at a step.
@@ -324,9 +325,10 @@ func (r *run) attempt(ctx context.Context, p *storedPlan, position int) (next *s
 	if !moved {
 		next = p.clone()
 		held := r.gateways.View().Phase(p.ID) != "" // a hold has its own deadline
+		overdue := now.After(p.Deadline) && now.After(r.graceUntil)
 		if len(a.list(&p.Plan, fails, fails)) > 0 {
 			moved = next.end(position, Failed, detail)
-		} else if now.After(p.Deadline) && !held && (len(blockers) > 0 || !isProgress(err)) {
+		} else if overdue && !held && (len(blockers) > 0 || !isProgress(err)) {
 			moved = next.end(position, TimedOut, "timed out: "+detail)
 		}
 	}

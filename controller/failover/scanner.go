@@ -242,9 +242,9 @@ func (b *rangeBuilder) add(offset, copyOffset route.Offset) {
 	b.sawCopy = false
 }
 
-// holds reports whether the result is still true for the logs: the source has no new record, and the target has deleted no copy.
-// Offsets do not show compaction, so the result must also be recent.
-func (r *scanResult) holds(source, target *logs) bool {
+// stillValid reports whether the source has no new record, and the target has deleted no copy. The offsets do not show what the
+// target has compacted since the scan, so checkTargetConfigs warns if it compacts earlier than the source.
+func (r *scanResult) stillValid(source, target *logs) bool {
 	own := source.of(r.source)
 	if own.Err != nil || source.recreated(r.source.Topic, r.sourceID) || own.End != r.sourceEnd {
 		return false

@@ -43,7 +43,7 @@ func (t *term) discardedIn(b *failback, ranges []UniqueRange) discarded {
 		p := ranges[i].partition()
 		all[p] = append(all[p], ranges[i].Gap())
 	}
-	for _, name := range b.deletedTopics() {
+	for _, name := range b.topicsToDelete() {
 		for _, g := range t.strandedOnSource(b, name) {
 			if !g.Accepted.IsZero() && !g.Inexact {
 				p := route.Partition{Topic: name, Partition: g.Partition}
@@ -72,7 +72,7 @@ func (t *term) strandedOnSource(b *failback, name string) []offsets.Gap {
 // expiredBefore holds logscan.CopySearch.ExpiredBefore by topic, and may be nil.
 func (t *term) scanTopics(ctx context.Context, a *attempt, b *failback, purpose string, expiredBefore map[string]int64) ([]scanResult, error) {
 	var inputs []scanInput
-	for _, name := range b.deletedTopics() {
+	for _, name := range b.topicsToDelete() {
 		target := b.inFull[name].Target
 		stranded := t.strandedOnSource(b, name)
 		for _, p := range b.source.partitions(name) {
@@ -125,8 +125,8 @@ func (d *draft) listUniqueRecords(ctx context.Context, b *failback, expiredBefor
 	if d.req.DryRun {
 		purpose = scanForDryRun
 	}
-	decided := d.req.Discard != nil
-	if decided { // more copies expire every moment, so the listing would never match the export
+	hasDiscardList := d.req.Discard != nil
+	if hasDiscardList { // more copies expire every moment, so the listing would never match the export
 		expiredBefore = nil
 	}
 	results, err := d.scanTopics(ctx, a, b, purpose, expiredBefore)
@@ -144,8 +144,8 @@ func (d *draft) listUniqueRecords(ctx context.Context, b *failback, expiredBefor
 	}
 	allowed := d.discardedIn(b, d.req.Discard)
 	a.UniqueRecords = found
-	if decided {
-		d.notes.addUnseen(allowed, found)
+	if hasDiscardList {
+		d.notes.blockUnlisted(allowed, found)
 		a.UniqueRecords = slices.DeleteFunc(slices.Clone(d.req.Discard), func(r UniqueRange) bool { return !a.active(r.Topic) })
 	}
 	for _, r := range a.UniqueRecords {
@@ -173,9 +173,9 @@ func discardedRule(code status.Code) rule {
 	return rule{code: code, summary: "the rebuild deletes exported or accepted records that only {source} has", remedy: "None."}
 }
 
-// addUnseen adds the unique records that have appeared since the listing. They cannot be accepted, because the operator has
+// blockUnlisted adds the unique records that have appeared since the listing. They cannot be accepted, because the operator has
 // decided without them.
-func (f *findings) addUnseen(allowed discarded, found []UniqueRange) {
+func (f *findings) blockUnlisted(allowed discarded, found []UniqueRange) {
 	for _, r := range found {
 		if allowed.covers(&r) {
 			continue

@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/internal/writers"
@@ -109,12 +108,6 @@ func (s *Syncer) planConfigRound(ctx context.Context) (*configRound, error) {
 	return s.planAllConfigs(ctx, now, planConfigs)
 }
 
-// lowestReplicas returns the replication factor of a topic. A partition has more replicas while it is reassigned.
-func lowestReplicas(topic wire.TopicMetadata) int {
-	fewer := func(a, b wire.PartitionMetadata) int { return len(a.Replicas) - len(b.Replicas) }
-	return len(slices.MinFunc(topic.Partitions, fewer).Replicas)
-}
-
 // input returns the input for planning one topic. If a part of it is unknown, input lists the reason in the plan and
 // returns nil.
 func (r *configRound) input(m *mirrored, from, to described) *topicConfigs {
@@ -128,7 +121,7 @@ func (r *configRound) input(m *mirrored, from, to described) *topicConfigs {
 		r.changes = append(r.changes, m.change("*", Waiting, "the target topic does not exist yet, or the principal may not describe it"))
 		return nil
 	}
-	t.replicas = lowestReplicas(target)
+	t.replicas = target.ReplicationFactor()
 	err := to.failed[m.name]
 	for _, topic := range m.sources {
 		if r.now.source == nil {
@@ -143,7 +136,7 @@ func (r *configRound) input(m *mirrored, from, to described) *topicConfigs {
 		}
 		err = cmp.Or(err, from.failed[topic.Source])
 		t.sourceIDs[topic.Source] = source.ID
-		t.sourceReplicas = lowestReplicas(source)
+		t.sourceReplicas = source.ReplicationFactor()
 		found := topicconfig.Source{
 			Partitions: int32(len(source.Partitions)), Rewritten: topic.Rewritten,
 			Configs: from.settings[topic.Source].Effective, Set: from.settings[topic.Source].Overrides,

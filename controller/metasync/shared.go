@@ -26,6 +26,8 @@ const (
 // sharing is what a round knows about the other routes that write a target topic.
 type sharing struct {
 	others []topicconfig.Need
+	// sameOrigin is the result of writers.Published.SameOrigin. These needs raise no config, but can keep one from being lowered.
+	sameOrigin []topicconfig.Need
 	// departed is the name of a route that has written the topic, and whose need is no longer on the target.
 	departed string
 	// adopted is true if another route has created the topic.
@@ -117,6 +119,9 @@ func (r *configRound) shareTopic(t *topicConfigs, published writers.Published) {
 	need.Topic = t.targetID
 
 	t.sharing = sharing{others: published.Others(t.name, need)}
+	if r.deps.Store != nil { // otherwise the route's own need is one of them
+		t.sameOrigin = published.SameOrigin(t.name, need)
+	}
 	known := t.knownWriters()
 	for _, group := range slices.Sorted(maps.Keys(known)) {
 		if !slices.ContainsFunc(t.others, func(n topicconfig.Need) bool { return n.Group == group }) {
@@ -181,6 +186,9 @@ func (t *topicConfigs) guardDeletion(cfg Config, c *Change) {
 	own.Hold = false // the planner also describes what a disabled sync would do
 	objector, objects := topicconfig.Objector(append([]topicconfig.Need{own}, t.others...), c.Name)
 	manually := cfg.manualRemedy(c)
+	keepsMore := slices.IndexFunc(t.sameOrigin, func(n topicconfig.Need) bool {
+		return topicconfig.KeepsLess(t.target.Configs, c.Name, c.Desired, n.Configs[c.Name])
+	})
 
 	switch replaced := t.replacedSource(); {
 	case replaced != "":
@@ -196,6 +204,10 @@ func (t *topicConfigs) guardDeletion(cfg Config, c *Change) {
 		c.skip("route.sync.configs.exclude lists the config")
 	case objects:
 		c.skip(fmt.Sprintf("route %s also writes the topic, and relies on the current value; %s", objector.Route, manually))
+	case keepsMore >= 0:
+		c.skip(fmt.Sprintf("another deployment, or this one before it lost its state, copies the same source topic and needs %s; "+
+			"if that is obsolete, delete the consumer group %s on the target", t.sameOrigin[keepsMore].Configs[c.Name], t.sameOrigin[keepsMore].Group))
+		c.warn = true
 	}
 }
 

@@ -184,7 +184,7 @@ func TestOtherRouteKeepsTheRecordsOfARecreatedSource(t *testing.T) {
 	f.settle("retention.ms=-1", second, first)
 }
 
-func TestRouteThatHasLostItsStateIgnoresItsOldNeed(t *testing.T) {
+func TestOldNeedOfARouteThatHasLostItsStateIsNotAddedToItsOwn(t *testing.T) {
 	t.Parallel()
 	f := newFanIn(t, "retention.bytes=100")
 	only := f.add(topicconfig.Policy{Enabled: true, ExistingTopics: true}, "retention.bytes=100")
@@ -195,8 +195,25 @@ func TestRouteThatHasLostItsStateIgnoresItsOldNeed(t *testing.T) {
 	deps.Target = only.deps.Target
 	deps.Topics = only.deps.Topics
 	only.Syncer = New(only.cfg, deps)
-	only.alterSource("retention.bytes=50")
-	f.settle("retention.bytes=50", only)
+	f.settle("retention.bytes=100", only)
+	only.alterSource("retention.bytes=150")
+	f.settle("retention.bytes=150", only)
+}
+
+func TestSecondDeploymentOfTheSameSourceTopicDoesNotShortenTheRetention(t *testing.T) {
+	t.Parallel()
+	f := newFanIn(t, "retention.ms=-1")
+	first := f.add(enabled(), "retention.ms=-1")
+	f.settle("retention.ms=-1", first)
+
+	policy := overriding("retention.ms=5000")
+	policy.ExistingTopics = true
+	second := f.add(policy, "")
+	deps := second.deps
+	deps.Source = first.deps.Source
+	deps.Registerer = nil
+	second.Syncer = New(second.cfg, deps)
+	f.settle("retention.ms=-1", first, second)
 }
 
 func TestRetentionIsNotShortenedWhileTheWritersAreUnknown(t *testing.T) {

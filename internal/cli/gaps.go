@@ -217,9 +217,10 @@ func exportGaps(ctx context.Context, c *client.Client, gaps []routed[failover.Ga
 
 // exportUniqueRecords writes the records that the dry run of a rebuild has listed to a file, like exportGaps.
 func exportUniqueRecords(ctx context.Context, c *client.Client, plan *failover.Plan, path string, messages io.Writer) error {
-	_, missing := os.Stat(path)
+	_, err := os.Stat(path)
+	fileExists := err == nil
 	switch {
-	case plan.State != failover.Planned && missing == nil: // the operator has repeated the command
+	case plan.State != failover.Planned && fileExists: // the operator has repeated the command
 		fmt.Fprintf(messages, "%s: the rebuild has started already, so the existing file was kept\n", path)
 		return nil
 	case plan.State != failover.Planned:

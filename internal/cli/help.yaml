@@ -163,8 +163,8 @@ causeway failback:
   text: |
     The command waits until the producers on the old source have stopped, and gives up after `--timeout`.
 
-    `--rebuild` first reads the topics on both clusters. It deletes records that only the old source has only if they are
-    exported or accepted. The topics keep their partitions, replication factor and configs.
+    `--rebuild` first reads the topics on both clusters. Records that exist only on the old source block it until you
+    export or accept them. The topics keep their partitions, replication factor and configs.
   examples: |
     causeway failback --dry-run
     causeway failback --export-stranded stranded.jsonl --accept stranded_records

@@ -1172,7 +1172,7 @@
     shorter retention or compaction on the other cluster. A copy that a shorter `retention.ms` is about to delete does not count.
     Stranded records have the code `stranded_records` instead.
 - code: comparing_records
-  severity: info
+  severity: warning
   summary: the records of the two clusters are still being compared
   remedy: >-
     Repeat the dry run to see the result. The comparison reads the topics on both clusters in full.
@@ -1180,7 +1180,7 @@
   severity: error
   summary: the rebuild cannot create topics again with their own settings
   remedy: >-
-    Resolve the cause. Otherwise a topic that exists stays as it is, and the mirror creates a missing one like any new target topic.
+    Resolve the cause. If you accept this blocker, the topics may get other partitions, replication factors and configs.
 - code: partitions_added
   severity: warning
   summary: mirroring back adds partitions to topics, which cannot be undone

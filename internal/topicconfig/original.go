@@ -119,7 +119,7 @@ func (p Policy) WithoutStandbySettings(source Source, original Original, have ma
 	for key, setting := range p.standbySettings(source, original) {
 		value := source.Configs[key]
 		// A new value was set after the cutover. It counts, unless the target would delete records that it has kept so far.
-		if value != "" && !setting.onStandby(value) && !keepsLess(have, key, value, have[key]) {
+		if value != "" && !setting.onStandby(value) && !KeepsLess(have, key, value, have[key]) {
 			continue
 		}
 		delete(result.Set, key)
@@ -129,7 +129,7 @@ func (p Policy) WithoutStandbySettings(source Source, original Original, have ma
 		case ForTimestamps(key): // the target has the mirror's value for now, and a cutover restores its own
 			result.Configs[key] = setting.Own
 			result.Set[key] = setting.Own
-		case keepsLess(have, key, have[key], setting.Own) && keepsLess(have, key, have[key], value):
+		case KeepsLess(have, key, have[key], setting.Own) && KeepsLess(have, key, have[key], value):
 			result.Configs[key] = setting.Own // the target now deletes earlier than both clusters did
 		}
 		if result.Configs[key] == "" {
@@ -139,8 +139,8 @@ func (p Policy) WithoutStandbySettings(source Source, original Original, have ma
 	return result
 }
 
-// keepsLess reports whether a topic deletes data earlier with one value of a config than with another.
-func keepsLess(configs map[string]string, key, value, other string) bool {
+// KeepsLess reports whether a topic deletes data earlier with one value of a config than with another.
+func KeepsLess(configs map[string]string, key, value, other string) bool {
 	before := With(configs, map[string]string{key: other})
 	return value != "" && other != "" && len(Destructive(before, map[string]string{key: value})) > 0
 }

@@ -139,6 +139,17 @@ func (p Published) Others(topic string, own topicconfig.Need) (others []topiccon
 	return others
 }
 
+// SameOrigin returns the needs that Others omits because they describe the route's own source topics. Such a need is usually
+// left from before a loss of the state or a handover, but it can also belong to a second deployment that is running.
+func (p Published) SameOrigin(topic string, own topicconfig.Need) (needs []topicconfig.Need) {
+	for _, e := range p.others[topic] {
+		if e.Origin == own.Origin && !e.Topic.Differs(own.Topic) {
+			needs = append(needs, e.Need)
+		}
+	}
+	return needs
+}
+
 // Created reports whether any need says that a route has created the target topic with the given name and ID.
 func (p Published) Created(topic string, id route.TopicID) bool {
 	entries := append([]entry{p.own[topic]}, p.others[topic]...)

@@ -49,6 +49,13 @@ func (m *Metadata) Leader(p route.Partition) (int32, error) {
 	return topic.Partitions[i].Leader, nil
 }
 
+// ReplicationFactor returns the lowest number of replicas of a partition, because a partition has more while it is reassigned.
+// The topic must have a partition.
+func (t TopicMetadata) ReplicationFactor() int {
+	fewer := func(a, b PartitionMetadata) int { return len(a.Replicas) - len(b.Replicas) }
+	return len(slices.MinFunc(t.Partitions, fewer).Replicas)
+}
+
 // Operations is a bit set of the operations that the principal may perform on a resource (KIP-430).
 type Operations int32
 
