@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -20,6 +21,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/cli"
 )
@@ -52,20 +54,85 @@ func (w *world) writeConfig(patterns ...string) {
 	}
 	// A franz-go member stores its ID as the metadata of its offsets, and does not need it again.
 	ignored := choose("processor", "stateful_application", choose("gateway", "offset_metadata_dropped", ""))
+	replicas := 0
+	if w.has("standby-replicas") {
+		replicas = w.sites[1].cluster.replicas(standbyReplicas)
+	}
 	text := fmt.Sprintf(`route:
   source: {name: a, bootstrap: [%q]}
   target: {name: b, bootstrap: [%q]}
-  topics: {include: [%s], rename: %q, discover_interval: 10s}
-  sync: {groups: {include: ["g.*"], outputs: {%s}}, acls: {enabled: %t}, configs: {include: [segment.ms]}}
+  topics: {include: [%s], rename: %q, discover_interval: 10s, replication_factor: %d, overrides: %s}
+  sync: {groups: {include: ["g.*"], outputs: {%s}}, acls: {enabled: %t}, configs: %s}
+  start: %s
+  on: {oversized: %s}
   preserve_offsets: %t
   readiness: {ignore: [%s]}
 worker: {memory: 2GiB, commit_interval: %s, streams: 1, fetchers: 1}
 controller: {rebalance: {settle_time: 1s}}
 coordination: {backend: kafka, session_timeout: 10s}
 `, w.sites[0].address, w.sites[1].address, strings.Join(append(patterns, choose("pattern", "t.*", "t1, t2")), ", "),
-		choose("rename", "copy.{topic}", "{topic}"), choose("processor", processor+`: [".*t2"]`, ""), w.has("acls"), w.has("same-offsets"),
+		choose("rename", "copy.{topic}", "{topic}"), replicas, w.topicOverrides(),
+		choose("processor", processor+`: [".*t2"]`, ""), w.has("acls"), w.configPolicy(),
+		choose("start-latest", "latest", choose("start-time", "24h", "earliest")), choose("size-limit", "skip", "halt"),
+		w.has("same-offsets"),
 		ignored, choose("slow-commits", "10m", "5s"))
 	require.NoError(w.t, os.WriteFile(w.path("causeway.yaml"), []byte(text), 0o600))
+}
+
+// topicOverrides returns route.topics.overrides. An entry for t3 would be reported until that topic exists.
+func (w *world) topicOverrides() string {
+	var conditions, parts []string
+	if w.has("key-filter") {
+		conditions = append(conditions, `key: {matches: "^k[0-2]$"}`)
+	}
+	if w.has("header-filter") {
+		conditions = append(conditions, "header: {name: "+audienceHeader+", matches: public}")
+	}
+	if w.has("drop-tombstones") {
+		conditions = append(conditions, "tombstones: drop")
+	}
+
+	if len(conditions) > 0 {
+		parts = append(parts, "filter: {"+strings.Join(conditions, ", ")+"}")
+	}
+	if w.has("add-headers") {
+		parts = append(parts, "transform: {add_headers: {origin: a}}")
+	}
+	if len(parts) == 0 {
+		return "{}"
+	}
+	return fmt.Sprintf("{t1: {%[1]s}, t2: {%[1]s}}", strings.Join(parts, ", "))
+}
+
+// configPolicy returns route.sync.configs.
+func (w *world) configPolicy() []byte {
+	policy, err := json.Marshal(map[string]any{
+		"include":         []string{"segment.ms"},
+		"exclude":         w.excludedConfigs(),
+		"overrides":       w.overrides(),
+		"existing_topics": w.has("sync-existing"),
+	})
+	require.NoError(w.t, err)
+	return policy
+}
+
+// secondDeployment returns a function that runs a deployment with one topic.
+func (w *world) secondDeployment(source, target string) func(context.Context) {
+	text := fmt.Sprintf(`route:
+  source: {name: a, bootstrap: [%[1]q]}
+  target: {name: b, bootstrap: [%[2]q]}
+  topics: {include: [%[3]s], mapping: {%[3]s: %[4]s}, discover_interval: 10s}
+  sync: {configs: {existing_topics: true}}
+worker: {memory: 2GiB, streams: 1, fetchers: 1}
+coordination: {backend: kafka, name: second}
+server: {listen: "127.0.0.1:8090"}
+`, w.sites[0].address, w.sites[1].address, source, target)
+	file := w.path("second.yaml")
+	require.NoError(w.t, os.WriteFile(file, []byte(text), 0o600))
+
+	return func(ctx context.Context) {
+		cli.Run(ctx, []string{"run", "--config", file, "--log-level", "off"}, io.Discard, io.Discard)
+	}
 }
 
 func logLevel(logs io.Writer) string {
@@ -202,13 +269,18 @@ func (w *world) caughtUp(within time.Duration) bool {
 }
 
 func (w *world) verify(t *topic) (equal bool, text string) {
-	out := w.causeway("verify", "--config", w.path("causeway.yaml"), "--route", routeName, "--topics", t.name, "--timeout", "5s")
+	args := []string{"verify", "--config", w.path("causeway.yaml"), "--route", routeName, "--topics", t.name, "--timeout", "5s"}
+	if w.startedLate(t) {
+		args = append(args, "--from", "mirror-start")
+	}
+	out := w.causeway(args...)
 	return out.ok, out.text + "\n" + string(out.stdout)
 }
 
-// exportAndAccept returns the IDs of the exported records, or nil if the export has failed.
+// exportAndAccept returns the IDs of the exported records, or nil without an export.
 func (w *world) exportAndAccept(s selection) (exported []string) {
-	if file := w.path(w.unique("export")); w.causeway(append([]string{"gaps", "export", "--all", file}, w.selectionFlags(s)...)...).ok {
+	file := w.path(w.unique("export"))
+	if !w.has("no-export") && w.causeway(append([]string{"gaps", "export", "--all", file}, w.selectionFlags(s)...)...).ok {
 		exported = readExport(file)
 	}
 	w.causeway(append([]string{"gaps", "accept", "--yes"}, w.selectionFlags(s)...)...)
@@ -222,18 +294,22 @@ func readExport(file string) []string {
 	}
 	ids := []string{}
 	for line := range bytes.Lines(lines) {
-		var r struct{ Value []byte }
+		var r struct {
+			Value   []byte
+			Headers []kgo.RecordHeader
+		}
 		_ = json.Unmarshal(line, &r) // the record then counts as missing
-		ids = append(ids, string(r.Value))
+		ids = append(ids, recordID(r.Value, r.Headers))
 	}
 	return ids
 }
 
 type knownGap struct {
-	Topic, Cluster string
-	Partition      int
-	From, To       int64
-	Inexact        bool
+	Topic, Cluster, Kind string
+	TopicID              string `json:"topic_id"`
+	Partition            int
+	From, To             int64
+	Inexact              bool
 }
 
 func (g knownGap) has(t *topic, s *site, e entry) bool {
@@ -244,6 +320,30 @@ func (w *world) listGaps(route string) (gaps []knownGap, known bool) {
 	var list struct{ Items []knownGap }
 	known = w.get(&list, "gaps", route) == http.StatusOK
 	return list.Items, known
+}
+
+// uniqueRange is a range in which a rebuild would delete records that the other cluster lacks.
+type uniqueRange struct {
+	Topic, Code string
+	TopicID     string `json:"topic_id"`
+	Partition   int
+	From, To    int64
+}
+
+func (u uniqueRange) has(t *topic, c storedCopy) bool {
+	sameTopic := modelName(u.Topic) == t.name && u.TopicID == base64.RawURLEncoding.EncodeToString(c.topicID[:])
+	return sameTopic && u.Partition == c.partition && u.From <= c.offset && c.offset < u.To
+}
+
+// listUniqueRecords returns what the dry run of a rebuild lists.
+func (w *world) listUniqueRecords(s selection) []uniqueRange {
+	var report struct {
+		Unique []uniqueRange `json:"unique_records"`
+	}
+	args := slices.Concat(strings.Fields(rebuild), []string{"--dry-run", "-o", "json"}, w.selectionFlags(s))
+	_ = json.Unmarshal(w.command(args...)().stdout, &report) // the operator has then seen no list
+	w.logf("the dry run lists %+v", report.Unique)
+	return report.Unique
 }
 
 // offsetClaim is what the status says about the offsets of a partition.
@@ -316,8 +416,10 @@ var (
 )
 
 const (
-	stillWritten  = "source_still_written"
-	topicNotMoved = "topic_not_moved" // the operator never accepts it, because the clients would lose a topic
+	strandedRecords = "stranded_records"
+	onlyCopy        = "only_copy"
+	stillWritten    = "source_still_written"
+	topicNotMoved   = "topic_not_moved" // the operator never accepts it, because the clients would lose a topic
 )
 
 type condition struct {
@@ -411,6 +513,7 @@ type cutoverResult struct {
 	codes      []string // of the blockers
 	acceptable []string // the codes, if the operator can accept all blockers
 	remedies   []remedy
+	stopped    bool     // the topics may not be mirrored until the operator repeats the rebuild
 	purged     bool     // the export has failed, because records of a gap were deleted
 	inexact    []string // the topics for which a blocker announces duplicates
 	exported   []string // the IDs of the exported records; nil without an export
@@ -442,6 +545,7 @@ func (w *world) cutoverCommand(kind string, s selection, accept []string) func()
 		if !slices.ContainsFunc(p.Blockers, func(b condition) bool { return !b.Acceptable || b.Code == topicNotMoved }) {
 			result.acceptable = result.codes
 		}
+		result.stopped = strings.Contains(out.text, "may not be mirrored until")
 		if result.purged = strings.Contains(out.text, "has already deleted"); out.ok {
 			result.exported = readExport(export)
 		}
@@ -688,7 +792,7 @@ func (w *world) remediesOf(route string, c condition) (all []remedy) {
 		return []remedy{r}
 	}
 	for _, subject := range subjects {
-		r.topic = w.topics[slices.IndexFunc(w.topics, func(t *topic) bool { return t.name == subject[1] })]
+		r.topic = w.topicNamed(subject[1])
 		if r.intent == reset && r.position != "target" {
 			r.partition = cmp.Or(subject[2], "0")
 		}

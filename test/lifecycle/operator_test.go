@@ -31,6 +31,14 @@ type selection struct {
 
 func (t *topic) selection(whole bool) selection { return selection{t, whole, t.route} }
 
+// forRebuild selects the direction that has failed the topic back, if the rebuild repeats a failback.
+func (s selection) forRebuild() selection {
+	if s.topic.phase == mirroring && s.topic.generation > 0 {
+		s.route = opposite(s.route)
+	}
+	return s
+}
+
 func (w *world) selected(s selection) []*topic {
 	return slices.DeleteFunc(slices.Clone(w.topics), func(t *topic) bool { return t != s.topic && (!s.whole || t.route != s.topic.route) })
 }
@@ -41,8 +49,8 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	if w.moving() {
 		return result // the operator waits for the running cutover
 	}
-	if kind == rebuild && s.topic.phase == mirroring && s.topic.generation > 0 { // it repeats the failback
-		s.route = opposite(s.route)
+	if kind == rebuild {
+		s = s.forRebuild()
 	}
 	synced := len(w.faults) <= 1 && w.aclsSynced
 	if kind == failover && len(w.faults) > 0 {
@@ -50,7 +58,8 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 		w.observe()
 	}
 	expected, source, mirrored := w.mustSucceed(kind, s), s.topic.active, s.topic.phase == mirroring
-	w.accepted, w.withoutExport = nil, false
+	w.accepted = nil
+	w.withoutExport = kind == rebuild && w.has("no-export")
 	if result = w.attempt(kind, s, nil, synced); slices.Contains(result.codes, topicNotMoved) && w.alignPartitions() {
 		expected = expected && !result.disturbed
 		result = w.attempt(kind, s, nil, synced)
@@ -73,7 +82,7 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	}
 	purged := func(t *topic) bool { return w.compacted(t) || t.had("purged", "deleted", "replaced", "lost") }
 	if result.purged && slices.ContainsFunc(w.selected(s), purged) {
-		w.withoutExport, w.accepted = true, append(w.accepted, "stranded_records", "known_gaps")
+		w.withoutExport, w.accepted = true, append(w.accepted, strandedRecords, onlyCopy, "known_gaps")
 		giveUpGaps(w.selected(s))
 		result = w.attempt(kind, s, w.accepted, synced)
 	}
@@ -87,6 +96,28 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 		w.violate(5, "refused/"+kind+"/"+strings.Join(result.codes, "+"), s.topic, "%s", result.output)
 	}
 	return result
+}
+
+// rebuildAccepting runs a rebuild without an export, and accepts one code, whatever the other blockers are.
+func (w *world) rebuildAccepting(s selection, code string) {
+	if w.moving() {
+		return
+	}
+	w.accepted = []string{code}
+	w.withoutExport = true
+	if w.attempt(rebuild, s.forRebuild(), w.accepted, false).done {
+		giveUpGaps(w.selected(s))
+	}
+}
+
+// review lets the operator read the dry run of a rebuild, and give up the records that it lists under the accepted codes.
+func (w *world) review(s selection, accept []string) {
+	listed := w.listUniqueRecords(s)
+	w.read(false)
+	if len(w.faults) == 0 && s.topic.phase != mirroring { // otherwise the logs may have changed since the dry run
+		w.checkListed(listed)
+	}
+	w.givenUp = slices.DeleteFunc(listed, func(one uniqueRange) bool { return !slices.Contains(accept, one.Code) })
 }
 
 // alignPartitions follows the remedy for a topic of the running clients that has more partitions on the standby.
@@ -112,7 +143,7 @@ func (w *world) hasAccepted(blockers *regexp.Regexp) bool {
 func (w *world) mustSucceed(kind string, s selection) bool {
 	for _, t := range w.selected(s) {
 		if t == s.topic && !t.on[t.active].exists() || (t.phase == mirroring) != promotes(kind) || t.active != s.topic.active ||
-			t.removed || t.paused && (kind == promote || kind == reverse) || kind == undo && hasOwnRecords(t) || t.had("lost", "deleted", "replaced", "created-standby", "created-old") {
+			t.removed || t.stopped || t.paused && (kind == promote || kind == reverse) || kind == undo && hasOwnRecords(t) || t.had("lost", "deleted", "replaced", "created-standby", "created-old") {
 			return false
 		}
 	}
@@ -127,16 +158,30 @@ func (w *world) mustSucceed(kind string, s selection) bool {
 
 // attempt runs a cutover command once, with the postponed step in it.
 func (w *world) attempt(kind string, s selection, accept []string, synced bool) (result cutoverResult) {
-	w.pending = pendingCutover{s, synced, w.postponed != nil, time.Now()}
+	if !w.moving() { // otherwise the previous command continues on the server
+		w.givenUp = nil
+	}
+	if kind == rebuild && len(accept) > 0 {
+		w.review(s, accept)
+	}
+	if kind == failback && w.withoutExport && slices.Contains(accept, strandedRecords) {
+		w.abandonStranded(s)
+	}
+
 	before := map[*topic]replicas{} // a rebuild deletes the exported records
+	w.pending = pendingCutover{s, synced, w.postponed != nil, time.Now(), before}
 	for _, t := range w.selected(s) {
 		before[t] = maps.Clone(t.on)
 	}
 	command, finished := w.cutoverCommand(kind, s, accept), make(chan struct{})
 	reached := make(chan struct{})
-	if w.beforeCutover(kind); w.phase == "" {
+	w.beforeCutover(kind)
+	switch w.phase {
+	case "":
 		close(reached)
-	} else {
+	case deletionPhase:
+		w.deletion.Store(&reached)
+	default:
 		w.tap.trigger.Store(&trigger{directiveOf(w.phase), reached})
 	}
 	go func() {
@@ -151,7 +196,7 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	if st := w.postponed; w.pending.disturbed {
 		time.Sleep(w.delay)
 		w.postponed, w.delay, w.phase, w.racing = nil, 0, "", true
-		w.perform(st)
+		w.race(kind, st)
 		w.racing = false
 	}
 	<-finished
@@ -160,6 +205,7 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	}
 	for _, t := range w.selected(s) {
 		t.moving = true
+		t.stopped = t.stopped || result.stopped && t.phase == mirroring
 	}
 	w.settled, result.disturbed = false, w.pending.disturbed
 	w.aclsSynced = w.aclsSynced && !result.done
@@ -167,7 +213,7 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 		if result.done && !result.disturbed && slices.Contains(result.topics, t.name) && result.exported != nil {
 			now := t.on
 			t.on = on
-			w.checkExport(t, result.exported)
+			w.checkExport(t, result.exported, kind == rebuild)
 			t.on = now
 		}
 	}
@@ -178,6 +224,19 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	return result
 }
 
+// race performs a step within a cutover. The reads show whether a rebuild has deleted a topic before the step, within the
+// raceWindow, or later.
+func (w *world) race(kind string, st step) {
+	if kind != rebuild {
+		w.perform(st)
+		return
+	}
+	w.read(false)
+	w.perform(st)
+	time.Sleep(raceWindow)
+	w.read(false)
+}
+
 // pendingCutover describes the latest cutover command.
 type pendingCutover struct {
 	selection
@@ -185,6 +244,7 @@ type pendingCutover struct {
 	synced    bool // the mirror had the time to sync the ACLs
 	disturbed bool // a step has happened within the command
 	started   time.Time
+	before    map[*topic]replicas // the selected topics, when the command started
 }
 
 // learnCutovers moves the applications as the finished cutovers say. They stay stopped while a cutover is running.
@@ -232,6 +292,9 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 	if promotes(c.kind) && t.phase == mirroring {
 		w.checkCutover(t, c)
 	}
+	if c.kind == rebuild || (c.kind == failback || c.kind == reverse) && t.phase != mirroring {
+		w.checkAddedPartitions(t, c)
+	}
 	switch {
 	case c.kind == retire && t.phase == promoted:
 		t.phase = retired
@@ -243,8 +306,10 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 		for _, p := range t.on[t.active].partitions {
 			for _, e := range p.entries {
 				e.inGap, e.copied = false, false
+				e.beforeStart = false
 			}
 		}
+		t.stopped = false
 		t.note("rebuilt", t.active.other)
 	case (c.kind == failback || c.kind == reverse) && t.phase != mirroring:
 		t.phase, t.route, t.paused, t.removed = mirroring, opposite(c.route), false, false
@@ -262,10 +327,13 @@ func (w *world) acceptGaps(s selection) {
 	if slices.ContainsFunc(all, func(t *topic) bool { return t.moving }) {
 		return
 	}
+	w.abandonStranded(s)
 	exported := w.exportAndAccept(s)
 	for _, t := range all {
-		if exported != nil && t.phase == promoted {
-			w.checkExport(t, exported)
+		if exported == nil {
+			w.skipExport(t)
+		} else if t.phase == promoted {
+			w.checkExport(t, exported, false)
 		}
 	}
 	for _, id := range exported {
@@ -275,6 +343,30 @@ func (w *world) acceptGaps(s selection) {
 	}
 	giveUpGaps(all)
 	w.settled = false
+}
+
+// skipExport counts the records of the accepted gaps as saved, so a later failback need not export them.
+func (w *world) skipExport(t *topic) {
+	gaps, _ := w.listGaps(t.route)
+	for s, r := range t.on {
+		for _, p := range r.partitions {
+			for _, e := range p.entries {
+				e.saved = e.saved || slices.ContainsFunc(gaps, func(g knownGap) bool { return g.has(t, s, e) })
+			}
+		}
+	}
+}
+
+// abandonStranded notes the stranded and foreign records that the operator is about to accept. A later rebuild may delete
+// them without a blocker. That is not true of an inexact or skipped range, which says less about what is lost.
+func (w *world) abandonStranded(s selection) {
+	gaps, _ := w.listGaps(s.route)
+	for _, g := range gaps {
+		selected := slices.Contains(w.selected(s), w.topicNamed(modelName(g.Topic)))
+		if selected && (g.Kind == "stranded" || g.Kind == "foreign") && !g.Inexact {
+			w.abandoned = append(w.abandoned, uniqueRange{g.Topic, strandedRecords, g.TopicID, g.Partition, g.From, g.To})
+		}
+	}
 }
 
 // giveUpGaps lets the groups skip the records that are in gaps.
@@ -319,6 +411,12 @@ func (w *world) addTopic(t *topic) {
 // followRemedies does what the status tells the operator to do.
 func (w *world) followRemedies() {
 	status := w.status()
+	for _, t := range w.topics {
+		if t.stopped {
+			w.cutOver(rebuild, t.selection(false), true)
+		}
+	}
+
 	var done []remedy
 	for _, r := range status.remedies() {
 		if !slices.Contains(done, r) {
@@ -366,7 +464,7 @@ func (w *world) follow(r remedy, nested bool) {
 		case reset:
 			w.resetPartition(t, r)
 		case alignConfig:
-			w.setRetention(t, t.active.other, t.on[t.active].retention)
+			w.setRetention(t, t.active.other, t.on[t.active].configs[retentionMs])
 		case createTopic:
 			if w.create(t, t.active); t.removed {
 				w.addTopic(t)
@@ -403,7 +501,13 @@ func (w *world) resetPartition(t *topic, r remedy) {
 	}
 	t.note("reset", t.active)
 	for i, p := range t.on[t.active].partitions { // see "Copying lost records again" in guarantees.md
-		for _, missing := range w.lacking(t, t.active, i) {
+		lost := w.lacking(t, t.active, i)
+		for _, e := range p.entries { // a recreated topic is also filled with the records that it need not have
+			if t.had("deleted-standby") && (e.purged || e.beforeStart) && !t.on[t.active.other].partition(i).has(e.record) {
+				lost = append(lost, e)
+			}
+		}
+		for _, missing := range lost {
 			t.recopied = t.recopied || slices.ContainsFunc(p.entries, func(e entry) bool {
 				return e.offset > missing.offset && t.on[t.active.other].partition(i).has(e.record)
 			})

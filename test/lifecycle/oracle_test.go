@@ -51,6 +51,12 @@ func (w *world) read(byApplication bool) {
 		}
 		w.checkResults(s)
 	}
+	for _, t := range w.topics {
+		w.checkLosses(t)
+		for _, s := range w.sites {
+			w.checkDefinition(t, s)
+		}
+	}
 }
 
 // checkResults checks that a cluster has the results of all records that are before the processor's committed offsets there.
@@ -108,8 +114,9 @@ func (w *world) checkActive(t *topic, before *replica, byApplication bool) {
 	if byApplication || !before.exists() || !now.exists() {
 		return
 	}
-	if before.retention != now.retention {
-		w.violate(4, "config-changed-on-active", t, "retention.ms on %s: %s became %s", t.active.name, before.retention, now.retention)
+	if before.configs[retentionMs] != now.configs[retentionMs] {
+		w.violate(4, "config-changed-on-active", t, "retention.ms on %s: %s became %s", t.active.name,
+			before.configs[retentionMs], now.configs[retentionMs])
 	}
 	for _, access := range w.accesses() {
 		if before.access[access] && !now.access[access] {
@@ -136,7 +143,7 @@ func (w *world) lacking(t *topic, s *site, i int) (missing []entry) {
 	entries, copied := t.on[s].partition(i).entries, t.on[s.other].partition(i)
 	for at, e := range entries {
 		cleaned := w.compactable(t, entries[at:]) || e.copied && w.compactable(t, append([]entry{e}, copied.entries...))
-		if !copied.has(e.record) && !cleaned && !e.purged {
+		if !copied.has(e.record) && !cleaned && !e.purged && !w.omits(s, e.record) {
 			missing = append(missing, e)
 		}
 	}
@@ -169,7 +176,8 @@ func (w *world) resume(t *topic, name string, i int) (skipped, repeated []entry,
 		original, onActive := from.find(e.record)
 		passed := onActive && original.offset < from.commits[name]
 		again := slices.ContainsFunc(to.entries, func(later entry) bool { return later.record == e.record && later.offset >= position })
-		if e.offset < position && g.unread[e.record] && !passed && !again && !e.purged && !w.compactable(t, to.entries[at:]) {
+		absent := e.purged || !onActive && w.omits(t.active.other, e.record)
+		if e.offset < position && g.unread[e.record] && !passed && !again && !absent && !w.compactable(t, to.entries[at:]) {
 			skipped = append(skipped, e)
 		} else if e.offset >= position && passed && !e.stray {
 			repeated = append(repeated, e)
@@ -306,19 +314,30 @@ func (w *world) checkGroupMove(t *topic, c *cutover, name string, i int) {
 	}
 }
 
-// checkExport checks that an export has the records that only the old source has, and no others.
-func (w *world) checkExport(t *topic, ids []string) {
+// checkExport checks that an export has the records that only the old source has, and no others. A rebuild joins the ranges
+// of such records if there are many, so its export can have the records between them.
+func (w *world) checkExport(t *topic, ids []string, rebuilds bool) {
 	old := t.active.other
 	for i, p := range t.on[old].partitions {
 		for _, e := range w.lacking(t, old, i) {
 			// An earlier cutover has reported the records that are older than the last period in which the cluster was active.
 			recent := e.generation == t.generation || e.generation == t.generation-1 && !e.stray
-			if !slices.Contains(ids, e.id) && !e.copied && recent && (!e.saved || t.phase == promoted) {
+			// Of the gaps that the operator has exported and accepted, only the stranded tail is exported again.
+			saved := e.saved && (t.phase != promoted || e.skipped)
+			if !slices.Contains(ids, e.id) && !e.copied && recent && !saved {
 				w.violate(4, "export-incomplete", t, "the export lacks %v of partition %d, which only %s has", e, i, old.name)
 			}
 		}
-		for _, e := range p.entries {
-			if slices.Contains(ids, e.id) && t.on[t.active].partition(i).has(e.record) && !w.hasInexactGap(t) {
+
+		other := t.on[t.active].partition(i)
+		unique := func(e entry) bool {
+			copied, found := other.find(e.record)
+			expiring := rebuilds && t.on[t.active].expiresSoon(i, copied.offset)
+			return !found || expiring || p.restamped(e) || other.restamped(copied)
+		}
+		for at, e := range p.entries {
+			between := rebuilds && slices.ContainsFunc(p.entries[:at], unique) && slices.ContainsFunc(p.entries[at:], unique)
+			if slices.Contains(ids, e.id) && !unique(e) && !between && !w.hasInexactGap(t) {
 				w.violate(4, "export-has-mirrored-record", t, "the export has %v of partition %d, which both clusters have", e, i)
 			}
 		}
@@ -393,9 +412,11 @@ func (w *world) checkVerify(t *topic, caughtUp bool) {
 		return
 	}
 	equal, output := w.verify(t)
-	if w.observe(); equal {
+	w.observe()
+	complete := caughtUp && (len(w.unmirrored(t)) == 0 || t.phase == promoted) && t.phase != retired
+	if equal {
 		w.checkCopied("equal", t)
-	} else if caughtUp && (len(w.unmirrored(t)) == 0 || t.phase == promoted) && t.phase != retired && !w.mayDiffer(t) {
+	} else if complete && !w.mayDiffer(t) && !w.differsInReverse(t) && !w.hasUnknownStart(t) {
 		w.violate(4, fmt.Sprint("verify-rejects-correct-copy/", min(t.generation, 3), "-cutovers"), t, "%s", output)
 	}
 }
@@ -409,7 +430,7 @@ func (w *world) checkStatus(status status) {
 		if status.healthy {
 			w.checkCopied("healthy", t)
 		}
-		if route := status.routes[t.route]; t.replicated() && route != nil {
+		if route := status.routes[t.route]; t.replicated() && !t.stopped && route != nil {
 			w.checkRoute(t, route)
 		}
 	}
@@ -446,7 +467,8 @@ func (w *world) checkRoute(t *topic, route *routeStatus) {
 	w.checkCopied("ready", t)
 	for _, g := range t.groups {
 		for r, unread := range g.unread {
-			if unread && r.purged && !r.copied && !r.inGap && !t.on[t.active].partition(r.partition).has(r) {
+			reported := r.inGap || w.omits(t.active, r)
+			if unread && r.purged && !r.copied && !reported && !t.on[t.active].partition(r.partition).has(r) {
 				w.violate(1, "ready-despite-truncation", t, "%s was deleted before it was copied or read, and the status shows no gap", r.id)
 			}
 		}
@@ -562,6 +584,9 @@ func (w *world) checkCorrectSetup() {
 	}
 	for _, t := range w.topics {
 		if route := status.routes[t.route]; t.replicated() && route != nil && !route.ready && !slices.ContainsFunc(w.topics, w.mayLimitReadiness) {
+			if slices.Equal(slices.Compact(route.limits), []string{"config_differs"}) && w.keepsOwnConfigs() {
+				continue
+			}
 			w.violate(4, "correct-but-not-ready/"+strings.Join(route.limits, "+"), t, "%s", status)
 		}
 	}
