@@ -89,6 +89,9 @@ func (t *term) failoverRefusal(s *state) string {
 // outcome returns what has become of a promoted topic, as a condition of the route.
 func (t *term) outcome(p *Promotion, s *state) status.Condition {
 	switch {
+	case p.Retired.IsZero() && s.rebuilt(p.Topic) != nil && t.dropped(p.Topic, s):
+		return status.FailedOver.OfRoute(fmt.Sprintf("the rebuild of topic %s has ended early, so it is mirrored in neither direction; "+
+			"run `%s --route %s`", p.Topic, RebuildCommand([]string{p.Topic}), route.Direction(t.deps.Route.Key())))
 	case p.Retired.IsZero() && t.dropped(p.Topic, s):
 		return status.FailedOver.OfRoute(fmt.Sprintf("topic %s was failed back, but is mirrored in neither direction; if its clients use %s, run "+
 			"`causeway topics add %s --route %s`; if no client needs it, run `causeway cutovers retire --topics %[1]s --route %[5]s`",

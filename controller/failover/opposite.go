@@ -255,7 +255,9 @@ func (t *term) updateShare(ctx context.Context, opposite *term) error {
 	if route.IsReverse(t.deps.Route.Key()) {
 		forward, reverse = opposite, t
 	}
-	switch forwardIdle, reverseIdle := forward.idle(forward.state.Load()), reverse.idle(reverse.state.Load()); {
+	forwardIdle := forward.idle(forward.state.Load()) && !forward.hasInterruptedRebuild()
+	reverseIdle := reverse.idle(reverse.state.Load()) && !reverse.hasInterruptedRebuild()
+	switch {
 	case forward.watch.mirrored.Load() == nil || reverse.watch.mirrored.Load() == nil, forwardIdle && reverseIdle:
 		return nil
 	case reverseIdle:

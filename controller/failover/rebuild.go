@@ -24,13 +24,14 @@ import (
 // definition is what a topic of the source consists of, apart from its records.
 type definition struct {
 	ID route.TopicID `json:"topic_id,omitzero"`
-	// Partitions is 0 if the operator has accepted the loss of the settings. The rebuild then does not create the topic.
+	// Partitions is 0 until the settings are stored, or if the operator has accepted their loss. The rebuild then does not create
+	// the topic.
 	Partitions        int32             `json:"partitions,omitempty"`
 	ReplicationFactor int16             `json:"replication_factor,omitempty"`
 	Configs           map[string]string `json:"configs,omitempty"` // those that are set on the topic itself
 	// Record is what the opposite direction has stored about the topic. Config sync deletes it together with the topic.
 	Record topicconfig.Record `json:"record,omitzero"`
-	// Copies holds the target offsets of the copies that have allowed the deletion, by partition.
+	// Copies holds the target offsets of the copies that have allowed the deletion, by partition. It is empty before that.
 	Copies []route.Range `json:"copies,omitempty"`
 
 	effective map[string]string // Configs with the defaults of the brokers; it is not stored
@@ -39,6 +40,17 @@ type definition struct {
 // rebuilt returns the definition of a topic whose rebuild has begun, or nil.
 func (s *state) rebuilt(topic string) *definition {
 	return cmp.Or(s.promoted[topic], &promotion{}).Rebuilt
+}
+
+// hasInterruptedRebuild reports whether a rebuild has stopped a topic that was failed back, and has ended early.
+func (t *term) hasInterruptedRebuild() bool {
+	s := t.state.Load()
+	for name, one := range s.promoted {
+		if one.Rebuilt != nil && one.Retired.IsZero() && t.dropped(name, s) {
+			return true
+		}
+	}
+	return false
 }
 
 func (d *definition) spec(topic string) cluster.TopicSpec {
@@ -83,9 +95,12 @@ func (d *definition) changesTimestamps() bool {
 // acceptDeleted accepts the gaps that the deleted topic had, in place. Their records were exported or accepted before the
 // deletion. d may be nil.
 func (d *definition) acceptDeleted(gaps []offsets.Gap) {
+	if d == nil || len(d.Copies) == 0 { // the rebuild has deleted nothing
+		return
+	}
 	for i := range gaps {
 		g := &gaps[i]
-		if d != nil && g.Kind != offsets.GapTruncated && !g.TopicID.Differs(d.ID) {
+		if g.Kind != offsets.GapTruncated && !g.TopicID.Differs(d.ID) {
 			g.Accepted = cmp.Or(g.Accepted, time.Now().UTC())
 		}
 	}
@@ -288,6 +303,11 @@ func (r *run) replaceTopics(ctx context.Context, a *attempt) error {
 	if err = r.stopOpposite(ctx, opposite, o); err != nil {
 		return err
 	}
+	names := slices.Collect(maps.Keys(o.topics))
+	stopped := r.deps.Source.describe(ctx, names, r.cfg.ReadTimeout)
+	if slices.ContainsFunc(names, func(name string) bool { return stopped.empty(name) != o.source.empty(name) }) {
+		return errChanged // a worker has written its first records before it stopped
+	}
 	if err = r.createAgain(ctx, a, opposite, b); err != nil {
 		return err
 	}
@@ -306,6 +326,22 @@ func (r *run) replaceTopics(ctx context.Context, a *attempt) error {
 
 // stopOpposite stops the mirroring of the observed topics to the source.
 func (r *run) stopOpposite(ctx context.Context, opposite *term, o *observation) error {
+	// If the plan ends early, the status must show that these topics are no longer mirrored.
+	err := r.update(ctx, func(s *state) (map[string]row, error) {
+		rows := map[string]row{}
+		for name := range o.topics {
+			if one := s.promoted[name]; one != nil && one.Failback != "" && one.Rebuilt == nil {
+				next := one.clone()
+				next.Rebuilt = &definition{ID: o.source.topics[name].ID}
+				rows[keyPromoted+name] = row{Promoted: next}
+			}
+		}
+		return rows, nil
+	})
+	if err != nil {
+		return err
+	}
+
 	targets := targetsOf(o.topics)
 	if err := opposite.deps.Mirror.Stop(ctx, targets); err != nil {
 		return err
@@ -326,7 +362,7 @@ func (r *run) stopOpposite(ctx context.Context, opposite *term, o *observation) 
 		back = append(back, o.target.partitions(target)...)
 	}
 	sealed, _ := seal(ctx, opposite.deps.Store, back)
-	_, err := opposite.topics(ctx)
+	_, err = opposite.topics(ctx)
 	for p := range sealed {
 		err = cmp.Or(err, sealed[p].Err)
 	}

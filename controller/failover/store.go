@@ -112,7 +112,7 @@ type promotion struct {
 	Failback   string        `json:"failback,omitempty"` // the ID of the plan that has handed the topic to the opposite direction
 	Retired    time.Time     `json:"retired,omitzero"`
 	Partitions []cutover     `json:"partitions"` // by number
-	// Rebuilt is stored before a rebuild deletes the topic on the source, and is removed when the topic is failed back. It is
+	// Rebuilt is stored before a rebuild stops or deletes the topic on the source, and is removed when the topic is failed back. It is
 	// not part of the plan, because another plan has to create the topic if this one ends early.
 	Rebuilt *definition `json:"rebuilt,omitempty"`
 }
