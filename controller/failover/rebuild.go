@@ -3,12 +3,14 @@ package failover
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -22,13 +24,14 @@ import (
 // definition is what a topic of the source consists of, apart from its records.
 type definition struct {
 	ID route.TopicID `json:"topic_id,omitzero"`
-	// Partitions is 0 if the operator has accepted the loss of the settings. The rebuild then does not create the topic.
+	// Partitions is 0 until the settings are stored, or if the operator has accepted their loss. The rebuild then does not create
+	// the topic.
 	Partitions        int32             `json:"partitions,omitempty"`
 	ReplicationFactor int16             `json:"replication_factor,omitempty"`
 	Configs           map[string]string `json:"configs,omitempty"` // those that are set on the topic itself
 	// Record is what the opposite direction has stored about the topic. Config sync deletes it together with the topic.
 	Record topicconfig.Record `json:"record,omitzero"`
-	// Copies holds the target offsets of the copies that have allowed the deletion, by partition.
+	// Copies holds the target offsets of the copies that have allowed the deletion, by partition. It is empty before that.
 	Copies []route.Range `json:"copies,omitempty"`
 
 	effective map[string]string // Configs with the defaults of the brokers; it is not stored
@@ -37,6 +40,17 @@ type definition struct {
 // rebuilt returns the definition of a topic whose rebuild has begun, or nil.
 func (s *state) rebuilt(topic string) *definition {
 	return cmp.Or(s.promoted[topic], &promotion{}).Rebuilt
+}
+
+// hasInterruptedRebuild reports whether a rebuild has stopped a topic that was failed back, and has ended early.
+func (t *term) hasInterruptedRebuild() bool {
+	s := t.state.Load()
+	for name, one := range s.promoted {
+		if one.Rebuilt != nil && one.Retired.IsZero() && t.dropped(name, s) {
+			return true
+		}
+	}
+	return false
 }
 
 func (d *definition) spec(topic string) cluster.TopicSpec {
@@ -51,14 +65,18 @@ func (d *definition) String() string {
 	return strings.Join(parts, " ")
 }
 
-// metBy reports whether a topic has these settings. It may have more, because a cluster can add configs to each new topic.
-func (d *definition) metBy(other *definition) bool {
+// matches reports whether a topic has these settings. It may have more, because a cluster can add configs to each new topic.
+func (d *definition) matches(other *definition) bool {
 	for key, value := range d.Configs {
 		if !topicconfig.SameValue(value, other.Configs[key]) {
 			return false
 		}
 	}
 	return other.Partitions == d.Partitions && other.ReplicationFactor >= d.ReplicationFactor
+}
+
+func (d *definition) describeChange(now *definition) string {
+	return fmt.Sprintf("it had %s, and now has %s", d, now)
 }
 
 // mayBeAutomatic reports whether a broker may have created the topic for a client (auto.create.topics.enable).
@@ -77,9 +95,12 @@ func (d *definition) changesTimestamps() bool {
 // acceptDeleted accepts the gaps that the deleted topic had, in place. Their records were exported or accepted before the
 // deletion. d may be nil.
 func (d *definition) acceptDeleted(gaps []offsets.Gap) {
+	if d == nil || len(d.Copies) == 0 { // the rebuild has deleted nothing
+		return
+	}
 	for i := range gaps {
 		g := &gaps[i]
-		if d != nil && g.Kind != offsets.GapTruncated && !g.TopicID.Differs(d.ID) {
+		if g.Kind != offsets.GapTruncated && !g.TopicID.Differs(d.ID) {
 			g.Accepted = cmp.Or(g.Accepted, time.Now().UTC())
 		}
 	}
@@ -120,12 +141,8 @@ func (t *term) describeDefinitions(ctx context.Context, source *logs, names []st
 			failed[name] = fmt.Errorf("the broker does not return the value of the sensitive config %s", settings.HiddenOverride)
 			continue
 		}
-		replicas := len(topic.Partitions[0].Replicas)
-		for i := range topic.Partitions { // a partition has more replicas while it is reassigned
-			replicas = min(replicas, len(topic.Partitions[i].Replicas))
-		}
 		found[name] = &definition{
-			ID: topic.ID, Partitions: int32(len(topic.Partitions)), ReplicationFactor: int16(replicas),
+			ID: topic.ID, Partitions: int32(len(topic.Partitions)), ReplicationFactor: int16(topic.ReplicationFactor()),
 			Configs: settings.Overrides, effective: settings.Effective,
 		}
 	}
@@ -140,13 +157,17 @@ func settingsLost(e effect) rule {
 // readDefinitions returns the definitions from which the topics to delete would be created again. If that is not possible for a
 // topic, it adds a finding with the given effect, and the definition has only an ID.
 func (t *term) readDefinitions(ctx context.Context, a *attempt, b *failback, e effect) map[string]*definition {
-	names := b.deletedTopics()
+	names := b.topicsToDelete()
 	found, failed := t.describeDefinitions(ctx, b.source, names)
 	for name, d := range found {
-		// After an interrupted rebuild, a producer can have made the broker create the topic with its default settings.
-		earlier := b.state.rebuilt(name)
-		if earlier != nil && b.source.recreated(name, earlier.ID) && d.mayBeAutomatic() {
+		// After an interrupted rebuild, the stored definition may be the only copy of the topic's settings.
+		switch earlier := b.state.rebuilt(name); {
+		case earlier == nil || earlier.Partitions == 0:
+		case d.ID == earlier.ID && d.ID != route.TopicID{}: // the topic was not deleted
+		case d.mayBeAutomatic() || earlier.matches(d):
 			found[name] = earlier
+		default:
+			a.addTopic(settingsLost(e), name, earlier.describeChange(d))
 		}
 	}
 
@@ -176,7 +197,7 @@ func (t *term) readDefinitions(ctx context.Context, a *attempt, b *failback, e e
 // checkDefinitions checks that a new plan can create the topics again, and returns their definitions.
 func (d *draft) checkDefinitions(ctx context.Context, b *failback) map[string]*definition {
 	definitions := d.readDefinitions(ctx, d.plan, b, refuses)
-	for _, name := range b.deletedTopics() {
+	for _, name := range b.topicsToDelete() {
 		if !d.cfg.SyncsConfigs && definitions[name].changesTimestamps() {
 			d.notes.addTopic(rule{
 				code: status.ConfigDiffers, effect: refuses, acceptable: true,
@@ -209,10 +230,13 @@ func (d *draft) checkTargetConfigs(ctx context.Context, b *failback, definitions
 		remedy: "If a partition halts for that reason, raise the config on {source}.",
 	}
 	expiredBefore := map[string]int64{}
-	for _, name := range b.deletedTopics() {
+	for _, name := range b.topicsToDelete() {
 		target := b.inFull[name].Target
 		if failed[target] != nil {
-			d.notes.addTopic(deletesEarlier, name, failed[target].Error())
+			d.notes.addTopic(rule{
+				code: status.ConfigDiffers, effect: refuses, acceptable: true,
+				summary: "it is unknown how long {target} keeps the copies", remedy: "Resolve the error.",
+			}, name, failed[target].Error())
 			continue
 		}
 		own := definitions[name].effectiveConfigs()
@@ -279,16 +303,21 @@ func (r *run) replaceTopics(ctx context.Context, a *attempt) error {
 	if err = r.stopOpposite(ctx, opposite, o); err != nil {
 		return err
 	}
+	names := slices.Collect(maps.Keys(o.topics))
+	stopped := r.deps.Source.describe(ctx, names, r.cfg.ReadTimeout)
+	if slices.ContainsFunc(names, func(name string) bool { return stopped.empty(name) != o.source.empty(name) }) {
+		return errChanged // a worker has written its first records before it stopped
+	}
 	if err = r.createAgain(ctx, a, opposite, b); err != nil {
 		return err
 	}
 
 	// The empty topics advance first, because a blocker of another topic would end the plan for them too.
 	o.omit(a.delayed(&a.Plan))
-	remaining := b.deletedTopics()
+	remaining := b.topicsToDelete()
 	if len(remaining) < len(b.inFull) {
 		for _, name := range remaining {
-			a.addTopic(rule{code: status.ComparingRecords, effect: delays, remedy: "Wait."}, name, "")
+			a.addTopic(rule{code: status.ComparingRecords, effect: delays, summary: "topics are compared next", remedy: "Wait."}, name, "")
 		}
 		return nil
 	}
@@ -297,6 +326,22 @@ func (r *run) replaceTopics(ctx context.Context, a *attempt) error {
 
 // stopOpposite stops the mirroring of the observed topics to the source.
 func (r *run) stopOpposite(ctx context.Context, opposite *term, o *observation) error {
+	// If the plan ends early, the status must show that these topics are no longer mirrored.
+	err := r.update(ctx, func(s *state) (map[string]row, error) {
+		rows := map[string]row{}
+		for name := range o.topics {
+			if one := s.promoted[name]; one != nil && one.Failback != "" && one.Rebuilt == nil {
+				next := one.clone()
+				next.Rebuilt = &definition{ID: o.source.topics[name].ID}
+				rows[keyPromoted+name] = row{Promoted: next}
+			}
+		}
+		return rows, nil
+	})
+	if err != nil {
+		return err
+	}
+
 	targets := targetsOf(o.topics)
 	if err := opposite.deps.Mirror.Stop(ctx, targets); err != nil {
 		return err
@@ -317,19 +362,19 @@ func (r *run) stopOpposite(ctx context.Context, opposite *term, o *observation) 
 		back = append(back, o.target.partitions(target)...)
 	}
 	sealed, _ := seal(ctx, opposite.deps.Store, back)
-	_, err := opposite.topics(ctx)
+	_, err = opposite.topics(ctx)
 	for p := range sealed {
 		err = cmp.Or(err, sealed[p].Err)
 	}
 	return err
 }
 
-const (
-	errReplacing progressError = "waiting until the topics are deleted and created again"
-	errChanged   progressError = "comparing the topics again, because one of them has changed during the comparison"
+var (
+	errReplacing = errors.New("waiting until the topics are deleted and created again")
+	errChanged   = errors.New("comparing the topics again, because one of them has changed during the comparison")
 )
 
-// deleteCompared deletes the topics that have records. It is the only function that does so.
+// deleteCompared compares the topics that have records, and deletes them. No other function deletes such a topic.
 func (r *run) deleteCompared(ctx context.Context, a *attempt, opposite *term, b *failback, definitions map[string]*definition) error {
 	results, err := r.scanTopics(ctx, a, b, scanForDeletion, nil)
 	if err != nil {
@@ -338,7 +383,7 @@ func (r *run) deleteCompared(ctx context.Context, a *attempt, opposite *term, b 
 	allowed := r.discardedIn(b, a.UniqueRecords)
 	byTopic := map[string][]scanResult{}
 	for i := range results {
-		a.addUnseen(allowed, results[i].unique)
+		a.blockUnlisted(allowed, results[i].unique)
 		name := results[i].source.Topic
 		byTopic[name] = append(byTopic[name], results[i])
 	}
@@ -347,14 +392,14 @@ func (r *run) deleteCompared(ctx context.Context, a *attempt, opposite *term, b 
 	}
 
 	b.omit(a.delayed(&a.Plan))
-	names := b.deletedTopics()
+	names := b.topicsToDelete()
 	if err = r.saveDefinitions(ctx, opposite, names, definitions, byTopic); err != nil {
 		return err
 	}
 	for _, name := range names {
 		if r.unchangedSince(ctx, byTopic[name]) {
 			r.replaceTopic(ctx, a, name, definitions[name])
-			err = cmp.Or[error](err, errReplacing)
+			err = cmp.Or(err, errReplacing)
 		} else {
 			err = errChanged
 		}
@@ -362,7 +407,7 @@ func (r *run) deleteCompared(ctx context.Context, a *attempt, opposite *term, b 
 	return err
 }
 
-// unchangedSince reads the offsets of a topic on both clusters, and reports whether the results of its partitions still hold.
+// unchangedSince reads the offsets of a topic on both clusters, and reports whether the results of its partitions are still valid.
 func (t *term) unchangedSince(ctx context.Context, results []scanResult) bool {
 	if len(results) == 0 {
 		return false
@@ -371,7 +416,7 @@ func (t *term) unchangedSince(ctx context.Context, results []scanResult) bool {
 	target := t.deps.Target.describe(ctx, []string{results[0].target.Topic}, t.cfg.ReadTimeout)
 	source := t.deps.Source.describe(ctx, []string{name}, t.cfg.ReadTimeout)
 	for i := range results {
-		if !results[i].holds(source, target) {
+		if !results[i].stillValid(source, target) {
 			return false
 		}
 	}
@@ -417,8 +462,16 @@ func (r *run) replaceTopic(ctx context.Context, a *attempt, name string, d *defi
 	r.createTopic(ctx, a, name, d)
 }
 
+// creationGrace is how long a plan does not time out after it has first requested the creation of a topic. The comparison, or
+// a change of the leader, may have used up its timeout, and a new topic needs a moment until its partitions have leaders.
+const creationGrace = time.Minute
+
 // createTopic reports whether the source has accepted the request.
 func (r *run) createTopic(ctx context.Context, a *attempt, name string, d *definition) bool {
+	if _, requested := r.replaced[name]; !requested {
+		r.replaced[name] = 0
+		r.graceUntil = time.Now().Add(creationGrace)
+	}
 	if d.Partitions == 0 {
 		return false
 	}
@@ -455,12 +508,13 @@ func (r *run) createAgain(ctx context.Context, a *attempt, opposite *term, b *fa
 		switch {
 		case failed[name] != nil:
 			a.addTopic(settingsLost(delays), name, failed[name].Error())
-		case saved.metBy(found[name]):
+		case saved.matches(found[name]):
 			created = append(created, name)
 		case !found[name].mayBeAutomatic(), r.replaced[name] >= maxReplacements, slices.Contains(a.Accept, status.TopicSettingsLost):
-			a.addTopic(settingsLost(delays), name, fmt.Sprintf("it had %s, and now has %s", saved, found[name]))
+			a.addTopic(settingsLost(delays), name, saved.describeChange(found[name]))
 		default:
 			r.replaced[name]++
+			backoff.Sleep(ctx, r.cfg.Quiet) // a producer that has caused the creation is about to write
 			if r.deps.Source.describe(ctx, []string{name}, r.cfg.ReadTimeout).empty(name) {
 				r.replaceTopic(ctx, a, name, saved)
 			}
