@@ -379,7 +379,9 @@ func groupSyncACLs(t *testing.T, g *securedCluster) {
 		m.awaitGroup(t, group, "failed", "unauthorized")
 		g.allow(t, kadm.NewACLs().Groups(group).Allow(principal(missing.principal)).Operations(missing.op))
 	}
-	m.awaitGroup(t, group, "exact", "")
+	// Source and target are one cluster here, so the group is exact for only one round. The next round finds the offset of the
+	// copy, which is not mirrored.
+	newGroupAdmin(t, g.Cluster, "copy."+topic).await(t, group, 5)
 	require.Contains(t, check(), "denies Read on group "+loops.SyncPrefix+group)
 	g.allow(t, kadm.NewACLs().Groups(loops.SyncPrefix+group).Allow(principal(writer)).Operations(kadm.OpRead))
 	require.Eventually(t, func() bool { return !strings.Contains(check(), "no Read on groups") }, catchUpTimeout, 50*time.Millisecond)

@@ -133,6 +133,11 @@ func (s *site) runToCompletion(t *testing.T, c command) {
 		<-time.After(pollInterval)
 		out, err = execute()
 	}
+	// An export is incomplete until the partitions of a topic that was just added have their first checkpoints.
+	for ctx.Err() == nil && err != nil && strings.HasPrefix(strings.Join(args, " "), "offsets export ") {
+		<-time.After(pollInterval)
+		out, err = execute()
+	}
 	// `status` exits with 1 until the route is healthy. A document that expects a problem shows the start of the output.
 	for args[0] == "status" && ctx.Err() == nil && (c.body == "" && err != nil || !strings.HasPrefix(string(out), c.body)) {
 		<-time.After(pollInterval)
