@@ -309,6 +309,7 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 				e.beforeStart = false
 			}
 		}
+		forgetPurged(t)
 		t.stopped = false
 		t.note("rebuilt", t.active.other)
 	case (c.kind == failback || c.kind == reverse) && t.phase != mirroring:
@@ -319,6 +320,16 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 	explained := c.kind == undo || t.had("stranded") || t.undrained && t.transactional
 	t.shifted = t.shifted && c.kind != rebuild || explained && c.warnsOf("offsets_differ", t)
 	t.removed = t.removed || c.warnsOf("route_conflict", t) // the route leaves it out
+}
+
+// forgetPurged lets the groups skip the records that the active cluster has deleted. A rebuild starts a new copy of what that
+// cluster has, like the first start of a mirror, so these records are no gap.
+func forgetPurged(t *topic) {
+	for _, g := range t.groups {
+		maps.DeleteFunc(g.unread, func(r *record, _ bool) bool {
+			return r.purged && !t.on[t.active].partition(r.partition).has(r)
+		})
+	}
 }
 
 // acceptGaps saves the records of the known gaps, and accepts the gaps.
