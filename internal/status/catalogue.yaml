@@ -1033,7 +1033,8 @@
   severity: warning
   summary: source partitions have an open transaction
   remedy: >-
-    Let its producer commit or abort it, or wait for `transaction.timeout.ms`.
+    Let its producer commit or abort it, or wait for `transaction.timeout.ms`. A transaction that stays open longer is
+    hanging, which can happen after a broker failure. End it with `kafka-transactions.sh abort` (KIP-664).
 - code: source_reachable
   severity: warning
   summary: the source is reachable
