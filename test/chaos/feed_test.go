@@ -10,7 +10,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/test/kafkad"
 )
 
 // entry is a record that the source has acknowledged.
@@ -38,10 +41,10 @@ type feed struct {
 	next        int   // guarded by mu; number of the next record
 	incarnation int   // guarded by mu
 	err         error // guarded by mu; the first produce error
-	// storedAt has, for each partition, the time at which each record was acknowledged or its transaction was
-	// committed. open counts the acknowledged records of the current transaction. Both are guarded by mu.
+	// storedAt has, for each partition, the time at which each record was acknowledged or its commit marker was seen.
+	// open has the offsets of the acknowledged records of the current transaction. Both are guarded by mu.
 	storedAt [partitions][]time.Time
-	open     [partitions]int
+	open     [partitions][]int64
 }
 
 // storedBefore returns the number of records that each source partition is known to have had at the given time.
@@ -90,6 +93,7 @@ func (f *feed) end() error {
 const (
 	stepInterval   = 200 * time.Millisecond
 	tinyBatchBytes = 600 // enough for the largest record
+	markerTimeout  = 2 * time.Second
 )
 
 // run produces groups of records with one client, until ctx is canceled or a group fails.
@@ -151,15 +155,39 @@ func (f *feed) produceStep(ctx context.Context, cl *kgo.Client, n int) error {
 	f.write(ctx, cl)
 	commit := n%4 != 3
 	err := errors.Join(cl.Flush(ctx), cl.EndTransaction(ctx, kgo.TransactionEndTry(commit)))
+	stored := err == nil && commit && f.awaitMarkers(ctx, cl) == nil
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if err == nil && commit {
-		for p, count := range f.open {
-			f.storedAt[p] = append(f.storedAt[p], slices.Repeat([]time.Time{time.Now()}, count)...)
+	if stored {
+		for p, offsets := range f.open {
+			f.storedAt[p] = append(f.storedAt[p], slices.Repeat([]time.Time{time.Now()}, len(offsets))...)
 		}
 	}
-	f.open = [partitions]int{}
+	f.open = [partitions][]int64{}
 	return err
+}
+
+// awaitMarkers waits until consumers can read the transaction that was just committed. A successful commit does not
+// prove that they will: a restarted broker can omit the markers (see kafkatest.Cluster.AbortHangingTransactions), and
+// the records then commit or abort with the next transaction. After an error, the records do not count as stored.
+func (f *feed) awaitMarkers(ctx context.Context, cl *kgo.Client) error {
+	f.mu.Lock()
+	written := f.open
+	f.mu.Unlock()
+
+	return kafkad.Poll(ctx, markerTimeout, func(ctx context.Context) error {
+		stable, err := kadm.NewClient(cl).ListCommittedOffsets(ctx, f.topic)
+		if err != nil {
+			return err
+		}
+		for p, offsets := range written {
+			if len(offsets) > 0 && stable[f.topic][int32(p)].Offset <= slices.Max(offsets) {
+				return fmt.Errorf("partition %d has no marker yet", p)
+			}
+		}
+		return nil
+	})
 }
 
 // write produces one group of records asynchronously.
@@ -178,7 +206,7 @@ func (f *feed) write(ctx context.Context, cl *kgo.Client) {
 			case f.txn:
 				f.mu.Lock()
 				if err == nil && ctx.Err() == nil { // a late acknowledgement must not count for the next transaction
-					f.open[r.Partition]++
+					f.open[r.Partition] = append(f.open[r.Partition], r.Offset)
 				}
 				f.mu.Unlock()
 			case err != nil:

@@ -93,6 +93,7 @@ func TestChaosOnKafka(t *testing.T) {
 		for _, count := range d.feeds[r.topic].storedBefore(time.Now()) {
 			acknowledged += count
 		}
+		require.NotZero(t, acknowledged, "%s: no record counts as stored, so the verdicts were not judged", r.name())
 		require.GreaterOrEqual(t, diff.Records, acknowledged, "%s: the source has lost acknowledged records", r.name())
 	}
 }

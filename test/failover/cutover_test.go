@@ -310,8 +310,10 @@ func TestJavaGroupSkipsNothingAfterTheSourceIsKilledUnderLoad(t *testing.T) {
 	tr.produce(t, tr.b) // the group reads these records on A
 
 	require.NoError(t, tr.a.Broker(0).Start(t.Context()))
-	// A new producer with the same transactional ID aborts the transaction that was open at the kill.
+	// A new producer with the same transactional ID makes the coordinator complete the transaction that was open at the
+	// kill. If the broker has omitted its markers, the test aborts it as an operator would.
 	tr.java.Produce(t, tr.a.Bootstrap(), map[string]string{"transactional.id": tr.transactional})
+	tr.a.AbortHangingTransactions(t, tr.transactional)
 	tr.awaitMarkers(t, tr.a)
 	stranded := without(tr.stored(t, tr.a), tr.stored(t, tr.b))
 	require.NotEmpty(t, stranded)
