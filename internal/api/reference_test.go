@@ -2,7 +2,6 @@ package api
 
 import (
 	"cmp"
-	"flag"
 	"fmt"
 	"os"
 	"slices"
@@ -10,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-)
 
-var update = flag.Bool("update", false, "rewrite the table of endpoints in docs/reference/api.md")
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
 
 func TestReferenceListsTheEndpointsOfOpenAPI(t *testing.T) {
 	t.Parallel()
@@ -30,9 +29,5 @@ func TestReferenceListsTheEndpointsOfOpenAPI(t *testing.T) {
 			want = fmt.Appendf(want, "| `%s %s` | %s | %s. |\n", o.method, o.path, o.node["x-access"], sentence)
 		}
 	}
-	if *update {
-		require.NoError(t, os.WriteFile(path, want, 0o600))
-		return
-	}
-	require.Equal(t, string(want), string(page), "run go test ./internal/api -run Reference -update")
+	testkit.Golden(t, path, string(want))
 }

@@ -1,10 +1,8 @@
 package cli
 
 import (
-	"flag"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -12,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
-)
 
-var update = flag.Bool("update", false, "regenerate docs/reference/commands.md")
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
 
 // withSubcommands returns a command and all visible commands below it.
 func withSubcommands(cmd *cobra.Command) []*cobra.Command {
@@ -72,10 +70,7 @@ func TestCommandReferenceIsCurrent(t *testing.T) { // not parallel: other tests 
 			}
 		}
 	}
-	if *update {
-		require.NoError(t, os.WriteFile("../../"+name, []byte(page.String()), 0o600))
-	}
-	require.Equal(t, page.String(), document(t, name), "run this test with -update")
+	testkit.Golden(t, "../../"+name, page.String())
 }
 
 // flagSet holds flags that several commands have.

@@ -1,12 +1,10 @@
 package config
 
 import (
-	"flag"
 	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"os"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -18,9 +16,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
-
-var update = flag.Bool("update", false, "regenerate docs/reference/configuration.md")
 
 const referenceHead = "# Configuration\n\n" +
 	"<!-- Generated from the field comments by `go test ./internal/config -run Reference -update`. -->\n\n" +
@@ -76,12 +73,7 @@ func TestReferenceMatchesStructComments(t *testing.T) {
 	}
 	require.Empty(t, r.undocumented, "the fields of these keys need a comment")
 	text := referenceHead + r.out.String() + advancedHead + r.advanced.String()
-	if *update {
-		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
-	}
-	have, err := os.ReadFile(path)
-	require.NoError(t, err)
-	require.Equal(t, text, string(have), "run `go test ./internal/config -run Reference -update` to regenerate the file")
+	testkit.Golden(t, path, text)
 }
 
 // reference generates docs/reference/configuration.md. It takes keys, types and defaults from reflection, and descriptions from

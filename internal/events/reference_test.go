@@ -1,7 +1,6 @@
 package events
 
 import (
-	"flag"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -11,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-)
 
-var update = flag.Bool("update", false, "regenerate the tables in docs/reference/events.md")
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
 
 // generatedMark starts the generated part of the reference. The text before it is written by hand.
 const generatedMark = "<!-- Generated from events.go by `go test ./internal/events -run Reference -update`. -->\n"
@@ -47,9 +46,5 @@ func TestReferenceMatchesTheDeclarations(t *testing.T) {
 		}
 	}
 	require.ElementsMatch(t, declared, Types())
-	if *update {
-		require.NoError(t, os.WriteFile(path, []byte(want.String()), 0o600))
-		return
-	}
-	require.Equal(t, want.String(), string(have), "run `go test ./internal/events -run Reference -update`")
+	testkit.Golden(t, path, want.String())
 }

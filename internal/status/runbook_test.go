@@ -1,7 +1,6 @@
 package status
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"regexp"
@@ -10,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-)
 
-var update = flag.Bool("update", false, "regenerate the codes in docs/reference/runbook.md")
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
 
 const (
 	runbookPath = "../../docs/reference/runbook.md"
@@ -31,11 +30,7 @@ func TestRunbookMatchesTheCatalogue(t *testing.T) {
 		parts = append(parts, section(&Catalogue()[i]))
 	}
 	want := strings.Join(parts, "") + readinessSection()
-	if *update {
-		require.NoError(t, os.WriteFile(runbookPath, []byte(want), 0o600))
-		return
-	}
-	require.Equal(t, want, have, "run `go test ./internal/status -run Runbook -update` to regenerate the file")
+	testkit.Golden(t, runbookPath, want)
 }
 
 // The tests of package cli check the commands and the flags in the runbook.

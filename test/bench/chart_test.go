@@ -1,29 +1,24 @@
 package main
 
 import (
-	"flag"
 	"fmt"
 	"html"
-	"os"
 	"regexp"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-)
 
-var update = flag.Bool("update", false, "regenerate docs/images/benchmark.svg from the tables in docs/development/benchmarks.md")
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
 
 // TestChartShowsMeasuredResults fails if the README's chart differs from the tables that the benchmark wrote.
 func TestChartShowsMeasuredResults(t *testing.T) {
 	t.Parallel()
 	const path = "../../docs/images/benchmark.svg"
 	chart := drawChart(t, read("../../docs/development/benchmarks.md"))
-	if *update {
-		require.NoError(t, os.WriteFile(path, []byte(chart), 0o644))
-	}
-	require.Equal(t, chart, read(path), "the chart is stale; run: go test ./test/bench -run Chart -update")
+	testkit.Golden(t, path, chart)
 }
 
 // chartCase is one row of the chart. It identifies a benchmark case and holds the labels to show for it.

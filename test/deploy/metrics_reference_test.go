@@ -1,19 +1,17 @@
 package deploy_test
 
 import (
-	"flag"
 	"fmt"
 	"maps"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-)
 
-var update = flag.Bool("update", false, "regenerate docs/reference/metrics.md")
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
 
 const metricsHead = "# Metrics\n\n" +
 	"<!-- Generated from the metric declarations by `go test ./test/deploy -run MetricsReference -update`. -->\n\n" +
@@ -101,10 +99,7 @@ func TestMetricsReferenceIsUpToDate(t *testing.T) {
 	for _, s := range metricSections {
 		fmt.Fprintf(&want, "\n## %s\n\n%s\n\n| metric | type | meaning |\n|---|---|---|\n%s", s.title, s.intro, entries[s.title])
 	}
-	if *update {
-		require.NoError(t, os.WriteFile(inRoot(page), []byte(want.String()), 0o600))
-	}
-	require.Equal(t, want.String(), read(t, page), "run `go test ./test/deploy -run MetricsReference -update`")
+	testkit.Golden(t, inRoot(page), want.String())
 	for _, other := range []string{"README.md", "docs/guides/monitoring.md"} {
 		for _, name := range regexp.MustCompile(`\bcauseway_[a-z_]+[a-z]`).FindAllString(read(t, other), -1) {
 			require.Contains(t, all, name, "%s mentions a metric that does not exist", other)

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // Options configures a test cluster. The zero value is a single Kafka4 broker.
@@ -62,13 +63,16 @@ func Start(t testing.TB, opts Options) *Cluster {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(c.Logs())
-		}
 		if err := c.Close(); err != nil {
 			t.Error(err)
 		}
 	})
+	if c.zk != nil {
+		testkit.KeepLog(t, c.zk.Name, c.zk.Log)
+	}
+	for _, b := range c.brokers {
+		testkit.KeepLog(t, b.Name, b.Log)
+	}
 	return c
 }
 

@@ -28,18 +28,13 @@ type KDC struct {
 	ConfigFile string
 }
 
-// StartKDC starts a KDC and stops it when the test ends. It skips the test if MIT Kerberos is not installed, or fails it
-// if CAUSEWAY_REQUIRE_KERBEROS=1.
+// StartKDC starts a KDC and stops it when the test ends. It skips the test if MIT Kerberos is not installed.
 func StartKDC(t testing.TB) *KDC {
 	t.Helper()
 	for _, program := range []string{"krb5kdc", "kdb5_util", "kadmin.local"} {
-		_, err := kerberosProgram(program)
-		if err == nil {
-			continue
+		if _, err := kerberosProgram(program); err != nil {
+			t.Skipf("needs Debian's packages krb5-kdc and krb5-admin-server: %v", err)
 		}
-		require.NotEqual(t, "1", os.Getenv("CAUSEWAY_REQUIRE_KERBEROS"), "a KDC is required (CAUSEWAY_REQUIRE_KERBEROS=1): %v", err)
-		fmt.Fprintf(os.Stderr, "!!! SKIPPING %s, WHICH NEEDS A KDC (Debian's packages krb5-kdc and krb5-admin-server): %v\n", t.Name(), err)
-		t.Skip(err)
 	}
 	dir := t.TempDir()
 	ports, err := kafkad.FreePorts(1)

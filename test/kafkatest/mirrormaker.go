@@ -23,17 +23,13 @@ func MirrorMakerLibs(version string) (string, error) {
 
 func mirrorMakerName(version string) string { return "kafka-mirror-" + version }
 
-// RequireMirrorMaker is like Require, and also skips or fails the test if the MirrorMaker 2 of a Kafka release cannot
-// run.
+// RequireMirrorMaker is like Require, and also skips the test if the MirrorMaker 2 of a Kafka release cannot run.
 func RequireMirrorMaker(t testing.TB, version string) {
 	t.Helper()
 	Require(t)
 	err := MissingJars(mirrorMakerName(version))
 	if err == nil {
 		_, err = MirrorMakerLibs(version)
-	}
-	if err != nil && os.Getenv("CAUSEWAY_REQUIRE_KAFKA") == "1" {
-		t.Fatalf("MirrorMaker 2 is required (CAUSEWAY_REQUIRE_KAFKA=1): %v", err)
 	}
 	if err != nil {
 		t.Skipf("no MirrorMaker 2: %v", err)

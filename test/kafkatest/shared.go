@@ -81,11 +81,7 @@ func useShared(t testing.TB, key string) server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log((&process{Name: "shared " + key, Dir: s.Dir}).Tail())
-		}
-	})
+	testkit.KeepLog(t, "shared "+key, (&process{Dir: s.Dir}).Log)
 	return s
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // zooKeeperTick is ZooKeeper's tickTime. The minimum session timeout is two ticks, and expiry is detected within one
@@ -36,13 +37,11 @@ func StartZooKeeper(t testing.TB) *ZooKeeper {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(z.Tail())
-		}
 		if err := z.close(); err != nil {
 			t.Error(err)
 		}
 	})
+	testkit.KeepLog(t, z.Name, z.Log)
 	return z
 }
 

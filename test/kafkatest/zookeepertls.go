@@ -45,10 +45,8 @@ func StartTLSZooKeeper(t testing.TB) *TLSZooKeeper {
 		"ssl.keyStore.location="+keyStore, "ssl.trustStore.location="+authority.File, "ssl.clientAuth=need")
 	require.NoError(t, err)
 	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(z.Tail())
-		}
 		require.NoError(t, z.close())
 	})
+	testkit.KeepLog(t, z.Name, z.Log)
 	return &TLSZooKeeper{ZooKeeper: z, SecureAddr: kafkad.Loopback(ports[0]), Authority: authority}
 }

@@ -8,7 +8,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // ProgramsVariable is the name of an environment variable. It holds the directory with the programs that test/cmd/suite
@@ -36,6 +39,43 @@ func Build(ctx context.Context, name, at string) error {
 		return fmt.Errorf("build %s: %w\n%s", name, err, out)
 	}
 	return nil
+}
+
+// built holds the programs that this test binary has built. Main removes them.
+var built struct { //nolint:gochecknoglobals // TestMain has no other way to share state with the tests
+	mu  sync.Mutex // one build at a time
+	dir string     // guarded by mu
+}
+
+// Program returns the path of the named program (see Build), and builds the program on first use. It skips the test in
+// short mode.
+func Program(t testing.TB, name string) string {
+	t.Helper()
+	NotShort(t)
+	built.mu.Lock()
+	defer built.mu.Unlock()
+	if built.dir == "" {
+		dir, err := os.MkdirTemp("", "causeway-programs-")
+		require.NoError(t, err)
+		built.dir = dir
+	}
+	path := filepath.Join(built.dir, name)
+	if _, err := os.Stat(path); err != nil {
+		require.NoError(t, Build(t.Context(), name, path))
+	}
+	return path
+}
+
+// removePrograms runs the tests, and then removes the programs that they have built.
+type removePrograms struct{ m Runner }
+
+// Run runs the tests and returns their exit code.
+func (r removePrograms) Run() int {
+	code := r.m.Run()
+	built.mu.Lock()
+	defer built.mu.Unlock()
+	_ = os.RemoveAll(built.dir) // best effort
+	return code
 }
 
 // Built builds programs before a package's tests run and removes them afterwards. In short mode it builds nothing.

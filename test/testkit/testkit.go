@@ -10,7 +10,7 @@ type Runner interface {
 
 // Main runs a package's tests and fails if they leak goroutines. All exceptions must be listed here, with a reason.
 func Main(m Runner) {
-	goleak.VerifyTestMain(m,
+	goleak.VerifyTestMain(removePrograms{m},
 		// kfake deadlocks in one of these functions if it is closed while a control function sleeps.
 		goleak.IgnoreAnyFunction("github.com/twmb/franz-go/pkg/kfake.(*Cluster).continueSleptControl"),
 		goleak.IgnoreAnyFunction("github.com/twmb/franz-go/pkg/kfake.(*Cluster).tryControl"),

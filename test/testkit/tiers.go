@@ -13,18 +13,39 @@ import (
 // test`, which runs every test.
 const MarksVariable = "CAUSEWAY_TEST_MARKS"
 
+// OtherTier starts the message of a test that is skipped because it belongs to another tier. test/cmd/suite reports every
+// other skip as a check that could not run.
+const OtherTier = "runs in another tier: "
+
+// NotShort skips a test in `make test-short` and under the race detector, which uses short mode too. Call it in a test
+// that starts a JVM or a program, or that takes more than about a second.
+func NotShort(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip(OtherTier + "make test")
+	}
+}
+
+// LongOnly moves a test to `make test-long`.
+func LongOnly(t testing.TB) {
+	t.Helper()
+	if !Long() {
+		t.Skip(OtherTier + "make test-long")
+	}
+}
+
 // Integration moves a test from `make test` to `make test-integration`, and skips it in short mode. Call it directly in
 // the body of a top-level test function, because test/cmd/suite finds the call in the source code.
 func Integration(t *testing.T) {
 	t.Helper()
 	checkMark(t, "Integration")
 	if testing.Short() {
-		t.Skip("integration tests do not run in short mode")
+		t.Skip(OtherTier + "make test-integration")
 	}
 }
 
-// Alone marks a test that has a tight timing bound. test/cmd/suite runs such tests last and one at a time, while no
-// other test uses the machine. Call Alone directly in the body of a top-level test function, instead of t.Parallel.
+// Alone marks a test that measures memory, or whose processes need all cores. test/cmd/suite runs such tests last and one
+// at a time. Call Alone directly in the body of a top-level test function, instead of t.Parallel.
 func Alone(t *testing.T) {
 	t.Helper()
 	checkMark(t, "Alone")
@@ -48,6 +69,6 @@ func Long() bool { return os.Getenv("CAUSEWAY_LONG") == "1" }
 func Sequential(t testing.TB) {
 	t.Helper()
 	if build, ok := debug.ReadBuildInfo(); ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
-		t.Skip("sequential tests do not run under the race detector")
+		t.Skip(OtherTier + "make test")
 	}
 }

@@ -1,8 +1,6 @@
 package mirrormaker2
 
 import (
-	"flag"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -15,8 +13,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
-
-var update = flag.Bool("update", false, "rewrite testdata/causeway.yaml")
 
 func TestMain(m *testing.M) { testkit.Main(m) }
 
@@ -56,12 +52,7 @@ func TestTypicalFile(t *testing.T) {
 	require.NoError(t, err)
 	result, err := Convert(given)
 	require.NoError(t, err)
-	if *update {
-		require.NoError(t, os.WriteFile("testdata/causeway.yaml", result.YAML, 0o600))
-	}
-	want, err := os.ReadFile("testdata/causeway.yaml")
-	require.NoError(t, err)
-	require.Equal(t, string(want), string(result.YAML))
+	testkit.Golden(t, "testdata/causeway.yaml", string(result.YAML))
 }
 
 func TestTheSameTopicsAreSelectedUnderTheSameNames(t *testing.T) {

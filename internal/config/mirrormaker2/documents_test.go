@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // converted is a configuration file or a values file.
@@ -50,10 +52,7 @@ func TestStrimziResourceBecomesHelmValues(t *testing.T) {
 	t.Parallel()
 	result, _ := convertText(t, testdata(t, "strimzi-v1beta2.yaml"))
 	require.Empty(t, keys(result, Unconverted))
-	if *update {
-		require.NoError(t, os.WriteFile("testdata/strimzi-values.yaml", result.YAML, 0o600))
-	}
-	require.Equal(t, testdata(t, "strimzi-values.yaml"), string(result.YAML))
+	testkit.Golden(t, "testdata/strimzi-values.yaml", string(result.YAML))
 }
 
 func TestBothStrimziLayoutsGiveTheSameRoute(t *testing.T) {

@@ -1,0 +1,93 @@
+package harness
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
+
+// Command is a program that runs to its end.
+type Command struct {
+	// Line is the program and its arguments. The programs causeway, causeway-worker, causeway-controller,
+	// causeway-manager and testkit.ShortTimers are built from this module. Other programs are searched in the PATH.
+	Line  []string
+	Dir   string   // the working directory; the default is the directory of the test's package
+	Env   []string // additional environment variables, as NAME=value
+	Stdin string
+}
+
+// Result is the outcome of a command.
+type Result struct {
+	Line           []string
+	Code           int // the exit code
+	Stdout, Stderr string
+}
+
+// Run runs the command. It fails the test if the program cannot be started, or does not exit within testkit.Timeout.
+func (c Command) Run(t testing.TB) Result {
+	t.Helper()
+	program := resolve(t, c.Line[0])
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
+	defer cancel()
+
+	var stdout, stderr strings.Builder
+	cmd := exec.CommandContext(ctx, program, c.Line[1:]...)
+	cmd.Dir = c.Dir
+	cmd.Env = append(os.Environ(), c.Env...)
+	cmd.Stdin = strings.NewReader(c.Stdin)
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
+	err := cmd.Run()
+
+	result := Result{Line: c.Line, Code: cmd.ProcessState.ExitCode(), Stdout: stdout.String(), Stderr: stderr.String()}
+	require.NoError(t, ctx.Err(), "%s", result)
+	if _, exited := errors.AsType[*exec.ExitError](err); !exited {
+		require.NoError(t, err, "%s", result)
+	}
+	return result
+}
+
+// Run runs a command line with the defaults of Command.
+func Run(t testing.TB, line ...string) Result {
+	t.Helper()
+	return Command{Line: line}.Run(t)
+}
+
+// Err returns an error with the command's output, or nil if the exit code is 0.
+func (r Result) Err() error {
+	if r.Code == 0 {
+		return nil
+	}
+	return errors.New(r.String())
+}
+
+// OK requires the exit code 0, and returns the standard output.
+func (r Result) OK(t testing.TB) string {
+	t.Helper()
+	require.NoError(t, r.Err())
+	return r.Stdout
+}
+
+// String returns the command line, the exit code and all output.
+func (r Result) String() string {
+	return fmt.Sprintf("%s: exit code %d\n%s%s", strings.Join(r.Line, " "), r.Code, r.Stdout, r.Stderr)
+}
+
+// resolve returns the path of one of this module's programs, and any other name unchanged.
+func resolve(t testing.TB, program string) string {
+	t.Helper()
+	switch program {
+	case "causeway", "causeway-worker", "causeway-controller", "causeway-manager", testkit.ShortTimers:
+		return testkit.Program(t, program)
+	default:
+		return program
+	}
+}

@@ -1,0 +1,137 @@
+package harness
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
+
+// Process is a long-running program, which a test can restart in the same directory.
+type Process struct {
+	Name string   // appears in messages
+	Dir  string   // the working directory
+	Args []string // the command line; a change applies from the next start
+
+	t       testing.TB
+	child   *kafkad.Process
+	earlier int // the length of the log before the last start
+}
+
+// NewProcess prepares a process in a new directory. The first word of the command line is resolved as in Command. The
+// process is killed when the test ends.
+func NewProcess(t testing.TB, name string, line ...string) *Process {
+	t.Helper()
+	p := &Process{Name: name, Dir: t.TempDir(), Args: line, t: t, child: &kafkad.Process{Name: name}}
+	testkit.KeepLog(t, name, p.child.Log)
+	t.Cleanup(func() { require.NoError(t, p.child.Kill()) })
+	return p
+}
+
+// Start prepares a process and starts it.
+func Start(t testing.TB, name string, line ...string) *Process {
+	t.Helper()
+	p := NewProcess(t, name, line...)
+	p.Start()
+	return p
+}
+
+// WriteFile writes a file to the working directory of the process, and returns its path.
+func (p *Process) WriteFile(name, text string) string {
+	p.t.Helper()
+	path := filepath.Join(p.Dir, name)
+	require.NoError(p.t, os.WriteFile(path, []byte(text), 0o600))
+	return path
+}
+
+// Start starts or restarts the process, with more arguments for this run only. It does not wait until the process is
+// ready.
+func (p *Process) Start(more ...string) {
+	p.t.Helper()
+	p.child.Dir = p.Dir
+	p.child.Args = slices.Concat([]string{resolve(p.t, p.Args[0])}, p.Args[1:], more)
+	p.earlier = len(p.child.Log())
+	require.NoError(p.t, p.child.Launch())
+}
+
+// Stop sends SIGTERM, and requires that the process exits with code 0.
+func (p *Process) Stop() {
+	p.t.Helper()
+	p.RequireRunning()
+	require.NoError(p.t, p.child.Stop())
+	require.Zero(p.t, p.child.ExitCode(), "exit code of %s after SIGTERM", p.Name)
+}
+
+// Kill sends SIGKILL, and waits until the process has exited.
+func (p *Process) Kill() {
+	p.t.Helper()
+	p.RequireRunning()
+	require.NoError(p.t, p.child.Kill())
+}
+
+// Pause freezes the process with SIGSTOP. Its connections stay open.
+func (p *Process) Pause() {
+	p.t.Helper()
+	p.RequireRunning()
+	require.NoError(p.t, p.child.Pause())
+}
+
+// Resume continues a paused process.
+func (p *Process) Resume() {
+	p.t.Helper()
+	require.NoError(p.t, p.child.Resume())
+}
+
+// AwaitExit waits until the process has exited by itself, and returns its exit code.
+func (p *Process) AwaitExit() int {
+	p.t.Helper()
+	testkit.AwaitTrue(p.t, func() bool { return !p.Running() }, "%s has not exited", p.Name)
+	return p.child.ExitCode()
+}
+
+// Running reports whether the process has started and not exited. A paused process counts as running.
+func (p *Process) Running() bool { return p.child.Running() }
+
+// RequireRunning fails the test if the process has exited.
+func (p *Process) RequireRunning() {
+	p.t.Helper()
+	require.True(p.t, p.Running(), "%s has exited unexpectedly", p.Name)
+}
+
+// Pid returns the process ID of the last start.
+func (p *Process) Pid() int { return p.child.Pid() }
+
+// Log returns the output of the process since its last start.
+func (p *Process) Log() string { return p.child.Log()[p.earlier:] }
+
+// API waits until the process has logged the address of its API, and returns a client for it. A process that listens on
+// port 0 has another address after each start.
+func (p *Process) API() API {
+	p.t.Helper()
+	logged := regexp.MustCompile(`(?:api=|UI at )(https?://\S+:[0-9]+)`)
+	var found []string
+	testkit.Await(p.t, func() error {
+		found = logged.FindStringSubmatch(p.Log())
+		if found != nil {
+			return nil
+		}
+		p.RequireRunning()
+		return errors.New(p.Name + " has not logged the address of its API")
+	})
+	return NewAPI(p.t, found[1])
+}
+
+// FreeAddress returns a loopback address, as HOST:PORT, that no other test uses.
+func FreeAddress(t testing.TB) string {
+	t.Helper()
+	ports, err := kafkad.FreePorts(1)
+	require.NoError(t, err)
+	return kafkad.Loopback(ports[0])
+}

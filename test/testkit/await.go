@@ -1,0 +1,52 @@
+package testkit
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// Timeout is the limit for everything that a test waits for. Its only purpose is to end a test that would hang, so it is
+// far above what a slow machine needs. To show that something does not wait for a timer, set that timer to an hour.
+const Timeout = 2 * time.Minute
+
+// Polling starts fast, because most conditions hold within milliseconds. It slows down to leave the CPU to the processes
+// that the test waits for.
+const (
+	firstPollInterval = time.Millisecond
+	maxPollInterval   = 100 * time.Millisecond
+)
+
+// Await calls check until it returns nil. After Timeout, it fails the test with the last error. It calls check on the
+// test's goroutine, so check may fail the test. It also works in a testing/synctest bubble.
+func Await(t testing.TB, check func() error) {
+	t.Helper()
+	require.NoError(t, poll(check), "still failing after %v", Timeout)
+}
+
+// AwaitTrue is like Await, for a condition without an error. The message has the format of package require.
+func AwaitTrue(t testing.TB, condition func() bool, msgAndArgs ...any) {
+	t.Helper()
+	err := poll(func() error {
+		if condition() {
+			return nil
+		}
+		return errors.New("the condition is still false after " + Timeout.String())
+	})
+	require.NoError(t, err, msgAndArgs...)
+}
+
+func poll(check func() error) error {
+	deadline := time.Now().Add(Timeout)
+	interval := firstPollInterval
+	for {
+		err := check()
+		if err == nil || time.Now().After(deadline) {
+			return err
+		}
+		<-time.After(interval)
+		interval = min(interval+interval/4, maxPollInterval)
+	}
+}
