@@ -16,13 +16,13 @@ LDFLAGS  := -s -w -X $(PROGRAM).version=$(VERSION) -X $(PROGRAM).revision=$(REVI
 LINT     := bin/golangci-lint
 FUZZER   := bin/schemathesis-4.32.5/bin/st
 
-UNIT      = $$($(GO) list ./... | grep -v /test/)
-# Under test/, race-check only packages with concurrent tests that need no broker. Benchmark only packages that have benchmarks. Both save link time.
-RACED     = $(if $(filter ./...,$(PKG)),$(UNIT) ./test/kafkatest ./test/testkit ./test/bench,$(PKG))
-BENCHED   = $(if $(filter ./...,$(PKG)),$$(grep -rl --include='*_test.go' --exclude-dir=node_modules '^func Benchmark' . | xargs -n1 dirname | sort -u),$(PKG))
+SUITE    := $(GO) run ./test/cmd/suite
+
+# Benchmark only packages that have benchmarks, which saves link time.
+BENCHED = $(if $(filter ./...,$(PKG)),$$(grep -rl --include='*_test.go' --exclude-dir=node_modules '^func Benchmark' . | xargs -n1 dirname | sort -u),$(PKG))
 
 .DEFAULT_GOAL := help
-.PHONY: help build ui ui-check screenshots demo trial test test-integration test-short test-long chaos lifecycle lifecycle-real kafka kafka-if-possible lint fmt race fuzz api-fuzz api-fuzzer bench bench-kafka bench-readme dashboard chart-lint image image-buildah kubernetes clean
+.PHONY: help build ui ui-check screenshots demo trial test test-integration test-short test-long chaos lifecycle lifecycle-real kafka kafka-if-possible lint fmt race fuzz api-fuzzer bench bench-kafka bench-readme dashboard chart-lint image image-buildah kubernetes clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -43,7 +43,8 @@ ui-check: $(UI)/node_modules ## check the web UI sources against openapi.yaml, a
 	cd $(UI) && npm run --silent check
 
 screenshots: $(UI)/node_modules ## save every view of the web UI in bin/screenshots, and update docs/images (needs chromium)
-	CAUSEWAY_REQUIRE_BROWSER=1 CAUSEWAY_PICTURES=$(CURDIR)/bin/screenshots CAUSEWAY_CHECKS=screenshot $(GO) test -vet=off -count=1 -p 1 -run InBrowser ./test/ui ./test/walkthrough
+	chromium --version
+	CAUSEWAY_PICTURES=$(CURDIR)/bin/screenshots CAUSEWAY_CHECKS=screenshot $(GO) test -vet=off -count=1 -p 1 -run InBrowser ./test/ui ./test/walkthrough
 	cp $(patsubst docs/images/%,bin/screenshots/%,$(wildcard docs/images/*.png)) docs/images
 
 $(UI)/node_modules: $(UI)/package-lock.json
@@ -58,18 +59,18 @@ trial: build ## build the programs, and the in-memory cluster that the tutorials
 	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -o bin/trial-kafka ./test/cmd/trial-kafka
 
 # Every test belongs to exactly one of test and test-integration; see test/cmd/suite.
-test: kafka-if-possible ## run the tests without a JVM and the core guarantees on real brokers (needs java, mvn for the first time)
-	$(GO) run ./test/cmd/suite default $(PKG)
+test: kafka-if-possible ## run the short tests, the lifecycle test and the core guarantees on real brokers (needs java, and mvn the first time)
+	$(SUITE) default $(PKG)
 
 test-integration: kafka-if-possible ## run the other tests: broker faults, TLS and SASL, Java Helix, old brokers, browser, documented commands
-	$(GO) run ./test/cmd/suite integration $(PKG)
+	$(SUITE) integration $(PKG)
 
 test-short: ## run the quick tests: no JVM, little randomness
-	$(GO) test -short -vet=off -shuffle=on -timeout 5m -p 4 -parallel 8 $(PKG)
+	$(SUITE) short $(PKG)
 
 test-long: kafka-if-possible ## run the tests of all tiers at full length
-	CAUSEWAY_LONG=1 $(GO) test -shuffle=on -count=1 -timeout 2h -p 1 $(PKG)
-	$(if $(filter ./...,$(PKG)),CAUSEWAY_LONG=1 $(MAKE) api-fuzz lifecycle lifecycle-real)
+	$(SUITE) long $(PKG)
+	$(if $(filter ./...,$(PKG)),$(MAKE) lifecycle lifecycle-real)
 
 lifecycle: ## run the lifecycle test on embedded clusters, with LIFECYCLE_SEEDS (1-1000)
 	$(GO) test -run '^TestLifecycle$$' -count=1 -timeout 24h ./test/lifecycle -regressions -seeds $(or $(LIFECYCLE_SEEDS),1-1000)
@@ -85,15 +86,9 @@ chaos: kafka-if-possible ## run a cluster under random faults for CHAOS_FOR (10m
 kafka: ## download the Kafka, Helix and application jars (Maven Central) and librdkafka (PyPI) for tests into CAUSEWAY_KAFKA_HOME (default: user cache)
 	$(GO) run ./test/cmd/kafkalibs
 
-# Downloads the jars, or prints one warning if Java or Maven is missing.
+# Without the jars, the tests on real brokers are skipped. The suite lists them, and fails if CI=true.
 kafka-if-possible:
-	@if command -v java >/dev/null && command -v mvn >/dev/null; then \
-		$(GO) run ./test/cmd/kafkalibs >/dev/null || [ "$$CAUSEWAY_REQUIRE_KAFKA" != 1 ]; \
-	elif [ "$$CAUSEWAY_REQUIRE_KAFKA" = 1 ]; then \
-		echo "java and mvn are required (CAUSEWAY_REQUIRE_KAFKA=1) and not both installed" >&2; exit 1; \
-	else \
-		echo "!!! java or mvn is missing: TESTS ON REAL KAFKA BROKERS MAY BE SKIPPED !!!" >&2; \
-	fi
+	-$(GO) run ./test/cmd/kafkalibs >/dev/null
 
 # Use one linter cache per checkout. A shared cache returns paths from other checkouts, which the exclusions do not match.
 lint: export GOLANGCI_LINT_CACHE = $(CURDIR)/bin/lint-cache
@@ -108,10 +103,8 @@ fmt: $(LINT) ## format all Go files
 $(LINT): test/tools/go.mod test/tools/go.sum
 	cd test/tools && $(GO) build -trimpath -o ../../$(LINT) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
-# In Go 1.26, the timers of a synctest bubble share one context of the race detector, which crashes if two threads fire
-# timers at the same time. -cpu 1 prevents that. The detector needs no parallel execution to find a race.
-race: ## run the quick tests with the race detector
-	GORACE=atexit_sleep_ms=50 CGO_ENABLED=1 $(GO) test -vet=off -race -cpu 1 -short -count=1 -timeout 15m $(RACED)
+race: ## run the quick tests, which include client switches, with the race detector
+	$(SUITE) race $(PKG)
 
 fuzz: ## run every fuzz test for FUZZTIME (30s)
 	@set -e; for pkg in $$($(GO) list $(PKG)); do \
@@ -120,11 +113,8 @@ fuzz: ## run every fuzz test for FUZZTIME (30s)
 		done; \
 	done
 
-# Not part of `make test`, because the fuzzer is installed with pip.
-api-fuzz: api-fuzzer kafka-if-possible ## fuzz the REST API of running processes from its OpenAPI spec (needs python3; CAUSEWAY_LONG=1: 100 requests per operation)
-	CAUSEWAY_SCHEMATHESIS=$(CURDIR)/$(FUZZER) $(GO) test -vet=off -count=1 -timeout 30m ./test/apifuzz
-
-api-fuzzer: $(FUZZER)
+export CAUSEWAY_SCHEMATHESIS := $(CURDIR)/$(FUZZER)
+api-fuzzer: $(FUZZER) ## install schemathesis, with which test-integration fuzzes the REST API (needs python3)
 
 $(FUZZER):
 	python3 -m venv $(dir $(FUZZER))..
@@ -147,7 +137,7 @@ dashboard: ## regenerate the Grafana dashboard
 
 # Helm's packages take minutes to compile the first time, so they are in a separate module and not part of `make test`.
 chart-lint: ## lint and render the Helm chart, and check it against golden files and the Kubernetes API types
-	cd test/chart && $(GO) test -shuffle=on ./...
+	$(SUITE) chart
 
 IMAGE_ARGS = --build-arg VERSION=$(VERSION) --build-arg REVISION=$(REVISION) -t causeway:$(VERSION)
 

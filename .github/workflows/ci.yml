@@ -4,19 +4,27 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 1 * * *" # only the nightly run has the job "long"
   workflow_call:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ci-${{ github.ref }}
+  group: ci-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
   checks:
+    name: ${{ matrix.job }}
+    strategy:
+      fail-fast: false
+      matrix:
+        # See .ci/run for the contents of each job. "long" runs `make test-long`.
+        job: ${{ fromJSON(github.event_name == 'schedule' && '["lint", "test", "integration", "race", "long"]' || '["lint", "test", "integration", "race"]') }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: ${{ matrix.job == 'long' && 360 || 60 }}
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
@@ -24,7 +32,7 @@ jobs:
       - uses: actions/setup-go@44694675825211faa026b3c33043df3e48a5fa00 # v6.0.0
         with:
           go-version-file: go.mod
-          cache-dependency-path: "**/go.sum"
+          cache: false # the jobs compile different packages, so each job has its own cache
       - uses: actions/setup-java@dded0888837ed1f317902acf8a20df0ad188d165 # v5.0.0
         with:
           distribution: temurin
@@ -35,9 +43,17 @@ jobs:
           init-shell: none
       - uses: actions/cache@5a3ec84eff668545956fd18022155c47e93e2684 # v4.2.3
         with:
-          path: ~/.cache/causeway
-          key: kafka-jars-${{ hashFiles('test/kafkatest/libs.go', 'test/kafkatest/*.xml', 'test/applications/pom.xml') }}
+          path: |
+            ~/.cache/causeway
+            ~/.cache/go-build
+            ~/go/pkg/mod
+          key: ${{ matrix.job }}-${{ hashFiles('**/go.sum', 'go.mod', 'test/kafkatest/libs.go', 'test/**/*.xml') }}
       - name: Allow user namespaces # Ubuntu restricts them, so the Kubernetes tests would be skipped
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - name: Run all make targets
-        run: .ci/run
+      - run: .ci/run ${{ matrix.job }}
+      - name: Keep the durations, and the logs of failed tests
+        if: ${{ !cancelled() }}
+        uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        with:
+          name: test-results-${{ matrix.job }}
+          path: bin/test-results

@@ -1,15 +1,24 @@
-// Command suite runs one tier of the tests: `suite TIER [PACKAGE...]`, where TIER is default or integration.
+// Command suite runs one tier of the tests, or prints the report of a CI run:
 //
-// It starts the shared brokers and ZooKeeper once, builds the programs once, runs several packages at the same time,
-// and then runs the tests marked testkit.Alone one by one. Every test belongs to exactly one tier (see plan.go).
-// Pass flags to `go test` through GOFLAGS, for example GOFLAGS=-json.
+//	suite short|default|integration|race|long|chart [PACKAGE...]
+//	suite report
+//
+// Every test belongs to exactly one of the tiers default and integration (see plan.go). For those two, suite builds the
+// programs and starts the shared brokers once, runs several packages at the same time, and then runs the tests marked
+// testkit.Alone one by one.
+//
+// A tier stores the output of `go test -json` in bin/test-results/TIER.json. Failed tests keep the logs of their
+// processes in bin/test-results/logs. With CI=true, a test that could not run fails the tier (see allowedSkips). Pass
+// flags to `go test` through GOFLAGS, for example GOFLAGS=-run=TestName.
 package main
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -23,68 +32,116 @@ import (
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-// These limits are chosen for two cores. Most tests that use brokers wait rather than compute, so six run at the same
-// time. Many more would saturate the shared brokers, and tests would miss their deadlines.
 const (
-	concurrentJobs = 2 // number of concurrent `go test` commands
-	parallelTests  = 3 // number of concurrent tests in one package
+	usage = "usage: suite short|default|integration|race|long|chart [PACKAGE...], or suite report"
+
+	// resultsDir is relative to the root of the repository. .ci/run writes to it too.
+	resultsDir = "bin/test-results"
+
+	// concurrentJobs is the number of concurrent `go test` commands. It is chosen for two cores.
+	concurrentJobs = 2
 )
 
 func main() {
-	if len(os.Args) < 2 || (os.Args[1] != "default" && os.Args[1] != "integration") {
-		fmt.Fprintln(os.Stderr, "usage: suite default|integration [PACKAGE...]")
+	if len(os.Args) < 2 {
+		fmt.Fprintln(os.Stderr, usage)
 		os.Exit(2)
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
-	err := run(ctx, os.Args[1] == "integration", os.Args[2:])
-	stop()
+	var err error
+	if os.Args[1] == "report" {
+		err = printReport(os.Stdout, resultsDir)
+	} else {
+		err = runTier(os.Args[1], os.Args[2:])
+	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, integration bool, patterns []string) (err error) {
-	packages, err := listPackages(ctx, patterns)
+// runTier runs the tests of a tier in the packages that match the patterns, and prints a summary.
+func runTier(name string, patterns []string) error {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	t, err := planTier(ctx, name, patterns)
 	if err != nil {
 		return err
 	}
-	programs, err := os.MkdirTemp("", "causeway-programs-")
-	if err != nil {
-		return fmt.Errorf("create the directory for the programs: %w", err)
-	}
-	defer func() { err = errors.Join(err, kafkatest.StopShared(), os.RemoveAll(programs)) }()
-	env, err := prepare(ctx, programs)
+
+	dir, err := filepath.Abs(resultsDir)
 	if err != nil {
 		return err
 	}
-	together, alone := plan(packages, integration)
-	err = errors.Join(runJobs(ctx, together, concurrentJobs, env), runJobs(ctx, alone, 1, env))
-	return cmp.Or(context.Cause(ctx), err) // after Ctrl-C, every remaining job has failed
+	if err := os.MkdirAll(dir, 0o750); err != nil {
+		return err
+	}
+	events, err := os.Create(filepath.Join(dir, name+".json"))
+	if err != nil {
+		return err
+	}
+	defer events.Close()
+
+	r := &runner{
+		env:     append(os.Environ(), testkit.ResultsVariable+"="+dir),
+		events:  events,
+		results: newResults(os.Stdout),
+	}
+	errRun := r.run(ctx, t)
+	if ctx.Err() != nil {
+		return context.Cause(ctx) // every remaining job has failed
+	}
+	r.results.printSummary(os.Stdout)
+	return cmp.Or(r.results.verdict(os.Getenv("CI") == "true"), errRun)
 }
 
-// prepare builds the programs and starts the shared servers. It returns the environment for the tests.
-func prepare(ctx context.Context, programs string) ([]string, error) {
-	for _, name := range []string{"causeway", "worker", "controller", "manager", testkit.ShortTimers} {
-		if err := testkit.Build(ctx, name, filepath.Join(programs, name)); err != nil {
-			return nil, err
+// runner runs the jobs of a tier, and collects their results.
+type runner struct {
+	env []string // the environment of the tests
+
+	mu      sync.Mutex
+	events  io.Writer // guarded by mu
+	results *results  // guarded by mu
+}
+
+func (r *runner) run(ctx context.Context, t tier) (err error) {
+	if t.shared {
+		programs, errDir := os.MkdirTemp("", "causeway-programs-")
+		if errDir != nil {
+			return fmt.Errorf("create the directory for the programs: %w", errDir)
+		}
+		defer os.RemoveAll(programs) // best effort
+		defer func() { err = errors.Join(err, kafkatest.StopShared()) }()
+		if err := r.prepare(ctx, programs); err != nil {
+			return err
 		}
 	}
-	env := append(os.Environ(), testkit.ProgramsVariable+"="+programs)
+	errTogether := r.runJobs(ctx, t.together, concurrentJobs)
+	errAlone := r.runJobs(ctx, t.alone, 1)
+	return errors.Join(errTogether, errAlone)
+}
+
+// prepare builds the programs and starts the shared servers, and adds both to the environment of the tests.
+func (r *runner) prepare(ctx context.Context, programs string) error {
+	for _, name := range []string{"causeway", "worker", "controller", "manager", testkit.ShortTimers} {
+		if err := testkit.Build(ctx, name, filepath.Join(programs, name)); err != nil {
+			return err
+		}
+	}
+	r.env = append(r.env, testkit.ProgramsVariable+"="+programs)
+
 	kafkatest.UseBriefJVMs()
 	servers, err := kafkatest.StartShared() //nolint:contextcheck // the servers run until StopShared
-	if err == nil {
-		return append(env, servers), nil
+	if err != nil {
+		// Each package then tries to start its own servers. Its tests fail, or are skipped if Java is missing.
+		fmt.Fprintln(os.Stderr, "failed to start the shared brokers:", err)
+		return nil
 	}
-	if os.Getenv("CAUSEWAY_REQUIRE_KAFKA") == "1" {
-		return nil, fmt.Errorf("real brokers are required (CAUSEWAY_REQUIRE_KAFKA=1): %w", err)
-	}
-	fmt.Fprintln(os.Stderr, "!!! NO SHARED BROKERS; TESTS ON REAL BROKERS MAY BE SKIPPED:", err)
-	return env, nil
+	r.env = append(r.env, servers)
+	return nil
 }
 
 // runJobs runs all `go test` commands in order with the given concurrency. It continues after a command fails.
-func runJobs(ctx context.Context, jobs []job, concurrency int, env []string) error {
+func (r *runner) runJobs(ctx context.Context, jobs []job, concurrency int) error {
 	errs := make([]error, len(jobs))
 	slots := make(chan struct{}, concurrency)
 	var wg sync.WaitGroup
@@ -92,26 +149,44 @@ func runJobs(ctx context.Context, jobs []job, concurrency int, env []string) err
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			errs[i] = runJob(ctx, j, env)
+			if err := r.runJob(ctx, j); err != nil {
+				errs[i] = fmt.Errorf("go test %.200s: %w", strings.Join(j.packages, " "), err)
+			}
 		})
 	}
 	wg.Wait()
 	return errors.Join(errs...)
 }
 
-func runJob(ctx context.Context, j job, env []string) error {
+func (r *runner) runJob(ctx context.Context, j job) error {
 	cmd := exec.CommandContext(ctx, "go", j.args()...)
-	cmd.Env = append([]string{testkit.MarksVariable + "=" + j.marks.String()}, env...)
-	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	cmd.Dir = j.dir
+	cmd.Env = append(cmd.Env, r.env...)
+	cmd.Env = append(cmd.Env, j.env...)
+	cmd.Stderr = os.Stderr
 	// `go test` does not pass signals on to the test binaries, so signals are sent to the whole process group.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) }
 	cmd.WaitDelay = 10 * time.Second
-	if err := cmd.Run(); err != nil {
-		if len(j.packages) > 1 {
-			return fmt.Errorf("FAIL: go test of %d packages: %w", len(j.packages), err)
-		}
-		return fmt.Errorf("FAIL: go test %s: %w", strings.Join(j.packages, " "), err)
+	stdout, err := cmd.StdoutPipe()
+	if err != nil {
+		return err
 	}
-	return nil
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+
+	// `go test -json` splits long output into several events, so every line fits into the scanner's buffer.
+	lines := bufio.NewScanner(stdout)
+	for lines.Scan() {
+		r.record(lines.Text())
+	}
+	return errors.Join(lines.Err(), cmd.Wait())
+}
+
+func (r *runner) record(line string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	fmt.Fprintln(r.events, line)
+	r.results.add(line)
 }

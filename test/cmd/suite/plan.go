@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -14,8 +15,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 const module = "github.com/causeway-mirror/causeway/"
@@ -56,16 +58,26 @@ type testPackage struct {
 	marked map[marks][]string // names of the tests with non-default marks (integration, run alone), grouped by marks
 }
 
+// tier is the plan for one tier of the tests.
+type tier struct {
+	together []job // run at the same time
+	alone    []job // run afterwards, one by one
+	shared   bool  // the tests share the programs and the brokers
+}
+
 // job is one `go test` command.
 type job struct {
-	packages  []string
-	marks     marks
+	dir       string   // the directory of the module; empty for the main module
+	packages  []string // relative to that directory
+	flags     []string
+	env       []string
 	run, skip []string // names of top-level tests; empty means no restriction
 }
 
 func (j job) args() []string {
-	// The linter runs vet.
-	args := []string{"test", "-count=1", "-vet=off", "-shuffle=on", "-timeout=20m", "-parallel=" + strconv.Itoa(parallelTests)}
+	// The linter runs vet. The tag and the linker flag are for test/simulation, and change nothing in other packages.
+	args := []string{"test", "-json", "-count=1", "-vet=off", "-shuffle=on", "-tags=simulatedclock", "-ldflags=-checklinkname=0"}
+	args = append(args, j.flags...)
 	if len(j.run) > 0 {
 		args = append(args, "-run=^("+strings.Join(j.run, "|")+")$")
 	}
@@ -73,43 +85,111 @@ func (j job) args() []string {
 		args = append(args, "-skip=^("+strings.Join(j.skip, "|")+")$")
 	}
 	for _, path := range j.packages {
-		args = append(args, module+path)
+		args = append(args, "./"+path)
 	}
 	return args
 }
 
-// plan returns the `go test` commands for one tier (default or integration). Tests that call testkit.Integration or
-// testkit.Alone are selected by name. The command for the remaining tests skips those names. Every test, example and
-// fuzz seed therefore runs in exactly one command of exactly one tier.
-func plan(packages []testPackage, integration bool) (together, alone []job) {
+// planTier returns the jobs of the named tier for the packages that match the patterns.
+func planTier(ctx context.Context, name string, patterns []string) (tier, error) {
+	packages, err := listPackages(ctx, patterns)
+	if err != nil {
+		return tier{}, err
+	}
 	// A package that is not listed has index -1, which sorts last as a uint.
 	rank := func(p testPackage) uint { return uint(slices.Index(slowPackages(), p.path)) }
 	slices.SortStableFunc(packages, func(a, b testPackage) int { return cmp.Compare(rank(a), rank(b)) })
-	tier, tierAlone := marks{integration: integration}, marks{integration: integration, alone: true}
-	unmarked := job{marks: tier} // one command for most packages, because each command takes time to start
+
+	var only job
+	switch name {
+	case "default", "integration":
+		return planShared(packages, name == "integration"), nil
+	case "short":
+		only.packages = pathsOf(packages, func(p testPackage) bool { return !p.base.integration })
+		only.flags = []string{"-short", "-timeout=20m", "-p=4", "-parallel=8"}
+	case "race":
+		only.packages = pathsOf(packages, needsRaceDetector)
+		// In Go 1.26, the timers of a synctest bubble share one context of the race detector, which crashes if two threads
+		// fire timers at the same time. -cpu=1 prevents that. The detector needs no parallel execution to find a race.
+		only.flags = []string{"-race", "-short", "-timeout=30m", "-cpu=1"}
+		only.env = []string{"CGO_ENABLED=1", "GORACE=atexit_sleep_ms=50"}
+	case "long":
+		only.packages = pathsOf(packages, func(testPackage) bool { return true })
+		only.flags = []string{"-timeout=2h", "-p=1"}
+		only.env = []string{"CAUSEWAY_LONG=1"}
+	case "chart":
+		only.dir = "test/chart"
+		only.packages = []string{"..."}
+	default:
+		return tier{}, errors.New(usage)
+	}
+	if len(only.packages) == 0 {
+		return tier{}, fmt.Errorf("no package in %v has tests of the tier %s", patterns, name)
+	}
+	return tier{together: []job{only}}, nil
+}
+
+// needsRaceDetector leaves out the system tests. Their concurrent code runs in other processes, and linking takes time.
+func needsRaceDetector(p testPackage) bool {
+	// The simulations run whole deployments, with gateways and client switches, in the test's process.
+	inProcess := []string{"test/cutover", "test/lifecycle", "test/simulation", "test/kafkatest", "test/testkit", "test/bench"}
+	return !strings.HasPrefix(p.path, "test/") || slices.Contains(inProcess, p.path)
+}
+
+func pathsOf(packages []testPackage, selected func(testPackage) bool) (paths []string) {
 	for _, p := range packages {
-		j := job{packages: []string{p.path}, marks: tier}
+		if selected(p) {
+			paths = append(paths, p.path)
+		}
+	}
+	return paths
+}
+
+// planShared returns the jobs of the tier default or integration. Tests that call testkit.Integration or testkit.Alone
+// are selected by name. The job for the remaining tests skips those names. Every test, example and fuzz seed therefore
+// runs in exactly one job of exactly one of the two tiers.
+func planShared(packages []testPackage, integration bool) tier {
+	t := tier{shared: true}
+	together := marks{integration: integration}
+	alone := marks{integration: integration, alone: true}
+	unmarked := sharedJob(together) // one job for most packages, because each job takes time to start
+	for _, p := range packages {
+		j := sharedJob(together, p.path)
 		for _, names := range p.marked {
 			j.skip = append(j.skip, names...)
 		}
 		switch {
-		case p.base != tier && len(p.marked[tier]) > 0:
-			j.run, j.skip = p.marked[tier], nil
-			together = append(together, j)
-		case p.base != tier:
+		case p.base != together && len(p.marked[together]) > 0:
+			j.run = p.marked[together]
+			j.skip = nil
+			t.together = append(t.together, j)
+		case p.base != together:
 		case len(j.skip) > 0 || integration || slices.Contains(slowPackages(), p.path):
-			together = append(together, j)
+			t.together = append(t.together, j)
 		default:
 			unmarked.packages = append(unmarked.packages, p.path)
 		}
-		if names := p.marked[tierAlone]; len(names) > 0 {
-			alone = append(alone, job{packages: j.packages, marks: tierAlone, run: names})
+
+		if names := p.marked[alone]; len(names) > 0 {
+			j := sharedJob(alone, p.path)
+			j.run = names
+			t.alone = append(t.alone, j)
 		}
 	}
 	if len(unmarked.packages) > 0 {
-		together = slices.Insert(together, min(len(together), len(slowPackages())), unmarked)
+		t.together = slices.Insert(t.together, min(len(t.together), len(slowPackages())), unmarked)
 	}
-	return together, alone
+	return t
+}
+
+func sharedJob(m marks, packages ...string) job {
+	// Most tests that use brokers wait rather than compute, so each job runs three of them at the same time. Many more
+	// would saturate the shared brokers.
+	return job{
+		packages: packages,
+		flags:    []string{"-timeout=30m", "-parallel=3"},
+		env:      []string{testkit.MarksVariable + "=" + m.String()},
+	}
 }
 
 // listPackages returns the packages with tests that match the patterns, or all of the module.

@@ -30,8 +30,8 @@ func TestBoth(t *testing.T)        { testkit.Integration(t); testkit.Alone(t) }`
 	packages[1].addMarks(file)
 	var jobs []job
 	for _, integration := range []bool{false, true} {
-		together, alone := plan(packages, integration)
-		jobs = slices.Concat(jobs, together, alone)
+		planned := planShared(packages, integration)
+		jobs = slices.Concat(jobs, planned.together, planned.alone)
 	}
 	for _, c := range []struct{ path, test, marks string }{
 		{"mixed", "TestPlain", ""},
@@ -47,9 +47,9 @@ func TestBoth(t *testing.T)        { testkit.Integration(t); testkit.Alone(t) }`
 		for _, j := range jobs {
 			selected := len(j.run) == 0 || slices.Contains(j.run, c.test)
 			if slices.Contains(j.packages, c.path) && selected && !slices.Contains(j.skip, c.test) {
-				runs = append(runs, j.marks.String())
+				runs = append(runs, j.env...)
 			}
 		}
-		require.Equal(t, []string{c.marks}, runs, "%s.%s", c.path, c.test)
+		require.Equal(t, []string{testkit.MarksVariable + "=" + c.marks}, runs, "%s.%s", c.path, c.test)
 	}
 }
