@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/causeway-mirror/causeway/test/simulation"
 )
 
 type actor int
@@ -63,11 +65,11 @@ func (a arguments) partition(i int) int32  { return int32(a.number(i)) }
 func (a arguments) process(i int) *process { return a.w.processes[a.number(i)%len(a.w.processes)] }
 func (a arguments) is(word string) bool    { return slices.Contains(a.values, word) }
 
-func (a arguments) link() linkState {
+func (a arguments) link() simulation.LinkState {
 	if a.is("hang") {
-		return hanging
+		return simulation.Hanging
 	}
-	return refused
+	return simulation.Refused
 }
 
 func actionNamed(name string) *action {

@@ -24,7 +24,7 @@ var (
 )
 
 func (w *world) newClient(s *site, more ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(more, kgo.SeedBrokers(s.address), kgo.Dialer(w.net.dialer(apps)), kgo.ClientID(apps),
+	client, err := kgo.NewClient(append(more, kgo.SeedBrokers(s.address), kgo.Dialer(w.net.Host(apps).Dial), kgo.ClientID(apps),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0),
 		kgo.MetadataMinAge(10*time.Millisecond), kgo.RecordDeliveryTimeout(time.Minute), kgo.DisableClientMetrics())...)
 	require.NoError(w.t, err)

@@ -9,7 +9,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"math"
 	"net/http"
@@ -22,8 +21,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/causeway-mirror/causeway/internal/cli"
 )
 
 // The name of the route selects the direction that has the topics. The other two names always select the same direction.
@@ -116,8 +113,8 @@ func (w *world) configPolicy() []byte {
 	return policy
 }
 
-// secondDeployment returns a function that runs a deployment with one topic.
-func (w *world) secondDeployment(source, target string) func(context.Context) {
+// secondDeployment returns the arguments that run a deployment with one topic.
+func (w *world) secondDeployment(source, target string) []string {
 	text := fmt.Sprintf(`route:
   source: {name: a, bootstrap: [%[1]q]}
   target: {name: b, bootstrap: [%[2]q]}
@@ -130,31 +127,22 @@ server: {listen: "127.0.0.1:8090"}
 	file := w.path("second.yaml")
 	require.NoError(w.t, os.WriteFile(file, []byte(text), 0o600))
 
-	return func(ctx context.Context) {
-		cli.Run(ctx, []string{"run", "--config", file, "--log-level", "off"}, io.Discard, io.Discard)
-	}
+	return []string{"run", "--config", file}
 }
 
-func logLevel(logs io.Writer) string {
-	if logs == io.Discard {
-		return "off"
-	}
-	return "info"
-}
-
-func (w *world) runGateway(ctx context.Context, g *gateway, logs io.Writer) {
+func (w *world) gatewayArgs(g *gateway) []string {
 	api := []string{apiService}
 	if g.stateful { // it has no load balancer
 		api = w.apiAddresses()
 	}
 	args := []string{
 		"gateway", "--upstream", w.sites[0].address, "--target-upstream", w.sites[1].address, "--api", strings.Join(api, ","),
-		"--listen", g.address, "--advertise", gatewayService, "--port-range", "9100-9102", "--log-level", logLevel(logs),
+		"--listen", g.address, "--advertise", gatewayService, "--port-range", "9100-9102",
 	}
 	if g.stateful {
 		args = append(args, "--state", w.path(g.id))
 	}
-	cli.Run(ctx, args, io.Discard, logs)
+	return args
 }
 
 var anyPhase = directiveOf(`\w+`)
@@ -193,8 +181,8 @@ func (w *world) leader() *process {
 	return w.processes[max(0, slices.IndexFunc(w.processes, func(p *process) bool { return p.id == status.Leader }))]
 }
 
-func (w *world) runProcess(ctx context.Context, p *process, logs io.Writer) {
-	cli.Run(ctx, []string{"run", "--config", w.path("causeway.yaml"), "--id", p.id, "--listen", p.address, "--log-level", logLevel(logs)}, io.Discard, logs)
+func (w *world) processArgs(p *process) []string {
+	return []string{"run", "--config", w.path("causeway.yaml"), "--id", p.id, "--listen", p.address}
 }
 
 // progressLines matches the plan of a cutover, and all retries but the last.
@@ -216,12 +204,11 @@ func (w *world) api() string {
 func (w *world) command(args ...string) func() output {
 	api := w.api()
 	return func() output {
-		ctx, cancel := context.WithTimeout(w.hostContext("operator", nil), commandTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
 		defer cancel()
-		var stdout, stderr bytes.Buffer
-		code := cli.Run(ctx, append(args, "--api", api), &stdout, &stderr)
-		text := fmt.Sprintf("causeway %s: exit code %d\n%s", strings.Join(args, " "), code, progressLines.ReplaceAll(stderr.Bytes(), []byte("$1")))
-		return output{code == 0 && ctx.Err() == nil, ctx.Err() != nil, stdout.Bytes(), strings.TrimSpace(text)}
+		result := w.host("operator").Run(ctx, append(args, "--api", api)...)
+		text := fmt.Sprintf("causeway %s: exit code %d\n%s", strings.Join(args, " "), result.Code, progressLines.ReplaceAllString(result.Stderr, "$1"))
+		return output{result.Code == 0 && ctx.Err() == nil, ctx.Err() != nil, []byte(result.Stdout), strings.TrimSpace(text)}
 	}
 }
 
@@ -235,7 +222,7 @@ func (w *world) causeway(args ...string) output {
 
 // get reads from the API, which takes far less CPU time than a command. It returns the HTTP status, or 0.
 func (w *world) get(result any, path, route string) int {
-	client := http.Client{Timeout: 15 * time.Second, Transport: &http.Transport{DialContext: w.net.dialer("operator"), DisableKeepAlives: true}}
+	client := http.Client{Timeout: 15 * time.Second, Transport: &http.Transport{DialContext: w.net.Host("operator").Dial, DisableKeepAlives: true}}
 	response, err := client.Get(w.api() + "/api/v1/" + path + "?route=" + route)
 	if err != nil {
 		return 0

@@ -87,9 +87,8 @@
 //
 // # The simulation
 //
-// All processes run in the test's process, on a network in memory (see program.Host). With embedded clusters, a run is a
-// testing/synctest bubble, so timeouts take no time. That needs a linker flag (see clock_test.go), so TestLifecycle runs
-// `go test` again. To save that step or to use a debugger, pass -tags simulatedclock -ldflags=-checklinkname=0 yourself.
+// All processes run in the test's process, on the network of package simulation. With embedded clusters, a run also uses
+// its simulated clock, so timeouts take no time.
 //
 // A killed process is cut off and then stopped. A frozen process is cut off by links that deliver its bytes later, but its
 // timers still run. Each cluster has one broker, so on real brokers the step `offline` does nothing, and every topic has one
@@ -106,5 +105,5 @@
 //	switch_test.go    the properties 7 to 9, for gateways_test.go and the running clients of clients_test.go
 //	loss_test.go      the property 10, for the options, actions and scenarios of standby_test.go
 //	world_test.go     one run, with its processes
-//	network_test.go, embedded_test.go, log_test.go, coordinator_test.go, real_test.go  the network and the two kinds of clusters
+//	embedded_test.go, log_test.go, coordinator_test.go, real_test.go  the two kinds of clusters
 package lifecycle

@@ -17,6 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/test/simulation"
 )
 
 // cluster is a Kafka cluster with one broker. Its methods are the faults that no client can cause.
@@ -40,7 +42,7 @@ const latency = 2 * time.Millisecond
 type embedded struct {
 	fake     *kfake.Cluster
 	listener net.Listener
-	private  *network // connects to kfake
+	private  *simulation.Network // connects to kfake
 
 	mu       sync.Mutex
 	appended chan struct{} // closed and replaced after each write
@@ -52,17 +54,17 @@ type embedded struct {
 	nextProducer int64
 }
 
-func startEmbedded(t *testing.T, n *network, s *site, id string) cluster {
+func startEmbedded(t *testing.T, n *simulation.Network, s *site, id string) cluster {
 	t.Helper()
-	e := &embedded{private: newNetwork(), appended: make(chan struct{}), ids: map[string][16]byte{}, logs: map[[16]byte][]*partitionLog{}}
+	e := &embedded{private: simulation.NewNetwork(), appended: make(chan struct{}), ids: map[string][16]byte{}, logs: map[[16]byte][]*partitionLog{}}
 	e.transactions = map[string]*transactionState{}
 	var err error
 	e.fake, err = kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id),
-		kfake.ListenFn(func(_, _ string) (net.Listener, error) { return e.private.listen(apps, s.address), nil }))
+		kfake.ListenFn(func(_, _ string) (net.Listener, error) { return e.private.Listen(apps, s.address), nil }))
 	require.NoError(t, err)
-	e.listener = n.listen(s.name, s.address)
-	go serve(e.listener, func(client net.Conn) {
-		if fake, err := e.private.dialer(apps)(t.Context(), "tcp", s.address); err == nil {
+	e.listener = n.Listen(s.name, s.address)
+	go simulation.Serve(e.listener, func(client net.Conn) {
+		if fake, err := e.private.Host(apps).Dial(t.Context(), "tcp", s.address); err == nil {
 			defer fake.Close()
 			for err == nil {
 				err = e.serveRequest(client, fake)
@@ -75,7 +77,7 @@ func startEmbedded(t *testing.T, n *network, s *site, id string) cluster {
 func (e *embedded) close() {
 	e.listener.Close()
 	e.fake.Close()
-	e.private.reset("*")
+	e.private.Reset("*")
 }
 
 func (e *embedded) each(topic string, change func(int32, *partitionLog)) {

@@ -3,6 +3,8 @@ package lifecycle
 import (
 	"slices"
 	"time"
+
+	"github.com/causeway-mirror/causeway/test/simulation"
 )
 
 func (w *world) addFault(kind string, repair func()) {
@@ -19,29 +21,29 @@ func (w *world) heal() {
 }
 
 // outage loses a cluster, which returns with its data at the next heal.
-func (w *world) outage(s *site, state linkState) {
+func (w *world) outage(s *site, state simulation.LinkState) {
 	s.down = true
-	w.net.set(s.name, "*", state)
+	w.net.Set(s.name, "*", state)
 	w.addFault("outage-"+s.name, func() {
 		s.down = false
-		w.net.set(s.name, "*", up)
+		w.net.Set(s.name, "*", simulation.Up)
 	})
 }
 
-func (w *world) breakLink(a, b string, state linkState) {
-	w.net.set(a, b, state)
-	w.addFault("link", func() { w.net.set(a, b, up) })
+func (w *world) breakLink(a, b string, state simulation.LinkState) {
+	w.net.Set(a, b, state)
+	w.addFault("link", func() { w.net.Set(a, b, simulation.Up) })
 }
 
 // freeze holds all bytes from and to a process. Its timers still run, unlike those of a process that has got SIGSTOP.
 func (w *world) freeze(p *process) {
 	if host := p.host; p.stop != nil {
 		p.frozen = true
-		w.net.set(host, "*", hanging)
+		w.net.Set(host, "*", simulation.Hanging)
 		w.addFault("freeze", func() {
 			if p.host == host && p.stop != nil {
 				p.frozen = false
-				w.net.set(host, "*", up)
+				w.net.Set(host, "*", simulation.Up)
 			}
 		})
 	}
@@ -52,8 +54,7 @@ func (w *world) kill(p *process, restart bool) {
 	if p.stop == nil {
 		return
 	}
-	w.net.set(p.host, "*", refused)
-	p.stop()
+	p.Kill()
 	if p.stop, w.crashed = nil, true; restart {
 		w.launch(p)
 	} else {
@@ -77,7 +78,7 @@ func (w *world) loseNewest(t *topic, s *site, batches int) {
 	if t.on[s].exists() && !t.offline[s] && !t.moving {
 		w.endTransaction("commit")
 		s.cluster.loseNewest(w.nameOn(s, t), batches)
-		w.net.reset(s.name)
+		w.net.Reset(s.name)
 		t.removedOn = s
 		t.note("lost-newest", s)
 		w.readAfterLoss(t, s)
@@ -121,7 +122,7 @@ func (w *world) replace(s *site) {
 	w.endTransaction("abort")
 	s.client.Close()
 	s.cluster.close()
-	w.net.reset(s.name)
+	w.net.Reset(s.name)
 	w.startSite(s)
 	for _, t := range w.topics {
 		t.noteDeleted(s)

@@ -4,9 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"io"
 	"net"
-	"os"
 	"regexp"
 	"slices"
 	"sync"
@@ -15,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/test/simulation"
 )
 
 // The addresses of the load balancers for the API and for the gateways.
@@ -30,8 +28,8 @@ const (
 type gateway struct {
 	process
 
-	stateful bool                 // it has --state
-	links    map[string]linkState // to "api" and to the clusters; they outlast a restart
+	stateful bool                            // it has --state
+	links    map[string]simulation.LinkState // to "api" and to the clusters; they outlast a restart
 	// abandoned is true if the operator has accepted that the gateway does not respond. It ends when the mirror has settled.
 	abandoned bool
 }
@@ -73,7 +71,7 @@ type trigger struct {
 // addGateway starts another gateway.
 func (w *world) addGateway(stateful bool) {
 	if i := len(w.gateways); w.has("gateway") && i < maxGateways {
-		g := &gateway{process: process{id: fmt.Sprint("w", i), address: gatewayAddress(i)}, stateful: stateful, links: map[string]linkState{}}
+		g := &gateway{process: process{id: fmt.Sprint("w", i), address: gatewayAddress(i)}, stateful: stateful, links: map[string]simulation.LinkState{}}
 		w.gateways, w.mayWait = append(w.gateways, g), true
 		w.disturbClients()
 		w.launchGateway(g)
@@ -82,34 +80,27 @@ func (w *world) addGateway(stateful bool) {
 
 func (w *world) launchGateway(g *gateway) {
 	g.host, g.frozen, w.mayWait = w.unique(g.id+"-"), false, w.mayWait || !g.stateful
-	host := program.HostOf(w.hostContext(g.host, nil))
+	host := w.net.Host(g.host)
 	host.Dial = w.gatewayDialer(g)
-	ctx, stop := context.WithCancel(program.WithHost(context.Background(), host))
-	exited, logs := make(chan struct{}), io.Discard
-	if g.stop, g.exited = stop, exited; *showLogs {
-		logs = os.Stdout
-	}
+	g.Process = w.startProcess(host, w.gatewayArgs(g)...)
+	g.stop = g.Terminate
 	w.applyLinks(g)
-	w.running.Go(func() {
-		defer close(exited)
-		w.runGateway(ctx, g, logs)
-	})
 }
 
 // apiHost is the host from which a gateway connects to the API, so that one fault covers all processes of the mirror.
 func (g *gateway) apiHost() string { return g.host + "-api" }
 
 func (w *world) applyLinks(g *gateway) {
-	all := up
+	all := simulation.Up
 	if g.stop == nil {
-		all = refused
+		all = simulation.Refused
 	} else if g.frozen {
-		all = hanging
+		all = simulation.Hanging
 	}
-	w.net.set(g.host, "*", all)
-	w.net.set(g.apiHost(), "*", max(all, g.links["api"]))
+	w.net.Set(g.host, "*", all)
+	w.net.Set(g.apiHost(), "*", max(all, g.links["api"]))
 	for _, s := range w.sites {
-		w.net.set(g.host, s.name, g.links[s.name])
+		w.net.Set(g.host, s.name, g.links[s.name])
 	}
 }
 
@@ -125,16 +116,16 @@ func (w *world) gatewayDialer(g *gateway) func(context.Context, string, string) 
 	var turn atomic.Int32
 	return func(_ context.Context, _, address string) (net.Conn, error) {
 		if address == apiService {
-			return w.net.dial(apiHost, w.net.balance(processes, int(turn.Add(1))), w.tap.watchDirectives)
+			return w.net.Dial(apiHost, w.net.Balance(processes, int(turn.Add(1))), w.tap.watchDirectives)
 		} else if slices.Contains(processes, address) {
-			return w.net.dial(apiHost, address, w.tap.watchDirectives)
+			return w.net.Dial(apiHost, address, w.tap.watchDirectives)
 		}
-		return w.net.dial(host, address, func(c *conn) {
+		return w.net.Dial(host, address, func(c *simulation.Conn) {
 			watchRequests(c, &w.tap.loseAtBroker, func(key kmsg.Key) {
 				if key == kmsg.Produce || key == kmsg.OffsetCommit {
 					w.tap.mu.Lock()
 					defer w.tap.mu.Unlock()
-					w.tap.writes = append(w.tap.writes, forwardedWrite{g, c.peer.host, key, time.Now()})
+					w.tap.writes = append(w.tap.writes, forwardedWrite{g, c.Peer().Host(), key, time.Now()})
 				}
 			})
 		})
@@ -160,7 +151,7 @@ func (w *world) clientDialer(name string) func(context.Context, string, string) 
 			}
 			backends = append(backends, backend)
 		}
-		return w.net.dial(clientPrefix, w.net.balance(backends, int(turn.Add(step))), func(c *conn) {
+		return w.net.Dial(clientPrefix, w.net.Balance(backends, int(turn.Add(step))), func(c *simulation.Conn) {
 			if name != transactionalClient { // its open transaction would prevent the switch that the retries are to cross
 				watchRequests(c, &w.tap.loseAtClient, func(kmsg.Key) {})
 			}
@@ -169,11 +160,11 @@ func (w *world) clientDialer(name string) func(context.Context, string, string) 
 }
 
 // watchRequests reports each Kafka request of a connection. While lose is set, a Produce response breaks the connection.
-func watchRequests(c *conn, lose *atomic.Bool, sent func(kmsg.Key)) {
+func watchRequests(c *simulation.Conn, lose *atomic.Bool, sent func(kmsg.Key)) {
 	var unparsed []byte
 	var produced atomic.Bool
-	c.peer.beforeWrite = func([]byte) bool { return !produced.Load() || !lose.Load() }
-	c.afterWrite = func(b []byte) {
+	c.Peer().BeforeWrite = func([]byte) bool { return !produced.Load() || !lose.Load() }
+	c.AfterWrite = func(b []byte) {
 		for unparsed = append(unparsed, b...); len(unparsed) >= 4; {
 			size := 4 + int(binary.BigEndian.Uint32(unparsed))
 			if len(unparsed) < size {
@@ -187,8 +178,8 @@ func watchRequests(c *conn, lose *atomic.Bool, sent func(kmsg.Key)) {
 	}
 }
 
-func (tap *wiretap) watchDirectives(c *conn) {
-	c.peer.beforeWrite = func(b []byte) bool {
+func (tap *wiretap) watchDirectives(c *simulation.Conn) {
+	c.Peer().BeforeWrite = func(b []byte) bool {
 		if t := tap.trigger.Load(); t != nil && t.directive.Match(b) && tap.trigger.CompareAndSwap(t, nil) {
 			close(t.reached)
 		}
@@ -221,7 +212,7 @@ func (w *world) endGateway(g *gateway, stop func(), restart bool) {
 	w.memberSeen = false
 	w.disturbClients()
 	select {
-	case <-g.exited: // two instances must not share the state directory
+	case <-g.Exited(): // two instances must not share the state directory
 	case <-time.After(commandTimeout):
 		w.violate(5, "gateway-does-not-stop", nil, "%s still runs %v after SIGTERM", g.id, commandTimeout)
 	}
@@ -243,7 +234,7 @@ func (w *world) freezeGateway(g *gateway) {
 }
 
 // cutGateway breaks the link to "api", or to the cluster that is "active" or "standby" for the running clients.
-func (w *world) cutGateway(g *gateway, role string, state linkState) {
+func (w *world) cutGateway(g *gateway, role string, state simulation.LinkState) {
 	peer := map[string]string{"api": "api", "active": w.topics[0].active.name, "standby": w.topics[0].active.other.name}[role]
 	g.links[peer] = state
 	w.applyLinks(g)

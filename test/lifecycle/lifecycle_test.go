@@ -5,19 +5,15 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"regexp"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
-	"github.com/rcrowley/go-metrics"
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/simulation"
 )
 
 var (
@@ -32,45 +28,17 @@ var (
 	showLogs     = flag.Bool("log", false, "print the steps, the commands and the logs of the processes")
 )
 
-// simulatedClock is true in a binary that was built with clock_test.go.
-var simulatedClock bool
-
-func TestMain(m *testing.M) {
-	metrics.UseNilMetrics = true // sarama's meters share a ticker, which belongs to no synctest bubble
-	debug.SetGCPercent(400)
-	kafkatest.Main(m)
-}
+func TestMain(m *testing.M) { simulation.Main(m) }
 
 func TestLifecycle(t *testing.T) {
-	if !simulatedClock {
-		runWithSimulatedClock(t)
-		return
-	}
 	seeds := seedsFrom(1, 10)
 	if testing.Short() {
 		seeds = seedsFrom(1, 4)
 	}
 	search(t, seeds, func() bool { return true }, func(s scenario, last func(violation) bool) (w *world) {
-		synctest.Test(t, func(t *testing.T) {
-			w = run(t, s, startEmbedded, last)
-			time.Sleep(time.Hour) // lets the remaining requests time out
-		})
+		simulation.Test(t, func(t *testing.T) { w = run(t, s, startEmbedded, last) })
 		return w
 	})
-}
-
-// runWithSimulatedClock runs TestLifecycle in another test binary, with the same flags.
-func runWithSimulatedClock(t *testing.T) {
-	t.Helper()
-	args := []string{"test", "-vet=off", "-count=1", "-tags=simulatedclock", "-ldflags=-checklinkname=0", "-run=^TestLifecycle$"}
-	flag.Visit(func(f *flag.Flag) {
-		if name := strings.TrimPrefix(f.Name, "test."); name == f.Name || name == "short" || name == "timeout" {
-			args = append(args, "-"+name+"="+f.Value.String())
-		}
-	})
-	command := exec.CommandContext(t.Context(), "go", args...)
-	command.Stdout, command.Stderr = t.Output(), t.Output()
-	require.NoError(t, command.Run())
 }
 
 func TestLifecycleOnRealBrokers(t *testing.T) {

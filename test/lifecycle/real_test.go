@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/simulation"
 )
 
 // realCluster is a real broker that is connected to the test's network.
@@ -20,7 +21,7 @@ type realCluster struct {
 	listeners []net.Listener
 }
 
-func startReal(t *testing.T, n *network, s *site, _ string) cluster {
+func startReal(t *testing.T, n *simulation.Network, s *site, _ string) cluster {
 	t.Helper()
 	r := &realCluster{t: t, kafka: kafkatest.Start(t, kafkatest.Options{Heap: "256m", Config: map[string]string{
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
@@ -30,9 +31,9 @@ func startReal(t *testing.T, n *network, s *site, _ string) cluster {
 	}})}
 	advertised := r.kafka.Broker(0).Addr()
 	for _, address := range []string{s.address, advertised} {
-		l := n.listen(s.name, address)
+		l := n.Listen(s.name, address)
 		r.listeners = append(r.listeners, l)
-		go serve(l, func(client net.Conn) {
+		go simulation.Serve(l, func(client net.Conn) {
 			broker, err := net.Dial("tcp", advertised)
 			if err != nil {
 				return

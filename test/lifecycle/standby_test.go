@@ -3,7 +3,6 @@ package lifecycle
 // This file has the options and the actions with which the standby holds less than its source, or has other settings.
 
 import (
-	"context"
 	"slices"
 	"strconv"
 	"strings"
@@ -246,10 +245,8 @@ func (w *world) startSecondDeployment() {
 	_, err := source.admin.CreateTopic(w.t.Context(), 1, 1, map[string]*string{retentionMs: new(secondRetention)}, name)
 	require.NoError(w.t, err)
 
-	ctx, stop := context.WithCancel(w.hostContext(name, nil))
-	w.stopSecond = stop
-	run := w.secondDeployment(name, w.nameOn(source.other, w.topics[0]))
-	w.running.Go(func() { run(ctx) })
+	args := w.secondDeployment(name, w.nameOn(source.other, w.topics[0]))
+	w.stopSecond = w.startProcess(w.host(name), args...).Terminate
 }
 
 // produceLarge writes records that the cluster a accepts, and that the mirror skips.

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -20,8 +19,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/test/simulation"
 )
+
+// apps is the host and the client ID of the applications and the oracle.
+const apps = simulation.Apps
 
 // site is one of the two clusters.
 type site struct {
@@ -35,11 +37,11 @@ type site struct {
 
 // process is a `causeway run`.
 type process struct {
+	*simulation.Process
+
 	id, address string
-	host        string // changes at each start, so that a killed process stays cut off
-	hangups     chan os.Signal
+	host        string             // changes at each start, so that a killed process stays cut off
 	stop        context.CancelFunc // nil if the process is killed
-	exited      chan struct{}
 	frozen      bool
 }
 
@@ -52,8 +54,8 @@ type world struct {
 	t            *testing.T
 	dir          string
 	start        time.Time
-	net          *network
-	startCluster func(t *testing.T, n *network, s *site, id string) cluster
+	net          *simulation.Network
+	startCluster func(t *testing.T, n *simulation.Network, s *site, id string) cluster
 	sites        [2]*site
 	processes    []*process
 	stopSecond   context.CancelFunc // stops the second deployment; nil without one
@@ -76,9 +78,9 @@ type world struct {
 }
 
 // run executes a scenario. It stops after a violation that leaves the model in doubt, or one for which last is true.
-func run(t *testing.T, s scenario, startCluster func(*testing.T, *network, *site, string) cluster, last func(violation) bool) *world {
+func run(t *testing.T, s scenario, startCluster func(*testing.T, *simulation.Network, *site, string) cluster, last func(violation) bool) *world {
 	t.Helper()
-	w := &world{scenario: s, t: t, dir: t.TempDir(), start: time.Now(), net: newNetwork(), startCluster: startCluster}
+	w := &world{scenario: s, t: t, dir: t.TempDir(), start: time.Now(), net: simulation.NewNetwork(), startCluster: startCluster}
 	defer w.close()
 	w.last = last
 	w.open()
@@ -188,7 +190,7 @@ func (w *world) close() {
 			s.cluster.close()
 		}
 	}
-	w.net.reset("*")
+	w.net.Reset("*")
 }
 
 func (w *world) startSite(s *site) {
@@ -197,24 +199,31 @@ func (w *world) startSite(s *site) {
 	s.admin = kadm.NewClient(s.client)
 }
 
-func (w *world) hostContext(host string, hangups chan os.Signal) context.Context {
-	return program.WithHost(context.Background(), program.Host{
-		Dial: func(_ context.Context, _, address string) (net.Conn, error) {
-			return w.net.dial(host, address, w.watchDeletions)
-		},
-		Listen: func(_ context.Context, _, address string) (net.Listener, error) {
-			return w.net.listen(host, address), nil
-		},
-		Hangups: func() <-chan os.Signal { return hangups },
-	})
+func (w *world) host(name string) simulation.Host {
+	host := w.net.Host(name)
+	host.Dial = func(_ context.Context, _, address string) (net.Conn, error) {
+		return w.net.Dial(name, address, w.watchDeletions)
+	}
+	return host
+}
+
+// startProcess starts a long-running command. The run ends only after the command has exited.
+func (w *world) startProcess(host simulation.Host, args ...string) *simulation.Process {
+	logs, level := io.Discard, "off"
+	if *showLogs {
+		logs, level = os.Stdout, "info"
+	}
+	started := host.Start(logs, append(args, "--log-level", level)...)
+	w.running.Go(func() { started.Wait() })
+	return started
 }
 
 // deletionPhase is the phase of the action `at` that starts with the first DeleteTopics request of a rebuild.
 const deletionPhase = "deletion"
 
 // watchDeletions starts the deletionPhase. The mirror's clients send each request in one write.
-func (w *world) watchDeletions(c *conn) {
-	c.afterWrite = func(request []byte) {
+func (w *world) watchDeletions(c *simulation.Conn) {
+	c.AfterWrite = func(request []byte) {
 		if len(request) < 6 || kmsg.Key(binary.BigEndian.Uint16(request[4:])) != kmsg.DeleteTopics {
 			return
 		}
@@ -225,23 +234,17 @@ func (w *world) watchDeletions(c *conn) {
 }
 
 func (w *world) launch(p *process) {
-	p.host, p.hangups, p.frozen = w.unique(p.id+"-"), make(chan os.Signal, 1), false
-	ctx, stop := context.WithCancel(w.hostContext(p.host, p.hangups))
-	exited, logs, started := make(chan struct{}), io.Discard, *p
-	if p.stop, p.exited = stop, exited; *showLogs {
-		logs = os.Stdout
-	}
-	w.running.Go(func() {
-		defer close(exited)
-		w.runProcess(ctx, &started, logs)
-	})
+	p.host = w.unique(p.id + "-")
+	p.frozen = false
+	p.Process = w.startProcess(w.host(p.host), w.processArgs(p)...)
+	p.stop = p.Terminate
 }
 
 // supervise restarts the processes that have exited by themselves.
 func (w *world) supervise() {
 	for _, g := range w.gateways {
 		select {
-		case <-g.exited:
+		case <-g.Exited():
 			if g.stop != nil {
 				w.violate(9, "gateway-exited", nil, "%s has exited by itself", g.id)
 			}
@@ -250,7 +253,7 @@ func (w *world) supervise() {
 	}
 	for _, p := range w.processes {
 		select {
-		case <-p.exited:
+		case <-p.Exited():
 			if p.stop != nil && !p.frozen {
 				w.logf("%s has exited", p.id)
 				p.stop()
@@ -266,7 +269,7 @@ func (w *world) restart() {
 	for _, p := range w.processes {
 		if p.stop != nil && !p.frozen {
 			p.stop()
-			<-p.exited
+			<-p.Exited()
 			w.launch(p)
 		}
 	}
@@ -278,9 +281,7 @@ func (w *world) restart() {
 func (w *world) reload() {
 	w.writeConfig(w.unique("unused") + ".*")
 	for _, p := range w.processes {
-		if len(p.hangups) == 0 {
-			p.hangups <- syscall.SIGHUP
-		}
+		p.Hangup()
 	}
 	w.settled = false
 }

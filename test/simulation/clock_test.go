@@ -1,0 +1,50 @@
+package simulation
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
+
+func TestMain(m *testing.M) { Main(m) }
+
+func TestClockAdvancesWhileAGoroutineWaitsForAMutex(t *testing.T) {
+	var mutex sync.Mutex
+	var shared sync.RWMutex
+	cases := map[string]struct{ held, wanted sync.Locker }{
+		"Mutex.Lock":    {&mutex, &mutex},
+		"RWMutex.RLock": {&shared, shared.RLocker()},
+		"RWMutex.Lock":  {shared.RLocker(), &shared},
+	}
+	for name, c := range cases {
+		// Nothing inside a bubble can end it while its clock stands still.
+		watchdog := time.AfterFunc(testkit.Timeout, func() {
+			panic("the simulated clock stands still during " + name + ": see test/simulation/runtime.go")
+		})
+		Test(t, func(t *testing.T) {
+			start := time.Now()
+			c.held.Lock()
+			time.AfterFunc(time.Minute, c.held.Unlock)
+			c.wanted.Lock()
+			defer c.wanted.Unlock()
+			require.Equal(t, time.Minute, time.Since(start))
+		})
+		watchdog.Stop()
+	}
+}
+
+func TestUnverifiedRuntimeIsRefused(t *testing.T) {
+	for _, version := range []string{"go1.25.4", "go1.27rc1", "go1.260.0", "devel go1.27-0123abc"} {
+		require.ErrorContains(t, checkGoVersion(version), howToVerify, version)
+	}
+
+	reasons := []string{"sleep", "sync.Cond.Wait", "sync.Mutex.Lock", "sync.RWMutex.RLock", "sync.RWMutex.Lock"}
+	idle := []bool{true, true, false, false, false}
+	require.ErrorContains(t, patchRuntime(reasons[:4], idle), howToVerify, "a reason is missing")
+	require.ErrorContains(t, patchRuntime(reasons, make([]bool, 5)), howToVerify, "the tables do not match")
+	require.Equal(t, []bool{true, true, false, false, false}, idle)
+}

@@ -1,0 +1,19 @@
+// Package simulation runs Causeway inside a test's process, on a network in memory and on a simulated clock. Timeouts then
+// take no time, and the speed of the machine does not change the outcome of a test.
+//
+// Test runs a function on the simulated clock. A Network connects named hosts, and can hold or refuse the bytes between
+// them. A Host runs commands of `causeway` to their end, or starts them as a Process (see program.Host). The network and
+// the hosts also work in real time.
+//
+// Code on the simulated clock must not use sockets or child processes, because the clock stands still while a goroutine
+// waits for the operating system. Files are fine. Package harness runs the real programs in real time.
+//
+// # Build flags
+//
+// The simulated clock changes a private table of the Go runtime (see patchRuntime). That needs
+//
+//	go test -tags=simulatedclock -ldflags=-checklinkname=0
+//
+// Without these flags, Main builds the tests a second time. That build keeps -race and GOFLAGS, but no other build flag.
+// So pass the two flags yourself to save time, and with -cover, -overlay or a debugger.
+package simulation

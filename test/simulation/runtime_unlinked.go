@@ -1,0 +1,5 @@
+//go:build !simulatedclock
+
+package simulation
+
+func runtimeTables() (reasons []string, idle []bool) { return nil, nil }
