@@ -16,6 +16,7 @@ import (
 	"github.com/rcrowley/go-metrics"
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -31,6 +32,9 @@ func Main(m testkit.Runner) { kafkatest.Main(withClock{m}) }
 func Test(t *testing.T, test func(*testing.T)) {
 	t.Helper()
 	require.True(t, metrics.UseNilMetrics, "TestMain must call simulation.Main")
+	// A worker creates the global memory budget of package batch, whose channels would be unusable outside its bubble.
+	defer batch.SetMemoryLimit(256 << 20)
+
 	synctest.Test(t, func(t *testing.T) {
 		// The clock stops when the test ends, so the remaining requests must time out before that.
 		t.Cleanup(func() { time.Sleep(time.Hour) })

@@ -8,6 +8,9 @@
 // Code on the simulated clock must not use sockets or child processes, because the clock stands still while a goroutine
 // waits for the operating system. Files are fine. Package harness runs the real programs in real time.
 //
+// franz-go must not decompress zstd on the simulated clock, whether in a client, in kfake or in `causeway verify`. It closes
+// its decoder in a finalizer, which later crashes the process with "close of synctest channel from outside bubble".
+//
 // # Build flags
 //
 // The simulated clock changes a private table of the Go runtime (see patchRuntime). That needs

@@ -30,7 +30,10 @@ func (n *Network) Host(name string) Host {
 	return Host{Dial: dial, name: name, network: n}
 }
 
-func (h Host) context(ctx context.Context, hangups <-chan os.Signal) context.Context {
+// Context returns a context in which Causeway's packages, such as the API client, use this host.
+func (h Host) Context(ctx context.Context) context.Context { return h.contextWithHangups(ctx, nil) }
+
+func (h Host) contextWithHangups(ctx context.Context, hangups <-chan os.Signal) context.Context {
 	return program.WithHost(ctx, program.Host{
 		Dial: h.Dial,
 		Listen: func(_ context.Context, _, address string) (net.Listener, error) {
@@ -43,11 +46,11 @@ func (h Host) context(ctx context.Context, hangups <-chan os.Signal) context.Con
 // Run runs `causeway` with the given arguments, until it exits. The end of the context is a SIGTERM.
 func (h Host) Run(ctx context.Context, args ...string) harness.Result {
 	var stdout, stderr strings.Builder
-	code := cli.Run(h.context(ctx, nil), args, &stdout, &stderr)
+	code := cli.Run(h.Context(ctx), args, &stdout, &stderr)
 	return harness.Result{Line: append([]string{"causeway"}, args...), Code: code, Stdout: stdout.String(), Stderr: stderr.String()}
 }
 
-// Process is a long-running command of `causeway`.
+// Process is a long-running program.
 type Process struct {
 	host      Host
 	terminate context.CancelFunc
@@ -58,11 +61,19 @@ type Process struct {
 
 // Start starts `causeway` with the given arguments, and writes its standard error to logs. The caller must end the process.
 func (h Host) Start(logs io.Writer, args ...string) *Process {
+	return h.StartProgram(cli.Run, logs, args...)
+}
+
+// Program is the entry point of a program, such as cli.Run. It returns the exit code.
+type Program func(ctx context.Context, args []string, stdout, stderr io.Writer) int
+
+// StartProgram is like Start, for any program.
+func (h Host) StartProgram(main Program, logs io.Writer, args ...string) *Process {
 	ctx, terminate := context.WithCancel(context.Background())
 	p := &Process{host: h, terminate: terminate, hangups: make(chan os.Signal, 1), exited: make(chan struct{})}
 	go func() {
 		defer close(p.exited)
-		p.code = cli.Run(h.context(ctx, p.hangups), args, io.Discard, logs)
+		p.code = main(h.contextWithHangups(ctx, p.hangups), args, io.Discard, logs)
 	}()
 	return p
 }

@@ -28,9 +28,10 @@ func checkGoVersion(version string) error {
 // patchRuntime makes testing/synctest treat a goroutine that waits for a mutex as idle. It takes two tables of the
 // runtime, whose index is the reason for which a goroutine waits. It changes nothing unless they are as expected.
 //
-// The clock of a bubble advances only when all its goroutines are idle. sarama holds Broker.lock while it waits for a
-// response. If a second goroutine used that broker, the clock would stand still, and neither a delayed response nor a
-// timeout would ever arrive. The runtime has no API to change that.
+// The clock of a bubble advances only when all its goroutines are idle. sarama holds Broker.lock while it connects and
+// while it waits for a response, and so does statelog.Log with its mutex syncing. If a second goroutine waited for such
+// a mutex, the clock would stand still, and neither a delayed response nor a timeout would ever arrive. Neither sarama
+// nor the runtime has an API to change that.
 func patchRuntime(reasons []string, idle []bool) error {
 	mutexWaits := []string{"sync.Mutex.Lock", "sync.RWMutex.RLock", "sync.RWMutex.Lock"}
 	idleWaits := []string{"sleep", "sync.Cond.Wait"} // they show that the two tables have the same index
