@@ -2,7 +2,6 @@ package cutover
 
 import (
 	"fmt"
-	"path/filepath"
 	"slices"
 	"testing"
 
@@ -11,11 +10,9 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
-func TestPrefixedACLIsNotReleasedWhileARouteCanWriteUnderThePrefix(t *testing.T) { //nolint:tparallel // newWorld makes the subtests parallel
-	runsPrograms(t)
+func TestPrefixedACLIsNotReleasedWhileARouteCanWriteUnderThePrefix(t *testing.T) {
 	for name, tc := range map[string]struct {
 		own, other string // the sections topics of two routes into the same target
 		selected   []string
@@ -29,45 +26,41 @@ func TestPrefixedACLIsNotReleasedWhileARouteCanWriteUnderThePrefix(t *testing.T)
 		"a part of a route with a wide pattern": {own: `include: [".*"]`, other: `include: [logs]`, selected: []string{"app-.*"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, c := newWorld(t), newSite(t, "c")
-			w.a.create("app-1", 1)
-			w.a.create("log", 1)
-			c.create("logs", 1)
-			_, err := w.a.admin.CreateACLs(t.Context(), kadm.NewACLs().Topics("app-").Allow("User:app").Operations(kadm.OpAll).ResourcePatternType(kadm.ACLPatternPrefixed))
-			require.NoError(t, err)
-			w.file = fmt.Sprintf(`clusters: {a: {bootstrap: [%s]}, b: {bootstrap: [%s]}, c: {bootstrap: [%s]}}
+			simulate(t, func(t *testing.T, w *world) {
+				c := w.newSite("c")
+				w.a.create("app-1", 1)
+				w.a.create("log", 1)
+				c.create("logs", 1)
+				_, err := w.a.Admin.CreateACLs(t.Context(), kadm.NewACLs().Topics("app-").Allow("User:app").Operations(kadm.OpAll).ResourcePatternType(kadm.ACLPatternPrefixed))
+				require.NoError(t, err)
+				w.file = fmt.Sprintf(`clusters: {a: {bootstrap: [%s]}, b: {bootstrap: [%s]}, c: {bootstrap: [%s]}}
 routes:
   - {name: own, source: a, target: b, topics: {%s}, sync: {acls: {enabled: true}}}
   - {name: other, source: c, target: b, topics: {%s}}
-worker: {memory: 128MiB}
-server: {listen: "127.0.0.1:0"}
-offsets: {dir: %q}
-`, w.a.address, w.b.address, c.address, tc.own, tc.other, filepath.Join(w.dir, "state"))
-			m := w.run().on("own")
-			m.on("other").caughtUp()
-			m.caughtUp()
-			report := m.do(failover.Promote, tc.selected...)
-			require.Equal(t, !tc.released, slices.Contains(codes(report.Warnings), status.PrefixNotReleased), "%v", report.Warnings)
-			require.Equal(t, tc.released, slices.ContainsFunc(report.Changes, func(d failover.Difference) bool {
-				return d.Description == "create ALLOW User:app ALL on TOPIC prefix app- from host *"
-			}), "%v", report.Changes)
+worker: {memory: %s}
+%s
+`, w.a.address, w.b.address, c.address, tc.own, tc.other, memory, w.extra)
+				m := w.run().on("own")
+				m.on("other").caughtUp()
+				m.caughtUp()
+				report := m.do(failover.Promote, tc.selected...)
+				require.Equal(t, !tc.released, slices.Contains(codes(report.Warnings), status.PrefixNotReleased), "%v", report.Warnings)
+				require.Equal(t, tc.released, slices.ContainsFunc(report.Changes, func(d failover.Difference) bool {
+					return d.Description == "create ALLOW User:app ALL on TOPIC prefix app- from host *"
+				}), "%v", report.Changes)
+			})
 		})
 	}
 }
 
 func TestUndoResetsTheTimestampConfigsBeforeItMirrors(t *testing.T) {
-	w := newWorld(t)
-	require.NoError(t, w.a.fake.CreateTopic("orders", 1, map[string]string{topicconfig.TimestampType: "LogAppendTime"}))
-	timestampType := func() string {
-		described, err := w.b.admin.DescribeTopicConfigs(t.Context(), "orders")
-		require.NoError(t, err)
-		configs := described[0].Configs
-		return configs[slices.IndexFunc(configs, func(c kadm.Config) bool { return c.Key == topicconfig.TimestampType })].MaybeValue()
-	}
-	m := w.run()
-	m.caughtUp()
-	m.do(failover.Promote)
-	require.Equal(t, "LogAppendTime", timestampType())
-	m.do(failover.Undo)
-	require.Equal(t, "CreateTime", timestampType())
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.createWith("orders", "message.timestamp.type=LogAppendTime")
+		m := w.run()
+		m.caughtUp()
+		m.do(failover.Promote)
+		require.NoError(t, w.b.checkConfigs("orders", "message.timestamp.type=LogAppendTime"))
+		m.do(failover.Undo)
+		require.NoError(t, w.b.checkConfigs("orders", "message.timestamp.type=CreateTime"))
+	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // pairs converts a text such as "retention.ms=5 segment.ms=7".
@@ -31,13 +32,13 @@ func (s *site) createWith(topic, configs string) {
 
 func (s *site) alter(topic, key, value string) {
 	s.t.Helper()
-	_, err := s.admin.AlterTopicConfigs(s.t.Context(), []kadm.AlterConfig{{Name: key, Value: &value}}, topic)
+	_, err := s.Admin.AlterTopicConfigs(s.t.Context(), []kadm.AlterConfig{{Name: key, Value: &value}}, topic)
 	require.NoError(s.t, err)
 }
 
 // checkConfigs returns an error unless a topic has the given configs.
 func (s *site) checkConfigs(topic, configs string) error {
-	described, err := s.admin.DescribeTopicConfigs(s.t.Context(), topic)
+	described, err := s.Admin.DescribeTopicConfigs(s.t.Context(), topic)
 	if err != nil {
 		return err
 	}
@@ -55,7 +56,7 @@ func (s *site) checkConfigs(topic, configs string) error {
 
 func (s *site) awaitConfigs(topic, configs string) {
 	s.t.Helper()
-	await(s.t, func() error { return s.checkConfigs(topic, configs) })
+	testkit.Await(s.t, func() error { return s.checkConfigs(topic, configs) })
 }
 
 // syncConfigs sets route.sync.configs for the next process.
@@ -65,94 +66,98 @@ func (w *world) syncConfigs(section string) {
   target: {name: b, bootstrap: [%s]}
   topics: {discover_interval: 300ms, %s}
   sync: {groups: {include: [billing], interval: 200ms}, configs: {%s}}
-server: {listen: "127.0.0.1:0"}
+worker: {memory: %s}
 %s
-`, w.a.address, w.b.address, w.topics, section, w.extra)
+`, w.a.address, w.b.address, w.topics, section, memory, w.extra)
 }
 
 // The deployments have the same route name and the same source cluster ID, and share only the target.
 func TestJoiningDeploymentRaisesTheRetentionBeforeItsFirstRecord(t *testing.T) {
-	short := newWorld(t)
-	long := &world{t: t, a: newSite(t, "a"), b: short.b, dir: t.TempDir(), topics: short.topics}
-	long.extra = fmt.Sprintf("offsets: {dir: %q}", long.dir+"/state")
-	short.a.createWith("sales", "retention.ms=86400000 compression.type=zstd")
-	long.a.createWith("sales", "cleanup.policy=compact")
-	short.syncConfigs("")
-	long.syncConfigs("enabled: false")
-	first := short.run()
-	short.b.awaitConfigs("sales", "retention.ms=86400000")
+	simulate(t, func(t *testing.T, short *world) {
+		long := *short
+		long.a = long.newSite("a")
+		long.extra = "offsets: {dir: $DIR/long}"
+		short.a.createWith("sales", "retention.ms=86400000 compression.type=zstd")
+		long.a.createWith("sales", "cleanup.policy=compact")
+		short.syncConfigs("")
+		long.syncConfigs("enabled: false")
+		first := short.run()
+		short.b.awaitConfigs("sales", "retention.ms=86400000")
 
-	var raised, writtenEarly atomic.Bool
-	short.b.fake.ControlKey(int16(kmsg.IncrementalAlterConfigs), func(kmsg.Request) (kmsg.Response, error, bool) {
-		short.b.fake.KeepControl()
-		raised.Store(true)
-		return nil, nil, false
-	})
-	short.b.fake.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
-		short.b.fake.KeepControl()
-		writtenEarly.CompareAndSwap(false, !raised.Load())
-		return nil, nil, false
-	})
-	values := long.a.produce("sales", 3)
-	second := long.run()
-	short.b.await("sales", values)
-	require.False(t, writtenEarly.Load())
+		var raised, writtenEarly atomic.Bool
+		short.b.fake.ControlKey(int16(kmsg.IncrementalAlterConfigs), func(kmsg.Request) (kmsg.Response, error, bool) {
+			short.b.fake.KeepControl()
+			raised.Store(true)
+			return nil, nil, false
+		})
+		short.b.fake.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
+			short.b.fake.KeepControl()
+			writtenEarly.CompareAndSwap(false, !raised.Load())
+			return nil, nil, false
+		})
+		values := long.a.produce("sales", 3)
+		second := long.run()
+		short.b.AwaitValues("sales", values)
+		require.False(t, writtenEarly.Load())
 
-	const settled = "cleanup.policy=delete retention.ms=-1 compression.type=producer"
-	short.b.awaitConfigs("sales", settled)
-	for _, p := range []*process{first, second} {
-		p.awaitProblems()
-		require.Zero(t, p.count(events.ConfigConflict))
-		require.Zero(t, p.count(events.TargetChanged))
-	}
-	require.NoError(t, short.b.checkConfigs("sales", settled))
+		const settled = "cleanup.policy=delete retention.ms=-1 compression.type=producer"
+		short.b.awaitConfigs("sales", settled)
+		for _, p := range []*process{first, second} {
+			p.awaitProblems()
+			require.Zero(t, p.count(events.ConfigConflict))
+			require.Zero(t, p.count(events.TargetChanged))
+		}
+		require.NoError(t, short.b.checkConfigs("sales", settled))
+	})
 }
 
 func TestOverridesStayOnTheStandbyThroughRoundTrips(t *testing.T) {
 	const own = "retention.ms=-1 delete.retention.ms=1000 segment.ms=600000 max.message.bytes=500000"
 	const overridden = "retention.ms=86400000 delete.retention.ms=9000 segment.ms=60000 max.message.bytes=900000"
-	w := newWorld(t)
-	w.a.createWith("orders", own)
-	w.a.produce("orders", 3)
-	w.syncConfigs(`existing_topics: true, overrides: {retention.ms: "86400000", delete.retention.ms: "9000",
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.createWith("orders", own)
+		w.a.produce("orders", 3)
+		w.syncConfigs(`existing_topics: true, overrides: {retention.ms: "86400000", delete.retention.ms: "9000",
     segment.ms: "60000", max.message.bytes: "900000"}`)
-	p := w.run()
+		p := w.run()
 
-	for range 2 {
 		for range 2 {
-			p.caughtUp()
-			p.awaitProblems()
-			p.promoteAndReverse()
-			require.NoError(t, w.a.checkConfigs("orders", own))
-			require.NoError(t, w.b.checkConfigs("orders", overridden))
+			for range 2 {
+				p.caughtUp()
+				p.awaitProblems()
+				p.promoteAndReverse()
+				require.NoError(t, w.a.checkConfigs("orders", own))
+				require.NoError(t, w.b.checkConfigs("orders", overridden))
+			}
 		}
-	}
-	require.Zero(t, p.count(events.ConfigConflict))
+		require.Zero(t, p.count(events.ConfigConflict))
+	})
 }
 
 func TestReplacedSourceGetsItsOwnConfigsBack(t *testing.T) {
 	const own = "retention.ms=-1 segment.ms=600000 compression.type=zstd"
-	w := newWorld(t)
-	w.a.createWith("orders", own)
-	values := w.a.produce("orders", 3)
-	w.syncConfigs(`overrides: {retention.ms: "86400000", segment.ms: "60000"}, exclude: [compression.type]`)
-	p := w.run()
-	p.caughtUp()
-	p.awaitProblems()
-	p.do(failover.Promote)
-	w.b.createWith("born", "retention.ms=5000000")
-	w.b.produce("born", 1)
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.createWith("orders", own)
+		values := w.a.produce("orders", 3)
+		w.syncConfigs(`overrides: {retention.ms: "86400000", segment.ms: "60000"}, exclude: [compression.type]`)
+		p := w.run()
+		p.caughtUp()
+		p.awaitProblems()
+		p.do(failover.Promote)
+		w.b.createWith("born", "retention.ms=5000000")
+		w.b.produce("born", 1)
 
-	require.NoError(t, p.run.Kill())
-	w.a.replace()
-	w.syncConfigs("") // the overrides are no longer in the file
-	p = w.run()
-	p.complete(request{Kind: failover.Failback, Rebuild: true})
-	w.a.await("orders", values)
-	require.NoError(t, w.a.checkConfigs("orders", own))
-	w.a.awaitConfigs("born", "retention.ms=5000000")
+		p.Kill()
+		w.replace(w.a)
+		w.syncConfigs("") // the overrides are no longer in the file
+		p = w.run()
+		p.complete(request{Kind: failover.Failback, Rebuild: true})
+		w.a.AwaitValues("orders", values)
+		require.NoError(t, w.a.checkConfigs("orders", own))
+		w.a.awaitConfigs("born", "retention.ms=5000000")
 
-	p.caughtUp()
-	p.promoteAndReverse()
-	require.NoError(t, w.a.checkConfigs("orders", own))
+		p.caughtUp()
+		p.promoteAndReverse()
+		require.NoError(t, w.a.checkConfigs("orders", own))
+	})
 }

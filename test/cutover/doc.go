@@ -1,4 +1,7 @@
-// Package cutover tests promote, failover and failback through the REST API of the real programs. The clusters are
-// in-memory ones, so a test can lose a whole site without starting a broker. The scenarios in siteloss_test.go also run
-// on real brokers, which they kill: one scenario in `make test-integration`, and all of them in `make test-long`.
+// Package cutover tests promote, failover and failback with scripted scenarios, through the REST API and the command line.
+// Unlike package lifecycle, it asserts the exact blockers, warnings and states that an operator sees.
+//
+// Most scenarios run on the clock and the network of package simulation, with embedded clusters. The same helpers also
+// run the real programs in real time (see platform), for the scenarios that need ZooKeeper or real brokers. Those belong
+// to `make test-integration`. It runs one scenario of siteloss_test.go on real brokers, and `make test-long` runs all.
 package cutover

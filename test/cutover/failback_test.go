@@ -42,7 +42,7 @@ func roundTrips(w *world, m *process, rename func(string) string, moves int) {
 		plan := m.complete(request{Kind: failover.Promote, Reverse: reversed})
 		require.Empty(t, plan.Warnings)
 		require.Equal(t, failover.Totals{Topics: 3, Partitions: 4, Groups: 1, ExactGroups: 1}, plan.Totals)
-		require.Equal(t, written, to.values(name(to, "orders")))
+		require.Equal(t, written, to.Values(name(to, "orders")))
 		written = append(written, to.produce(name(to, "orders"), 2)...)
 
 		if !reversed {
@@ -53,7 +53,7 @@ func roundTrips(w *world, m *process, rename func(string) string, moves int) {
 		if move == 0 {
 			require.Equal(t, plan, m.on(forward).do(failover.Failback), "the second command does nothing")
 		}
-		from.await(name(from, "orders"), written)
+		from.AwaitValues(name(from, "orders"), written)
 		m.awaitRoutes("default " + to.name + ">" + from.name)
 		require.False(t, status.Has(m.awaitStatus(status.StateMirroring, 0).Conditions, status.StateOnSource))
 		require.Empty(t, m.gaps())
@@ -62,8 +62,8 @@ func roundTrips(w *world, m *process, rename func(string) string, moves int) {
 	}
 	require.Equal(t, written, append(read, from.consume(name(from, "orders"), all)...))
 	require.Equal(t, idle[4:], from.consume(name(from, "idle"), all))
-	require.Equal(t, idle, to.values(name(to, "idle")))
-	plans, err := m.Cutovers(t.Context())
+	require.Equal(t, idle, to.Values(name(to, "idle")))
+	plans, err := m.Cutovers(m.ctx())
 	require.NoError(t, err)
 	require.Len(t, plans, min(2*moves, 5), "the history must survive each change of direction")
 }
@@ -77,45 +77,44 @@ func (w *world) createTopics() {
 func sameName(topic string) string { return topic }
 
 func TestRoundTripsWithAStateDirectory(t *testing.T) {
-	w := newWorld(t)
-	w.createTopics()
-	roundTrips(w, w.run(), sameName, 3)
+	simulate(t, func(t *testing.T, w *world) {
+		w.createTopics()
+		roundTrips(w, w.run(), sameName, 3)
+	})
 }
 
 func TestRoundTripsWithRenamedTopicsOnTheKafkaBackend(t *testing.T) {
-	w := newWorld(t)
-	w.createTopics()
-	w.topics, w.extra = `include: [".*"], rename: "{source}.{topic}"`, "coordination: {backend: kafka}"
-	w.start("causeway", "run")
-	roundTrips(w, w.start("causeway", "run"), func(topic string) string { return "a." + topic }, 2)
+	testkit.NotShort(t)
+	simulate(t, func(t *testing.T, w *world) {
+		w.createTopics()
+		w.topics, w.extra = `include: [".*"], rename: "{source}.{topic}"`, "coordination: {backend: kafka}"
+		w.run()
+		roundTrips(w, w.run(), func(topic string) string { return "a." + topic }, 2)
+	})
 }
 
 // Each plan is held at a step until its controller has been killed. The failover is held after the workers have stopped.
 func TestRoundTripOnZooKeeperWithANewLeaderInEachPlan(t *testing.T) {
 	testkit.Integration(t)
-	w := newWorld(t)
+	t.Parallel()
+	w := newZooKeeperWorld(t)
 	w.a.create("orders", 2)
-	w.useZooKeeper()
-	m := w.start("controller")
-	worker := w.start("worker")
+	m := w.start("causeway-controller")
+	worker := w.start("causeway-worker")
 	interrupt := func(req request, step string, release func()) {
 		t.Helper()
 		plan := m.begin(req)
-		await(t, func() error {
-			now, err := m.Cutover(t.Context(), plan.ID)
-			if err == nil && !slices.ContainsFunc(now.Steps, func(s failover.Step) bool { return s.Name == step && s.State == failover.Running }) {
-				err = fmt.Errorf("the plan is %+v", now)
-			}
-			return err
+		m.awaitPlan(plan.ID, func(now *failover.Plan) bool {
+			return slices.ContainsFunc(now.Steps, func(s failover.Step) bool { return s.Name == step && s.State == failover.Running })
 		})
-		require.NoError(t, m.run.Kill())
+		m.Kill()
 		release()
-		m = w.start("controller")
+		m = w.start("causeway-controller")
 		m.requireDone(plan)
 	}
 	mirrored := w.a.transact("orders")
 	read := w.a.consume("orders", 4)
-	awaitSync(w.b, "orders", 4)
+	w.b.AwaitCommitted(group, "orders", 0, 4)
 	m.caughtUp()
 
 	despiteOffline := accepting(failover.Failover, status.SourceReachable, status.TargetPartitionOffline, status.GroupSkipsRecords)
@@ -123,23 +122,23 @@ func TestRoundTripOnZooKeeperWithANewLeaderInEachPlan(t *testing.T) {
 	fresh := w.b.transact("orders")
 	require.Equal(t, slices.Concat(mirrored, fresh), append(read, w.b.consume("orders", all)...))
 
-	interrupt(accepting(failover.Failback), "check", w.a.keepProducing("orders"))
-	stranded := m.stranded("orders")
-	require.NotEmpty(t, stranded)
-	w.a.await("orders", slices.Concat(mirrored, stranded, fresh))
-	require.NoError(t, m.AcceptGaps(t.Context(), m.gaps()))
+	stranded := w.a.produce("orders", 3)
+	interrupt(accepting(failover.Failback), "check", w.a.takeOffline("orders", 1))
+	require.Equal(t, stranded, m.stranded("orders"))
+	w.a.AwaitValues("orders", slices.Concat(mirrored, stranded, fresh))
+	require.NoError(t, m.AcceptGaps(m.ctx(), m.gaps()))
 
-	interrupt(request{Kind: failover.Promote, Reverse: true}, "drain", w.b.keepProducing("orders"))
-	unread := w.b.values("orders")[len(mirrored)+len(fresh):]
+	unread := w.b.produce("orders", 3)
+	interrupt(request{Kind: failover.Promote, Reverse: true}, "drain", w.b.takeOffline("orders", 1))
 	require.Equal(t, unread, w.a.consume("orders", all))
 	last := w.a.produce("orders", 2)
-	w.b.await("orders", slices.Concat(mirrored, fresh, unread, last))
-	require.Equal(t, slices.Concat(mirrored, stranded, fresh, unread, last), w.a.values("orders"))
+	w.b.AwaitValues("orders", slices.Concat(mirrored, fresh, unread, last))
+	require.Equal(t, slices.Concat(mirrored, stranded, fresh, unread, last), w.a.Values("orders"))
 	m.awaitRoutes("default a>b")
 	m.awaitStatus(status.StateMirroring, 0)
 	m.awaitEvent(events.TopicPromoted) // an earlier leader has emitted the event
 
-	workers, err := client.All[api.Worker](t.Context(), m.Client, "/api/v1/workers", nil)
+	workers, err := client.All[api.Worker](m.ctx(), m.Client, "/api/v1/workers", nil)
 	require.NoError(t, err)
 	require.Len(t, workers, 1)
 	require.Equal(t, worker.base, workers[0].Address)
@@ -147,191 +146,197 @@ func TestRoundTripOnZooKeeperWithANewLeaderInEachPlan(t *testing.T) {
 }
 
 func TestPartialFailbackListsBothDirections(t *testing.T) {
-	w := newWorld(t)
-	w.topics = `include: [".*"], rename: "{source}.{topic}"`
-	written := map[string][]string{}
-	for _, topic := range []string{"first", "second"} {
-		w.a.create(topic, 1)
-		written[topic] = w.a.produce(topic, 3)
-	}
-	m := w.run()
-	m.caughtUp()
-	m.do(failover.Promote, "first")
-	written["first"] = append(written["first"], w.b.produce("a.first", 2)...)
-	m.do(failover.Failback, "first")
-	w.a.await("first", written["first"])
-	written["second"] = append(written["second"], w.a.produce("second", 2)...)
-	w.b.await("a.second", written["second"])
-	m.awaitRoutes("default a>b", "default.reverse b>a")
-	m.awaitStatus(status.StateMirroring, 0)
-	m.on(reverse).awaitStatus(status.StateMirroring, 0)
+	simulate(t, func(t *testing.T, w *world) {
+		w.topics = `include: [".*"], rename: "{source}.{topic}"`
+		written := map[string][]string{}
+		for _, topic := range []string{"first", "second"} {
+			w.a.create(topic, 1)
+			written[topic] = w.a.produce(topic, 3)
+		}
+		m := w.run()
+		m.caughtUp()
+		m.do(failover.Promote, "first")
+		written["first"] = append(written["first"], w.b.produce("a.first", 2)...)
+		m.do(failover.Failback, "first")
+		w.a.AwaitValues("first", written["first"])
+		written["second"] = append(written["second"], w.a.produce("second", 2)...)
+		w.b.AwaitValues("a.second", written["second"])
+		m.awaitRoutes("default a>b", "default.reverse b>a")
+		m.awaitStatus(status.StateMirroring, 0)
+		m.on(reverse).awaitStatus(status.StateMirroring, 0)
 
-	m.failOverEarly()
-	m.do(failover.Failback)
-	m.awaitRoutes("default b>a")
-	require.NoError(t, m.run.Kill())
-	w.run().awaitRoutes("default b>a")
-	for topic := range written {
-		w.a.await(topic, append(written[topic], w.b.produce("a."+topic, 2)...))
-	}
+		m.failOverEarly()
+		m.do(failover.Failback)
+		m.awaitRoutes("default b>a")
+		m.Kill()
+		w.run().awaitRoutes("default b>a")
+		for topic := range written {
+			w.a.AwaitValues(topic, append(written[topic], w.b.produce("a."+topic, 2)...))
+		}
+	})
 }
 
 // The mirror crashes with a checkpoint that is older than the target, and restarts while the source is down.
 func TestFailoverAfterACrashAndFailbackWithAStrandedTail(t *testing.T) {
-	w := newWorld(t)
-	w.a.create("orders", 1)
-	mirrored := w.a.produce("orders", 5)
-	read := w.a.consume("orders", 3)
-	m := w.run()
-	awaitSync(w.b, "orders", 3)
-	mirrored = append(mirrored, w.a.transact("orders")...)
-	w.b.await("orders", mirrored)
-	require.NoError(t, m.run.Kill())
-	stranded := w.a.transact("orders")
-	w.a.down.Store(true)
-	fresh := w.b.produce("orders", 2) // the producers move before the failover
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		mirrored := w.a.produce("orders", 5)
+		read := w.a.consume("orders", 3)
+		m := w.run()
+		w.b.AwaitCommitted(group, "orders", 0, 3)
+		mirrored = append(mirrored, w.a.transact("orders")...)
+		w.b.AwaitValues("orders", mirrored)
+		m.Kill()
+		stranded := w.a.transact("orders")
+		w.a.lose()
+		fresh := w.b.produce("orders", 2) // the producers move before the failover
 
-	m = w.run()
-	plan := m.do(failover.Failover)
-	require.EqualValues(t, len(mirrored), plan.Partitions[0].TargetOffset)
-	require.EqualValues(t, -1, plan.Partitions[0].Missing)
-	require.EqualValues(t, -1, plan.Totals.Missing)
-	verdict := m.awaitStatus(status.StatePromoted, 1, status.FailedOver)
-	require.EqualValues(t, -1, verdict.LagRecords)
-	require.EqualValues(t, -1, verdict.RecoveryPointSeconds)
-	require.Error(t, m.wait("orders"), "the stranded tail is unknown")
-	require.Equal(t, slices.Concat(mirrored, fresh), append(read, w.b.consume("orders", all)...))
+		m = w.run()
+		plan := m.do(failover.Failover)
+		require.EqualValues(t, len(mirrored), plan.Partitions[0].TargetOffset)
+		require.EqualValues(t, -1, plan.Partitions[0].Missing)
+		require.EqualValues(t, -1, plan.Totals.Missing)
+		verdict := m.awaitStatus(status.StatePromoted, 1, status.FailedOver)
+		require.EqualValues(t, -1, verdict.LagRecords)
+		require.EqualValues(t, -1, verdict.RecoveryPointSeconds)
+		require.Error(t, m.wait("orders"), "the stranded tail is unknown")
+		require.Equal(t, slices.Concat(mirrored, fresh), append(read, w.b.consume("orders", all)...))
 
-	w.a.down.Store(false)
-	require.Equal(t, stranded, m.stranded("orders"))
-	m.awaitStatus(status.StatePromoted, 1, status.SourceWrittenAfterCutover, status.FailedOver, status.StrandedRecords)
-	plan = m.do(failover.Failback)
-	require.Equal(t, []status.Code{status.StrandedRecords}, codes(plan.Warnings))
-	w.a.await("orders", slices.Concat(mirrored, stranded, fresh))
-	require.Equal(t, slices.Concat(mirrored, fresh), w.b.values("orders"))
-	m.awaitStatus(status.StateMirroring, 0)
-	require.Equal(t, stranded, m.stranded("orders"), "the records of the reverse direction are not stranded")
+		w.a.restore()
+		require.Equal(t, stranded, m.stranded("orders"))
+		m.awaitStatus(status.StatePromoted, 1, status.SourceWrittenAfterCutover, status.FailedOver, status.StrandedRecords)
+		plan = m.do(failover.Failback)
+		require.Equal(t, []status.Code{status.StrandedRecords}, codes(plan.Warnings))
+		w.a.AwaitValues("orders", slices.Concat(mirrored, stranded, fresh))
+		require.Equal(t, slices.Concat(mirrored, fresh), w.b.Values("orders"))
+		m.awaitStatus(status.StateMirroring, 0)
+		require.Equal(t, stranded, m.stranded("orders"), "the records of the reverse direction are not stranded")
 
-	// The group has not read the stranded tail, so it moves back to there. Even a forced sync does not skip the tail.
-	awaitSync(w.a, "orders", w.a.records("orders")[len(mirrored)-1].Offset+1)
-	m.caughtUp()
-	require.NoError(t, m.post("groups/"+group+"/sync?force=true", nil))
-	require.Zero(t, m.do(failover.Promote).Totals.ExactGroups)
-	require.Equal(t, slices.Concat(stranded, fresh), w.a.consume("orders", all))
+		// The group has not read the stranded tail, so it moves back to there. Even a forced sync does not skip the tail.
+		w.a.AwaitCommitted(group, "orders", 0, w.a.Records("orders")[len(mirrored)-1].Offset+1)
+		m.caughtUp()
+		require.NoError(t, m.post("groups/"+group+"/sync?force=true", nil))
+		require.Zero(t, m.do(failover.Promote).Totals.ExactGroups)
+		require.Equal(t, slices.Concat(stranded, fresh), w.a.consume("orders", all))
+	})
 }
 
 func TestNextLeaderFinishesThePlan(t *testing.T) {
-	w := newWorld(t)
-	w.extra = "coordination: {backend: kafka, session_timeout: 6s}"
-	w.a.create("orders", 4)
-	leader := w.start("causeway", "run")
-	leader.caughtUp()
-	other := w.start("causeway", "run")
-	stop := w.a.keepProducing("orders")
-	plan, err := leader.request(request{Kind: failover.Promote})
-	require.NoError(t, err)
-	require.NoError(t, leader.run.Kill())
-	stop()
-	plan = other.finish(plan)
-	require.Equal(t, failover.Done, plan.State, plan.Reason)
-	require.Equal(t, w.a.values("orders"), w.b.values("orders"))
+	simulate(t, func(t *testing.T, w *world) {
+		w.extra = "coordination: {backend: kafka, session_timeout: 6s}"
+		w.a.create("orders", 4)
+		leader := w.run()
+		leader.caughtUp()
+		other := w.run()
+		stop := w.a.keepProducing("orders")
+		plan, err := leader.request(request{Kind: failover.Promote})
+		require.NoError(t, err)
+		leader.Kill()
+		stop()
+		plan = other.finish(plan)
+		require.Equal(t, failover.Done, plan.State, plan.Reason)
+		require.Equal(t, w.a.Values("orders"), w.b.Values("orders"))
+	})
 }
 
 func TestCutoverOfTheWholeRouteCoversNewTopicsOnBothSites(t *testing.T) {
-	w := newWorld(t)
-	w.topics = `include: ["pay.*"], rename: "{source}.{topic}"`
-	w.a.create("pay-old", 1)
-	m := w.run()
-	require.True(t, m.failOverEarly().WholeRoute)
-	w.a.create("pay-both", 1)
-	stranded, fresh := w.a.produce("pay-both", 2), map[string][]string{}
-	for _, topic := range []string{"pay-both", "pay-new", "other"} {
-		w.b.create("a."+topic, 1)
-		fresh[topic] = w.b.produce("a."+topic, 3)
-	}
-	require.Equal(t, stranded, m.stranded("pay-both"))
+	simulate(t, func(t *testing.T, w *world) {
+		w.topics = `include: ["pay.*"], rename: "{source}.{topic}"`
+		w.a.create("pay-old", 1)
+		m := w.run()
+		require.True(t, m.failOverEarly().WholeRoute)
+		w.a.create("pay-both", 1)
+		stranded, fresh := w.a.produce("pay-both", 2), map[string][]string{}
+		for _, topic := range []string{"pay-both", "pay-new", "other"} {
+			w.b.create("a."+topic, 1)
+			fresh[topic] = w.b.produce("a."+topic, 3)
+		}
+		require.Equal(t, stranded, m.stranded("pay-both"))
 
-	plan := m.do(failover.Failback)
-	require.Equal(t, []string{"pay-both", "pay-new", "pay-old"}, plan.Topics)
-	require.Subset(t, codes(plan.Warnings), []status.Code{status.StrandedRecords, status.TopicCreatedOnTarget})
-	w.b.create("a.pay-later", 1)
-	w.a.await("pay-later", w.b.produce("a.pay-later", 1))
-	w.a.await("pay-new", fresh["pay-new"])
-	w.a.await("pay-both", slices.Concat(stranded, fresh["pay-both"]))
-	require.Equal(t, fresh["pay-both"], w.b.values("a.pay-both"))
-	require.Nil(t, w.a.fake.TopicInfo("other"))
+		plan := m.do(failover.Failback)
+		require.Equal(t, []string{"pay-both", "pay-new", "pay-old"}, plan.Topics)
+		require.Subset(t, codes(plan.Warnings), []status.Code{status.StrandedRecords, status.TopicCreatedOnTarget})
+		w.b.create("a.pay-later", 1)
+		w.a.AwaitValues("pay-later", w.b.produce("a.pay-later", 1))
+		w.a.AwaitValues("pay-new", fresh["pay-new"])
+		w.a.AwaitValues("pay-both", slices.Concat(stranded, fresh["pay-both"]))
+		require.Equal(t, fresh["pay-both"], w.b.Values("a.pay-both"))
+		require.Nil(t, w.a.fake.TopicInfo("other"))
+	})
 }
 
 func TestRebuildFillsAReplacedSourceAndTheClientsMoveBack(t *testing.T) {
-	w := newWorld(t)
-	w.extra = "coordination: {backend: kafka}"
-	w.a.create("orders", 2)
-	written := w.a.transact("orders")
-	m := w.run()
-	m.failOverEarly()
-	w.a.replace()
-	written = append(written, w.b.transact("orders")...)
-	read := w.b.consume("orders", 8)
-	m.refused(status.SourceUnreachable, failover.Failback)
-	m.complete(request{Kind: failover.Failback, Rebuild: true})
-	w.a.await("orders", written)
-	m.promoteAndReverse()
-	require.Equal(t, written, append(read, w.a.consume("orders", all)...))
+	simulate(t, func(t *testing.T, w *world) {
+		w.extra = "coordination: {backend: kafka}"
+		w.a.create("orders", 2)
+		written := w.a.transact("orders")
+		m := w.run()
+		m.failOverEarly()
+		w.replace(w.a)
+		written = append(written, w.b.transact("orders")...)
+		read := w.b.consume("orders", 8)
+		m.refused(status.SourceUnreachable, failover.Failback)
+		m.complete(request{Kind: failover.Failback, Rebuild: true})
+		w.a.AwaitValues("orders", written)
+		m.promoteAndReverse()
+		require.Equal(t, written, append(read, w.a.consume("orders", all)...))
 
-	require.NoError(t, m.run.Stop())
-	m = w.run()
-	w.b.await("orders", append(written, w.a.produce("orders", 2)...))
-	m.awaitRoutes("default a>b")
-	m.awaitStatus(status.StateMirroring, 0)
+		m.Stop()
+		m = w.run()
+		w.b.AwaitValues("orders", append(written, w.a.produce("orders", 2)...))
+		m.awaitRoutes("default a>b")
+		m.awaitStatus(status.StateMirroring, 0)
+	})
 }
 
 func TestDrillEndsWhereItBegan(t *testing.T) {
-	w := newWorld(t)
-	w.extra = "coordination: {backend: kafka}"
-	w.a.create("orders", 2)
-	written := w.a.transact("orders")
-	m := w.run()
-	m.caughtUp()
-	before := m.awaitRoutes("default a>b").Routes[0]
+	simulate(t, func(t *testing.T, w *world) {
+		w.extra = "coordination: {backend: kafka}"
+		w.a.create("orders", 2)
+		written := w.a.transact("orders")
+		m := w.run()
+		m.caughtUp()
+		before := m.awaitRoutes("default a>b").Routes[0]
 
-	m.succeed("failover", "--accept", "source_reachable", "--yes")
-	stranded := w.a.produce("orders", 1)
-	written = append(written, w.b.transact("orders")...)
-	file := filepath.Join(w.dir, "stranded.jsonl")
-	m.succeed("failback", "--export-stranded", file, "--accept", "stranded_records", "--yes")
-	text, err := os.ReadFile(file)
-	require.NoError(t, err)
-	var exported failover.GapRecord
-	require.NoError(t, json.Unmarshal(text, &exported))
-	require.Equal(t, stranded[0], string(exported.Value))
-	m.succeed("promote", "--reverse", "--yes")
+		m.succeed("failover", "--accept", "source_reachable", "--yes")
+		stranded := w.a.produce("orders", 1)
+		written = append(written, w.b.transact("orders")...)
+		file := filepath.Join(t.TempDir(), "stranded.jsonl")
+		m.succeed("failback", "--export-stranded", file, "--accept", "stranded_records", "--yes")
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		var exported failover.GapRecord
+		require.NoError(t, json.Unmarshal(text, &exported))
+		require.Equal(t, stranded[0], string(exported.Value))
+		m.succeed("promote", "--reverse", "--yes")
 
-	w.b.await("orders", append(written, w.a.transact("orders")...))
-	m.succeed("wait")
-	m.succeed("status")
-	m.awaitProblems()
-	out, err := w.cli(m, "verify")
-	require.NoError(t, err, out)
-	await(t, func() error { // the reverse direction is removed in the background
-		if after := m.awaitRoutes("default a>b").Routes[0]; after.Opposite != "" || !reflect.DeepEqual(after.RouteEntry, before.RouteEntry) {
-			return fmt.Errorf("the route is %+v instead of %+v", after, before)
-		}
-		return nil
+		w.b.AwaitValues("orders", append(written, w.a.transact("orders")...))
+		m.succeed("wait")
+		m.succeed("status")
+		m.awaitProblems()
+		w.verify(m)
+		testkit.Await(t, func() error { // the reverse direction is removed in the background
+			if after := m.awaitRoutes("default a>b").Routes[0]; after.Opposite != "" || !reflect.DeepEqual(after.RouteEntry, before.RouteEntry) {
+				return fmt.Errorf("the route is %+v instead of %+v", after, before)
+			}
+			return nil
+		})
 	})
 }
 
 // Regression test: the leader saw the progress of another process only after worker.commit_interval, unless group sync
 // happened to request a commit.
 func TestWaitDoesNotDependOnTheCommitIntervalOfAnotherProcess(t *testing.T) {
-	w := newWorld(t)
-	w.extra = "coordination: {backend: kafka}"
-	w.a.create("orders", 2)
-	m := w.start("controller")
-	w.start("worker")
-	var written []string
-	for range 2 { // the start of a partition also stores a checkpoint
-		written = append(written, w.a.produce("orders", 4)...)
-		m.caughtUp()
-		require.Equal(t, written, w.b.values("orders"))
-	}
+	simulate(t, func(t *testing.T, w *world) {
+		w.extra = "coordination: {backend: kafka}"
+		w.a.create("orders", 2)
+		m := w.start("causeway-controller")
+		w.start("causeway-worker")
+		var written []string
+		for range 2 { // the start of a partition also stores a checkpoint
+			written = append(written, w.a.produce("orders", 4)...)
+			m.caughtUp()
+			require.Equal(t, written, w.b.Values("orders"))
+		}
+	})
 }

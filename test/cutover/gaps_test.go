@@ -12,123 +12,123 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestStrandedTailsStayGapsOverTwoRoundTrips(t *testing.T) {
-	w := newWorld(t)
-	w.a.create("orders", 1)
-	onA := w.a.produce("orders", 4)
-	w.a.consume("orders", 2)
-	m := w.run()
-	var tails []string
-	m.caughtUp()
-	for range 2 {
-		m.complete(accepting(failover.Failover, status.SourceReachable, status.GroupSkipsRecords))
-		tail := w.a.produce("orders", 3)
-		tails, onA = append(tails, tail...), slices.Concat(onA, tail, w.b.produce("orders", 2))
-		w.b.consume("orders", all)
-		m.do(failover.Failback)
-		m.promoteAndReverse()
-		require.Equal(t, onA, w.a.values("orders"))
-		require.Equal(t, tails, m.stranded("orders"))
-		require.EqualValues(t, 4, w.a.committed("orders"), "the group has not read the first tail")
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		onA := w.a.produce("orders", 4)
+		w.a.consume("orders", 2)
+		m := w.run()
+		var tails []string
+		m.caughtUp()
+		for range 2 {
+			m.complete(accepting(failover.Failover, status.SourceReachable, status.GroupSkipsRecords))
+			tail := w.a.produce("orders", 3)
+			tails, onA = append(tails, tail...), slices.Concat(onA, tail, w.b.produce("orders", 2))
+			w.b.consume("orders", all)
+			m.do(failover.Failback)
+			m.promoteAndReverse()
+			require.Equal(t, onA, w.a.Values("orders"))
+			require.Equal(t, tails, m.stranded("orders"))
+			require.EqualValues(t, 4, w.a.committed("orders"), "the group has not read the first tail")
 
-		m.awaitProblems(status.StrandedRecords, status.GroupSkipsRecords)
-		m.refused(status.StrandedRecords, failover.Promote)
-		m.refuses(status.GroupSkipsRecords, accepting(failover.Failover, status.SourceReachable))
-	}
-	require.Equal(t, onA[4:], w.a.consume("orders", all))
-	m.awaitProblems(status.StrandedRecords)
-	require.NoError(t, m.AcceptGaps(t.Context(), m.gaps()))
-	m.awaitProblems()
-	require.Equal(t, tails, m.stranded("orders"), "an accepted gap can still be exported")
+			m.awaitProblems(status.StrandedRecords, status.GroupSkipsRecords)
+			m.refused(status.StrandedRecords, failover.Promote)
+			m.refuses(status.GroupSkipsRecords, accepting(failover.Failover, status.SourceReachable))
+		}
+		require.Equal(t, onA[4:], w.a.consume("orders", all))
+		m.awaitProblems(status.StrandedRecords)
+		require.NoError(t, m.AcceptGaps(m.ctx(), m.gaps()))
+		m.awaitProblems()
+		require.Equal(t, tails, m.stranded("orders"), "an accepted gap can still be exported")
+	})
 }
 
 // The fence of the killed worker takes two offsets on site b, which the failback must also use up on site a.
 func TestIdenticalOffsetsSurviveARoundTripWithAFence(t *testing.T) {
-	w := newWorld(t)
-	w.route = "preserve_offsets: true"
-	w.a.create("orders", 1)
-	w.a.produce("orders", 3)
-	w.a.transact("orders")
-	w.a.consume("orders", 1)
-	m := w.run()
-	m.caughtUp()
-	awaitSync(w.b, "orders", 1)
-	require.NoError(t, m.run.Kill())
-	w.a.down.Store(true)
-	m = w.run()
-	require.Contains(t, codes(m.do(failover.Failover).Warnings), status.StoredOffsetsAhead)
-	w.a.down.Store(false)
-	await(t, func() error { // an undo cannot remove the fence
-		plan, err := m.request(request{Kind: failover.Undo, DryRun: true})
-		if !slices.Contains(codes(plan.Warnings), status.OffsetsDiffer) {
-			return errors.Join(err, errors.New("the dry run does not announce different offsets"))
-		}
-		return nil
-	})
-	fresh := w.b.transact("orders")
-	require.Equal(t, fresh[0], w.b.byOffset("orders")[17])
+	simulate(t, func(t *testing.T, w *world) {
+		w.route = preserveOffsets
+		w.a.create("orders", 1)
+		w.a.produce("orders", 3)
+		w.a.transact("orders")
+		w.a.consume("orders", 1)
+		m := w.run()
+		m.caughtUp()
+		w.b.AwaitCommitted(group, "orders", 0, 1)
+		m.Kill()
+		w.a.lose()
+		m = w.run()
+		require.Contains(t, codes(m.do(failover.Failover).Warnings), status.StoredOffsetsAhead)
+		w.a.restore()
+		testkit.Await(t, func() error { // an undo cannot remove the fence
+			plan, err := m.request(request{Kind: failover.Undo, DryRun: true})
+			if !slices.Contains(codes(plan.Warnings), status.OffsetsDiffer) {
+				return errors.Join(err, errors.New("the dry run does not announce different offsets"))
+			}
+			return nil
+		})
+		fresh := w.b.transact("orders")
+		require.Equal(t, fresh[0], w.b.byOffset("orders")[17])
 
-	require.Empty(t, m.do(failover.Failback).Warnings)
-	require.Empty(t, m.promoteAndReverse().Warnings)
-	w.a.produce("orders", 2)
-	m.caughtUp()
-	require.Len(t, w.b.values("orders"), 17)
-	require.Equal(t, w.a.byOffset("orders"), w.b.byOffset("orders"))
-	m.awaitProblems()
+		require.Empty(t, m.do(failover.Failback).Warnings)
+		require.Empty(t, m.promoteAndReverse().Warnings)
+		w.a.produce("orders", 2)
+		m.caughtUp()
+		require.Len(t, w.b.Values("orders"), 17)
+		require.Equal(t, w.a.byOffset("orders"), w.b.byOffset("orders"))
+		m.awaitProblems()
+	})
 }
 
 func TestRebuildRestoresIdenticalOffsetsAfterAStrandedTail(t *testing.T) {
-	w := newWorld(t)
-	w.route = "preserve_offsets: true"
-	w.a.create("orders", 1)
-	mirrored := w.a.transact("orders")
-	m := w.run()
-	m.failOverEarly()
-	stranded, fresh := w.a.produce("orders", 2), w.b.transact("orders")
-	require.Contains(t, codes(m.do(failover.Failback).Warnings), status.OffsetsDiffer)
-	w.a.await("orders", slices.Concat(mirrored, stranded, fresh))
-	m.awaitProblems(status.KnownGaps, status.OffsetsDiffer)
+	simulate(t, func(t *testing.T, w *world) {
+		w.route = preserveOffsets
+		w.a.create("orders", 1)
+		mirrored := w.a.transact("orders")
+		m := w.run()
+		m.failOverEarly()
+		stranded, fresh := w.a.produce("orders", 2), w.b.transact("orders")
+		require.Contains(t, codes(m.do(failover.Failback).Warnings), status.OffsetsDiffer)
+		w.a.AwaitValues("orders", slices.Concat(mirrored, stranded, fresh))
+		m.awaitProblems(status.KnownGaps, status.OffsetsDiffer)
 
-	rebuild := request{Kind: failover.Failback, Rebuild: true}
-	m.on(forward).refuses(status.StrandedRecords, rebuild)
-	require.NoError(t, m.AcceptGaps(t.Context(), m.gaps()))
-	m.on(forward).complete(rebuild)
-	w.a.await("orders", slices.Concat(mirrored, fresh, w.b.produce("orders", 1)))
-	require.Equal(t, w.b.byOffset("orders"), w.a.byOffset("orders"))
-	m.awaitProblems()
+		rebuild := request{Kind: failover.Failback, Rebuild: true}
+		m.on(forward).refuses(status.StrandedRecords, rebuild)
+		require.NoError(t, m.AcceptGaps(m.ctx(), m.gaps()))
+		m.on(forward).complete(rebuild)
+		w.a.AwaitValues("orders", slices.Concat(mirrored, fresh, w.b.produce("orders", 1)))
+		require.Equal(t, w.b.byOffset("orders"), w.a.byOffset("orders"))
+		m.awaitProblems()
+	})
 }
 
 func TestFailoverDeletesTheFillersOfAnInterruptedPadding(t *testing.T) {
-	w := newWorld(t)
-	w.route = "preserve_offsets: true"
-	w.a.create("orders", 1)
-	stranded := w.a.produce("orders", 22)[20:]
-	require.NoError(t, w.a.fake.DeleteRecords("orders", 0, 20))
-	// The padding cannot finish, because it cannot delete its fillers.
-	unfinished := w.b.fake.Fault(kfake.Fault{
-		Keys: []kmsg.Key{kmsg.DeleteRecords}, Err: kerr.NotLeaderForPartition, Count: -1,
-		When: func(r kmsg.Request) bool {
-			req, ok := r.(*kmsg.DeleteRecordsRequest)
-			return ok && req.Topics[0].Partitions[0].Offset > 0
-		},
-	})
-	m := w.run()
-	await(t, func() error {
-		if unfinished.Hits() == 0 {
-			return errors.New("the worker has not written its fillers")
-		}
-		return nil
-	})
-	require.NoError(t, m.run.Kill())
-	require.NotEmpty(t, w.b.records("orders"))
-	unfinished.Remove()
-	w.a.down.Store(true)
+	simulate(t, func(t *testing.T, w *world) {
+		w.route = preserveOffsets
+		w.a.create("orders", 1)
+		stranded := w.a.produce("orders", 22)[20:]
+		require.NoError(t, w.a.fake.DeleteRecords("orders", 0, 20))
+		// The padding cannot finish, because it cannot delete its fillers.
+		unfinished := w.b.fake.Fault(kfake.Fault{
+			Keys: []kmsg.Key{kmsg.DeleteRecords}, Err: kerr.NotLeaderForPartition, Count: -1,
+			When: func(r kmsg.Request) bool {
+				req, ok := r.(*kmsg.DeleteRecordsRequest)
+				return ok && req.Topics[0].Partitions[0].Offset > 0
+			},
+		})
+		m := w.run()
+		testkit.AwaitTrue(t, func() bool { return unfinished.Hits() > 0 }, "the worker has not written its fillers")
+		m.Kill()
+		require.NotEmpty(t, w.b.Records("orders"))
+		unfinished.Remove()
+		w.a.lose()
 
-	m = w.run()
-	m.do(failover.Failover)
-	require.Equal(t, w.b.produce("orders", 1), w.b.values("orders"))
-	w.a.down.Store(false)
-	require.Equal(t, stranded, m.stranded("orders"))
+		m = w.run()
+		m.do(failover.Failover)
+		require.Equal(t, w.b.produce("orders", 1), w.b.Values("orders"))
+		w.a.restore()
+		require.Equal(t, stranded, m.stranded("orders"))
+	})
 }

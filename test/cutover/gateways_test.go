@@ -41,13 +41,14 @@ type scripted struct {
 // gateway starts a scripted gateway, and waits for its first directive.
 func (p *process) gateway(id string) *scripted {
 	p.t.Helper()
-	ctx, cancel := context.WithCancel(p.t.Context())
+	ctx, cancel := context.WithCancel(p.ctx())
 	var running sync.WaitGroup
 	g := &scripted{t: p.t, api: p, stop: func() { cancel(); running.Wait() }}
 	p.t.Cleanup(g.stop)
 	running.Go(func() {
 		for n, instance := int64(1), rand.Text(); ctx.Err() == nil; n++ {
 			g.report(ctx, &clientswitch.Report{ID: id, Instance: instance, Number: n, HighestEpoch: 7})
+			backoff.Sleep(ctx, latency) // the simulated clock would stand still while each report gets a response at once
 		}
 	})
 	g.awaits(func(*clientswitch.Directive) bool { return true })
@@ -104,7 +105,7 @@ func (g *scripted) stalls(in clientswitch.Phase) {
 
 func (g *scripted) awaits(wanted func(*clientswitch.Directive) bool) (d *clientswitch.Directive) {
 	g.t.Helper()
-	await(g.t, func() error {
+	testkit.Await(g.t, func() error {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		if d = g.directive; d == nil || !wanted(d) {
@@ -138,68 +139,56 @@ func (w *world) withGateway() (*process, *scripted) {
 	return m, g
 }
 
-// awaitBlocker waits until a running plan waits because of a blocker.
-func (p *process) awaitBlocker(plan failover.Plan, code status.Code) {
-	p.t.Helper()
-	await(p.t, func() error {
-		now, err := p.Cutover(p.t.Context(), plan.ID)
-		require.False(p.t, now.State.Finished(), now.Reason)
-		if err == nil && !slices.Contains(codes(now.Blockers), code) {
-			err = fmt.Errorf("the blockers are %v", now.Blockers)
-		}
-		return err
-	})
-}
-
 func TestGatewaysFollowEveryCutover(t *testing.T) {
-	w := newWorld(t)
-	w.extra = "" // each direction has its state on its own target
-	m, g := w.withGateway()
-	id, epoch, err := w.a.client.ProducerID(t.Context())
-	require.NoError(t, err)
-	last := clientswitch.Sequence{Producer: clientswitch.Producer{ID: id, Epoch: epoch}, Last: 2}
-	shift := int32(7)
-	w.a.consume("orders", 2)
-	for i, to := range []*site{w.b, w.a, w.b} {
-		plan := m.promoteAndReverse()
-		require.Equal(t, []string{"one"}, plan.Gateways)
-		if i == 0 { // the records are older than the gateway
-			require.Equal(t, []status.Code{status.GatewayBypassed}, codes(plan.Warnings))
-		} else {
-			require.Empty(t, plan.Warnings)
+	simulate(t, func(t *testing.T, w *world) {
+		w.extra = "" // each direction has its state on its own target
+		m, g := w.withGateway()
+		id, epoch, err := w.a.Client.ProducerID(t.Context())
+		require.NoError(t, err)
+		last := clientswitch.Sequence{Producer: clientswitch.Producer{ID: id, Epoch: epoch}, Last: 2}
+		shift := int32(7)
+		w.a.consume("orders", 2)
+		for i, to := range []*site{w.b, w.a, w.b} {
+			plan := m.promoteAndReverse()
+			require.Equal(t, []string{"one"}, plan.Gateways)
+			if i == 0 { // the records are older than the gateway
+				require.Equal(t, []status.Code{status.GatewayBypassed}, codes(plan.Warnings))
+			} else {
+				require.Empty(t, plan.Warnings)
+			}
+			require.Equal(t, failover.Totals{Topics: 1, Partitions: 1, Groups: 1, ExactGroups: 1}, plan.Totals)
+			s := g.forwardsTo(to.name, int32(i+1))
+			topic := s.Topics["orders"]
+			require.EqualValues(t, w.a.fake.TopicInfo("orders").TopicID, topic.PublicID)
+			require.EqualValues(t, to.fake.TopicInfo("orders").TopicID, topic.ID)
+			require.Equal(t, []route.Offset{3}, topic.Offsets)
+			require.Contains(t, topic.Sequences, last)
+			require.Greater(t, s.EpochShift, shift)
+			require.EqualValues(t, 2, to.committed("orders"))
+			shift = s.EpochShift
 		}
-		require.Equal(t, failover.Totals{Topics: 1, Partitions: 1, Groups: 1, ExactGroups: 1}, plan.Totals)
-		s := g.forwardsTo(to.name, int32(i+1))
-		topic := s.Topics["orders"]
-		require.EqualValues(t, w.a.fake.TopicInfo("orders").TopicID, topic.PublicID)
-		require.EqualValues(t, to.fake.TopicInfo("orders").TopicID, topic.ID)
-		require.Equal(t, []route.Offset{3}, topic.Offsets)
-		require.Contains(t, topic.Sequences, last)
-		require.Greater(t, s.EpochShift, shift)
-		require.EqualValues(t, 2, to.committed("orders"))
-		shift = s.EpochShift
-	}
-	require.Equal(t, "conflict", codeOf(m.Send(t.Context(), http.MethodDelete, "/api/v1/routes/"+reverse, nil, nil)))
-	other := w.run().on(forward).gateway("two") // that process forwards the reports to the other direction of the leader
+		require.Equal(t, "conflict", codeOf(m.Send(m.ctx(), http.MethodDelete, "/api/v1/routes/"+reverse, nil, nil)))
+		other := w.run().on(forward).gateway("two") // that process forwards the reports to the other direction of the leader
 
-	m.caughtUp()
-	w.b.down.Store(true)
-	await(t, func() error { _, err := m.request(request{Kind: failover.Failover}); return err })
-	require.Equal(t, []string{"one", "two"}, m.do(failover.Failover).Gateways)
-	s := g.forwardsTo("a", 4)
-	require.Empty(t, s.Topics["orders"].Sequences)
-	require.Equal(t, s, other.forwardsTo("a", 4))
-	require.Equal(t, s, m.gateway("three").forwardsTo("a", 4))
+		m.caughtUp()
+		w.b.lose()
+		testkit.Await(t, func() error { _, err := m.request(request{Kind: failover.Failover}); return err })
+		require.Equal(t, []string{"one", "two"}, m.do(failover.Failover).Gateways)
+		s := g.forwardsTo("a", 4)
+		require.Empty(t, s.Topics["orders"].Sequences)
+		require.Equal(t, s, other.forwardsTo("a", 4))
+		require.Equal(t, s, m.gateway("three").forwardsTo("a", 4))
+	})
 }
 
 func TestGatewaysFollowARouteOnZooKeeper(t *testing.T) {
 	testkit.Integration(t)
-	w := newWorld(t)
+	t.Parallel()
+	w := newZooKeeperWorld(t)
 	w.a.create("orders", 1)
 	w.a.produce("orders", 3)
-	w.useZooKeeper()
-	m := w.start("controller")
-	w.start("worker")
+	m := w.start("causeway-controller")
+	w.start("causeway-worker")
 	g := m.gateway("one")
 	for i, to := range []string{"b", "a"} {
 		m.caughtUp()
@@ -209,194 +198,201 @@ func TestGatewaysFollowARouteOnZooKeeper(t *testing.T) {
 }
 
 func TestFirstGatewayFindsTheActiveClusterAndUndoMovesItBack(t *testing.T) {
-	w := newWorld(t)
-	w.a.create("orders", 1)
-	written := w.a.produce("orders", 3)
-	m := w.run()
-	m.failOverEarly()
-	g := m.gateway("one")
-	g.forwardsTo("b", 0)
-	written = append(written, w.a.produce("orders", 2)...)
-	m.do(failover.Undo)
-	topic := g.forwardsTo("a", 1).Topics["orders"]
-	require.EqualValues(t, w.b.fake.TopicInfo("orders").TopicID, topic.PublicID)
-	require.Equal(t, []route.Offset{3}, topic.Offsets)
-	require.Equal(t, 1, m.count(events.ClientsSwitched))
-	w.b.await("orders", written)
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		written := w.a.produce("orders", 3)
+		m := w.run()
+		m.failOverEarly()
+		g := m.gateway("one")
+		g.forwardsTo("b", 0)
+		written = append(written, w.a.produce("orders", 2)...)
+		m.do(failover.Undo)
+		topic := g.forwardsTo("a", 1).Topics["orders"]
+		require.EqualValues(t, w.b.fake.TopicInfo("orders").TopicID, topic.PublicID)
+		require.Equal(t, []route.Offset{3}, topic.Offsets)
+		require.Equal(t, 1, m.count(events.ClientsSwitched))
+		w.b.AwaitValues("orders", written)
+	})
 }
 
 func TestBlockersOfASwitch(t *testing.T) {
-	w := newWorld(t)
-	w.topics = `include: [orders, renamed], mapping: {renamed: copy}`
-	w.route = `readiness: {ignore: ["group_not_selected:ignored"]}`
-	w.a.create("renamed", 1)
-	w.a.create("unmirrored", 1)
-	m, g := w.withGateway()
-	member := func(group, protocol string) []clientswitch.Member {
-		return []clientswitch.Member{{Group: group, ID: "m", Protocol: protocol}}
-	}
-	check := func(c clientswitch.Client, req request, outcome string, blockers ...status.Code) {
-		t.Helper()
-		g.serves(c)
-		req.Kind, req.DryRun = cmp.Or(req.Kind, failover.Promote), true
-		plan, err := m.request(req)
-		require.NoError(t, err)
-		require.Equal(t, blockers, codes(plan.Blockers))
-		require.Equal(t, outcome, plan.Clients[0].Outcome)
-	}
-	orders, forced := []string{"orders"}, accepting(failover.Failover, status.SourceReachable, status.OffsetsDiffer)
-	check(clientswitch.Client{Produces: []string{"deleted", route.TopicID(w.a.fake.TopicInfo("orders").TopicID).String()}}, request{}, "continues")
-	check(clientswitch.Client{Produces: orders}, forced, "may_repeat")
-	for software, outcome := range map[string]string{
-		"sarama 1": "needs_restart", "librdkafka 2.0.2": "needs_restart", "confluent-kafka-python 2.16.0-rdkafka-2.16.0": "continues",
-	} {
-		check(clientswitch.Client{Consumes: orders, Software: software}, forced, outcome)
-	}
-	check(clientswitch.Client{Produces: orders, NoAcks: true}, request{}, "may_lose")
-	check(clientswitch.Client{TransactionalIDs: orders}, request{}, "reinitializes")
-	check(clientswitch.Client{Produces: []string{"unmirrored"}}, request{}, "blocks", status.TopicNotMoved)
-	check(clientswitch.Client{Consumes: []string{"renamed"}}, request{}, "blocks", status.TopicNotMoved)
-	check(clientswitch.Client{Consumes: orders, Members: member("other", "classic")}, request{}, "blocks", status.GroupNotSelected)
-	check(clientswitch.Client{Consumes: orders, Members: member("ignored", "classic")}, request{}, "may_repeat")
-	check(clientswitch.Client{Members: member(group, "share")}, request{}, "blocks", status.GroupActive)
-	check(clientswitch.Client{Consumes: orders, Members: member(group, "consumer")}, request{}, "rejoins")
-	m.refused(status.TopicNotMoved, failover.Promote, "orders")
+	simulate(t, func(t *testing.T, w *world) {
+		w.topics = `include: [orders, renamed], mapping: {renamed: copy}`
+		w.route = `readiness: {ignore: ["group_not_selected:ignored"]}`
+		w.a.create("renamed", 1)
+		w.a.create("unmirrored", 1)
+		m, g := w.withGateway()
+		member := func(group, protocol string) []clientswitch.Member {
+			return []clientswitch.Member{{Group: group, ID: "m", Protocol: protocol}}
+		}
+		check := func(c clientswitch.Client, req request, outcome string, blockers ...status.Code) {
+			t.Helper()
+			g.serves(c)
+			req.Kind, req.DryRun = cmp.Or(req.Kind, failover.Promote), true
+			plan, err := m.request(req)
+			require.NoError(t, err)
+			require.Equal(t, blockers, codes(plan.Blockers))
+			require.Equal(t, outcome, plan.Clients[0].Outcome)
+		}
+		orders, forced := []string{"orders"}, accepting(failover.Failover, status.SourceReachable, status.OffsetsDiffer)
+		check(clientswitch.Client{Produces: []string{"deleted", route.TopicID(w.a.fake.TopicInfo("orders").TopicID).String()}}, request{}, "continues")
+		check(clientswitch.Client{Produces: orders}, forced, "may_repeat")
+		for software, outcome := range map[string]string{
+			"sarama 1": "needs_restart", "librdkafka 2.0.2": "needs_restart", "confluent-kafka-python 2.16.0-rdkafka-2.16.0": "continues",
+		} {
+			check(clientswitch.Client{Consumes: orders, Software: software}, forced, outcome)
+		}
+		check(clientswitch.Client{Produces: orders, NoAcks: true}, request{}, "may_lose")
+		check(clientswitch.Client{TransactionalIDs: orders}, request{}, "reinitializes")
+		check(clientswitch.Client{Produces: []string{"unmirrored"}}, request{}, "blocks", status.TopicNotMoved)
+		check(clientswitch.Client{Consumes: []string{"renamed"}}, request{}, "blocks", status.TopicNotMoved)
+		check(clientswitch.Client{Consumes: orders, Members: member("other", "classic")}, request{}, "blocks", status.GroupNotSelected)
+		check(clientswitch.Client{Consumes: orders, Members: member("ignored", "classic")}, request{}, "may_repeat")
+		check(clientswitch.Client{Members: member(group, "share")}, request{}, "blocks", status.GroupActive)
+		check(clientswitch.Client{Consumes: orders, Members: member(group, "consumer")}, request{}, "rejoins")
+		m.refused(status.TopicNotMoved, failover.Promote, "orders")
 
-	g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { // the client has lost its connections
-		r.Survey.Clients = []clientswitch.Client{{Produces: []string{"unmirrored"}}}
-	})
-	m.refuses(status.TopicNotMoved, forced)
-
-	for _, standby := range []clientswitch.Upstream{{Error: "connection refused"}, {ClusterID: "c"}} {
-		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { r.Survey.Standby = standby })
-		m.refused(status.GatewayMisconfigured, failover.Promote)
-	}
-	g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { r.Survey.Active.ClusterID = "b" })
-	m.refused(status.GatewayMisconfigured, failover.Promote)
-	listed, err := m.Gateways(t.Context())
-	require.NoError(t, err)
-	require.Equal(t, "misconfigured", listed[0].State)
-	g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { r.Applied.Generation = 5 })
-	m.refused(status.GatewayMisconfigured, failover.Promote)
-	_, err = m.ReportGateway(t.Context(), &clientswitch.Report{ID: "new", Instance: "new"})
-	require.Equal(t, "unavailable", codeOf(err), "the state is outdated")
-
-	id, _, err := w.a.client.ProducerID(t.Context())
-	require.NoError(t, err)
-	w.a.produce("orders", 1)
-	w.a.send(w.a.connect(kgo.DisableIdempotentWrite()), "orders", 1)
-	for _, known := range [][]int64{{id}, {-1}, {-1, id}} {
-		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) {
-			r.Survey.ObservedSeconds, r.Survey.Clients = 100, []clientswitch.Client{{ProducerIDs: known, Produces: orders}, {ClientID: "other", ProducerIDs: []int64{-1}}}
+		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { // the client has lost its connections
+			r.Survey.Clients = []clientswitch.Client{{Produces: []string{"unmirrored"}}}
 		})
-		plan, err := m.request(request{Kind: failover.Promote, DryRun: true})
-		require.NoError(t, err)
-		require.Equal(t, len(known) == 1, slices.Contains(codes(plan.Blockers), status.GatewayBypassed), known)
-		require.Equal(t, known[0] == -1, slices.Contains(codes(plan.Warnings), status.GatewayBypassed), known)
-	}
+		m.refuses(status.TopicNotMoved, forced)
 
-	w.a.transact("orders")
-	m.caughtUp()
-	accepted := accepting(failover.Promote, status.OffsetsDiffer)
-	check(clientswitch.Client{Consumes: orders, Members: member(group, "classic")}, request{}, "rejoins", status.OffsetsDiffer)
-	check(clientswitch.Client{Consumes: orders, Members: member(group, "classic")}, accepted, "rejoins")
-	check(clientswitch.Client{Consumes: orders}, accepted, "blocks", status.OffsetsDiffer)
-	check(clientswitch.Client{Consumes: orders}, forced, "needs_restart")
+		for _, standby := range []clientswitch.Upstream{{Error: "connection refused"}, {ClusterID: "c"}} {
+			g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { r.Survey.Standby = standby })
+			m.refused(status.GatewayMisconfigured, failover.Promote)
+		}
+		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { r.Survey.Active.ClusterID = "b" })
+		m.refused(status.GatewayMisconfigured, failover.Promote)
+		listed, err := m.Gateways(m.ctx())
+		require.NoError(t, err)
+		require.Equal(t, "misconfigured", listed[0].State)
+		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { r.Applied.Generation = 5 })
+		m.refused(status.GatewayMisconfigured, failover.Promote)
+		_, err = m.ReportGateway(m.ctx(), &clientswitch.Report{ID: "new", Instance: "new"})
+		require.Equal(t, "unavailable", codeOf(err), "the state is outdated")
+
+		id, _, err := w.a.Client.ProducerID(t.Context())
+		require.NoError(t, err)
+		w.a.produce("orders", 1)
+		notIdempotent := w.a.Connect(kgo.DisableIdempotentWrite())
+		require.NoError(t, notIdempotent.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+		for _, known := range [][]int64{{id}, {-1}, {-1, id}} {
+			g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) {
+				r.Survey.ObservedSeconds, r.Survey.Clients = 100, []clientswitch.Client{{ProducerIDs: known, Produces: orders}, {ClientID: "other", ProducerIDs: []int64{-1}}}
+			})
+			plan, err := m.request(request{Kind: failover.Promote, DryRun: true})
+			require.NoError(t, err)
+			require.Equal(t, len(known) == 1, slices.Contains(codes(plan.Blockers), status.GatewayBypassed), known)
+			require.Equal(t, known[0] == -1, slices.Contains(codes(plan.Warnings), status.GatewayBypassed), known)
+		}
+
+		w.a.transact("orders")
+		m.caughtUp()
+		accepted := accepting(failover.Promote, status.OffsetsDiffer)
+		check(clientswitch.Client{Consumes: orders, Members: member(group, "classic")}, request{}, "rejoins", status.OffsetsDiffer)
+		check(clientswitch.Client{Consumes: orders, Members: member(group, "classic")}, accepted, "rejoins")
+		check(clientswitch.Client{Consumes: orders}, accepted, "blocks", status.OffsetsDiffer)
+		check(clientswitch.Client{Consumes: orders}, forced, "needs_restart")
+	})
 }
 
 func TestHoldEndsWithItsPlan(t *testing.T) {
-	w := newWorld(t)
-	w.topics = `include: [orders]`
-	w.a.create("unmirrored", 1)
-	m, g := w.withGateway()
-	promote := request{Kind: failover.Promote}
-	ends := func(plan failover.Plan, state failover.State) []status.Code {
-		t.Helper()
-		plan = m.finish(plan)
-		require.Equal(t, state, plan.State, plan.Reason)
-		g.forwardsTo("a", 0)
-		return codes(plan.Blockers)
-	}
-	g.stalls(clientswitch.HoldAll)
-	ends(m.begin(request{Kind: failover.Promote, TimeoutSeconds: 1}), failover.TimedOut)
-
-	plan := m.begin(promote)
-	g.holds(clientswitch.HoldAll)
-	require.True(t, status.Has(m.awaitStatus(status.StateMirroring, 0).Conditions, status.ClientsHeld))
-	_, err := m.CancelCutover(t.Context(), plan.ID)
-	require.NoError(t, err)
-	ends(plan, failover.Canceled)
-
-	g.follows(func(phase clientswitch.Phase, r *clientswitch.Report) { r.Abandoned = phase != "" })
-	ends(m.begin(promote), failover.Failed)
-
-	g.follows(func(phase clientswitch.Phase, r *clientswitch.Report) {
-		if phase == clientswitch.HoldAll {
-			r.Survey.Clients = []clientswitch.Client{{Connections: 1, Produces: []string{"unmirrored"}}}
+	simulate(t, func(t *testing.T, w *world) {
+		w.topics = `include: [orders]`
+		w.a.create("unmirrored", 1)
+		m, g := w.withGateway()
+		promote := request{Kind: failover.Promote}
+		ends := func(plan failover.Plan, state failover.State) []status.Code {
+			t.Helper()
+			plan = m.finish(plan)
+			require.Equal(t, state, plan.State, plan.Reason)
+			g.forwardsTo("a", 0)
+			return codes(plan.Blockers)
 		}
-	})
-	require.Contains(t, ends(m.begin(promote), failover.Failed), status.TopicNotMoved)
+		g.stalls(clientswitch.HoldAll)
+		ends(m.begin(request{Kind: failover.Promote, TimeoutSeconds: 1}), failover.TimedOut)
 
-	g.follows(func(phase clientswitch.Phase, r *clientswitch.Report) {
-		if phase == clientswitch.HoldAll { // this keeps the plan waiting
-			r.Survey.Standby.Error = "connection refused"
-		}
+		plan := m.begin(promote)
+		g.holds(clientswitch.HoldAll)
+		require.True(t, status.Has(m.awaitStatus(status.StateMirroring, 0).Conditions, status.ClientsHeld))
+		_, err := m.CancelCutover(m.ctx(), plan.ID)
+		require.NoError(t, err)
+		ends(plan, failover.Canceled)
+
+		g.follows(func(phase clientswitch.Phase, r *clientswitch.Report) { r.Abandoned = phase != "" })
+		ends(m.begin(promote), failover.Failed)
+
+		g.follows(func(phase clientswitch.Phase, r *clientswitch.Report) {
+			if phase == clientswitch.HoldAll {
+				r.Survey.Clients = []clientswitch.Client{{Connections: 1, Produces: []string{"unmirrored"}}}
+			}
+		})
+		require.Contains(t, ends(m.begin(promote), failover.Failed), status.TopicNotMoved)
+
+		g.follows(func(phase clientswitch.Phase, r *clientswitch.Report) {
+			if phase == clientswitch.HoldAll { // this keeps the plan waiting
+				r.Survey.Standby.Error = "connection refused"
+			}
+		})
+		plan = m.begin(promote)
+		m.awaitBlocker(plan, status.GatewayMisconfigured)
+		w.a.produce("orders", 1)
+		require.Contains(t, ends(plan, failover.Failed), status.GatewayBypassed)
+		w.b.AwaitValues("orders", w.a.Values("orders"))
 	})
-	plan = m.begin(promote)
-	m.awaitBlocker(plan, status.GatewayMisconfigured)
-	w.a.produce("orders", 1)
-	require.Contains(t, ends(plan, failover.Failed), status.GatewayBypassed)
-	w.b.await("orders", w.a.values("orders"))
 }
 
 func TestSwitchWaitsForMembersTransactionsAndTheNextLeader(t *testing.T) {
-	w := newWorld(t)
-	m, g := w.withGateway()
-	g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) {
-		r.Members = []clientswitch.Member{{Group: "workers", ID: "m"}}
-	})
-	plan := m.begin(accepting(failover.Promote, status.OffsetsDiffer))
-	m.awaitBlocker(plan, status.GroupActive)
-	_, end := w.a.begin("orders", 2)
-	twin := m.gateway("one")
-	twin.holds(clientswitch.HoldGroups)
-	twin.stalls(clientswitch.HoldAll)
-	g.follows(nil)
-	g.awaits(func(d *clientswitch.Directive) bool { return d.Hold != nil && len(d.Hold.Finishing) == 1 })
-	end(kgo.TryCommit)
-	g.holds(clientswitch.HoldAll)
-	m.awaitBlocker(plan, status.GatewayUnresponsive)
+	simulate(t, func(t *testing.T, w *world) {
+		m, g := w.withGateway()
+		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) {
+			r.Members = []clientswitch.Member{{Group: "workers", ID: "m"}}
+		})
+		plan := m.begin(accepting(failover.Promote, status.OffsetsDiffer))
+		m.awaitBlocker(plan, status.GroupActive)
+		_, end := w.a.begin("orders", 2)
+		twin := m.gateway("one")
+		twin.holds(clientswitch.HoldGroups)
+		twin.stalls(clientswitch.HoldAll)
+		g.follows(nil)
+		g.awaits(func(d *clientswitch.Directive) bool { return d.Hold != nil && len(d.Hold.Finishing) == 1 })
+		end(kgo.TryCommit)
+		g.holds(clientswitch.HoldAll)
+		m.awaitBlocker(plan, status.GatewayUnresponsive)
 
-	require.NoError(t, m.run.Kill())
-	m = w.run()
-	g.change(func() { g.api = m })
-	twin.change(func() { twin.api, twin.script = m, nil })
-	m.requireDone(plan)
-	require.Equal(t, []route.Offset{5}, twin.forwardsTo("b", 1).Topics["orders"].Offsets)
+		m.Kill()
+		m = w.run()
+		g.change(func() { g.api = m })
+		twin.change(func() { twin.api, twin.script = m, nil })
+		m.requireDone(plan)
+		require.Equal(t, []route.Offset{5}, twin.forwardsTo("b", 1).Topics["orders"].Offsets)
+	})
 }
 
 func TestStoppedGatewayBlocksUntilItIsRemoved(t *testing.T) {
-	w := newWorld(t)
-	m, g := w.withGateway()
-	m.gateway("two").stop()
-	m.gateway("three").stop()
-	require.Equal(t, "conflict", codeOf(m.RemoveGateway(t.Context(), "one")))
-	require.Equal(t, "not_found", codeOf(m.RemoveGateway(t.Context(), "four")))
-	require.NoError(t, m.RemoveGateway(t.Context(), "three"))
-	m.awaitProblems(status.GatewayUnresponsive)
-	m.refused(status.GatewayUnresponsive, failover.Promote)
-	m.refuses(status.GatewayUnresponsive, accepting(failover.Failover, status.SourceReachable))
-	plan := m.complete(accepting(failover.Failover, status.SourceReachable, status.GatewayUnresponsive))
-	require.Equal(t, []string{"two"}, plan.Warnings[slices.Index(codes(plan.Warnings), status.GatewayUnresponsive)].Subjects)
-	g.forwardsTo("b", 1)
-	listed, err := m.Gateways(t.Context())
-	require.NoError(t, err)
-	require.Len(t, listed, 1)
+	simulate(t, func(t *testing.T, w *world) {
+		m, g := w.withGateway()
+		m.gateway("two").stop()
+		m.gateway("three").stop()
+		require.Equal(t, "conflict", codeOf(m.RemoveGateway(m.ctx(), "one")))
+		require.Equal(t, "not_found", codeOf(m.RemoveGateway(m.ctx(), "four")))
+		require.NoError(t, m.RemoveGateway(m.ctx(), "three"))
+		m.awaitProblems(status.GatewayUnresponsive)
+		m.refused(status.GatewayUnresponsive, failover.Promote)
+		m.refuses(status.GatewayUnresponsive, accepting(failover.Failover, status.SourceReachable))
+		plan := m.complete(accepting(failover.Failover, status.SourceReachable, status.GatewayUnresponsive))
+		require.Equal(t, []string{"two"}, plan.Warnings[slices.Index(codes(plan.Warnings), status.GatewayUnresponsive)].Subjects)
+		g.forwardsTo("b", 1)
+		listed, err := m.Gateways(m.ctx())
+		require.NoError(t, err)
+		require.Len(t, listed, 1)
+	})
 }
 
 // useRoutes makes the next process run routes from site a to site b. The argument holds their sections "topics" by name.
 func (w *world) useRoutes(topics map[string]string) {
-	w.file = fmt.Sprintf("clusters: {a: {bootstrap: [%s]}, b: {bootstrap: [%s]}}\nserver: {listen: '127.0.0.1:0'}\n%s\nroutes:\n", w.a.address, w.b.address, w.extra)
+	w.file = fmt.Sprintf("clusters: {a: {bootstrap: [%s]}, b: {bootstrap: [%s]}}\nworker: {memory: %s}\n%s\nroutes:\n",
+		w.a.address, w.b.address, memory, w.extra)
 	for name, section := range topics {
 		w.file += fmt.Sprintf("  - {name: %s, source: a, target: b, topics: {%s}}\n", name, section)
 	}
@@ -408,117 +404,124 @@ func TestGatewayGetsNoDirectiveWithoutTheStateOfAPromotion(t *testing.T) {
 		newState bool
 	}{"renamed route": {"renamed", false}, "renamed mirror": {route.DefaultName, true}, "both": {"renamed", true}} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
-			m, g := w.withGateway()
-			m.do(failover.Promote)
-			if g.stop(); tc.newState {
-				w.extra = ""
-			}
-			restart := func(topics string) {
-				require.NoError(t, m.run.Stop())
-				w.useRoutes(map[string]string{tc.route: topics})
-				m = w.run().on(tc.route)
-			}
-			restart(w.topics)
-			for _, stored := range []*clientswitch.Version{{}, nil} {
-				await(t, func() error {
-					_, err := m.ReportGateway(t.Context(), &clientswitch.Report{ID: "new", Instance: "new", Applied: stored})
-					if require.Error(t, err); strings.Contains(err.Error(), "orders") {
-						return nil
-					}
-					return err
-				})
-			}
+			simulate(t, func(t *testing.T, w *world) {
+				m, g := w.withGateway()
+				m.do(failover.Promote)
+				if g.stop(); tc.newState {
+					w.extra = ""
+				}
+				restart := func(topics string) {
+					m.Stop()
+					w.useRoutes(map[string]string{tc.route: topics})
+					m = w.run().on(tc.route)
+				}
+				restart(w.topics)
+				for _, stored := range []*clientswitch.Version{{}, nil} {
+					testkit.Await(t, func() error {
+						_, err := m.ReportGateway(m.ctx(), &clientswitch.Report{ID: "new", Instance: "new", Applied: stored})
+						if require.Error(t, err); strings.Contains(err.Error(), "orders") {
+							return nil
+						}
+						return err
+					})
+				}
 
-			restart(w.topics + ", exclude: [orders]")
-			m.gateway("new").forwardsTo("a", 0)
+				restart(w.topics + ", exclude: [orders]")
+				m.gateway("new").forwardsTo("a", 0)
+			})
 		})
 	}
 }
 
 func TestPromoteFindsClientsOfAnotherRoute(t *testing.T) {
-	w := newWorld(t)
-	w.a.create("orders", 1)
-	w.a.create("other", 1)
-	w.useRoutes(map[string]string{"one": "include: [orders]", "two": "include: [other]"})
-	one := w.run().on("one")
-	two := one.on("two")
-	one.caughtUp()
-	two.caughtUp()
-	two.gateway("g").serves(clientswitch.Client{Produces: []string{"orders"}})
-	one.refused(status.TopicNotMoved, failover.Promote)
-	two.complete(accepting(failover.Promote, status.TopicNotMoved))
-	one.do(failover.Promote) // the client is on the target now
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		w.a.create("other", 1)
+		w.useRoutes(map[string]string{"one": "include: [orders]", "two": "include: [other]"})
+		one := w.run().on("one")
+		two := one.on("two")
+		one.caughtUp()
+		two.caughtUp()
+		two.gateway("g").serves(clientswitch.Client{Produces: []string{"orders"}})
+		one.refused(status.TopicNotMoved, failover.Promote)
+		two.complete(accepting(failover.Promote, status.TopicNotMoved))
+		one.do(failover.Promote) // the client is on the target now
+	})
 }
 
 func TestRouteIsNotReadyIfClientsWouldBlockAFailover(t *testing.T) {
-	w := newWorld(t)
-	w.route = `readiness: {ignore: ["topic_not_moved:local"]}`
-	m, g := w.withGateway()
-	w.a.consume("orders", 3)
-	m.awaitProblems()
-	g.serves(clientswitch.Client{Produces: []string{"unmirrored"}})
-	m.awaitProblems(status.FailoverBlocked)
-	require.False(t, m.awaitStatus(status.StateMirroring, 0).FailoverPossible)
-	g.serves(clientswitch.Client{Produces: []string{"local"}})
-	m.awaitProblems()
-	g.follows(nil)
-	w.a.transact("orders")
-	w.a.produce("orders", 1)
-	m.caughtUp()
-	m.refuses(status.OffsetsDiffer, accepting(failover.Failover, status.SourceReachable))
-	m.awaitProblems(status.FailoverBlocked)
+	simulate(t, func(t *testing.T, w *world) {
+		w.route = `readiness: {ignore: ["topic_not_moved:local"]}`
+		m, g := w.withGateway()
+		w.a.consume("orders", 3)
+		m.awaitProblems()
+		g.serves(clientswitch.Client{Produces: []string{"unmirrored"}})
+		m.awaitProblems(status.FailoverBlocked)
+		require.False(t, m.awaitStatus(status.StateMirroring, 0).FailoverPossible)
+		g.serves(clientswitch.Client{Produces: []string{"local"}})
+		m.awaitProblems()
+		g.follows(nil)
+		w.a.transact("orders")
+		w.a.produce("orders", 1)
+		m.caughtUp()
+		m.refuses(status.OffsetsDiffer, accepting(failover.Failover, status.SourceReachable))
+		m.awaitProblems(status.FailoverBlocked)
+	})
 }
 
 func TestGatewayThatMissesTheEndOfAHoldIsReported(t *testing.T) {
-	w := newWorld(t)
-	m, g := w.withGateway()
-	g.stalls(clientswitch.HoldAll)
-	plan := m.begin(request{Kind: failover.Promote})
-	g.holds(clientswitch.HoldAll)
-	g.change(func() { g.api = m.on("unknown") })
-	plan, err := m.CancelCutover(t.Context(), plan.ID)
-	require.NoError(t, err)
-	require.Contains(t, codes(plan.Warnings), status.GatewayHolding)
+	simulate(t, func(t *testing.T, w *world) {
+		m, g := w.withGateway()
+		g.stalls(clientswitch.HoldAll)
+		plan := m.begin(request{Kind: failover.Promote})
+		g.holds(clientswitch.HoldAll)
+		g.change(func() { g.api = m.on("unknown") })
+		plan, err := m.CancelCutover(m.ctx(), plan.ID)
+		require.NoError(t, err)
+		require.Contains(t, codes(plan.Warnings), status.GatewayHolding)
 
-	require.NoError(t, m.run.Kill())
-	m = w.run()
-	m.awaitStatus(status.StateDegraded, 0, status.GatewayHolding)
-	g.change(func() { g.api = m })
-	m.awaitStatus(status.StateMirroring, 0)
+		m.Kill()
+		m = w.run()
+		m.awaitStatus(status.StateDegraded, 0, status.GatewayHolding)
+		g.change(func() { g.api = m })
+		m.awaitStatus(status.StateMirroring, 0)
+	})
 }
 
 func TestLongTransactionEndsBeforeTheHold(t *testing.T) {
-	w := newWorld(t)
-	m, g := w.withGateway()
-	_, end := w.a.begin("orders", 2)
-	plan, err := m.request(request{Kind: failover.Promote, DryRun: true})
-	require.NoError(t, err)
-	require.Contains(t, codes(plan.Warnings), status.OpenTransaction)
-	plan = m.begin(accepting(failover.Promote, status.OffsetsDiffer))
-	m.awaitBlocker(plan, status.OpenTransaction)
-	require.Zero(t, g.awaits(func(*clientswitch.Directive) bool { return true }).Revision)
-	end(kgo.TryCommit)
-	require.NotContains(t, codes(m.requireDone(plan).Warnings), status.OpenTransaction)
+	simulate(t, func(t *testing.T, w *world) {
+		m, g := w.withGateway()
+		_, end := w.a.begin("orders", 2)
+		plan, err := m.request(request{Kind: failover.Promote, DryRun: true})
+		require.NoError(t, err)
+		require.Contains(t, codes(plan.Warnings), status.OpenTransaction)
+		plan = m.begin(accepting(failover.Promote, status.OffsetsDiffer))
+		m.awaitBlocker(plan, status.OpenTransaction)
+		require.Zero(t, g.awaits(func(*clientswitch.Directive) bool { return true }).Revision)
+		end(kgo.TryCommit)
+		require.NotContains(t, codes(m.requireDone(plan).Warnings), status.OpenTransaction)
+	})
 }
 
 func TestMemberThatKeepsItsPartitionsMayRepeat(t *testing.T) {
-	w := newWorld(t)
-	m, g := w.withGateway()
-	g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) {
-		r.Members = []clientswitch.Member{{Group: "workers", ID: "1", Released: true}, {Group: "workers", ID: "2"}}
-		for i, member := range r.Members {
-			r.Survey.Clients = append(r.Survey.Clients, clientswitch.Client{ClientID: member.ID, Connections: 1, Members: r.Members[i : i+1]})
-		}
+	simulate(t, func(t *testing.T, w *world) {
+		m, g := w.withGateway()
+		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) {
+			r.Members = []clientswitch.Member{{Group: "workers", ID: "1", Released: true}, {Group: "workers", ID: "2"}}
+			for i, member := range r.Members {
+				r.Survey.Clients = append(r.Survey.Clients, clientswitch.Client{ClientID: member.ID, Connections: 1, Members: r.Members[i : i+1]})
+			}
+		})
+		clients := m.complete(accepting(failover.Promote, status.GroupActive)).Clients
+		require.Equal(t, []string{"rejoins", "may_repeat"}, []string{clients[0].Outcome, clients[1].Outcome})
 	})
-	clients := m.complete(accepting(failover.Promote, status.GroupActive)).Clients
-	require.Equal(t, []string{"rejoins", "may_repeat"}, []string{clients[0].Outcome, clients[1].Outcome})
 }
 
 func TestStandbyWithoutTheGroupProtocolBlocksASwitch(t *testing.T) {
-	w := newWorld(t)
-	w.b = newSite(t, "b", kfake.MaxVersions(kversion.V3_4_0()))
-	m, g := w.withGateway()
-	g.serves(clientswitch.Client{Members: []clientswitch.Member{{Group: group, ID: "m", Protocol: clientswitch.ProtocolConsumer}}})
-	m.refused(status.GroupActive, failover.Promote)
+	simulate(t, func(t *testing.T, w *world) {
+		w.b = w.newSite("b", kfake.MaxVersions(kversion.V3_4_0()))
+		m, g := w.withGateway()
+		g.serves(clientswitch.Client{Members: []clientswitch.Member{{Group: group, ID: "m", Protocol: clientswitch.ProtocolConsumer}}})
+		m.refused(status.GroupActive, failover.Promote)
+	})
 }

@@ -2,17 +2,16 @@ package cutover
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
@@ -23,7 +22,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/simulation"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -32,119 +33,111 @@ const (
 	forward = "default.forward"
 	reverse = "default.reverse"
 
-	group       = "billing"
-	waitTimeout = 90 * time.Second
-	all         = 1 << 30 // the number of records for site.consume
+	group = "billing"
+	all   = 1 << 30 // the number of records for site.consume
 )
 
-// programs is the directory of the binaries under test.
-var programs string
-
-func TestMain(m *testing.M) {
-	kafkatest.Main(testkit.Built{M: m, Programs: []string{"causeway", "worker", "controller"}, Use: func(dir string) { programs = dir }})
-}
-
-// await polls until check succeeds, and fails the test with the last error.
-func await(t *testing.T, check func() error) {
-	t.Helper()
-	deadline, tick := time.Now().Add(waitTimeout), time.Tick(50*time.Millisecond)
-	for err := check(); err != nil; err = check() {
-		require.True(t, time.Now().Before(deadline), err.Error())
-		<-tick
-	}
-}
+// preserveOffsets is a value for world.route. The fillers must not use zstd; see package simulation.
+const preserveOffsets = "preserve_offsets: true\n  target_codecs: [none, gzip, snappy]"
 
 // world is a route from site a to site b.
 type world struct {
-	t    *testing.T
-	a, b *site
-	dir  string
-	// topics is the section route.topics, and extra holds further sections of the configuration file.
+	platform
+
+	t       *testing.T
+	network *simulation.Network // nil in real time
+	a, b    *site
+	// topics is the section route.topics, and extra holds further sections of the configuration file. In all parts of the
+	// file, $DIR is the directory of the platform.
 	topics, extra string
 	route         string // one further line of the section route
 	worker        string // further keys of the section worker
-	source        string // the address of site a, if the next process must not connect directly
 	file          string // if it is set, it replaces the whole configuration file
-	started       int
 }
 
-// runsPrograms makes a test parallel, and skips it in short mode.
-func runsPrograms(t *testing.T) {
+// simulate runs a test on the simulated clock, with two embedded clusters.
+func simulate(t *testing.T, test func(*testing.T, *world)) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("builds and runs the programs")
-	}
-	t.Parallel()
+	simulation.Test(t, func(t *testing.T) {
+		on := newSimulated(t)
+		w := newWorld(t, on)
+		w.network = on.network
+		test(t, w)
+	})
 }
 
-func newWorld(t *testing.T) *world {
+func newWorld(t *testing.T, on platform) *world {
 	t.Helper()
-	runsPrograms(t)
-	w := &world{t: t, a: newSite(t, "a"), b: newSite(t, "b"), dir: t.TempDir(), topics: `include: [".*"]`}
-	w.extra = fmt.Sprintf("offsets: {dir: %q}", filepath.Join(w.dir, "state"))
+	w := &world{platform: on, t: t, topics: `include: [".*"]`, extra: "offsets: {dir: $DIR/state}"}
+	w.a = w.newSite("a")
+	w.b = w.newSite("b")
 	return w
 }
 
-func (w *world) useZooKeeper() {
+// newZooKeeperWorld returns a world of real programs that keep their state in ZooKeeper.
+func newZooKeeperWorld(t *testing.T) *world {
+	t.Helper()
+	w := newWorld(t, newOperatingSystem(t))
 	w.extra = fmt.Sprintf("coordination: {zookeeper: %q, cluster: %s, session_timeout: 6s}\noffsets: {group: %[2]s}",
-		kafkatest.SharedZooKeeper(w.t).Addr(), kafkatest.Name(w.t, "mirror"))
+		kafkatest.SharedZooKeeper(t).Addr(), kafkatest.Name(t, "mirror"))
+	return w
 }
 
 // process is a running program. Its methods use the route Client.Route.
 type process struct {
 	*client.Client
+	stoppable
 
-	t    *testing.T
-	run  *kafkatest.Program
-	base string
+	t        *testing.T
+	platform platform
+	host     string
+	base     string // the URL of the API
 }
 
-func (w *world) configFile() string {
+// memory is worker.memory. In a simulation, that limit applies to the whole test process.
+const memory = "2GiB"
+
+// configFile writes the configuration with further sections to a new file, and returns its path.
+func (w *world) configFile(sections ...string) string {
 	w.t.Helper()
-	w.started++
-	path := filepath.Join(w.dir, fmt.Sprint("config", w.started, ".yaml"))
-	if w.file != "" {
-		require.NoError(w.t, os.WriteFile(path, []byte(w.file), 0o600))
-		return path
-	}
-	require.NoError(w.t, os.WriteFile(path, fmt.Appendf(nil, `route:
+	text := cmp.Or(w.file, fmt.Sprintf(`route:
   source: {name: a, bootstrap: [%s]}
   target: {name: b, bootstrap: [%s]}
   topics: {discover_interval: 1s, %s}
   sync: {groups: {include: [%s], interval: 200ms}}
   %s
-worker: {memory: 128MiB, commit_interval: 10m, %s}
-server: {listen: "127.0.0.1:0"}
+worker: {memory: %s, commit_interval: 10m, %s}
 %s
-`, cmp.Or(w.source, w.a.address), w.b.address, w.topics, group, w.route, w.worker, w.extra), 0o600))
+`, w.a.address, w.b.address, w.topics, group, w.route, memory, w.worker, w.extra))
+	text = strings.Join(append(sections, text), "\n")
+	text = strings.ReplaceAll(text, "$DIR", w.directory())
+
+	path := filepath.Join(w.t.TempDir(), "causeway.yaml")
+	require.NoError(w.t, os.WriteFile(path, []byte(text), 0o600))
 	return path
 }
 
-func (w *world) start(program string, args ...string) *process {
+// start starts a program, and waits until its API responds.
+func (w *world) start(line ...string) *process {
 	w.t.Helper()
-	args = slices.Concat([]string{filepath.Join(programs, program)}, args, []string{"--config", w.configFile()})
-	p := &process{t: w.t, run: kafkatest.NewProgram(fmt.Sprint(program, w.started), w.t.TempDir(), args...)}
-	require.NoError(w.t, p.run.Start())
-	w.t.Cleanup(func() {
-		if require.NoError(w.t, p.run.Kill()); w.t.Failed() {
-			w.t.Log(p.run.Log())
-		}
-	})
-	address := regexp.MustCompile(`(?:api=|UI at )(http://[0-9.]+:[0-9]+)`)
-	await(w.t, func() error {
-		found := address.FindStringSubmatch(p.run.Log())
-		if found == nil {
-			require.True(w.t, p.run.Running())
-			return errors.New("the process has not logged its address")
-		}
-		p.base = found[1]
-		return nil
-	})
-	return p.on(route.DefaultName)
+	address := w.freeAddress()
+	file := w.configFile(fmt.Sprintf("server: {listen: %q}", address))
+	p := &process{t: w.t, platform: w.platform, host: line[0] + "@" + address, base: "http://" + address}
+	p.stoppable = w.launch(p.host, append(line, "--config", file)...)
+
+	p = p.on(route.DefaultName)
+	p.awaitProbe("/healthz")
+	return p
 }
 
 // run starts `causeway run`, by default with a state directory.
 func (w *world) run() *process { return w.start("causeway", "run") }
+
+// verify requires that `causeway verify` finds the topics equal.
+func (w *world) verify(p *process) {
+	w.t.Helper()
+	p.succeed("verify", "--config", w.configFile())
+}
 
 // on returns a client for another route of the process.
 func (p *process) on(name string) *process {
@@ -155,18 +148,38 @@ func (p *process) on(name string) *process {
 	return &other
 }
 
+// ctx returns the context for API requests.
+func (p *process) ctx() context.Context { return p.platform.hostContext(operator) }
+
+// command runs a causeway command against the process.
+func (p *process) command(args ...string) harness.Result {
+	p.t.Helper()
+	return p.platform.causeway(append(args, "--api", p.base)...)
+}
+
+// succeed runs a command once, and returns its standard output. It must exit with 0.
+func (p *process) succeed(args ...string) []byte {
+	p.t.Helper()
+	return []byte(p.command(args...).OK(p.t))
+}
+
+func (p *process) awaitProbe(path string) {
+	p.t.Helper()
+	testkit.Await(p.t, func() error { return p.Send(p.ctx(), http.MethodGet, path, nil, nil) })
+}
+
 // caughtUp waits until the target has all records of the route.
 func (p *process) caughtUp() {
 	p.t.Helper()
-	await(p.t, func() error { return p.wait("") })
+	testkit.Await(p.t, func() error { return p.wait("") })
 }
 
 func (p *process) wait(topic string) error {
-	return p.Get(p.t.Context(), "/api/v1/wait", url.Values{"topic": {topic}, "timeout": {"1s"}}, nil)
+	return p.Get(p.ctx(), "/api/v1/wait", url.Values{"topic": {topic}, "timeout": {"1s"}}, nil)
 }
 
 func (p *process) post(path string, body any) error {
-	return p.Send(p.t.Context(), http.MethodPost, "/api/v1/"+path, body, nil)
+	return p.Send(p.ctx(), http.MethodPost, "/api/v1/"+path, body, nil)
 }
 
 // request is failover.Request without its embedded struct, which would make each literal long.
@@ -181,8 +194,8 @@ type request struct {
 // request sends a request, and repeats it while the API is unavailable.
 func (p *process) request(req request) (plan failover.Plan, err error) {
 	p.t.Helper()
-	await(p.t, func() error {
-		plan, err = p.StartCutover(p.t.Context(), failover.Request{
+	testkit.Await(p.t, func() error {
+		plan, err = p.StartCutover(p.ctx(), failover.Request{
 			Options: failover.Options{Kind: req.Kind, Accept: req.Accept, Reverse: req.Reverse, Rebuild: req.Rebuild},
 			Topics:  req.Topics, TimeoutSeconds: req.TimeoutSeconds, DryRun: req.DryRun,
 		})
@@ -194,20 +207,35 @@ func (p *process) request(req request) (plan failover.Plan, err error) {
 	return plan, err
 }
 
+// awaitPlan waits until a plan satisfies a condition, and returns that version of the plan.
+func (p *process) awaitPlan(id string, ok func(*failover.Plan) bool) (plan failover.Plan) {
+	p.t.Helper()
+	testkit.Await(p.t, func() (err error) {
+		plan, err = p.Cutover(p.ctx(), id)
+		if err == nil && !ok(&plan) {
+			err = fmt.Errorf("the plan is %+v", plan)
+		}
+		return err
+	})
+	return plan
+}
+
+// awaitBlocker waits until a running plan waits because of a blocker.
+func (p *process) awaitBlocker(plan failover.Plan, code status.Code) {
+	p.t.Helper()
+	p.awaitPlan(plan.ID, func(now *failover.Plan) bool {
+		require.False(p.t, now.State.Finished(), now.Reason)
+		return slices.Contains(codes(now.Blockers), code)
+	})
+}
+
 // finish waits for the end of a plan.
 func (p *process) finish(plan failover.Plan) failover.Plan {
 	p.t.Helper()
-	await(p.t, func() error {
-		if plan.State.Finished() {
-			return nil
-		}
-		next, err := p.Cutover(p.t.Context(), plan.ID)
-		if err == nil {
-			plan = next
-		}
-		return errors.Join(err, fmt.Errorf("the plan is not finished: %+v", plan))
-	})
-	return plan
+	if plan.State.Finished() {
+		return plan
+	}
+	return p.awaitPlan(plan.ID, func(now *failover.Plan) bool { return now.State.Finished() })
 }
 
 // do runs a cutover without options, and requires it to succeed.
@@ -225,7 +253,7 @@ func (p *process) complete(req request) failover.Plan {
 // begin starts a cutover, and requires that it is not refused.
 func (p *process) begin(req request) (plan failover.Plan) {
 	p.t.Helper()
-	await(p.t, func() (err error) { // a client fails for a moment after its cluster has come back
+	testkit.Await(p.t, func() (err error) { // a client fails for a moment after its cluster has come back
 		if plan, err = p.request(req); codeOf(err) != string(status.SourceUnreachable) {
 			require.NoError(p.t, err)
 		}
@@ -277,14 +305,14 @@ func (p *process) refuses(code status.Code, req request) {
 	p.t.Helper()
 	dryRun := req
 	dryRun.DryRun = true
-	await(p.t, func() error {
+	testkit.Await(p.t, func() error {
 		plan, err := p.request(dryRun)
 		if err == nil && (len(plan.Blockers) == 0 || plan.Blockers[0].Code != code) {
 			err = fmt.Errorf("the blockers are %+v instead of %s", plan.Blockers, code)
 		}
 		return err
 	})
-	await(p.t, func() error { // a client fails for a moment after its cluster has come back
+	testkit.Await(p.t, func() error { // a client fails for a moment after its cluster has come back
 		_, err := p.request(req)
 		if codeOf(err) == string(status.SourceUnreachable) && code != status.SourceUnreachable {
 			return err
@@ -301,20 +329,28 @@ func codes(findings []failover.Finding) (all []status.Code) {
 	return all
 }
 
+// awaitVerdict waits until the status of a route satisfies a condition, and returns that status.
+func (p *process) awaitVerdict(name string, ok func(*api.Status) bool) (s api.Status) {
+	p.t.Helper()
+	testkit.Await(p.t, func() error {
+		s = api.Status{}
+		err := p.ForRoute(name).Get(p.ctx(), "/api/v1/status", nil, &s)
+		if err == nil && !ok(&s) {
+			err = fmt.Errorf("unexpected status of route %s at %s: %+v", name, p.host, s)
+		}
+		return err
+	})
+	return s
+}
+
 // awaitStatus waits until the route has a state, a number of promoted partitions, and exactly the given warnings and
 // errors. It returns that status.
 func (p *process) awaitStatus(state status.State, promoted int, problems ...status.Code) status.Route {
 	p.t.Helper()
-	var s api.Status
-	await(p.t, func() error {
-		s = api.Status{}
-		err := p.Get(p.t.Context(), "/api/v1/status", nil, &s)
-		r := &s.Route
-		found := conditionCodes(slices.DeleteFunc(slices.Clone(r.Conditions), func(c status.Condition) bool { return c.Severity == status.Info }))
-		if err == nil && (r.State != state || r.Partitions[status.StatePromoted] != promoted || !slices.Equal(found, problems)) {
-			err = fmt.Errorf("the status is %+v", r)
-		}
-		return err
+	isInfo := func(c status.Condition) bool { return c.Severity == status.Info }
+	s := p.awaitVerdict(p.Route, func(s *api.Status) bool {
+		found := conditionCodes(slices.DeleteFunc(slices.Clone(s.Route.Conditions), isInfo))
+		return s.Route.State == state && s.Route.Partitions[status.StatePromoted] == promoted && slices.Equal(found, problems)
 	})
 	require.Equal(p.t, len(problems) == 0, s.Route.Healthy)
 	return s.Route
@@ -329,7 +365,7 @@ func conditionCodes(conditions []status.Condition) (all []status.Code) {
 
 func (p *process) count(kind events.Type) (n int) {
 	p.t.Helper()
-	found, err := client.All[events.Counted](p.t.Context(), p.Client, "/api/v1/events", url.Values{"type": {string(kind)}})
+	found, err := client.All[events.Counted](p.ctx(), p.Client, "/api/v1/events", url.Values{"type": {string(kind)}})
 	require.NoError(p.t, err)
 	for i := range found {
 		n += found[i].Count
@@ -339,33 +375,17 @@ func (p *process) count(kind events.Type) (n int) {
 
 func (p *process) awaitEvent(kind events.Type) {
 	p.t.Helper()
-	await(p.t, func() error {
-		if p.count(kind) == 0 {
-			return fmt.Errorf("no event %s", kind)
-		}
-		return nil
-	})
-}
-
-// awaitSync waits until the group's offset on a site has a value.
-func awaitSync(s *site, topic string, want int64) {
-	s.t.Helper()
-	await(s.t, func() error {
-		if got := s.committed(topic); got != want {
-			return fmt.Errorf("the group is at offset %d of topic %s on site %s instead of %d", got, topic, s.name, want)
-		}
-		return nil
-	})
+	testkit.AwaitTrue(p.t, func() bool { return p.count(kind) > 0 }, "no event %s", kind)
 }
 
 // stranded returns the values of the records in the known gaps of a topic.
 func (p *process) stranded(topic string) (values []string) {
 	p.t.Helper()
-	await(p.t, func() error {
+	testkit.Await(p.t, func() error {
 		values = nil
-		gaps, err := p.Gaps(p.t.Context())
+		gaps, err := p.Gaps(p.ctx())
 		for _, g := range slices.DeleteFunc(gaps, func(g failover.Gap) bool { return g.Topic != topic }) {
-			err = errors.Join(err, p.GapRecords(p.t.Context(), g, func(page failover.GapPage) error {
+			err = errors.Join(err, p.GapRecords(p.ctx(), g, func(page failover.GapPage) error {
 				for _, r := range page.Records {
 					values = append(values, string(r.Value))
 				}
@@ -379,7 +399,7 @@ func (p *process) stranded(topic string) (values []string) {
 
 func (p *process) gaps() []failover.Gap {
 	p.t.Helper()
-	gaps, err := p.Gaps(p.t.Context())
+	gaps, err := p.Gaps(p.ctx())
 	require.NoError(p.t, err)
 	return gaps
 }
@@ -387,8 +407,8 @@ func (p *process) gaps() []failover.Gap {
 // awaitProblems waits until exactly the given conditions limit the readiness for a failover. Without any, the route is ready.
 func (p *process) awaitProblems(want ...status.Code) {
 	p.t.Helper()
-	await(p.t, func() error {
-		r, err := p.Readiness(p.t.Context(), nil)
+	testkit.Await(p.t, func() error {
+		r, err := p.Readiness(p.ctx(), nil)
 		if err == nil && (r.Ready != (len(want) == 0) || !slices.Equal(conditionCodes(r.Problems), want)) {
 			err = fmt.Errorf("the route is %q with the problems %+v instead of %v", r.Failover, r.Problems, want)
 		}
@@ -399,9 +419,9 @@ func (p *process) awaitProblems(want ...status.Code) {
 // awaitRoutes waits until the process lists exactly the given directions, each as "LABEL SOURCE>TARGET".
 func (p *process) awaitRoutes(want ...string) (list api.RouteList) {
 	p.t.Helper()
-	await(p.t, func() error {
+	testkit.Await(p.t, func() error {
 		list = api.RouteList{}
-		err := p.ForRoute("").Get(p.t.Context(), "/api/v1/routes", nil, &list)
+		err := p.ForRoute("").Get(p.ctx(), "/api/v1/routes", nil, &list)
 		var got []string
 		for i := range list.Routes {
 			got = append(got, fmt.Sprintf("%s %s>%s", list.Routes[i].Label, list.Routes[i].Source, list.Routes[i].Target))

@@ -1,9 +1,6 @@
 package cutover
 
 import (
-	"fmt"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"testing"
 
@@ -19,116 +16,109 @@ import (
 
 // An operator who reads "done" moves the applications, so the report of an earlier trip must not be the response.
 func TestCutoverInTheWrongDirectionIsNotReportedAsDone(t *testing.T) {
-	w := newWorld(t)
-	w.a.create("orders", 1)
-	written := w.a.produce("orders", 2)
-	m := w.run()
-	m.caughtUp()
-	m.do(failover.Promote)
-	written = append(written, w.b.produce("orders", 2)...)
-	out, err := w.cli(m, "verify")
-	require.NoError(t, err, out)
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		written := w.a.produce("orders", 2)
+		m := w.run()
+		m.caughtUp()
+		m.do(failover.Promote)
+		written = append(written, w.b.produce("orders", 2)...)
+		w.verify(m)
 
-	m.do(failover.Failback)
-	w.a.await("orders", written)
-	out, err = w.cli(m, "verify")
-	require.NoError(t, err, out)
-	old := m.on(forward)
-	old.refused(status.RouteConflict, failover.Promote)
+		m.do(failover.Failback)
+		w.a.AwaitValues("orders", written)
+		w.verify(m)
+		old := m.on(forward)
+		old.refused(status.RouteConflict, failover.Promote)
 
-	m.do(failover.Promote)
-	m.awaitStatus(status.StatePromoted, 1, status.FailedOver)
-	w.a.produce("orders", 2) // no direction mirrors these records
-	for _, kind := range []failover.Kind{failover.Promote, failover.Failover, failover.Failback} {
-		old.refused(status.RouteConflict, kind)
-	}
-}
-
-// cli runs a command that reads the configuration file, and returns its output.
-func (w *world) cli(m *process, command string) (string, error) {
-	out, err := exec.CommandContext(w.t.Context(), filepath.Join(programs, "causeway"), command, "--config", w.configFile(), "--api", m.base).CombinedOutput()
-	return string(out), err
+		m.do(failover.Promote)
+		m.awaitStatus(status.StatePromoted, 1, status.FailedOver)
+		w.a.produce("orders", 2) // no direction mirrors these records
+		for _, kind := range []failover.Kind{failover.Promote, failover.Failover, failover.Failback} {
+			old.refused(status.RouteConflict, kind)
+		}
+	})
 }
 
 func TestPromoteIncludesATopicThatIsCreatedWhileItWaits(t *testing.T) {
-	w := newWorld(t)
-	w.a.create("orders", 1)
-	m := w.run()
-	m.caughtUp()
-	stop := w.a.keepProducing("orders")
-	plan, err := m.request(request{Kind: failover.Promote, Topics: []string{"orders.*"}})
-	require.NoError(t, err)
-	w.a.create("orders-eu", 1)
-	w.a.create("other", 1)
-	written := w.a.produce("orders-eu", 2)
-	stop()
-	require.Equal(t, []string{"orders", "orders-eu"}, m.finish(plan).Topics)
-	require.Equal(t, written, w.b.values("orders-eu"))
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		m := w.run()
+		m.caughtUp()
+		stop := w.a.keepProducing("orders")
+		plan, err := m.request(request{Kind: failover.Promote, Topics: []string{"orders.*"}})
+		require.NoError(t, err)
+		w.a.create("orders-eu", 1)
+		w.a.create("other", 1)
+		written := w.a.produce("orders-eu", 2)
+		stop()
+		require.Equal(t, []string{"orders", "orders-eu"}, m.finish(plan).Topics)
+		require.Equal(t, written, w.b.Values("orders-eu"))
+	})
 }
 
 func TestCutoversReportRecordsThatWereWrittenToTheTargetTooEarly(t *testing.T) {
-	w := newWorld(t)
-	w.a.create("orders", 1)
-	m := w.run()
-	written := w.a.produce("orders", 2)
-	w.b.await("orders", written)
-	early := w.b.produce("orders", 3)
-	w.b.await("orders", slices.Concat(written, early, w.a.produce("orders", 1)))
-	require.Contains(t, codes(m.do(failover.Promote).Warnings), status.KnownGaps)
-	require.Contains(t, codes(m.do(failover.Failback).Warnings), status.KnownGaps)
-	require.Equal(t, early, m.stranded("orders"))
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		m := w.run()
+		written := w.a.produce("orders", 2)
+		w.b.AwaitValues("orders", written)
+		early := w.b.produce("orders", 3)
+		w.b.AwaitValues("orders", slices.Concat(written, early, w.a.produce("orders", 1)))
+		require.Contains(t, codes(m.do(failover.Promote).Warnings), status.KnownGaps)
+		require.Contains(t, codes(m.do(failover.Failback).Warnings), status.KnownGaps)
+		require.Equal(t, early, m.stranded("orders"))
+	})
 }
 
 // A partition cannot start without the source, so its spill files are not sent. The killed worker cannot confirm its stop.
 func TestFailoverReportsUnsentSpillFilesAndAMissingFence(t *testing.T) {
-	w := newWorld(t)
-	w.worker = fmt.Sprintf("spill: {dir: %q, max_bytes: 1GiB, overflow_timeout: 200ms}", filepath.Join(w.dir, "spill"))
-	w.a.create("orders", 1)
-	w.a.produce("orders", 2)
-	m := w.run()
-	m.caughtUp()
-	w.b.down.Store(true)
-	await(t, func() error {
-		w.a.produce("orders", 1)
-		var s api.Status
-		err := m.Get(t.Context(), "/api/v1/status", nil, &s)
-		if err == nil && s.Route.SpilledBytes == 0 {
-			err = fmt.Errorf("the status is %+v", s.Route)
-		}
-		return err
+	simulate(t, func(t *testing.T, w *world) {
+		w.worker = "spill: {dir: $DIR/spill, max_bytes: 1GiB, overflow_timeout: 200ms}"
+		w.a.create("orders", 1)
+		w.a.produce("orders", 2)
+		m := w.run()
+		m.caughtUp()
+		w.b.lose()
+		m.awaitVerdict(m.Route, func(s *api.Status) bool {
+			w.a.produce("orders", 1)
+			return s.Route.SpilledBytes > 0
+		})
+		m.Kill()
+		w.a.lose()
+		w.b.restore()
+		w.b.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.WriteTxnMarkers}, Err: kerr.ClusterAuthorizationFailed, Count: -1})
+		require.Subset(t, codes(w.run().do(failover.Failover).Warnings), []status.Code{status.RecordsMissing, status.FenceUnavailable})
 	})
-	require.NoError(t, m.run.Kill())
-	w.a.down.Store(true)
-	w.b.down.Store(false)
-	w.b.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.WriteTxnMarkers}, Err: kerr.ClusterAuthorizationFailed, Count: -1})
-	require.Subset(t, codes(w.run().do(failover.Failover).Warnings), []status.Code{status.RecordsMissing, status.FenceUnavailable})
 }
 
 func TestUndoResumesMirroringAfterAFalseAlarm(t *testing.T) {
-	w := newWorld(t)
-	w.a.create("orders", 1)
-	written := w.a.transact("orders")
-	m := w.run()
-	m.failOverEarly()
-	written = append(written, w.a.transact("orders")...) // the clients have not moved
-	read := w.a.consume("orders", 8)
-	require.Len(t, m.gaps(), 1)
-	m.do(failover.Undo)
-	w.a.create("new", 1)
-	w.b.await("new", w.a.produce("new", 1))
-	w.b.await("orders", written)
-	m.awaitProblems()
-	require.Empty(t, m.gaps())
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		written := w.a.transact("orders")
+		m := w.run()
+		m.failOverEarly()
+		written = append(written, w.a.transact("orders")...) // the clients have not moved
+		read := w.a.consume("orders", 8)
+		require.Len(t, m.gaps(), 1)
+		m.do(failover.Undo)
+		w.a.create("new", 1)
+		w.b.AwaitValues("new", w.a.produce("new", 1))
+		w.b.AwaitValues("orders", written)
+		m.awaitProblems()
+		require.Empty(t, m.gaps())
 
-	m.failOverEarly()
-	require.Equal(t, written, append(read, w.b.consume("orders", all)...))
-	w.b.produce("orders", 1)
-	m.refused(status.TargetWritten, failover.Undo)
+		m.failOverEarly()
+		require.Equal(t, written, append(read, w.b.consume("orders", all)...))
+		w.b.produce("orders", 1)
+		m.refused(status.TargetWritten, failover.Undo)
+	})
 }
 
 func TestRoundTripWithAtLeastOnceDelivery(t *testing.T) {
-	w := newWorld(t)
-	w.route = "delivery: at-least-once"
-	w.createTopics()
-	roundTrips(w, w.run(), sameName, 2)
+	simulate(t, func(t *testing.T, w *world) {
+		w.route = "delivery: at-least-once"
+		w.createTopics()
+		roundTrips(w, w.run(), sameName, 2)
+	})
 }

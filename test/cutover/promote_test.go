@@ -1,17 +1,12 @@
 package cutover
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
-	"net/netip"
-	"os/exec"
 	"path/filepath"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/controller"
@@ -20,140 +15,143 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/coordinationtest"
-	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/simulation"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
-	w := newWorld(t)
-	w.topics = `include: [orders, other]`
-	w.a.create("orders", 2)
-	w.a.create("other", 1)
-	written := w.a.transact("orders")
-	read := w.a.consume("orders", 4)
-	m := w.run()
-	m.caughtUp()
-	var backup controller.Saved
-	require.NoError(t, m.Get(t.Context(), "/api/v1/backup", nil, &backup))
+	simulate(t, func(t *testing.T, w *world) {
+		w.topics = `include: [orders, other]`
+		w.a.create("orders", 2)
+		w.a.create("other", 1)
+		written := w.a.transact("orders")
+		read := w.a.consume("orders", 4)
+		m := w.run()
+		m.caughtUp()
+		var backup controller.Saved
+		require.NoError(t, m.Get(m.ctx(), "/api/v1/backup", nil, &backup))
 
-	dry, err := m.request(request{Kind: failover.Promote, Topics: []string{"ord.*"}, DryRun: true})
-	require.NoError(t, err)
-	require.Equal(t, failover.Planned, dry.State)
-	m.awaitStatus(status.StateMirroring, 0)
-	plan := m.do(failover.Promote, "ord.*")
-	require.Equal(t, []failover.Partition{
-		{Topic: "orders", TargetTopic: "orders", SourceOffset: 12, TargetOffset: 6, SourceEnd: 12},
-		{Topic: "orders", Partition: 1, TargetTopic: "orders", TargetPartition: 1},
-	}, plan.Partitions)
-	require.Equal(t, plan.Partitions, dry.Partitions)
-	require.Equal(t, failover.Totals{Topics: 1, Partitions: 2, Groups: 1, ExactGroups: 1}, plan.Totals)
-	require.Empty(t, plan.Warnings)
-	require.Equal(t, written, append(read, w.b.consume("orders", all)...))
-	require.Equal(t, plan, m.do(failover.Promote, "orders"), "the second command does nothing")
-	require.Equal(t, 1, m.count(events.TopicPromoted))
-	m.awaitStatus(status.StateDegraded, 2, status.FailedOver)
-	m.caughtUp()
-	await(t, func() error { return m.wait("orders") })
-	m.requireNoSurprise()
+		dry, err := m.request(request{Kind: failover.Promote, Topics: []string{"ord.*"}, DryRun: true})
+		require.NoError(t, err)
+		require.Equal(t, failover.Planned, dry.State)
+		m.awaitStatus(status.StateMirroring, 0)
+		plan := m.do(failover.Promote, "ord.*")
+		require.Equal(t, []failover.Partition{
+			{Topic: "orders", TargetTopic: "orders", SourceOffset: 12, TargetOffset: 6, SourceEnd: 12},
+			{Topic: "orders", Partition: 1, TargetTopic: "orders", TargetPartition: 1},
+		}, plan.Partitions)
+		require.Equal(t, plan.Partitions, dry.Partitions)
+		require.Equal(t, failover.Totals{Topics: 1, Partitions: 2, Groups: 1, ExactGroups: 1}, plan.Totals)
+		require.Empty(t, plan.Warnings)
+		require.Equal(t, written, append(read, w.b.consume("orders", all)...))
+		require.Equal(t, plan, m.do(failover.Promote, "orders"), "the second command does nothing")
+		require.Equal(t, 1, m.count(events.TopicPromoted))
+		m.awaitStatus(status.StateDegraded, 2, status.FailedOver)
+		m.caughtUp()
+		testkit.Await(t, func() error { return m.wait("orders") })
+		m.requireNoSurprise()
 
-	require.Equal(t, "invalid", codeOf(m.post("topics", map[string]string{"topic": "orders"})))
-	require.Equal(t, "invalid", codeOf(m.post("topics/orders/resume", nil)))
-	require.NoError(t, m.post("restore", backup))
-	late := w.a.produce("orders", 2)
-	m.awaitEvent(events.SourceWrittenAfterCutover)
-	require.Error(t, m.wait("orders"), "the target lacks records")
-	require.Equal(t, late, m.stranded("orders"))
+		require.Equal(t, "invalid", codeOf(m.post("topics", map[string]string{"topic": "orders"})))
+		require.Equal(t, "invalid", codeOf(m.post("topics/orders/resume", nil)))
+		require.NoError(t, m.post("restore", backup))
+		late := w.a.produce("orders", 2)
+		m.awaitEvent(events.SourceWrittenAfterCutover)
+		require.Error(t, m.wait("orders"), "the target lacks records")
+		require.Equal(t, late, m.stranded("orders"))
 
-	// The exclusion is lost, and the state moves to another backend.
-	require.NoError(t, m.run.Stop())
-	state := coordinationtest.OpenStore(t, filepath.Join(w.dir, "state"))
-	require.NoError(t, state.Update(t.Context(), []string{"routes/default/excluded/orders"}, func(string, []byte) ([]byte, error) { return nil, nil }))
-	require.NoError(t, state.Close())
-	from := w.configFile()
-	w.extra = "coordination: {backend: kafka}"
-	out, err := exec.CommandContext(t.Context(), filepath.Join(programs, "causeway"), "state", "migrate", "--from", from, "--to", w.configFile()).CombinedOutput()
-	require.NoError(t, err, string(out))
-	m = w.start("causeway", "run")
-	w.b.await("other", w.a.produce("other", 1))
-	m.awaitStatus(status.StateDegraded, 2, status.SourceWrittenAfterCutover, status.FailedOver, status.StrandedRecords)
-	require.Equal(t, written, w.b.values("orders"))
-	require.Error(t, m.wait("orders"))
-	again := m.do(failover.Promote, "orders")
-	require.Equal(t, plan.Partitions, again.Partitions)
-	require.Equal(t, []status.Code{status.SourceWrittenAfterCutover}, codes(again.Warnings))
+		// The exclusion is lost, and the state moves to another backend.
+		m.Stop()
+		state := coordinationtest.OpenStore(t, filepath.Join(w.directory(), "state"))
+		require.NoError(t, state.Update(t.Context(), []string{"routes/default/excluded/orders"}, func(string, []byte) ([]byte, error) { return nil, nil }))
+		require.NoError(t, state.Close())
+		from := w.configFile()
+		w.extra = "coordination: {backend: kafka}"
+		w.causeway("state", "migrate", "--from", from, "--to", w.configFile()).OK(t)
+		m = w.run()
+		w.b.AwaitValues("other", w.a.produce("other", 1))
+		m.awaitStatus(status.StateDegraded, 2, status.SourceWrittenAfterCutover, status.FailedOver, status.StrandedRecords)
+		require.Equal(t, written, w.b.Values("orders"))
+		require.Error(t, m.wait("orders"))
+		again := m.do(failover.Promote, "orders")
+		require.Equal(t, plan.Partitions, again.Partitions)
+		require.Equal(t, []status.Code{status.SourceWrittenAfterCutover}, codes(again.Warnings))
+	})
 }
 
 func TestPromoteTimesOutWhileProducersWrite(t *testing.T) {
-	w := newWorld(t)
-	w.a.create("orders", 2)
-	m := w.run()
-	m.caughtUp()
-	stop := w.a.keepProducing("orders")
-	plan, err := m.request(request{Kind: failover.Promote, TimeoutSeconds: 3})
-	require.NoError(t, err)
-	plan = m.finish(plan)
-	require.Equal(t, failover.TimedOut, plan.State)
-	require.Equal(t, status.SourceStillWritten, plan.Blockers[0].Code)
-	require.Equal(t, []string{"orders-0"}, plan.Blockers[0].Subjects)
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 2)
+		m := w.run()
+		m.caughtUp()
+		stop := w.a.keepProducing("orders")
+		plan, err := m.request(request{Kind: failover.Promote, TimeoutSeconds: 3})
+		require.NoError(t, err)
+		plan = m.finish(plan)
+		require.Equal(t, failover.TimedOut, plan.State)
+		require.Equal(t, status.SourceStillWritten, plan.Blockers[0].Code)
+		require.Equal(t, []string{"orders-0"}, plan.Blockers[0].Subjects)
 
-	plan, err = m.request(request{Kind: failover.Promote})
-	require.NoError(t, err)
-	again, err := m.request(request{Kind: failover.Promote})
-	require.NoError(t, err)
-	require.Equal(t, plan.ID, again.ID)
-	plan, err = m.CancelCutover(t.Context(), plan.ID)
-	require.NoError(t, err)
-	require.Equal(t, failover.Canceled, plan.State)
-	stop()
-	w.a.produce("orders", 1)
-	w.b.await("orders", w.a.values("orders"))
-	m.awaitStatus(status.StateMirroring, 0)
+		plan, err = m.request(request{Kind: failover.Promote})
+		require.NoError(t, err)
+		again, err := m.request(request{Kind: failover.Promote})
+		require.NoError(t, err)
+		require.Equal(t, plan.ID, again.ID)
+		plan, err = m.CancelCutover(m.ctx(), plan.ID)
+		require.NoError(t, err)
+		require.Equal(t, failover.Canceled, plan.State)
+		stop()
+		w.a.produce("orders", 1)
+		w.b.AwaitValues("orders", w.a.Values("orders"))
+		m.awaitStatus(status.StateMirroring, 0)
+	})
 }
 
 func TestUnsafeCutoversAreRefused(t *testing.T) {
-	w := newWorld(t)
-	for _, topic := range []string{"open", "paused", "halted", "fine"} {
-		w.a.create(topic, 1)
-		w.a.produce(topic, 1)
-	}
-	m := w.run()
-	m.caughtUp()
-	_, err := m.request(request{Kind: failover.Promote, Topics: []string{"fine", "tpyo"}})
-	require.Equal(t, "invalid", codeOf(err))
-	m.refused(status.SourceReachable, failover.Failover, "fine")
-	m.refused(status.NotPromoted, failover.Failback)
-	w.a.begin("open", 1)
-	m.refused(status.OpenTransaction, failover.Promote, "open")
-	require.NoError(t, m.post("topics/paused/pause", nil))
-	awaitState(m, "paused", status.StatePaused)
-	unmirrored := w.a.produce("paused", 1)
-	m.refused(status.PartitionPaused, failover.Promote, "paused")
-	_, err = w.b.admin.DeleteTopic(t.Context(), "halted")
-	require.NoError(t, err)
-	w.b.create("halted", 1)
-	w.a.produce("halted", 1)
-	m.refused(status.PartitionHalted, failover.Promote, "halted")
+	simulate(t, func(t *testing.T, w *world) {
+		for _, topic := range []string{"open", "paused", "halted", "fine"} {
+			w.a.create(topic, 1)
+			w.a.produce(topic, 1)
+		}
+		m := w.run()
+		m.caughtUp()
+		_, err := m.request(request{Kind: failover.Promote, Topics: []string{"fine", "tpyo"}})
+		require.Equal(t, "invalid", codeOf(err))
+		m.refused(status.SourceReachable, failover.Failover, "fine")
+		m.refused(status.NotPromoted, failover.Failback)
+		w.a.begin("open", 1)
+		m.refused(status.OpenTransaction, failover.Promote, "open")
+		require.NoError(t, m.post("topics/paused/pause", nil))
+		awaitState(m, "paused", status.StatePaused)
+		unmirrored := w.a.produce("paused", 1)
+		m.refused(status.PartitionPaused, failover.Promote, "paused")
+		_, err = w.b.Admin.DeleteTopic(t.Context(), "halted")
+		require.NoError(t, err)
+		w.b.create("halted", 1)
+		w.a.produce("halted", 1)
+		m.refused(status.PartitionHalted, failover.Promote, "halted")
 
-	plan, err := m.request(request{Kind: failover.Failover, Topics: []string{"paused"}, Accept: []status.Code{status.SourceReachable}})
-	require.NoError(t, err)
-	plan = m.finish(plan)
-	require.EqualValues(t, 1, plan.Totals.Missing)
-	require.Contains(t, codes(plan.Warnings), status.StrandedRecords)
-	require.Equal(t, unmirrored, m.stranded("paused"))
+		plan, err := m.request(request{Kind: failover.Failover, Topics: []string{"paused"}, Accept: []status.Code{status.SourceReachable}})
+		require.NoError(t, err)
+		plan = m.finish(plan)
+		require.EqualValues(t, 1, plan.Totals.Missing)
+		require.Contains(t, codes(plan.Warnings), status.StrandedRecords)
+		require.Equal(t, unmirrored, m.stranded("paused"))
 
-	w.a.down.Store(true)
-	m.refused(status.SourceUnreachable, failover.Promote, "fine")
-	m.refused(status.SourceUnreachable, failover.Failback, "paused")
-	w.a.down.Store(false)
-	await(t, func() error { _, err := w.a.admin.DeleteTopic(t.Context(), "paused"); return err })
-	w.a.create("paused", 1)
-	m.refused(status.TopicRecreated, failover.Failback, "paused")
+		w.a.lose()
+		m.refused(status.SourceUnreachable, failover.Promote, "fine")
+		m.refused(status.SourceUnreachable, failover.Failback, "paused")
+		w.a.restore()
+		testkit.Await(t, func() error { _, err := w.a.Admin.DeleteTopic(t.Context(), "paused"); return err })
+		w.a.create("paused", 1)
+		m.refused(status.TopicRecreated, failover.Failback, "paused")
+	})
 }
 
 func awaitState(p *process, topic string, state status.State) {
 	p.t.Helper()
-	await(p.t, func() error {
+	testkit.Await(p.t, func() error {
 		var got api.Topic
-		err := p.Get(p.t.Context(), "/api/v1/topics/"+topic, nil, &got)
+		err := p.Get(p.ctx(), "/api/v1/topics/"+topic, nil, &got)
 		if err == nil && got.States[state] != got.PartitionCount {
 			err = fmt.Errorf("topic %s has the states %v", topic, got.States)
 		}
@@ -162,22 +160,22 @@ func awaitState(p *process, topic string, state status.State) {
 }
 
 func TestPromoteWaitsForAGroupThatIsStillReading(t *testing.T) {
-	checkPromoteWaitsForAGroup(t, "")
+	simulate(t, checkPromoteWaitsForAGroup)
 }
 
 // The target ends with a marker too, which the group never reads.
 func TestPromoteWithIdenticalOffsetsWaitsOnlyForUnreadRecords(t *testing.T) {
-	checkPromoteWaitsForAGroup(t, "preserve_offsets: true")
+	simulate(t, func(t *testing.T, w *world) {
+		w.route = preserveOffsets
+		checkPromoteWaitsForAGroup(t, w)
+	})
 }
 
-func checkPromoteWaitsForAGroup(t *testing.T, setting string) {
-	t.Helper()
-	w := newWorld(t)
-	w.route = setting
+func checkPromoteWaitsForAGroup(t *testing.T, w *world) {
 	w.a.create("orders", 1)
 	w.a.transact("orders")
 	w.a.consume("orders", 1)
-	consumer := w.a.connect(kgo.ConsumerGroup(group), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit(), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	consumer := w.a.Connect(kgo.ConsumerGroup(group), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit(), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	var records []*kgo.Record
 	for len(records) < 5 {
 		records = append(records, consumer.PollFetches(t.Context()).Records()...)
@@ -186,162 +184,144 @@ func checkPromoteWaitsForAGroup(t *testing.T, setting string) {
 	m.caughtUp()
 	plan, err := m.request(request{Kind: failover.Promote})
 	require.NoError(t, err)
-	await(t, func() error {
-		now, err := m.Cutover(t.Context(), plan.ID)
-		if err == nil && !slices.Contains(codes(now.Blockers), status.GroupActive) {
-			err = fmt.Errorf("the plan is %+v", now)
-		}
-		return err
-	})
+	m.awaitBlocker(plan, status.GroupActive)
 	require.NoError(t, consumer.CommitRecords(t.Context(), records...))
 	require.Equal(t, failover.Done, m.finish(plan).State)
 	require.Empty(t, w.b.consume("orders", all))
 	m.awaitStatus(status.StatePromoted, 1, status.FailedOver)
-	require.Error(t, m.Send(t.Context(), http.MethodGet, "/readyz", nil, nil))
+	require.Error(t, m.Send(m.ctx(), http.MethodGet, "/readyz", nil, nil))
 	m.caughtUp()
 }
 
 func TestReadinessShowsWhatAFailoverWouldLose(t *testing.T) {
-	w := newWorld(t)
-	w.a.create("orders", 1)
-	w.a.produce("orders", 5)
-	w.a.consume("orders", 2)
-	m := w.run()
-	awaitReadiness := func(ok func(r *failover.Readiness) bool) (r failover.Readiness) {
-		await(t, func() (err error) {
-			if r, err = m.Readiness(t.Context(), nil); err == nil && !ok(&r) {
-				err = fmt.Errorf("the readiness is %+v", r)
-			}
-			return err
-		})
-		return r
-	}
-	awaitReadiness(func(r *failover.Readiness) bool {
-		return r.Failover == status.Ready && r.Ready && r.FailoverPossible && r.RecoveryPointRecords == 0 && r.RecoveryPointSeconds == 0 && r.Totals.ExactGroups == 1
-	})
-	require.NoError(t, m.post("topics/orders/pause", nil))
-	awaitState(m, "orders", status.StatePaused)
-	w.a.produce("orders", 3)
-	w.a.consume("orders", all)
-	r := awaitReadiness(func(r *failover.Readiness) bool { return len(r.Groups) == 1 && r.RecoveryPointSeconds > 0 })
-	require.EqualValues(t, 3, r.RecoveryPointRecords)
-	require.Equal(t, status.NotReady, r.Failover)
-	require.Contains(t, conditionCodes(r.Problems), status.PartitionPaused)
-	await(t, func() error { // the readiness reads the source itself, and the failover knows only what the worker has seen
-		var s api.Status
-		if err := m.Get(t.Context(), "/api/v1/status", nil, &s); err != nil || s.Route.LagRecords != 3 {
-			return errors.Join(err, fmt.Errorf("the lag is %d", s.Route.LagRecords))
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		w.a.produce("orders", 5)
+		w.a.consume("orders", 2)
+		m := w.run()
+		awaitReadiness := func(ok func(r *failover.Readiness) bool) (r failover.Readiness) {
+			testkit.Await(t, func() (err error) {
+				if r, err = m.Readiness(m.ctx(), nil); err == nil && !ok(&r) {
+					err = fmt.Errorf("the readiness is %+v", r)
+				}
+				return err
+			})
+			return r
 		}
-		return nil
+		awaitReadiness(func(r *failover.Readiness) bool {
+			return r.Failover == status.Ready && r.Ready && r.FailoverPossible && r.RecoveryPointRecords == 0 && r.RecoveryPointSeconds == 0 && r.Totals.ExactGroups == 1
+		})
+		require.NoError(t, m.post("topics/orders/pause", nil))
+		awaitState(m, "orders", status.StatePaused)
+		w.a.produce("orders", 3)
+		w.a.consume("orders", all)
+		r := awaitReadiness(func(r *failover.Readiness) bool { return len(r.Groups) == 1 && r.RecoveryPointSeconds > 0 })
+		require.EqualValues(t, 3, r.RecoveryPointRecords)
+		require.Equal(t, status.NotReady, r.Failover)
+		require.Contains(t, conditionCodes(r.Problems), status.PartitionPaused)
+		// The readiness reads the source itself, and the failover knows only what the worker has seen.
+		m.awaitVerdict(m.Route, func(s *api.Status) bool { return s.Route.LagRecords == 3 })
+		w.a.lose()
+		awaitReadiness(func(r *failover.Readiness) bool {
+			return !r.Ready && r.FailoverPossible && !r.SourceReachable && r.RecoveryPointRecords == -1
+		})
+		totals := m.do(failover.Failover).Totals
+		require.EqualValues(t, -1, totals.Missing, "the source may have grown since it last responded")
+		require.EqualValues(t, 3, totals.MissingAtLeast)
+		require.NotRegexp(t, `^\d`, totals.MissingText(), "an unknown amount must not look like a number")
 	})
-	w.a.down.Store(true)
-	awaitReadiness(func(r *failover.Readiness) bool {
-		return !r.Ready && r.FailoverPossible && !r.SourceReachable && r.RecoveryPointRecords == -1
-	})
-	totals := m.do(failover.Failover).Totals
-	require.EqualValues(t, -1, totals.Missing, "the source may have grown since it last responded")
-	require.EqualValues(t, 3, totals.MissingAtLeast)
-	require.NotRegexp(t, `^\d`, totals.MissingText(), "an unknown amount must not look like a number")
 }
 
 func TestStatusDuringAnOutageSaysWhetherAFailoverSucceeds(t *testing.T) {
-	w := newWorld(t)
-	w.a.create("orders", 1)
-	w.a.produce("orders", 5)
-	m := w.run()
-	m.caughtUp()
-	m.awaitStatus(status.StateMirroring, 0)
-	w.a.down.Store(true)
-	verdict := m.awaitStatus(status.StateDegraded, 0, status.SourceUnreachable)
-	require.Equal(t, status.ReadyWithLimits, verdict.Failover)
-	require.True(t, verdict.FailoverPossible)
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		w.a.produce("orders", 5)
+		m := w.run()
+		m.caughtUp()
+		m.awaitStatus(status.StateMirroring, 0)
+		w.a.lose()
+		verdict := m.awaitStatus(status.StateDegraded, 0, status.SourceUnreachable)
+		require.Equal(t, status.ReadyWithLimits, verdict.Failover)
+		require.True(t, verdict.FailoverPossible)
 
-	w.b.down.Store(true)
-	require.False(t, m.awaitStatus(status.StateDegraded, 0, status.TargetUnreachable, status.SourceUnreachable).FailoverPossible)
-	m.refused(status.TargetUnreachable, failover.Failover)
+		w.b.lose()
+		require.False(t, m.awaitStatus(status.StateDegraded, 0, status.TargetUnreachable, status.SourceUnreachable).FailoverPossible)
+		m.refused(status.TargetUnreachable, failover.Failover)
+	})
 }
 
 func TestFailoverIsRefusedIfOnlyTheLeaderHasLostTheSource(t *testing.T) {
-	w := newWorld(t)
-	w.extra = "coordination: {backend: kafka, session_timeout: 6s}"
-	w.a.create("orders", 2)
-	w.a.produce("orders", 5)
-	proxy, err := kafkatest.NewProxy(w.a.address)
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, proxy.Close()) })
-	proxy.AdvertiseInsteadOf(int(netip.MustParseAddrPort(w.a.address).Port()))
-	w.source = proxy.Addr()
-	leader := w.run()
-	leader.caughtUp()
-	w.source = ""
-	other := w.run()
-	awaitOutage := func(processes int) {
-		await(t, func() error {
-			var s api.Status
-			err := other.Get(t.Context(), "/api/v1/status", nil, &s)
-			if c, found := status.Find(s.Route.Conditions, status.SourceUnreachable); err == nil && (!found || len(c.Workers) != processes) {
-				err = fmt.Errorf("the status is %+v", s.Route)
-			}
-			return err
-		})
-	}
-	proxy.Refuse()
-	awaitOutage(1)
-	other.refused(status.SourceReachable, failover.Failover)
+	simulate(t, func(t *testing.T, w *world) {
+		w.extra = "coordination: {backend: kafka, session_timeout: 6s}"
+		w.a.create("orders", 2)
+		w.a.produce("orders", 5)
+		leader := w.run()
+		leader.caughtUp()
+		other := w.run()
+		awaitOutage := func(processes int) {
+			other.awaitVerdict(other.Route, func(s *api.Status) bool {
+				c, found := status.Find(s.Route.Conditions, status.SourceUnreachable)
+				return found && len(c.Workers) == processes
+			})
+		}
+		w.network.Set(leader.host, w.a.name, simulation.Refused)
+		awaitOutage(1)
+		other.refused(status.SourceReachable, failover.Failover)
 
-	w.a.down.Store(true)
-	awaitOutage(0)
-	other.do(failover.Failover)
+		w.a.lose()
+		awaitOutage(0)
+		other.do(failover.Failover)
+	})
 }
 
 func TestOfflinePartitionDelaysOnlyItsTopic(t *testing.T) {
-	w := newWorld(t)
-	w.a.create("orders", 1)
-	w.a.create("broken", 2)
-	for _, topic := range []string{"orders", "broken"} { // the group must not tie the topics together
-		w.a.produce(topic, 2)
-		w.a.consume(topic, 1)
-	}
-	m := w.run()
-	m.caughtUp()
-	restore := w.a.takeOffline("broken", 1)
-	plan := m.begin(request{Kind: failover.Promote, DryRun: true})
-	require.Contains(t, codes(plan.Warnings), status.SourcePartitionOffline)
-	restore()
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		w.a.create("broken", 2)
+		for _, topic := range []string{"orders", "broken"} { // the group must not tie the topics together
+			w.a.produce(topic, 2)
+			w.a.consume(topic, 1)
+		}
+		m := w.run()
+		m.caughtUp()
+		restore := w.a.takeOffline("broken", 1)
+		plan := m.begin(request{Kind: failover.Promote, DryRun: true})
+		require.Contains(t, codes(plan.Warnings), status.SourcePartitionOffline)
+		restore()
 
-	restore = w.b.takeOffline("broken", 1)
-	req := accepting(failover.Failover, status.SourceReachable)
-	req.TimeoutSeconds, req.DryRun = 1, true
-	require.Contains(t, codes(m.begin(req).Warnings), status.TargetPartitionOffline)
-	req.DryRun = false
-	plan = m.finish(m.begin(req))
-	require.Equal(t, failover.TimedOut, plan.State)
-	require.Equal(t, []string{"broken"}, plan.Remaining)
-	require.Equal(t, []string{"broken-1"}, plan.Blockers[0].Subjects)
-	require.Equal(t, 1, m.count(events.TopicPromoted))
+		restore = w.b.takeOffline("broken", 1)
+		req := accepting(failover.Failover, status.SourceReachable)
+		req.TimeoutSeconds, req.DryRun = 1, true
+		require.Contains(t, codes(m.begin(req).Warnings), status.TargetPartitionOffline)
+		req.DryRun = false
+		plan = m.finish(m.begin(req))
+		require.Equal(t, failover.TimedOut, plan.State)
+		require.Equal(t, []string{"broken"}, plan.Remaining)
+		require.Equal(t, []string{"broken-1"}, plan.Blockers[0].Subjects)
+		require.Equal(t, 1, m.count(events.TopicPromoted))
 
-	restore()
-	require.Equal(t, []string{"broken"}, m.failOverEarly().Topics)
-	m.awaitStatus(status.StatePromoted, 3, status.FailedOver)
+		restore()
+		require.Equal(t, []string{"broken"}, m.failOverEarly().Topics)
+		m.awaitStatus(status.StatePromoted, 3, status.FailedOver)
+	})
 }
 
 func TestGroupThatWouldSkipRecordsBlocksAPromoteUntilItIsRepaired(t *testing.T) {
-	w := newWorld(t)
-	w.a.create("orders", 1)
-	written := w.a.produce("orders", 10)
-	read := w.a.consume("orders", 2)
-	m := w.run()
-	awaitSync(w.b, "orders", 2)
-	w.b.await("orders", written)
-	w.b.consume("orders", 7) // a trial of the consumer on the standby
-	m.refused(status.GroupSkipsRecords, failover.Promote)
-	require.EqualValues(t, 7, m.begin(request{Kind: failover.Promote, DryRun: true}).Totals.Skips)
-	m.succeed("groups", "sync", group, "--force")
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		written := w.a.produce("orders", 10)
+		read := w.a.consume("orders", 2)
+		m := w.run()
+		w.b.AwaitCommitted(group, "orders", 0, 2)
+		w.b.AwaitValues("orders", written)
+		w.b.consume("orders", 7) // a trial of the consumer on the standby
+		m.refused(status.GroupSkipsRecords, failover.Promote)
+		require.EqualValues(t, 7, m.begin(request{Kind: failover.Promote, DryRun: true}).Totals.Skips)
+		m.succeed("groups", "sync", group, "--force")
 
-	var offsets kadm.Offsets
-	offsets.AddOffset("orders", 0, 1, -1)
-	require.NoError(t, w.a.admin.CommitAllOffsets(t.Context(), "unselected", offsets))
-	m.refused(status.GroupNotSelected, failover.Promote)
-	m.complete(accepting(failover.Promote, status.GroupNotSelected))
-	require.Equal(t, written, append(read, w.b.consume("orders", all)...))
+		w.a.Commit("unselected", "orders", 0, 1)
+		m.refused(status.GroupNotSelected, failover.Promote)
+		m.complete(accepting(failover.Promote, status.GroupNotSelected))
+		require.Equal(t, written, append(read, w.b.consume("orders", all)...))
+	})
 }

@@ -1,12 +1,10 @@
 package cutover
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -16,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // The repartition topics of a Kafka Streams application whose application.id is the group of the tests.
@@ -25,13 +24,8 @@ const (
 	responses   = group + "-join-subscription-response-topic"
 )
 
-// newStreamsWorld returns a world whose route is ready although its group is a Kafka Streams application.
-func newStreamsWorld(t *testing.T) *world {
-	t.Helper()
-	w := newWorld(t)
-	w.route = "readiness: {ignore: [stateful_application, outputs_unknown]}"
-	return w
-}
+// streamsReadiness makes a route ready although its group is a Kafka Streams application.
+const streamsReadiness = "readiness: {ignore: [stateful_application, outputs_unknown]}"
 
 // process lets the group read up to n records, and purges them as Kafka Streams does. If the group has read all records,
 // it commits the log end offset, which follows the transaction marker.
@@ -39,11 +33,7 @@ func (s *site) process(topic string, n int) []string {
 	s.t.Helper()
 	values := s.consume(topic, n)
 	if n == all {
-		ends, err := s.admin.ListEndOffsets(s.t.Context(), topic)
-		require.NoError(s.t, err)
-		var offsets kadm.Offsets
-		offsets.AddOffset(topic, 0, ends[topic][0].Offset, -1)
-		require.NoError(s.t, s.admin.CommitAllOffsets(s.t.Context(), group, offsets))
+		s.Commit(group, topic, 0, s.EndOffsets(topic)[0])
 	}
 	require.NoError(s.t, s.fake.DeleteRecords(topic, 0, s.committed(topic)))
 	return values
@@ -52,14 +42,7 @@ func (s *site) process(topic string, n int) []string {
 // awaitCondition waits until the route has a condition, or until it no longer has it.
 func (p *process) awaitCondition(code status.Code, present bool) {
 	p.t.Helper()
-	await(p.t, func() error {
-		var s api.Status
-		err := p.Get(p.t.Context(), "/api/v1/status", nil, &s)
-		if err == nil && status.Has(s.Route.Conditions, code) != present {
-			err = fmt.Errorf("the conditions are %+v", s.Route.Conditions)
-		}
-		return err
-	})
+	p.awaitVerdict(p.Route, func(s *api.Status) bool { return status.Has(s.Route.Conditions, code) == present })
 }
 
 // requireNoLoss requires that the route is healthy and ready, has reported no loss, and passes `causeway verify`.
@@ -71,7 +54,7 @@ func (w *world) requireNoLoss(m *process) {
 	m.requireNoSurprise()
 	require.Zero(w.t, m.count(events.SourceTruncated))
 	require.Empty(w.t, m.gaps())
-	w.requireEqualTopics(m)
+	w.verify(m)
 }
 
 // requireOnlyStateWarning checks the warnings of a promote. The offsets differ, so the state directories are not valid.
@@ -80,14 +63,9 @@ func requireOnlyStateWarning(t *testing.T, warnings []failover.Finding) {
 	require.Equal(t, []status.Code{status.StreamsStateInvalid}, codes(warnings))
 }
 
-func (w *world) requireEqualTopics(m *process) {
-	w.t.Helper()
-	out, err := w.cli(m, "verify")
-	require.NoError(w.t, err, out)
-}
-
 // Each case has only one topic. A skip bumps the producer epoch of a partition, but kfake has one epoch for all partitions.
 func TestRecordsThatArePurgedDuringAnOutageAreNoLoss(t *testing.T) {
+	testkit.NotShort(t)
 	some := func(s *site) []string {
 		unread := s.transact(repartition)[4:]
 		s.process(repartition, 8)
@@ -105,7 +83,7 @@ func TestRecordsThatArePurgedDuringAnOutageAreNoLoss(t *testing.T) {
 			return nil
 		}},
 		"after a reset of the application": {"halt", func(s *site) []string {
-			_, err := s.admin.DeleteTopic(s.t.Context(), repartition)
+			_, err := s.Admin.DeleteTopic(s.t.Context(), repartition)
 			require.NoError(s.t, err)
 			s.create(repartition, 1)
 			s.transact(repartition)
@@ -116,52 +94,55 @@ func TestRecordsThatArePurgedDuringAnOutageAreNoLoss(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newStreamsWorld(t)
-			w.route += "\n  on: {truncated: " + row.policy + "}"
-			w.a.create(repartition, 1)
-			w.a.transact(repartition)
-			w.a.process(repartition, 2) // before the route exists
-			m := w.run()
-			w.requireNoLoss(m)
-			require.NoError(t, m.run.Stop())
-			unread := row.outage(w.a)
+			simulate(t, func(t *testing.T, w *world) {
+				w.route = streamsReadiness + "\n  on: {truncated: " + row.policy + "}"
+				w.a.create(repartition, 1)
+				w.a.transact(repartition)
+				w.a.process(repartition, 2) // before the route exists
+				m := w.run()
+				w.requireNoLoss(m)
+				m.Stop()
+				unread := row.outage(w.a)
 
-			// An unavailable coordinator is no evidence of a loss.
-			loading := w.a.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetFetch}, Group: group, Err: kerr.CoordinatorLoadInProgress, Count: -1})
-			m = w.run()
-			m.awaitCondition(status.SourceFailing, true)
-			loading.Remove()
-			w.requireNoLoss(m)
+				// An unavailable coordinator is no evidence of a loss.
+				loading := w.a.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetFetch}, Group: group, Err: kerr.CoordinatorLoadInProgress, Count: -1})
+				m = w.run()
+				m.awaitCondition(status.SourceFailing, true)
+				loading.Remove()
+				w.requireNoLoss(m)
 
-			plan := m.do(failover.Promote)
-			requireOnlyStateWarning(t, plan.Warnings)
-			require.Equal(t, 1, plan.Totals.ExactGroups)
-			require.Equal(t, unread, w.b.consume(repartition, all))
+				plan := m.do(failover.Promote)
+				requireOnlyStateWarning(t, plan.Warnings)
+				require.Equal(t, 1, plan.Totals.ExactGroups)
+				require.Equal(t, unread, w.b.consume(repartition, all))
+			})
 		})
 	}
 }
 
 // The target has records after the checkpoint, and the source has purged their originals.
 func TestRecordsThatArePurgedAfterACrashAreNoLoss(t *testing.T) {
-	w := newStreamsWorld(t)
-	w.a.create(repartition, 1)
-	w.a.produce(repartition, 2)
-	m := w.run()
-	m.caughtUp()
-	w.a.transact(repartition)
-	w.b.await(repartition, w.a.values(repartition))
-	require.NoError(t, m.run.Kill())
-	w.a.transact(repartition)
-	w.a.process(repartition, all)
-	unread := w.a.produce(repartition, 2)
+	simulate(t, func(t *testing.T, w *world) {
+		w.route = streamsReadiness
+		w.a.create(repartition, 1)
+		w.a.produce(repartition, 2)
+		m := w.run()
+		m.caughtUp()
+		w.a.transact(repartition)
+		w.b.AwaitValues(repartition, w.a.Values(repartition))
+		m.Kill()
+		w.a.transact(repartition)
+		w.a.process(repartition, all)
+		unread := w.a.produce(repartition, 2)
 
-	m = w.run()
-	m.caughtUp()
-	m.awaitProblems()
-	require.Zero(t, m.count(events.SourceTruncated)+m.count(events.RangeSkipped))
-	w.requireEqualTopics(m)
-	requireOnlyStateWarning(t, m.do(failover.Promote).Warnings)
-	require.Equal(t, unread, w.b.consume(repartition, all))
+		m = w.run()
+		m.caughtUp()
+		m.awaitProblems()
+		require.Zero(t, m.count(events.SourceTruncated)+m.count(events.RangeSkipped))
+		w.verify(m)
+		requireOnlyStateWarning(t, m.do(failover.Promote).Warnings)
+		require.Equal(t, unread, w.b.consume(repartition, all))
+	})
 }
 
 // deleteFour writes 6 records to each topic, and deletes 4 of them. Only repartition is purged: the group has not read all
@@ -188,187 +169,194 @@ func topicsOf(gaps []failover.Gap) (topics []string) {
 }
 
 func TestOtherDeletionsDuringAnOutageAreLoss(t *testing.T) {
-	w := newStreamsWorld(t)
-	for topic := range readBeforeDeletion() {
-		w.a.create(topic, 1)
-	}
-	m := w.run()
-	m.caughtUp()
-	require.NoError(t, m.run.Stop())
-	left := w.a.deleteFour()
-	m = w.run()
-	for topic, values := range left {
-		w.b.await(topic, values)
-	}
-	require.Equal(t, []string{subscribers, "orders", "other-count-repartition"}, topicsOf(m.gaps()))
-	m.awaitEvent(events.SourceTruncated)
-	m.awaitCondition(status.CopiesNotPurged, true) // group sync does not select the other application
+	simulate(t, func(t *testing.T, w *world) {
+		w.route = streamsReadiness
+		for topic := range readBeforeDeletion() {
+			w.a.create(topic, 1)
+		}
+		m := w.run()
+		m.caughtUp()
+		m.Stop()
+		left := w.a.deleteFour()
+		m = w.run()
+		for topic, values := range left {
+			w.b.AwaitValues(topic, values)
+		}
+		require.Equal(t, []string{subscribers, "orders", "other-count-repartition"}, topicsOf(m.gaps()))
+		m.awaitEvent(events.SourceTruncated)
+		m.awaitCondition(status.CopiesNotPurged, true) // group sync does not select the other application
+	})
 }
 
 func TestFailbackIsBlockedByDeletedRecordsUnlessTheyWerePurged(t *testing.T) {
-	w := newStreamsWorld(t)
-	for topic := range readBeforeDeletion() {
-		w.a.create(topic, 1)
-	}
-	m := w.run()
-	m.failOverEarly()
-	left, lost := w.b.deleteFour(), []string{subscribers, "orders", "other-count-repartition"}
-	for _, topic := range lost {
-		m.refused(status.LogTruncated, failover.Failback, topic)
-	}
-	require.Empty(t, m.do(failover.Failback, repartition).Warnings)
-	w.a.await(repartition, left[repartition])
-	require.Empty(t, m.on(reverse).gaps())
+	simulate(t, func(t *testing.T, w *world) {
+		w.route = streamsReadiness
+		for topic := range readBeforeDeletion() {
+			w.a.create(topic, 1)
+		}
+		m := w.run()
+		m.failOverEarly()
+		left, lost := w.b.deleteFour(), []string{subscribers, "orders", "other-count-repartition"}
+		for _, topic := range lost {
+			m.refused(status.LogTruncated, failover.Failback, topic)
+		}
+		require.Empty(t, m.do(failover.Failback, repartition).Warnings)
+		w.a.AwaitValues(repartition, left[repartition])
+		require.Empty(t, m.on(reverse).gaps())
 
-	m.complete(accepting(failover.Failback, status.LogTruncated))
-	w.a.await("orders", left["orders"])
-	require.Equal(t, lost, topicsOf(m.on(reverse).gaps()))
+		m.complete(accepting(failover.Failback, status.LogTruncated))
+		w.a.AwaitValues("orders", left["orders"])
+		require.Equal(t, lost, topicsOf(m.on(reverse).gaps()))
+	})
 }
 
 // The application reads all records of subscribers before each move, and only some of repartition. The records of
 // responses are written once, and are read after the second move.
 func TestApplicationThatPurgesMovesBackAndForth(t *testing.T) {
-	w := newStreamsWorld(t)
-	written, read := map[string][]string{}, map[string][]string{}
-	for _, topic := range []string{repartition, subscribers, responses} {
-		w.a.create(topic, 2)
-		written[topic], read[topic] = w.a.transact(topic), w.a.process(topic, 1)
-	}
-	m := w.run()
-	work := func(s *site, move int) {
-		mirrored := move == 0 || move == 3
-		for topic, n := range map[string]int{repartition: 6, subscribers: all} {
-			if move != 1 { // otherwise the direction mirrors no record before the next move
-				if written[topic] = append(written[topic], s.transact(topic)...); mirrored {
-					m.caughtUp() // a skip would bump the producer epoch, which kfake does not track by partition
+	testkit.NotShort(t)
+	simulate(t, func(t *testing.T, w *world) {
+		w.route = streamsReadiness
+		written, read := map[string][]string{}, map[string][]string{}
+		for _, topic := range []string{repartition, subscribers, responses} {
+			w.a.create(topic, 2)
+			written[topic], read[topic] = w.a.transact(topic), w.a.process(topic, 1)
+		}
+		m := w.run()
+		work := func(s *site, move int) {
+			mirrored := move == 0 || move == 3
+			for topic, n := range map[string]int{repartition: 6, subscribers: all} {
+				if move != 1 { // otherwise the direction mirrors no record before the next move
+					if written[topic] = append(written[topic], s.transact(topic)...); mirrored {
+						m.caughtUp() // a skip would bump the producer epoch, which kfake does not track by partition
+					}
+					read[topic] = append(read[topic], s.process(topic, n)...)
 				}
-				read[topic] = append(read[topic], s.process(topic, n)...)
+			}
+			if move == 2 {
+				read[responses] = append(read[responses], s.process(responses, all)...)
 			}
 		}
-		if move == 2 {
-			read[responses] = append(read[responses], s.process(responses, all)...)
+		from, to := w.a, w.b
+		work(from, 0)
+		for move := 1; move <= 4; move++ {
+			w.requireNoLoss(m)
+			reversed := move == 3
+			plan := m.complete(request{Kind: failover.Promote, Reverse: reversed})
+			requireOnlyStateWarning(t, plan.Warnings)
+			require.Equal(t, 1, plan.Totals.ExactGroups, move)
+			work(to, move)
+			if work(to, move); !reversed {
+				w.verify(m)
+				require.Empty(t, m.do(failover.Failback).Warnings, move)
+			}
+			from, to = to, from
 		}
-	}
-	from, to := w.a, w.b
-	work(from, 0)
-	for move := 1; move <= 4; move++ {
 		w.requireNoLoss(m)
-		reversed := move == 3
-		plan := m.complete(request{Kind: failover.Promote, Reverse: reversed})
-		requireOnlyStateWarning(t, plan.Warnings)
-		require.Equal(t, 1, plan.Totals.ExactGroups, move)
-		work(to, move)
-		if work(to, move); !reversed {
-			w.requireEqualTopics(m)
-			require.Empty(t, m.do(failover.Failback).Warnings, move)
+		requireOnlyStateWarning(t, m.do(failover.Promote).Warnings)
+		for topic := range written {
+			require.Equal(t, written[topic], append(read[topic], to.consume(topic, all)...), topic)
 		}
-		from, to = to, from
-	}
-	w.requireNoLoss(m)
-	requireOnlyStateWarning(t, m.do(failover.Promote).Warnings)
-	for topic := range written {
-		require.Equal(t, written[topic], append(read[topic], to.consume(topic, all)...), topic)
-	}
+	})
 }
 
 // The checkpoint is older than the copies, and both sites purge records after it.
 func TestFailbackAfterACrashAndAPurgeOnBothSites(t *testing.T) {
-	w := newStreamsWorld(t)
-	w.a.create(repartition, 1)
-	w.a.produce(repartition, 2)
-	w.a.consume(repartition, 1)
-	m := w.run()
-	m.caughtUp()
-	awaitSync(w.b, repartition, 1)
-	w.a.transact(repartition)
-	w.b.await(repartition, w.a.values(repartition))
-	require.NoError(t, m.run.Kill())
-	w.a.process(repartition, all)
-	stranded := w.a.produce(repartition, 2)
-	w.a.down.Store(true)
+	simulate(t, func(t *testing.T, w *world) {
+		w.route = streamsReadiness
+		w.a.create(repartition, 1)
+		w.a.produce(repartition, 2)
+		w.a.consume(repartition, 1)
+		m := w.run()
+		m.caughtUp()
+		w.b.AwaitCommitted(group, repartition, 0, 1)
+		w.a.transact(repartition)
+		w.b.AwaitValues(repartition, w.a.Values(repartition))
+		m.Kill()
+		w.a.process(repartition, all)
+		stranded := w.a.produce(repartition, 2)
+		w.a.lose()
 
-	m = w.run()
-	m.do(failover.Failover)
-	w.b.produce(repartition, 1)
-	w.b.process(repartition, all)
-	w.a.down.Store(false)
-	require.Equal(t, []status.Code{status.StrandedRecords}, codes(m.do(failover.Failback).Warnings))
-	require.Equal(t, stranded, m.stranded(repartition))
+		m = w.run()
+		m.do(failover.Failover)
+		w.b.produce(repartition, 1)
+		w.b.process(repartition, all)
+		w.a.restore()
+		require.Equal(t, []status.Code{status.StrandedRecords}, codes(m.do(failover.Failback).Warnings))
+		require.Equal(t, stranded, m.stranded(repartition))
+	})
 }
 
 func TestUndoAfterTheApplicationHasPurgedTheSource(t *testing.T) {
-	w := newStreamsWorld(t)
-	w.route += "\n  on: {truncated: halt}"
-	w.a.create(repartition, 1)
-	w.a.transact(repartition)
-	w.a.process(repartition, all)
-	m := w.run()
-	m.awaitProblems()
-	for range 2 { // the target is empty at the first cutover
-		m.failOverEarly()
+	simulate(t, func(t *testing.T, w *world) {
+		w.route = streamsReadiness + "\n  on: {truncated: halt}"
+		w.a.create(repartition, 1)
 		w.a.transact(repartition)
 		w.a.process(repartition, all)
-		w.a.produce(repartition, 1)
-		require.Empty(t, m.do(failover.Undo).Warnings)
-		m.caughtUp()
+		m := w.run()
 		m.awaitProblems()
-	}
-	require.Zero(t, m.count(events.SourceTruncated))
-	require.Empty(t, m.gaps())
-	m.do(failover.Promote)
-	require.Equal(t, w.a.consume(repartition, all), w.b.consume(repartition, all))
+		for range 2 { // the target is empty at the first cutover
+			m.failOverEarly()
+			w.a.transact(repartition)
+			w.a.process(repartition, all)
+			w.a.produce(repartition, 1)
+			require.Empty(t, m.do(failover.Undo).Warnings)
+			m.caughtUp()
+			m.awaitProblems()
+		}
+		require.Zero(t, m.count(events.SourceTruncated))
+		require.Empty(t, m.gaps())
+		m.do(failover.Promote)
+		require.Equal(t, w.a.consume(repartition, all), w.b.consume(repartition, all))
+	})
 }
 
 func TestCopiesArePurged(t *testing.T) {
-	w := newStreamsWorld(t)
-	denied := w.b.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DeleteRecords}, Err: kerr.TopicAuthorizationFailed, Count: -1})
-	w.a.create(repartition, 1)
-	w.a.create("orders", 1)
-	written, orders := w.a.transact(repartition), w.a.produce("orders", 3)
-	m := w.run()
-	m.caughtUp()
-	w.a.process("orders", all)
-	w.a.process(repartition, 4)
-	m.awaitCondition(status.CopiesNotPurged, true)
-	w.requireNoLoss(m)
-	denied.Remove()
-	w.b.await(repartition, written[4:])
-	m.awaitCondition(status.CopiesNotPurged, false)
-	w.requireNoLoss(m)
+	simulate(t, func(t *testing.T, w *world) {
+		w.route = streamsReadiness
+		denied := w.b.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DeleteRecords}, Err: kerr.TopicAuthorizationFailed, Count: -1})
+		w.a.create(repartition, 1)
+		w.a.create("orders", 1)
+		written, orders := w.a.transact(repartition), w.a.produce("orders", 3)
+		m := w.run()
+		m.caughtUp()
+		w.a.process("orders", all)
+		w.a.process(repartition, 4)
+		m.awaitCondition(status.CopiesNotPurged, true)
+		w.requireNoLoss(m)
+		denied.Remove()
+		w.b.AwaitValues(repartition, written[4:])
+		m.awaitCondition(status.CopiesNotPurged, false)
+		w.requireNoLoss(m)
 
-	w.a.process(repartition, all)
-	w.b.await(repartition, written[5:])
-	w.requireNoLoss(m)
-	require.NoError(t, m.run.Kill())
-	fresh := w.a.produce(repartition, 2)
-	m = w.run()
-	w.b.await(repartition, slices.Concat(written[5:], fresh))
-	w.requireNoLoss(m)
-	require.Equal(t, orders, w.b.values("orders"))
+		w.a.process(repartition, all)
+		w.b.AwaitValues(repartition, written[5:])
+		w.requireNoLoss(m)
+		m.Kill()
+		fresh := w.a.produce(repartition, 2)
+		m = w.run()
+		w.b.AwaitValues(repartition, slices.Concat(written[5:], fresh))
+		w.requireNoLoss(m)
+		require.Equal(t, orders, w.b.Values("orders"))
+	})
 }
 
 func TestDelayedTopicDelaysTheOtherTopicsOfItsApplication(t *testing.T) {
-	w := newStreamsWorld(t)
-	for _, topic := range []string{"orders", repartition, "unrelated"} {
-		w.a.create(topic, 2)
-		w.a.produce(topic, 2)
-	}
-	w.a.consume("orders", all)
-	w.a.consume(repartition, all)
-	m := w.run()
-	m.caughtUp()
-	m.awaitProblems()
-	restore := w.b.takeOffline(repartition, 1)
-	plan := m.begin(request{Kind: failover.Promote})
-	var remaining []string
-	await(t, func() error {
-		now, err := m.Cutover(t.Context(), plan.ID)
-		if remaining = now.Remaining; err == nil && slices.Contains(now.Remaining, "unrelated") {
-			err = fmt.Errorf("the plan is %+v", now)
+	simulate(t, func(t *testing.T, w *world) {
+		w.route = streamsReadiness
+		for _, topic := range []string{"orders", repartition, "unrelated"} {
+			w.a.create(topic, 2)
+			w.a.produce(topic, 2)
 		}
-		return err
+		w.a.consume("orders", all)
+		w.a.consume(repartition, all)
+		m := w.run()
+		m.caughtUp()
+		m.awaitProblems()
+		restore := w.b.takeOffline(repartition, 1)
+		plan := m.begin(request{Kind: failover.Promote})
+		delayed := m.awaitPlan(plan.ID, func(now *failover.Plan) bool { return !slices.Contains(now.Remaining, "unrelated") })
+		require.Equal(t, []string{repartition, "orders"}, delayed.Remaining)
+		restore()
+		m.requireDone(plan)
 	})
-	require.Equal(t, []string{repartition, "orders"}, remaining)
-	restore()
-	m.requireDone(plan)
 }

@@ -19,7 +19,7 @@ import (
 // ownConfigs returns the configs that are set on a topic itself.
 func (s *site) ownConfigs(topic string) map[string]string {
 	s.t.Helper()
-	described, err := s.admin.DescribeTopicConfigs(s.t.Context(), topic)
+	described, err := s.Admin.DescribeTopicConfigs(s.t.Context(), topic)
 	require.NoError(s.t, err)
 	configs := map[string]string{}
 	for _, c := range described[0].Configs {
@@ -38,49 +38,50 @@ func timestampsOf(records []*kgo.Record) (all []int64) {
 }
 
 func TestRebuildExportsWhatTheStandbyLacksAndKeepsTheSettings(t *testing.T) {
-	w := newWorld(t)
-	w.route = "start: latest"
-	w.topics += ", overrides: {orders: {transform: {add_headers: {origin: a}}}}"
-	configs := map[string]string{"segment.ms": "3600000", "message.timestamp.type": "LogAppendTime"}
-	require.NoError(t, w.a.fake.CreateTopic("orders", 1, configs))
-	history := w.a.transact("orders")
-	m := w.run()
-	m.caughtUp()
-	mirrored := w.a.produce("orders", 3)
-	m.failOverEarly()
-	stranded := w.a.produce("orders", 2)
-	_, err := w.b.admin.CreatePartitions(t.Context(), 1, "orders")
-	require.NoError(t, err)
-	w.b.alter("orders", "retention.ms", "86400000")
+	simulate(t, func(t *testing.T, w *world) {
+		w.route = "start: latest"
+		w.topics += ", overrides: {orders: {transform: {add_headers: {origin: a}}}}"
+		configs := map[string]string{"segment.ms": "3600000", "message.timestamp.type": "LogAppendTime"}
+		require.NoError(t, w.a.fake.CreateTopic("orders", 1, configs))
+		history := w.a.transact("orders")
+		m := w.run()
+		m.caughtUp()
+		mirrored := w.a.produce("orders", 3)
+		m.failOverEarly()
+		stranded := w.a.produce("orders", 2)
+		_, err := w.b.Admin.CreatePartitions(t.Context(), 1, "orders")
+		require.NoError(t, err)
+		w.b.alter("orders", "retention.ms", "86400000")
 
-	_, err = m.command("failback", "--rebuild", "--accept", "stranded_records", "--yes")
-	require.ErrorContains(t, err, string(status.OnlyCopy))
-	require.Equal(t, slices.Concat(history, mirrored, stranded), w.a.values("orders"))
+		refused := m.command("failback", "--rebuild", "--accept", "stranded_records", "--yes")
+		require.ErrorContains(t, refused.Err(), string(status.OnlyCopy))
+		require.Equal(t, slices.Concat(history, mirrored, stranded), w.a.Values("orders"))
 
-	file := filepath.Join(w.dir, "unique.jsonl")
-	var plan failover.Plan
-	require.NoError(t, json.Unmarshal(m.succeed("failback", "--rebuild", "--export-stranded", file, "--yes", "-o", "json"), &plan))
-	require.Subset(t, codes(plan.Warnings), []status.Code{status.PartitionsAdded, status.ConfigDiffers})
-	require.Len(t, plan.UniqueRecords, 2)
-	lines, err := os.ReadFile(file)
-	require.NoError(t, err)
-	var exported []string
-	for line := range strings.Lines(string(lines)) {
-		var r failover.GapRecord
-		require.NoError(t, json.Unmarshal([]byte(line), &r))
-		exported = append(exported, string(r.Value))
-	}
-	require.Equal(t, slices.Concat(history, stranded), exported)
+		file := filepath.Join(t.TempDir(), "unique.jsonl")
+		var plan failover.Plan
+		require.NoError(t, json.Unmarshal(m.succeed("failback", "--rebuild", "--export-stranded", file, "--yes", "-o", "json"), &plan))
+		require.Subset(t, codes(plan.Warnings), []status.Code{status.PartitionsAdded, status.ConfigDiffers})
+		require.Len(t, plan.UniqueRecords, 2)
+		lines, err := os.ReadFile(file)
+		require.NoError(t, err)
+		var exported []string
+		for line := range strings.Lines(string(lines)) {
+			var r failover.GapRecord
+			require.NoError(t, json.Unmarshal([]byte(line), &r))
+			exported = append(exported, string(r.Value))
+		}
+		require.Equal(t, slices.Concat(history, stranded), exported)
 
-	w.a.await("orders", mirrored)
-	require.Equal(t, timestampsOf(w.b.records("orders")), timestampsOf(w.a.records("orders")))
-	m.promoteAndReverse()
-	require.Subset(t, w.a.ownConfigs("orders"), configs)
+		w.a.AwaitValues("orders", mirrored)
+		require.Equal(t, timestampsOf(w.b.Records("orders")), timestampsOf(w.a.Records("orders")))
+		m.promoteAndReverse()
+		require.Subset(t, w.a.ownConfigs("orders"), configs)
 
-	// In the other direction, the headers that the route has added are no loss.
-	w.a.client = w.a.connect() // the earlier client has the ID of the deleted topic
-	w.b.await("orders", slices.Concat(mirrored, w.a.produce("orders", 1)))
-	m.promoteAndReverse()
-	m.do(failover.Promote)
-	require.Empty(t, m.complete(request{Kind: failover.Failback, Rebuild: true}).UniqueRecords)
+		// In the other direction, the headers that the route has added are no loss.
+		w.a.Reconnect() // the earlier client has the ID of the deleted topic
+		w.b.AwaitValues("orders", slices.Concat(mirrored, w.a.produce("orders", 1)))
+		m.promoteAndReverse()
+		m.do(failover.Promote)
+		require.Empty(t, m.complete(request{Kind: failover.Failback, Rebuild: true}).UniqueRecords)
+	})
 }

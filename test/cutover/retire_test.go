@@ -1,7 +1,6 @@
 package cutover
 
 import (
-	"net/http"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -9,69 +8,71 @@ import (
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestRetiredRouteIsHealthyWithoutItsSource(t *testing.T) {
-	w := newWorld(t)
-	w.a.create("orders", 1)
-	written := w.a.produce("orders", 2)
-	m := w.run()
-	m.caughtUp()
-	m.refused(status.NotPromoted, failover.Retire)
-	w.a.down.Store(true)
-	m.do(failover.Failover)
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		written := w.a.produce("orders", 2)
+		m := w.run()
+		m.caughtUp()
+		m.refused(status.NotPromoted, failover.Retire)
+		w.a.lose()
+		m.do(failover.Failover)
 
-	forecast := m.begin(request{Kind: failover.Retire, DryRun: true})
-	require.True(t, forecast.WholeRoute)
-	require.EqualValues(t, -1, forecast.Totals.Missing)
-	require.Equal(t, []status.Code{status.StrandedUnknown}, codes(forecast.Warnings))
-	m.awaitStatus(status.StatePromoted, 1, status.FailedOver)
-	require.Equal(t, forecast.Warnings, m.do(failover.Retire).Warnings)
-	m.do(failover.Retire) // the second command does nothing
-	require.Equal(t, 1, m.count(events.TopicRetired))
-	m.awaitStatus(status.StateRetired, 0)
+		forecast := m.begin(request{Kind: failover.Retire, DryRun: true})
+		require.True(t, forecast.WholeRoute)
+		require.EqualValues(t, -1, forecast.Totals.Missing)
+		require.Equal(t, []status.Code{status.StrandedUnknown}, codes(forecast.Warnings))
+		m.awaitStatus(status.StatePromoted, 1, status.FailedOver)
+		require.Equal(t, forecast.Warnings, m.do(failover.Retire).Warnings)
+		m.do(failover.Retire) // the second command does nothing
+		require.Equal(t, 1, m.count(events.TopicRetired))
+		m.awaitStatus(status.StateRetired, 0)
 
-	require.NoError(t, m.run.Kill())
-	m = w.run()
-	m.awaitEvent(events.TopicPromoted)
-	m.awaitStatus(status.StateRetired, 0)
-	m.caughtUp()
-	for _, probe := range []string{"/readyz", "/startupz"} {
-		await(t, func() error { return m.Send(t.Context(), http.MethodGet, probe, nil, nil) })
-	}
+		m.Kill()
+		m = w.run()
+		m.awaitEvent(events.TopicPromoted)
+		m.awaitStatus(status.StateRetired, 0)
+		m.caughtUp()
+		m.awaitProbe("/readyz")
+		m.awaitProbe("/startupz")
 
-	// The old source returns, and has no influence. The readiness view runs topic discovery.
-	w.a.down.Store(false)
-	w.a.create("new", 1)
-	await(t, func() error { _, err := w.a.admin.Metadata(t.Context()); return err })
-	written = append(written, w.a.produce("orders", 1)...)
-	readiness, err := m.Readiness(t.Context(), nil)
-	require.NoError(t, err)
-	require.Empty(t, readiness.Failover)
-	m.caughtUp()
-	m.awaitStatus(status.StateRetired, 0)
+		// The old source returns, and has no influence. The readiness view runs topic discovery.
+		w.a.restore()
+		w.a.create("new", 1)
+		testkit.Await(t, func() error { _, err := w.a.Admin.Metadata(t.Context()); return err })
+		written = append(written, w.a.produce("orders", 1)...)
+		readiness, err := m.Readiness(m.ctx(), nil)
+		require.NoError(t, err)
+		require.Empty(t, readiness.Failover)
+		m.caughtUp()
+		m.awaitStatus(status.StateRetired, 0)
 
-	plan := m.do(failover.Failback)
-	require.EqualValues(t, 1, plan.Totals.Missing)
-	w.a.await("orders", append(written, w.b.produce("orders", 2)...))
+		plan := m.do(failover.Failback)
+		require.EqualValues(t, 1, plan.Totals.Missing)
+		w.a.AwaitValues("orders", append(written, w.b.produce("orders", 2)...))
+	})
 }
 
 func TestRetiringSomeTopicsLeavesTheOthersMirrored(t *testing.T) {
-	w := newWorld(t)
-	w.a.create("orders", 1)
-	w.a.create("other", 1)
-	m := w.run()
-	m.caughtUp()
-	m.do(failover.Promote, "orders")
-	w.a.produce("orders", 2)
-	m.refused(status.NotPromoted, failover.Retire, ".*")
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		w.a.create("other", 1)
+		m := w.run()
+		m.caughtUp()
+		m.do(failover.Promote, "orders")
+		w.a.produce("orders", 2)
+		m.refused(status.NotPromoted, failover.Retire, ".*")
 
-	result := m.do(failover.Retire)
-	require.Equal(t, []string{"orders"}, result.Topics)
-	require.False(t, result.WholeRoute)
-	require.EqualValues(t, 2, result.Totals.Missing)
-	require.Equal(t, []status.Code{status.StrandedRecords}, codes(result.Warnings))
-	require.Equal(t, 1, m.awaitStatus(status.StateMirroring, 0).Partitions[status.StateRetired])
-	w.a.create("new", 1)
-	w.b.await("new", w.a.produce("new", 1))
+		result := m.do(failover.Retire)
+		require.Equal(t, []string{"orders"}, result.Topics)
+		require.False(t, result.WholeRoute)
+		require.EqualValues(t, 2, result.Totals.Missing)
+		require.Equal(t, []status.Code{status.StrandedRecords}, codes(result.Warnings))
+		require.Equal(t, 1, m.awaitStatus(status.StateMirroring, 0).Partitions[status.StateRetired])
+		w.a.create("new", 1)
+		w.b.AwaitValues("new", w.a.produce("new", 1))
+	})
 }

@@ -4,69 +4,89 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
-	"slices"
+	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/embedded"
+	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/test/harness"
+	"github.com/causeway-mirror/causeway/test/simulation"
 )
 
-// site is a Kafka cluster with the applications of a test.
+// site is a Kafka cluster with the applications of a test. They use only partition 0 of each topic.
 type site struct {
+	*harness.Site
+
 	t       *testing.T
 	name    string
 	address string // of the only broker
 	create  func(topic string, partitions int32)
 	groupOf func(topic string) string // returns the consumer group that reads a topic
-	fake    *kfake.Cluster            // nil for a real broker
-	client  *kgo.Client
-	admin   *kadm.Client
-	down    atomic.Bool // an embedded cluster closes every connection
-	serial  atomic.Int64
+	// lose makes the cluster unreachable until restore is called.
+	lose, restore func()
+	fake          *kfake.Cluster // nil for a real broker
+	serial        atomic.Int64
+}
+
+// siteAt connects the applications to a cluster. The caller sets the fields create, lose and restore.
+func siteAt(t *testing.T, name, address string, options ...kgo.Opt) *site {
+	t.Helper()
+	return &site{
+		Site: harness.NewSite(t, []string{address}, options...),
+		t:    t, name: name, address: address,
+		groupOf: func(string) string { return group },
+	}
 }
 
 // newSite starts an embedded cluster.
-func newSite(t *testing.T, name string, opts ...kfake.Opt) *site {
-	t.Helper()
-	c, err := embedded.NewCluster(t.Context(), append(opts, kfake.NumBrokers(1), kfake.ClusterID(name))...)
-	require.NoError(t, err)
-	s := siteAt(t, name, c.ListenAddrs()[0])
-	s.use(c)
+func (w *world) newSite(name string, options ...kfake.Opt) *site {
+	w.t.Helper()
+	applications := program.HostOf(w.hostContext(simulation.Apps))
+	s := siteAt(w.t, name, w.freeAddress(), kgo.Dialer(applications.Dial))
+	w.startCluster(s, append(options, kfake.ClusterID(name))...)
 	return s
 }
 
-func (s *site) use(c *kfake.Cluster) {
-	s.t.Cleanup(c.Close)
-	s.fake, s.create = c, func(topic string, partitions int32) { require.NoError(s.t, c.CreateTopic(topic, partitions, nil)) }
+// replace starts an empty cluster with another ID at the address of an embedded cluster.
+func (w *world) replace(s *site) {
+	w.t.Helper()
+	s.fake.Close()
+	w.startCluster(s, kfake.ClusterID("new-"+s.name))
+	s.Reconnect()
+}
+
+// startCluster starts the embedded cluster of a site. While it is lost, it closes each connection at the next request.
+func (w *world) startCluster(s *site, options ...kfake.Opt) {
+	w.t.Helper()
+	ctx := w.hostContext(s.name)
+	listen := func(network, _ string) (net.Listener, error) {
+		return program.HostOf(ctx).Listen(ctx, network, s.address)
+	}
+	c, err := embedded.NewCluster(ctx, append(options, kfake.NumBrokers(1), kfake.ListenFn(listen))...)
+	require.NoError(w.t, err)
+	w.t.Cleanup(c.Close)
+	s.fake = c
+	s.create = func(topic string, partitions int32) { require.NoError(w.t, c.CreateTopic(topic, partitions, nil)) }
+
+	var lost atomic.Bool
+	s.lose = func() { lost.Store(true) }
+	s.restore = func() { lost.Store(false) }
 	c.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
-		if s.down.Load() {
+		if lost.Load() {
 			return nil, errors.New("the site is down"), true
 		}
 		return nil, nil, false
 	})
-}
-
-// replace starts an empty cluster with another ID at the address of an embedded cluster.
-func (s *site) replace() {
-	s.t.Helper()
-	s.fake.Close()
-	port := int(netip.MustParseAddrPort(s.address).Port())
-	c, err := embedded.NewCluster(s.t.Context(), kfake.NumBrokers(1), kfake.ClusterID("new-"+s.name), kfake.Ports(port))
-	require.NoError(s.t, err)
-	s.use(c)
-	s.client = s.connect()
-	s.admin = kadm.NewClient(s.client)
 }
 
 // takeOffline makes a partition of an embedded cluster leaderless until the returned function is called.
@@ -77,51 +97,35 @@ func (s *site) takeOffline(topic string, partition int32) (restore func()) {
 	}).Remove
 }
 
-// siteAt connects the applications to a running cluster. The caller sets the field create.
-func siteAt(t *testing.T, name, address string) *site {
-	t.Helper()
-	s := &site{t: t, name: name, address: address, groupOf: func(string) string { return group }}
-	s.client = s.connect()
-	s.admin = kadm.NewClient(s.client)
-	return s
-}
-
-func (s *site) connect(opts ...kgo.Opt) *kgo.Client {
-	s.t.Helper()
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(s.address), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerLinger(0), kgo.MetadataMinAge(10*time.Millisecond), kgo.FetchMaxWait(50*time.Millisecond))...)
-	require.NoError(s.t, err)
-	s.t.Cleanup(client.Close)
-	return client
-}
-
-func (s *site) send(client *kgo.Client, topic string, n int) (values []string) {
-	s.t.Helper()
-	var records []*kgo.Record
+func (s *site) uniqueValues(n int) (values []string) {
 	for range n {
 		values = append(values, fmt.Sprint(s.name, s.serial.Add(1)))
-		records = append(records, &kgo.Record{Topic: topic, Value: []byte(values[len(values)-1])})
 	}
-	require.NoError(s.t, client.ProduceSync(s.t.Context(), records...).FirstErr())
 	return values
 }
 
-// produce writes n unique records to partition 0, and returns their values.
-func (s *site) produce(topic string, n int) []string { return s.send(s.client, topic, n) }
+// produce writes n unique records, and returns their values.
+func (s *site) produce(topic string, n int) []string {
+	s.t.Helper()
+	values := s.uniqueValues(n)
+	s.Produce(topic, values...)
+	return values
+}
 
 // begin is like produce, in a transaction that the returned function ends.
 func (s *site) begin(topic string, n int) (values []string, end func(kgo.TransactionEndTry)) {
 	s.t.Helper()
-	client := s.connect(kgo.TransactionalID(fmt.Sprint("txn", s.serial.Add(1))), kgo.TransactionTimeout(10*time.Minute))
-	require.NoError(s.t, client.BeginTransaction())
-	return s.send(client, topic, n), func(try kgo.TransactionEndTry) { require.NoError(s.t, client.EndTransaction(s.t.Context(), try)) }
+	values = s.uniqueValues(n)
+	return values, s.Begin(topic, values...)
 }
 
 // transact writes an aborted transaction between two committed ones, and returns the committed values.
 func (s *site) transact(topic string) (committed []string) {
+	s.t.Helper()
 	for _, try := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort, kgo.TryCommit} {
 		values, end := s.begin(topic, 3)
-		if end(try); try == kgo.TryCommit {
+		end(try)
+		if try == kgo.TryCommit {
 			committed = append(committed, values...)
 		}
 	}
@@ -135,7 +139,7 @@ func (s *site) keepProducing(topic string) (stop func()) {
 	var producer sync.WaitGroup
 	producer.Go(func() {
 		for tick := time.Tick(20 * time.Millisecond); ctx.Err() == nil; <-tick {
-			s.client.ProduceSync(context.WithoutCancel(ctx), &kgo.Record{Topic: topic, Value: fmt.Append(nil, s.name, s.serial.Add(1))})
+			s.Client.ProduceSync(context.WithoutCancel(ctx), &kgo.Record{Topic: topic, Value: []byte(s.uniqueValues(1)[0])})
 		}
 	})
 	stop = func() { cancel(); producer.Wait() }
@@ -143,82 +147,33 @@ func (s *site) keepProducing(topic string) (stop func()) {
 	return stop
 }
 
-// records returns the committed records of partition 0.
-func (s *site) records(topic string) (all []*kgo.Record) {
-	s.t.Helper()
-	ends, err := s.admin.ListCommittedOffsets(s.t.Context(), topic)
-	end, _ := ends.Lookup(topic, 0)
-	starts, startErr := s.admin.ListStartOffsets(s.t.Context(), topic)
-	if err != nil || startErr != nil || end.Offset <= max(0, starts[topic][0].Offset) {
-		return nil
-	}
-	client := s.connect(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}}),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(s.t.Context(), waitTimeout)
-	defer cancel()
-	for next := int64(0); next < end.Offset; {
-		fetches := client.PollFetches(ctx)
-		require.NoError(s.t, fetches.Err())
-		for _, r := range fetches.Records() {
-			if next = r.Offset + 1; !r.Attrs.IsControl() {
-				all = append(all, r)
-			}
-		}
-	}
-	return all
-}
-
-func (s *site) values(topic string) (values []string) {
-	for _, r := range s.records(topic) {
-		values = append(values, string(r.Value))
-	}
-	return values
-}
-
-// byOffset returns the values of the committed records of partition 0.
+// byOffset returns the values of the committed records.
 func (s *site) byOffset(topic string) map[int64]string {
 	values := map[int64]string{}
-	for _, r := range s.records(topic) {
+	for _, r := range s.Records(topic) {
 		values[r.Offset] = string(r.Value)
 	}
 	return values
 }
 
-// await waits until partition 0 has exactly the given records.
-func (s *site) await(topic string, want []string) {
-	s.t.Helper()
-	await(s.t, func() error {
-		if got := s.values(topic); !slices.Equal(got, want) {
-			return fmt.Errorf("topic %s on site %s has %v instead of %v", topic, s.name, got, want)
-		}
-		return nil
-	})
-}
-
-// committed returns the offset of the consumer group in partition 0, or -1.
+// committed returns the offset of the consumer group, or -1.
 func (s *site) committed(topic string) int64 {
 	s.t.Helper()
-	all, _ := s.admin.FetchOffsets(s.t.Context(), s.groupOf(topic))
-	if at, found := all.Lookup(topic, 0); found {
-		return at.At
-	}
-	return -1
+	return s.Committed(s.groupOf(topic), topic, 0)
 }
 
-// consume lets the consumer group process up to n records of partition 0, and returns their values.
+// consume lets the consumer group process up to n records, and returns their values.
 func (s *site) consume(topic string, n int) (values []string) {
 	s.t.Helper()
-	from := s.committed(topic)
-	var offsets kadm.Offsets
-	for _, r := range s.records(topic) {
-		if r.Offset >= from && len(values) < n {
-			values, offsets = append(values, string(r.Value)), nil
-			offsets.AddOffset(topic, 0, r.Offset+1, -1)
+	next := s.committed(topic)
+	for _, r := range s.Records(topic) {
+		if r.Offset >= next && len(values) < n {
+			values = append(values, string(r.Value))
+			next = r.Offset + 1
 		}
 	}
-	if offsets != nil {
-		require.NoError(s.t, s.admin.CommitAllOffsets(s.t.Context(), s.groupOf(topic), offsets))
+	if len(values) > 0 {
+		s.Commit(s.groupOf(topic), topic, 0, next)
 	}
 	return values
 }

@@ -1,14 +1,8 @@
 package cutover
 
 import (
-	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"net/http"
-	"net/netip"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -20,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/simulation"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -31,50 +26,23 @@ const (
 
 func readers(topic string) string { return topic + "-readers" }
 
-// mortalSite is a site that a test can lose.
-type mortalSite struct {
-	*site
-
-	bootstrap string // the address in the mirror's configuration
-	// lose makes the cluster unreachable for the mirror until restore is called.
-	lose, restore func()
-}
-
-// siteKind starts the sites of a test, and determines how they are lost.
-type siteKind func(t *testing.T, name string) *mortalSite
-
-// embeddedSite returns embedded clusters whose link to the mirror fails in the given way.
-func embeddedSite(fail func(*kafkatest.Proxy)) siteKind {
-	return func(t *testing.T, name string) *mortalSite {
-		t.Helper()
-		s := newSite(t, name)
-		link, err := kafkatest.NewProxy(s.address)
-		require.NoError(t, err)
-		t.Cleanup(func() { require.NoError(t, link.Close()) })
-		link.AdvertiseInsteadOf(int(netip.MustParseAddrPort(s.address).Port()))
-		return &mortalSite{site: s, bootstrap: link.Addr(), lose: func() { fail(link) }, restore: func() { require.NoError(t, link.Heal()) }}
-	}
-}
-
 // killedSite is a real broker that is lost by SIGKILL.
-func killedSite(t *testing.T, name string) *mortalSite {
+func killedSite(t *testing.T, name string) *site {
 	t.Helper()
 	// A busy machine must not fence the only broker. A restart waits for this timeout.
 	c := kafkatest.Start(t, kafkatest.Options{Heap: "256m", Config: map[string]string{"broker.session.timeout.ms": "15000"}})
 	broker := c.Broker(0)
 	s := siteAt(t, name, broker.Addr())
 	s.create = func(topic string, partitions int32) { c.CreateTopic(t, topic, int(partitions), nil) }
-	return &mortalSite{
-		site: s, bootstrap: s.address,
-		lose:    func() { require.NoError(t, broker.Kill()) },
-		restore: func() { require.NoError(t, broker.Start(t.Context())) },
-	}
+	s.lose = func() { require.NoError(t, broker.Kill()) }
+	s.restore = func() { require.NoError(t, broker.Start(t.Context())) }
+	return s
 }
 
 // stream is a topic with its producer and its consumer group. The clients use the source of the route.
 type stream struct {
 	topic, route string
-	from, to     *mortalSite
+	from, to     *site
 	written      []string // the committed records that both sites must have
 	read         []string // the records that the group has processed, on any site
 }
@@ -82,7 +50,7 @@ type stream struct {
 // produce writes plain and transactional records, so that the offsets on the two sites differ.
 func (s *stream) produce() {
 	s.written = slices.Concat(s.written, s.from.produce(s.topic, 4), s.from.transact(s.topic))
-	s.from.await(s.topic, s.written) // a real coordinator writes the last marker after it has responded
+	s.from.AwaitValues(s.topic, s.written) // a real coordinator writes the last marker after it has responded
 }
 
 // consume lets the group process all records but the given number.
@@ -95,29 +63,52 @@ func (s *stream) consume(left int) {
 type deployment struct {
 	world
 
-	kind      siteKind
-	sites     []*mortalSite
+	startSite func(name string) *site
+	sites     []*site
 	streams   []*stream
 	processes []*process
 	// commitInterval is so long by default that the checkpoints are older than the target when the processes are killed.
 	commitInterval time.Duration
 }
 
-func newDeployment(t *testing.T, kind siteKind) (d *deployment, a, b *mortalSite) {
-	t.Helper()
-	d = &deployment{world: world{t: t, dir: t.TempDir()}, kind: kind, commitInterval: 10 * time.Minute}
-	a, b = d.addSite("a"), d.addSite("b")
-	return d, a, b
+func newDeployment(w world, startSite func(name string) *site) *deployment {
+	d := &deployment{world: w, startSite: startSite, commitInterval: 10 * time.Minute}
+	d.a = d.addSite("a")
+	d.b = d.addSite("b")
+	return d
 }
 
-func (d *deployment) addSite(name string) *mortalSite {
-	s := d.kind(d.t, name)
-	s.groupOf, d.sites = readers, append(d.sites, s)
+// simulateDeployment runs a test on the simulated clock. All links of a lost site get the given state.
+func simulateDeployment(t *testing.T, lost simulation.LinkState, test func(*testing.T, *deployment)) {
+	t.Helper()
+	simulation.Test(t, func(t *testing.T) {
+		on := newSimulated(t)
+		w := world{platform: on, t: t}
+		test(t, newDeployment(w, func(name string) *site {
+			s := w.newSite(name)
+			s.lose = func() { on.network.Set(name, "*", lost) }
+			s.restore = func() { on.network.Set(name, "*", simulation.Up) }
+			return s
+		}))
+	})
+}
+
+// newRealDeployment uses the real programs and real brokers.
+func newRealDeployment(t *testing.T) *deployment {
+	t.Helper()
+	w := world{platform: newOperatingSystem(t), t: t}
+	return newDeployment(w, func(name string) *site { return killedSite(t, name) })
+}
+
+func (d *deployment) addSite(name string) *site {
+	s := d.startSite(name)
+	s.groupOf = readers
+	d.sites = append(d.sites, s)
 	return s
 }
 
 // addStream creates a topic with a few records. Its route is part of the file if the processes have not started yet.
-func (d *deployment) addStream(topic string, from, to *mortalSite) *stream {
+func (d *deployment) addStream(topic string, from, to *site) *stream {
 	s := &stream{topic: topic, route: from.name + "-to-" + to.name, from: from, to: to}
 	from.create(topic, 3)
 	s.produce()
@@ -128,10 +119,9 @@ func (d *deployment) addStream(topic string, from, to *mortalSite) *stream {
 
 // processSections returns the sections of the file that do not depend on the routes.
 func (d *deployment) processSections() string {
-	return fmt.Sprintf(`worker: {memory: 128MiB, commit_interval: %s}
+	return fmt.Sprintf(`worker: {memory: %s, commit_interval: %s}
 controller: {rebalance: {settle_time: 1s}}
-server: {listen: "127.0.0.1:0"}
-`, d.commitInterval)
+`, memory, d.commitInterval)
 }
 
 // startRoutes starts processes whose file has a route for each stream.
@@ -139,7 +129,7 @@ func (d *deployment) startRoutes(processes int, coordination string, sections ..
 	var file strings.Builder
 	fmt.Fprintf(&file, "%scoordination: {%s}\nclusters:\n", d.processSections(), coordination)
 	for _, s := range d.sites {
-		fmt.Fprintf(&file, "  %s: {bootstrap: [%s]}\n", s.name, s.bootstrap)
+		fmt.Fprintf(&file, "  %s: {bootstrap: [%s]}\n", s.name, s.address)
 	}
 	file.WriteString("routes:\n")
 	for _, s := range d.streams {
@@ -159,7 +149,7 @@ func (d *deployment) startOneRoute(processes int) {
   topics: {include: [%s]}
   sync: {groups: {include: [%s], interval: 200ms}}
 coordination: {backend: kafka}
-%s`, s.from.name, s.from.bootstrap, s.to.name, s.to.bootstrap, s.topic, readers(s.topic), d.processSections()))
+%s`, s.from.name, s.from.address, s.to.name, s.to.address, s.topic, readers(s.topic), d.processSections()))
 }
 
 func (d *deployment) startFile(processes int, file string) {
@@ -175,56 +165,18 @@ func (d *deployment) startFile(processes int, file string) {
 // last returns the newest process, which is normally not the leader.
 func (d *deployment) last() *process { return d.processes[len(d.processes)-1] }
 
-// command runs a causeway command against the process, and returns its standard output. The error includes all output.
-func (p *process) command(args ...string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(p.t.Context(), waitTimeout)
-	defer cancel()
-	var stderr strings.Builder
-	cmd := exec.CommandContext(ctx, filepath.Join(programs, "causeway"), append(args, "--api", p.base)...)
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return out, fmt.Errorf("causeway %s at %s: %w\n%s%s", strings.Join(args, " "), p.run.Name, err, out, &stderr)
-	}
-	return out, nil
-}
-
-// succeed runs a command once. It must exit with 0.
-func (p *process) succeed(args ...string) []byte {
-	p.t.Helper()
-	out, err := p.command(args...)
-	require.NoError(p.t, err)
-	return out
-}
-
 // cutover runs promote, failover or failback once. The command itself must wait for a leader.
 func (p *process) cutover(kind failover.Kind, route string) (plan failover.Plan) {
 	p.t.Helper()
-	started := time.Now()
 	require.NoError(p.t, json.Unmarshal(p.succeed(string(kind), "--route", route, "--yes", "-o", "json"), &plan))
 	require.Equal(p.t, failover.Done, plan.State, plan.Reason)
-	p.t.Logf("%s of route %s took %v", kind, route, time.Since(started).Round(time.Millisecond))
 	return plan
-}
-
-// awaitVerdict waits until the verdict of the process on a route satisfies a condition.
-func (p *process) awaitVerdict(route string, ok func(*api.Status) bool) {
-	p.t.Helper()
-	of := p.ForRoute(route)
-	await(p.t, func() error {
-		var s api.Status
-		err := of.Get(p.t.Context(), "/api/v1/status", nil, &s)
-		if err == nil && !ok(&s) {
-			err = fmt.Errorf("unexpected status of route %s at %s: %+v", route, p.run.Name, s)
-		}
-		return err
-	})
 }
 
 // awaitMirrored waits until the target has the records of a stream, and all processes work for its healthy route.
 func (d *deployment) awaitMirrored(s *stream) {
 	d.t.Helper()
-	s.to.await(s.topic, s.written)
+	s.to.AwaitValues(s.topic, s.written)
 	for _, p := range d.processes {
 		p.awaitVerdict(s.route, func(v *api.Status) bool { return v.Route.Healthy && v.Route.CaughtUp && v.Workers == len(d.processes) })
 	}
@@ -235,10 +187,11 @@ func (d *deployment) readiness(route string) (failover.Readiness, error) {
 	var report struct {
 		Readiness failover.Readiness `json:"readiness"`
 	}
-	out, err := d.last().command("failover", "--dry-run", "--route", route, "-o", "json")
-	if err == nil {
-		err = json.Unmarshal(out, &report)
+	result := d.last().command("failover", "--dry-run", "--route", route, "-o", "json")
+	if err := result.Err(); err != nil {
+		return failover.Readiness{}, err
 	}
+	err := json.Unmarshal([]byte(result.Stdout), &report)
 	return report.Readiness, err
 }
 
@@ -246,7 +199,7 @@ func (d *deployment) readiness(route string) (failover.Readiness, error) {
 func (d *deployment) awaitReady(s *stream) {
 	d.t.Helper()
 	d.last().succeed("groups", "sync", readers(s.topic), "--route", s.route)
-	await(d.t, func() error {
+	testkit.Await(d.t, func() error {
 		r, err := d.readiness(s.route)
 		if err == nil && r.Failover != status.Ready {
 			err = fmt.Errorf("route %s is %s: %+v", s.route, r.Failover, r.Problems)
@@ -279,7 +232,7 @@ func (d *deployment) failBack(s *stream) {
 
 // loseSite kills all processes together with a site. A new process then fails over every route from that site. With
 // tail, the site has records that were never mirrored.
-func (d *deployment) loseSite(lost *mortalSite, tail bool) {
+func (d *deployment) loseSite(lost *site, tail bool) {
 	d.t.Helper()
 	affected := slices.DeleteFunc(slices.Clone(d.streams), func(s *stream) bool { return s.from != lost })
 	require.NotEmpty(d.t, affected)
@@ -289,10 +242,10 @@ func (d *deployment) loseSite(lost *mortalSite, tail bool) {
 		d.awaitMirrored(s)
 		d.awaitReady(s)
 		s.produce() // the synced commit is now in the middle of the log
-		s.to.await(s.topic, s.written)
+		s.to.AwaitValues(s.topic, s.written)
 	}
 	for _, p := range d.processes {
-		require.NoError(d.t, p.run.Kill())
+		p.Kill()
 	}
 	for _, s := range affected {
 		if tail {
@@ -310,12 +263,12 @@ func (d *deployment) loseSite(lost *mortalSite, tail bool) {
 		})
 	}
 	// The pod must become ready, although its routes into the lost site cannot start.
-	await(d.t, func() error { return d.last().Send(d.t.Context(), http.MethodGet, "/startupz", nil, nil) })
+	d.last().awaitProbe("/startupz")
 }
 
 // requireFinalFailover lets a lost site return. Its stranded tail must not follow the new records on the other site,
 // and the routes into the site must continue by themselves.
-func (d *deployment) requireFinalFailover(lost *mortalSite, moved ...*stream) {
+func (d *deployment) requireFinalFailover(lost *site, moved ...*stream) {
 	d.t.Helper()
 	lost.restore()
 	for _, s := range d.streams {
@@ -328,19 +281,19 @@ func (d *deployment) requireFinalFailover(lost *mortalSite, moved ...*stream) {
 	}
 	for _, s := range d.streams {
 		s.consume(0)
-		require.Equal(d.t, s.written, s.from.values(s.topic))
+		require.Equal(d.t, s.written, s.from.Values(s.topic))
 	}
 }
 
 // requireNoState requires that a site has neither a state topic nor the group of the processes.
-func (s *mortalSite) requireNoState() {
+func (s *site) requireNoState() {
 	s.t.Helper()
-	topics, err := s.admin.ListTopicsWithInternal(s.t.Context())
+	topics, err := s.Admin.ListTopicsWithInternal(s.t.Context())
 	require.NoError(s.t, err)
 	for _, name := range topics.Names() {
 		require.NotContains(s.t, name, "causeway", "a topic on site %s", s.name)
 	}
-	groups, err := s.admin.ListGroups(s.t.Context())
+	groups, err := s.Admin.ListGroups(s.t.Context())
 	require.NoError(s.t, err)
 	for name, g := range groups {
 		require.NotEqual(s.t, "causeway", g.ProtocolType, "group %s on site %s", name, s.name)
@@ -348,90 +301,76 @@ func (s *mortalSite) requireNoState() {
 }
 
 // bothDirections starts two processes that mirror one topic from a to b, and another topic from b to a.
-func bothDirections(t *testing.T, kind siteKind) (d *deployment, there, back *stream) {
-	t.Helper()
-	d, a, b := newDeployment(t, kind)
-	there, back = d.addStream(orders, a, b), d.addStream(replies, b, a)
+func (d *deployment) bothDirections() (there, back *stream) {
+	there = d.addStream(orders, d.a, d.b)
+	back = d.addStream(replies, d.b, d.a)
 	d.startRoutes(2, "backend: kafka")
-	return d, there, back
+	return there, back
 }
 
 // oneDirection starts two processes that mirror one topic from a to b.
-func oneDirection(t *testing.T, kind siteKind) (*deployment, *stream) {
-	t.Helper()
-	d, a, b := newDeployment(t, kind)
-	s := d.addStream(orders, a, b)
+func (d *deployment) oneDirection() *stream {
+	s := d.addStream(orders, d.a, d.b)
 	d.startOneRoute(2)
-	return d, s
+	return s
 }
 
-func loseFirstOfTwoActiveSites(t *testing.T, kind siteKind) {
-	t.Helper()
-	d, there, _ := bothDirections(t, kind)
-	a := there.from
-	d.loseSite(a, true)
-	d.requireFinalFailover(a, there)
+func loseFirstOfTwoActiveSites(d *deployment) {
+	there, _ := d.bothDirections()
+	d.loseSite(d.a, true)
+	d.requireFinalFailover(d.a, there)
 }
 
-func loseSecondOfTwoActiveSites(t *testing.T, kind siteKind) {
-	t.Helper()
-	d, _, back := bothDirections(t, kind)
-	b := back.from
-	d.loseSite(b, true)
-	d.requireFinalFailover(b, back)
+func loseSecondOfTwoActiveSites(d *deployment) {
+	_, back := d.bothDirections()
+	d.loseSite(d.b, true)
+	d.requireFinalFailover(d.b, back)
 }
 
 // After the failback, both routes mirror from b when that site is lost.
-func loseSiteAfterAFailbackWithBothDirections(t *testing.T, kind siteKind) {
-	t.Helper()
-	d, there, back := bothDirections(t, kind)
-	b := back.from
+func loseSiteAfterAFailbackWithBothDirections(d *deployment) {
+	there, back := d.bothDirections()
 	d.promote(there)
 	d.failBack(there)
-	d.loseSite(b, true)
-	d.requireFinalFailover(b, there, back)
+	d.loseSite(d.b, true)
+	d.requireFinalFailover(d.b, there, back)
 }
 
 // The new process can learn of the reverse direction only from site a, which is not the target of any route in its file.
-func loseSiteAfterAFailbackWithOneRoute(t *testing.T, kind siteKind) {
-	t.Helper()
-	d, s := oneDirection(t, kind)
-	a, b := s.from, s.to
+func loseSiteAfterAFailbackWithOneRoute(d *deployment) {
+	s := d.oneDirection()
 	d.promote(s)
-	a.requireNoState()
+	d.a.requireNoState()
 	d.failBack(s)
-	d.loseSite(b, true)
-	d.requireFinalFailover(b, s)
+	d.loseSite(d.b, true)
+	d.requireFinalFailover(d.b, s)
 }
 
 // The process that starts the reverse direction has never reached site a before. The forward direction is in use again
 // when site a is lost for the second time.
-func loseEachSiteInTurn(t *testing.T, kind siteKind) {
-	t.Helper()
-	d, s := oneDirection(t, kind)
-	a, b := s.from, s.to
-	for _, lost := range []*mortalSite{a, b} {
+func loseEachSiteInTurn(d *deployment) {
+	s := d.oneDirection()
+	for _, lost := range []*site{d.a, d.b} {
 		d.loseSite(lost, false)
 		lost.restore()
-		await(t, func() error { // the command is refused until the process has noticed that the site is back
-			_, err := d.last().command("failback", "--dry-run", "--route", s.route)
-			return err
+		testkit.Await(d.t, func() error { // the command is refused until the process has noticed that the site is back
+			return d.last().command("failback", "--dry-run", "--route", s.route).Err()
 		})
 		d.failBack(s)
 	}
-	d.loseSite(a, true)
-	d.requireFinalFailover(a, s)
+	d.loseSite(d.a, true)
+	d.requireFinalFailover(d.a, s)
 }
 
 // The lost site is the target of the first route by name, which must not be needed to handle a command.
-func loseOneOfTwoTargets(t *testing.T, kind siteKind) {
-	t.Helper()
-	d, a, b := newDeployment(t, kind)
+func loseOneOfTwoTargets(d *deployment) {
+	t := d.t
 	d.commitInterval = time.Second // the command wait reads the checkpoints of other processes
 	c := d.addSite("c")
-	cutOff, other := d.addStream(orders, a, b), d.addStream(replies, a, c)
+	cutOff := d.addStream(orders, d.a, d.b)
+	other := d.addStream(replies, d.a, c)
 	d.startRoutes(3, "backend: kafka")
-	await(t, func() error { // a route is not healthy while a partition moves
+	testkit.Await(t, func() error { // a route is not healthy while a partition moves
 		owners := append(d.last().owners(cutOff.route), d.last().owners(other.route)...)
 		slices.Sort(owners) // each of the three workers needs two of the six partitions
 		if len(owners) != 6 || owners[0] == "" || owners[1] == owners[2] || owners[3] == owners[4] {
@@ -441,48 +380,46 @@ func loseOneOfTwoTargets(t *testing.T, kind siteKind) {
 	})
 	d.awaitMirrored(other)
 
-	b.lose()
+	d.b.lose()
 	cutOff.produce()
 	for _, p := range d.processes {
 		p.awaitVerdict(cutOff.route, func(v *api.Status) bool {
 			var unaffected api.Status
-			require.NoError(t, p.ForRoute(other.route).Get(t.Context(), "/api/v1/status", nil, &unaffected))
+			require.NoError(t, p.ForRoute(other.route).Get(p.ctx(), "/api/v1/status", nil, &unaffected))
 			require.True(t, unaffected.Route.Healthy, "%+v", unaffected.Route.Conditions)
 			return v.Route.Partial && !v.Route.Healthy // the session on the lost site has expired
 		})
 	}
-	require.NoError(t, d.processes[0].run.Kill()) // the leader is replaced during the outage
+	d.processes[0].Kill() // the leader is replaced during the outage
 	d.processes = append(d.processes[1:], d.run())
 	d.awaitMirrored(other)
 	for _, p := range d.processes {
 		other.produce()
 		p.succeed("wait", "--route", other.route)
-		require.Equal(t, other.written, c.values(other.topic))
-		await(t, func() error { // a partition may still be moving to the new process
-			_, err := p.command("status", "--route", other.route)
-			return err
+		require.Equal(t, other.written, c.Values(other.topic))
+		testkit.Await(t, func() error { // a partition may still be moving to the new process
+			return p.command("status", "--route", other.route).Err()
 		})
-		_, err := p.command("status")
-		exit, failed := errors.AsType[*exec.ExitError](err)
-		require.True(t, failed && exit.ExitCode() == 1, "the deployment as a whole is not healthy: %v", err)
+		whole := p.command("status")
+		require.Equal(t, 1, whole.Code, "the deployment as a whole is not healthy: %s", whole)
 	}
 	d.requireChangesWork(other)
 
-	b.restore()
+	d.b.restore()
 	for _, s := range d.streams {
 		s.produce()
 	}
 	for _, s := range d.streams {
 		d.awaitMirrored(s)
 	}
-	a.requireNoState()
+	d.a.requireNoState()
 }
 
 // owners returns the ID of the worker of each partition of a route.
 func (p *process) owners(route string) (ids []string) {
 	p.t.Helper()
 	var list api.List[status.Partition]
-	require.NoError(p.t, p.ForRoute(route).Get(p.t.Context(), "/api/v1/partitions", nil, &list))
+	require.NoError(p.t, p.ForRoute(route).Get(p.ctx(), "/api/v1/partitions", nil, &list))
 	for i := range list.Items {
 		ids = append(ids, list.Items[i].Worker)
 	}
@@ -507,7 +444,7 @@ func (d *deployment) requireChangesWork(s *stream) {
 		added := d.addStream(fmt.Sprint("added", i), s.from, s.to)
 		added.route = added.topic
 		p.succeed("routes", "add", added.route, "--source", s.from.name, "--target", s.to.name, "--topics", added.topic)
-		s.to.await(added.topic, added.written)
+		s.to.AwaitValues(added.topic, added.written)
 	}
 	s.produce()
 	d.awaitMirrored(s)
@@ -516,27 +453,26 @@ func (d *deployment) requireChangesWork(s *stream) {
 // siteLosses lists the scenarios. Only the clients of the test judge the records and the groups.
 var siteLosses = []struct {
 	name string
-	run  func(*testing.T, siteKind)
-	// silent selects the kind of loss on embedded clusters, unless the long tests run both kinds. A site without power or
-	// network sends no reset, so every request to it ends only by its timeout. The other kind refuses connections.
-	silent bool
+	run  func(*deployment)
+	// lost is the state of the links of a lost site in a simulation. The long tests use both states. A site without power
+	// or network sends no reset, so every request to it ends only by its timeout.
+	lost simulation.LinkState
 }{
-	{"first of two active sites", loseFirstOfTwoActiveSites, false},
-	{"second of two active sites", loseSecondOfTwoActiveSites, true},
-	{"after a failback with both directions", loseSiteAfterAFailbackWithBothDirections, false},
-	{"after a failback with one route", loseSiteAfterAFailbackWithOneRoute, true},
-	{"each site in turn", loseEachSiteInTurn, false},
-	{"one of two targets", loseOneOfTwoTargets, true},
+	{"first of two active sites", loseFirstOfTwoActiveSites, simulation.Refused},
+	{"second of two active sites", loseSecondOfTwoActiveSites, simulation.Hanging},
+	{"after a failback with both directions", loseSiteAfterAFailbackWithBothDirections, simulation.Refused},
+	{"after a failback with one route", loseSiteAfterAFailbackWithOneRoute, simulation.Hanging},
+	{"each site in turn", loseEachSiteInTurn, simulation.Refused},
+	{"one of two targets", loseOneOfTwoTargets, simulation.Hanging},
 }
 
 func TestLossOfASite(t *testing.T) {
-	t.Parallel()
+	testkit.NotShort(t)
 	for _, scenario := range siteLosses {
-		for name, fail := range map[string]func(*kafkatest.Proxy){"silent": (*kafkatest.Proxy).Blackhole, "refused": (*kafkatest.Proxy).Refuse} {
-			if testkit.Long() || scenario.silent == (name == "silent") {
+		for name, lost := range map[string]simulation.LinkState{"silent": simulation.Hanging, "refused": simulation.Refused} {
+			if testkit.Long() || lost == scenario.lost {
 				t.Run(scenario.name+", "+name, func(t *testing.T) {
-					runsPrograms(t)
-					scenario.run(t, embeddedSite(fail))
+					simulateDeployment(t, lost, func(_ *testing.T, d *deployment) { scenario.run(d) })
 				})
 			}
 		}
@@ -547,55 +483,58 @@ func TestLossOfASiteWhoseBrokerIsKilled(t *testing.T) { //nolint:tparallel // ea
 	testkit.Integration(t)
 	t.Parallel()
 	if !testkit.Long() { // one scenario, which does not wait for the broker to restart
-		d, there, back := bothDirections(t, killedSite)
+		d := newRealDeployment(t)
+		there, _ := d.bothDirections()
 		d.promote(there)
 		d.failBack(there)
-		d.loseSite(back.from, true)
+		d.loseSite(d.b, true)
 		return
 	}
 	for _, scenario := range siteLosses {
-		t.Run(scenario.name, func(t *testing.T) { scenario.run(t, killedSite) })
+		t.Run(scenario.name, func(t *testing.T) { scenario.run(newRealDeployment(t)) })
 	}
 }
 
 func TestRouteWithItsStateOnTheSourceIsNotReady(t *testing.T) {
-	runsPrograms(t)
-	d, a, b := newDeployment(t, embeddedSite((*kafkatest.Proxy).Refuse))
-	there, back := d.addStream(orders, a, b), d.addStream(replies, b, a)
-	d.startRoutes(1, "backend: kafka, kafka: {cluster: b}")
-	d.awaitReady(there)
-	await(t, func() error {
-		r, err := d.readiness(back.route)
-		require.NoError(t, err)
-		require.Equal(t, status.NotReady, r.Failover)
-		if !slices.Equal(conditionCodes(r.Problems), []status.Code{status.StateOnSource}) {
-			return fmt.Errorf("the problems are %+v", r.Problems)
-		}
-		return nil
+	simulateDeployment(t, simulation.Refused, func(t *testing.T, d *deployment) {
+		there := d.addStream(orders, d.a, d.b)
+		back := d.addStream(replies, d.b, d.a)
+		d.startRoutes(1, "backend: kafka, kafka: {cluster: b}")
+		d.awaitReady(there)
+		testkit.Await(t, func() error {
+			r, err := d.readiness(back.route)
+			require.NoError(t, err)
+			require.Equal(t, status.NotReady, r.Failover)
+			if !slices.Equal(conditionCodes(r.Problems), []status.Code{status.StateOnSource}) {
+				return fmt.Errorf("the problems are %+v", r.Problems)
+			}
+			return nil
+		})
+		d.a.requireNoState()
 	})
-	a.requireNoState()
 }
 
 // The source and the target of the new route are two names for one cluster, so each partition halts when it starts.
 func TestRouteThatHaltsAtOnceIsNeverHealthy(t *testing.T) {
-	runsPrograms(t)
-	d, a, b := newDeployment(t, embeddedSite((*kafkatest.Proxy).Refuse))
-	d.sites = append(d.sites, &mortalSite{site: &site{name: "alias"}, bootstrap: b.address})
-	d.addStream(orders, a, b)
-	b.create(replies, 3)
-	b.produce(replies, 3)
-	d.startRoutes(2, "backend: kafka", "runtime_routes: {allow: [{source: alias, target: "+b.name+"}]}")
+	simulateDeployment(t, simulation.Refused, func(t *testing.T, d *deployment) {
+		otherName := strings.Replace(d.b.address, "127.0.0.1", "b.example", 1)
+		d.sites = append(d.sites, &site{name: "alias", address: otherName})
+		d.addStream(orders, d.a, d.b)
+		d.b.create(replies, 3)
+		d.b.produce(replies, 3)
+		d.startRoutes(2, "backend: kafka", "runtime_routes: {allow: [{source: alias, target: b}]}")
 
-	d.last().succeed("routes", "add", "self", "--source", "alias", "--target", b.name, "--topics", replies)
-	await(t, func() (err error) {
-		for _, p := range d.processes {
-			var s api.Status
-			require.NoError(t, p.ForRoute("self").Get(t.Context(), "/api/v1/status", nil, &s))
-			require.False(t, s.Route.Healthy || s.Route.CaughtUp || s.Route.Failover == status.Ready, "%+v", s.Route)
-			if s.Route.Partitions[status.StateHalted] != 3 {
-				err = fmt.Errorf("the status is %+v", s.Route)
+		d.last().succeed("routes", "add", "self", "--source", "alias", "--target", "b", "--topics", replies)
+		testkit.Await(t, func() (err error) {
+			for _, p := range d.processes {
+				var s api.Status
+				require.NoError(t, p.ForRoute("self").Get(p.ctx(), "/api/v1/status", nil, &s))
+				require.False(t, s.Route.Healthy || s.Route.CaughtUp || s.Route.Failover == status.Ready, "%+v", s.Route)
+				if s.Route.Partitions[status.StateHalted] != 3 {
+					err = fmt.Errorf("the status is %+v", s.Route)
+				}
 			}
-		}
-		return err
+			return err
+		})
 	})
 }
