@@ -7,7 +7,10 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/failover"
@@ -103,6 +106,23 @@ func TestPromoteTimesOutWhileProducersWrite(t *testing.T) {
 		w.a.produce("orders", 1)
 		w.b.AwaitValues("orders", w.a.Values("orders"))
 		m.awaitStatus(status.StateMirroring, 0)
+	})
+}
+
+func TestPromoteWaitsUntilTheTargetHasEveryRecord(t *testing.T) {
+	simulate(t, func(t *testing.T, w *world) {
+		w.a.create("orders", 1)
+		m := w.run()
+		m.caughtUp()
+		rejecting := w.b.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.NotEnoughReplicas, Count: -1})
+		written := w.a.produce("orders", 3)
+		plan := m.finish(m.begin(request{Kind: failover.Promote, TimeoutSeconds: 5}))
+		require.Equal(t, failover.TimedOut, plan.State)
+		require.Equal(t, []status.Code{status.Lagging}, codes(plan.Blockers))
+
+		rejecting.Remove()
+		m.do(failover.Promote)
+		require.Equal(t, written, w.b.Values("orders"))
 	})
 }
 

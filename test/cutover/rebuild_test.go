@@ -60,7 +60,7 @@ func TestRebuildExportsWhatTheStandbyLacksAndKeepsTheSettings(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "unique.jsonl")
 		var plan failover.Plan
 		require.NoError(t, json.Unmarshal(m.succeed("failback", "--rebuild", "--export-stranded", file, "--yes", "-o", "json"), &plan))
-		require.Subset(t, codes(plan.Warnings), []status.Code{status.PartitionsAdded, status.ConfigDiffers})
+		require.Subset(t, codes(plan.Warnings), []status.Code{status.TopicRebuilt, status.PartitionsAdded, status.ConfigDiffers})
 		require.Len(t, plan.UniqueRecords, 2)
 		lines, err := os.ReadFile(file)
 		require.NoError(t, err)
@@ -83,5 +83,17 @@ func TestRebuildExportsWhatTheStandbyLacksAndKeepsTheSettings(t *testing.T) {
 		m.promoteAndReverse()
 		m.do(failover.Promote)
 		require.Empty(t, m.complete(request{Kind: failover.Failback, Rebuild: true}).UniqueRecords)
+	})
+}
+
+func TestRebuildOfAReplacedSourceNeedsAllTopicsPromoted(t *testing.T) {
+	simulate(t, func(_ *testing.T, w *world) {
+		w.a.create("orders", 1)
+		w.a.create("other", 1)
+		m := w.run()
+		m.caughtUp()
+		m.do(failover.Promote, "orders")
+		w.replace(w.a)
+		m.refuses(status.NotPromoted, request{Kind: failover.Failback, Rebuild: true, Topics: []string{"orders"}})
 	})
 }
