@@ -25,13 +25,22 @@ type settingFlags struct {
 	readErrs []error  // a *conf.DecodeError for each section whose properties file could not be read
 }
 
+// flagKey is a key with the name of its flag.
+type flagKey struct {
+	config.Key
+
+	flag string
+}
+
 // flagKeys returns the keys that have a flag, with their defaults. The result is cached, because nearly every command
 // registers some of these flags, and all commands are built at each start.
-var flagKeys = sync.OnceValue(func() []config.Key {
-	return slices.DeleteFunc(new(config.DefaultForRun()).Keys(), func(k config.Key) bool {
-		name, _, _ := k.Flag()
-		return name == ""
-	})
+var flagKeys = sync.OnceValue(func() (keys []flagKey) {
+	for _, k := range new(config.DefaultForRun()).Keys() {
+		if name, _, _ := k.Flag(); name != "" {
+			keys = append(keys, flagKey{k, name})
+		}
+	}
+	return keys
 })
 
 // clusterFlags registers --config and the flags of the two clusters. Struct tags cannot declare these flags, because
@@ -50,8 +59,7 @@ func (f *settingFlags) clusterFlags(cmd *cobra.Command) {
 func (f *settingFlags) registerAll(cmd *cobra.Command) {
 	f.clusterFlags(cmd)
 	for _, k := range flagKeys() {
-		name, _, _ := k.Flag()
-		f.register(cmd, name)
+		f.register(cmd, k.flag)
 	}
 }
 
@@ -65,10 +73,10 @@ func (f *settingFlags) register(cmd *cobra.Command, names ...string) {
 func addKeyFlags(cmd *cobra.Command, names ...string) {
 	set := cmd.Flags()
 	for _, k := range flagKeys() {
-		name, placeholder, help := k.Flag()
-		if !slices.Contains(names, name) {
+		if !slices.Contains(names, k.flag) {
 			continue
 		}
+		name, placeholder, help := k.Flag()
 		if placeholder != "" {
 			help = strings.Replace(help, placeholder, "`"+placeholder+"`", 1)
 		}
