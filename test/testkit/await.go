@@ -38,6 +38,17 @@ func AwaitTrue(t testing.TB, condition func() bool, msgAndArgs ...any) {
 	require.NoError(t, err, msgAndArgs...)
 }
 
+// Receive returns the next value of a channel. It fails the test after Timeout.
+func Receive[T any](t testing.TB, from <-chan T, msgAndArgs ...any) (value T) {
+	t.Helper()
+	select {
+	case value = <-from:
+	case <-time.After(Timeout):
+		require.FailNow(t, "nothing was received within "+Timeout.String(), msgAndArgs...)
+	}
+	return value
+}
+
 func poll(check func() error) error {
 	deadline := time.Now().Add(Timeout)
 	interval := firstPollInterval

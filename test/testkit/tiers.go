@@ -17,6 +17,10 @@ const MarksVariable = "CAUSEWAY_TEST_MARKS"
 // other skip as a check that could not run.
 const OtherTier = "runs in another tier: "
 
+// NeedsPrivileges starts the message of a test that is skipped because the machine does not allow an operation, such as
+// a mount. test/cmd/suite has a short list of packages in which that is no failure.
+const NeedsPrivileges = "needs privileges: "
+
 // NotShort skips a test in `make test-short` and under the race detector, which uses short mode too. Call it in a test
 // that starts a JVM or a program, or that takes more than about a second.
 func NotShort(t testing.TB) {
