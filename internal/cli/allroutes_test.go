@@ -1,22 +1,26 @@
 package cli
 
 import (
-	"context"
 	"encoding/json"
 	"io"
 	"net/http"
 	"strings"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 )
 
-// serveRoutes serves fixed responses. A key is a path, followed by the route if the request names one. A response with an
-// error code has the status 503, and a missing response has the status 404. The result is the flag --api.
+// serveRoutes starts a server for fixedResponses, and returns the flag --api.
 func serveRoutes(t *testing.T, responses map[string]string) string {
 	t.Helper()
-	return "--api=" + serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return "--api=" + serve(t, fixedResponses(responses))
+}
+
+// fixedResponses returns a server. A key is a path, followed by the route if the request names one. A response with an
+// error code has the status 503, and a missing response has the status 404.
+func fixedResponses(responses map[string]string) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, found := responses[strings.TrimSpace(strings.TrimPrefix(r.URL.Path, "/api/v1/")+" "+r.URL.Query().Get("route"))]
 		switch {
 		case !found:
@@ -28,45 +32,37 @@ func serveRoutes(t *testing.T, responses map[string]string) string {
 			body = `{"items":[]}`
 		}
 		_, _ = io.WriteString(w, body)
-	}))
+	})
 }
 
 const twoRoutes = `{"routes":[{"name":"a","label":"a"},{"name":"b","label":"b"}]}`
 
-func TestARouteThatFailsDoesNotHideTheOthers(t *testing.T) {
+func TestCommandsCombineTheResponsesOfAllRoutes(t *testing.T) {
 	t.Parallel()
-	at := serveRoutes(t, map[string]string{
-		"routes": twoRoutes, "routes/b": `{"name":"b","label":"b"}`,
-		"topics a": `{"code":"unavailable","message":"not running"}`, "topics b": `{"items":[{"topic":"orders"}]}`,
-	})
-	for line, want := range map[string]int{"topics list": exitFailure, "topics list --route b": exitOK} {
-		code, stdout, stderr := command(t.Context(), append(words(line), "-o", "json", at)...)
-		require.Equal(t, want, code, stderr)
-		require.Equal(t, want == exitFailure, strings.Contains(stderr, "route a: not running"), stderr)
-		var topics []struct{ Route, Topic string }
-		require.NoError(t, json.Unmarshal([]byte(stdout), &topics))
-		require.Equal(t, []struct{ Route, Topic string }{{"b", "orders"}}, topics)
-	}
-	require.Regexp(t, `^ROUTE +TOPIC .*\nb +orders `, exits(t, exitFailure, "topics list", at))
-	require.Regexp(t, `^TOPIC .*\norders `, exits(t, exitOK, "topics list --route b", at))
-}
+	server := fixedResponses(map[string]string{
+		"routes":           twoRoutes,
+		"routes/b":         `{"name":"b","label":"b"}`,
+		"topics a":         `{"code":"unavailable","message":"not running"}`,
+		"topics b":         `{"items":[{"topic":"orders","target_topic":"orders"}]}`,
+		"partitions b":     `{"items":[{"topic":"orders","target_topic":"orders"}]}`,
+		"groups/billing b": `{"group":"billing"}`,
+		"wait a":           `{}`,
+		"wait b":           `{}`,
+		"workers a":        `{"items":[{"id":"w1","state":"standby"},{"id":"w2","state":"active","partitions":2}]}`,
+		"workers b":        `{"items":[{"id":"w1","state":"active","partitions":1},{"id":"w2","state":"silent","partitions":3}]}`,
 
-func TestAnObjectIsMissingOnlyIfNoRouteHasIt(t *testing.T) {
-	t.Parallel()
-	at := serveRoutes(t, map[string]string{"routes": twoRoutes, "groups/billing b": `{"group":"billing"}`})
+		"offsets/translate a": `{"items":[]}`,
+		"offsets/translate b": `{"items":[]}`,
+	})
+	synctest.Test(t, func(t *testing.T) { newTranscriptOf(t, server).replay() })
+
+	at := "--api=" + serve(t, server)
+	code, stdout, _ := command(t.Context(), "topics", "list", "-o", "json", at)
+	require.Equal(t, exitFailure, code)
+	var topics []struct{ Route, Topic string }
+	require.NoError(t, json.Unmarshal([]byte(stdout), &topics))
+	require.Equal(t, []struct{ Route, Topic string }{{"b", "orders"}}, topics)
 	require.Contains(t, exits(t, exitOK, "groups describe billing -o json", at), `"route": "b"`)
-	require.Regexp(t, `(?s)route a: not here.*route b: not here`, exits(t, exitFailure, "groups describe other", at))
-}
-
-func TestAWorkerIsListedOnce(t *testing.T) {
-	t.Parallel()
-	at := serveRoutes(t, map[string]string{
-		"routes":    twoRoutes,
-		"workers a": `{"items":[{"id":"w1","state":"standby"},{"id":"w2","state":"active","partitions":2}]}`,
-		"workers b": `{"items":[{"id":"w1","state":"active","partitions":1},{"id":"w2","state":"silent","partitions":3}]}`,
-	})
-	require.Regexp(t, `^WORKER .*\nw1 +active +1 .*\nw2 +silent +5 .*\n$`, exits(t, exitOK, "workers list", at))
-	require.Equal(t, "[]\n", exits(t, exitOK, "workers list --filter standby -o json", at))
 }
 
 func TestEventsOfAllRoutesAreInTimeOrder(t *testing.T) {
@@ -81,12 +77,22 @@ func TestEventsOfAllRoutesAreInTimeOrder(t *testing.T) {
 	require.Regexp(t, order, exits(t, exitOK, "events", at))
 	require.Equal(t, 3, strings.Count(exits(t, exitOK, "events -o json", at), `"route"`))
 
-	ctx, cancel := context.WithCancel(t.Context())
-	var out, errs safeBuffer
-	done := make(chan int, 1)
-	go func() { done <- Run(ctx, []string{"events", "--follow", at}, &out, &errs) }()
-	require.Eventually(t, func() bool { return strings.Contains(out.String(), "third") }, 10*time.Second, time.Millisecond)
-	cancel()
-	require.Equal(t, exitOK, <-done)
-	require.Regexp(t, order, out.String())
+	p := start(t, "events", "--follow", at)
+	p.awaitOutput(t, "third")
+	require.Regexp(t, order, p.end(t))
+}
+
+func TestAnEmptyOrIncompleteListOfRoutesIsNotASuccess(t *testing.T) {
+	t.Parallel()
+	const healthy = `"routes":[{"name":"a","label":"a","status":{"route":{"healthy":true}}}]`
+	for list, want := range map[string]int{
+		`{"healthy":true,` + healthy + `}`:                       exitOK,
+		`{"routes":[]}`:                                          exitFailure,
+		`{"problem":"ZooKeeper is unreachable",` + healthy + `}`: exitFailure,
+	} {
+		at := serveRoutes(t, map[string]string{"routes": list, "wait a": `{}`})
+		exits(t, want, "status", at)
+		exits(t, want, "wait --timeout 0s", at)
+		exits(t, exitUnanswered, "status --route typo", at)
+	}
 }

@@ -4,11 +4,12 @@ import (
 	"context"
 	"path/filepath"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/harness"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // blockedWriter blocks every write until the test ends, like a pager or a terminal after Ctrl-S.
@@ -25,9 +26,7 @@ func TestBlockedOutputDoesNotBlockMirror(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "orders"), embedded(t)
 	fill(t, source, "orders", sampleRecords()...)
-	ports, err := kafkad.FreePorts(1)
-	require.NoError(t, err)
-	listen := kafkad.Loopback(ports[0])
+	listen := harness.FreeAddress(t)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	out := blockedWriter{make(chan struct{})}
@@ -40,33 +39,19 @@ func TestBlockedOutputDoesNotBlockMirror(t *testing.T) {
 		}, out, out)
 	}()
 	for range 2 {
-		require.Eventually(t, func() bool {
-			code, _, _ := command(t.Context(), "wait", "--topic", "orders", "--timeout", "10s", "--api", "http://"+listen)
-			return code == 0
-		}, 30*time.Second, 50*time.Millisecond, "records are not copied")
+		exits(t, exitOK, "wait --topic orders --timeout 2m --api", listen)
 		fill(t, source, "orders", sampleRecords()...)
 	}
 	stop()
-	select {
-	case code := <-done:
-		require.Equal(t, 0, code)
-	case <-time.After(30 * time.Second):
-		t.Fatal("the process does not end")
-	}
+	require.Equal(t, exitOK, testkit.Receive(t, done))
 }
 
 // A failed process must exit even if its output is blocked, so that its supervisor can restart it.
 func TestFailedProcessExitsDespiteBlockedOutput(t *testing.T) {
 	t.Parallel()
-	out := blockedWriter{make(chan struct{})}
-	t.Cleanup(func() { close(out.free) })
-	done := make(chan int, 1)
-	// The test waits for this goroutine through the done channel.
-	go func() { done <- Run(t.Context(), []string{"run", "--no-such-flag"}, out, out) }()
-	select {
-	case code := <-done:
-		require.Equal(t, exitUsage, code)
-	case <-time.After(30 * time.Second):
-		t.Fatal("the process does not end")
-	}
+	synctest.Test(t, func(t *testing.T) { // a deadlock fails the test
+		out := blockedWriter{make(chan struct{})}
+		defer close(out.free)
+		require.Equal(t, exitUsage, Run(t.Context(), []string{"run", "--no-such-flag"}, out, out))
+	})
 }

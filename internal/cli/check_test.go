@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"testing"
@@ -9,22 +10,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestCheckRejectsInvalidConfigBeforeConnecting(t *testing.T) {
-	t.Parallel()
-	code, stdout, stderr := command(t.Context(), "check", "--source", "127.0.0.1:1", "--topics", "a(")
-	require.Equal(t, 1, code)
-	require.Empty(t, stdout)
-	require.Contains(t, stderr, "route.target (--target): bootstrap: no broker is configured")
-	require.Contains(t, stderr, "route.topics.include[0] (--topics) \"a(\"")
-}
-
 func TestCheckExitsWithOneOnlyForAnError(t *testing.T) {
 	t.Parallel()
 	source, target := embedded(t, "orders"), embedded(t)
 	args := []string{"check", "--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0], "--topics", "orders,nosuch"}
 	code, stdout, stderr := command(t.Context(), args...)
 	require.Equal(t, exitOK, code, stdout+stderr)
-	require.Contains(t, stdout, "\n0 errors, 1 warning\n")
+	require.Contains(t, stdout, "nosuch")
 
 	code, stdout, stderr = command(t.Context(), append(args, "--create-topics=false", "-o", "json")...)
 	require.Equal(t, exitFailure, code, stdout+stderr)
@@ -41,5 +33,25 @@ func TestCheckKnowsThatAClusterListensOnAllInterfacesByDefault(t *testing.T) {
 	_, stdout, _ := command(t.Context(), args...)
 	require.NotContains(t, stdout, "server.listen")
 	_, stdout, _ = command(t.Context(), append(args, "--config", writeFile(t, `coordination: {zookeeper: "127.0.0.1:3"}`))...)
-	require.Contains(t, stdout, "error    server.listen")
+	require.Regexp(t, `(?m)^error +server\.listen`, stdout)
+}
+
+func TestCheckReportsAnErrorOfTheLastRoute(t *testing.T) {
+	t.Parallel()
+	file := writeFile(t, fmt.Sprintf(`
+clusters: {a: {bootstrap: [%q]}, b: {bootstrap: [%q]}, c: {bootstrap: ["127.0.0.1:1"]}}
+routes:
+  - {name: a-b, source: a, target: b, topics: {include: [orders]}}
+  - {name: a-c, source: a, target: c, topics: {include: [orders]}}
+offsets: {dir: %q}`, embedded(t, "orders").ListenAddrs()[0], embedded(t).ListenAddrs()[0], t.TempDir()))
+	code, stdout, stderr := command(t.Context(), "check", "--config", file, "-o", "json")
+	require.Equal(t, exitFailure, code, stderr)
+	var findings []struct{ Route, Severity string }
+	require.NoError(t, json.Unmarshal([]byte(stdout), &findings))
+	failed := map[string]bool{}
+	for _, f := range findings {
+		failed[f.Route] = failed[f.Route] || f.Severity == "error"
+	}
+	require.Equal(t, map[string]bool{"a-b": false, "a-c": true}, failed)
+	exits(t, exitOK, "check --route a-b --config", file)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/cli/demo"
+	"github.com/causeway-mirror/causeway/test/harness"
 )
 
 func embedded(t *testing.T, topics ...string) *kfake.Cluster {
@@ -24,13 +25,9 @@ func embedded(t *testing.T, topics ...string) *kfake.Cluster {
 
 func fill(t *testing.T, c *kfake.Cluster, topic string, records ...kgo.Record) {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	require.NoError(t, err)
-	defer client.Close()
-	for i := range records {
-		r := records[i]
-		r.Topic = topic
-		require.NoError(t, client.ProduceSync(t.Context(), &r).FirstErr())
+	site := harness.NewSite(t, c.ListenAddrs(), kgo.DefaultProduceTopic(topic))
+	for _, record := range records {
+		site.Send(&record)
 	}
 }
 

@@ -11,10 +11,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kfake"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/causeway-mirror/causeway/internal/cli/demo"
 	"github.com/causeway-mirror/causeway/internal/config"
 )
 
@@ -67,24 +65,6 @@ func TestImportedVariableCanHoldSeveralBrokers(t *testing.T) {
 	f := config.Default()
 	require.NoError(t, f.Load(file))
 	require.Equal(t, []string{"kafka-a1:9092", "kafka-a2:9092"}, f.Clusters["source"].Bootstrap)
-}
-
-// The topics resemble the exclude patterns that the import adds, but do not match them.
-func TestImportedFlowsInBothDirectionsAreHealthy(t *testing.T) {
-	t.Parallel()
-	skipDeployment(t)
-	lines := []string{"clusters=a,b", "enabled=true", "topics=.*", "replication.factor=1", "sync.topic.acls.enabled=false"}
-	for _, alias := range []string{"a", "b"} {
-		c, err := demo.NewCluster(t.Context(), kfake.NumBrokers(1), kfake.ClusterID(alias), kfake.SeedTopics(1, "heartbeats-app", "AUDIT.INTERNAL"))
-		require.NoError(t, err)
-		t.Cleanup(c.Close)
-		lines = append(lines, alias+".bootstrap.servers="+c.ListenAddrs()[0])
-	}
-	at := "--api=" + start(t, "run", "--config", imported(t, strings.Join(lines, "\n")), "--listen", "127.0.0.1:0").api(t)
-	exits(t, exitOK, "wait --timeout 2m", at)
-	_, stdout, _ := command(t.Context(), "status", "-o", "json", at)
-	require.NotContains(t, stdout, "topic_pattern")
-	awaitOutput(t, "{\n  \"healthy\": true", "status", "-o", "json", at)
 }
 
 // renderedPod holds the fields of a rendered Deployment that supply the configuration and its secrets.

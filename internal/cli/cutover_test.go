@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
+
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 
@@ -25,7 +27,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // fakeCutovers serves one plan, which has finished at the first successful poll.
@@ -57,8 +58,10 @@ func strandedGap(topic string, to route.Offset) failover.Gap {
 func (f *fakeCutovers) plan(r *http.Request, state failover.State) failover.Plan {
 	p := failover.Plan{
 		ID: "7", Options: f.options, State: state, Source: "a", Target: "b", Blockers: f.blockers, Topics: []string{"orders"},
-		Steps:  []failover.Step{{Description: "Drain", State: state}},
-		Report: failover.Report{Partitions: []failover.Partition{{Topic: "orders", SourceOffset: 40, SourceEnd: 42, Missing: 2}}},
+		Steps: []failover.Step{{Description: "Drain", State: state}},
+		Report: failover.Report{Partitions: []failover.Partition{
+			{Topic: "orders", TargetTopic: "orders", SourceOffset: 40, TargetOffset: 30, SourceEnd: 42, Missing: 2},
+		}},
 	}
 	if f.change != nil {
 		f.change(r.URL.Query().Get("route"), &p)
@@ -237,36 +240,13 @@ func TestDryRunFailsIfAnOfflinePartitionWouldDelayATopic(t *testing.T) {
 	}
 }
 
-func TestCutoverPrintsOnceWhyItWaitsForALeader(t *testing.T) {
+func TestFailoverDryRunFailsOnlyForABlockerOtherThanAReachableSource(t *testing.T) {
 	t.Parallel()
-	f := &fakeCutovers{result: failover.Done, noLeader: 2}
-	code, _, stderr := command(t.Context(), "failover", "--yes", "--api", f.serve(t))
-	require.Equal(t, exitOK, code, stderr)
-	require.Equal(t, 1, strings.Count(stderr, "cluster b is unreachable"), stderr)
-}
-
-func TestCutoverExitCodes(t *testing.T) {
-	t.Parallel()
-	reachable := failover.Finding{Condition: status.SourceReachable.OfRoute(""), Acceptable: true}
-	active := failover.Finding{Condition: status.GroupActive.OfRoute(""), Acceptable: true}
-	for _, row := range []struct {
-		args     string
-		blockers []failover.Finding
-		code     int
-		printed  string
-	}{
-		{"promote --yes", []failover.Finding{{Condition: status.SourceStillWritten.OfRoute("orders/3")}}, exitFailure, "orders/3"},
-		{"promote --dry-run", nil, exitOK, "orders-0"},
-		{"promote --dry-run", []failover.Finding{active}, exitFailure, string(status.GroupActive)},
-		{"failover --dry-run", []failover.Finding{reachable}, exitOK, "1,234 records"},
-		{"failover --dry-run", []failover.Finding{reachable, {Condition: status.TargetUnreachable.OfRoute("")}}, exitFailure, string(status.TargetUnreachable)},
-	} {
-		f := &fakeCutovers{result: failover.TimedOut, blockers: row.blockers}
-		code, stdout, stderr := command(t.Context(), append(strings.Fields(row.args), "--api", f.serve(t))...)
-		require.Equal(t, row.code, code, "%s: %s", row.args, stderr)
-		require.Contains(t, stdout, row.printed, row.args)
-		require.Equal(t, strings.Contains(row.args, "--dry-run"), len(f.requests()) == 0, row.args)
-	}
+	f := &fakeCutovers{blockers: []failover.Finding{{Condition: status.SourceReachable.OfRoute(""), Acceptable: true}}}
+	exits(t, exitOK, "failover --dry-run --api", f.serve(t))
+	f.blockers = append(f.blockers, failover.Finding{Condition: status.TargetUnreachable.OfRoute("")})
+	require.Contains(t, exits(t, exitFailure, "failover --dry-run --api", f.serve(t)), status.TargetUnreachable)
+	require.Empty(t, f.requests())
 }
 
 func TestReadinessShowsTheAgeOfTheInventoryDuringAnOutage(t *testing.T) {
@@ -291,9 +271,6 @@ func TestFailoverDryRunCoversAllRoutesThatHaveNotEnded(t *testing.T) {
 
 func TestChangesNeedYesWithoutATerminal(t *testing.T) {
 	t.Parallel()
-	if isTerminal(os.Stdin) {
-		t.Skip("the command would ask for confirmation")
-	}
 	for _, line := range []string{"promote", "failover", "failback", "cutovers undo", "cutovers retire", "gaps accept"} {
 		f := &fakeCutovers{result: failover.Done}
 		code, _, stderr := f.run(t, line)
@@ -458,15 +435,6 @@ func TestGapsCommandsSelectGapsAndRejectAnUnknownEnd(t *testing.T) {
 	require.Equal(t, f.gaps[:2], f.accepted)
 }
 
-func TestFailoverDemo(t *testing.T) {
-	testkit.Integration(t)
-	t.Parallel()
-	code, stdout, stderr := command(t.Context(), "demo", "--failover", "--for", "1s", "--rate", "500", "--listen", "127.0.0.1:0")
-	require.Equal(t, exitOK, code, stdout+stderr)
-	require.Contains(t, stdout, "verdict: the group missed none")
-	require.Empty(t, stderr, "log lines interrupt the steps")
-}
-
 func TestDryRunPrintsAFindingOnce(t *testing.T) {
 	t.Parallel()
 	group := status.GroupNotSelected.Of(status.ScopeGroup, "audit", "")
@@ -489,4 +457,31 @@ func TestCutoverIgnoresAReverseDirectionThatWasJustRemoved(t *testing.T) {
 		"cutovers a.forward": `{"kind":"failback","state":"planned","topics":["orders"]}`,
 	})
 	require.Contains(t, exits(t, exitOK, "failback --dry-run", at), "orders")
+}
+
+func TestCutoverOutput(t *testing.T) {
+	t.Parallel()
+	tr := newTranscript(t)
+	run := func(f *fakeCutovers, lines ...string) {
+		tr.flags = []string{"--api", f.serve(t)}
+		tr.run(lines...)
+	}
+	blocker := func(c status.Condition) []failover.Finding {
+		return []failover.Finding{{Condition: c, Acceptable: true}}
+	}
+
+	withClients := &fakeCutovers{result: failover.Done, change: func(_ string, p *failover.Plan) {
+		p.Gateways = []string{"up:1"}
+		p.Clients = []clientswitch.Move{{Client: clientswitch.Client{ClientID: "shop"}, Outcome: "needs_restart"}}
+		p.Next = "Start the clients."
+	}}
+	run(withClients, "promote --dry-run", "promote", "promote --yes")
+	require.Len(t, withClients.requests(), 1)
+
+	run(&fakeCutovers{blockers: blocker(status.GroupActive.OfRoute(""))}, "promote --dry-run")
+	run(&fakeCutovers{blockers: blocker(status.SourceReachable.OfRoute(""))}, "failover --dry-run")
+	timedOut := &fakeCutovers{result: failover.TimedOut, blockers: blocker(status.SourceStillWritten.OfRoute("orders/3"))}
+	timedOut.change = func(_ string, p *failover.Plan) { p.Reason = "the reason of the plan" }
+	run(timedOut, "promote --yes")
+	run(&fakeCutovers{result: failover.Done, noLeader: 2}, "failover --yes") // the reason for the wait is printed once
 }

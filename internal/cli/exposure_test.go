@@ -1,85 +1,52 @@
 package cli
 
 import (
-	"context"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-// runningMirror is a mirror that runs inside the test process.
-type runningMirror struct {
-	address string // HOST:PORT on loopback
-	stop    func() (output string)
-}
-
-// startMirror runs a mirror with the flags on a free port of host, and waits for its API.
-func startMirror(t *testing.T, host string, flags ...string) runningMirror {
+// startUnreachable starts a mirror that cannot reach its clusters.
+func startUnreachable(t *testing.T, listen string) *running {
 	t.Helper()
-	ports, err := kafkad.FreePorts(1)
-	require.NoError(t, err)
-	ctx, cancel := context.WithCancel(t.Context())
-	output := make(chan string, 1)
-	args := append([]string{"run", "--state", t.TempDir(), "--listen", fmt.Sprintf("%s:%d", host, ports[0])}, flags...)
-	go func() { // the stop function waits for this goroutine
-		_, stdout, stderr := command(ctx, args...)
-		output <- stdout + stderr
-	}()
-	m := runningMirror{kafkad.Loopback(ports[0]), sync.OnceValue(func() string { cancel(); return <-output })}
-	t.Cleanup(func() { m.stop() })
-	require.Eventually(t, func() bool {
-		status, _ := m.request(t, http.MethodGet, "/healthz", "")
-		return status == http.StatusOK
-	}, time.Minute, 10*time.Millisecond)
-	return m
+	return start(t, words("run --source 127.0.0.1:1 --target 127.0.0.1:2 --topics orders --state "+t.TempDir()+" --listen "+listen)...)
 }
-
-// request sends an HTTP request to the mirror, and returns status 0 if there is no response. If host is empty, the Host
-// header is the mirror's address.
-func (m runningMirror) request(t *testing.T, method, path, host string) (status int, body string) {
-	t.Helper()
-	r, err := http.NewRequestWithContext(t.Context(), method, "http://"+m.address+path, http.NoBody)
-	require.NoError(t, err)
-	r.Host, r.Close = host, true
-	resp, err := http.DefaultClient.Do(r)
-	if err != nil {
-		return 0, ""
-	}
-	defer resp.Body.Close()
-	text, _ := io.ReadAll(resp.Body)
-	return resp.StatusCode, string(text)
-}
-
-var unreachableRoute = []string{"--source", "127.0.0.1:1", "--target", "127.0.0.1:2", "--topics", "orders"}
 
 func TestDNSRebindingDoesNotReachTheDefaultAPI(t *testing.T) {
 	t.Parallel()
-	m := startMirror(t, "127.0.0.1", unreachableRoute...)
-	for _, row := range [][2]string{{"POST", "/api/v1/topics/orders/partitions/0/reset"}, {"GET", "/api/v1/status"}, {"GET", "/metrics"}} {
-		status, body := m.request(t, row[0], row[1], "evil.example:8080")
-		require.Equal(t, http.StatusForbidden, status, row)
-		require.Contains(t, body, `"code":"host_not_allowed"`)
+	p := startUnreachable(t, "127.0.0.1:0")
+	statusFor := func(host, method, path string) int {
+		r, err := http.NewRequestWithContext(t.Context(), method, p.api(t)+path, http.NoBody)
+		require.NoError(t, err)
+		r.Host = host
+		r.Close = true
+		response, err := http.DefaultClient.Do(r)
+		require.NoError(t, err)
+		defer response.Body.Close()
+		return response.StatusCode
 	}
-	status, _ := m.request(t, http.MethodGet, "/api/v1/status", "localhost:8080")
-	require.Equal(t, http.StatusOK, status)
-	require.NotContains(t, m.stop(), "server.auth.token_file", "loopback needs no warning")
+
+	require.Equal(t, http.StatusForbidden, statusFor("evil.example:8080", "POST", "/api/v1/topics/orders/partitions/0/reset"))
+	require.Equal(t, http.StatusForbidden, statusFor("evil.example:8080", "GET", "/api/v1/status"))
+	require.Equal(t, http.StatusForbidden, statusFor("evil.example:8080", "GET", "/metrics"))
+	require.Equal(t, http.StatusOK, statusFor("localhost:8080", "GET", "/api/v1/status"))
+	require.NotContains(t, p.end(t), "server.auth.token_file", "loopback needs no warning")
 }
 
 func TestWritableAPIWithoutATokenLogsAWarning(t *testing.T) {
 	t.Parallel()
-	require.Regexp(t, `WARN.*server\.auth\.token_file`, startMirror(t, "", unreachableRoute...).stop())
+	p := startUnreachable(t, ":0")
+	warning := regexp.MustCompile(`WARN.*server\.auth\.token_file`)
+	testkit.AwaitTrue(t, func() bool { return warning.MatchString(p.errs.String()) })
 }
 
 func TestCLISendsNoTokenToAnUnverifiedRedirectTarget(t *testing.T) {

@@ -8,14 +8,12 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
@@ -25,6 +23,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/apitest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // fakeOperator implements the topic and partition commands in memory.
@@ -312,6 +311,7 @@ func apiAt(t *testing.T, address, role string, backend any, change ...func(*api.
 	reg := prometheus.NewRegistry()
 	log := events.NewLog(r, "w1", 100, hclog.NewNullLogger(), reg)
 	cfg := api.DefaultConfig()
+	cfg.LeaderTimeout = testkit.Timeout
 	for _, f := range change {
 		f(&cfg)
 	}
@@ -338,16 +338,6 @@ func serve(t *testing.T, h http.Handler) string {
 	web := httptest.NewServer(h)
 	t.Cleanup(web.Close)
 	return web.URL
-}
-
-// runOK runs a command that must succeed and returns its single line of output.
-func runOK(t *testing.T, base, line string) string {
-	t.Helper()
-	code, stdout, stderr := command(t.Context(), append(words(line), "--api", base)...)
-	require.Equal(t, exitOK, code, "%s: %s", line, stderr)
-	require.Empty(t, stderr, line)
-	require.Equal(t, 1, strings.Count(stdout, "\n"), "expected one line of output: %s", stdout)
-	return strings.TrimSpace(stdout)
 }
 
 // caFileOf writes the certificate of a TLS server to a file and returns the path.

@@ -69,8 +69,8 @@ func (r *routeSelector) fetch(ctx context.Context, path string) (control.RouteSp
 	return info.RouteSpec, err
 }
 
-// queryTimeout limits a request whose response a command can do without.
-const queryTimeout = 5 * time.Second
+// queryTimeout limits a request whose response a command can do without. Tests raise it.
+var queryTimeout = 5 * time.Second
 
 var errNoMirror = errors.New("neither --config nor --api names the running mirror")
 

@@ -9,9 +9,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/causeway-mirror/causeway/controller/failover"
-	"github.com/causeway-mirror/causeway/internal/clientswitch"
 )
 
 func TestGatewaysAreListedOnceAndRemovedAfterAConfirmation(t *testing.T) {
@@ -30,26 +27,11 @@ func TestGatewaysAreListedOnceAndRemovedAfterAConfirmation(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	run := func(want int, line string) string {
-		code, stdout, stderr := command(t.Context(), strings.Fields("gateways "+line+" --api "+server.URL)...)
-		require.Equal(t, want, code, stderr)
-		return stdout
-	}
-	require.Regexp(t, `(?s)unresponsive +unknown +unknown.*forwarding +b +1 .*shop\?\[2J.*orders +g\n.*a is unreachable`, run(exitOK, "list"))
-	require.Equal(t, 1, strings.Count(run(exitOK, "list -o json"), `"clients": null`))
-	run(1, "remove lost:1")
-	require.Zero(t, removed.Load())
-	run(exitOK, "remove lost:1 --yes")
-	require.EqualValues(t, 1, removed.Load())
-}
+	tr := newTranscript(t, "--api", server.URL)
 
-func TestCutoverShowsTheOutcomeOfEachClient(t *testing.T) {
-	t.Parallel()
-	f := &fakeCutovers{result: failover.Done, change: func(_ string, p *failover.Plan) {
-		p.Gateways, p.Clients = []string{"up:1"}, []clientswitch.Move{{Client: clientswitch.Client{ClientID: "shop"}, Outcome: "needs_restart"}}
-	}}
-	for _, line := range []string{"promote --dry-run", "promote --yes", "promote"} { // the last one stops at the confirmation
-		_, stdout, stderr := f.run(t, line)
-		require.Regexp(t, `(?s)shop[ -]+needs_restart.*Gateways: +up:1\nClients: +needs_restart: 1`, stdout+stderr, line)
-	}
+	tr.run("gateways list", "gateways remove lost:1")
+	require.Equal(t, 1, strings.Count(exits(t, exitOK, "gateways list -o json --api", server.URL), `"clients": null`))
+	require.Zero(t, removed.Load())
+	tr.run("gateways remove lost:1 --yes")
+	require.EqualValues(t, 1, removed.Load())
 }

@@ -12,30 +12,26 @@ import (
 
 func TestImportRejectsARecreatedTopicAndReportsRewinds(t *testing.T) {
 	t.Parallel()
-	mirrorAt := func(id route.TopicID, offset route.Offset) (string, func() int) {
-		single, mirror := newFakeOperator(), &fakeMirror{}
-		mirror.partitions = []status.Partition{{Topic: "orders", SourceTopicID: id, Copying: true, Acked: offset, Committed: offset}}
-		single.mirror = mirror
-		return serve(t, apiOf(t, "controller", &single)), func() int { return len(single.resets) }
+	tr := newTranscript(t)
+	mirrorAt := func(id route.TopicID, offset route.Offset) *fakeOperator {
+		single := newFakeOperator()
+		single.mirror = &fakeMirror{partitions: []status.Partition{
+			{Topic: "orders", SourceTopicID: id, Copying: true, Acked: offset, Committed: offset},
+		}}
+		tr.flags = []string{"--api", serve(t, apiOf(t, "controller", &single))}
+		return &single
 	}
 	file := filepath.Join(t.TempDir(), "offsets.json")
-	base, _ := mirrorAt(route.TopicID{1}, 120)
-	runOK(t, base, "offsets export --file "+file)
-	require.NotContains(t, runOK(t, base, "offsets import --yes "+file), "warning")
 
-	base, resets := mirrorAt(route.TopicID{2}, 500)
-	code, _, stderr := command(t.Context(), "offsets", "import", "--yes", file, "--api", base)
-	require.Equal(t, exitFailure, code)
-	require.Contains(t, stderr, "source_topic_id")
-	require.Zero(t, resets())
-	withoutID := writeFile(t, `{"v":1,"offsets":[{"topic":"orders","partition":0,"offset":120}]}`)
-	code, stdout, stderr := command(t.Context(), "offsets", "import", "--yes", withoutID, "--api", base)
-	require.Equal(t, exitOK, code, stderr)
-	require.Regexp(t, `orders-0 .* 380 offsets`, stdout)
-	require.Equal(t, 1, resets())
+	mirrorAt(route.TopicID{1}, 120)
+	tr.run("offsets export --file "+file, "offsets import --yes "+file)
 
-	base, _ = mirrorAt(route.TopicID{}, -1)
-	code, stdout, stderr = command(t.Context(), "offsets", "import", "--yes", file, "--api", base)
-	require.Equal(t, exitOK, code, stderr)
-	require.Contains(t, stdout, "not compared")
+	recreated := mirrorAt(route.TopicID{2}, 500)
+	tr.run("offsets import --yes " + file)
+	require.Empty(t, recreated.resets)
+	tr.run(`offsets import --yes 'file:{"v":1,"offsets":[{"topic":"orders","partition":0,"offset":120}]}'`)
+	require.Len(t, recreated.resets, 1)
+
+	mirrorAt(route.TopicID{}, -1)
+	tr.run("offsets import --yes " + file)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestProgressLine(t *testing.T) {
@@ -21,14 +22,15 @@ func TestProgressLine(t *testing.T) {
 		}}
 		return p.line([]status.Route{mirror.Status().Route}, now)
 	}
-	require.Equal(t, "healthy, mirroring  2 partitions  lag 100,000  20.0k records/s  5.40 MB/s  not catching up", at(100_000))
+	tr := testkit.NewTranscript(t)
+	tr.Add("the first line", at(100_000))
 	for lag := int64(99_000); lag > 60_000; lag -= 1000 {
 		at(lag)
 	}
-	require.Regexp(t, `caught up in (59|1m)`, at(60_000))
-	require.Regexp(t, `  caught up$`, at(0))
-	require.Regexp(t, `lag unknown .* MB/s$`, at(-1))
-	require.Regexp(t, `lag 77 .* MB/s$`, at(77), "records in flight need no estimate")
+	tr.Add("the lag falls by 1,000 per second", at(60_000))
+	tr.Add("no lag", at(0))
+	tr.Add("unknown lag", at(-1))
+	tr.Add("records in flight need no estimate", at(77))
 }
 
 // Regression test: the line said "mirroring" while all partitions were halted.
@@ -40,9 +42,10 @@ func TestProgressLineShowsTheVerdict(t *testing.T) {
 	bad := halted.Status().Route
 	bad.Name = "b"
 	line := func(routes ...status.Route) string { return new(progress).line(routes, time.Now()) }
-	require.Equal(t, bad.Summary+"  1 partition  lag unknown  0 records/s  0 B/s  (5 MB)", line(bad))
-	require.Regexp(t, `^route b: halted.*  2 partitions  lag unknown `, line(good, bad))
-	require.NotContains(t, line(), "caught up")
+	tr := testkit.NewTranscript(t)
+	tr.Add("a halted route", line(bad))
+	tr.Add("one of two routes is halted", line(good, bad))
+	tr.Add("no route", line())
 }
 
 func TestPlainScreenWritesLines(t *testing.T) {

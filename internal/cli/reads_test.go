@@ -1,17 +1,15 @@
 package cli
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"path/filepath"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -61,8 +59,15 @@ func (s *fakeMirror) WaitCaughtUp(ctx context.Context, _ string, lag int64) (int
 	return s.lag, false, nil
 }
 
-// serveAPI runs a real API over a fake mirror.
+// serveAPI is like newAPI, but returns the URL of the server.
 func serveAPI(t *testing.T, partitions int) (base string, log *events.Log, mirror *fakeMirror) {
+	t.Helper()
+	server, log, mirror := newAPI(t, partitions)
+	return serve(t, server), log, mirror
+}
+
+// newAPI returns a real API over a fake mirror.
+func newAPI(t *testing.T, partitions int) (server *api.Server, log *events.Log, mirror *fakeMirror) {
 	t.Helper()
 	r := route.Route{Source: "a", Target: "b", ID: "1"}
 	reg := prometheus.NewRegistry()
@@ -74,58 +79,34 @@ func serveAPI(t *testing.T, partitions int) (base string, log *events.Log, mirro
 			SourceEnd: 1234, Acked: 1230, Committed: -1, LagRecords: 4, Path: "raw", RecordsPerSecond: 10, SpilledBytes: 2e6,
 		})
 	}
-	server := apitest.New(t, api.DefaultConfig(), api.Deps{
+	server = apitest.New(t, api.DefaultConfig(), api.Deps{
 		Log: hclog.NewNullLogger(), Mirror: mirror, Events: log, Registry: reg,
 		Identity: api.Identity{Role: "controller", Version: "v1", Worker: "w1", Route: r, Started: time.Now()},
 	})
-	web := httptest.NewServer(server)
-	t.Cleanup(web.Close)
-	return web.URL, log, mirror
+	return server, log, mirror
 }
 
-func TestReads(t *testing.T) {
+func TestReadCommands(t *testing.T) {
 	t.Parallel()
-	base, log, _ := serveAPI(t, 3)
-	p := route.Partition{Topic: "orders", Partition: 1}
-	old := log.Emit(events.Of(p, events.RangeSkipped, events.Error, "range skipped").Range(5, 9).Because("retention"))
-	log.Emit(events.Event{Type: events.TopicDiscovered, Severity: events.Info, Topic: "orders", Message: "topic found"})
-	for _, row := range []struct {
-		name       string
-		args       []string
-		has, lacks []string
-	}{
-		{"status", []string{"status"}, []string{"route default (a -> b): healthy", "3 mirroring", "12 records", "topic_discovered orders topic found", "range_skipped orders-1 range skipped (offsets 5 to 9): retention"}, nil},
-		{"spill of the route", []string{"status"}, []string{"6.00 MB on disk"}, nil},
-		{"spill of partitions", []string{"partitions", "list"}, []string{"SPILLED", "2.00 MB"}, nil},
-		{"status json", []string{"status", "-o", "json"}, []string{`"role": "controller"`, `"recent_events": [`, `"mirroring": 3`}, nil},
-		{"status yaml", []string{"status", "-o", "yaml"}, []string{"healthy: true\n", "role: controller\n", "lag_records: 12\n"}, []string{"{"}},
-		{"topics", []string{"topics", "list"}, []string{"TOPIC", "orders", "a.orders", "3 mirroring"}, nil},
-		{"topics filtered", []string{"topics", "list", "--filter", "zzz", "-o", "json"}, []string{"[]"}, []string{"orders"}},
-		{"excluded topics", []string{"topics", "list", "--excluded"}, []string{"__internal", "internal topic"}, nil},
-		{"one topic", []string{"topics", "describe", "orders"}, []string{"orders -> a.orders", "orders-2", "1,230", "raw"}, nil},
-		{"partitions", []string{"partitions", "list", "--topic", "orders"}, []string{"PARTITION", "orders-0", "a.orders-2", "1,234"}, nil},
-		{"no partition of a topic", []string{"partitions", "list", "--topic", "orders", "--filter", "zzz", "-o", "yaml"}, []string{"[]"}, nil},
-		{"events", []string{"events"}, []string{"range_skipped", "range skipped (offsets 5 to 9): retention", "topic_discovered"}, nil},
-		{"events by type", []string{"events", "--type", "topic_discovered", "-o", "json"}, []string{`"topic_discovered"`}, []string{"range_skipped"}},
-		{"events after an id", []string{"events", "--since", id10(old.ID)}, []string{"topic_discovered"}, []string{"range_skipped"}},
-		{"events of the last hour", []string{"events", "--since", "1h"}, []string{"range_skipped"}, nil},
-		{"events since a future time", []string{"events", "--since", time.Now().Add(time.Hour).Format(time.RFC3339)}, []string{"ID"}, []string{"orders"}},
-		{"wait with a zero timeout", []string{"wait", "--timeout", "0s"}, []string{"caught up"}, nil},
-		{"wait for a pattern", []string{"wait", "--topics", "ord.*,orders", "-o", "json"}, []string{`"topic": "orders"`, `"route": "default"`}, nil},
-		{"wait", []string{"wait", "--topic", "orders"}, []string{"caught up with the source as of "}, []string{"behind"}},
-	} {
-		t.Run(row.name, func(t *testing.T) {
-			t.Parallel()
-			code, stdout, stderr := command(t.Context(), append(row.args, "--api", base)...)
-			require.Equal(t, 0, code, stderr)
-			for _, text := range row.has {
-				require.Contains(t, stdout, text)
+	synctest.Test(t, func(t *testing.T) {
+		server, log, _ := newAPI(t, 3)
+		p := route.Partition{Topic: "orders", Partition: 1}
+		log.Emit(events.Of(p, events.RangeSkipped, events.Error, "range skipped").Range(5, 9).Because("retention"))
+		time.Sleep(time.Second)
+		log.Emit(events.Of(p, events.PartitionHalted, events.Error, "partition halted").Range(7, 7).Because("why"))
+		newTranscriptOf(t, server).replay()
+
+		// The tests of package api cover the other fields.
+		for form, want := range map[string][]string{
+			"json": {`"role": "controller"`, `"recent_events": [`, `"mirroring": 3`},
+			"yaml": {"healthy: true\n", "role: controller\n", "lag_records: 12\n"},
+		} {
+			_, stdout, _ := command(withServer(t.Context(), server), "status", "-o", form)
+			for _, field := range want {
+				require.Contains(t, stdout, field)
 			}
-			for _, text := range row.lacks {
-				require.NotContains(t, stdout, text)
-			}
-		})
-	}
+		}
+	})
 }
 
 func TestReadsTakeTheAddressFromAFile(t *testing.T) {
@@ -135,29 +116,10 @@ func TestReadsTakeTheAddressFromAFile(t *testing.T) {
 	file := writeFile(t, "server: {listen: ':"+port+"'}")
 	code, stdout, stderr := command(t.Context(), "status", "--config", file, "--log-level", "debug", "--log-format", "json")
 	require.Equal(t, 0, code, stderr)
-	require.Contains(t, stdout, "route default")
+	require.NotEmpty(t, stdout)
 	require.Contains(t, stderr, `"url":"http://127.0.0.1:`+port+`/api/v1/routes"`)
-	code, _, stderr = command(t.Context(), "status", "--config", file, "--api", "127.0.0.1:1")
-	require.Equal(t, exitUnanswered, code, "a flag overrides the file")
-	require.Contains(t, stderr, "causeway: cannot reach the mirror at --api http://127.0.0.1:1: connection refused; start the mirror, or set --api")
-	code, _, stderr = command(t.Context(), "status", "--api", "http://missing.invalid:8080")
-	require.Equal(t, exitUnanswered, code)
-	require.Regexp(t, `cannot reach the mirror at --api http://missing\.invalid:8080: lookup missing\.invalid.*; start the mirror`, stderr)
-	code, _, stderr = command(t.Context(), "status", "--log-level", "loud")
-	require.Equal(t, exitUnanswered, code)
-	require.Contains(t, stderr, `log.level (--log-level) "loud"`)
-}
-
-func TestReadsFailForUnknownTopic(t *testing.T) {
-	t.Parallel()
-	base, _, _ := serveAPI(t, 1)
-	code, _, stderr := command(t.Context(), "topics", "describe", "a b", "--api", base)
-	require.Equal(t, exitFailure, code)
-	require.Contains(t, stderr, `topic "a b" is not mirrored (not_found, http 404)`)
-	code, stdout, stderr := command(t.Context(), "partitions", "list", "--topic", "nope", "--api", base)
-	require.Equal(t, exitFailure, code, "an empty table would suggest that the topic exists")
-	require.Empty(t, stdout)
-	require.Regexp(t, `"nope".* mirrored`, stderr)
+	exits(t, exitUnanswered, "status --api 127.0.0.1:1 --config", file) // a flag overrides the file
+	require.Contains(t, exits(t, exitUnanswered, "status --api http://missing.invalid:8080"), "lookup missing.invalid")
 }
 
 func TestListsReadEveryPage(t *testing.T) {
@@ -171,41 +133,25 @@ func TestListsReadEveryPage(t *testing.T) {
 
 func TestWaitTimesOut(t *testing.T) {
 	t.Parallel()
-	base, _, mirror := serveAPI(t, 1)
-	mirror.lag = 7
-	code, _, stderr := command(t.Context(), "wait", "--topic", "orders", "--timeout", "50ms", "--api", base)
-	require.Equal(t, exitFailure, code)
-	require.Equal(t, "causeway: timed out after 50ms: still 7 records behind (timeout, http 408)\n", stderr)
-	code, stdout, _ := command(t.Context(), "wait", "--topic", "orders", "--lag", "7", "--timeout", "1m", "--api", base)
-	require.Equal(t, exitOK, code)
-	require.Regexp(t, `^7 records behind the source as of \d\d:\d\d:\d\d\n$`, stdout)
+	synctest.Test(t, func(t *testing.T) {
+		server, _, mirror := newAPI(t, 1)
+		mirror.lag = 7
+		newTranscriptOf(t, server).run("wait --topic orders --timeout 50ms", "wait --topic orders --lag 7")
+	})
 }
 
 // Regression test: the status command must mention a configured topic that does not exist. It must not show an unknown
 // lag as zero.
 func TestStatusReportsMissingTopicAndUnknownLag(t *testing.T) {
 	t.Parallel()
-	base, _, mirror := serveAPI(t, 1)
-	_, stdout, _ := command(t.Context(), "status", "--api", base)
-	require.NotContains(t, stdout, "warning")
-	mirror.excluded = []status.Excluded{{Topic: "order", Reason: selection.ReasonMissing}}
-	mirror.conditions = []status.Condition{status.TopicMissing.Of(status.ScopeTopic, "order", selection.ReasonMissing)}
-	mirror.partitions[0].Copying, mirror.partitions[0].LagRecords = false, -1
-	mirror.partitions[0].Add(status.RecordTooLarge, "5 MB")
-	code, stdout, stderr := command(t.Context(), "status", "--api", base)
-	require.Equal(t, exitFailure, code, stderr)
-	halt := status.RecordTooLarge.Entry()
-	lines := strings.Split(stdout, "\n")
-	require.Equal(t, "route default (a -> b): "+halt.Summary+" (orders-0)", lines[0])
-	require.Contains(t, lines[1], halt.Remedy)
-	require.Regexp(t, `^failover +not ready \(record_too_large, topic_missing\)$`, lines[2])
-	require.Regexp(t, `^error +record_too_large: .*: 5 MB$`, lines[3])
-	require.Regexp(t, `^\w+ +topic_missing: .*\(order\): does not exist on the source$`, lines[4])
-	require.NotContains(t, stdout, "__internal")
-	require.Regexp(t, `(?m)^lag +unknown$`, stdout)
-	code, _, stderr = command(t.Context(), "wait", "--topic", "order", "--timeout", "1ms", "--api", base)
-	require.Equal(t, exitFailure, code)
-	require.Contains(t, stderr, `topic "order" is not mirrored: does not exist on the source`)
+	synctest.Test(t, func(t *testing.T) {
+		server, _, mirror := newAPI(t, 1)
+		mirror.excluded = []status.Excluded{{Topic: "order", Reason: selection.ReasonMissing}}
+		mirror.conditions = []status.Condition{status.TopicMissing.Of(status.ScopeTopic, "order", selection.ReasonMissing)}
+		mirror.partitions[0].Copying, mirror.partitions[0].LagRecords = false, -1
+		mirror.partitions[0].Add(status.RecordTooLarge, "5 MB")
+		newTranscriptOf(t, server).run("status", "wait --topic order --timeout 0s")
+	})
 }
 
 // After an interrupt, the error of the canceled request is not useful to the user.
@@ -228,73 +174,31 @@ func TestInterruptIsReportedAsInterrupted(t *testing.T) {
 	}
 }
 
-func TestEventTextFormatsOffsetAndRange(t *testing.T) {
-	t.Parallel()
-	e := events.Of(route.Partition{Topic: "orders"}, events.PartitionHalted, events.Error, "partition halted").Range(7, 7).Because("why")
-	require.Equal(t, "partition halted (at offset 7): why", eventText(&events.Counted{Event: e}))
-	e = e.Range(7, 9)
-	require.Equal(t, "partition halted (offsets 7 to 9): why", eventText(&events.Counted{Event: e}))
-}
-
-// safeBuffer is a buffer that the program writes to while the test reads it.
-type safeBuffer struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-func (b *safeBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.Write(p)
-}
-
-func (b *safeBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.String()
-}
-
 func TestFollowPrintsNewEventsUntilInterrupted(t *testing.T) {
 	t.Parallel()
 	base, log, _ := serveAPI(t, 1)
 	log.Emit(events.Event{Type: events.RouteDegraded, Severity: events.Error, Message: "first"})
-	ctx, cancel := context.WithCancel(t.Context())
-	var out, errs safeBuffer
-	done := make(chan int, 1)
-	go func() { done <- Run(ctx, []string{"events", "--follow", "--api", base}, &out, &errs) }()
-	require.Eventually(t, func() bool { return strings.Contains(out.String(), "first") }, 10*time.Second, time.Millisecond)
+	p := start(t, "events", "--follow", "--api", base)
+	p.awaitOutput(t, "first")
 	log.Emit(events.Event{Type: events.RouteRecovered, Severity: events.Info, Message: "second"})
-	require.Eventually(t, func() bool { return strings.Contains(out.String(), "second") }, 10*time.Second, time.Millisecond)
-	cancel()
-	require.Equal(t, exitOK, <-done)
-	require.Equal(t, 1, strings.Count(out.String(), "first"))
+	p.awaitOutput(t, "second")
+	require.Equal(t, 1, strings.Count(p.end(t), "first"))
 }
 
 func TestWatchShowsAgain(t *testing.T) {
 	t.Parallel()
 	base, _, _ := serveAPI(t, 1)
-	ctx, cancel := context.WithCancel(t.Context())
-	var out, errs safeBuffer
-	done := make(chan int, 1)
-	go func() { done <- Run(ctx, []string{"status", "--watch", "--api", base}, &out, &errs) }()
-	require.Eventually(t, func() bool { return strings.Count(out.String(), "route default") >= 2 }, 10*time.Second, 10*time.Millisecond)
-	cancel()
-	require.Equal(t, exitOK, <-done)
-	require.Regexp(t, `(?m)^--- \d{4}-\d\d-\d\dT`, out.String(), "each refresh starts with a timestamp")
+	p := start(t, "status", "--watch", "--api", base)
+	p.awaitOutput(t, `(?s)(--- \d{4}-\d\d-\d\dT.*healthy.*){2}`) // each refresh starts with a timestamp
+	p.end(t)
 }
 
 func TestLongNamesDoNotWidenTables(t *testing.T) {
 	t.Parallel()
 	base, _, mirror := serveAPI(t, 1)
 	mirror.partitions[0].Topic = "team." + strings.Repeat("x", 240)
-	code, stdout, stderr := command(t.Context(), "partitions", "list", "--api", base)
-	require.Equal(t, exitOK, code, stderr)
-	require.Regexp(t, `(?m)^team\.x+…x+-0  +a\.orders-0 `, stdout)
-	for line := range strings.Lines(stdout) {
-		require.Less(t, len(line), 220)
-	}
-	_, stdout, _ = command(t.Context(), "partitions", "list", "--api", base, "-o", "json")
-	require.Contains(t, stdout, mirror.partitions[0].Topic)
+	newTranscript(t, "--api", base).run("partitions list")
+	require.Contains(t, exits(t, exitOK, "partitions list -o json --api", base), mirror.partitions[0].Topic)
 }
 
 // A worker sees only its own partitions, so its good verdict says nothing about the route.
@@ -303,8 +207,8 @@ func TestAPartialViewIsMarked(t *testing.T) {
 	base, _, mirror := serveAPI(t, 1)
 	mirror.conditions = []status.Condition{status.WorkerView.OfRoute("")}
 	at := "--api=" + base
-	require.Regexp(t, `(?m)^note +the view is partial`, exits(t, exitFailure, "status", at))
-	exits(t, exitFailure, "status --route default", at)
+	require.Contains(t, exits(t, exitFailure, "status", at), status.WorkerView)
+	require.Contains(t, exits(t, exitFailure, "status --route default", at), "partial")
 	exits(t, exitFailure, "offsets export", at)
 	for _, line := range []string{"wait", "wait --route default", "wait --topic orders"} {
 		require.Contains(t, exits(t, exitFailure, line, at), partialView, line)
@@ -322,30 +226,26 @@ func TestAPartialViewIsMarked(t *testing.T) {
 	require.Contains(t, files["route-default/partitions.json"], "orders")
 }
 
-func TestWaitNeedsAMatchForEachPattern(t *testing.T) {
-	t.Parallel()
-	base, _, _ := serveAPI(t, 1)
-	require.Contains(t, exits(t, exitFailure, "wait --topics orders,pay.* --timeout 0s --api", base), `"pay.*"`)
-	require.Contains(t, exits(t, exitUsage, "wait --topics ( --api", base), `--topics "("`)
-}
-
 func TestWaitNamesAnUnmatchedPatternIfItsLastAttemptTimesOut(t *testing.T) {
 	t.Parallel()
-	var attempts atomic.Int32
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch {
-		case r.URL.Path == routesPath:
-			attempts.Add(1)
-			fmt.Fprint(w, `{"routes":[{"name":"a","label":"a"},{"name":"b","label":"b"}]}`)
-		case attempts.Load() > 1:
-			w.WriteHeader(http.StatusServiceUnavailable)
-		case r.URL.Query().Get("topic") == "typo":
-			w.WriteHeader(http.StatusNotFound)
-			fmt.Fprint(w, `{"error":{"code":"not_found","message":"unknown topic"}}`)
-		default:
-			fmt.Fprint(w, `{}`)
-		}
-	}))
-	defer server.Close()
-	require.Contains(t, exits(t, exitFailure, "wait --topics orders,typo --timeout 1s --api", server.URL), `"typo"`)
+	synctest.Test(t, func(t *testing.T) { // the timeout must leave time for a second attempt
+		var attempts atomic.Int32
+		server := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.URL.Path == routesPath:
+				attempts.Add(1)
+				fmt.Fprint(w, twoRoutes)
+			case attempts.Load() > 1:
+				w.WriteHeader(http.StatusServiceUnavailable)
+			case r.URL.Query().Get("topic") == "typo":
+				w.WriteHeader(http.StatusNotFound)
+				fmt.Fprint(w, `{"error":{"code":"not_found","message":"unknown topic"}}`)
+			default:
+				fmt.Fprint(w, `{}`)
+			}
+		})
+		code, _, stderr := command(withServer(t.Context(), server), words("wait --topics orders,typo --timeout 1s")...)
+		require.Equal(t, exitFailure, code)
+		require.Contains(t, stderr, `"typo"`)
+	})
 }

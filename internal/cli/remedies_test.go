@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestCommandsInRemediesHaveTheirRequiredArguments(t *testing.T) {
@@ -33,5 +34,5 @@ func TestFileWithoutAListenAddressKeepsTheAddressOfTheEnvironment(t *testing.T) 
 func TestHeadlineOfARouteWithSomeHaltedPartitions(t *testing.T) {
 	t.Parallel()
 	r := &status.Route{State: status.StateDegraded, Summary: status.ACLMissing.Entry().Summary}
-	require.Equal(t, "degraded: some partitions are "+r.Summary, headline(r))
+	testkit.NewTranscript(t).Add("a missing ACL", headline(r))
 }

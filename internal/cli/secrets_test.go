@@ -4,13 +4,14 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -139,18 +140,19 @@ func TestNoOutputContainsASecret(t *testing.T) {
 			"sasl.oauthbearer.client.credentials.client.secret=SECRET",
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := startMirror(t, "127.0.0.1", append(route, "--log-level", "trace", "--source-config", writeFile(t, fill(text)),
-				"--config", writeFile(t, "server: {auth: {token_file: "+writeFile(t, canary)+"}}"))...)
-			require.Eventually(t, func() bool {
-				_, body := m.request(t, http.MethodGet, "/readyz", "")
-				return strings.Contains(body, brokers.ListenAddrs()[0])
-			}, time.Minute, 10*time.Millisecond, "the connection error is reported")
-			m.request(t, http.MethodPost, "/api/v1/topics/orders/pause?access_token="+canary, "")
+			p := start(t, slices.Concat([]string{"run"}, route, []string{
+				"--listen", "127.0.0.1:0", "--state", t.TempDir(), "--log-level", "trace", "--source-config", writeFile(t, fill(text)),
+				"--config", writeFile(t, "server: {auth: {token_file: "+writeFile(t, canary)+"}}"),
+			})...)
+			server := harness.NewAPI(t, p.api(t))
+			testkit.AwaitTrue(t, func() bool {
+				return strings.Contains(server.Get("/readyz").Body, brokers.ListenAddrs()[0])
+			}, "the connection error is not reported")
+			server.Send(http.MethodPost, "/api/v1/topics/orders/pause?access_token="+canary, "")
 			for _, path := range []string{"/api/v1/status", "/api/v1/events", "/api/v1/partitions", "/readyz", "/metrics", "/debug/pprof/cmdline", "/debug/vars"} {
-				_, body := m.request(t, http.MethodGet, path, "")
-				requireNoCanary(t, body)
+				requireNoCanary(t, server.Get(path).Body)
 			}
-			requireNoCanary(t, m.stop())
+			requireNoCanary(t, p.end(t))
 		})
 	}
 }

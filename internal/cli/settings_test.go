@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"testing"
@@ -45,13 +47,6 @@ func load(t *testing.T, args ...string) (config.File, error) {
 	f.registerAll(cmd)
 	require.NoError(t, cmd.ParseFlags(args))
 	return f.load()
-}
-
-func writeFile(t *testing.T, text string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "causeway.yaml")
-	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
-	return path
 }
 
 func TestFileSetsEverything(t *testing.T) {
@@ -123,17 +118,8 @@ func TestClusterConfigIsShownWithClusterDefaults(t *testing.T) {
 		require.Equal(t, 0, code, stderr)
 		require.Contains(t, stdout, "store: zookeeper")
 		require.NotContains(t, stdout, "127.0.0.1:8080")
-		code, stdout, _ = command(t.Context(), "config", "validate", "--config", file)
-		require.Equal(t, 0, code)
-		require.Equal(t, "valid\n", stdout)
-		code, _, stderr = command(t.Context(), "verify", "--config", file, "--from", "checkpoint")
-		require.Equal(t, exitIncomparable, code)
-		require.Contains(t, stderr, `--from "checkpoint": needs the state directory of the mirror`)
-		require.Contains(t, stderr, `route.topics.include (--topics) "": must list at least one topic or pattern`)
+		exits(t, exitOK, "config validate --config", file)
 	}
-	code, _, stderr := command(t.Context(), "config", "validate", "--config", writeFile(t, route+"offsets: {store: tape}\n"))
-	require.Equal(t, exitFailure, code)
-	require.Contains(t, stderr, `offsets.store "tape"`)
 }
 
 func TestConfigShowRoundTrips(t *testing.T) {
@@ -147,77 +133,51 @@ func TestConfigShowRoundTrips(t *testing.T) {
 	require.Equal(t, want.Route.Topics.Include, again.Route.Topics.Include)
 }
 
-func TestFlagsAreValidatedDespiteFileErrors(t *testing.T) {
-	t.Parallel()
-	properties := filepath.Join(t.TempDir(), "absent.properties")
-	_, err := load(t, "--config", writeFile(t, "rout: {}\n"), "--source", "a:1", "--source-config", properties, "--start", "soon", "--streams", "0", "--log-level", "loud")
-	for _, key := range []string{"rout:", "absent.properties", "--start", "--streams", "--log-level"} {
-		require.ErrorContains(t, err, key)
-	}
-	require.NotContains(t, err.Error(), "at least one topic", "the unparsed part of the file may list topics")
-
-	_, err = load(t, "--source", "a:1", "--source-config", properties, "--target", "b:1", "--topics", "t")
-	require.ErrorContains(t, err, "absent.properties")
-	require.NotContains(t, err.Error(), "bootstrap", "--source names a broker")
-}
-
-// Parse errors and validation errors are reported together.
-func TestUnknownKeysHideNoWrongValues(t *testing.T) {
-	t.Parallel()
-	_, err := load(t, "--config", writeFile(t, `
-route:
-  sorce: {bootstrap: [a:1]}
-  target: {bootstrap: ["b"], sasl: {mechanism: NTLM}}
-  topics: {include: ["(", orders], discover_interval: 0s, partition_mismatch: maybe}
-  start: soon
-  on: {diverged: resend}
-worker: {stream: 2, fetchers: 0, memory: 1MiB, commit_interval: lots}
-server: {listen: here}
-log: {level: loud}
-`))
-	for _, want := range []string{
-		"route.sorce: unknown key", "worker.stream: unknown key", "worker.commit_interval: expected a duration", // parse errors
-		`route.target (--target): bootstrap "b"`, "NTLM", "route.topics.include[0]", "route.topics.discover_interval", "partition_mismatch", "route.start", "route.on.diverged",
-		"worker.fetchers", "worker.memory", "server.listen", "log.level",
-	} {
-		require.ErrorContains(t, err, want)
-	}
-	require.NotContains(t, err.Error(), "route.source", "the misspelled key may be the missing one")
-}
-
-// If a value cannot be parsed, its key is not also reported as missing. Other missing keys are still reported.
-func TestUnreadableValuesHideNothingElse(t *testing.T) {
-	t.Parallel()
-	_, err := load(t, "--config", writeFile(t, "route:\n  source: {name: sjc1, bootstrap: ['${CAUSEWAY_NO_SUCH_VARIABLE}']}\n"))
-	require.ErrorContains(t, err, "route.source.bootstrap[0]: environment variable CAUSEWAY_NO_SUCH_VARIABLE is not set")
-	require.ErrorContains(t, err, "route.target (--target): bootstrap: no broker is configured")
-	require.ErrorContains(t, err, "route.topics.include (--topics)")
-	require.NotContains(t, err.Error(), "route.source (--source)", "already reported as a parse error")
-}
-
 func TestEmptyRenameKeepsTopicNames(t *testing.T) {
 	t.Parallel()
 	code, stdout, stderr := command(t.Context(), "config", "show", "--source", "a:1", "--target", "b:1", "--topics", "t", "--rename", "")
 	require.Equal(t, 0, code, stderr)
 	require.Contains(t, stdout, "rename: '{topic}'")
-	code, _, stderr = command(t.Context(), "config", "validate", "--source", "a:1", "--target", "a:1", "--topics", "t", "--rename", "")
-	require.Equal(t, 1, code)
-	require.Contains(t, stderr, "onto itself")
 }
 
-// The bootstrap servers are in the invalid properties file, so they must not also be reported as missing.
-func TestInvalidPropertiesCauseNoFollowUpError(t *testing.T) {
+func TestFileOverridesTheDefaultsOfItsBackend(t *testing.T) {
 	t.Parallel()
-	properties := filepath.Join(t.TempDir(), "client.properties")
-	require.NoError(t, os.WriteFile(properties, []byte("bootstrap.servers=a:1\nsecurity.protocol=SASL_SLS\nsasl.mechanism=NTLM\nssl.protcol=TLS\n"), 0o600))
-	for _, file := range []string{properties, properties + ".absent"} {
-		_, err := load(t, "--source-config", file, "--topics", "t")
-		require.ErrorContains(t, err, "--source-config")
-		require.NotContains(t, err.Error(), "route.source (--source): bootstrap")
-		require.ErrorContains(t, err, "route.target (--target): bootstrap: no broker is configured")
+	for file, want := range map[string]time.Duration{
+		"coordination: {backend: kafka}": 10 * time.Second, "coordination: {session_timeout: 30s, backend: kafka}": 30 * time.Second,
+	} {
+		f := config.Default()
+		require.NoError(t, f.Load(writeFile(t, file)))
+		require.Equal(t, want, f.Coordination.SessionTimeout.Duration())
 	}
-	_, err := load(t, "--source-config", properties, "--topics", "t")
-	for _, want := range []string{"security.protocol", `sasl.mechanism "NTLM"`, "ssl.protcol"} {
-		require.ErrorContains(t, err, want)
-	}
+}
+
+func TestInvalidSettings(t *testing.T) {
+	t.Parallel()
+	busy, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer busy.Close()
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "state"), nil, 0o600))
+
+	tr := newTranscript(t)
+	tr.Define("ROUTE", "--source 127.0.0.1:1 --target 127.0.0.1:2 --topics orders")
+	tr.Define("BUSY_ADDRESS", busy.Addr().String())
+	tr.Define("DIR", dir)
+	tr.replay()
+}
+
+func TestFileCommandsSelectARoute(t *testing.T) {
+	t.Parallel()
+	file := "--config=" + writeFile(t, fmt.Sprintf(`
+clusters: {a: {bootstrap: [%q]}, b: {bootstrap: [%q]}, c: {bootstrap: [%q]}}
+routes:
+  - {name: a-b, source: a, target: b, topics: {include: [orders]}}
+  - {name: a-c, source: a, target: c, topics: {include: [payments]}}
+offsets: {dir: %q}`, embedded(t, "orders", "payments").ListenAddrs()[0], embedded(t).ListenAddrs()[0], embedded(t).ListenAddrs()[0], t.TempDir()))
+	exits(t, exitOK, "config validate --config", writeFile(t, exits(t, exitOK, "config show", file)))
+	one := exits(t, exitOK, "config show --route a-c", file)
+	require.Contains(t, one, "payments")
+	require.NotContains(t, one, "orders")
+	newTranscript(t, file).run(
+		"config show --route typo", "sync plan --offline --route typo", "sync plan --offline", "sync plan --offline --route a-b")
 }

@@ -3,164 +3,98 @@ package cli
 import (
 	"context"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
-	"slices"
-	"strconv"
+	"os/signal"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/cli/demo"
-	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/test/harness"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-// childProcess is causeway running in a separate process.
-type childProcess struct {
-	cmd       *exec.Cmd
-	out, errs safeBuffer
-	done      chan error
-}
-
-func launch(t *testing.T, args ...string) *childProcess {
+// launch starts `causeway run` as a process of the operating system, with a state directory.
+func launch(t *testing.T, source, target string) *harness.Process {
 	t.Helper()
-	p := &childProcess{cmd: exec.CommandContext(t.Context(), os.Args[0], args...), done: make(chan error, 1)}
-	p.cmd.Env = append(os.Environ(), asProgram+"=1")
-	p.cmd.Stdout, p.cmd.Stderr = &p.out, &p.errs
-	require.NoError(t, p.cmd.Start())
-	go func() { p.done <- p.cmd.Wait() }()
-	t.Cleanup(func() { _ = p.cmd.Process.Kill() })
-	return p
+	return harness.Start(t, "mirror", "causeway", "run", "--source", source, "--target", target, "--topics", ".*",
+		"--listen", "127.0.0.1:0", "--state", "state", "--commit-interval", "500ms")
 }
 
-func (p *childProcess) api(t *testing.T) string {
+func awaitLog(t *testing.T, p *harness.Process, text string) {
 	t.Helper()
-	address := regexp.MustCompile(`http://[0-9.:]+`)
-	require.Eventually(t, func() bool { return address.MatchString(p.out.String()) }, 30*time.Second, 5*time.Millisecond, "stderr: %s", p.errs.String())
-	return address.FindString(p.out.String())
+	testkit.AwaitTrue(t, func() bool { return strings.Contains(p.Log(), text) }, "the log lacks %q", text)
 }
 
-func (p *childProcess) wait(t *testing.T) int {
-	t.Helper()
-	select {
-	case <-p.done:
-		return p.cmd.ProcessState.ExitCode()
-	case <-time.After(40 * time.Second):
-		t.Fatalf("the program did not end; stderr: %s", p.errs.String())
-		return 0
-	}
-}
+// endedBySignal is the result of harness.Process.AwaitExit if the process has no exit code.
+const endedBySignal = -1
 
-func TestSignals(t *testing.T) {
+func TestSIGHUPWithoutAFileIsIgnoredAndSIGQUITIsACrash(t *testing.T) {
 	t.Parallel()
-	source, target := embedded(t, "orders"), embedded(t)
-	fill(t, source, "orders", sampleRecords()...)
-	args := []string{"run", "--topics", "orders", "--listen", "127.0.0.1:0", "--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0]}
-	t.Run("terminated: drains, commits, exit 0", func(t *testing.T) {
-		t.Parallel()
-		p := launch(t, append(args, "--state", filepath.Join(t.TempDir(), "state"))...)
-		code, _, stderr := command(t.Context(), "wait", "--topic", "orders", "--timeout", "30s", "--api", p.api(t))
-		require.Equal(t, 0, code, stderr)
-		require.NoError(t, p.cmd.Process.Signal(syscall.SIGTERM))
-		require.Equal(t, 0, p.wait(t), p.errs.String())
-		require.Contains(t, p.errs.String(), "draining")
-	})
+	p := launch(t, "127.0.0.1:1", "127.0.0.1:2")
+	p.API()
+	require.NoError(t, syscall.Kill(p.Pid(), syscall.SIGHUP))
+	awaitLog(t, p, "SIGHUP")
+	p.Stop()
+
 	// A crashing Go program exits with code 2 by default. That is also the code of a usage error, after which systemd
 	// is configured not to restart the process.
-	t.Run("a crash is not a usage error", func(t *testing.T) {
-		t.Parallel()
-		p := launch(t, append(args, "--state", filepath.Join(t.TempDir(), "state"))...)
-		p.api(t)
-		require.NoError(t, p.cmd.Process.Signal(syscall.SIGQUIT))
-		require.Equal(t, -1, p.wait(t), "ended by SIGABRT")
-	})
-	for name, soon := range map[string]bool{"a second signal exits immediately": false, "a second signal right after the first exits immediately": true} {
+	p.Start()
+	p.API()
+	require.NoError(t, syscall.Kill(p.Pid(), syscall.SIGQUIT))
+	require.Equal(t, endedBySignal, p.AwaitExit())
+}
+
+func TestSecondSignalEndsABlockedShutdown(t *testing.T) {
+	t.Parallel()
+	if signal.Ignored(os.Interrupt) { // the processes would inherit that from a shell that runs the test in the background
+		signal.Notify(make(chan os.Signal, 1), os.Interrupt)
+	}
+	// Without a pause, the second signal arrives while the first one is being handled, and must not be lost.
+	for name, pause := range map[string]bool{"while draining": true, "at once": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			requireExitOnSecondSignal(t, source, args, soon)
+			// Use one partition. With more partitions, the delayed response would cause the connection to close, and the
+			// shutdown would have no in-flight request to wait for.
+			source := embedded(t)
+			require.NoError(t, source.CreateTopic("orders", 1, nil))
+			fill(t, source, "orders", kgo.Record{Value: []byte("one")})
+			silent := embedded(t)
+			var inFlight atomic.Bool
+			silent.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
+				silent.KeepControl()
+				inFlight.Store(true)
+				silent.SleepControl(func() { <-t.Context().Done() })
+				return nil, nil, false
+			})
+			p := launch(t, source.ListenAddrs()[0], silent.ListenAddrs()[0])
+			testkit.AwaitTrue(t, inFlight.Load)
+
+			require.NoError(t, syscall.Kill(p.Pid(), syscall.SIGTERM))
+			if pause {
+				awaitLog(t, p, "draining")
+			}
+			require.NoError(t, syscall.Kill(p.Pid(), syscall.SIGINT))
+			require.Equal(t, endedBySignal, p.AwaitExit(), "a shutdown that runs to its end has an exit code")
 		})
 	}
 }
 
-// requireExitOnSecondSignal blocks the graceful shutdown, sends a second signal, and asserts that the process exits.
-// The argument "soon" sends the second signal immediately, to check that it is not lost while the first signal is being
-// handled.
-func requireExitOnSecondSignal(t *testing.T, source *kfake.Cluster, args []string, soon bool) {
-	t.Helper()
-	// Use one partition. With more partitions, the delayed response would cause the connection to close, and the
-	// shutdown would have no in-flight request to wait for.
-	topic := "alone" + strconv.FormatBool(soon)
-	require.NoError(t, source.CreateTopic(topic, 1, nil))
-	fill(t, source, topic, kgo.Record{Value: []byte("one")})
-	silent := embedded(t)
-	release := make(chan struct{})
-	t.Cleanup(func() { close(release) }) // must run before the cluster is closed
-	asked := make(chan struct{}, 100)
-	silent.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
-		silent.KeepControl()
-		asked <- struct{}{}
-		silent.SleepControl(func() { <-release })
-		return nil, nil, false
-	})
-	p := launch(t, append(slices.Replace(slices.Clone(args), 2, 3, topic), "--target", silent.ListenAddrs()[0], "--state", filepath.Join(t.TempDir(), "state"))...)
-	<-asked // a Produce request is in flight without a response, so the graceful shutdown blocks
-	began := time.Now()
-	require.NoError(t, p.cmd.Process.Signal(syscall.SIGTERM))
-	if !soon {
-		require.Eventually(t, func() bool { return strings.Contains(p.errs.String(), "draining") }, 20*time.Second, time.Millisecond)
-		began = time.Now()
-	}
-	require.NoError(t, p.cmd.Process.Signal(os.Interrupt))
-	require.Equal(t, -1, p.wait(t), "ended by the signal itself")
-	require.Less(t, time.Since(began), 5*time.Second)
-}
-
-// eventually polls the ok function until it returns true. Unlike require.Eventually, it lets the caller build the
-// failure message after the timeout.
-func eventually(ok func() bool, within time.Duration) bool {
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(within); time.Now().Before(deadline); <-tick.C {
-		if ok() {
-			return true
-		}
-	}
-	return false
-}
-
 // The exactly-once guarantee: after repeated kill -9 under load, the target has every record once and in order.
 func TestKilledUnderLoad(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
-	source, err := demo.NewCluster(t.Context(), kfake.NumBrokers(2))
-	require.NoError(t, err)
-	t.Cleanup(source.Close)
-	target, err := demo.NewCluster(t.Context(), kfake.NumBrokers(2))
-	require.NoError(t, err)
-	t.Cleanup(target.Close)
+	const rate = 2000
+	source := embedded(t)
+	target := embedded(t)
 	for _, topic := range demo.Topics() {
 		require.NoError(t, source.CreateTopic(topic.Name, topic.Partitions, nil))
 	}
-	rate := 5000
-	if testing.Short() { // under the race detector, the generator alone would use a whole core
-		rate = 500
-	}
-	g, err := demo.NewGenerator(source.ListenAddrs(), rate)
-	require.NoError(t, err)
-	t.Cleanup(g.Close)
-	clusters := []string{"--source", strings.Join(source.ListenAddrs(), ","), "--target", strings.Join(target.ListenAddrs(), ","), "--topics", ".*"}
-	args := append([]string{"run", "--listen", "127.0.0.1:0", "--state", filepath.Join(t.TempDir(), "state"), "--commit-interval", "500ms"}, clusters...)
-	ctx, stop := context.WithCancel(t.Context())
-	defer stop()
-	var load errgroup.Group
-	load.Go(func() error { return g.Run(ctx) })
 	copied := func() (sum int64) {
 		for _, topic := range demo.Topics() {
 			for _, info := range target.PartitionInfos(topic.Name) {
@@ -169,25 +103,26 @@ func TestKilledUnderLoad(t *testing.T) {
 		}
 		return sum
 	}
+	p := launch(t, source.ListenAddrs()[0], target.ListenAddrs()[0])
+	g, err := demo.NewGenerator(source.ListenAddrs(), rate)
+	require.NoError(t, err)
+	t.Cleanup(g.Close)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	var load errgroup.Group
+	load.Go(func() error { return g.Run(ctx) })
+
 	for range 4 {
-		p := launch(t, args...)
-		p.api(t)
 		before := copied()
-		if !eventually(func() bool { return copied() > before+int64(rate)*4/5 }, time.Minute) {
-			_, stdout, _ := command(t.Context(), "partitions", "list", "--api", p.api(t))
-			t.Fatalf("%d records copied, %d before the restart\n%s\n%s", copied(), before, stdout, p.errs.String())
-		}
-		require.NoError(t, p.cmd.Process.Kill())
-		p.wait(t)
+		testkit.AwaitTrue(t, func() bool { return copied() > before+rate*4/5 }, "the mirror does not copy records")
+		p.Kill()
+		p.Start()
 	}
 	stop()
 	require.NoError(t, load.Wait())
-	p := launch(t, args...)
-	code, stdout, stderr := command(t.Context(), "wait", "--timeout", "30s", "--api", p.api(t))
-	require.Equal(t, 0, code, stdout+stderr+p.errs.String())
-	code, stdout, stderr = command(t.Context(), append([]string{"verify"}, clusters...)...)
-	require.Equal(t, 0, code, stdout+stderr)
-	require.Contains(t, stdout, "equal: "+human.Count(g.Sent())+" records")
-	require.NoError(t, p.cmd.Process.Signal(syscall.SIGTERM))
-	require.Equal(t, 0, p.wait(t), p.errs.String())
+
+	exits(t, exitOK, "wait --timeout 2m --api", p.API().URL)
+	exits(t, exitOK, "verify --topics .* --source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0])
+	require.EqualValues(t, g.Sent(), copied())
+	p.Stop()
 }

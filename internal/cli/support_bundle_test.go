@@ -13,6 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // readBundle returns the files of a support bundle by name. It decompresses the profiles, so that they can be searched.
@@ -45,9 +47,7 @@ func readBundle(t *testing.T, path string) map[string]string {
 
 // The route named broken has a wrong password, which the bundle must describe but not contain.
 func TestSupportBundleHasAllRoutesAndNoSecret(t *testing.T) {
-	if testing.Short() {
-		t.Skip("records a CPU profile; skipped with -short")
-	}
+	testkit.NotShort(t)
 	t.Parallel()
 	source, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"), kfake.EnableSASL(), kfake.Superuser("PLAIN", "me", canary))
 	require.NoError(t, err)
@@ -64,13 +64,11 @@ routes:
 server: {listen: "127.0.0.1:0", pprof: true, auth: {token_file: %[4]q}}
 `, source.ListenAddrs()[0], embedded(t).ListenAddrs()[0], canary, token)))
 	api, path := p.api(t), filepath.Join(t.TempDir(), "bundle.tar.gz")
-	runOK(t, api, "wait --route healthy --timeout 60s")
-	runOK(t, api, "log-level set debug --token-file "+token)
-	code, stdout, stderr := command(t.Context(), "log-level", "get", "--api", api)
-	require.Equal(t, 0, code, stderr)
-	require.Contains(t, stdout, "debug")
+	exits(t, exitOK, "wait --route healthy --timeout 2m --api", api)
+	exits(t, exitOK, "log-level set debug --token-file "+token, "--api", api)
+	require.Contains(t, exits(t, exitOK, "log-level get --api", api), "debug")
 
-	runOK(t, api, "support-bundle --cpu-profile 1s --file "+path+" --token-file "+token)
+	exits(t, exitOK, "support-bundle --cpu-profile 1s --file "+path+" --token-file "+token, "--api", api)
 	files := readBundle(t, path)
 	require.Empty(t, files["failures.txt"])
 	for name, want := range map[string]string{
@@ -85,7 +83,7 @@ server: {listen: "127.0.0.1:0", pprof: true, auth: {token_file: %[4]q}}
 	}
 
 	// Without the token, the configuration and the profiles are missing, and the command says so.
-	code, stdout, stderr = command(t.Context(), "support-bundle", "--route", "healthy", "--file", path, "--api", api)
+	code, stdout, stderr := command(t.Context(), "support-bundle", "--route", "healthy", "--file", path, "--api", api)
 	require.Equal(t, exitFailure, code, stdout)
 	require.Contains(t, stderr, "route-healthy/config.yaml")
 	require.Equal(t, files, readBundle(t, path), "the complete bundle is kept")
@@ -94,5 +92,5 @@ server: {listen: "127.0.0.1:0", pprof: true, auth: {token_file: %[4]q}}
 	require.NotContains(t, files, "route-broken/status.json")
 	require.NotContains(t, files, "profiles/heap.pprof")
 	require.Contains(t, files["failures.txt"], "profiles/heap.pprof")
-	require.Equal(t, 0, p.end(t), p.errs.String())
+	p.end(t)
 }

@@ -27,3 +27,12 @@ func TestTablesFitTheTerminal(t *testing.T) {
 		require.Equal(t, width >= 200, strings.Contains(text, "PATH"), text)
 	}
 }
+
+func TestMultiLineErrorIsOneRow(t *testing.T) {
+	t.Parallel()
+	var screen bytes.Buffer
+	table := newTable(&screen)
+	table.row("state", "degraded: broker 1: refused\nbroker 2: refused")
+	require.NoError(t, table.flush())
+	require.Equal(t, "state  degraded: broker 1: refused; broker 2: refused\n", screen.String())
+}

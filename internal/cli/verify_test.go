@@ -10,12 +10,34 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
+
+// compare returns a transcript of commands that compare the topic orders of two clusters.
+func compare(t *testing.T, source, target *kfake.Cluster) *transcript {
+	t.Helper()
+	return newTranscript(t, "--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0], "--topics", "orders")
+}
+
+// saveCheckpoints stores a source offset and a target offset for each partition of the topic orders.
+func saveCheckpoints(t *testing.T, dir string, partitions ...[2]route.Offset) {
+	t.Helper()
+	store, err := storetest.OpenDir(dir)
+	require.NoError(t, err)
+	for p, at := range partitions {
+		require.NoError(t, store.Begin(t.Context(), nil, offsets.Checkpoint{
+			Partition:    route.Partition{Topic: "orders", Partition: int32(p)},
+			SourceOffset: at[0], TargetOffset: at[1], ProducerID: 1, LeaderEpoch: -1,
+		}))
+	}
+	require.NoError(t, store.Close())
+}
 
 func TestVerifyFromCheckpoint(t *testing.T) {
 	t.Parallel()
@@ -25,36 +47,25 @@ func TestVerifyFromCheckpoint(t *testing.T) {
 	// records, starting with the third source record.
 	fill(t, target, "orders", kgo.Record{Key: []byte("foreign")})
 	fill(t, target, "orders", sampleRecords()[2:]...)
-	dir := filepath.Join(t.TempDir(), "state")
-	verify := func() (int, string, string) {
-		return command(t.Context(), "verify", "--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0],
-			"--topics", "orders", "--from", "checkpoint", "--state", dir)
-	}
-	code, _, stderr := verify()
-	require.Equal(t, exitIncomparable, code)
-	require.Contains(t, stderr, "no checkpoints in --state "+dir)
-	require.NoDirExists(t, dir, "verify must not create the directory")
+	dir := t.TempDir()
+	saveCheckpoints(t, dir+"/empty")
+	saveCheckpoints(t, dir+"/midway", [2]route.Offset{2, 1}, [2]route.Offset{0, 0})
+	saveCheckpoints(t, dir+"/end", [2]route.Offset{4, 3}, [2]route.Offset{1, 1})
+
+	tr := compare(t, source, target)
+	tr.Define("DIR", dir)
+	tr.replay()
+	require.NoDirExists(t, dir+"/missing", "verify must not create the directory")
+}
+
+func TestVerifyCannotReadALockedStateDirectory(t *testing.T) {
+	testkit.NotShort(t) // it waits for bolt.LockTimeout
+	t.Parallel()
+	dir := t.TempDir()
 	store, err := storetest.OpenDir(dir)
 	require.NoError(t, err)
-	require.NoError(t, store.Close())
-	code, _, stderr = verify()
-	require.Equal(t, exitIncomparable, code)
-	require.Contains(t, stderr, "orders-0 has no checkpoint")
-	store, err = storetest.OpenDir(dir)
-	require.NoError(t, err)
-	for p, at := range map[int32]route.Offset{0: 2, 1: 0} {
-		require.NoError(t, store.Begin(t.Context(), nil, offsets.Checkpoint{
-			Partition: route.Partition{Topic: "orders", Partition: p}, SourceOffset: at, TargetOffset: at / 2, ProducerID: 1, LeaderEpoch: -1,
-		}))
-	}
-	code, _, stderr = verify()
-	require.Equal(t, exitIncomparable, code, "a locked state directory cannot be read")
-	require.Contains(t, stderr, "another process is using this directory")
-	require.NoError(t, store.Close())
-	code, stdout, stderr := verify()
-	require.Equal(t, 0, code, stdout+stderr)
-	require.Contains(t, stdout, "equal: 3 records in 2 partitions of 1 topic;")
-	require.Contains(t, stdout, "not compared: orders-0, source offsets 0 to 1 ")
+	defer store.Close()
+	compare(t, embedded(t, "orders"), embedded(t, "orders")).run("verify --from checkpoint --state " + dir)
 }
 
 func TestVerifyAPartialCopy(t *testing.T) {
@@ -62,40 +73,7 @@ func TestVerifyAPartialCopy(t *testing.T) {
 	source, target := embedded(t, "orders"), embedded(t, "orders")
 	fill(t, source, "orders", sampleRecords()...)
 	fill(t, target, "orders", sampleRecords()[1:4]...)
-	verify := fmt.Sprintf("verify --source %s --target %s --topics orders --timeout 50ms --from ", source.ListenAddrs()[0], target.ListenAddrs()[0])
-	exits(t, exitFailure, verify+"earliest")
-	// The target's partition 1 is empty. Without a time, that cannot be distinguished from a partition whose records were all lost.
-	for from, code := range map[string]int{"mirror-start": exitIncomparable, "2023-11-14T22:13:21Z": exitOK} {
-		output := exits(t, code, verify+from)
-		require.Contains(t, output, "equal: 3 records")
-		require.Contains(t, output, "not compared: orders-0, source offsets 0 to 0 ")
-		require.Contains(t, output, "not compared: orders-1, source offsets 0 to 0 ")
-	}
-	require.Contains(t, exits(t, exitIncomparable, verify+"1h"), "no records after")
-	require.Contains(t, exits(t, exitIncomparable, verify+"yesterday"), "RFC 3339")
-}
-
-// Regression test: a comparison of zero records must not look like a successful check. This case occurs when verify
-// starts at the checkpoints after a clean shutdown.
-func TestVerifyWithoutRecordsIsNotEqual(t *testing.T) {
-	t.Parallel()
-	source, target := embedded(t, "orders"), embedded(t, "orders")
-	fill(t, source, "orders", sampleRecords()...)
-	fill(t, target, "orders", kgo.Record{Key: []byte("something else")})
-	dir := filepath.Join(t.TempDir(), "state")
-	store, err := storetest.OpenDir(dir)
-	require.NoError(t, err)
-	for p, at := range map[int32]route.Offset{0: 4, 1: 1} {
-		require.NoError(t, store.Begin(t.Context(), nil, offsets.Checkpoint{
-			Partition: route.Partition{Topic: "orders", Partition: p}, SourceOffset: at, TargetOffset: 1 - route.Offset(p), ProducerID: 1, LeaderEpoch: -1,
-		}))
-	}
-	require.NoError(t, store.Close())
-	code, stdout, stderr := command(t.Context(), "verify", "--source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0],
-		"--topics", "orders", "--from", "checkpoint", "--state", dir)
-	require.Equal(t, exitIncomparable, code, stdout+stderr)
-	require.Contains(t, stderr, "could not compare: there are no records after the position of --from in 2 partitions")
-	require.Empty(t, stdout)
+	compare(t, source, target).replay()
 }
 
 // Regression test: with a configuration file for cluster mode, verify silently skipped a manually added topic and
@@ -105,10 +83,7 @@ func TestVerifyWarnsAboutManuallyAddedTopics(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "causeway.yaml")
 	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, "route: {source: {bootstrap: [%q]}, target: {bootstrap: [%q]}, topics: {include: [orders]}}\n"+
 		"coordination: {zookeeper: zk1}\n", embedded(t, "orders").ListenAddrs()[0], embedded(t, "orders").ListenAddrs()[0]), 0o600))
-	_, _, stderr := command(t.Context(), "verify", "--config", file)
-	require.Contains(t, stderr, "added manually")
-	_, _, stderr = command(t.Context(), "verify", "--config", file, "--topics", "orders")
-	require.NotContains(t, stderr, "added manually")
+	newTranscript(t, "--config", file).run("verify", "verify --topics orders")
 }
 
 func TestVerifySamplesPartitions(t *testing.T) {
@@ -138,12 +113,7 @@ func TestVerifyFailsForAnEqualCopyThatTheTargetWillDelete(t *testing.T) {
 	require.False(t, found.Equal)
 	require.Len(t, found.AtRisk, 1)
 
-	_, stdout, _ = command(t.Context(), args...)
-	require.Contains(t, stdout, "retention.ms=604800000")
-
-	intended := writeFile(t, "route: {sync: {configs: {exclude: [retention.ms]}}}\n")
-	code, stdout, stderr = command(t.Context(), append(args, "--config", intended)...)
-	require.Equal(t, 0, code, stdout+stderr)
+	compare(t, source, target).run("verify", "verify --config 'file:route: {sync: {configs: {exclude: [retention.ms]}}}'")
 }
 
 // The route has failed back, so the mirror's source is the file's target. The file alone names the API.
@@ -164,13 +134,6 @@ func TestVerifyReadsTheKnownGapsFromTheMirror(t *testing.T) {
 	defer mirror.Close()
 	file := writeFile(t, fmt.Sprintf("route: {source: {name: a, bootstrap: [%q]}, target: {name: b, bootstrap: [%q]}, "+
 		"topics: {include: [orders], rename: '{source}.{topic}'}}\nserver: {listen: %q}\n", source.ListenAddrs()[0], target.ListenAddrs()[0], mirror.Listener.Addr()))
-	code, stdout, stderr := command(t.Context(), "verify", "--config", file)
-	require.Equal(t, 0, code, stdout+stderr)
-	require.Contains(t, stdout, "cluster a, orders-0, offsets 0 to 0")
-
-	mirror.Close()
-	code, stdout, stderr = command(t.Context(), "verify", "--config", file, "-o", "json")
-	require.Equal(t, exitFailure, code, stdout+stderr)
-	require.Contains(t, stdout, "known_gaps_unknown")
-	require.Contains(t, stderr, "known gaps")
+	newTranscript(t, "--config", file).run("verify", "verify --api 127.0.0.1:1")
+	require.Contains(t, exits(t, exitFailure, "verify -o json --api 127.0.0.1:1 --config", file), "known_gaps_unknown")
 }

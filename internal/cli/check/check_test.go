@@ -24,6 +24,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // fixture is a pair of clusters that record every request that would modify them.
@@ -121,6 +122,18 @@ func requireFinding(t *testing.T, r *Report, severity Severity, key, value strin
 	return r.Findings[i]
 }
 
+// problemsOf returns the warnings and errors of a report as the command prints them, in alphabetical order.
+func problemsOf(r *Report) string {
+	var lines []string
+	for _, f := range r.Findings {
+		if f.Severity != OK {
+			lines = append(lines, f.String())
+		}
+	}
+	slices.Sort(lines)
+	return fmt.Sprintf("%d errors, %d warnings\n%s", r.Count(Error), r.Count(Warning), strings.Join(lines, "\n"))
+}
+
 func requireCounts(t *testing.T, r *Report, errs, warnings int) {
 	t.Helper()
 	require.Equal(t, [2]int{errs, warnings}, [2]int{r.Count(Error), r.Count(Warning)}, "%v", r.Findings)
@@ -162,21 +175,7 @@ func TestCheckReportsTopicProblems(t *testing.T) {
 	require.NoError(t, l.target.CreateTopic("compacted", 4, with("cleanup.policy", "compact")))
 	require.NoError(t, l.target.CreateTopic("few-replicas", 4, with("min.insync.replicas", "9")))
 	require.NoError(t, l.source.CreateTopic("new", 1, same))
-	r := l.check(t, l.file(t, `include: [".*", nosuch], create: false`, "", ""))
-	require.NotZero(t, r.Count(Error), r.Findings)
-	requireFinding(t, r, Error, "target partitions", "3", "grown")
-	requireFinding(t, r, Warning, "target max.message.bytes", "1000000", "large")
-	requireFinding(t, r, Warning, "target message.timestamp.type", "LogAppendTime", "timed")
-	requireFinding(t, r, Warning, "target compression.type", "gzip", "squeezed")
-	requireFinding(t, r, Error, "target cleanup.policy", "compact", "compacted")
-	requireFinding(t, r, Error, "route.topics.create (--create-topics)", "false", "new")
-	requireFinding(t, r, Warning, "route.topics.include (--topics)", "nosuch")
-	requireFinding(t, r, Error, "target min.insync.replicas", "9", "few-replicas")
-	requireCounts(t, r, 4, 4)
-
-	r = l.check(t, l.file(t, `include: [grown, new, large]`, "", ""))
-	require.Zero(t, r.Count(Error), r.Findings)
-	requireFinding(t, r, Warning, "target partitions", "3", "grown")
+	testkit.NewTranscript(t).Replay(func(topics string) string { return problemsOf(l.check(t, l.file(t, topics, "", ""))) })
 }
 
 // Simulate a route in the opposite direction. That route has stored a loop marker on our source cluster, which says
@@ -230,19 +229,7 @@ func TestCheckReportsMissingACLs(t *testing.T) {
 			on("no-configs", read, write, describe, configs)))
 	sasl := ", sasl: {mechanism: SCRAM-SHA-256, username: mirror, password: s3cret}"
 	r := l.check(t, l.file(t, `include: [healthy, unread, unwritten, no-configs, fresh, hidden]`, sasl, ""))
-	require.NotZero(t, r.Count(Error), r.Findings)
-	require.Contains(t, requireFinding(t, r, Error, sourceACLKey, "no Read", "unread").Reason, "User:mirror")
-	requireFinding(t, r, Error, sourceACLKey, "no Describe", "hidden")
-	requireFinding(t, r, Error, targetACLKey, "no Write", "unwritten")
-	requireFinding(t, r, Error, targetACLKey, "no Read", "unwritten")
-	requireFinding(t, r, Warning, sourceACLKey, "no DescribeConfigs", "no-configs")
-	requireFinding(t, r, Warning, targetACLKey, "no AlterConfigs", "no-configs", "unread", "unwritten")
-	requireFinding(t, r, Error, targetACLKey, "no Describe", "fresh")
-	for _, key := range []string{sourceACLKey, targetACLKey} {
-		requireFinding(t, r, Warning, key, "no Describe on the cluster resource")
-		requireFinding(t, r, Warning, key, "no DescribeConfigs on the cluster resource")
-	}
-	requireFinding(t, r, Warning, sourceACLKey, "no Describe on group *")
+	testkit.NewTranscript(t).Add("check", problemsOf(r))
 	require.NotContains(t, fmt.Sprint(r.Findings), "healthy")
 	require.NotContains(t, fmt.Sprint(r.Findings), "s3cret")
 
@@ -284,7 +271,7 @@ func TestCheckAcceptsClusterConfigWithoutTopics(t *testing.T) {
 	require.Zero(t, r.Count(Error), r.Findings)
 	requireFinding(t, r, Warning, "route.topics.include (--topics)", "")
 	require.NotContains(t, fmt.Sprint(r.Findings), "offsets.dir")
-	require.Equal(t, 2, strings.Count(fmt.Sprint(r.Findings), `warning  coordination.auth "": `), "the coordination nodes and the offsets are open")
+	require.Equal(t, 2, strings.Count(fmt.Sprint(r.Findings), `coordination.auth ""`), "the coordination nodes and the offsets are open")
 	requireCounts(t, r, 0, 3)
 	file.Route.Topics.Include = []string{"orders"}
 	r = l.check(t, file)
@@ -311,7 +298,7 @@ func TestFindingsOfManyTopicsShareALine(t *testing.T) {
 		r.add(result{Warning, "target ACLs", "none", "why", "fix"}, fmt.Sprintf("t%d", i))
 	}
 	require.Len(t, r.Findings, 1)
-	require.Equal(t, `warning  target ACLs "none" for topics t0, t1, t2 and 4 others: why; fix`, r.Findings[0].String())
+	testkit.NewTranscript(t).Add("7 topics", r.Findings[0].String())
 	require.Len(t, r.Findings[0].Topics, 7)
 }
 
@@ -414,7 +401,7 @@ func TestCheckComparesSocketBufferWithRoundTripTime(t *testing.T) {
 
 	require.Equal(t, OK, evaluateBuffer(result{Severity: OK}, 102400, time.Millisecond).Severity)
 	far := evaluateBuffer(result{Severity: OK}, 102400, 100*time.Millisecond)
-	require.Equal(t, "with a round-trip time of 100ms, one connection is limited to about 1.02 MB/s", far.Reason)
+	require.Contains(t, far.Reason, "1.02 MB/s")
 	require.Contains(t, far.Fix, "10485760")
 }
 

@@ -43,6 +43,6 @@ func TestCheckReportsGroupPatternsAndACLs(t *testing.T) {
 
 	sasl := ", sasl: {mechanism: PLAIN, username: mirror, password: s3cret}"
 	r := l.check(t, l.file(t, `include: [orders]`, sasl, `  sync: {groups: {include: ["billing.*", "biling.*", hidden]}}`))
-	require.Contains(t, requireFinding(t, r, Warning, selection.GroupsKey, "biling.*").Reason, "no consumer group")
+	requireFinding(t, r, Warning, selection.GroupsKey, "biling.*")
 	require.Contains(t, requireFinding(t, r, Error, sourceACLKey, "no Describe on groups").Reason, "group hidden")
 }

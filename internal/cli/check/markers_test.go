@@ -16,9 +16,11 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestCheckEstimatesMarkers(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	const everyOther = `filter: {key: {matches: "[02468]$"}}`
 	for name, c := range map[string]struct {

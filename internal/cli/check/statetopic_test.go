@@ -9,41 +9,41 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestCheckReportsAnUnusableStateTopic(t *testing.T) {
 	t.Parallel()
 	const name = "__causeway-state-causeway"
 	all := []kmsg.ACLOperation{kmsg.ACLOperationRead, kmsg.ACLOperationWrite, kmsg.ACLOperationDescribeConfigs}
-	for want, row := range map[string]struct {
+	tr := testkit.NewTranscript(t)
+	for _, row := range []struct {
+		name       string
 		policy     string // empty if the topic does not exist
 		operations []kmsg.ACLOperation
 		severity   Severity
 	}{
-		"will resume":              {"compact", all, OK},
-		"will create":              {"", append(all[:3:3], kmsg.ACLOperationCreate), OK},
-		"cannot be created":        {"", all, Error},
-		"cleanup.policy":           {"delete", all, Error},
-		"Read on topic":            {"compact", all[1:], Error},
-		"DescribeConfigs on topic": {"compact", all[:2], Error},
+		{"usable", "compact", all, OK},
+		{"missing", "", append(all[:3:3], kmsg.ACLOperationCreate), OK},
+		{"missing, no Create", "", all, Error},
+		{"not compacted", "delete", all, Error},
+		{"no Read", "compact", all[1:], Error},
+		{"no DescribeConfigs", "compact", all[:2], Error},
 	} {
-		t.Run(want, func(t *testing.T) {
-			t.Parallel()
-			acls := []kfake.ACL{{
-				Resource: kmsg.ACLResourceTypeGroup, Name: name, Pattern: kmsg.ACLResourcePatternTypeLiteral, Operation: kmsg.ACLOperationRead, Allow: true,
-			}}
-			for _, op := range row.operations {
-				acls = append(acls, kfake.ACL{Resource: kmsg.ACLResourceTypeTopic, Name: name, Pattern: kmsg.ACLResourcePatternTypeLiteral, Operation: op, Allow: true})
-			}
-			opts := []kfake.Opt{kfake.EnableSASL(), kfake.EnableACLs(), kfake.User("PLAIN", "mirror", "s3cret", acls...)}
-			l := newFixture(t, opts, opts)
-			l.reads = []string{"FindCoordinator", "Heartbeat", "OffsetFetch"}
-			if row.policy != "" {
-				require.NoError(t, l.target.CreateTopic(name, 1, map[string]string{"cleanup.policy": row.policy}))
-			}
-			r := l.check(t, l.file(t, "include: [orders]", ", sasl: {mechanism: PLAIN, username: mirror, password: s3cret}", "coordination: {backend: kafka}"))
-			require.Contains(t, requireFinding(t, r, row.severity, stateTopicKey, name).Reason, want)
-		})
+		acls := []kfake.ACL{{
+			Resource: kmsg.ACLResourceTypeGroup, Name: name, Pattern: kmsg.ACLResourcePatternTypeLiteral, Operation: kmsg.ACLOperationRead, Allow: true,
+		}}
+		for _, op := range row.operations {
+			acls = append(acls, kfake.ACL{Resource: kmsg.ACLResourceTypeTopic, Name: name, Pattern: kmsg.ACLResourcePatternTypeLiteral, Operation: op, Allow: true})
+		}
+		opts := []kfake.Opt{kfake.EnableSASL(), kfake.EnableACLs(), kfake.User("PLAIN", "mirror", "s3cret", acls...)}
+		l := newFixture(t, opts, opts)
+		l.reads = []string{"FindCoordinator", "Heartbeat", "OffsetFetch"}
+		if row.policy != "" {
+			require.NoError(t, l.target.CreateTopic(name, 1, map[string]string{"cleanup.policy": row.policy}))
+		}
+		r := l.check(t, l.file(t, "include: [orders]", ", sasl: {mechanism: PLAIN, username: mirror, password: s3cret}", "coordination: {backend: kafka}"))
+		tr.Add(row.name, requireFinding(t, r, row.severity, stateTopicKey, name).String())
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestVerifyFindsEveryDifference(t *testing.T) {
@@ -23,32 +24,29 @@ func TestVerifyFindsEveryDifference(t *testing.T) {
 			return all
 		}
 	}
+	tr := testkit.NewTranscript(t)
 	for _, row := range []struct {
 		name    string
 		records func() []kgo.Record
-		has     string
 	}{
-		{"equal", sampleRecords, ""},
-		{"value", change(0, func(r *kgo.Record) { r.Value = []byte("2") }), `orders-0 -> a.orders-0: source offset 0, target offset 0: value differs: source "1", target "2"`},
-		{"key", change(3, func(r *kgo.Record) { r.Key = nil }), `source offset 3, target offset 3: key differs: source "c", target null`},
-		{"null became empty", change(1, func(r *kgo.Record) { r.Value = []byte{} }), `value differs: source null, target ""`},
-		{"empty became null", change(2, func(r *kgo.Record) { r.Value = nil }), `value differs: source "", target null`},
-		{"timestamp", change(1, func(r *kgo.Record) { r.Timestamp = r.Timestamp.Add(time.Millisecond) }), "timestamp differs: source 2023-11-14T22:13:21.000Z, target 2023-11-14T22:13:21.001Z"},
-		{"header order", change(3, func(r *kgo.Record) { r.Headers[0], r.Headers[1] = r.Headers[1], r.Headers[0] }), "header 0 differs"},
-		{"header lost", change(3, func(r *kgo.Record) { r.Headers = r.Headers[:1] }), "number of headers differs: source 2, target 1"},
-		{"record lost", func() []kgo.Record { return sampleRecords()[:4] }, "orders-1 -> a.orders-1: source offset 0 is missing on the target, which ends at offset 0"},
-		{"record twice", func() []kgo.Record { all := sampleRecords(); return append(all, all[4]) }, `orders-1 -> a.orders-1: target offset 1 has a record that the source does not have: key "d"`},
-		{"order", func() []kgo.Record { all := sampleRecords(); all[0], all[1] = all[1], all[0]; return all }, "source offset 0, target offset 0: key differs"},
-		{"older on the target", func() []kgo.Record { return append([]kgo.Record{{Key: []byte("old")}}, sampleRecords()...) }, "source offset 0, target offset 0"},
+		{"equal", sampleRecords},
+		{"value", change(0, func(r *kgo.Record) { r.Value = []byte("2") })},
+		{"key", change(3, func(r *kgo.Record) { r.Key = nil })},
+		{"null became empty", change(1, func(r *kgo.Record) { r.Value = []byte{} })},
+		{"empty became null", change(2, func(r *kgo.Record) { r.Value = nil })},
+		{"timestamp", change(1, func(r *kgo.Record) { r.Timestamp = r.Timestamp.Add(time.Millisecond) })},
+		{"header order", change(3, func(r *kgo.Record) { r.Headers[0], r.Headers[1] = r.Headers[1], r.Headers[0] })},
+		{"header lost", change(3, func(r *kgo.Record) { r.Headers = r.Headers[:1] })},
+		{"record lost", func() []kgo.Record { return sampleRecords()[:4] }},
+		{"record twice", func() []kgo.Record { all := sampleRecords(); return append(all, all[4]) }},
+		{"order", func() []kgo.Record { all := sampleRecords(); all[0], all[1] = all[1], all[0]; return all }},
+		{"older on the target", func() []kgo.Record { return append([]kgo.Record{{Key: []byte("old")}}, sampleRecords()...) }},
 	} {
-		t.Run(row.name, func(t *testing.T) {
-			t.Parallel()
-			target := embedded(t, "a.orders")
-			fill(t, target, "a.orders", row.records()...)
-			found := mustRun(t, source, target, "orders", `topics: {rename: "{source}.{topic}"}`)
-			require.Equal(t, row.has == "", found.Equal, found)
-			require.Contains(t, found.Difference, row.has)
-		})
+		target := embedded(t, "a.orders")
+		fill(t, target, "a.orders", row.records()...)
+		found := mustRun(t, source, target, "orders", `topics: {rename: "{source}.{topic}"}`)
+		require.Equal(t, row.name == "equal", found.Equal, found)
+		tr.Add(row.name, found.String())
 	}
 }
 
@@ -116,13 +114,12 @@ func TestVerifyExplainsOffsetOutOfRange(t *testing.T) {
 	t.Parallel()
 	c := embedded(t, "orders")
 	fill(t, c, "orders", sampleRecords()...)
-	s, err := openSide(t.Context(), "source", cluster.Config{Bootstrap: c.ListenAddrs()}, true, time.Second)
+	s, err := openSide(t.Context(), "source", cluster.Config{Bootstrap: c.ListenAddrs()}, true, testkit.Timeout)
 	require.NoError(t, err)
 	defer s.close()
 	require.NoError(t, c.DeleteRecords("orders", 0, 2))
 	_, err = s.read(route.Partition{Topic: "orders"}, 0).record(t.Context(), 4)
-	require.ErrorContains(t, err, "orders-0 on the source no longer has offset 0")
-	require.ErrorContains(t, err, "verify again")
+	testkit.NewTranscript(t).Add("read offset 0", testkit.ErrorText(err))
 }
 
 // The mirror purges the copy of a repartition topic at any time.

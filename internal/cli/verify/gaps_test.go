@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 var clusterNames = [2]string{"a", "b"}
@@ -87,6 +88,7 @@ func damage(r *rand.Rand, logs *[2][]generated, compacted bool) bool {
 }
 
 func TestVerifyFindsEveryDifferenceOutsideGeneratedGaps(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	clusters, at := [2]*kfake.Cluster{embedded(t), embedded(t)}, time.Now()
 	var producers [2]*kgo.Client
@@ -190,7 +192,7 @@ func TestVerifyWaitsForTheSourceAfterAFailback(t *testing.T) {
 			copyLate()
 			return nil, nil, false
 		})
-		found := runWith(t, clusters, "t", Config{Reversed: true, Timeout: 10 * time.Second})
+		found := runWith(t, clusters, "t", Config{Reversed: true, Timeout: testkit.Timeout})
 		require.True(t, found.Equal, "%s: %s", policy, found)
 	}
 }

@@ -28,7 +28,7 @@ func embedded(t *testing.T, topics ...string) *kfake.Cluster {
 
 func fill(t *testing.T, c *kfake.Cluster, topic string, records ...kgo.Record) {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
 	require.NoError(t, err)
 	defer client.Close()
 	for i := range records {
