@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -22,22 +21,20 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/harness"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-const (
-	rolloutPartitions = 4
-	rolloutTimeout    = 40 * time.Second
-	rolloutPoll       = 20 * time.Millisecond
-)
+const rolloutPartitions = 4
 
 // rollout is a deployment on two embedded clusters, whose processes may have different files.
 type rollout struct {
-	t              *testing.T
-	source, target *kfake.Cluster
-	producer       *kgo.Client
-	public         map[string][]string     // by topic: the keys that must reach the target
-	ends           map[string]route.Offset // by topic: the log end offset of each source partition
-	sequence       int
+	t                  *testing.T
+	source, target     *kfake.Cluster
+	onSource, onTarget *harness.Site
+	public             map[string][]string     // by topic: the keys that must reach the target
+	ends               map[string]route.Offset // by topic: the log end offset of each source partition
+	sequence           int
 }
 
 // fileEdit changes a file.
@@ -53,19 +50,22 @@ func filtering(topic string) fileEdit {
 	}
 }
 
+// embedded starts a cluster with one broker and some topics.
+func embedded(t *testing.T, id string, partitions int32, topics ...string) *kfake.Cluster {
+	t.Helper()
+	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id), kfake.SeedTopics(partitions, topics...))
+	require.NoError(t, err)
+	t.Cleanup(c.Close)
+	return c
+}
+
 func newRollout(t *testing.T, topics ...string) *rollout {
 	t.Helper()
 	d := &rollout{t: t, public: map[string][]string{}, ends: map[string]route.Offset{}}
-	for id, c := range map[string]**kfake.Cluster{"source": &d.source, "target": &d.target} {
-		var err error
-		*c, err = kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id), kfake.SeedTopics(rolloutPartitions, topics...))
-		require.NoError(t, err)
-		t.Cleanup((*c).Close)
-	}
-	var err error
-	d.producer, err = kgo.NewClient(kgo.SeedBrokers(d.source.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	require.NoError(t, err)
-	t.Cleanup(d.producer.Close)
+	d.source = embedded(t, "source", rolloutPartitions, topics...)
+	d.target = embedded(t, "target", rolloutPartitions, topics...)
+	d.onSource = harness.NewSite(t, d.source.ListenAddrs())
+	d.onTarget = harness.NewSite(t, d.target.ListenAddrs())
 	return d
 }
 
@@ -77,6 +77,7 @@ func (d *rollout) file(edits ...fileEdit) *config.File {
 		change(&f)
 	}
 	f.SelectBackend()
+	f.Coordination.SessionTimeout = conf.Duration(testkit.Timeout) // a stall of the machine must not change the leader
 	return &f
 }
 
@@ -99,7 +100,7 @@ func (d *rollout) startAs(prog Program, edits ...fileEdit) *mirrorProcess {
 	require.NoError(d.t, err)
 	p := &mirrorProcess{running: r}
 	p.route, _ = r.routes.Route(route.DefaultName)
-	require.Eventually(d.t, func() bool { return *p.starting.Load() == "" }, rolloutTimeout, rolloutPoll, "%s has not started", prog.ID)
+	testkit.AwaitTrue(d.t, func() bool { return *p.starting.Load() == "" }, "%s has not started", prog.ID)
 	return p
 }
 
@@ -137,44 +138,25 @@ func (d *rollout) produce(topic, kind string) {
 	for partition := range int32(rolloutPartitions) {
 		d.sequence++
 		key := fmt.Sprintf("%s-%d", kind, d.sequence)
-		require.NoError(d.t, d.producer.ProduceSync(d.t.Context(), &kgo.Record{Topic: topic, Partition: partition, Key: []byte(key), Value: []byte("v")}).FirstErr())
+		d.onSource.Send(&kgo.Record{Topic: topic, Partition: partition, Key: []byte(key), Value: []byte("v")})
 		if kind == "public" {
 			d.public[topic] = append(d.public[topic], key)
 		}
 	}
 }
 
-// read returns all records of a topic on the target.
-func (d *rollout) read(topic string) (all []*kgo.Record) {
-	d.t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(d.target.ListenAddrs()...), kgo.ConsumeTopics(topic), kgo.FetchMaxWait(50*time.Millisecond))
-	require.NoError(d.t, err)
-	defer client.Close()
-	ends, err := kadm.NewClient(client).ListEndOffsets(d.t.Context(), topic)
-	require.NoError(d.t, err)
-	total := 0
-	ends.Each(func(end kadm.ListedOffset) { total += int(end.Offset) })
-	for len(all) < total {
-		fetches := client.PollFetches(d.t.Context())
-		require.NoError(d.t, fetches.Err())
-		all = append(all, fetches.Records()...)
-	}
-	return all
-}
-
 // requireCopy waits for the public records of a topic. The target must have all of them, and no other record.
 func (d *rollout) requireCopy(topic string) {
 	d.t.Helper()
 	var keys []string
-	for tick, deadline := time.Tick(5*rolloutPoll), time.Now().Add(rolloutTimeout); time.Now().Before(deadline); <-tick {
+	testkit.AwaitTrue(d.t, func() bool {
 		keys = nil
-		for _, r := range d.read(topic) {
+		for _, r := range d.onTarget.Records(topic) {
 			keys = append(keys, string(r.Key))
 		}
-		if keys = slices.Compact(slices.Sorted(slices.Values(keys))); len(keys) >= len(d.public[topic]) {
-			break
-		}
-	}
+		keys = slices.Compact(slices.Sorted(slices.Values(keys)))
+		return len(keys) >= len(d.public[topic])
+	}, "the target lacks records of %s", topic)
 	require.ElementsMatch(d.t, d.public[topic], keys, topic)
 }
 
@@ -195,18 +177,17 @@ func (p *mirrorProcess) awaitHealthy(t *testing.T) {
 // awaitVerdict shows the last conditions if done never returns true.
 func (p *mirrorProcess) awaitVerdict(t *testing.T, done func(status.Route) bool) {
 	t.Helper()
-	for deadline := time.Now().Add(rolloutTimeout); ; <-time.After(rolloutPoll) {
-		verdict := p.route.Mirror().Status().Route
-		if done(verdict) {
-			return
+	testkit.Await(t, func() error {
+		if verdict := p.route.Mirror().Status().Route; !done(verdict) {
+			return fmt.Errorf("the conditions are %v", verdict.Conditions)
 		}
-		require.True(t, time.Now().Before(deadline), verdict.Conditions)
-	}
+		return nil
+	})
 }
 
 func (d *rollout) awaitCopying(p *mirrorProcess, topic string) {
 	d.t.Helper()
-	require.Eventually(d.t, func() bool { return p.copying(topic) > 0 }, rolloutTimeout, rolloutPoll)
+	testkit.AwaitTrue(d.t, func() bool { return p.copying(topic) > 0 })
 }
 
 func TestProcessWithTheOldFileDoesNotBypassANewFilter(t *testing.T) {
@@ -242,7 +223,7 @@ func TestRunningPartitionStopsWhenALeaderWithANewFilterTakesOver(t *testing.T) {
 	first.end(t)
 	second := d.startAs(controller, next...)
 	second.await(t, status.FingerprintMismatch, "w", control.KeyOverrides)
-	require.Eventually(t, func() bool { return w.copying("orders") == 0 }, rolloutTimeout, rolloutPoll)
+	testkit.AwaitTrue(t, func() bool { return w.copying("orders") == 0 })
 	d.produce("orders", "secret")
 	d.produce("orders", "public")
 	require.NoError(t, w.routes.reload(d.file(next...)), "a reload may change a topic that waits")
@@ -250,6 +231,7 @@ func TestRunningPartitionStopsWhenALeaderWithANewFilterTakesOver(t *testing.T) {
 }
 
 func TestLeaderWithTheOldFileDoesNotUndoARollingChange(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	d, old := newRollout(t, "orders", "orders-hr", "customers"), including("orders.*")
 	next := []fileEdit{old, including("customers"), filtering("customers"), func(f *config.File) { f.Route.Topics.Exclude = []string{"orders-hr"} }}
@@ -287,6 +269,7 @@ func TestReloadOfAnOutdatedLeaderReturnsToItsFile(t *testing.T) {
 }
 
 func TestOutdatedLeaderAddsNoTopicToARunTimeRoute(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	for name, change := range map[string]fileEdit{
 		"filter": filtering("customers"),
@@ -311,12 +294,13 @@ func TestOutdatedLeaderAddsNoTopicToARunTimeRoute(t *testing.T) {
 			extra := mirrorProcess{running: second.running}
 			extra.route, _ = second.routes.Route("extra")
 			extra.await(t, status.DiscoveryFailed)
-			require.Empty(t, d.read("customers"))
+			require.Empty(t, d.onTarget.Records("customers"))
 		})
 	}
 }
 
 func TestFilterStaysWhileALiveProcessHasIt(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	d, filtered := newRollout(t, "orders"), []fileEdit{including("orders"), filtering("orders")}
 	first, second, third := d.start("p0", filtered...), d.start("p1", including("orders")), d.start("p2", filtered...)
@@ -324,10 +308,11 @@ func TestFilterStaysWhileALiveProcessHasIt(t *testing.T) {
 	second.await(t, status.ConfigurationDiffers, "p2")
 	require.Contains(t, control.Published(second.route.backend.State().Settings), "orders")
 	third.end(t)
-	require.Eventually(t, func() bool { return second.copying("orders") == rolloutPartitions }, rolloutTimeout, rolloutPoll)
+	testkit.AwaitTrue(t, func() bool { return second.copying("orders") == rolloutPartitions })
 }
 
 func TestProcessStopsATopicThatItHasDeselectedButNotOneThatWasAddedByHand(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	d, both := newRollout(t, "orders", "customers", "manual", "other"), including("orders", "customers")
 	leader, other := d.start("p0", both), d.start("p1", both)
@@ -346,13 +331,20 @@ func TestProcessStopsATopicThatItHasDeselectedButNotOneThatWasAddedByHand(t *tes
 	leader.await(t, status.PatternsDiffer)
 }
 
-func TestProcessWithoutPartitionsRejectsANewFilterForARunningTopic(t *testing.T) {
+func TestFollowerRejectsANewFilterForARunningTopic(t *testing.T) {
 	t.Parallel()
-	d, standby := newRollout(t, "orders"), bothRoles()
-	standby.Worker = false
+	d := newRollout(t, "orders")
 	d.awaitCopying(d.start("p0", including("orders")), "orders")
-	var restart *restartError
-	require.ErrorAs(t, d.startAs(standby, including("orders")).routes.reload(d.file(including("orders"), filtering("orders"))), &restart)
+	worker := d.start("p1", including("orders"))
+	d.awaitCopying(worker, "orders")
+	withoutPartitions := d.startAs(withRoles("p2", false, true), including("orders"))
+
+	for _, p := range []*mirrorProcess{worker, withoutPartitions} {
+		require.False(t, p.leads())
+		var restart *restartError
+		require.ErrorAs(t, p.routes.reload(d.file(including("orders"), filtering("orders"))), &restart)
+		require.Equal(t, "orders", restart.topic)
+	}
 }
 
 func TestLeaderChangeDoesNotSilentlyTurnOffAFeature(t *testing.T) {
@@ -371,10 +363,11 @@ func TestLeaderChangeDoesNotSilentlyTurnOffAFeature(t *testing.T) {
 	changed := func(e events.Event) bool {
 		return e.Type == events.ConfigChanged && e.Reason == "route.sync.groups.include"
 	}
-	require.Eventually(t, func() bool { return slices.ContainsFunc(second.route.events.Since(0), changed) }, rolloutTimeout, rolloutPoll)
+	testkit.AwaitTrue(t, func() bool { return slices.ContainsFunc(second.route.events.Since(0), changed) })
 }
 
 func TestSecondTeamCannotTakeOverTheNameDuringARestart(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	d := newRollout(t, "one", "two", "shared")
 	first := d.start("p0", including("one", "shared"))
@@ -382,7 +375,7 @@ func TestSecondTeamCannotTakeOverTheNameDuringARestart(t *testing.T) {
 	first.end(t)
 	state := func() map[string]string {
 		values := map[string]string{}
-		for _, r := range d.read(first.initial.StateName()) {
+		for _, r := range d.onTarget.Records(first.initial.StateName()) {
 			if key := string(r.Key); strings.Contains(key, "/") { // the other records are the barriers of readers
 				values[key] = string(r.Value)
 			}
@@ -395,7 +388,7 @@ func TestSecondTeamCannotTakeOverTheNameDuringARestart(t *testing.T) {
 		f.Route = config.Default().Route
 	}
 	for _, f := range []*config.File{d.file(including("two")), d.file(including("two"), otherRoute), d.file(including("two", "shared"), otherRoute)} {
-		ctx, cancel := context.WithTimeout(t.Context(), rolloutTimeout/4)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 		require.ErrorIs(t, Run(ctx, f, bothRoles()), config.ErrOtherDeployment)
 		cancel()
 	}
@@ -456,10 +449,10 @@ func (m *rolloutModel) load() {
 			if p.route.Worker == nil || m.version[i] > m.enforced || topic == "" {
 				continue
 			}
-			require.Eventually(m.t, func() bool {
+			testkit.AwaitTrue(m.t, func() bool {
 				published := p.route.Worker.Published()
 				return p.copying(topic) == 0 && (published[topic] != nil || topic == "orders-hr" && published[control.AllTopics][control.KeyExclude] != "")
-			}, rolloutTimeout, rolloutPoll, "%s still copies %s", m.programs[i].ID, topic)
+			}, "%s still copies %s", m.programs[i].ID, topic)
 		}
 	}
 	for _, step := range m.steps[:m.enforced] {
@@ -475,7 +468,10 @@ func (m *rolloutModel) load() {
 
 // leader waits for a leader, and returns its index.
 func (m *rolloutModel) leader() (i int) {
-	require.Eventually(m.t, func() bool { i = slices.IndexFunc(m.processes, (*mirrorProcess).leads); return i >= 0 }, rolloutTimeout, rolloutPoll)
+	testkit.AwaitTrue(m.t, func() bool {
+		i = slices.IndexFunc(m.processes, (*mirrorProcess).leads)
+		return i >= 0
+	})
 	return i
 }
 
@@ -505,10 +501,11 @@ func (m *rolloutModel) settle(leader *mirrorProcess) {
 }
 
 func TestRandomRollingChangesNeverLetAFilteredRecordPass(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
-	seeds := uint64(4)
-	if testing.Short() {
-		seeds = 1
+	seeds := uint64(2)
+	if testkit.Long() {
+		seeds = 12
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

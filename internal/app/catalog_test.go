@@ -21,6 +21,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // fakeCluster holds the catalog of one cluster, for any number of processes.
@@ -206,8 +207,13 @@ func (m *catalogModel) check() {
 }
 
 func TestRunTimeRoutesSurviveTheLossOfAnyOtherCluster(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
-	for seed := range uint64(8) {
+	seeds := uint64(3)
+	if testkit.Long() {
+		seeds = 30
+	}
+	for seed := range seeds {
 		synctest.Test(t, func(t *testing.T) {
 			m := &catalogModel{
 				t: t, random: rand.New(rand.NewPCG(seed, 0)), routes: map[string]string{}, forged: map[string]string{},

@@ -7,16 +7,17 @@ import (
 	"net/http/httptest"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestAPIConfigMatchesTheFile(t *testing.T) {
@@ -76,9 +77,9 @@ func TestOnlyAProcessOfTheSameDeploymentUsesAnotherPort(t *testing.T) {
 	require.NoError(t, err)
 	require.NotEqual(t, first.ListenURL(), second.ListenURL())
 	_, err = open("two", "127.0.0.1:2", taken)
-	require.ErrorContains(t, err, "address already in use")
+	require.ErrorContains(t, err, syscall.EADDRINUSE.Error())
 	_, err = open("one", "127.0.0.1:3", taken)
-	require.ErrorContains(t, err, "address already in use")
+	require.ErrorContains(t, err, syscall.EADDRINUSE.Error())
 }
 
 func TestFilesWithOtherRoutesHaveOtherDeploymentIDs(t *testing.T) {
@@ -103,13 +104,7 @@ func TestFilesWithOtherRoutesHaveOtherDeploymentIDs(t *testing.T) {
 // of another deployment.
 func TestRequestForTheLeaderDoesNotReachAnotherDeployment(t *testing.T) {
 	t.Parallel()
-	var bootstrap [2][]string
-	for i := range bootstrap {
-		c, err := kfake.NewCluster(kfake.NumBrokers(1))
-		require.NoError(t, err)
-		t.Cleanup(c.Close)
-		bootstrap[i] = c.ListenAddrs()
-	}
+	bootstrap := [2][]string{embedded(t, "a", 1, "orders").ListenAddrs(), embedded(t, "b", 1, "orders").ListenAddrs()}
 	start := func(name, id, listen string) running {
 		f, prog := config.Default(), bothRoles()
 		f.UseKafka()
@@ -117,7 +112,7 @@ func TestRequestForTheLeaderDoesNotReachAnotherDeployment(t *testing.T) {
 		f.Route.Topics.Include, f.Coordination.Name, f.Server.Listen, f.Server.Advertise, prog.ID = []string{name}, name, listen, "127.0.0.1", id
 		p, err := launch(t, &f, prog)
 		require.NoError(t, err)
-		require.Eventually(t, func() bool {
+		testkit.AwaitTrue(t, func() bool {
 			c, ok := p.Routes().Controller(route.DefaultName)
 			if !ok {
 				return false
@@ -125,7 +120,7 @@ func TestRequestForTheLeaderDoesNotReachAnotherDeployment(t *testing.T) {
 			_, err := c.Term()
 			leader, _ := c.Leader(t.Context())
 			return err == nil || leader.ID == "leader" && id != "leader"
-		}, time.Minute, 10*time.Millisecond)
+		})
 		return p
 	}
 	other := start("other", "leader", "127.0.0.1:0")

@@ -1,18 +1,14 @@
 package app
 
 import (
-	"context"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kfake"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
@@ -21,6 +17,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/harness"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // liveMirror is a process that mirrors the topic orders between two embedded clusters. The source also has the topic
@@ -30,37 +28,24 @@ type liveMirror struct {
 
 	t        *testing.T
 	process  *Process
-	source   *kfake.Cluster
-	producer *kgo.Client
+	onSource *harness.Site
 }
 
 func startLiveMirror(t *testing.T) *liveMirror {
 	t.Helper()
-	var clusters [2]*kfake.Cluster
-	for i, id := range []string{"source", "target"} {
-		c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id), kfake.SeedTopics(1, "orders", "clicks"))
-		require.NoError(t, err)
-		t.Cleanup(c.Close)
-		clusters[i] = c
-	}
+	source := embedded(t, "source", 1, "orders", "clicks")
+	target := embedded(t, "target", 1, "orders", "clicks")
 	f, prog := unreachable(t), bothRoles()
-	f.Route.Source.Bootstrap, f.Route.Target.Bootstrap = clusters[0].ListenAddrs(), clusters[1].ListenAddrs()
+	f.Route.Source.Bootstrap = source.ListenAddrs()
+	f.Route.Target.Bootstrap = target.ListenAddrs()
 	f.Route.TransactionStallTimeout = conf.Duration(time.Hour)
 	prog.Log = f.Logger("causeway", t.Output())
 	p, err := launch(t, f, prog)
 	require.NoError(t, err)
-	m := &liveMirror{t: t, process: p.Process, source: clusters[0]}
+	m := &liveMirror{t: t, process: p.Process, onSource: harness.NewSite(t, source.ListenAddrs())}
 	m.Route, _ = p.routes.Route(route.DefaultName)
-	m.producer = m.client()
-	require.Eventually(t, func() bool { return m.partition("orders").State == status.StateMirroring }, time.Minute, 20*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return m.partition("orders").State == status.StateMirroring })
 	return m
-}
-
-func (m *liveMirror) client(options ...kgo.Opt) *kgo.Client {
-	c, err := kgo.NewClient(append(options, kgo.SeedBrokers(m.source.ListenAddrs()...), kgo.DefaultProduceTopic("orders"))...)
-	require.NoError(m.t, err)
-	m.t.Cleanup(c.Close)
-	return c
 }
 
 // partition returns the worker's status of a topic's only partition, or the zero value.
@@ -75,10 +60,8 @@ func (m *liveMirror) partition(topic string) status.Partition {
 
 // rateLimited produces some records, and reports whether a rate limit holds them back.
 func (m *liveMirror) rateLimited() bool {
-	for range 20 {
-		m.producer.Produce(context.Background(), kgo.StringRecord("record"), nil)
-	}
-	return strings.Contains(m.partition("orders").Reason, "limit")
+	m.onSource.Produce("orders", slices.Repeat([]string{"record"}, 20)...)
+	return status.Has(m.partition("orders").Conditions, status.RateLimited)
 }
 
 // Every key that claims to reload needs a row here, which shows its effect on a running mirror.
@@ -137,12 +120,12 @@ func TestEveryReloadableKeyTakesEffect(t *testing.T) {
 		},
 		"route.transaction_stall_timeout": {
 			func(m *liveMirror, f *config.File) {
-				open := m.client(kgo.TransactionalID("open"), kgo.TransactionTimeout(5*time.Minute))
-				require.NoError(m.t, open.BeginTransaction())
-				require.NoError(m.t, open.ProduceSync(m.t.Context(), kgo.StringRecord("held back")).FirstErr())
+				m.onSource.Begin("orders", "held back")
 				f.Route.TransactionStallTimeout = conf.Duration(time.Millisecond)
 			},
-			func(m *liveMirror) bool { return strings.Contains(m.partition("orders").Risk, "for more than 1ms") },
+			func(m *liveMirror) bool {
+				return status.Has(m.partition("orders").Conditions, status.TransactionStalled)
+			},
 		},
 		"route.readiness.ignore": {
 			func(_ *liveMirror, f *config.File) { f.Route.Readiness.Ignore = []string{"group_not_selected:aud.*"} },
@@ -176,7 +159,7 @@ func TestEveryReloadableKeyTakesEffect(t *testing.T) {
 			next := *m.process.initial
 			row.change(m, &next)
 			require.NoError(t, m.process.routes.reload(&next))
-			require.Eventually(t, func() bool { return row.effect(m) }, 20*time.Second, 20*time.Millisecond)
+			testkit.AwaitTrue(t, func() bool { return row.effect(m) })
 		})
 	}
 }

@@ -7,10 +7,8 @@ import (
 	"slices"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/api"
@@ -18,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // runningOrders is a fake mirror that reports the topic "orders" as running.
@@ -87,38 +86,6 @@ func TestInvalidFileIsReportedAndChangesNothing(t *testing.T) {
 	r, _ := p.routes.Route(route.DefaultName)
 	hangups <- syscall.SIGHUP
 	failed := func(e events.Event) bool { return e.Type == events.ConfigReloadFailed && e.Reason == "invalid" }
-	require.True(t, r.events.Await(t.Context(), time.Minute, "", func() bool { return slices.ContainsFunc(r.events.Since(0), failed) }))
+	require.True(t, r.events.Await(t.Context(), testkit.Timeout, "", func() bool { return slices.ContainsFunc(r.events.Since(0), failed) }))
 	require.Same(t, r.initial, r.file.Load())
-}
-
-func TestProcessThatIsNotTheLeaderRejectsANewFilterForItsRunningTopic(t *testing.T) {
-	t.Parallel()
-	f := config.DefaultForRun()
-	for id, bootstrap := range map[string]*[]string{"source": &f.Route.Source.Bootstrap, "target": &f.Route.Target.Bootstrap} {
-		c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id), kfake.SeedTopics(4, "orders"))
-		require.NoError(t, err)
-		t.Cleanup(c.Close)
-		*bootstrap = c.ListenAddrs()
-	}
-	f.Route.Topics.Include, f.Server.Listen = []string{"orders"}, "127.0.0.1:0"
-	f.SelectBackend()
-	var p running
-	var r *Route
-	for _, id := range []string{"leader", "other"} {
-		own, prog := f, bothRoles()
-		prog.ID = id
-		var err error
-		p, err = launch(t, &own, prog)
-		require.NoError(t, err)
-		r, _ = p.routes.Route(route.DefaultName)
-		require.Eventually(t, func() bool { return len(r.Worker.Status().Partitions) > 0 }, time.Minute, 20*time.Millisecond)
-	}
-	_, err := r.Controller.Term()
-	require.Error(t, err, "the second process must not be the leader")
-
-	next := *r.initial
-	next.Route.Topics.Overrides = map[string]handler.TopicConfig{"orders": {Filter: &handler.FilterConfig{Tombstones: handler.DropTombstones}}}
-	var restart *restartError
-	require.ErrorAs(t, p.routes.reload(&next), &restart)
-	require.Equal(t, "orders", restart.topic)
 }

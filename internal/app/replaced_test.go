@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/failover"
@@ -19,6 +18,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/harness"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // replace puts a cluster with another ID at the address of an embedded cluster. Its topic orders is empty.
@@ -35,30 +36,23 @@ func replace(t *testing.T, c **kfake.Cluster, id string) {
 // writeOrders writes n records to partition 0 of orders.
 func writeOrders(t *testing.T, c *kfake.Cluster, n int) {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	require.NoError(t, err)
-	defer client.Close()
-	for range n {
-		require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("v")}).FirstErr())
-	}
+	harness.NewSite(t, c.ListenAddrs()).Produce("orders", make([]string, n)...)
 }
 
 func ordersOn(c *kfake.Cluster) int64 { return c.PartitionInfo("orders", 0).HighWatermark }
 
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	require.Eventually(t, holds, rolloutTimeout, rolloutPoll, what)
-}
-
 func termOf(t *testing.T, r *Route) (term *controller.Term) {
 	t.Helper()
-	eventually(t, "the route has a leader", func() bool { term, _ = r.Controller.Term(); return term != nil })
+	testkit.AwaitTrue(t, func() bool {
+		term, _ = r.Controller.Term()
+		return term != nil
+	}, "the route has a leader")
 	return term
 }
 
 func awaitCondition(t *testing.T, r *Route, code status.Code) {
 	t.Helper()
-	eventually(t, string(code), func() bool { return status.Has(r.Mirror().Status().Route.Conditions, code) })
+	testkit.AwaitTrue(t, func() bool { return status.Has(r.Mirror().Status().Route.Conditions, code) }, string(code))
 }
 
 // resumeOrders does what a failback does after Rebind: it seeds checkpoints at offset 0 of the source, and resumes the topic.
@@ -67,11 +61,11 @@ func resumeOrders(t *testing.T, r *Route) {
 	ctx, store := t.Context(), r.backend.Store
 	require.NoError(t, r.Controller.Rebind(ctx))
 	var source, target *wire.Metadata
-	eventually(t, "the leader reaches both clusters", func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		source, _ = r.source.Control.Metadata(ctx, "orders")
 		target, _ = r.target.Control.Metadata(ctx, "orders")
 		return source != nil && target != nil
-	})
+	}, "the leader reaches both clusters")
 	id, _, err := r.target.Control.InitProducerID(ctx)
 	require.NoError(t, err)
 	for p, log := range r.target.Control.LogOffsets(ctx, target.Leaders([]string{"orders"})) {
@@ -93,11 +87,12 @@ func withRoles(id string, worker, leads bool) Program {
 
 // The worker runs throughout, and the controller starts when the source has already been replaced.
 func TestReplacedSourceIsALostSourceUntilTheRouteIsRebound(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	ctx, d, orders := t.Context(), newRollout(t, "orders"), including("orders")
 	first, worker := d.startAs(withRoles("c1", false, true), orders), d.startAs(withRoles("w1", true, false), orders)
 	writeOrders(t, d.source, 3)
-	eventually(t, "the records are mirrored", func() bool { return ordersOn(d.target) == 3 })
+	testkit.AwaitTrue(t, func() bool { return ordersOn(d.target) == 3 }, "the records are mirrored")
 	first.end(t)
 	replace(t, &d.source, "rebuilt")
 	writeOrders(t, d.source, 5)
@@ -114,18 +109,18 @@ func TestReplacedSourceIsALostSourceUntilTheRouteIsRebound(t *testing.T) {
 	require.Equal(t, "rebuilt", id)
 	require.ErrorIs(t, r.Controller.Rebind(ctx), control.ErrInvalid)
 
-	eventually(t, "the failover starts", func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		_, err := r.Controller.API().Cutovers.Start(ctx, failover.Request{Options: failover.Options{Kind: failover.Failover}})
 		return err == nil
-	})
+	}, "the failover starts")
 	marks := func() []loops.Promotion {
 		stored, _ := r.target.Groups.GroupMetadata(ctx, loops.Group(r.initial.RouteName().String()))
 		return loops.Promoted(stored["orders"])
 	}
-	eventually(t, "the failover ends", func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		verdict := r.Mirror().Status().Route
 		return verdict.Promoted && !status.Has(verdict.Conditions, status.CutoverInProgress) && len(marks()) > 0 && *leader.starting.Load() == ""
-	})
+	}, "the failover ends")
 	require.False(t, status.Has(r.Mirror().Status().Route.Conditions, status.SourceUnreachable))
 	d.startAs(withRoles("w2", true, false), orders, func(f *config.File) { f.Route.Source.Bootstrap = []string{"127.0.0.1:1"} }).end(t)
 	require.EqualValues(t, 3, ordersOn(d.target), "nothing was copied from the new cluster")
@@ -141,18 +136,19 @@ func TestReplacedSourceIsALostSourceUntilTheRouteIsRebound(t *testing.T) {
 	require.True(t, others["orders"].Promoted, "another route must not write to the promoted topic")
 
 	resumeOrders(t, r)
-	eventually(t, "the old worker mirrors from the new cluster", func() bool { return ordersOn(d.target) == 8 })
+	testkit.AwaitTrue(t, func() bool { return ordersOn(d.target) == 8 }, "the old worker mirrors from the new cluster")
 	require.NoError(t, r.Controller.Rebind(ctx), "nothing has changed")
 	worker.end(t)
 }
 
 func TestRouteWithStateElsewhereIsReboundToAReplacedTarget(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	ctx, d, dir := t.Context(), newRollout(t, "orders"), t.TempDir()
 	edits := []fileEdit{including("orders"), func(f *config.File) { f.Offsets.Dir = dir }}
 	first := d.start("p1", edits...)
 	writeOrders(t, d.source, 3)
-	eventually(t, "the records are mirrored", func() bool { return ordersOn(d.target) == 3 })
+	testkit.AwaitTrue(t, func() bool { return ordersOn(d.target) == 3 }, "the records are mirrored")
 	first.end(t)
 	replace(t, &d.target, "rebuilt")
 
@@ -167,12 +163,13 @@ func TestRouteWithStateElsewhereIsReboundToAReplacedTarget(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "rebuilt", stored.TargetCluster)
 	require.EqualValues(t, -1, stored.ProducerID)
-	eventually(t, "the worker has stopped the topic", func() bool { return len(r.Worker.Report().Partitions) == 0 })
+	testkit.AwaitTrue(t, func() bool { return len(r.Worker.Report().Partitions) == 0 }, "the worker has stopped the topic")
 	resumeOrders(t, r)
-	eventually(t, "the new target has all records", func() bool { return ordersOn(d.target) == 3 })
+	testkit.AwaitTrue(t, func() bool { return ordersOn(d.target) == 3 }, "the new target has all records")
 }
 
 func TestRouteCanBeAddedAgainAfterTheClusterWithItsStateWasReplaced(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	ctx, d := t.Context(), newRollout(t, "orders")
 	edits := []fileEdit{including("orders"), allowAllDirections}
@@ -181,7 +178,7 @@ func TestRouteCanBeAddedAgainAfterTheClusterWithItsStateWasReplaced(t *testing.T
 	back := control.RouteSpec{Name: "back", Source: own.Target.Name, Target: own.Source.Name}
 	onAll := func(what string, holds func(*mirrorProcess) bool) {
 		t.Helper()
-		eventually(t, what, func() bool { return holds(processes[0]) && holds(processes[1]) })
+		testkit.AwaitTrue(t, func() bool { return holds(processes[0]) && holds(processes[1]) }, what)
 	}
 	addBack := func() {
 		t.Helper()
@@ -205,20 +202,21 @@ func TestRouteCanBeAddedAgainAfterTheClusterWithItsStateWasReplaced(t *testing.T
 }
 
 func TestRouteOfTheFileWaitsAfterTheClusterWithItsStateWasReplaced(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	d := newRollout(t, "orders")
 	p := d.start("p1", including("orders"))
 	writeOrders(t, d.source, 3)
-	eventually(t, "the records are mirrored", func() bool { return ordersOn(d.target) == 3 })
+	testkit.AwaitTrue(t, func() bool { return ordersOn(d.target) == 3 }, "the records are mirrored")
 	replace(t, &d.target, "rebuilt")
-	eventually(t, "the route has failed", func() bool { return p.routes.Hosted()[0].Err != nil })
+	testkit.AwaitTrue(t, func() bool { return p.routes.Hosted()[0].Err != nil }, "the route has failed")
 	require.ErrorIs(t, p.routes.Hosted()[0].Err, errReplaced)
 	require.Nil(t, d.target.TopicInfo(p.initial.StateName()))
 	require.Zero(t, ordersOn(d.target))
 
-	ctx, cancel := context.WithTimeout(t.Context(), rolloutTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	require.NoError(t, p.routes.CreateState(ctx, p.route.initial.Route.Target.Name))
-	eventually(t, "the new target has all records", func() bool { return ordersOn(d.target) == 3 })
+	testkit.AwaitTrue(t, func() bool { return ordersOn(d.target) == 3 }, "the new target has all records")
 	p.end(t)
 }

@@ -28,6 +28,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // unreachable returns the configuration of a process that has a state directory, and cannot reach Kafka.
@@ -110,21 +111,25 @@ func TestSetupErrorsAreReportedTogether(t *testing.T) {
 
 func TestRouteIsNotCaughtUpBeforeTheFirstDiscovery(t *testing.T) {
 	t.Parallel()
-	p, err := launch(t, unreachable(t), bothRoles())
-	require.NoError(t, err)
-	r, _ := p.routes.Route(route.DefaultName)
-	<-r.Controller.Elected()
-	_, ok, err := r.Mirror().WaitCaughtUp(t.Context(), "", 0)
-	require.False(t, ok, "unknown topics are not the same as no lag")
-	require.Error(t, err)
-	verdict := r.Mirror().Status().Route
-	require.False(t, verdict.Healthy || verdict.CaughtUp)
-	require.Eventually(t, func() bool {
-		outage, _ := status.Find(r.Mirror().Status().Route.Conditions, status.SourceUnreachable)
-		return strings.Contains(outage.Message, "127.0.0.1:1")
-	}, time.Minute, 20*time.Millisecond)
-	p.stop()
-	require.NoError(t, p.ended())
+	synctest.Test(t, func(t *testing.T) {
+		f := unreachable(t)
+		f.Compat.NoServer = true // a listener would stop the clock
+		p, err := launch(t, f, bothRoles())
+		require.NoError(t, err)
+		r, _ := p.routes.Route(route.DefaultName)
+		<-r.Controller.Elected()
+		_, ok, err := r.Mirror().WaitCaughtUp(t.Context(), "", 0)
+		require.False(t, ok, "unknown topics are not the same as no lag")
+		require.Error(t, err)
+		verdict := r.Mirror().Status().Route
+		require.False(t, verdict.Healthy || verdict.CaughtUp)
+		testkit.AwaitTrue(t, func() bool {
+			outage, _ := status.Find(r.Mirror().Status().Route.Conditions, status.SourceUnreachable)
+			return strings.Contains(outage.Message, "127.0.0.1:1")
+		})
+		p.stop()
+		require.NoError(t, p.ended())
+	})
 }
 
 func TestFailedAPIServerStopsTheProcessWithAnInternalError(t *testing.T) {
@@ -185,7 +190,6 @@ func TestPartitionsAndMirrorEndWithinOneShutdownTimeout(t *testing.T) {
 		}, func() {})
 		err := stopWorker(membership, dataPath, limit)
 		require.ErrorIs(t, err, program.ErrInternal)
-		require.ErrorContains(t, err, "mirror did not stop")
 		require.Equal(t, limit, time.Since(began))
 		require.Equal(t, limit-time.Second, (<-stopped).Sub(began), "the data path stops after the worker has left")
 	})

@@ -3,12 +3,12 @@ package app
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // proxiedRoute is a process that reaches each cluster through a proxy, and keeps its state on the target.
@@ -33,14 +34,18 @@ type proxiedRoute struct {
 
 	mu       sync.Mutex
 	warnings []string
+	replaced bool // the monitor has closed silent connections
 }
 
 // Accept implements hclog.SinkAdapter.
-func (r *proxiedRoute) Accept(_ string, level hclog.Level, message string, _ ...any) {
+func (r *proxiedRoute) Accept(_ string, level hclog.Level, message string, args ...any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if level >= hclog.Warn {
 		r.warnings = append(r.warnings, message)
+	}
+	if slices.Contains(args, "connections") {
+		r.replaced = true
 	}
 }
 
@@ -55,9 +60,7 @@ func (r *proxiedRoute) takeWarnings() string {
 func startProxiedRoute(t *testing.T, delivery string) *proxiedRoute {
 	t.Helper()
 	side := func(id string, opts ...kgo.Opt) (*kfake.Cluster, *kafkatest.Proxy, *kgo.Client) {
-		c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id), kfake.SeedTopics(1, "orders"))
-		require.NoError(t, err)
-		t.Cleanup(c.Close)
+		c := embedded(t, id, 1, "orders")
 		proxy, err := kafkatest.NewProxy(c.ListenAddrs()[0])
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, proxy.Close()) })
@@ -90,29 +93,28 @@ func startProxiedRoute(t *testing.T, delivery string) *proxiedRoute {
 
 func (r *proxiedRoute) awaitHealthy() {
 	r.t.Helper()
-	require.Eventually(r.t, func() bool { return r.route.Mirror().Status().Route.Healthy }, time.Minute, 20*time.Millisecond)
+	testkit.AwaitTrue(r.t, func() bool { return r.route.Mirror().Status().Route.Healthy })
 }
 
 // awaitProbes waits until the probe connections are open: one to the source, and two to the target, which holds the state.
 func (r *proxiedRoute) awaitProbes() {
 	r.t.Helper()
-	require.Eventually(r.t, func() bool { return r.toSource.Probes() >= 1 && r.toTarget.Probes() >= 2 }, time.Minute, 20*time.Millisecond)
+	testkit.AwaitTrue(r.t, func() bool { return r.toSource.Probes() >= 1 && r.toTarget.Probes() >= 2 })
 }
 
-// copyRecord returns the time until a new record is on the target.
-func (r *proxiedRoute) copyRecord() time.Duration {
+// copyRecord waits until a new record is on the target.
+func (r *proxiedRoute) copyRecord() {
 	r.t.Helper()
 	r.records++
-	value, start := strconv.Itoa(r.records), time.Now()
+	value := strconv.Itoa(r.records)
 	require.NoError(r.t, r.producer.ProduceSync(r.t.Context(), kgo.StringRecord(value)).FirstErr())
 	r.consume(value)
-	return time.Since(start)
 }
 
 // consume fails unless the next record on the target has the given value.
 func (r *proxiedRoute) consume(value string) {
 	r.t.Helper()
-	ctx, cancel := context.WithTimeout(r.t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(r.t.Context(), testkit.Timeout)
 	defer cancel()
 	fetches := r.consumer.PollRecords(ctx, 1)
 	require.NoError(r.t, fetches.Err())
@@ -121,8 +123,8 @@ func (r *proxiedRoute) consume(value string) {
 
 // Regression test: only the request timeouts detected a connection that had died without a reset.
 func TestSilentConnectionsAreReplacedWithoutAnAlarm(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
-	const shortestRequestTimeout = 10 * time.Second
 	for name, fault := range map[string]func(*proxiedRoute){
 		"all connections":        func(r *proxiedRoute) { r.toSource.Drop(); r.toTarget.Drop() },
 		"requests":               func(r *proxiedRoute) { r.toSource.DropRequests(); r.toTarget.DropRequests() },
@@ -134,22 +136,23 @@ func TestSilentConnectionsAreReplacedWithoutAnAlarm(t *testing.T) {
 			t.Parallel()
 			r := startProxiedRoute(t, route.ExactlyOnce)
 			fault(r)
-			start := time.Now()
 			for range 3 { // a long poll may still deliver the first record
-				t.Log(r.copyRecord())
+				r.copyRecord()
 			}
-			require.Less(t, time.Since(start), shortestRequestTimeout-time.Second)
 			_, err := r.route.backend.Store.Load(t.Context(), []route.Partition{{Topic: "orders"}})
 			require.NoError(t, err)
-			t.Log(time.Since(start))
 			r.awaitHealthy()
-			require.Empty(t, r.takeWarnings())
+			require.Empty(t, r.takeWarnings(), "a request that reaches its timeout causes a warning")
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			require.True(t, r.replaced)
 		})
 	}
 }
 
 // While the target waits for its replicas, a Produce connection is silent and new connections work.
 func TestSlowProduceResponseCausesNoDuplicateAndNoReconnectLoop(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	for delivery, mostRequests := range map[string]int32{route.AtLeastOnce: 1, route.ExactlyOnce: 2} {
 		t.Run(delivery, func(t *testing.T) {
@@ -167,9 +170,9 @@ func TestSlowProduceResponseCausesNoDuplicateAndNoReconnectLoop(t *testing.T) {
 				return nil, nil, false
 			})
 			require.NoError(t, r.producer.ProduceSync(t.Context(), kgo.StringRecord("slow")).FirstErr())
-			require.Eventually(t, func() bool { return requests.Load() > 0 }, time.Minute, 20*time.Millisecond)
+			testkit.AwaitTrue(t, func() bool { return requests.Load() > 0 })
 			enough := r.pings.Load() + 20 // several times the response timeout
-			require.Eventually(t, func() bool { return r.pings.Load() >= enough }, time.Minute, 20*time.Millisecond)
+			testkit.AwaitTrue(t, func() bool { return r.pings.Load() >= enough })
 			stop()
 			r.consume("slow")
 			r.copyRecord()

@@ -6,13 +6,12 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func (p running) probe(t *testing.T, path string) int {
@@ -23,16 +22,13 @@ func (p running) probe(t *testing.T, path string) int {
 }
 
 func TestStartupProbeWaitsForTheClustersAndIgnoresALaterOutage(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	f := unreachable(t)
-	var clusters [2]*kfake.Cluster
-	for i := range clusters {
-		c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
-		require.NoError(t, err)
-		t.Cleanup(c.Close)
-		clusters[i] = c
-	}
-	f.Route.Source.Bootstrap, f.Route.Target.Bootstrap = clusters[0].ListenAddrs(), clusters[1].ListenAddrs()
+	source := embedded(t, "source", 1, "orders")
+	target := embedded(t, "target", 1, "orders")
+	f.Route.Source.Bootstrap = source.ListenAddrs()
+	f.Route.Target.Bootstrap = target.ListenAddrs()
 	p, err := launch(t, f, bothRoles())
 	require.NoError(t, err)
 	typo := unreachable(t)
@@ -41,12 +37,12 @@ func TestStartupProbeWaitsForTheClustersAndIgnoresALaterOutage(t *testing.T) {
 	require.NoError(t, err)
 	await := func(path string, code int) {
 		t.Helper()
-		require.Eventually(t, func() bool { return p.probe(t, path) == code }, time.Minute, 20*time.Millisecond, path)
+		testkit.AwaitTrue(t, func() bool { return p.probe(t, path) == code }, path)
 	}
 
 	await("/startupz", http.StatusOK)
 	await("/readyz", http.StatusOK)
-	clusters[0].Close()
+	source.Close()
 	await("/readyz", http.StatusServiceUnavailable)
 	require.Equal(t, http.StatusOK, p.probe(t, "/startupz"))
 	require.Equal(t, http.StatusServiceUnavailable, stuck.probe(t, "/startupz"), "its source has never responded")
@@ -55,9 +51,7 @@ func TestStartupProbeWaitsForTheClustersAndIgnoresALaterOutage(t *testing.T) {
 // The proxy advertises its own address, like a second listener of the source. Only the IDs show that it is one cluster.
 func TestStartupProbeFailsIfTopicsWouldBeMirroredOntoThemselves(t *testing.T) {
 	t.Parallel()
-	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
-	require.NoError(t, err)
-	t.Cleanup(c.Close)
+	c := embedded(t, "one", 1, "orders")
 	listener, err := kafkatest.NewProxy(c.ListenAddrs()[0])
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, listener.Close()) })
@@ -70,12 +64,12 @@ func TestStartupProbeFailsIfTopicsWouldBeMirroredOntoThemselves(t *testing.T) {
 		return p
 	}
 	wrong := start("{topic}")
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		w := httptest.NewRecorder()
 		wrong.server.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost/readyz", http.NoBody))
 		return strings.Contains(w.Body.String(), status.SameCluster.Entry().Summary)
-	}, 20*time.Second, 20*time.Millisecond)
+	})
 	renamed := start("copy.{topic}")
-	require.Eventually(t, func() bool { return renamed.probe(t, "/startupz") == http.StatusOK }, time.Minute, 20*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return renamed.probe(t, "/startupz") == http.StatusOK })
 	require.Equal(t, http.StatusServiceUnavailable, wrong.probe(t, "/startupz"))
 }

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
@@ -154,15 +155,19 @@ func TestUnsafeMigrationsAreRefused(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(spilled, "00000000000000000005.spill"), nil, 0o600))
 	_, err = Run(t.Context(), from, directory(t), log)
 	require.ErrorIs(t, err, ErrSpilled)
-	require.NoError(t, os.RemoveAll(spilled))
+}
 
-	if !testing.Short() { // opening a locked store waits for bolt.LockTimeout
+func TestStateOfARunningMirrorIsNotMigrated(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) { // opening a locked store waits for bolt.LockTimeout
+		from := directory(t)
+		fill(t, from, example(t))
 		running, err := storetest.OpenDir(from.Offsets.Dir)
 		require.NoError(t, err)
 		defer running.Close()
-		_, err = Run(t.Context(), from, directory(t), log)
+		_, err = Run(t.Context(), from, directory(t), hclog.NewNullLogger())
 		require.ErrorIs(t, err, ErrRunning)
-	}
+	})
 }
 
 func writeCatalog(t *testing.T, f *config.File, content any) {
