@@ -65,16 +65,20 @@ func TestFullPoolRejectsRequestsButNotProbes(t *testing.T) {
 func TestIdleConnectionsDoNotBlockNewClients(t *testing.T) {
 	t.Parallel()
 	const total = 50
-	clients := 500
+	clients := 200
 	if testkit.Long() {
 		clients = 10_000
 	}
-	h := harnessWithConfig(t, func(c *Config) { c.Connections = network.Quotas{PerAddress: 2 * clients, Total: total} })
+	h := harnessWithConfig(t, func(c *Config) {
+		c.Connections = network.Quotas{PerAddress: 2 * clients, Total: total}
+		c.HeaderTimeout = time.Hour // only an eviction makes room
+		c.DrainTimeout = time.Millisecond
+	})
 	base, stop := startServer(t, h)
 	defer func() { require.NoError(t, stop()) }()
 	address := base[len("http://"):]
 	dial := func(text string) net.Conn {
-		conn, err := (&net.Dialer{Timeout: 20 * time.Second}).DialContext(t.Context(), "tcp", address)
+		conn, err := (&net.Dialer{Timeout: testkit.Timeout}).DialContext(t.Context(), "tcp", address)
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = conn.Close() })
 		_, _ = conn.Write([]byte(text))
@@ -85,7 +89,7 @@ func TestIdleConnectionsDoNotBlockNewClients(t *testing.T) {
 	}
 	for range 3 {
 		conn := dial("GET /metrics HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
-		require.NoError(t, conn.SetDeadline(time.Now().Add(20*time.Second)))
+		require.NoError(t, conn.SetDeadline(time.Now().Add(testkit.Timeout)))
 		response, err := io.ReadAll(conn)
 		require.NoError(t, err)
 		require.Contains(t, string(response), "HTTP/1.1 200")

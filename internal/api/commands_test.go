@@ -171,36 +171,9 @@ func TestDeadLetterListIsPaginated(t *testing.T) {
 
 func TestInvalidCommandsAreRejectedWithReason(t *testing.T) {
 	t.Parallel()
-	const part = "/api/v1/topics/orders/partitions/2"
-	for _, row := range []struct{ method, path, body, want string }{
-		{"POST", part + "/reset", ``, `field \"to\" is required and must be earliest`},
-		{"POST", part + "/reset", `{}`, `field \"to\" is required`},
-		{"POST", part + "/reset", `{"to":null}`, "to: null: must be earliest"},
-		{"POST", part + "/reset", `{"to":"yesterday"}`, "to: yesterday: must be earliest, latest, target, an offset, or a time such as"},
-		{"POST", part + "/reset", `{"to":-1}`, "to: -1: an offset must not be negative"},
-		{"POST", part + "/reset", `{"to":1.5}`, "to: 1.5: must be"},
-		{"POST", part + "/reset", `{"to":["earliest"]}`, `to: [\"earliest\"]: must be`},
-		{"POST", part + "/reset", `{"to":99}`, `field \"to\": offset 99 is below the log start offset 100`},
-		{"POST", part + "/reset", `{"from":"latest"}`, `unknown field \"from\"; the body can have \"to\"`},
-		{"POST", part + "/reset", `{"to"`, "invalid request body"},
-		{"POST", "/api/v1/topics/orders/partitions/x/reset", `{"to":"latest"}`, `partition \"x\" is not a number`},
-		{"POST", part + "/reset", `{"to":"latest"} {"to":0}`, "unexpected data after the JSON value"},
-		{"PUT", part + "/limits", `{"records_per_second":5}x`, "unexpected data after the JSON value"},
-		{"PUT", part + "/limits", ``, "set records_per_second or bytes_per_second"},
-		{"PUT", part + "/limits", `{"records_per_second":-5}`, "records_per_second: -5: must not be negative; 0 means no limit"},
-		{"POST", "/api/v1/topics", `{"topic":5}`, "topic: number: must be a string"},
-		{"PUT", part + "/limits", `{"bytes_per_second":"many"}`, "bytes_per_second: string: must be a number"},
-		{"PUT", "/api/v1/topics/orders/limits", `{"bytes":5}`, `unknown field \"bytes\"`},
-		{"PUT", "/api/v1/topics/orders/limits", `[]`, `expected a JSON object, found array"`},
-		{"PUT", "/api/v1/topics/orders/limits", `topic=orders`, "invalid request body: invalid character"},
-	} {
-		o := &fakeOperator{}
-		code, body := call(t, operatorServer(t, o), row.method, row.path, row.body)
-		require.Equal(t, http.StatusUnprocessableEntity, code, "%s: %s", row.body, body)
-		require.Contains(t, body, row.want)
-		require.Contains(t, body, `"code":"invalid"`)
-		require.Empty(t, o.calls)
-	}
+	o := &fakeOperator{}
+	replay(t, operatorServer(t, o))
+	require.Empty(t, o.calls)
 }
 
 func TestWorkerDoesNotServeAdminCommands(t *testing.T) {

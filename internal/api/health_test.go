@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -62,7 +63,12 @@ func TestProcessServesWhatItSeesIfNoLeaderResponds(t *testing.T) {
 	hanging := newRecordedPeer(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	deposed := newRecordedPeer(t, standbyOf(t, "", func(_ *Config, m *fakeMirror) { m.partial = true }))
 	for name, address := range map[string]string{"no leader": "", "dead": "http://127.0.0.1:1", "hanging": hanging.URL} {
-		s := standbyOf(t, address, func(c *Config, m *fakeMirror) { withoutLeader(c, m); c.LeaderTimeout = DefaultConfig().LeaderTimeout })
+		s := standbyOf(t, address, func(c *Config, m *fakeMirror) {
+			withoutLeader(c, m)
+			if name == "hanging" {
+				c.LeaderTimeout = 10 * time.Millisecond
+			}
+		})
 		t.Run(name+" status", func(t *testing.T) {
 			t.Parallel()
 			if name == "hanging" { // each request takes the whole timeout

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // mutableMirror is a Mirror whose partitions the test can replace.
@@ -130,30 +131,6 @@ func TestUnknownLagIsGapInHistory(t *testing.T) {
 	require.Equal(t, []*float64{new(3.0), nil, new(0.0)}, routeOf(s).history.trend("a", slices.Index(historyMetrics(), "lag_records")))
 }
 
-func TestHistoryRejectsInvalidQueries(t *testing.T) {
-	t.Parallel()
-	h := newHarness(t)
-	for _, row := range []struct {
-		query string
-		code  int
-		has   []string
-	}{
-		{"", 422, []string{`metric \"\": must be one of records_per_second, bytes_per_second, lag_records, lag_seconds`}},
-		{"metric=lag", 422, []string{`metric \"lag\"`}},
-		{"metric=lag&since=soon", 422, []string{`metric \"lag\"`, `since \"soon\": must be an RFC 3339 time or a duration such as 15m`}},
-		{"metric=lag_records&since=-5m", 422, []string{`since \"-5m\"`}},
-		{"metric=lag_records&topic=nosuch", 404, []string{`topic \"nosuch\" is not mirrored`, `"code":"not_found"`}},
-		{"metric=lag_records&topic=orders", 404, []string{`has no samples yet`, `"code":"not_kept"`}},
-		{"metric=lag_records", 200, []string{`{"metric":"lag_records","topic":"","interval_seconds":10,"items":[]}`}},
-	} {
-		code, _, body := h.do(t, http.MethodGet, "/api/v1/history?"+row.query)
-		require.Equal(t, row.code, code, row.query)
-		for _, text := range row.has {
-			require.Contains(t, body, text)
-		}
-	}
-}
-
 // namedTopics returns n topics that are numbered starting at from.
 func namedTopics(from, n int) []Topic {
 	out := make([]Topic, n)
@@ -164,6 +141,7 @@ func namedTopics(from, n int) []Topic {
 }
 
 func TestHistoryMemoryIsBounded(t *testing.T) { // not parallel: it measures the heap
+	testkit.Sequential(t)
 	heap := func() uint64 {
 		runtime.GC()
 		var m runtime.MemStats

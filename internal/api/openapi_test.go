@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -27,6 +28,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // operation is one method of one path in the OpenAPI document.
@@ -39,10 +41,17 @@ type operation struct {
 // roles returns the process roles that serve the API.
 func roles() []string { return []string{"worker", "controller"} }
 
+// parsedDocument is shared by all tests, which must not change it.
+var parsedDocument = sync.OnceValues(func() (root map[string]any, err error) {
+	err = yaml.Unmarshal(document, &root)
+	return root, err
+})
+
 func readDescription(t *testing.T) (description, []operation) {
 	t.Helper()
-	var d description
-	require.NoError(t, yaml.Unmarshal(document, &d.root))
+	root, err := parsedDocument()
+	require.NoError(t, err)
+	d := description{root}
 	var all []operation
 	for path, item := range table(d.root, "paths") {
 		for method, node := range item.(map[string]any) {
@@ -165,7 +174,6 @@ func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *
 	h := newHarness(t)
 	h.log.Emit(events.Of(route.Partition{Topic: "orders", Partition: 3}, events.RangeSkipped, events.Error, "skipped").Range(5, 9).Because("gone"))
 	cfg := DefaultConfig()
-	cfg.LeaderTimeout = time.Minute // with the race detector, the parallel tests can delay a response for several seconds
 	change(&cfg, h.mirror)
 	id := h.server.deps.Identity
 	id.Role = role
@@ -347,6 +355,7 @@ func requestFor(t *testing.T, o operation, code int) request {
 // The test triggers every response that the OpenAPI document lists, for every process role, and validates the response
 // against the document.
 func TestResponsesMatchOpenAPI(t *testing.T) {
+	testkit.Sequential(t)
 	t.Parallel()
 	d, operations := readDescription(t)
 	for _, o := range operations {

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -115,17 +116,19 @@ func (p *deadlineRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 // Regression test: a long poll that a standby controller forwarded to the leader failed with no_leader after 30
 // seconds.
 func TestForwardedWaitHonorsRequestedTimeout(t *testing.T) {
-	for query, least := range map[string]time.Duration{
-		"wait?topic=x&timeout=5m": 5 * time.Minute, "wait?topic=x": defaultWaitTimeout, "wait?topic=x&timeout=long": forwardTimeout - time.Second,
-		"workers?timeout=5m": forwardTimeout - time.Second, "events?wait=2m&limit=x": 2 * time.Minute, "dead-letters/x": DefaultConfig().MaxWait,
-	} {
-		p := &deadlineRecorder{ResponseRecorder: httptest.NewRecorder()}
-		s := serverOf(t, "controller", standby{"http://leader"}, unchanged)
-		routeOf(s).deps.Peers = p
-		s.ServeHTTP(p, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/api/v1/"+query, http.NoBody))
-		require.GreaterOrEqual(t, p.forwardTimeout, least, query)
-		require.Greater(t, p.writeTimeout, p.forwardTimeout, query)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		for query, least := range map[string]time.Duration{
+			"wait?topic=x&timeout=5m": 5 * time.Minute, "wait?topic=x": defaultWaitTimeout, "wait?topic=x&timeout=long": forwardTimeout,
+			"workers?timeout=5m": forwardTimeout, "events?wait=2m&limit=x": 2 * time.Minute, "dead-letters/x": DefaultConfig().MaxWait,
+		} {
+			p := &deadlineRecorder{ResponseRecorder: httptest.NewRecorder()}
+			s := serverOf(t, "controller", standby{"http://leader"}, unchanged)
+			routeOf(s).deps.Peers = p
+			s.ServeHTTP(p, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/api/v1/"+query, http.NoBody))
+			require.GreaterOrEqual(t, p.forwardTimeout, least, query)
+			require.Greater(t, p.writeTimeout, p.forwardTimeout, query)
+		}
+	})
 }
 
 func TestForwardingErrorsAreJSON(t *testing.T) {
@@ -179,23 +182,7 @@ func (s threePartitionAdmin) Expand(_ context.Context, topic string, n int32) er
 func TestPartitionCountAboveSourceIsRejected(t *testing.T) {
 	var calls []string
 	s := serverOf(t, "controller", leader{threePartitionAdmin{calls: &calls}}, unchanged)
-	for _, row := range []struct {
-		path, body string
-		code       int
-		message    string
-	}{
-		{"/api/v1/topics", `{"topic":"orders","partitions":50}`, 422, `field \"partitions\" is 50, but the source topic has only 3`},
-		{"/api/v1/topics/orders/expand", `{"partitions":99}`, 422, `field \"partitions\" is 99, but the source topic has only 3`},
-		{"/api/v1/topics", `{"topic":"unreachable","partitions":1}`, 503, "the source is unreachable"},
-		{"/api/v1/topics", `{"topic":"absent","partitions":9}`, 201, ""},
-		{"/api/v1/topics", `{"topic":"orders","partitions":3}`, 201, ""},
-		{"/api/v1/topics/orders/expand", `{"partitions":3}`, 202, ""},
-	} {
-		w := httptest.NewRecorder()
-		s.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodPost, row.path, strings.NewReader(row.body)))
-		require.Equal(t, row.code, w.Code, w.Body)
-		require.Contains(t, w.Body.String(), row.message)
-	}
+	replay(t, s)
 	require.Equal(t, []string{"add absent 9", "add orders 3", "expand orders 3"}, calls)
 }
 

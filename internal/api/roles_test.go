@@ -14,6 +14,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // withNamedTokens configures the tokens that sendAs calls own, viewer and operator.
@@ -47,6 +48,7 @@ func actors(s *Server) []string {
 }
 
 func TestEveryOperationNeedsItsDocumentedRoleAndNamesItsActor(t *testing.T) {
+	testkit.Sequential(t)
 	t.Parallel()
 	_, operations := readDescription(t)
 	tokens := withNamedTokens(t)

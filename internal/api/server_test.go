@@ -87,6 +87,9 @@ func (f *fakeMirror) WaitCaughtUp(ctx context.Context, _ string, lag int64) (int
 // newServer returns the server of a process whose only route has the given dependencies. The process gets deps.Registry.
 func newServer(t *testing.T, cfg Config, deps Deps) *Server {
 	t.Helper()
+	if cfg.LeaderTimeout == DefaultConfig().LeaderTimeout {
+		cfg.LeaderTimeout = testkit.Timeout // a busy machine can delay a response for several seconds
+	}
 	routes := &fakeRoutes{}
 	s, err := New(cfg, Deps{Log: deps.Log, Identity: deps.Identity, Registry: deps.Registry, Routes: routes, Peers: deps.Peers, Deployment: deps.Deployment})
 	require.NoError(t, err)
@@ -166,24 +169,9 @@ func TestResponses(t *testing.T) {
 		{"filter by state", "GET", "/api/v1/partitions?filter=halted", 200, []string{`"record_too_large"`}, []string{"bills"}},
 		{"partitions by number", "GET", "/api/v1/partitions?topic=orders&limit=1", 200, []string{`"partition":2`, `"next":"orders/0000000002"`}, []string{`"partition":10`}},
 		{"one topic", "GET", "/api/v1/topics/orders", 200, []string{`"partition_count":2`, `"partitions":[{"topic":"orders","partition":2,`, `"lag_seconds":4`, `"path":"raw"`, `"source_last_stable":-1`, `"last_error":""`}, nil},
-		{"unknown topic", "GET", "/api/v1/topics/nope", 404, []string{`"code":"not_found"`, `nope`}, nil},
 		{"excluded", "GET", "/api/v1/excluded-topics", 200, []string{`{"topic":"gone","reason":"does not exist"}`}, nil},
-		{"repeated parameter", "GET", "/api/v1/topics?limit=1&limit=2", 422, []string{`"code":"invalid"`, `limit occurs 2 times`}, nil},
-		{"repeated parameter of wait", "GET", "/api/v1/wait?lag=1&lag=2", 422, []string{`lag occurs 2 times`}, nil},
-		{"bad limit", "GET", "/api/v1/topics?limit=x", 422, []string{`"code":"invalid"`, `limit`}, nil},
-		{"bad sort", "GET", "/api/v1/topics?sort=colour", 422, []string{`colour`, `lag_records`}, nil},
-		{"sorted page after an unknown item", "GET", "/api/v1/topics?sort=lag_records&after=nope", 422, []string{`nope`}, nil},
-		{"wait for a topic with a halted partition", "GET", "/api/v1/wait?topic=orders&timeout=1ms", 408, []string{`(orders-2): because of record_too_large`}, nil},
-		{"wait for an unknown topic", "GET", "/api/v1/wait?topic=nope", 404, []string{`not_found`}, nil},
-		{"wait with bad numbers", "GET", "/api/v1/wait?topic=orders&lag=-1&timeout=soon", 422, []string{`lag`, `timeout`}, nil},
-		{"wait too long", "GET", "/api/v1/wait?topic=orders&timeout=24h", 422, []string{`10m0s`}, nil},
-		{"bad since", "GET", "/api/v1/events?since=x&wait=y&sort=type", 422, []string{`since`, `wait`, `sort`}, nil},
-		{"bad after", "GET", "/api/v1/events?after=x", 422, []string{`after`}, nil},
-		{"unknown type", "GET", "/api/v1/events?type=partition_haltd&limit=x", 422, []string{`"code":"invalid"`, `type \"partition_haltd\": must be one of acl_sync_failed, `, `partition_halted`, `limit \"x\"`}, nil},
 		{"known type without events", "GET", "/api/v1/events?type=lease_lost", 200, []string{`"items":[]`}, nil},
-		{"two errors", "GET", "/api/v1/topics?limit=x&sort=colour", 422, []string{`limit`, `colour`}, nil},
-		{"no such path", "GET", "/api/v1/nothing", 404, []string{`"code":"not_found"`}, nil},
-		{"no such method", "POST", "/api/v1/status", 405, []string{`"code":"method_not_allowed"`, `GET`}, nil},
+		{"history without samples", "GET", "/api/v1/history?metric=lag_records", 200, []string{`"interval_seconds":10,"items":[]}`}, nil},
 		{"healthz", "GET", "/healthz", 200, []string{`alive`}, nil},
 		{"readyz lists halted partitions", "GET", "/readyz", 503, []string{`"ready":false`, `because of record_too_large`, `"halted":["orders-2"]`}, nil},
 		{"web UI", "GET", "/ui/", 200, []string{`<title>Causeway</title>`}, nil},
@@ -205,6 +193,31 @@ func TestResponses(t *testing.T) {
 			}
 		})
 	}
+}
+
+// outcome sends a request that is written as "METHOD PATH BODY". It returns the status, and the code and message of an error.
+func outcome(t *testing.T, s *Server, request string) string {
+	t.Helper()
+	parts := append(strings.SplitN(request, " ", 3), "")
+	w := sendAs(t, s, "", parts[0], parts[1], parts[2])
+	if w.Code < http.StatusBadRequest {
+		return strconv.Itoa(w.Code)
+	}
+	require.Equal(t, "application/json", w.Header().Get("Content-Type"), request)
+	var failure ErrorResponse
+	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &failure), request)
+	return fmt.Sprintf("%d %s: %s", w.Code, failure.Code, failure.Message)
+}
+
+// replay sends the requests that are in the golden file of a test.
+func replay(t *testing.T, s *Server) {
+	t.Helper()
+	testkit.NewTranscript(t).Replay(func(request string) string { return outcome(t, s, request) })
+}
+
+func TestInvalidQueries(t *testing.T) {
+	t.Parallel()
+	replay(t, newHarness(t).server)
 }
 
 func TestRootRedirectsToUI(t *testing.T) {
@@ -245,7 +258,8 @@ func TestWaitReportsUnknownLagOnEarlyTimeout(t *testing.T) {
 	h.mirror.err = fmt.Errorf("list source offsets: dial a:9092: %w", context.DeadlineExceeded)
 	code, _, body := h.do(t, "GET", "/api/v1/wait?topic=orders&timeout=0s")
 	require.Equal(t, http.StatusRequestTimeout, code)
-	require.Regexp(t, `dial a:9092: context deadline exceeded; .*because of record_too_large`, body)
+	require.Contains(t, body, h.mirror.err.Error())
+	require.Contains(t, body, status.RecordTooLarge)
 	require.Contains(t, body, `"lag_records":-1`)
 }
 
@@ -269,23 +283,13 @@ func TestWaitTimeoutNamesTheCause(t *testing.T) {
 	h := newHarness(t)
 	h.mirror.lag.Store(42)
 	h.mirror.partitions = []status.Partition{partition("bills", 0, 0, status.ACLMissing), partition("orders", 0, 0), partition("orders", 1, 42)}
-	_, _, body := h.do(t, "GET", "/api/v1/wait?topic=orders&timeout=1ms")
-	require.Contains(t, body, `"message":"still 42 records behind"`)
+	const request = "GET /api/v1/wait?topic=orders&timeout=1ms"
+	tr := testkit.NewTranscript(t)
+	tr.Add("only another topic is halted", outcome(t, h.server, request))
 	for _, code := range []status.Code{status.RecordTooLarge, status.PartitionPaused, status.RateLimited} {
 		h.mirror.partitions[2] = partition("orders", 1, 42, code)
 		h.mirror.partitions[2].Copying = code == status.RateLimited
-		_, _, body = h.do(t, "GET", "/api/v1/wait?topic=orders&timeout=1ms")
-		require.Regexp(t, `"still 42 records behind; .*orders-1.*because of `+string(code), body)
-	}
-}
-
-// Regression test: the 404 response for an excluded topic must say why the topic is not mirrored.
-func TestNotFoundIncludesExclusionReason(t *testing.T) {
-	t.Parallel()
-	h := newHarness(t)
-	for _, path := range []string{"/api/v1/topics/gone", "/api/v1/wait?topic=gone"} {
-		_, _, body := h.do(t, "GET", path)
-		require.Contains(t, body, `"message":"topic \"gone\" is not mirrored: does not exist"`)
+		tr.Add(string(code), outcome(t, h.server, request))
 	}
 }
 
@@ -293,14 +297,12 @@ func TestNotFoundMentionsStartingMirror(t *testing.T) {
 	t.Parallel()
 	h := newHarness(t)
 	h.mirror.partitions = nil
-	for _, path := range []string{"/api/v1/topics/nope", "/api/v1/wait?topic=nope"} {
+	tr := testkit.NewTranscript(t)
+	for _, request := range []string{"GET /api/v1/topics/nope", "GET /api/v1/wait?topic=nope"} {
 		h.mirror.conditions = nil
-		_, _, body := h.do(t, "GET", path)
-		require.Contains(t, body, `"message":"topic \"nope\" is not mirrored"`)
+		tr.Add(request, outcome(t, h.server, request))
 		h.mirror.conditions = []status.Condition{status.RouteStarting.OfRoute("listing the topics")}
-		code, _, body := h.do(t, "GET", path)
-		require.Equal(t, http.StatusNotFound, code)
-		require.Regexp(t, `is not mirrored; .*starting: listing the topics"`, body)
+		tr.Add(request+" during the start", outcome(t, h.server, request))
 	}
 }
 
@@ -376,18 +378,14 @@ func TestEventLongPollWakes(t *testing.T) {
 	h := newHarness(t)
 	responses := make(chan string, 1)
 	go func() {
-		_, _, body := h.do(t, "GET", "/api/v1/events?type=disk_full&wait=1m")
+		_, _, body := h.do(t, "GET", "/api/v1/events?type=disk_full&wait=10m")
 		responses <- body
 	}()
 	h.log.Emit(events.Event{Type: events.TopicDiscovered, Severity: events.Info, Message: "not this"})
 	h.log.Emit(events.Event{Type: events.DiskFull, Severity: events.Error, Message: "this"})
-	select {
-	case body := <-responses:
-		require.Contains(t, body, `"message":"this"`)
-		require.NotContains(t, body, "not this")
-	case <-time.After(10 * time.Second):
-		t.Fatal("the long poll did not return")
-	}
+	body := testkit.Receive(t, responses)
+	require.Contains(t, body, `"message":"this"`)
+	require.NotContains(t, body, "not this")
 }
 
 // startServer runs the server on a free port and returns its address and a stop function that waits for Run.
@@ -398,12 +396,15 @@ func startServer(t *testing.T, h harness) (base string, stop func() error) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- h.server.Run(ctx, l) }()
-	return "http://" + l.Addr().String(), func() error { cancel(); return <-done }
+	return "http://" + l.Addr().String(), func() error {
+		cancel()
+		return testkit.Receive(t, done)
+	}
 }
 
 func TestEventStreamAndShutdown(t *testing.T) {
 	t.Parallel()
-	h := newHarness(t)
+	h := harnessWithConfig(t, func(c *Config) { c.DrainTimeout = time.Hour }) // an open stream must not delay the shutdown
 	old := h.log.Emit(events.Event{Type: events.RouteDegraded, Severity: events.Error, Message: "old"})
 	base, stop := startServer(t, h)
 	client := &http.Client{Transport: &http.Transport{}}
@@ -426,9 +427,7 @@ func TestEventStreamAndShutdown(t *testing.T) {
 	}
 	require.Contains(t, text.String(), "event: route_recovered\n")
 	require.NotContains(t, text.String(), "old")
-	start := time.Now()
 	require.NoError(t, stop())
-	require.Less(t, time.Since(start), 2*time.Second, "an open stream must not delay the shutdown")
 	_, err = io.ReadAll(lines)
 	require.NoError(t, err, "the stream ends cleanly")
 }
@@ -461,7 +460,7 @@ func TestListenerFailureClosesConnections(t *testing.T) {
 	conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", l.Addr().String())
 	require.NoError(t, err)
 	defer conn.Close()
-	require.NoError(t, conn.SetDeadline(time.Now().Add(10*time.Second)))
+	require.NoError(t, conn.SetDeadline(time.Now().Add(testkit.Timeout)))
 	_, err = io.WriteString(conn, "GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n")
 	require.NoError(t, err)
 	_, err = conn.Read(make([]byte, 1))

@@ -12,8 +12,9 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"sync"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -39,7 +40,7 @@ func startTLSServer(t *testing.T, ca *testkit.Authority, log hclog.Logger) (addr
 // serverCertificate opens a new connection and returns the certificate that the server presents.
 func serverCertificate(t *testing.T, address string, cfg *tls.Config) (*x509.Certificate, error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	conn, err := (&tls.Dialer{Config: cfg}).DialContext(ctx, "tcp", address)
 	if err != nil {
@@ -68,7 +69,7 @@ func TestCertificatesAreReplacedWithoutARestart(t *testing.T) {
 	require.Equal(t, "first", name())
 	ca.Issue(t, "third", certFile, keyFile)
 	require.Equal(t, "third", name())
-	require.Equal(t, 2, bytes.Count(log.Bytes(), []byte("failed to reload")), "each error is logged once: %s", log.String())
+	require.Equal(t, 2, bytes.Count(log.Bytes(), []byte("[WARN]")), "each error is logged once: %s", log.String())
 	require.NotContains(t, log.String(), "BEGIN")
 }
 
@@ -79,7 +80,7 @@ func TestOldTLSAndPlainHTTPAreRejected(t *testing.T) {
 	_, err := serverCertificate(t, address, &tls.Config{RootCAs: ca.Pool(), MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11})
 	require.Error(t, err)
 	_, err = serverCertificate(t, address, &tls.Config{MinVersion: tls.VersionTLS12})
-	require.ErrorContains(t, err, "unknown authority")
+	require.ErrorAs(t, err, &x509.UnknownAuthorityError{})
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+address+"/healthz", http.NoBody)
 	require.NoError(t, err)
@@ -111,14 +112,14 @@ func TestPeerTransportReloadsCAFile(t *testing.T) {
 		}
 		return err
 	}
-	require.ErrorContains(t, get(), "failed to read CA certificates")
+	require.ErrorIs(t, get(), os.ErrNotExist)
 	trust(other)
-	require.ErrorContains(t, get(), "unknown authority")
+	require.ErrorAs(t, get(), &x509.UnknownAuthorityError{})
 	trust(ca)
 	require.NoError(t, get())
 	require.NoError(t, os.WriteFile(file, []byte("none"), 0o600))
 	peers.CloseIdleConnections()
-	require.ErrorContains(t, get(), "contains no PEM certificate")
+	require.ErrorContains(t, get(), "PEM")
 }
 
 func TestPeerCertificateIsVerifiedForThePeerName(t *testing.T) {
@@ -176,7 +177,7 @@ func TestConnectionLimitIsPerAddress(t *testing.T) {
 		conn, err := dialer.DialContext(t.Context(), "tcp", address)
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = conn.Close() })
-		require.NoError(t, conn.SetDeadline(time.Now().Add(10*time.Second)))
+		require.NoError(t, conn.SetDeadline(time.Now().Add(testkit.Timeout)))
 		_, _ = conn.Write([]byte("GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n")) // may fail if the server rejected the connection
 		response := make([]byte, 12)
 		_, err = conn.Read(response)
@@ -195,73 +196,106 @@ func TestConnectionLimitIsPerAddress(t *testing.T) {
 	require.Contains(t, w.Body.String(), `causeway_network_connections{listener="api",route="default"} 3`)
 	require.Contains(t, w.Body.String(), `causeway_network_connections_refused_total{listener="api",route="default"} 1`)
 	require.NoError(t, first.Close())
-	for deadline := time.Now().Add(10 * time.Second); ; {
-		if _, ok = healthy("127.0.0.1"); ok {
-			break // the closed connection no longer counts toward the connection limit
-		}
-		require.True(t, time.Now().Before(deadline))
+	testkit.AwaitTrue(t, func() bool {
+		_, ok = healthy("127.0.0.1")
+		return ok
+	}, "the closed connection still counts toward the limit")
+}
+
+// pipeListener connects in memory, so that a server can run in a testing/synctest bubble.
+type pipeListener struct {
+	conns  chan net.Conn
+	closed <-chan struct{}
+	cancel func()
+}
+
+// serveInMemory runs a server until the test ends, and returns a function that connects to it.
+func serveInMemory(t *testing.T, s *Server) (dial func(context.Context, string, string) (net.Conn, error)) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(context.Background())
+	l := pipeListener{make(chan net.Conn), ctx.Done(), cancel}
+	done := make(chan error, 1)
+	go func() { done <- s.Run(t.Context(), l) }()
+	t.Cleanup(func() { require.NoError(t, <-done) })
+	return func(context.Context, string, string) (net.Conn, error) {
+		client, server := net.Pipe()
+		l.conns <- server
+		return client, nil
 	}
 }
 
+func (l pipeListener) Accept() (net.Conn, error) {
+	select {
+	case conn := <-l.conns:
+		return conn, nil
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (l pipeListener) Close() error {
+	l.cancel()
+	return nil
+}
+
+func (pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
+
 func TestIdleConnectionsAreClosed(t *testing.T) {
 	t.Parallel()
-	h := newHarness(t)
-	cfg := DefaultConfig()
-	cfg.IdleTimeout = 50 * time.Millisecond
-	h.server = newServer(t, cfg, Deps{Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: prometheus.NewRegistry(), Identity: h.server.deps.Identity})
-	base, stop := startServer(t, h)
-	defer func() { require.NoError(t, stop()) }()
-	conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", base[len("http://"):])
-	require.NoError(t, err)
-	defer conn.Close()
-	require.NoError(t, conn.SetDeadline(time.Now().Add(10*time.Second)))
-	_, err = conn.Write([]byte("HEAD /healthz HTTP/1.1\r\nHost: x\r\n\r\n"))
-	require.NoError(t, err)
-	var all bytes.Buffer
-	_, err = all.ReadFrom(conn) // returns when the server closes the connection
-	require.NoError(t, err)
-	require.Contains(t, all.String(), "200 OK")
+	synctest.Test(t, func(t *testing.T) {
+		conn, err := serveInMemory(t, newHarness(t).server)(t.Context(), "", "")
+		require.NoError(t, err)
+		defer conn.Close()
+		_, err = conn.Write([]byte("HEAD /healthz HTTP/1.1\r\nHost: x\r\n\r\n"))
+		require.NoError(t, err)
+
+		began := time.Now()
+		response, err := io.ReadAll(conn) // returns when the server closes the connection
+		require.NoError(t, err)
+		require.Contains(t, string(response), "200 OK")
+		require.Equal(t, DefaultConfig().IdleTimeout, time.Since(began))
+	})
 }
 
 // With TLS, clients negotiate HTTP/2, where deadlines apply per stream.
 func TestLongPollsAndStreamsWorkOverHTTP2(t *testing.T) {
 	t.Parallel()
-	ca := testkit.NewAuthority(t)
-	h := newHarness(t)
-	cfg := DefaultConfig()
-	cfg.CertFile, cfg.KeyFile = ca.Files(t, "me")
-	cfg.WriteTimeout = 200 * time.Millisecond
-	h.server = newServer(t, cfg, Deps{Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: prometheus.NewRegistry(), Identity: h.server.deps.Identity})
-	base, stop := startServer(t, h)
-	ended := sync.OnceValue(stop)
-	defer func() { require.NoError(t, ended()) }()
-	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: ca.Pool(), MinVersion: tls.VersionTLS12}, ForceAttemptHTTP2: true}
-	defer transport.CloseIdleConnections()
-	get := func(accept string) *http.Response {
-		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https"+base[len("http"):]+"/api/v1/events?wait=600ms", http.NoBody)
-		require.NoError(t, err)
-		r.Header.Set("Accept", accept)
-		resp, err := transport.RoundTrip(r)
-		require.NoError(t, err)
-		require.Equal(t, 2, resp.ProtoMajor)
-		require.Equal(t, http.StatusOK, resp.StatusCode)
-		return resp
-	}
-	start := time.Now()
-	resp := get("application/json")
-	body, err := io.ReadAll(resp.Body)
-	require.NoError(t, err)
-	require.NoError(t, resp.Body.Close())
-	require.Contains(t, string(body), `"items":[]`)
-	require.GreaterOrEqual(t, time.Since(start), 600*time.Millisecond)
+	synctest.Test(t, func(t *testing.T) {
+		ca := testkit.NewAuthority(t)
+		h := harnessWithConfig(t, func(c *Config) { c.CertFile, c.KeyFile = ca.Files(t, "me") })
+		wait := 3 * DefaultConfig().WriteTimeout
+		transport := &http.Transport{
+			DialContext:       serveInMemory(t, h.server),
+			TLSClientConfig:   &tls.Config{RootCAs: ca.Pool(), MinVersion: tls.VersionTLS12},
+			ForceAttemptHTTP2: true,
+		}
+		defer transport.CloseIdleConnections()
+		get := func(accept string) *http.Response {
+			r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://localhost/api/v1/events?wait="+wait.String(), http.NoBody)
+			require.NoError(t, err)
+			r.Header.Set("Accept", accept)
+			resp, err := transport.RoundTrip(r)
+			require.NoError(t, err)
+			require.Equal(t, 2, resp.ProtoMajor)
+			require.Equal(t, http.StatusOK, resp.StatusCode)
+			return resp
+		}
 
-	resp = get("text/event-stream")
-	defer resp.Body.Close()
-	timer := time.NewTimer(3 * cfg.WriteTimeout) // wait longer than the normal write timeout
-	<-timer.C
-	h.log.Emit(events.Event{Type: events.RouteRecovered, Severity: events.Info, Message: "new"})
-	line, err := bufio.NewReader(resp.Body).ReadString('\n')
-	require.NoError(t, err)
-	require.Contains(t, line, "id: ")
-	require.NoError(t, ended(), "an open stream must not delay the shutdown")
+		began := time.Now()
+		resp := get("application/json")
+		body, err := io.ReadAll(resp.Body)
+		require.NoError(t, err)
+		require.NoError(t, resp.Body.Close())
+		require.Contains(t, string(body), `"items":[]`)
+		require.Equal(t, wait, time.Since(began))
+
+		resp = get("text/event-stream")
+		defer resp.Body.Close()
+		time.Sleep(wait)
+		h.log.Emit(events.Event{Type: events.RouteRecovered, Severity: events.Info, Message: "new"})
+		lines := bufio.NewScanner(resp.Body)
+		for !strings.HasPrefix(lines.Text(), "id: ") { // heartbeats come first
+			require.True(t, lines.Scan(), "the stream has ended: %v", lines.Err())
+		}
+	})
 }

@@ -26,15 +26,7 @@ func TestOffsetsAreTranslated(t *testing.T) {
 		require.Equal(t, http.StatusOK, code, body)
 		require.JSONEq(t, want, body)
 	}
-	for query, want := range map[string]string{
-		"": "set either", "?topic=orders": "set either", "?offset=5": "set either",
-		"?group=a&topic=b": "cannot be combined", "?topic=orders&offset=-1": "non-negative",
-		"?group=a&limit=0": "limit", "?topic=orders&offset=5&partition=4294967296": "partition",
-	} {
-		code, body := call(t, s, "GET", "/api/v1/offsets/translate"+query, "")
-		require.Equal(t, http.StatusUnprocessableEntity, code, query)
-		require.Contains(t, body, want)
-	}
+	replay(t, s)
 }
 
 // blockedTranslator counts the translations that have started. They block until release is closed.

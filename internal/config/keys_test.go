@@ -1,13 +1,11 @@
 package config
 
 import (
-	"math"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 )
 
 func TestTagsOfEveryKeyAreConsistent(t *testing.T) {
@@ -22,25 +20,6 @@ func TestTagsOfEveryKeyAreConsistent(t *testing.T) {
 			require.False(t, flags[name], "two keys have the flag --%s", name)
 			flags[name] = true
 		}
-	}
-}
-
-func TestTagErrorsNameKeyFlagValueAndReason(t *testing.T) {
-	t.Parallel()
-	all := validateAll(func(f *File) {
-		f.Worker.Streams, f.Worker.MaxRequestSize, f.Worker.ShutdownTimeout, f.Worker.Linger = 0, 1<<10, 0, conf.Duration(1e9)
-		f.Route.Isolation, f.Route.Limits.RecordsPerSecond, f.Controller.Rebalance.Threshold = "none", math.Inf(1), math.NaN()
-	})
-	for _, want := range []string{
-		`worker.streams (--streams) "0": must be at least 1`,
-		`worker.max_request_size (--max-request-size) "1KiB": must be 0 or between 16KiB and 64MiB`,
-		`worker.shutdown_timeout "0s": must be more than 0s`,
-		`worker.linger (--linger) "1s": must be between 0 and 500ms`,
-		`route.isolation (--isolation) "none": must be read_committed or read_uncommitted`,
-		`route.limits.records_per_second "+Inf": must be 0 or more`,
-		`controller.rebalance.threshold "NaN": must be at least 1`,
-	} {
-		require.Contains(t, all, want)
 	}
 }
 

@@ -1,9 +1,12 @@
 package config
 
 import (
+	"cmp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func filterOf(t *testing.T, include, exclude []string) Filter {
@@ -25,23 +28,8 @@ func filterOf(t *testing.T, include, exclude []string) Filter {
 func TestSkipReason(t *testing.T) {
 	t.Parallel()
 	f := filterOf(t, []string{"orders|bills", `pay\..*`, "__.*"}, []string{".*secret"})
-	for _, row := range []struct {
-		topic    string
-		internal bool
-		want     string
-	}{
-		{"orders", false, ""},
-		{"bills", false, ""},
-		{"orders2", false, "matches no include pattern"}, // the whole name must match, even if the pattern contains |
-		{"my-bills", false, "matches no include pattern"},
-		{"pay.eu", false, ""},
-		{"payXeu", false, "matches no include pattern"},
-		{"pay.secret", false, "matches the exclude pattern .*secret"},
-		{"__consumer_offsets", false, "internal topic"},
-		{"orders", true, "internal topic"},
-	} {
-		require.Equal(t, row.want, f.SkipReason(row.topic, row.internal), row.topic)
-	}
+	require.NotEmpty(t, f.SkipReason("orders", true), "the broker reports the topic as internal")
+	testkit.NewTranscript(t).Replay(func(topic string) string { return cmp.Or(f.SkipReason(topic, false), "selected") })
 }
 
 func TestLiterallyNamedTopicWithTwoUnderscoresIsMirrored(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestErrorsSurviveARestart(t *testing.T) {
@@ -44,7 +45,7 @@ func TestErrorsSurviveARestart(t *testing.T) {
 	require.Equal(t, route.Offset(9), *found[0].LastOffset)
 	emitted := make(chan Event, 1)
 	asked := 0
-	require.True(t, h.Await(t.Context(), 10*time.Second, RouteDegraded, func() bool {
+	require.True(t, h.Await(t.Context(), testkit.Timeout, RouteDegraded, func() bool {
 		if asked++; asked == 1 {
 			go func() { emitted <- log.Emit(Event{Type: RouteDegraded, Severity: Error}) }()
 		}
@@ -188,13 +189,12 @@ func TestErrorsOfTheWorkersAreShownWithTheControllersOwnEvents(t *testing.T) {
 	defer func() { cancel(); <-ended }()
 	// until waits for an event with the given message, and returns all events.
 	until := func(since int64, message string) []Event {
-		for deadline := time.Now().Add(time.Minute); ; <-time.After(time.Millisecond) {
-			found := h.Since(since)
-			if n := len(found); n > 0 && found[n-1].Message == message {
-				return found
-			}
-			require.True(t, time.Now().Before(deadline), "%+v", found)
-		}
+		var found []Event
+		testkit.AwaitTrue(t, func() bool {
+			found = h.Since(since)
+			return len(found) > 0 && found[len(found)-1].Message == message
+		}, message)
+		return found
 	}
 	store.mu.Lock()
 	store.texts = append(store.texts, []byte("no JSON"))
@@ -208,7 +208,7 @@ func TestErrorsOfTheWorkersAreShownWithTheControllersOwnEvents(t *testing.T) {
 	require.Less(t, found[0].ID, own.ID)
 
 	store.put(t, Event{ID: 8, Time: hourAgo, Worker: "w2", Type: DiskFull, Severity: Error, Message: "new, from a slow clock"})
-	require.True(t, h.Await(t.Context(), time.Minute, DiskFull, func() bool { return len(h.Since(own.ID)) > 0 }))
+	require.True(t, h.Await(t.Context(), testkit.Timeout, DiskFull, func() bool { return len(h.Since(own.ID)) > 0 }))
 	found = until(own.ID, "new, from a slow clock")
 	require.Len(t, found, 1)
 	require.Equal(t, "w2", found[0].Worker)

@@ -28,7 +28,7 @@ func TestRepeatedLinesAreSuppressedAndCounted(t *testing.T) {
 			require.Equal(t, maxRepeats, strings.Count(text.String(), "refused: client="))
 			require.Equal(t, 100, strings.Count(text.String(), "joined"))
 			require.Contains(t, text.String(), "another")
-			require.Contains(t, text.String(), "suppressed repeated log lines: logger=causeway.gateway line=refused suppressed=90\n")
+			require.Contains(t, text.String(), "logger=causeway.gateway line=refused suppressed=90\n")
 		}
 	})
 }

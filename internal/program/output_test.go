@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // stuck is a writer that blocks until its channel "free" is closed.
@@ -42,7 +44,7 @@ func TestLinesKeepTheirOrderAcrossWriters(t *testing.T) {
 	copy(text, "XX\n") // the caller may reuse its buffer
 	fmt.Fprintln(b, "b1")
 	fmt.Fprintln(a, "a2")
-	finish(time.Minute)
+	finish(testkit.Timeout)
 	require.Equal(t, "a0\nb1\na2\n", out.String())
 }
 
@@ -57,13 +59,13 @@ func TestStalledReaderDoesNotBlockWriters(t *testing.T) {
 		fmt.Fprint(w, line)
 	}
 	<-out.entered
-	began := time.Now()
-	finish(time.Millisecond)
-	require.Less(t, time.Since(began), 10*time.Second, "finish waited for the blocked writer")
+	finish(time.Millisecond) // hangs if it waits for the blocked writer
 	close(out.free)
-	finish(time.Minute)
+	finish(testkit.Timeout)
 	kept := outputCapacity / len(line)
-	require.Equal(t, strings.Repeat(line, kept)+fmt.Sprintf("%d lines dropped: the reader of this output was too slow\n", 2*kept), out.String())
+	notice, found := strings.CutPrefix(out.String(), strings.Repeat(line, kept))
+	require.True(t, found)
+	testkit.NewTranscript(t).Add(fmt.Sprint(2*kept, " more lines"), notice)
 }
 
 func TestOutputResumesWhenReaderResumes(t *testing.T) {
@@ -83,9 +85,13 @@ func TestOutputResumesWhenReaderResumes(t *testing.T) {
 		_, _ = all.ReadFrom(r)
 		text <- all.String()
 	}()
-	require.Eventually(t, func() bool { q.mu.Lock(); defer q.mu.Unlock(); return q.bytes == 0 }, time.Minute, time.Millisecond)
+	testkit.AwaitTrue(t, func() bool {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		return q.bytes == 0
+	})
 	fmt.Fprintln(to, "again")
-	finish(time.Minute)
+	finish(testkit.Timeout)
 	require.NoError(t, w.Close())
 	all := <-text
 	require.Contains(t, all, "lines dropped")

@@ -3,6 +3,10 @@ package status
 import (
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestIgnoredItemsDoNotLimitTheReadiness(t *testing.T) {
@@ -42,14 +46,11 @@ func TestASpaceAfterTheColonIsNotPartOfThePattern(t *testing.T) {
 
 func TestOnlyItemsOfTheInventoryCanBeIgnored(t *testing.T) {
 	t.Parallel()
-	for text, want := range map[string]string{
-		"group_not_selectd": `did you mean "group_not_selected"`, "source_unreachable": "only items", "acl_missing:x": "only items",
-		"quota_missing:": "a pattern must follow", "quota_missing:a)(b": "invalid pattern",
-	} {
-		if _, err := ParseIgnore(text); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", text, err)
-		}
-	}
+	testkit.NewTranscript(t).Replay(func(text string) string {
+		_, err := ParseIgnore(text)
+		require.Error(t, err, text)
+		return err.Error()
+	})
 	for _, e := range Catalogue() {
 		if e.Ignorable && (e.Severity != Info || e.Records || e.State != "") {
 			t.Errorf("%s affects the health, and must not be ignorable", e.Code)

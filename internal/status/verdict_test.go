@@ -165,7 +165,11 @@ func TestRemovingOrAgeingAFactNeverImprovesTheVerdict(t *testing.T) {
 	testkit.Sequential(t)
 	t.Parallel()
 	worsened := map[string]bool{}
-	for seed := range uint64(20_000) {
+	seeds := uint64(20_000)
+	if testing.Short() {
+		seeds = 2000
+	}
+	for seed := range seeds {
 		r := rand.New(rand.NewPCG(seed, 0))
 		f := randomFacts(r)
 		before := Evaluate(f, now)
@@ -195,6 +199,7 @@ func TestRemovingOrAgeingAFactNeverImprovesTheVerdict(t *testing.T) {
 }
 
 func TestEvaluateDoesNotChangeItsFacts(t *testing.T) {
+	testkit.Sequential(t)
 	t.Parallel()
 	for seed := range uint64(1000) {
 		f, same := randomFacts(rand.New(rand.NewPCG(seed, 0))), randomFacts(rand.New(rand.NewPCG(seed, 0)))
@@ -205,6 +210,7 @@ func TestEvaluateDoesNotChangeItsFacts(t *testing.T) {
 }
 
 func TestEveryBadVerdictHasAReasonAndARemedy(t *testing.T) {
+	testkit.Sequential(t)
 	t.Parallel()
 	for seed := range uint64(5000) {
 		r := Evaluate(randomFacts(rand.New(rand.NewPCG(seed, 0))), now).Route
@@ -237,7 +243,8 @@ func TestTheReasonNamesTheOutageAndNotItsConsequence(t *testing.T) {
 	f.loseLeader(since)
 	f.Process.Conditions = []Condition{NoLeader.OfRoute(""), StateUnavailable.OfRoute("")}
 	r := Evaluate(f, now).Route
-	if r.Summary != "target unreachable for 2 min" || Has(r.Conditions, NoLeader) || !r.Partial || r.RecoveryPointSeconds != 130 || r.FailoverPossible {
+	testkit.NewTranscript(t).Add("an outage of 130 s", r.Summary)
+	if Has(r.Conditions, NoLeader) || !r.Partial || r.RecoveryPointSeconds != 130 || r.FailoverPossible {
 		t.Fatalf("%+v", r)
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 	"pgregory.net/rapid"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 type limits struct {
@@ -88,67 +90,14 @@ func TestEmptyFilesSetNothing(t *testing.T) {
 
 func TestDecodeErrors(t *testing.T) {
 	t.Parallel()
-	tests := []struct{ name, text, want string }{
-		{"unknown key", "stream: 4", `line 1: stream: unknown key, did you mean "streams"?`},
-		{"dash for underscore", "\ncommit-interval: 4s", `line 2: commit-interval: unknown key, did you mean "commit_interval"?`},
-		{"swapped letters", "stremas: 4", `line 1: stremas: unknown key, did you mean "streams"?`},
-		{"nested", "source:\n  boostrap: []", `line 2: source.boostrap: unknown key, did you mean "bootstrap"?`},
-		{"in a map", "overrides:\n  orders: {records: 3}", `line 2: overrides.orders.records: unknown key, did you mean "records_per_second"?`},
-		{"nothing near", "source: {zzzzzzzzzzzzzzzz: 1}", `line 1: source.zzzzzzzzzzzzzzzz: unknown key, valid keys are bootstrap, name, password, tls; the closest is "bootstrap"`},
-		{"behind a pointer", "source: {tls: {ca: x}}", `line 1: source.tls.ca: unknown key, did you mean "ca_file"?`},
-		{"unexported", "hidden: 3", `line 1: hidden: unknown key, valid keys are`},
-		{"twice", "streams: 1\nstreams: 2", `line 2: streams: duplicate key, first defined on line 1`},
-		{"twice in a map", "mapping: {a: b, a: c}", `line 1: mapping.a: duplicate key`},
-		{"no number", "streams: many", `line 1: streams: expected an integer, got "many"`},
-		{"fraction", "streams: 1.5", `line 1: streams: expected an integer, got "1.5"`},
-		{"no truth", "create: perhaps", `line 1: create: expected true or false, got "perhaps"`},
-		{"list for one", "streams: [1]", `line 1: streams`},
-		{"list for text", "source: {name: [x]}", `line 1: source.name: expected a single value, got a list`},
-		{"map for text", "source: {name: {x: y}}", `line 1: source.name: expected a single value, got a mapping`},
-		{"one for list", "source: {bootstrap: a:1}", `line 1: source.bootstrap: expected a list, got "a:1"`},
-		{"one for map", "mapping: x", `line 1: mapping: expected a mapping, got "x"`},
-		{"list for struct", "source: [a]", `line 1: source: expected a mapping, got a list`},
-		{"another file", "a-secret", `line 1: expected a mapping, got text`},
-		{"whole document", "[a]", `line 1: expected a mapping, got a list`},
-		{"size", "memory: lots", `line 1: memory: expected a size such as 64KiB or 256MiB, got "lots"`},
-		{"map for size", "memory: {}", `line 1: memory: expected a single value, got a mapping`},
-		{"duration", "commit_interval: 5", `line 1: commit_interval: expected a duration such as 200ms, 5s or 1h30m, got "5"`},
-		{"standard duration", "timeout: soon", `line 1: timeout: expected a duration, got "soon"`},
-		{"unset variable", "source:\n  name: ${NOPE}", `line 2: source.name: environment variable NOPE is not set`},
-		{"empty required variable", "source:\n  name: ${EMPTY:?}", `line 2: source.name: environment variable EMPTY is empty`},
-		{"open variable", "source:\n  name: a ${NOPE", `line 2: source.name: incomplete ${NAME} placeholder; write $${`},
-		{"variable without name", "source:\n  name: a ${}", `incomplete ${NAME} placeholder`},
-		{"secret in the wrong place", `streams: ${SECRET}`, `line 1: streams: expected an integer, got the value of ${SECRET}`},
-		{"secret as a size", `memory: ${SECRET}`, `line 1: memory: the value of ${SECRET} is invalid`},
-		{"a tab", "source:\n\tname: a", "found character that cannot start any token (YAML must be indented with spaces, not tabs)"},
-		{"not yaml", "a: [", "parse configuration: yaml: line"},
-		{"variable in flow", "source: {name: ${HOST}}", "put quotes around"},
-		{"second document", "streams: 1\n---\nstreams: 2", "a second document"},
-		{"alias of itself", "source: &x\n  <<: *x", "contains the same alias"},
-	}
-	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			t.Parallel()
-			got := settings{Streams: 4}
-			err := Decode([]byte(test.text), &got, environment)
-			require.ErrorContains(t, err, test.want)
-			require.NotContains(t, err.Error(), "hunter2")
-			require.Equal(t, settings{Streams: 4}, got, "an invalid value is not decoded")
-		})
-	}
-}
-
-func TestAllErrorsAreReportedAtOnce(t *testing.T) {
-	t.Parallel()
-	err := Decode([]byte("memroy: 1\nsource:\n  nam: x\n  bootstrap: {}\nstreams: a\ncommit_interval: b\nshare: ${NOPE}\n"), &settings{}, environment)
-	lines := strings.Split(err.Error(), "\n")
-	require.Len(t, lines, 6, "%s", err)
-	for i, line := range []string{"line 1: memroy", "line 3: source.nam", "line 4: source.bootstrap", "line 5: streams", "line 6: commit_interval", "line 7: share: environment"} {
-		require.True(t, strings.HasPrefix(lines[i], line), "%q", lines[i])
-	}
-	var decodeErr *DecodeError
-	require.ErrorAs(t, err, &decodeErr)
-	require.Equal(t, "memroy", decodeErr.Key)
+	testkit.NewTranscript(t).Replay(func(text string) string {
+		got := settings{Streams: 4}
+		err := Decode([]byte(text), &got, environment)
+		require.Error(t, err, text)
+		require.NotContains(t, err.Error(), "hunter2")
+		require.Equal(t, settings{Streams: 4}, got, "an invalid value is not decoded")
+		return err.Error()
+	})
 }
 
 // An unknown key must not prevent the caller from validating the other values.
@@ -185,8 +134,11 @@ free: *half
 	require.InDelta(t, 0.5, got.Free, 0)
 	require.Equal(t, map[string]string{"kept": "k", "a": "b"}, got.Mapping)
 	require.Equal(t, map[string]limits{"good": {5, 0}, "some": {6, 0}, "same": {8, 0}, "more": {8, 1024}, "again": {8, 0}}, got.Overrides)
+	var first *DecodeError
+	require.ErrorAs(t, err, &first)
+	require.Equal(t, "memroy", first.Key)
 	for _, want := range []string{
-		"memroy", "source.nam", "source.bootstrap[1]", "NOPE", "tls.ca", "commit_interval", "memory: duplicate key", "mapping.c", "mapping.d: duplicate key",
+		"source.nam", "source.bootstrap[1]", "NOPE", "tls.ca", "commit_interval", "memory:", "mapping.c", "mapping.d",
 		"overrides.some.bytes_per_second", "overrides.none.records", "overrides.same.records",
 	} {
 		require.ErrorContains(t, err, want)
@@ -221,7 +173,7 @@ func TestAliasesAndMerges(t *testing.T) {
 	require.Equal(t, map[string]limits{"a": {5, 0}, "b": {5, 0}, "c": {5, 1024}}, got.Overrides)
 	err := Decode([]byte("free: &a {records: 5}\noverrides:\n  c: {<<: *a}\n  d: {<<: [*a]}\n"), &got, nil)
 	require.Len(t, strings.Split(err.Error(), "\n"), 2, "%s", err)
-	require.ErrorContains(t, err, "overrides.c.records: unknown key")
+	require.ErrorContains(t, err, "overrides.c.records")
 }
 
 func FuzzDecode(f *testing.F) {

@@ -169,16 +169,12 @@ func TestEachSourceConnectorBecomesARoute(t *testing.T) {
 
 func TestUnusableDocumentsAreErrorsWithoutSecrets(t *testing.T) {
 	t.Parallel()
-	for text, want := range map[string]string{
-		`["only", "names"]`:                 "expand=info",
-		connectorJSON("Checkpoint", ""):     "MirrorSourceConnector",
-		"kind: Kafka\nspec: {}":             "KafkaMirrorMaker2",
-		"{\n\"password\": hunter2}":         "invalid JSON at line 2",
-		"kind: Secret\npassword: *hunter2":  "invalid YAML",
-		"kind: Secret\na: b\n c: [hunter2:": "invalid YAML at line 3",
-	} {
+	tr := testkit.NewTranscript(t)
+	tr.Define("CHECKPOINT_CONNECTOR", connectorJSON("Checkpoint", ""))
+	tr.Replay(func(text string) string {
 		_, err := tryText(t, text)
-		require.ErrorContains(t, err, want)
+		require.Error(t, err, text)
 		require.NotContains(t, err.Error(), "hunter2")
-	}
+		return err.Error()
+	})
 }
