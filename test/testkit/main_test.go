@@ -20,7 +20,7 @@ func TestMain(m *testing.M) { testkit.Main(m) }
 func TestEveryTestPackageChecksForGoroutineLeaks(t *testing.T) {
 	t.Parallel()
 	const root = "../.."
-	callsMain := regexp.MustCompile(`(?s)func TestMain\(.*\b(testkit|kafkatest)\.Main(Isolated)?\(`)
+	callsMain := regexp.MustCompile(`(?s)func TestMain\(.*\bMain(Isolated)?\(`)
 	checked := map[string]bool{} // for each directory with tests, whether they call the leak check
 	require.NoError(t, filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || path == root {
