@@ -33,7 +33,7 @@ func integrationPackages() []string {
 
 // slowPackages start first, in this order, so that no slow package is still running after all others have finished.
 func slowPackages() []string {
-	return []string{"test/faults", "test/cluster", "connector", "test/cutover", "test/walkthrough"}
+	return []string{"test/lifecycle", "test/faults", "test/cluster", "connector", "test/cutover", "test/walkthrough"}
 }
 
 // marks records whether a test is an integration test and whether it must run alone.
