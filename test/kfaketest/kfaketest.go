@@ -5,6 +5,7 @@ import (
 	"net"
 	"strconv"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 
@@ -41,7 +42,14 @@ func Simulate(t *testing.T, test func(t *T)) {
 		listen := func(_ context.Context, protocol, _ string) (net.Listener, error) {
 			return network.Listen(protocol, "localhost:"+strconv.Itoa(int(lastPort.Add(1))))
 		}
-		test(&T{T: t, host: program.Host{Dial: network.DialContext, Listen: listen}})
+		dial := func(ctx context.Context, protocol, address string) (net.Conn, error) {
+			conn, err := network.DialContext(ctx, protocol, address)
+			if err != nil && ctx.Err() == nil { // Causeway classifies the errors of the operating system
+				return nil, &net.OpError{Op: "dial", Net: protocol, Err: syscall.ECONNREFUSED}
+			}
+			return conn, err
+		}
+		test(&T{T: t, host: program.Host{Dial: dial, Listen: listen}})
 	})
 }
 
