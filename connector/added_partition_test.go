@@ -1,9 +1,7 @@
 package connector_test
 
 import (
-	"slices"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -11,6 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // `start: latest` skips only the records that a topic had when it was discovered. A partition that is added later is
@@ -46,23 +45,11 @@ func TestPartitionAddedLaterIsCopiedFromItsStart(t *testing.T) {
 	require.Equal(t, source0.Offset-100, target0.Offset)
 }
 
-// awaitCopied waits until the partitions have no lag. The reported lag is that of the latest Fetch response, and a
-// fetcher lingers between requests. So the lag must stay 0, without further progress, for several linger intervals.
-func awaitCopied(t *testing.T, c *connector.Connector, parts ...route.Partition) {
+// awaitCopied waits until the partitions have started and their topics have caught up.
+func awaitCopied(t testing.TB, c *connector.Connector, parts ...route.Partition) {
 	t.Helper()
-	const quietPolls = 8
-	quiet, before := 0, route.Offset(0)
-	require.Eventually(t, func() bool {
-		copied, acked := 0, route.Offset(0)
-		for _, p := range c.Shown() {
-			if p.LagRecords == 0 && slices.Contains(parts, p.Source()) {
-				copied, acked = copied+1, acked+p.Acked
-			}
-		}
-		if quiet++; copied != len(parts) || acked != before {
-			quiet = 0
-		}
-		before = acked
-		return quiet >= quietPolls
-	}, 60*time.Second, 20*time.Millisecond)
+	for _, p := range parts {
+		caughtUp(t, c, p.Topic)
+		testkit.AwaitTrue(t, func() bool { return stateOf(c, p).LagRecords == 0 }, "lag of %s", p)
+	}
 }

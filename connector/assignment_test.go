@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // flakyStore is a store that several connectors share and that can be made unavailable.
@@ -29,8 +29,7 @@ type flakyStore struct {
 
 func newFlakyStore(t *testing.T) *flakyStore {
 	t.Helper()
-	store, err := storetest.OpenDir(t.TempDir())
-	require.NoError(t, err)
+	store := openDir(t, t.TempDir())
 	t.Cleanup(func() { require.NoError(t, store.Close()) })
 	return &flakyStore{Store: store}
 }
@@ -110,7 +109,7 @@ func TestLaneResumesFromNewerStoredEpoch(t *testing.T) {
 	ours, _ := startOn(t, k.Bootstrap(), k.Bootstrap(), store, nil)
 	ours.Add(part)
 	awaitCopied(t, ours, part)
-	require.Eventually(t, func() bool { c, _ := store.at(t, part); return c.SourceOffset == 100 }, 10*time.Second, 5*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { c, _ := store.at(t, part); return c.SourceOffset == 100 })
 
 	ours.Suspend()
 	theirs, stop := startOn(t, k.Bootstrap(), k.Bootstrap(), store, func(cfg *connector.Config) { cfg.Isolation = connector.ReadUncommitted })
@@ -124,8 +123,7 @@ func TestLaneResumesFromNewerStoredEpoch(t *testing.T) {
 	ours.Resume()
 	load(200)
 	caughtUp(t, ours, topic)
-	d := kafkatest.Compare(t, k.Bootstrap(), k.Bootstrap(), topic, topic+"-copy")
-	require.True(t, d.Equal(), d.String())
+	equal(t, k, topic)
 }
 
 func TestOfflinePartitionIsCommittedAndRemoved(t *testing.T) {
@@ -154,8 +152,7 @@ func TestOfflinePartitionIsCommittedAndRemoved(t *testing.T) {
 	require.NoError(t, c.Online(t.Context(), both[0]))
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, First: 1000, Records: 1000})
 	caughtUp(t, c, topic)
-	d := kafkatest.Compare(t, k.Bootstrap(), k.Bootstrap(), topic, topic+"-copy")
-	require.True(t, d.Equal(), d.String())
+	equal(t, k, topic)
 }
 
 // Online and Offline return immediately even if both clusters are unreachable.
@@ -167,14 +164,14 @@ func TestOnlineAndOfflineDoNotWaitForKafka(t *testing.T) {
 	first := offsets.Checkpoint{Partition: part, SourceOffset: 5, TargetOffset: 5, ProducerID: 7, LeaderEpoch: -1, Writer: "w0", Clean: true}
 	require.NoError(t, store.Begin(t.Context(), nil, first))
 	c, _ := startOn(t, []string{"127.0.0.1:1"}, []string{"127.0.0.1:1"}, store, nil)
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	require.NoError(t, c.Online(ctx, part))
 	at, _ := store.at(t, part)
 	require.Equal(t, "w1", at.Writer, "not claimed")
 	require.True(t, at.Clean, "a claim must not change Clean")
 	require.NoError(t, c.Online(ctx, route.Partition{Topic: "nowhere", Partition: 1}), "without a checkpoint there is nothing to claim")
-	require.Eventually(t, func() bool { return stateOf(c, part).State == status.StateStarting }, 5*time.Second, 5*time.Millisecond)
+	awaitState(t, c, part, status.StateStarting)
 	require.NoError(t, c.Offline(ctx, part))
 	require.Len(t, c.Shown(), 1)
 }
@@ -199,20 +196,19 @@ func TestUnavailableStoreIsRetried(t *testing.T) {
 	go func() { claimed <- c.Online(t.Context(), both[1]) }() // the test waits for this goroutine
 	before := stateOf(c, both[0]).Acked
 	load(1000)
-	require.Eventually(t, func() bool { return stateOf(c, both[0]).Acked > before }, 20*time.Second, 5*time.Millisecond, "a running partition must continue")
+	testkit.AwaitTrue(t, func() bool { return stateOf(c, both[0]).Acked > before }, "a running partition must continue")
 	requests := store.failedCalls.Load()
-	require.Eventually(t, func() bool { return store.failedCalls.Load() > requests+2 }, 10*time.Second, 5*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return store.failedCalls.Load() > requests+2 })
 	require.Empty(t, claimed)
 	c.Add(both[1]) // assign the partition without writing to the store
-	require.Eventually(t, func() bool { return strings.Contains(stateOf(c, both[1]).Reason, offsets.ErrUnavailable.Error()) }, 10*time.Second, 5*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return strings.Contains(stateOf(c, both[1]).Reason, offsets.ErrUnavailable.Error()) })
 	require.Equal(t, status.StateStarting, stateOf(c, both[1]).State, "an unavailable store must not halt a partition")
 
 	store.down.Store(false)
 	require.NoError(t, <-claimed)
 	caughtUp(t, c, topic)
 	stop()
-	d := kafkatest.Compare(t, k.Bootstrap(), k.Bootstrap(), topic, topic+"-copy")
-	require.True(t, d.Equal(), d.String())
+	equal(t, k, topic)
 	for _, p := range both {
 		at, _ := store.at(t, p)
 		require.True(t, at.Clean, p.String())
@@ -229,11 +225,10 @@ func TestPartitionStartedWhileSuspendedWaitsForResume(t *testing.T) {
 	part := route.Partition{Topic: topic}
 	c.Suspend()
 	require.NoError(t, c.Online(t.Context(), part))
-	require.Eventually(t, func() bool { return stateOf(c, part).Acked >= 0 }, 20*time.Second, 5*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return stateOf(c, part).Acked >= 0 })
 	require.False(t, stateOf(c, part).Copying)
 	require.Zero(t, stateOf(c, part).Position, "fetched while suspended")
 	c.Resume()
 	caughtUp(t, c, topic)
-	d := kafkatest.Compare(t, k.Bootstrap(), k.Bootstrap(), topic, topic+"-copy")
-	require.True(t, d.Equal(), d.String())
+	equal(t, k, topic)
 }

@@ -15,9 +15,6 @@ const (
 	// reloadTick is the interval at which the worker checks its partitions for signs that another worker has started a
 	// new producer epoch.
 	reloadTick = 200 * time.Millisecond
-	// reloadAllInterval is how often every checkpoint is reloaded. An idle partition commits nothing, so without the
-	// reload it would not notice that its checkpoint was deleted or overwritten.
-	reloadAllInterval = 2 * time.Minute
 	// reloadsPerTick limits how many checkpoints are reloaded at once, so that the reloads for thousands of idle
 	// partitions are spread over time.
 	reloadsPerTick = 100
@@ -48,7 +45,8 @@ func (c *Connector) reloadCheckpoints(ctx context.Context, r *checkpointReloads,
 		}
 	}
 	if len(r.remaining) == 0 && now.After(r.nextPass) {
-		r.remaining, r.nextPass = slices.Collect(maps.Keys(c.parts)), now.Add(reloadAllInterval)
+		r.remaining = slices.Collect(maps.Keys(c.parts))
+		r.nextPass = now.Add(c.cfg.Timers.ReloadInterval)
 	}
 	n := min(len(r.remaining), reloadsPerTick)
 	for _, source := range r.remaining[:n] {

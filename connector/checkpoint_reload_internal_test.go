@@ -54,10 +54,10 @@ func TestCheckpointOfAnIdlePartitionIsReloaded(t *testing.T) {
 	}
 	require.Empty(t, reloadAfter(0))
 	store.without["t"] = nil
-	require.Empty(t, reloadAfter(reloadAllInterval), "too early")
+	require.Empty(t, reloadAfter(c.cfg.Timers.ReloadInterval), "too early")
 	require.Equal(t, []string{"t"}, reloadAfter(time.Second))
 	store.without["u"] = offsets.ErrCorrupt
-	require.Equal(t, []string{"t", "u"}, reloadAfter(reloadAllInterval+time.Second), "a corrupt checkpoint affects no other")
+	require.Equal(t, []string{"t", "u"}, reloadAfter(c.cfg.Timers.ReloadInterval+time.Second), "a corrupt checkpoint affects no other")
 }
 
 // Regression test: an operator resets a partition while a reload of its checkpoint is waiting for the store. The reload

@@ -20,7 +20,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/storetest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -56,9 +55,9 @@ func (r *paddingRig) awaitPadded(t *testing.T, to route.Offset) {
 
 func (r *paddingRig) awaitRestored(t *testing.T) {
 	t.Helper()
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		return r.k.TopicConfig(t, r.topic+"-copy", topicconfig.MaxCompactionLagMs) == topicconfig.Unlimited
-	}, time.Minute, 50*time.Millisecond)
+	})
 }
 
 func (r *paddingRig) requireSameRecords(t *testing.T) {
@@ -149,11 +148,11 @@ func TestCompactedPaddingInterrupted(t *testing.T) {
 			r.stop()
 			r.k.SetTopicConfig(t, r.topic, topicconfig.RetentionMs, "-1")
 			r.k.SetTopicConfig(t, r.topic, topicconfig.CleanupPolicy, "compact,delete")
-			require.Eventually(t, func() bool {
+			testkit.AwaitTrue(t, func() bool {
 				return kafkatest.AdvanceLog(t.Context(), r.k.Bootstrap(), r.topic, 0, compactedEnd-1) == nil
-			}, time.Minute, 50*time.Millisecond)
+			})
 			r.restart(t, inBatchesOf(1000))
-			require.Eventually(t, func() bool { return r.emitted(events.SourceTruncated) }, time.Minute, 10*time.Millisecond)
+			testkit.AwaitTrue(t, func() bool { return r.emitted(events.SourceTruncated) })
 			r.stop()
 			require.NotContains(t, keys(t, r, r.topic+"-copy"), "causeway.filler")
 		},
@@ -237,8 +236,7 @@ func TestSourceLeaderChangeDuringCompactedPadding(t *testing.T) {
 			r.stop()
 
 			// After an unclean election, the stored leader epoch ends before the copied offsets. So does epoch 0.
-			store, err := storetest.OpenDir(r.state)
-			require.NoError(t, err)
+			store := openDir(t, r.state)
 			stored, err := store.Load(t.Context(), []route.Partition{r.partition(0)})
 			require.NoError(t, err)
 			old, next := stored[r.partition(0)], stored[r.partition(0)]

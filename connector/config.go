@@ -207,6 +207,9 @@ type Timers struct {
 	RetryBackoffMax time.Duration
 	// HaltRetryInterval is how often a halted lane is retried.
 	HaltRetryInterval time.Duration
+	// ReloadInterval is how often every checkpoint is reloaded. An idle partition commits nothing, so without the reload
+	// it would not notice that its checkpoint was deleted or overwritten.
+	ReloadInterval time.Duration
 	// SpillRetryInterval is how often a spilling partition retries after an error of the source or the disk.
 	SpillRetryInterval time.Duration
 	// MissingTopicAfter is how long the source must report a topic as unknown before the topic counts as deleted. A
@@ -225,5 +228,6 @@ func DefaultTimers() Timers {
 		RestartInterval: time.Second, PollInterval: 2 * time.Second, RetryBackoffMax: 5 * time.Second,
 		HaltRetryInterval: 10 * time.Second, SpillRetryInterval: 3 * time.Second, MissingTopicAfter: 30 * time.Second,
 		RecreatedTopicAfter: 3 * time.Second, FailingAfter: mirror.DefaultConfig().FailingAfter,
+		ReloadInterval: 2 * time.Minute,
 	}
 }

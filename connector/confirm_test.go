@@ -17,22 +17,20 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestWaitDoesNotSucceedRightAfterTheTargetTopicIsDeleted(t *testing.T) {
 	t.Parallel()
-	kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
-	require.NoError(t, err)
-	t.Cleanup(kc.Close)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(kc.ListenAddrs()...), kgo.DefaultProduceTopic("orders"))
-	require.NoError(t, err)
-	t.Cleanup(cl.Close)
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "orders"))
+	cl := kfaketest.NewClient(t, kc, kgo.DefaultProduceTopic("orders"))
 	produce(t, cl, kgo.StringRecord("x"))
 	c, _ := start(t, kc.ListenAddrs(), kc.ListenAddrs(), t.TempDir(), func(cfg *connector.Config) { cfg.LoopInterval = time.Hour })
 	c.Add(parts("orders", 1)...)
 	caughtUp(t, c, "orders")
 
-	_, err = kadm.NewClient(cl).DeleteTopic(t.Context(), "orders-copy")
+	_, err := kadm.NewClient(cl).DeleteTopic(t.Context(), "orders-copy")
 	require.NoError(t, err)
 	_, ok, err := c.WaitCaughtUp(t.Context(), "orders", 0)
 	require.False(t, ok, "deleted")
@@ -61,9 +59,7 @@ func TestWaitFailsWhenTheTargetHasDeletedRecordsThatTheSourceRetains(t *testing.
 			t.Parallel()
 			l := newConfigFixture(t)
 			require.NoError(t, l.source.CreateTopic("orders", 1, map[string]string{"retention.ms": test.retention}))
-			cl, err := kgo.NewClient(kgo.SeedBrokers(l.source.ListenAddrs()...))
-			require.NoError(t, err)
-			t.Cleanup(cl.Close)
+			cl := kfaketest.NewClient(t, l.source)
 			produce(t, cl, &kgo.Record{Topic: "orders", Value: []byte("x"), Timestamp: time.Now().Add(-2 * time.Hour)})
 			l.mirror(func(cfg *connector.Config, _ *handler.Config) { cfg.TopicConfigs = test.policy })
 			caughtUp(t, l.connector, "orders")
@@ -89,7 +85,7 @@ func (l *configFixture) reports(code status.Code) bool {
 
 func (l *configFixture) awaitReport(code status.Code, want bool) {
 	l.t.Helper()
-	require.Eventually(l.t, func() bool { return l.reports(code) == want }, 10*time.Second, 5*time.Millisecond)
+	testkit.AwaitTrue(l.t, func() bool { return l.reports(code) == want })
 }
 
 // newQuietTopic mirrors a topic that has one record.
@@ -97,9 +93,7 @@ func newQuietTopic(t *testing.T) *configFixture {
 	t.Helper()
 	l := newConfigFixture(t)
 	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
-	cl, err := kgo.NewClient(kgo.SeedBrokers(l.source.ListenAddrs()...))
-	require.NoError(t, err)
-	t.Cleanup(cl.Close)
+	cl := kfaketest.NewClient(t, l.source)
 	produce(t, cl, &kgo.Record{Topic: "orders", Value: []byte("x")})
 	l.mirror(nil)
 	caughtUp(t, l.connector, "orders")

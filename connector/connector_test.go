@@ -22,13 +22,18 @@ import (
 	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
-// testConfig is the default configuration with short timers. The timeouts for reporting problems keep their defaults,
-// because short values would expire on a busy machine. A test that waits for one of those timeouts uses shortTimers.
+// testConfig is the default configuration with short intervals. The timers that report problems are long, because short
+// values would expire on a busy machine. A test that waits for one of those timers uses shortTimers.
 func testConfig() connector.Config {
 	cfg := connector.ConfigForTests()
 	cfg.CommitInterval = 200 * time.Millisecond
 	cfg.Timers.RestartInterval, cfg.Timers.PollInterval = 50*time.Millisecond, 100*time.Millisecond
 	cfg.Timers.RetryBackoffMax, cfg.Timers.RecreatedTopicAfter = time.Second, 500*time.Millisecond
+
+	// These timers would eventually hide a failure that a test must notice.
+	cfg.DataLossGracePeriod = time.Hour
+	cfg.Timers.MissingTopicAfter = time.Hour
+	cfg.Timers.ReloadInterval = time.Hour
 	return cfg
 }
 
@@ -41,22 +46,21 @@ func shortTimers(cfg *connector.Config) {
 }
 
 // start runs a connector that copies each topic T to T-copy. stop shuts it down and waits for Run to return.
-func start(t *testing.T, src, dst []string, state string, change func(*connector.Config)) (c *connector.Connector, stop func()) {
+func start(t testing.TB, src, dst []string, state string, change func(*connector.Config)) (c *connector.Connector, stop func()) {
 	t.Helper()
-	store, err := storetest.OpenDir(state)
-	require.NoError(t, err)
+	store := openDir(t, state)
 	return startOn(t, src, dst, store, change)
 }
 
 // startOn is like start but uses the given store, which stop closes.
-func startOn(t *testing.T, src, dst []string, store offsets.Store, change func(*connector.Config)) (c *connector.Connector, stop func()) {
+func startOn(t testing.TB, src, dst []string, store offsets.Store, change func(*connector.Config)) (c *connector.Connector, stop func()) {
 	t.Helper()
 	c, _, stop = startWith(t, src, dst, store, change)
 	return c, stop
 }
 
 // startWith is like startOn and also returns the event log.
-func startWith(t *testing.T, src, dst []string, store offsets.Store, change func(*connector.Config)) (c *connector.Connector, eventLog *events.Log, stop func()) {
+func startWith(t testing.TB, src, dst []string, store offsets.Store, change func(*connector.Config)) (c *connector.Connector, eventLog *events.Log, stop func()) {
 	t.Helper()
 	return startAs(t, src, dst, store, func(cfg *connector.Config, _ *handler.Config) {
 		if change != nil {
@@ -66,15 +70,15 @@ func startWith(t *testing.T, src, dst []string, store offsets.Store, change func
 }
 
 // startAs is like startWith and also lets the test change the handler's configuration.
-func startAs(t *testing.T, src, dst []string, store offsets.Store, change func(*connector.Config, *handler.Config)) (
+func startAs(t testing.TB, src, dst []string, store offsets.Store, change func(*connector.Config, *handler.Config)) (
 	c *connector.Connector, eventLog *events.Log, stop func(),
 ) {
 	t.Helper()
-	return startLogged(t, bootstraps{src, dst}, store, testWriter{t}, change)
+	return startLogged(t, bootstraps{src, dst}, store, t.Output(), change)
 }
 
 // newClients returns the clients of a cluster, and closes them when the test ends.
-func newClients(t *testing.T, role string, cfg cluster.Config, log hclog.Logger) *clients.Set {
+func newClients(t testing.TB, role string, cfg cluster.Config, log hclog.Logger) *clients.Set {
 	t.Helper()
 	set, err := clients.New(role, cfg, log)
 	require.NoError(t, err)
@@ -86,7 +90,7 @@ func newClients(t *testing.T, role string, cfg cluster.Config, log hclog.Logger)
 type bootstraps struct{ src, dst []string }
 
 // startLogged is like startAs but writes the log to out.
-func startLogged(t *testing.T, at bootstraps, store offsets.Store, out io.Writer, change func(*connector.Config, *handler.Config)) (
+func startLogged(t testing.TB, at bootstraps, store offsets.Store, out io.Writer, change func(*connector.Config, *handler.Config)) (
 	c *connector.Connector, eventLog *events.Log, stop func(),
 ) {
 	t.Helper()
@@ -129,11 +133,12 @@ func startLogged(t *testing.T, at bootstraps, store offsets.Store, out io.Writer
 	return c, eventLog, stop
 }
 
-type testWriter struct{ t *testing.T }
-
-func (w testWriter) Write(b []byte) (int, error) {
-	w.t.Logf("%s", b)
-	return len(b), nil
+// openDir opens a store in a directory. The caller must close it, usually by stopping its connector.
+func openDir(t testing.TB, dir string) *storetest.Dir {
+	t.Helper()
+	store, err := storetest.OpenDir(dir)
+	require.NoError(t, err)
+	return store
 }
 
 func TestTopicIsCopiedAndResumed(t *testing.T) {
@@ -147,14 +152,7 @@ func TestTopicIsCopiedAndResumed(t *testing.T) {
 	for round := range 3 {
 		c, stop := start(t, k.Bootstrap(), k.Bootstrap(), state, nil)
 		c.Add(parts...)
-		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-		require.Eventually(t, func() bool {
-			_, ok, err := c.WaitCaughtUp(ctx, "copied", 0)
-			return err == nil && ok
-		}, 30*time.Second, 10*time.Millisecond)
-		cancel()
-		s := c.Shown()
-		t.Logf("round %d: %+v", round, s)
+		caughtUp(t, c, "copied")
 		stop()
 		d := kafkatest.Compare(t, k.Bootstrap(), k.Bootstrap(), "copied", "copied-copy")
 		require.True(t, d.Equal(), d.String())

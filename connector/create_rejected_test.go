@@ -2,7 +2,6 @@ package connector_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -10,7 +9,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // Regression test: the target rejects the creation of one topic, here because of a name collision. That topic's
@@ -20,12 +18,11 @@ func TestRejectedTopicCreationHaltsOnlyThatTopic(t *testing.T) {
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	k.CreateTopic(t, "clash.of_names", 1, nil)
 	k.CreateTopic(t, "clash_of.names-copy", 1, nil)
-	store, err := storetest.OpenDir(t.TempDir())
-	require.NoError(t, err)
+	store := openDir(t, t.TempDir())
 	c, eventLog, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, nil)
 	part := route.Partition{Topic: "clash.of_names"}
 	c.Add(part)
-	require.Eventually(t, func() bool { return stateOf(c, part).State == status.StateHalted }, 20*time.Second, 5*time.Millisecond)
-	require.Contains(t, stateOf(c, part).Reason, "collides with existing topic")
+	awaitState(t, c, part, status.StateHalted)
+	require.Contains(t, stateOf(c, part).Reason, "clash_of.names-copy", "the reason names the colliding topic")
 	require.Contains(t, eventTypes(eventLog, part), events.PartitionHalted)
 }

@@ -17,7 +17,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkoffsets"
+	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // connectZooKeeper returns a connected ZooKeeper client.
@@ -69,18 +71,18 @@ func TestPartitionHaltsWhenItsCheckpointIsDeleted(t *testing.T) {
 			c, eventLog, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, nil)
 			part := route.Partition{Topic: tc.topic}
 			c.Add(part)
-			require.Eventually(t, func() bool { return stateOf(c, part).Committed == 100 }, 30*time.Second, 5*time.Millisecond)
+			testkit.AwaitTrue(t, func() bool { return stateOf(c, part).Committed == 100 })
 
 			group := "/gone-" + tc.topic + "/consumers/g/"
 			for _, node := range tc.deleted {
 				require.NoError(t, operator.Delete(group+node, -1))
 			}
 			load(100)
-			require.Eventually(t, func() bool { return stateOf(c, part).State == status.StateHalted }, 20*time.Second, 5*time.Millisecond)
-			require.Contains(t, stateOf(c, part).Reason, "a previously stored checkpoint is missing")
-			require.Eventually(t, func() bool { return slices.Contains(eventTypes(eventLog, part), events.CheckpointMissing) }, 10*time.Second, 5*time.Millisecond)
+			awaitState(t, c, part, status.StateHalted)
+			require.Contains(t, stateOf(c, part).Reason, offsets.ErrMissing.Error())
+			testkit.AwaitTrue(t, func() bool { return slices.Contains(eventTypes(eventLog, part), events.CheckpointMissing) })
 
-			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 			defer cancel()
 			if tc.reset {
 				require.NoError(t, c.Reset(ctx, part, connector.Reset{To: offsetSpec(t, "target")}))
@@ -94,8 +96,7 @@ func TestPartitionHaltsWhenItsCheckpointIsDeleted(t *testing.T) {
 			}
 			load(200)
 			caughtUp(t, c, tc.topic)
-			d := kafkatest.Compare(t, k.Bootstrap(), k.Bootstrap(), tc.topic, tc.topic+"-copy")
-			require.True(t, d.Equal(), d.String())
+			equal(t, k, tc.topic)
 		})
 	}
 }
@@ -114,10 +115,10 @@ func TestRemovedTopicIsCopiedWhenAddedAgain(t *testing.T) {
 	cfg := zkoffsets.DefaultConfig()
 	cfg.Address, cfg.Group = server+"/"+topic, "g"
 	copied := func(first int) {
-		require.Eventually(t, func() bool { // creating the topic fails while the brokers are still deleting the old one
+		testkit.AwaitTrue(t, func() bool { // creating the topic fails while the brokers are still deleting the old one
 			made, err := admin.CreateTopic(t.Context(), 1, 1, nil, topic)
 			return err == nil && made.Err == nil
-		}, 20*time.Second, 50*time.Millisecond)
+		})
 		kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, First: first, Records: records})
 		store, err := zkoffsets.Open(t.Context(), cfg, hclog.NewNullLogger())
 		require.NoError(t, err)

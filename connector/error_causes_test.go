@@ -27,7 +27,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/storetest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -97,21 +96,21 @@ func (o *observedConnector) logged() string {
 // requireEvent waits for an event that has the given type and topic, and whose reason contains the given text.
 func (o *observedConnector) requireEvent(t *testing.T, kind events.Type, topic, text string) {
 	t.Helper()
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		return slices.ContainsFunc(o.events.Since(0), func(e events.Event) bool {
 			return e.Type == kind && e.Topic == topic && strings.Contains(e.Reason, text)
 		})
-	}, 20*time.Second, 10*time.Millisecond, "no %s event with %q", kind, text)
+	}, "no %s event with %q", kind, text)
 }
 
 // requireHalted waits until partition 0 of a topic is halted. The given text must appear in the halt reason and in an
 // event.
 func (o *observedConnector) requireHalted(t *testing.T, topic, text string) {
 	t.Helper()
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		s := stateOf(o.Connector, route.Partition{Topic: topic})
 		return s.State == status.StateHalted && strings.Contains(s.Reason, text)
-	}, time.Minute, 10*time.Millisecond, "%s is not halted with %q", topic, text)
+	}, "%s is not halted with %q", topic, text)
 	o.requireEvent(t, events.PartitionHalted, topic, text)
 }
 
@@ -119,8 +118,7 @@ func (o *observedConnector) requireHalted(t *testing.T, topic, text string) {
 func startObserved(t *testing.T, source, target cluster.Config, cfg connector.Config) *observedConnector {
 	t.Helper()
 	o := &observedConnector{}
-	store, err := storetest.OpenDir(t.TempDir())
-	require.NoError(t, err)
+	store := openDir(t, t.TempDir())
 	hc := handler.DefaultConfig()
 	hc.Rename = "{topic}-copy"
 	h, err := handler.New(hc, "src", "dst")

@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -17,7 +16,7 @@ import (
 // records are old, the broker expires the route's producer ID at its next check, even right after an acknowledgement.
 // That must not be mistaken for data loss on the target.
 func TestResumesAfterOldTimestampsExpireTheProducerID(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	k := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Heap: "256m", Config: map[string]string{
 		"producer.id.expiration.check.interval.ms": "200", // the expiration time keeps its default of one day
@@ -39,10 +38,10 @@ func TestResumesAfterOldTimestampsExpireTheProducerID(t *testing.T) {
 		stop()
 		set := kadm.TopicsSet{}
 		set.Add(topic+"-copy", 0)
-		require.Eventually(t, func() bool {
+		testkit.AwaitTrue(t, func() bool {
 			known, err := kadm.NewClient(cl).DescribeProducers(t.Context(), set)
 			return err == nil && len(known[topic+"-copy"].Partitions[0].ActiveProducers) == 0
-		}, 30*time.Second, 50*time.Millisecond, "the broker has not expired the producer ID")
+		}, "the broker has not expired the producer ID")
 	}
 	equal(t, k, topic)
 }

@@ -2,7 +2,9 @@ package connector_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,28 +18,21 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/storetest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // caughtUp waits until the target has acknowledged all records up to the current end of the source topic.
-func caughtUp(t *testing.T, c *connector.Connector, topic string) {
+func caughtUp(t testing.TB, c *connector.Connector, topic string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
-	for {
-		remainingLag, ok, err := c.WaitCaughtUp(ctx, topic, 0)
+	testkit.Await(t, func() error { // the topic may be unknown to the brokers for a moment
+		lag, ok, err := c.WaitCaughtUp(ctx, topic, 0)
 		if ok {
-			return
+			return nil
 		}
-		if ctx.Err() != nil {
-			t.Fatalf("%s is %d records behind after a minute: %v; %+v", topic, remainingLag, err, c.Shown())
-		}
-		select { // the topic may be unknown to the brokers for a moment
-		case <-time.After(20 * time.Millisecond):
-		case <-ctx.Done():
-		}
-	}
+		return errors.Join(fmt.Errorf("%s is %d records behind: %+v", topic, lag, c.Shown()), err)
+	})
 }
 
 // parts returns the n partitions of a topic.
@@ -55,7 +50,7 @@ func read(t *testing.T, bootstrap []string, topic string, n int) (rs []*kgo.Reco
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	require.NoError(t, err)
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	for len(rs) < n {
 		fs := cl.PollFetches(ctx)
@@ -72,7 +67,7 @@ func equal(t *testing.T, k *kafkatest.Cluster, topic string) {
 	require.True(t, d.Equal(), d.String())
 }
 
-func produce(t *testing.T, cl *kgo.Client, rs ...*kgo.Record) {
+func produce(t testing.TB, cl *kgo.Client, rs ...*kgo.Record) {
 	t.Helper()
 	require.NoError(t, cl.ProduceSync(t.Context(), rs...).FirstErr())
 }
@@ -89,10 +84,10 @@ func TestC1AbortedAndOpenTransactionsAreNotCopied(t *testing.T) {
 	}
 	c, _ := start(t, k.Bootstrap(), k.Bootstrap(), t.TempDir(), nil)
 	c.Add(parts("txn", 1)...)
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		p := c.Shown()[0]
 		return p.LagRecords == 0 && p.HeldBackRecords == 10
-	}, time.Minute, 20*time.Millisecond)
+	})
 	require.Len(t, read(t, k.Bootstrap(), "txn-copy", 100), 100)
 	equal(t, k, "txn")
 
@@ -148,7 +143,7 @@ func TestCompactedBatchesAreCopiedWithoutOffsetGaps(t *testing.T) {
 		d := kafkatest.Compare(t, k.Bootstrap(), k.Bootstrap(), "thin", "thin")
 		return int(d.Records)
 	}
-	require.Eventually(t, func() bool { return kept() < 1000 }, time.Minute, 300*time.Millisecond, "the cleaner did not run")
+	testkit.AwaitTrue(t, func() bool { return kept() < 1000 }, "the cleaner did not run")
 	c, _ := start(t, k.Bootstrap(), k.Bootstrap(), t.TempDir(), nil)
 	c.Add(parts("thin", 1)...)
 	caughtUp(t, c, "thin")
@@ -168,23 +163,17 @@ func TestC2DeletedKeyIsAbsentAfterCleaningTheCopy(t *testing.T) {
 	c.Add(parts("gone", 1)...)
 	caughtUp(t, c, "gone")
 	equal(t, k, "gone")
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		produce(t, cl, &kgo.Record{Key: []byte("roll"), Value: []byte("x")})
 		caughtUp(t, c, "gone")
 		return !hasKey(t, k, "gone-copy", "k1") && hasKey(t, k, "gone-copy", "k2")
-	}, time.Minute, 300*time.Millisecond, "k1 still exists, or k2 is missing")
+	}, "k1 still exists, or k2 is missing")
 }
 
 func hasKey(t *testing.T, k *kafkatest.Cluster, topic, key string) bool {
 	t.Helper()
-	cl := k.Client(t, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
-	found := false
-	for ctx.Err() == nil {
-		cl.PollFetches(ctx).EachRecord(func(r *kgo.Record) { found = found || string(r.Key) == key })
-	}
-	return found
+	records := kafkatest.Records(t, k.Bootstrap(), topic)[0]
+	return slices.ContainsFunc(records, func(r *kgo.Record) bool { return string(r.Key) == key })
 }
 
 func TestC4TimestampTypes(t *testing.T) {
@@ -259,8 +248,7 @@ func TestC5UnsupportedFormatsAreConverted(t *testing.T) { //nolint:tparallel // 
 		k.CreateTopic(t, "gzip", 2, nil)
 		k.CreateTopic(t, "gzip-copy", 2, map[string]string{"compression.type": "gzip"})
 		kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: "gzip", Records: 1000})
-		store, err := storetest.OpenDir(t.TempDir())
-		require.NoError(t, err)
+		store := openDir(t, t.TempDir())
 		log := newLogRecorder(t)
 		c, _, stop := startLogged(t, bootstraps{k.Bootstrap(), k.Bootstrap()}, store, log, func(*connector.Config, *handler.Config) {})
 		c.Add(parts("gzip", 2)...)

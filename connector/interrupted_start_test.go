@@ -5,7 +5,6 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -14,7 +13,8 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // interruptedStore simulates a crash during BeginAll. Every call of BeginAll fails, but the first call stores one
@@ -36,12 +36,8 @@ func (s *interruptedStore) BeginAll(ctx context.Context, all []offsets.BeginRequ
 // if the process stopped after storing the initial checkpoint of only one partition.
 func TestInterruptedFirstStartStillStartsAtLatest(t *testing.T) {
 	t.Parallel()
-	kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"), kfake.SeedTopics(1, "later"))
-	require.NoError(t, err)
-	t.Cleanup(kc.Close)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(kc.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	require.NoError(t, err)
-	t.Cleanup(cl.Close)
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(2, "orders"), kfake.SeedTopics(1, "later"))
+	cl := kfaketest.NewClient(t, kc, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	record := func(topic string, p int32) *kgo.Record {
 		return &kgo.Record{Topic: topic, Partition: p, Value: []byte("x")}
 	}
@@ -49,13 +45,12 @@ func TestInterruptedFirstStartStillStartsAtLatest(t *testing.T) {
 
 	state := t.TempDir()
 	latest := func(cfg *connector.Config) { cfg.Start = connector.StartLatest }
-	store, err := storetest.OpenDir(state)
-	require.NoError(t, err)
+	store := openDir(t, state)
 	require.NoError(t, offsets.SaveFirstDiscovery(t.Context(), store, offsets.NoRoute(), map[string]int32{"orders": 2}))
 	interrupted := &interruptedStore{Store: store}
 	c, stop := startOn(t, kc.ListenAddrs(), kc.ListenAddrs(), interrupted, latest)
 	c.Add(parts("orders", 2)...)
-	require.Eventually(t, func() bool { return interrupted.calls.Load() > 1 }, 20*time.Second, 5*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return interrupted.calls.Load() > 1 })
 	stop()
 
 	c, stop = start(t, kc.ListenAddrs(), kc.ListenAddrs(), state, latest)
@@ -64,10 +59,10 @@ func TestInterruptedFirstStartStillStartsAtLatest(t *testing.T) {
 	produce(t, cl, record("orders", 0), record("orders", 1))
 	awaitTarget := func(topic string, p int32, want int64) {
 		t.Helper()
-		require.Eventually(t, func() bool {
+		testkit.AwaitTrue(t, func() bool {
 			info := kc.PartitionInfo(topic, p)
 			return info != nil && info.HighWatermark >= want
-		}, 20*time.Second, 5*time.Millisecond)
+		})
 	}
 	awaitTarget("orders-copy", 0, 1)
 	awaitTarget("orders-copy", 1, 1)

@@ -2,7 +2,6 @@ package connector_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
@@ -20,12 +19,13 @@ import (
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/internal/writers"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // newJoinFixture returns a source topic that keeps everything, and a target topic that another route has just created.
 // The returned function publishes that route's need.
-func newJoinFixture(t *testing.T) (l *configFixture, publish func()) {
+func newJoinFixture(t testing.TB) (l *configFixture, publish func()) {
 	t.Helper()
 	l = newConfigFixture(t)
 	created := map[string]string{
@@ -44,35 +44,36 @@ func newJoinFixture(t *testing.T) (l *configFixture, publish func()) {
 	}
 }
 
-func openStore(t *testing.T) offsets.Store {
+func openStore(t testing.TB) offsets.Store {
 	t.Helper()
-	store, err := storetest.OpenDir(t.TempDir())
-	require.NoError(t, err)
+	store := openDir(t, t.TempDir())
 	t.Cleanup(func() { require.NoError(t, store.Close()) })
 	return store
 }
 
 func TestFirstRecordWaitsForTheRouteThatHasJustCreatedTheTopic(t *testing.T) {
 	t.Parallel()
-	l, publish := newJoinFixture(t)
-	listed := make(chan struct{}, 2)
-	l.target.ControlKey(int16(kmsg.ListGroups), func(kmsg.Request) (kmsg.Response, error, bool) {
-		l.target.KeepControl()
-		select {
-		case listed <- struct{}{}:
-		default:
-		}
-		return nil, nil, false
-	})
-	l.mirror(nil)
-	require.Eventually(t, func() bool { return len(listed) == cap(listed) }, 20*time.Second, 5*time.Millisecond)
-	require.Equal(t, status.StateStarting, l.connector.Shown()[0].State)
+	kfaketest.Simulate(t, func(t *kfaketest.T) {
+		l, publish := newJoinFixture(t)
+		listed := make(chan struct{}, 2)
+		l.target.ControlKey(int16(kmsg.ListGroups), func(kmsg.Request) (kmsg.Response, error, bool) {
+			l.target.KeepControl()
+			select {
+			case listed <- struct{}{}:
+			default:
+			}
+			return nil, nil, false
+		})
+		l.mirror(nil)
+		testkit.AwaitTrue(t, func() bool { return len(listed) == cap(listed) })
+		require.Equal(t, status.StateStarting, l.connector.Shown()[0].State)
 
-	publish()
-	started := func() bool { return l.connector.Shown()[0].State != status.StateStarting }
-	require.Eventually(t, started, 20*time.Second, time.Millisecond)
-	l.requireCreated("orders-copy", map[string]string{"retention.ms": "-1"})
-	require.Empty(t, l.awaitEvents(events.ConfigConflict, 0))
+		publish()
+		started := func() bool { return l.connector.Shown()[0].State != status.StateStarting }
+		testkit.AwaitTrue(t, started)
+		l.requireCreated("orders-copy", map[string]string{"retention.ms": "-1"})
+		require.Empty(t, l.awaitEvents(events.ConfigConflict, 0))
+	})
 }
 
 func TestRouteThatMayNotRaiseTheRetentionOfASharedTopicShowsTheConflict(t *testing.T) {
@@ -88,14 +89,11 @@ func TestRouteThatMayNotRaiseTheRetentionOfASharedTopicShowsTheConflict(t *testi
 func TestReverseDirectionCreatesATopicWithItsFormerReplicationFactor(t *testing.T) {
 	t.Parallel()
 	l := newConfigFixture(t)
-	target, err := kfake.NewCluster(kfake.NumBrokers(4))
-	require.NoError(t, err)
-	t.Cleanup(target.Close)
+	target := kfaketest.NewCluster(t, kfake.NumBrokers(4))
 	l.target = target
 	require.NoError(t, l.source.CreateTopic("orders", 1, map[string]string{"retention.ms": "5000"}))
 
-	store, err := storetest.OpenDir(t.TempDir())
-	require.NoError(t, err)
+	store := openDir(t, t.TempDir())
 	remember := func(string, topicconfig.Original, bool) (topicconfig.Original, bool) {
 		return topicconfig.Original{Replicas: 2}, true
 	}

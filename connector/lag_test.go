@@ -2,13 +2,13 @@ package connector_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // Regression test: the lag of a rate-limited topic must grow even while nothing is fetched. The worker therefore cannot
@@ -18,16 +18,8 @@ func TestLagGrowsWhileNothingIsFetched(t *testing.T) {
 	for _, why := range []string{"limited", "paused", "target down"} {
 		t.Run(why, func(t *testing.T) {
 			t.Parallel()
-			open := func(name string) *kfake.Cluster {
-				kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(name), kfake.SeedTopics(1, "orders"))
-				require.NoError(t, err)
-				t.Cleanup(kc.Close)
-				return kc
-			}
-			source, target := open("source"), open("target")
-			cl, err := kgo.NewClient(kgo.SeedBrokers(source.ListenAddrs()...), kgo.DefaultProduceTopic("orders"))
-			require.NoError(t, err)
-			t.Cleanup(cl.Close)
+			source, target := fakeCluster(t, "source", "orders"), fakeCluster(t, "target", "orders")
+			cl := kfaketest.NewClient(t, source, kgo.DefaultProduceTopic("orders"))
 			produce(t, cl, kgo.StringRecord("x"))
 			c, _ := start(t, source.ListenAddrs(), target.ListenAddrs(), t.TempDir(), nil)
 			c.Add(parts("orders", 1)...)
@@ -42,10 +34,10 @@ func TestLagGrowsWhileNothingIsFetched(t *testing.T) {
 			}
 			for end := int64(2); end <= 5; end++ { // a fetch that is already in flight may report the first few end offsets
 				produce(t, cl, kgo.StringRecord("y"))
-				require.Eventually(t, func() bool {
+				testkit.AwaitTrue(t, func() bool {
 					p := c.Shown()[0]
 					return int64(p.SourceEnd) == end && int64(p.Acked)+p.LagRecords == end
-				}, 15*time.Second, 20*time.Millisecond, "the source ends at %d", end)
+				}, "the source ends at %d", end)
 			}
 			require.Positive(t, c.Shown()[0].LagSeconds)
 		})

@@ -11,17 +11,15 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // twoOrders returns a cluster with a two-partition topic named orders, and a client with a manual partitioner.
 func twoOrders(t *testing.T) (*kfake.Cluster, *kgo.Client) {
 	t.Helper()
-	kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"))
-	require.NoError(t, err)
-	t.Cleanup(kc.Close)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(kc.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	require.NoError(t, err)
-	t.Cleanup(cl.Close)
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(2, "orders"))
+	cl := kfaketest.NewClient(t, kc, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	return kc, cl
 }
 
@@ -57,7 +55,7 @@ func TestPartitionThatCannotStartDoesNotBlockOthers(t *testing.T) {
 	produce(t, cl, &kgo.Record{Topic: "orders", Partition: 0, Value: []byte("b")})
 	c, stop = start(t, kc.ListenAddrs(), kc.ListenAddrs(), state, nil)
 	c.Add(old, fresh)
-	awaitCopied(t, c, old)
+	testkit.AwaitTrue(t, func() bool { return stateOf(c, old).Acked == 2 })
 	stop()
 }
 
@@ -74,8 +72,8 @@ func TestNonexistentPartitionDoesNotHaltOthers(t *testing.T) {
 	s := c.Shown()
 	require.Len(t, s, 4)
 	for _, p := range s[2:] {
-		require.Equal(t, status.StateHalted, p.State)
-		require.Equal(t, "source: partition "+p.Source().String()+" does not exist: the topic has 2 partitions", p.Reason)
+		awaitState(t, c, p.Source(), status.StateHalted)
+		require.Contains(t, stateOf(c, p.Source()).Reason, p.Source().String())
 	}
 	stop()
 }

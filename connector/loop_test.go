@@ -9,14 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // Three routes form a replication loop. No route detects the loop at startup, because each learns of the routes further
@@ -26,15 +25,11 @@ func TestLoopAmongRunningRoutesIsStopped(t *testing.T) {
 	t.Parallel()
 	clusters := map[string]*kfake.Cluster{}
 	for _, id := range []string{"a", "b", "c"} {
-		kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id), kfake.SeedTopics(1, "ring", "alone"))
-		require.NoError(t, err)
-		t.Cleanup(kc.Close)
-		clusters[id] = kc
+		clusters[id] = fakeCluster(t, id, "ring", "alone")
 	}
 	end := func(id, topic string) int64 { return clusters[id].PartitionInfo(topic, 0).HighWatermark }
 	startRoute := func(from, to string, interval time.Duration, topics ...string) (*connector.Connector, *events.Log) {
-		store, err := storetest.OpenDir(t.TempDir())
-		require.NoError(t, err)
+		store := openDir(t, t.TempDir())
 		c, eventLog, _ := startAs(t, clusters[from].ListenAddrs(), clusters[to].ListenAddrs(), store, func(cfg *connector.Config, hc *handler.Config) {
 			cfg.LoopInterval, hc.Rename = interval, "{topic}"
 		})
@@ -44,19 +39,14 @@ func TestLoopAmongRunningRoutesIsStopped(t *testing.T) {
 		}
 		return c, eventLog
 	}
-	write := func(id, topic string) {
-		cl, err := kgo.NewClient(kgo.SeedBrokers(clusters[id].ListenAddrs()...), kgo.DefaultProduceTopic(topic))
-		require.NoError(t, err)
-		defer cl.Close()
-		produce(t, cl, kgo.StringRecord("x"))
-	}
+
 	second, _ := startRoute("b", "c", 2*time.Second, "ring")
 	first, _ := startRoute("a", "b", 50*time.Millisecond, "ring")
 	last, eventLog := startRoute("c", "a", 50*time.Millisecond, "alone")
 	last.Add(parts("ring", 1)...)
 
-	require.Eventually(t, func() bool { return len(last.Excluded()) == 1 }, 20*time.Second, 10*time.Millisecond)
-	require.Eventually(t, func() bool { return last.Shown()[1].State == status.StateHalted }, 20*time.Second, 10*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return len(last.Excluded()) == 1 })
+	testkit.AwaitTrue(t, func() bool { return last.Shown()[1].State == status.StateHalted })
 	require.Contains(t, last.Shown()[1].Reason, "replication loop")
 	var rejected []events.Event
 	for _, e := range eventLog.Since(0) {
@@ -68,9 +58,9 @@ func TestLoopAmongRunningRoutesIsStopped(t *testing.T) {
 	require.Equal(t, "ring", rejected[0].Topic)
 
 	before := end("a", "ring")
-	write("a", "ring")
-	write("c", "alone")
-	require.Eventually(t, func() bool { return end("c", "ring") == 1 && end("a", "alone") == 1 }, 20*time.Second, 10*time.Millisecond)
+	appendRecord(t, clusters["a"], "ring")
+	appendRecord(t, clusters["c"], "alone")
+	testkit.AwaitTrue(t, func() bool { return end("c", "ring") == 1 && end("a", "alone") == 1 })
 	require.Equal(t, before+1, end("a", "ring"))
 	require.Empty(t, first.Excluded())
 	require.Empty(t, second.Excluded())
@@ -79,8 +69,7 @@ func TestLoopAmongRunningRoutesIsStopped(t *testing.T) {
 // startDropping starts a route with `loops: drop` that keeps topic names.
 func startDropping(t *testing.T, from, to *kfake.Cluster) *connector.Connector {
 	t.Helper()
-	store, err := storetest.OpenDir(t.TempDir())
-	require.NoError(t, err)
+	store := openDir(t, t.TempDir())
 	c, _, _ := startAs(t, from.ListenAddrs(), to.ListenAddrs(), store, func(cfg *connector.Config, hc *handler.Config) {
 		cfg.DropLoops, cfg.LoopInterval, hc.Rename = true, time.Hour, "{topic}" // disables the periodic loop check, so new producer IDs are only looked up on demand
 	})
@@ -91,7 +80,7 @@ func startDropping(t *testing.T, from, to *kfake.Cluster) *connector.Connector {
 // lag.
 func TestTwoWayRoutesDropMirroredBatches(t *testing.T) {
 	t.Parallel()
-	a, b := twoWayCluster(t, "a"), twoWayCluster(t, "b")
+	a, b := fakeCluster(t, "a", "both"), fakeCluster(t, "b", "both")
 	for _, k := range []*kfake.Cluster{a, b} {
 		writeTo(t, k, 3)
 	}
@@ -100,7 +89,7 @@ func TestTwoWayRoutesDropMirroredBatches(t *testing.T) {
 	holds := func() {
 		t.Helper()
 		for _, k := range []*kfake.Cluster{a, b} {
-			require.Eventually(t, func() bool { return k.PartitionInfo("both", 0).HighWatermark >= sum }, 20*time.Second, 10*time.Millisecond)
+			testkit.AwaitTrue(t, func() bool { return k.PartitionInfo("both", 0).HighWatermark >= sum })
 		}
 		awaitCopied(t, forward, parts("both", 1)...)
 		awaitCopied(t, back, parts("both", 1)...)
@@ -117,27 +106,16 @@ func TestTwoWayRoutesDropMirroredBatches(t *testing.T) {
 	holds()
 	require.Empty(t, forward.Excluded())
 	require.Empty(t, back.Excluded())
-	require.Eventually(t, func() bool { // the last mirrored batch may not have been fetched yet
+	testkit.AwaitTrue(t, func() bool { // the last mirrored batch may not have been fetched yet
 		return int64(forward.Shown()[0].Acked) == sum
-	}, 20*time.Second, 10*time.Millisecond, "dropped batches must advance the acknowledged offset")
-}
-
-func twoWayCluster(t *testing.T, id string) *kfake.Cluster {
-	t.Helper()
-	k, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id), kfake.SeedTopics(1, "both"))
-	require.NoError(t, err)
-	t.Cleanup(k.Close)
-	return k
+	}, "dropped batches must advance the acknowledged offset")
 }
 
 // writeTo writes records to a cluster, each with a new producer.
 func writeTo(t *testing.T, k *kfake.Cluster, records int) {
 	t.Helper()
 	for range records {
-		cl, err := kgo.NewClient(kgo.SeedBrokers(k.ListenAddrs()...), kgo.DefaultProduceTopic("both"))
-		require.NoError(t, err)
-		produce(t, cl, kgo.StringRecord("x"))
-		cl.Close()
+		appendRecord(t, k, "both")
 	}
 }
 
@@ -146,7 +124,7 @@ func writeTo(t *testing.T, k *kfake.Cluster, records int) {
 // the wait.
 func TestNothingIsSentBeforeProducerIDIsInMarker(t *testing.T) {
 	t.Parallel()
-	a, b := twoWayCluster(t, "a"), twoWayCluster(t, "b")
+	a, b := fakeCluster(t, "a", "both"), fakeCluster(t, "b", "both")
 	writeTo(t, a, 3)
 	var denied atomic.Bool
 	denied.Store(true)
@@ -171,7 +149,7 @@ func TestNothingIsSentBeforeProducerIDIsInMarker(t *testing.T) {
 	})
 	forward := startDropping(t, a, b)
 	forward.Add(parts("both", 1)...)
-	require.Eventually(t, func() bool { return strings.Contains(forward.Shown()[0].Reason, "loop marker") }, 20*time.Second, 10*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return strings.Contains(forward.Shown()[0].Reason, "loop marker") })
 	require.Zero(t, b.PartitionInfo("both", 0).HighWatermark)
 	denied.Store(false)
 	awaitCopied(t, forward, parts("both", 1)...)

@@ -1,6 +1,7 @@
 package connector_test
 
 import (
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -16,32 +17,27 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-func fakeCluster(t *testing.T, id string, topics ...string) *kfake.Cluster {
+func fakeCluster(t testing.TB, id string, topics ...string) *kfake.Cluster {
 	t.Helper()
-	k, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id), kfake.SeedTopics(1, topics...))
-	require.NoError(t, err)
-	t.Cleanup(k.Close)
-	return k
+	return kfaketest.NewCluster(t, kfake.ClusterID(id), kfake.SeedTopics(1, topics...))
 }
 
-func appendRecord(t *testing.T, k *kfake.Cluster, topic string) {
+func appendRecord(t testing.TB, k *kfake.Cluster, topic string) {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(k.ListenAddrs()...), kgo.DefaultProduceTopic(topic))
-	require.NoError(t, err)
-	defer client.Close()
+	client := kfaketest.NewClient(t, k, kgo.DefaultProduceTopic(topic))
 	produce(t, client, kgo.StringRecord("x"))
 }
 
 // startSameName starts a connector that keeps topic names, with its state in dir.
-func startSameName(t *testing.T, from, to *kfake.Cluster, dir string, change func(*connector.Config)) (
+func startSameName(t testing.TB, from, to *kfake.Cluster, dir string, change func(*connector.Config)) (
 	c *connector.Connector, log *events.Log, stop func(),
 ) {
 	t.Helper()
-	store, err := storetest.OpenDir(dir)
-	require.NoError(t, err)
+	store := openDir(t, dir)
 	return startAs(t, from.ListenAddrs(), to.ListenAddrs(), store, func(cfg *connector.Config, hc *handler.Config) {
 		cfg.LoopInterval, hc.Rename = 50*time.Millisecond, "{topic}"
 		change(cfg)
@@ -77,15 +73,18 @@ func TestUnavailableGroupCoordinatorDoesNotDelayPartitionsWithCheckpoints(t *tes
 	copied := func(p route.Partition) func() bool {
 		return func() bool { return b.PartitionInfo(p.Topic, 0).HighWatermark == 1 }
 	}
-	c, log, _ := startSameName(t, a, b, dir, func(cfg *connector.Config) { cfg.LoopWait = 4 * time.Second })
+	c, waiting, stop := startSameName(t, a, b, dir, func(cfg *connector.Config) { cfg.LoopWait = time.Hour })
 	c.Add(old, fresh)
-	require.Eventually(t, copied(old), 5*time.Second, 5*time.Millisecond)
+	testkit.AwaitTrue(t, copied(old))
 	c.Add(later) // while loop detection is waiting for the coordinator
-	require.Eventually(t, copied(later), 5*time.Second, 5*time.Millisecond)
+	testkit.AwaitTrue(t, copied(later))
+	testkit.AwaitTrue(t, func() bool { return strings.Contains(stateOf(c, fresh).Reason, "group coordinator") })
+	stop()
 
-	require.Contains(t, stateOf(c, fresh).Reason, "group coordinator")
-	require.Eventually(t, copied(fresh), 20*time.Second, 5*time.Millisecond, "the wait of a new topic is bounded")
-	for _, e := range log.Since(0) {
+	c, bounded, _ := startSameName(t, a, b, dir, func(cfg *connector.Config) { cfg.LoopWait = 100 * time.Millisecond })
+	c.Add(fresh)
+	testkit.AwaitTrue(t, copied(fresh), "the wait of a new topic is bounded")
+	for _, e := range append(waiting.Since(0), bounded.Since(0)...) {
 		require.NotEqual(t, events.RouteDegraded, e.Type)
 	}
 }
@@ -116,7 +115,7 @@ func TestLoopingTopicWithCheckpointIsStoppedAndStaysStopped(t *testing.T) {
 	halted := func() bool { return stateOf(reverse, ring).State == status.StateHalted }
 	reverse, _, stop = startSameName(t, b, a, dir, func(cfg *connector.Config) { cfg.LoopInterval = time.Hour })
 	reverse.Add(ring)
-	require.Eventually(t, halted, 20*time.Second, 5*time.Millisecond)
+	testkit.AwaitTrue(t, halted)
 	stop()
 
 	appendRecord(t, b, "ring")
@@ -127,6 +126,6 @@ func TestLoopingTopicWithCheckpointIsStoppedAndStaysStopped(t *testing.T) {
 	})
 	reverse, _, _ = startSameName(t, b, a, dir, func(*connector.Config) {})
 	reverse.Add(ring)
-	require.Eventually(t, halted, 20*time.Second, 5*time.Millisecond)
+	testkit.AwaitTrue(t, halted)
 	require.Zero(t, a.PartitionInfo("ring", 0).HighWatermark, "a record was copied in a loop")
 }

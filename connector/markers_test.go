@@ -4,7 +4,6 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -13,16 +12,17 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // The source deletes the records during the outage, so only the spill files show where the gaps were.
 func TestOffsetsStayIdenticalThroughSpillFilesAndALostRequest(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	o := newOutage(t)
-	producer, err := kgo.NewClient(kgo.SeedBrokers(o.source.ListenAddrs()...), kgo.DefaultProduceTopic("orders"), kgo.TransactionalID("t"),
+	producer := kfaketest.NewClient(t, o.source, kgo.DefaultProduceTopic("orders"), kgo.TransactionalID("t"),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
-	require.NoError(t, err)
-	t.Cleanup(producer.Close)
 	var want []int64
 	transact := func() { // no aborts: kfake omits the aborted transactions from a full Fetch response
 		r := &kgo.Record{Value: make([]byte, 10*outageRecord)}
@@ -33,10 +33,10 @@ func TestOffsetsStayIdenticalThroughSpillFilesAndALostRequest(t *testing.T) {
 	}
 	c, stop := o.start(preserve)
 	awaitIdentical := func() {
-		require.Eventually(t, func() bool {
+		testkit.AwaitTrue(t, func() bool {
 			p := c.Shown()[0]
 			return p.Acked == route.Offset(o.produced) && p.Offsets == "identical"
-		}, time.Minute, 10*time.Millisecond)
+		})
 	}
 	transact()
 	awaitIdentical()
@@ -69,6 +69,6 @@ func TestOffsetsStayIdenticalThroughSpillFilesAndALostRequest(t *testing.T) {
 	stop()
 	o.state, o.dir = t.TempDir(), t.TempDir()
 	c, _ = o.start(func(cfg *connector.Config) { cfg.PreserveOffsets, cfg.Start = true, connector.StartTarget })
-	require.Eventually(t, func() bool { return c.Shown()[0].Offsets != "" }, time.Minute, 10*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return c.Shown()[0].Offsets != "" })
 	require.Equal(t, "unknown", c.Shown()[0].Offsets)
 }

@@ -3,28 +3,25 @@ package connector_test
 import (
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
 )
 
 func TestMaxRequestSizeBoundsProduceRequests(t *testing.T) {
 	t.Parallel()
 	const limit = 20_000
 	a, b := fakeCluster(t, "a", "t"), fakeCluster(t, "b", "t")
-	client, err := kgo.NewClient(kgo.SeedBrokers(a.ListenAddrs()...), kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.ProducerLinger(time.Second))
-	require.NoError(t, err)
-	defer client.Close()
-	var records []*kgo.Record
+	client := kfaketest.NewClient(t, a, kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.ManualFlushing())
 	for range 100 {
-		records = append(records, &kgo.Record{Topic: "t", Value: make([]byte, 1000)})
+		client.Produce(t.Context(), &kgo.Record{Topic: "t", Value: make([]byte, 1000)}, nil)
 	}
-	produce(t, client, records...)
+	require.NoError(t, client.Flush(t.Context()))
 	var exceeded atomic.Bool
 	b.ControlKey(int16(kmsg.Produce), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		if len(req.AppendTo(nil)) > limit {

@@ -19,7 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // recoveryFixture is a source topic with one partition, its copy, and a state directory that a test can lose or restore.
@@ -52,9 +52,9 @@ func appendTime() map[string]string {
 	return map[string]string{"message.timestamp.type": "LogAppendTime"}
 }
 
-func awaitState(t *testing.T, c *connector.Connector, p route.Partition, state status.State) {
+func awaitState(t testing.TB, c *connector.Connector, p route.Partition, state status.State) {
 	t.Helper()
-	require.Eventually(t, func() bool { return stateOf(c, p).State == state }, 60*time.Second, 5*time.Millisecond, "state of %s", p)
+	testkit.AwaitTrue(t, func() bool { return stateOf(c, p).State == state }, "state of %s", p)
 }
 
 // writeTo writes one record for each number in the range [first, end). Records with the same number have the same
@@ -72,8 +72,7 @@ func (r *recoveryFixture) write(first, end int) { r.writeTo(r.part.Topic, first,
 
 func (r *recoveryFixture) start(start string) {
 	r.t.Helper()
-	store, err := storetest.OpenDir(r.state)
-	require.NoError(r.t, err)
+	store := openDir(r.t, r.state)
 	r.c, r.events, r.stop = startWith(r.t, r.k.Bootstrap(), r.k.Bootstrap(), store, func(cfg *connector.Config) { cfg.Start = start })
 	r.c.Add(r.part)
 }
@@ -108,7 +107,7 @@ func (r *recoveryFixture) targetEnd() int {
 
 func (r *recoveryFixture) requireCheckpointMissing(targetEnd int) {
 	r.t.Helper()
-	require.Eventually(r.t, func() bool { return slices.Contains(eventTypes(r.events, r.part), events.CheckpointMissing) }, 60*time.Second, 5*time.Millisecond)
+	testkit.AwaitTrue(r.t, func() bool { return slices.Contains(eventTypes(r.events, r.part), events.CheckpointMissing) })
 	require.Equal(r.t, status.StateHalted, stateOf(r.c, r.part).State)
 	require.Equal(r.t, targetEnd, r.targetEnd())
 }
@@ -177,9 +176,9 @@ func TestLostStateHaltsUntilTheOperatorDecides(t *testing.T) {
 
 			r.state = backup // the old checkpoint is fenced, because the partition resumed in a newer producer epoch
 			r.start(connector.StartEarliest)
-			require.Eventually(t, func() bool {
+			testkit.AwaitTrue(t, func() bool {
 				return strings.HasPrefix(stateOf(r.c, r.part).LastError, takeover.CodeFenced)
-			}, time.Minute, 5*time.Millisecond)
+			})
 			require.False(t, stateOf(r.c, r.part).Copying)
 			require.Equal(t, 150, r.targetEnd())
 		})
@@ -327,9 +326,9 @@ func TestStartTargetResumesAnIdlePartitionWhoseSourceRecordsWereDeleted(t *testi
 	r := filled("emptied-idle")
 	r.writeTo(r.part.Topic+"-copy", 0, 10)
 	emptyAndStart(r)
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		return slices.Contains([]status.State{status.StateMirroring, status.StateHalted}, stateOf(r.c, r.part).State)
-	}, time.Minute, 5*time.Millisecond)
+	})
 	require.Equal(t, status.StateMirroring, stateOf(r.c, r.part).State)
 	r.write(10, 15)
 	r.requireTarget(numbers(0, 15))

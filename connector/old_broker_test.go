@@ -3,13 +3,13 @@ package connector_test
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestUnsupportedKafkaVersionIsNamedAsTheReason(t *testing.T) {
@@ -33,10 +33,10 @@ func TestUnsupportedKafkaVersionIsNamedAsTheReason(t *testing.T) {
 			}
 			c, _ := start(t, addrs["source"], addrs["target"], t.TempDir(), nil)
 			c.Add(parts("orders", 1)...)
-			require.Eventually(t, func() bool {
+			testkit.AwaitTrue(t, func() bool {
 				reason := c.Shown()[0].Reason
 				return strings.HasPrefix(reason, side) && strings.Contains(reason, old.want.Error())
-			}, 20*time.Second, 20*time.Millisecond)
+			})
 		})
 	}
 }

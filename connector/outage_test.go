@@ -5,7 +5,6 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -14,6 +13,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // Regression test: an outage of the source or the target must mark the route as degraded within a few seconds.
@@ -24,14 +25,9 @@ func TestOutageOfEitherClusterIsReportedQuickly(t *testing.T) {
 			t.Parallel()
 			clusters := map[string]*kfake.Cluster{}
 			for _, name := range []string{"source", "target"} {
-				kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(name), kfake.SeedTopics(1, "orders"))
-				require.NoError(t, err)
-				t.Cleanup(kc.Close)
-				clusters[name] = kc
+				clusters[name] = fakeCluster(t, name, "orders")
 			}
-			cl, err := kgo.NewClient(kgo.SeedBrokers(clusters["source"].ListenAddrs()...), kgo.DefaultProduceTopic("orders"))
-			require.NoError(t, err)
-			t.Cleanup(cl.Close)
+			cl := kfaketest.NewClient(t, clusters["source"], kgo.DefaultProduceTopic("orders"))
 			produce(t, cl, kgo.StringRecord("x"))
 			c, _ := start(t, clusters["source"].ListenAddrs(), clusters["target"].ListenAddrs(), t.TempDir(), shortTimers)
 			c.Add(parts("orders", 1)...)
@@ -84,7 +80,7 @@ func TestTargetRejectingConnectionsIsReportedQuickly(t *testing.T) {
 	require.Contains(t, awaitBroker(t, c, status.TargetBrokerUnreachable), "target cluster")
 	d.rejecting.Store(false)
 	o.requireExactCopy()
-	require.Eventually(t, func() bool { return len(c.BrokerConditions()) == 0 }, 30*time.Second, 20*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return len(c.BrokerConditions()) == 0 })
 }
 
 // Regression test: the route must quickly be reported as degraded if one partition leader fails, even though the rest
@@ -114,9 +110,7 @@ func TestFailingLeaderIsReportedQuickly(t *testing.T) {
 // One dead source broker leaves the log end offsets of its partitions out of date, so they must not look caught up.
 func TestOnlyThePartitionsOfADeadSourceBrokerAreFailing(t *testing.T) {
 	t.Parallel()
-	source, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.ClusterID("a"), kfake.SeedTopics(2, "orders"))
-	require.NoError(t, err)
-	t.Cleanup(source.Close)
+	source := kfaketest.NewCluster(t, kfake.NumBrokers(2), kfake.ClusterID("a"), kfake.SeedTopics(2, "orders"))
 	require.NoError(t, errors.Join(source.MoveTopicPartition("orders", 0, 0), source.MoveTopicPartition("orders", 1, 1)))
 	var dead atomic.Bool
 	source.ControlKey(kmsg.Fetch.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
@@ -138,12 +132,12 @@ func TestOnlyThePartitionsOfADeadSourceBrokerAreFailing(t *testing.T) {
 }
 
 // awaitBroker waits for a condition of a broker, and returns its message.
-func awaitBroker(t *testing.T, c *connector.Connector, code status.Code) (message string) {
+func awaitBroker(t testing.TB, c *connector.Connector, code status.Code) (message string) {
 	t.Helper()
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		condition, found := status.Find(c.BrokerConditions(), code)
 		message = condition.Message
 		return found
-	}, 30*time.Second, 20*time.Millisecond, code)
+	}, code)
 	return message
 }

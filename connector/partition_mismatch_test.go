@@ -1,9 +1,7 @@
 package connector_test
 
 import (
-	"context"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -15,7 +13,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func modulo(cfg *connector.Config, h *handler.Config) {
@@ -32,8 +31,7 @@ func TestSourceThatGrowsBeyondItsTargetLosesNothing(t *testing.T) {
 	const topic, each = "outgrown", 20_000
 	k.CreateTopic(t, topic, 1, nil)
 	k.CreateTopic(t, topic+"-copy", 1, nil)
-	store, err := storetest.OpenDir(t.TempDir())
-	require.NoError(t, err)
+	store := openDir(t, t.TempDir())
 	c, _, stop := startAs(t, k.Bootstrap(), k.Bootstrap(), store, modulo)
 	first, added := route.Partition{Topic: topic}, route.Partition{Topic: topic, Partition: 1}
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 100})
@@ -41,24 +39,19 @@ func TestSourceThatGrowsBeyondItsTargetLosesNothing(t *testing.T) {
 	awaitCopied(t, c, first)
 
 	admin := kadm.NewClient(k.Client(t))
-	_, err = admin.CreatePartitions(t.Context(), 1, topic)
+	_, err := admin.CreatePartitions(t.Context(), 1, topic)
 	require.NoError(t, err)
 	cl := k.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(4096), kgo.ProducerLinger(0))
 	value := make([]byte, 500)
-	require.Eventually(t, func() bool { // until the brokers know the new partition
+	testkit.AwaitTrue(t, func() bool { // until the brokers know the new partition
 		return cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Partition: 1, Value: value}).FirstErr() == nil
-	}, 20*time.Second, 50*time.Millisecond)
+	})
 	c.Add(added)
 	for i := range 2 * each {
 		cl.Produce(t.Context(), &kgo.Record{Topic: topic, Partition: int32(i % 2), Value: value}, nil)
 	}
 	require.NoError(t, cl.Flush(t.Context()))
-	require.Eventually(t, func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-		defer cancel()
-		_, caughtUp, _ := c.WaitCaughtUp(ctx, topic, 0) // retried after an error
-		return caughtUp
-	}, time.Minute, 20*time.Millisecond)
+	caughtUp(t, c, topic)
 	stop()
 	ends, err := admin.ListEndOffsets(t.Context(), topic, topic+"-copy")
 	require.NoError(t, err)
@@ -74,17 +67,12 @@ func TestSourceThatGrowsBeyondItsTargetLosesNothing(t *testing.T) {
 // a mismatch with the new partition is not data loss.
 func TestPartitionMovesAfterTargetPartitionsAreAdded(t *testing.T) {
 	t.Parallel()
-	kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"), kfake.SeedTopics(1, "orders-copy"))
-	require.NoError(t, err)
-	t.Cleanup(kc.Close)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(kc.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	require.NoError(t, err)
-	t.Cleanup(cl.Close)
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(2, "orders"), kfake.SeedTopics(1, "orders-copy"))
+	cl := kfaketest.NewClient(t, kc, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	both := parts("orders", 2)
 	state := t.TempDir()
 	run := func() (c *connector.Connector, eventLog *events.Log, stop func()) {
-		store, err := storetest.OpenDir(state)
-		require.NoError(t, err)
+		store := openDir(t, state)
 		return startAs(t, kc.ListenAddrs(), kc.ListenAddrs(), store, modulo)
 	}
 	write := func(n int) {

@@ -18,7 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // paddedStart is the log start offset of the source. With one filler per batch, a padding does not get there in a test.
@@ -54,8 +54,7 @@ func preserveSlowly(cfg *connector.Config) {
 func (r *paddingRig) restart(t *testing.T, change func(*connector.Config)) {
 	t.Helper()
 	r.stop()
-	store, err := storetest.OpenDir(r.state)
-	require.NoError(t, err)
+	store := openDir(t, r.state)
 	r.store = store
 	if r.source == nil {
 		r.source = r.k.Bootstrap()
@@ -86,7 +85,7 @@ func (r *paddingRig) await(t *testing.T, n int, condition func(status.Partition)
 			t.Logf("%+v", r.Shown()[n])
 		}
 	}()
-	require.Eventually(t, func() bool { return condition(r.Shown()[n]) }, 2*time.Minute, 10*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return condition(r.Shown()[n]) })
 }
 
 func (r *paddingRig) awaitPadding(t *testing.T) {
@@ -114,7 +113,7 @@ func (r *paddingRig) reset(t *testing.T, n int32, to string) error {
 	t.Helper()
 	spec, err := control.ParseOffsetSpec(to)
 	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	return r.Reset(ctx, r.partition(n), connector.Reset{To: spec})
 }
@@ -244,7 +243,7 @@ func TestTargetWithRecordsIsNotPadded(t *testing.T) {
 	r.write(t, time.Now())
 	r.restart(t, preserve)
 	r.awaitCopied(t, 0, start+10, "different")
-	require.Eventually(t, func() bool { return r.emitted(events.OffsetsDiverged) }, time.Minute, 10*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return r.emitted(events.OffsetsDiverged) })
 	copied := kafkatest.Records(t, r.k.Bootstrap(), r.topic+"-copy")[0]
 	require.Len(t, copied, 11)
 	require.Equal(t, foreign.Value, copied[0].Value)
@@ -263,5 +262,5 @@ func TestStartAtLatestPadsACompactedTopicToItsEnd(t *testing.T) {
 	copied := kafkatest.Records(t, r.k.Bootstrap(), r.topic+"-copy")[0]
 	require.Len(t, copied, 10)
 	require.EqualValues(t, 10, copied[0].Offset)
-	require.Eventually(t, func() bool { return r.k.TopicConfig(t, r.topic+"-copy", "cleanup.policy") == "compact" }, time.Minute, 50*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return r.k.TopicConfig(t, r.topic+"-copy", "cleanup.policy") == "compact" })
 }

@@ -5,7 +5,6 @@ import (
 	"io"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -13,7 +12,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/handler"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // logRecorder records log output and also writes it to the test log.
@@ -26,7 +26,7 @@ type logRecorder struct {
 
 func newLogRecorder(t *testing.T) *logRecorder {
 	t.Helper()
-	return &logRecorder{Writer: testWriter{t}}
+	return &logRecorder{Writer: t.Output()}
 }
 
 func (w *logRecorder) Write(b []byte) (int, error) {
@@ -51,23 +51,18 @@ func recompresses(topic, codec string) string {
 // forwarding them compressed. The worker must log one warning.
 func TestRecompressingTargetLogsOneWarning(t *testing.T) {
 	t.Parallel()
-	kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders", "plain"))
-	require.NoError(t, err)
-	t.Cleanup(kc.Close)
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(2, "orders", "plain"))
 	require.NoError(t, kc.CreateTopic("orders-copy", 2, map[string]string{"compression.type": "gzip"}))
-	cl, err := kgo.NewClient(kgo.SeedBrokers(kc.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	require.NoError(t, err)
-	t.Cleanup(cl.Close)
+	cl := kfaketest.NewClient(t, kc, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	all := append(parts("orders", 2), parts("plain", 2)...)
 	for _, p := range all {
 		produce(t, cl, &kgo.Record{Topic: p.Topic, Partition: p.Partition, Value: []byte("a")})
 	}
-	store, err := storetest.OpenDir(t.TempDir())
-	require.NoError(t, err)
+	store := openDir(t, t.TempDir())
 	log := newLogRecorder(t)
 	c, _, _ := startLogged(t, bootstraps{kc.ListenAddrs(), kc.ListenAddrs()}, store, log, func(*connector.Config, *handler.Config) {})
 	c.Add(all...)
-	require.Eventually(t, func() bool { return log.count(recompresses("orders-copy", "gzip")) == 1 }, 20*time.Second, 10*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return log.count(recompresses("orders-copy", "gzip")) == 1 })
 	awaitCopied(t, c, all...)
 	require.Equal(t, 1, log.count("recompresses"))
 }

@@ -8,11 +8,12 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // eventTypes returns the types of a partition's events, in order.
@@ -42,15 +43,15 @@ func TestRecreatedTopicIsNotCaughtUpUntilCopied(t *testing.T) {
 	}
 	k.CreateTopic(t, topic, 3, nil)
 	write("old")
-	store, err := storetest.OpenDir(t.TempDir())
-	require.NoError(t, err)
-	c, log, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, nil)
+	store := openDir(t, t.TempDir())
+	c, log, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, func(cfg *connector.Config) {
+		cfg.LoopInterval = time.Hour // the periodic check must not be needed
+	})
 	c.Add(parts(topic, 3)...)
 	caughtUp(t, c, topic)
 
 	k.RecreateTopic(t, topic, 3)
 	write("new")
-	started := time.Now()
 	for _, p := range parts(topic, 3) {
 		lag := stateOf(c, p).LagRecords
 		if !slices.Contains(eventTypes(log, p), events.TopicRecreated) { // on a slow machine, the new topic may already be detected
@@ -58,7 +59,6 @@ func TestRecreatedTopicIsNotCaughtUpUntilCopied(t *testing.T) {
 		}
 	}
 	caughtUp(t, c, topic)
-	require.Less(t, time.Since(started), 15*time.Second)
 	fresh := 0
 	for _, r := range read(t, k.Bootstrap(), topic+"-copy", 30) {
 		if string(r.Value) == "new" {
@@ -86,11 +86,10 @@ func TestTargetRecreatedWhileStoppedIsReported(t *testing.T) {
 	stop()
 
 	k.RecreateTopic(t, p.Topic+"-copy", 1)
-	store, err := storetest.OpenDir(state)
-	require.NoError(t, err)
+	store := openDir(t, state)
 	c, log, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, nil)
 	c.Add(p)
-	require.Eventually(t, func() bool { return slices.Contains(eventTypes(log, p), events.PartitionHalted) }, time.Minute, 20*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return slices.Contains(eventTypes(log, p), events.PartitionHalted) })
 	require.Equal(t, []events.Type{events.TargetChanged, events.PartitionHalted}, eventTypes(log, p))
-	require.Never(t, func() bool { return c.Retry(p) && len(eventTypes(log, p)) > 2 }, time.Second, 100*time.Millisecond, "the event was emitted again at a retry")
+	require.Never(t, func() bool { return c.Retry(p) && len(eventTypes(log, p)) > 2 }, 400*time.Millisecond, 50*time.Millisecond, "the event was emitted again at a retry")
 }

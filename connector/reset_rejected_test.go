@@ -4,13 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // The worker must write the event for a rejected reset to the store, because in cluster mode the controller lists only
@@ -21,7 +21,7 @@ func TestRejectedResetIsStoredAsAnEvent(t *testing.T) {
 	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
 	l.mirror(nil)
 	caughtUp(t, l.connector, "orders")
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	rejection := l.connector.Reset(ctx, route.Partition{Topic: "orders"}, connector.Reset{To: offsetSpec(t, "5")})
 	require.True(t, connector.ResetRejected(rejection), "%v", rejection)

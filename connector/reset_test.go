@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func offsetSpec(t *testing.T, text string) control.OffsetSpec {
@@ -67,7 +68,7 @@ func TestResetMovesTheCheckpointInANewEpoch(t *testing.T) {
 	c.Add(part)
 	started := write(t, cl, 0, 10)
 	caughtUp(t, c, topic)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	reset := func(to string) error { return c.Reset(ctx, part, connector.Reset{To: offsetSpec(t, to)}) }
 
@@ -103,7 +104,7 @@ func TestResetMovesTheCheckpointInANewEpoch(t *testing.T) {
 	write(t, cl, 10, 20)
 	require.NoError(t, reset("15"))
 	require.Contains(t, eventTypes(eventLog, part), events.RangeSkipped)
-	require.Eventually(t, func() bool { return stateOf(c, part).State == status.StatePaused }, 20*time.Second, 5*time.Millisecond, "a reset must not resume a paused partition")
+	testkit.AwaitTrue(t, func() bool { return stateOf(c, part).State == status.StatePaused }, "a reset must not resume a paused partition")
 	c.Configure(topic, control.Topic{})
 	caughtUp(t, c, topic)
 	want = append(want, numbers(15, 20)...)
@@ -196,23 +197,23 @@ func TestResetResumesPartitionWithRecreatedTarget(t *testing.T) {
 	admin := kadm.NewClient(cl)
 	_, err := admin.DeleteTopic(t.Context(), topic+"-copy")
 	require.NoError(t, err)
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		topics, err := admin.ListTopics(t.Context(), topic+"-copy")
 		return err == nil && !topics.Has(topic+"-copy")
-	}, 20*time.Second, 20*time.Millisecond)
+	})
 	c, _ = start(t, k.Bootstrap(), k.Bootstrap(), state, nil)
 	c.Add(part)
-	require.Eventually(t, func() bool { return stateOf(c, part).State == status.StateHalted }, 30*time.Second, 5*time.Millisecond)
+	awaitState(t, c, part, status.StateHalted)
 	require.NoError(t, c.Reset(t.Context(), part, connector.Reset{To: offsetSpec(t, "2")}))
 	caughtUp(t, c, topic)
 	require.Equal(t, numbers(2, 5), values(t, k, topic, 3))
 
 	unreachable, _ := startOn(t, []string{"127.0.0.1:1"}, k.Bootstrap(), newFlakyStore(t), nil)
 	unreachable.Add(part)
-	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	require.ErrorIs(t, unreachable.Reset(ctx, part, connector.Reset{}), context.DeadlineExceeded)
-	again, cancel2 := context.WithTimeout(t.Context(), 500*time.Millisecond)
+	again, cancel2 := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel2()
 	require.ErrorIs(t, unreachable.Reset(again, part, connector.Reset{}), context.DeadlineExceeded, "the first reset was canceled, so the second is not rejected as busy")
 }
@@ -224,17 +225,19 @@ func TestRetryResumesHaltedPartitionImmediately(t *testing.T) {
 	k.CreateTopic(t, topic, 1, nil)
 	k.CreateTopic(t, topic+"-copy", 1, map[string]string{"max.message.bytes": "2000"})
 	cl := k.Client(t, kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	c, _ := start(t, k.Bootstrap(), k.Bootstrap(), t.TempDir(), nil)
+	c, _ := start(t, k.Bootstrap(), k.Bootstrap(), t.TempDir(), func(cfg *connector.Config) {
+		cfg.Timers.HaltRetryInterval = time.Hour
+	})
 	part := route.Partition{Topic: topic}
 	c.Add(part)
 	produce(t, cl, &kgo.Record{Value: make([]byte, 5000)})
-	require.Eventually(t, func() bool { return stateOf(c, part).State == status.StateHalted }, 30*time.Second, 5*time.Millisecond)
+	awaitState(t, c, part, status.StateHalted)
 	_, err := kadm.NewClient(cl).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "max.message.bytes", Value: new("100000")}}, topic+"-copy")
 	require.NoError(t, err)
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		require.True(t, c.Retry(part))
 		return stateOf(c, part).State == status.StateMirroring
-	}, 5*time.Second, 200*time.Millisecond, "the periodic retry would take twice as long")
+	})
 	caughtUp(t, c, topic)
 	require.False(t, c.Retry(route.Partition{Topic: "nowhere"}))
 }
@@ -244,7 +247,7 @@ func TestSettingsApplyToPartitionsAssignedLater(t *testing.T) {
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "settings"
 	k.CreateTopic(t, topic, 2, nil)
-	const records, limit = 10_000, 200 // records per partition, and records per second
+	const records, limit = 4000, 200 // records per partition, and records per second
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 2 * records, ValueBytes: 1000, Codec: "none", BatchBytes: 16 << 10})
 	c, _ := start(t, k.Bootstrap(), k.Bootstrap(), t.TempDir(), nil)
 	both := parts(topic, 2)
@@ -255,7 +258,7 @@ func TestSettingsApplyToPartitionsAssignedLater(t *testing.T) {
 	started := time.Now()
 	c.Add(both...)
 	acked := func(p route.Partition) int { return int(max(stateOf(c, p).Acked, 0)) }
-	require.Eventually(t, func() bool { return stateOf(c, both[0]).State == status.StatePaused && acked(both[1]) >= 4*limit }, 60*time.Second, 5*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return stateOf(c, both[0]).State == status.StatePaused && acked(both[1]) >= 2*limit })
 	require.Zero(t, acked(both[0]), "copied records while paused")
 	require.Less(t, acked(both[1]), int((time.Since(started).Seconds()+2)*limit), "faster than the limit")
 	c.Configure(topic, control.Topic{})

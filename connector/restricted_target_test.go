@@ -6,7 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -22,26 +21,22 @@ import (
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // The target has no InitProducerId and no DescribeProducers. It must get no Fetch request, only gzip, and only small
 // requests.
 func TestRestrictedTargetNeedsAtLeastOnceDelivery(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("compresses several megabytes")
-	}
+	testkit.NotShort(t)
 	const partitions, limit = 8, 100_000
 	versions := kversion.Stable()
 	for _, key := range []kmsg.Key{kmsg.InitProducerID, kmsg.DescribeProducers} {
 		versions.SetMaxKeyVersion(key.Int16(), -1)
 	}
 	newCluster := func(id string, opts ...kfake.Opt) *kfake.Cluster {
-		k, err := kfake.NewCluster(append(opts, kfake.NumBrokers(1), kfake.ClusterID(id), kfake.SeedTopics(partitions, "t"))...)
-		require.NoError(t, err)
-		t.Cleanup(k.Close)
-		return k
+		return kfaketest.NewCluster(t, append(opts, kfake.ClusterID(id), kfake.SeedTopics(partitions, "t"))...)
 	}
 	a, b, dir := newCluster("a"), newCluster("b", kfake.MaxVersions(versions)), t.TempDir()
 	for _, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()} {
@@ -60,7 +55,7 @@ func TestRestrictedTargetNeedsAtLeastOnceDelivery(t *testing.T) {
 
 	c, _, stop := startSameName(t, a, b, dir, func(*connector.Config) {})
 	c.Add(parts("t", partitions)...)
-	require.Eventually(t, func() bool { return c.Shown()[0].State == status.StateHalted }, time.Minute, 10*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return c.Shown()[0].State == status.StateHalted })
 	require.Contains(t, c.Shown()[0].Reason, route.AtLeastOnceHint)
 	stop()
 
@@ -102,29 +97,27 @@ func (s *slowStore) Conditions() []status.Condition {
 
 func TestAtLeastOncePartitionThatWaitsForAThrottledCommitIsNotDegraded(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("waits for several lease terms")
-	}
-	a, b := fakeCluster(t, "a", "t"), fakeCluster(t, "b", "t")
-	dir, err := storetest.OpenDir(t.TempDir())
-	require.NoError(t, err)
-	store := &slowStore{Store: dir}
-	c, _, _ := startAs(t, a.ListenAddrs(), b.ListenAddrs(), store, func(cfg *connector.Config, hc *handler.Config) {
-		cfg.AtLeastOnce, hc.Rename = true, "{topic}"
-	})
-	appendRecord(t, a, "t")
-	c.Add(parts("t", 1)...)
-	awaitCopied(t, c, parts("t", 1)...)
-	store.delayed.Store(true)
-	defer store.delayed.Store(false)
-	require.Eventually(t, func() bool {
+	kfaketest.Simulate(t, func(t *kfaketest.T) {
+		a, b := fakeCluster(t, "a", "t"), fakeCluster(t, "b", "t")
+		dir := openDir(t, t.TempDir())
+		store := &slowStore{Store: dir}
+		c, _, _ := startAs(t, a.ListenAddrs(), b.ListenAddrs(), store, func(cfg *connector.Config, hc *handler.Config) {
+			cfg.AtLeastOnce, hc.Rename = true, "{topic}"
+		})
 		appendRecord(t, a, "t")
-		return status.Has(c.Partitions()[0].Conditions, status.StateUnavailable)
-	}, time.Minute, 100*time.Millisecond)
-	store.throttled.Store(true)
-	shown := c.Shown()[0]
-	require.Equal(t, status.StateMirroring, shown.State)
-	require.NotEmpty(t, shown.Throttled)
+		c.Add(parts("t", 1)...)
+		awaitCopied(t, c, parts("t", 1)...)
+		store.delayed.Store(true)
+		defer store.delayed.Store(false)
+		testkit.AwaitTrue(t, func() bool {
+			appendRecord(t, a, "t")
+			return status.Has(c.Partitions()[0].Conditions, status.StateUnavailable)
+		})
+		store.throttled.Store(true)
+		shown := c.Shown()[0]
+		require.Equal(t, status.StateMirroring, shown.State)
+		require.NotEmpty(t, shown.Throttled)
+	})
 }
 
 // targetRequests summarizes the requests to a target.

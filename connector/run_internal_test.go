@@ -19,16 +19,17 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
 	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // idle returns a connector that is not running and has no reachable brokers. It logs to out.
-func idle(t *testing.T, out io.Writer) *Connector {
+func idle(t testing.TB, out io.Writer) *Connector {
 	t.Helper()
 	return idleOn(t, newStore(t), out)
 }
 
-func newStore(t *testing.T) offsets.Store {
+func newStore(t testing.TB) offsets.Store {
 	t.Helper()
 	store, err := storetest.OpenDir(t.TempDir())
 	require.NoError(t, err)
@@ -36,24 +37,22 @@ func newStore(t *testing.T) offsets.Store {
 	return store
 }
 
-func idleOn(t *testing.T, store offsets.Store, out io.Writer) *Connector {
+func idleOn(t testing.TB, store offsets.Store, out io.Writer) *Connector {
 	t.Helper()
 	return idleAt(t, []string{"localhost:1"}, store, out)
 }
 
 // idleWithBroker is like idle but uses a fake broker as both clusters. The broker has an empty topic t.
-func idleWithBroker(t *testing.T) (*Connector, *kfake.Cluster) {
+func idleWithBroker(t testing.TB) (*Connector, *kfake.Cluster) {
 	t.Helper()
-	broker, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
-	require.NoError(t, err)
-	t.Cleanup(broker.Close)
+	broker := kfaketest.NewCluster(t, kfake.SeedTopics(1, "t"))
 	c := idleAt(t, broker.ListenAddrs(), newStore(t), io.Discard)
 	t.Cleanup(c.source.Close)
 	t.Cleanup(c.target.Close)
 	return c, broker
 }
 
-func idleAt(t *testing.T, bootstrap []string, store offsets.Store, out io.Writer) *Connector {
+func idleAt(t testing.TB, bootstrap []string, store offsets.Store, out io.Writer) *Connector {
 	t.Helper()
 	h, err := handler.New(handler.DefaultConfig(), "src", "dst")
 	require.NoError(t, err)
@@ -73,13 +72,13 @@ func idleAt(t *testing.T, bootstrap []string, store offsets.Store, out io.Writer
 }
 
 // assignOne stores a checkpoint for partition 0 of topic t and assigns the partition.
-func assignOne(t *testing.T, c *Connector, change func(*offsets.Checkpoint)) (*topicStart, *partition) {
+func assignOne(t testing.TB, c *Connector, change func(*offsets.Checkpoint)) (*topicStart, *partition) {
 	t.Helper()
 	return assignTopic(t, c, "t", change)
 }
 
 // assignTopic is like assignOne for the given topic.
-func assignTopic(t *testing.T, c *Connector, topic string, change func(*offsets.Checkpoint)) (*topicStart, *partition) {
+func assignTopic(t testing.TB, c *Connector, topic string, change func(*offsets.Checkpoint)) (*topicStart, *partition) {
 	t.Helper()
 	p := route.Partition{Topic: topic}
 	at := offsets.Checkpoint{Partition: p, SourceOffset: 5, TargetOffset: 5, Sequence: 5, ProducerID: 7, LeaderEpoch: -1, Opened: true, Writer: "w1"}

@@ -2,7 +2,6 @@ package connector_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
@@ -16,7 +15,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // The worker is never told that it has lost the partition, like a worker that was frozen during a failover.
@@ -25,11 +25,8 @@ func TestFencedWorkerWritesNothingAndResumesFromASeed(t *testing.T) {
 	kc, err := embedded.NewCluster(t.Context(), kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
 	require.NoError(t, err)
 	t.Cleanup(kc.Close)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(kc.ListenAddrs()...), kgo.DefaultProduceTopic("orders"))
-	require.NoError(t, err)
-	t.Cleanup(cl.Close)
-	store, err := storetest.OpenDir(t.TempDir())
-	require.NoError(t, err)
+	cl := kfaketest.NewClient(t, kc, kgo.DefaultProduceTopic("orders"))
+	store := openDir(t, t.TempDir())
 	p, target := route.Partition{Topic: "orders"}, route.Partition{Topic: "orders-copy"}
 	load := func() offsets.Checkpoint {
 		stored, err := store.Load(t.Context(), []route.Partition{p})
@@ -48,11 +45,11 @@ func TestFencedWorkerWritesNothingAndResumesFromASeed(t *testing.T) {
 	c.Add(p)
 	caughtUp(t, c, "orders")
 	var sealed offsets.Checkpoint
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		running := load()
 		sealed = running.Seal()
 		return store.Begin(t.Context(), &running, sealed) == nil
-	}, time.Minute, time.Millisecond)
+	})
 	require.Len(t, sealed.Owners.List(), 1)
 	client, err := wire.NewClient(cluster.Config{Name: "c", Bootstrap: kc.ListenAddrs()}, hclog.NewNullLogger())
 	require.NoError(t, err)
@@ -60,10 +57,10 @@ func TestFencedWorkerWritesNothingAndResumesFromASeed(t *testing.T) {
 	require.Empty(t, client.WriteMarkers(t.Context(), 0, []wire.Marker{{Partition: target, ProducerID: sealed.ProducerID, ProducerEpoch: wire.FenceEpoch}}))
 
 	produce(t, cl, kgo.StringRecord("stranded"))
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		s := c.Partitions()[0]
 		return s.LastError == offsets.ErrSealed.Error() && status.Has(s.Conditions, status.PartitionNotStarted)
-	}, time.Minute, 5*time.Millisecond)
+	})
 	require.EqualValues(t, 2, kc.PartitionInfo(target.Topic, 0).HighWatermark, "one record and the marker")
 	require.True(t, sealed.Equal(load()))
 

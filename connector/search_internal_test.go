@@ -9,35 +9,31 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
 )
 
 // Regression test: a search for the resume offset must stop when its partition goes offline. The search can read a
 // whole log, and a worker runs only a few searches at a time.
 func TestOfflineCancelsTheSearchesOfAPartition(t *testing.T) {
 	t.Parallel()
-	c, broker := idleWithBroker(t)
-	topic, part := assignOne(t, c, nil)
-	to, err := control.ParseOffsetSpec("target")
-	require.NoError(t, err)
-	part.resume.Reset.Store(&recovery.ResetRequest{Reset: Reset{To: to}, Result: make(chan error, 1)})
-	searching := make(chan struct{})
-	broker.ControlKey(kmsg.ListOffsets.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
-		close(searching)
-		return nil, nil, true // no response, so the search hangs until its request times out
-	})
-	require.NoError(t, c.startTopic(t.Context(), topic))
-	<-searching
-	require.Equal(t, starting, part.state)
+	kfaketest.Simulate(t, func(t *kfaketest.T) {
+		c, broker := idleWithBroker(t)
+		topic, part := assignOne(t, c, nil)
+		to, err := control.ParseOffsetSpec("target")
+		require.NoError(t, err)
+		part.resume.Reset.Store(&recovery.ResetRequest{Reset: Reset{To: to}, Result: make(chan error, 1)})
+		searching := make(chan struct{})
+		broker.ControlKey(kmsg.ListOffsets.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+			close(searching)
+			return nil, nil, true // no response, so the search hangs until its request times out
+		})
+		require.NoError(t, c.startTopic(t.Context(), topic))
+		<-searching
+		require.Equal(t, starting, part.state)
 
-	require.NoError(t, c.Offline(t.Context(), part.source))
-	ended := make(chan struct{})
-	go func() {
+		require.NoError(t, c.Offline(t.Context(), part.source))
+		started := time.Now()
 		c.recovery.Wait()
-		close(ended)
-	}()
-	select {
-	case <-ended:
-	case <-time.After(requestTimeout / 2):
-		require.Fail(t, "the search is still running")
-	}
+		require.Less(t, time.Since(started), requestTimeout/2, "the search has waited for its request timeout")
+	})
 }

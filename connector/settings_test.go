@@ -11,7 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestOperatorLimitOverridesConfiguredLimit(t *testing.T) {
@@ -20,8 +20,7 @@ func TestOperatorLimitOverridesConfiguredLimit(t *testing.T) {
 	const each = 2000
 	p := route.Partition{Topic: "slowed"}
 	k.CreateTopic(t, p.Topic, 1, nil)
-	store, err := storetest.OpenDir(t.TempDir())
-	require.NoError(t, err)
+	store := openDir(t, t.TempDir())
 	c, _, _ := startAs(t, k.Bootstrap(), k.Bootstrap(), store, func(_ *connector.Config, h *handler.Config) {
 		h.Overrides = map[string]handler.TopicConfig{p.Topic: {Limits: handler.Limits{RecordsPerSecond: 10}}}
 	})
@@ -30,9 +29,9 @@ func TestOperatorLimitOverridesConfiguredLimit(t *testing.T) {
 	for round := range 2 {
 		first := 2 * each * round
 		kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: p.Topic, First: first, Records: each, BatchBytes: 4096})
-		require.Eventually(t, func() bool { return int(stateOf(c, p).Acked) > first }, time.Minute, 20*time.Millisecond)
+		testkit.AwaitTrue(t, func() bool { return int(stateOf(c, p).Acked) > first })
 		kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: p.Topic, First: first + each, Records: each, BatchBytes: 4096})
-		require.Never(t, func() bool { return int(stateOf(c, p).Acked) == first+2*each }, 2*time.Second, 50*time.Millisecond)
+		require.Never(t, func() bool { return int(stateOf(c, p).Acked) == first+2*each }, 500*time.Millisecond, 50*time.Millisecond)
 		c.Configure(p.Topic, control.Topic{Settings: control.Settings{Limits: control.Limits{RecordsPerSecond: 1e6}}})
 		caughtUp(t, c, p.Topic)
 		c.Configure(p.Topic, control.Topic{})

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -17,7 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // orderedStore records the order in which events and offsets are stored.
@@ -99,15 +98,14 @@ func TestSkippedRangeEventIsStoredBeforeTheCheckpoint(t *testing.T) {
 	deleted, err := kadm.NewClient(cl).DeleteRecords(t.Context(), ends)
 	require.NoError(t, err)
 	require.NoError(t, deleted.Error())
-	store, err := storetest.OpenDir(state)
-	require.NoError(t, err)
+	store := openDir(t, state)
 	ordered := &orderedStore{Store: store}
 	c, stop = startOn(t, k.Bootstrap(), k.Bootstrap(), ordered, nil)
 	c.Add(part)
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		saved := ordered.recorded()
 		return len(saved) > 0 && saved[len(saved)-1] == "offset 5"
-	}, 20*time.Second, 5*time.Millisecond)
+	})
 	stop()
 	require.Equal(t, []string{"offset 2", "source_truncated", "range_skipped", "gap", "offset 2", "offset 5"}, ordered.recorded())
 }

@@ -1,6 +1,7 @@
 package connector_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -24,12 +25,13 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // outage is a fixture with two clusters and a route with a spill directory. The target can be made unavailable.
 type outage struct {
-	t              *testing.T
+	t              testing.TB
 	source, target *kfake.Cluster
 	cl             *kgo.Client
 	targetDown     atomic.Bool
@@ -40,15 +42,12 @@ type outage struct {
 
 const outageRecord = 10 << 10
 
-func newOutage(t *testing.T, opts ...kfake.Opt) *outage {
+func newOutage(t testing.TB, opts ...kfake.Opt) *outage {
 	t.Helper()
 	o := &outage{t: t, state: t.TempDir(), dir: filepath.Join(t.TempDir(), "spill")}
-	for name, at := range map[string]**kfake.Cluster{"source": &o.source, "target": &o.target} {
-		kc, err := kfake.NewCluster(append([]kfake.Opt{kfake.NumBrokers(1), kfake.ClusterID(name), kfake.SeedTopics(1, "orders")}, opts...)...)
-		require.NoError(t, err)
-		t.Cleanup(kc.Close)
-		*at = kc
-	}
+	opts = append(opts, kfake.SeedTopics(1, "orders"))
+	o.source = kfaketest.NewCluster(t, append(opts, kfake.ClusterID("source"))...)
+	o.target = kfaketest.NewCluster(t, append(opts, kfake.ClusterID("target"))...)
 	o.target.Control(func(r kmsg.Request) (kmsg.Response, error, bool) {
 		o.target.KeepControl()
 		if o.targetDown.Load() || o.failProduce.Load() && r.Key() == kmsg.Produce.Int16() {
@@ -56,11 +55,8 @@ func newOutage(t *testing.T, opts ...kfake.Opt) *outage {
 		}
 		return nil, nil, false
 	})
-	var err error
-	o.cl, err = kgo.NewClient(kgo.SeedBrokers(o.source.ListenAddrs()...), kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchMaxBytes(1<<17),
+	o.cl = kfaketest.NewClient(t, o.source, kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchMaxBytes(1<<17),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	require.NoError(t, err)
-	t.Cleanup(o.cl.Close)
 	return o
 }
 
@@ -89,11 +85,8 @@ func (o *outage) produce(n int) {
 	o.t.Helper()
 	var rs []*kgo.Record
 	for range n {
-		v := make([]byte, outageRecord)
+		v := bytes.Repeat([]byte{byte(o.produced)}, outageRecord)
 		copy(v, fmt.Sprintf("%08d", o.produced))
-		for i := 8; i < len(v); i++ {
-			v[i] = byte(i * o.produced >> 3)
-		}
 		rs = append(rs, &kgo.Record{Value: v})
 		o.produced++
 	}
@@ -101,21 +94,21 @@ func (o *outage) produce(n int) {
 }
 
 // spilled returns the number of bytes in the spill directory.
-func (o *outage) spilled() (bytes int64) {
+func (o *outage) spilled() (size int64) {
 	_ = filepath.WalkDir(o.dir, func(_ string, e fs.DirEntry, err error) error {
 		if err == nil && !e.IsDir() {
 			if info, err := e.Info(); err == nil {
-				bytes += info.Size()
+				size += info.Size()
 			}
 		}
 		return nil
 	})
-	return bytes
+	return size
 }
 
 func (o *outage) awaitSpilled(records int) {
 	o.t.Helper()
-	require.Eventually(o.t, func() bool { return o.spilled() > int64(records)*outageRecord }, 60*time.Second, 20*time.Millisecond, "not on disk")
+	testkit.AwaitTrue(o.t, func() bool { return o.spilled() > int64(records)*outageRecord }, "not on disk")
 }
 
 // expire deletes all records of the source partition.
@@ -135,24 +128,23 @@ func (o *outage) expire() {
 // requireExactCopy checks that the target has every record exactly once, in order.
 func (o *outage) requireExactCopy() {
 	o.t.Helper()
-	require.Eventually(o.t, func() bool {
+	testkit.AwaitTrue(o.t, func() bool {
 		info := o.target.PartitionInfo("orders-copy", 0)
 		return info != nil && info.HighWatermark >= int64(o.produced)
-	}, 60*time.Second, 20*time.Millisecond, "the target does not have all records")
+	}, "the target does not have all records")
 	require.Equal(o.t, int64(o.produced), o.target.PartitionInfo("orders-copy", 0).HighWatermark)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(o.target.ListenAddrs()...), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{
+	cl := kfaketest.NewClient(o.t, o.target, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{
 		"orders-copy": {0: kgo.NewOffset().At(0)},
 	}))
-	require.NoError(o.t, err)
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(o.t.Context(), 60*time.Second)
+	ctx, cancel := context.WithTimeout(o.t.Context(), testkit.Timeout)
 	defer cancel()
 	for n := 0; n < o.produced; {
 		fetches := cl.PollFetches(ctx)
 		require.NoError(o.t, ctx.Err())
 		fetches.EachRecord(func(r *kgo.Record) {
 			require.Equal(o.t, fmt.Sprintf("%08d", n), string(r.Value[:8]))
-			require.Equal(o.t, byte((outageRecord-1)*n>>3), r.Value[outageRecord-1])
+			require.Equal(o.t, byte(n), r.Value[outageRecord-1])
 			n++
 		})
 	}
@@ -173,7 +165,7 @@ func TestSpillSurvivesSourceRetention(t *testing.T) {
 	o.requireExactCopy()
 	o.produce(50)
 	o.requireExactCopy()
-	require.Eventually(t, func() bool { return o.spilled() == 0 }, 20*time.Second, 20*time.Millisecond, "the spill was not deleted after the commit")
+	testkit.AwaitTrue(t, func() bool { return o.spilled() == 0 }, "the spill was not deleted after the commit")
 	stop()
 	entries, err := os.ReadDir(o.dir)
 	require.NoError(t, err)
@@ -184,6 +176,7 @@ func TestSpillSurvivesSourceRetention(t *testing.T) {
 
 // Regression test: a worker that is restarted during a target outage must keep fetching records to disk.
 func TestSpillSurvivesSourceRetentionAndRestart(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	o := leftOnDisk(t, nil)
 	o.expire()
@@ -221,27 +214,30 @@ func TestSpillSurvivesSourceRetentionAndKill(t *testing.T) {
 // Regression test: a worker that starts during a target outage must obey rate limits and pauses.
 func TestSpillWithoutLaneObeysLimitsAndPauses(t *testing.T) {
 	t.Parallel()
-	o := newOutage(t)
-	o.produce(50)
-	_, stop := o.start(nil)
-	o.requireExactCopy()
-	stop()
-	o.targetDown.Store(true)
-	o.produce(1500)
-	const perSecond = 4 << 20
-	started := time.Now()
-	c, stop := o.start(func(cfg *connector.Config) { cfg.Limits.BytesPerSecond = perSecond })
-	o.awaitSpilled(1500)
-	const atOnce = 4 << 20 // the largest fetch response
-	require.Greater(t, time.Since(started).Seconds(), float64(1500*outageRecord-2*atOnce)/perSecond)
-	c.Configure("orders", control.Topic{Settings: control.Settings{Paused: true}})
-	o.produce(100)
-	require.Never(t, func() bool { return o.spilled() > 1600*outageRecord }, 1500*time.Millisecond, 100*time.Millisecond, "fetched records while paused")
-	c.Configure("orders", control.Topic{})
-	o.awaitSpilled(1600)
-	o.targetDown.Store(false)
-	o.requireExactCopy()
-	stop()
+	kfaketest.Simulate(t, func(t *kfaketest.T) {
+		o := newOutage(t)
+		o.produce(50)
+		_, stop := o.start(nil)
+		o.requireExactCopy()
+		stop()
+		o.targetDown.Store(true)
+		o.produce(1500)
+		const perSecond = 4 << 20
+		started := time.Now()
+		c, stop := o.start(func(cfg *connector.Config) { cfg.Limits.BytesPerSecond = perSecond })
+		o.awaitSpilled(1500)
+		const atOnce = 4 << 20 // the largest fetch response
+		require.Greater(t, time.Since(started).Seconds(), float64(1500*outageRecord-2*atOnce)/perSecond)
+		c.Configure("orders", control.Topic{Settings: control.Settings{Paused: true}})
+		o.produce(100)
+		time.Sleep(5 * time.Second)
+		require.LessOrEqual(t, o.spilled(), int64(1600*outageRecord), "fetched records while paused")
+		c.Configure("orders", control.Topic{})
+		o.awaitSpilled(1600)
+		o.targetDown.Store(false)
+		o.requireExactCopy()
+		stop()
+	})
 }
 
 // recreateSource deletes and recreates the source topic. The record values continue from the previous number.
@@ -278,23 +274,21 @@ func TestRecreatedTopicIsCopiedWithDiskOnlySpill(t *testing.T) {
 func (o *outage) restoreTargetWithoutTopic() {
 	o.t.Helper()
 	o.targetDown.Store(false)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(o.target.ListenAddrs()...))
-	require.NoError(o.t, err)
-	defer cl.Close()
-	_, err = kadm.NewClient(cl).DeleteTopic(o.t.Context(), "orders-copy")
+	cl := kfaketest.NewClient(o.t, o.target)
+	_, err := kadm.NewClient(cl).DeleteTopic(o.t.Context(), "orders-copy")
 	require.NoError(o.t, err)
 }
 
 func (o *outage) awaitCopied(records int64) {
 	o.t.Helper()
-	require.Eventually(o.t, func() bool {
+	testkit.AwaitTrue(o.t, func() bool {
 		info := o.target.PartitionInfo("orders-copy", 0)
 		return info != nil && info.HighWatermark == records
-	}, 30*time.Second, 20*time.Millisecond, "the target does not have all records")
+	}, "the target does not have all records")
 }
 
 // copyAgain resets the partition to the end of its target partition.
-func copyAgain(t *testing.T, c *connector.Connector) {
+func copyAgain(t testing.TB, c *connector.Connector) {
 	t.Helper()
 	to, err := control.ParseOffsetSpec(control.Target)
 	require.NoError(t, err)
@@ -332,8 +326,7 @@ func TestRecreatedTargetDoesNotHideSourceGap(t *testing.T) {
 	o.expire()
 	o.produce(10)
 	o.restoreTargetWithoutTopic()
-	store, err := storetest.OpenDir(o.state)
-	require.NoError(t, err)
+	store := openDir(t, o.state)
 	c, log, stop := startWith(t, o.source.ListenAddrs(), o.target.ListenAddrs(), store, nil)
 	c.Add(parts("orders", 1)...)
 	copyAgain(t, c)
@@ -345,18 +338,20 @@ func TestRecreatedTargetDoesNotHideSourceGap(t *testing.T) {
 // Regression test: the spilled size must be reported even before the spill files are opened. The controller uses that
 // size to avoid moving a partition that has data on disk.
 func TestFilesThatAreNotOpenYetCountAsSpilled(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	o := leftOnDisk(t, nil)
 	c, stop := o.start(func(cfg *connector.Config) { cfg.Spill.Limits.OverflowTimeout = time.Hour })
 	defer stop()
-	require.Eventually(t, func() bool { return c.Shown()[0].SpilledBytes > 700*outageRecord }, 20*time.Second, 20*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return c.Shown()[0].SpilledBytes > 700*outageRecord })
 	o.targetDown.Store(false)
 	o.requireExactCopy()
-	require.Eventually(t, func() bool { return c.Shown()[0].SpilledBytes == 0 }, time.Minute, 20*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return c.Shown()[0].SpilledBytes == 0 })
 }
 
 // Spill files that were written with read_uncommitted may contain aborted records, which cannot be identified on disk.
 func TestSpillOfAnotherIsolationIsNotSent(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	o := leftOnDisk(t, func(cfg *connector.Config) { cfg.Isolation = connector.ReadUncommitted })
 	o.targetDown.Store(false)
@@ -367,14 +362,14 @@ func TestSpillOfAnotherIsolationIsNotSent(t *testing.T) {
 }
 
 // leftOnDisk returns an outage in which a worker has spilled 700 records and stopped.
-func leftOnDisk(t *testing.T, change func(*connector.Config), opts ...kfake.Opt) *outage {
+func leftOnDisk(t testing.TB, change func(*connector.Config), opts ...kfake.Opt) *outage {
 	t.Helper()
 	o := newOutage(t, opts...)
 	o.produce(50)
 	c, stop := o.start(change)
 	defer stop()
 	o.requireExactCopy()
-	require.Eventually(t, func() bool { return c.Shown()[0].Acked == 50 }, time.Minute, 20*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return c.Shown()[0].Acked == 50 })
 	o.targetDown.Store(true)
 	o.produce(700)
 	o.awaitSpilled(700)
@@ -385,6 +380,7 @@ func leftOnDisk(t *testing.T, change func(*connector.Config), opts ...kfake.Opt)
 // partition. No batch is acknowledged during that phase, so waiting for an acknowledgement would stall the partition
 // forever.
 func TestSourceChangeIsDetectedWhileTargetIsAheadOfSpill(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	for name, capacity := range map[string]int{"memory and disk": 100, "disk only": 0} {
 		t.Run(name, func(t *testing.T) {
@@ -402,7 +398,7 @@ func TestSourceChangeIsDetectedWhileTargetIsAheadOfSpill(t *testing.T) {
 			o.state, o.dir = state, dir
 			unread := o.source.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "orders", Err: kerr.NotLeaderForPartition, Count: -1})
 			c, stop = o.start(func(cfg *connector.Config) { cfg.Spill.Limits.MemoryCapacity = capacity })
-			require.Eventually(t, func() bool { return c.Shown()[0].Position == 750 }, time.Minute, 20*time.Millisecond)
+			testkit.AwaitTrue(t, func() bool { return c.Shown()[0].Position == 750 })
 			o.recreateSource()
 			unread.Remove()
 			o.produce(20)
@@ -414,25 +410,27 @@ func TestSourceChangeIsDetectedWhileTargetIsAheadOfSpill(t *testing.T) {
 
 func (o *outage) awaitState(c *connector.Connector, state status.State) {
 	o.t.Helper()
-	require.Eventually(o.t, func() bool { return c.Shown()[0].State == state }, time.Minute, 20*time.Millisecond, "not %s", state)
+	testkit.AwaitTrue(o.t, func() bool { return c.Shown()[0].State == state }, "not %s", state)
 }
 
 // Regression test: a fetch session reports unchanged log offsets only once (KIP-227). An idle partition must start even
 // if that report arrived earlier, while the worker was only spilling to disk.
 func TestIdlePartitionStartsAfterSpillingWithoutLane(t *testing.T) {
 	t.Parallel()
-	o := newOutage(t)
-	o.produce(50)
-	c, stop := o.start(nil)
-	caughtUp(t, c, "orders")
-	stop()
-	o.targetDown.Store(true)
-	cold := o.coldFetches()
-	c, stop = o.start(nil)
-	defer stop()
-	require.Eventually(t, func() bool { return cold.Load() > 1 }, time.Minute, 20*time.Millisecond)
-	o.targetDown.Store(false)
-	o.awaitState(c, status.StateMirroring)
+	kfaketest.Simulate(t, func(t *kfaketest.T) {
+		o := newOutage(t)
+		o.produce(50)
+		c, stop := o.start(nil)
+		caughtUp(t, c, "orders")
+		stop()
+		o.targetDown.Store(true)
+		cold := o.coldFetches()
+		c, stop = o.start(nil)
+		defer stop()
+		testkit.AwaitTrue(t, func() bool { return cold.Load() > 1 })
+		o.targetDown.Store(false)
+		o.awaitState(c, status.StateMirroring)
+	})
 }
 
 // coldFetches counts the source's long polls from now on.
@@ -491,13 +489,14 @@ func TestHaltEndsAfterPauseWithDiskOnlySpill(t *testing.T) {
 }
 
 func TestResetDoesNotSendTheSpillOfARecreatedTopicWithoutID(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	o := leftOnDisk(t, nil, kfake.MaxVersions(kversion.V2_7_0()))
 	o.recreateSource()
 	o.produce(100)
 	c, stop := o.start(nil)
 	defer stop()
-	require.Eventually(t, func() bool { return c.Shown()[0].Position == 750 }, time.Minute, 20*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return c.Shown()[0].Position == 750 })
 	to, err := control.ParseOffsetSpec("60")
 	require.NoError(t, err)
 	results := make(chan error, 2)
@@ -507,7 +506,7 @@ func TestResetDoesNotSendTheSpillOfARecreatedTopicWithoutID(t *testing.T) {
 	require.ErrorIs(t, <-results, connector.ErrBusy)
 	o.targetDown.Store(false)
 	require.NoError(t, <-results)
-	require.Eventually(t, func() bool { return c.Shown()[0].Acked >= 100 }, 30*time.Second, 20*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return c.Shown()[0].Acked >= 100 })
 	copied := read(t, o.target.ListenAddrs(), "orders-copy", 90)
 	require.Equal(t, "00000810", string(copied[50].Value[:8]), "the record at offset 60 of the new topic")
 	o.produce(1)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // saveStore calls save in place of Save, once it is set.
@@ -54,13 +55,15 @@ func withLanes(t *testing.T, lanes int) (*Connector, *saveStore) {
 // time out one after another.
 func TestShutdownIsBoundedForAllLanesTogether(t *testing.T) {
 	t.Parallel()
-	c, store := withLanes(t, 8)
-	save := blockUntilDone
-	store.save.Store(&save)
-	c.cfg.ShutdownTimeout = 100 * time.Millisecond
-	started := time.Now()
-	require.NoError(t, c.drainAll(t.Context()))
-	require.Less(t, time.Since(started), 2*finalCommitTimeout)
+	synctest.Test(t, func(t *testing.T) {
+		c, store := withLanes(t, 8)
+		save := blockUntilDone
+		store.save.Store(&save)
+		c.cfg.ShutdownTimeout = 100 * time.Millisecond
+		started := time.Now()
+		require.NoError(t, c.drainAll(t.Context()))
+		require.Less(t, time.Since(started), 2*finalCommitTimeout)
+	})
 }
 
 // Regression test: the final commit got a new timeout after the worker had left the cluster.
@@ -99,7 +102,7 @@ func TestOfflineDuringShutdownDoesNotDrainTwice(t *testing.T) {
 	c.drains.Wait()
 	require.Same(t, before, c.parts[p], "drained twice")
 
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	require.NoError(t, c.Offline(ctx, p))
 	require.Same(t, before, c.parts[p], "drained again after the shutdown")

@@ -14,15 +14,15 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // startMonitoring runs a connector that checks its target frequently, and waits until a topic is copied.
 func startMonitoring(t *testing.T, k *kafkatest.Cluster, topic string, create bool) (*connector.Connector, *events.Log) {
 	t.Helper()
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 100})
-	store, err := storetest.OpenDir(t.TempDir())
-	require.NoError(t, err)
+	store := openDir(t, t.TempDir())
 	c, log, _ := startAs(t, k.Bootstrap(), k.Bootstrap(), store, func(cfg *connector.Config, h *handler.Config) {
 		cfg.LoopInterval, cfg.CreateTopics, h.PartitionMismatch = 300*time.Millisecond, create, handler.Modulo
 		cfg.AddPartitions = create
@@ -36,7 +36,7 @@ func startMonitoring(t *testing.T, k *kafkatest.Cluster, topic string, create bo
 func awaitChanges(t *testing.T, log *events.Log, want ...string) {
 	t.Helper()
 	var got []string
-	log.Await(t.Context(), 30*time.Second, events.TargetChanged, func() bool {
+	log.Await(t.Context(), testkit.Timeout, events.TargetChanged, func() bool {
 		got = nil
 		for _, e := range log.Since(0) {
 			if e.Type == events.TargetChanged && e.Severity == events.Warning && e.Partition == nil {
@@ -71,17 +71,15 @@ func TestTargetConfigsChangedWhileRunningAreNoticed(t *testing.T) {
 		awaitChanges(t, log, want...)
 	}
 	written := int64(100)
-	for deadline := time.Now().Add(30 * time.Second); ; { // the drain is asynchronous, so the old lane may copy one more record
+	testkit.AwaitTrue(t, func() bool { // the drain is asynchronous, so the old lane may copy one more record
 		produce(t, cl, &kgo.Record{Topic: topic, Key: []byte("k"), Value: []byte("v"), Timestamp: time.Now().Add(-time.Hour)})
 		written++
-		kafkatest.AwaitRecords(t, k.Bootstrap(), topic+"-copy", written, time.Minute)
+		kafkatest.AwaitRecords(t, k.Bootstrap(), topic+"-copy", written, testkit.Timeout)
 		source, copied := kafkatest.Records(t, k.Bootstrap(), topic)[0], kafkatest.Records(t, k.Bootstrap(), topic+"-copy")[0]
 		require.Len(t, copied, len(source))
-		if last := len(source) - 1; copied[last].Timestamp.Equal(source[last].Timestamp) {
-			break
-		}
-		require.True(t, time.Now().Before(deadline), "the copy does not have the source's timestamp")
-	}
+		last := len(source) - 1
+		return copied[last].Timestamp.Equal(source[last].Timestamp)
+	}, "the copy does not have the source's timestamp")
 	caughtUp(t, c, topic)
 	awaitChanges(t, log, want...)
 }
@@ -100,7 +98,7 @@ func TestTargetGrownWhileRunningIsNoticed(t *testing.T) {
 	require.NoError(t, err)
 	awaitChanges(t, log, "topic widened-copy: 2 partitions instead of 1")
 	second := parts(topic, 2)[1]
-	require.Eventually(t, func() bool { return slices.Contains(eventTypes(log, second), events.TargetChanged) }, time.Minute, 20*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return slices.Contains(eventTypes(log, second), events.TargetChanged) })
 	produce(t, cl, &kgo.Record{Topic: topic, Partition: 1, Value: []byte("v")})
 	caughtUp(t, c, topic)
 	copied := kafkatest.Records(t, k.Bootstrap(), topic+"-copy")
@@ -133,17 +131,15 @@ func (o *outage) awaitTargetCheck(log *events.Log) {
 	for _, limit := range []string{"2000000", "3000000"} {
 		_, err := o.targetAdmin().AlterTopicConfigs(o.t.Context(), []kadm.AlterConfig{{Name: "max.message.bytes", Value: &limit}}, "orders-copy")
 		require.NoError(o.t, err)
-		require.Eventually(o.t, func() bool {
+		testkit.AwaitTrue(o.t, func() bool {
 			return slices.ContainsFunc(log.Since(0), func(e events.Event) bool { return strings.Contains(e.Reason, "is "+limit) })
-		}, time.Minute, 20*time.Millisecond)
+		})
 	}
 }
 
 func (o *outage) targetAdmin() *kadm.Client {
 	o.t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(o.target.ListenAddrs()...))
-	require.NoError(o.t, err)
-	o.t.Cleanup(cl.Close)
+	cl := kfaketest.NewClient(o.t, o.target)
 	return kadm.NewClient(cl)
 }
 
@@ -152,8 +148,7 @@ func (o *outage) startMonitoring() *events.Log {
 	o.t.Helper()
 	_, err := o.targetAdmin().CreateTopic(o.t.Context(), 1, 1, nil, "orders-copy")
 	require.NoError(o.t, err)
-	store, err := storetest.OpenDir(o.state)
-	require.NoError(o.t, err)
+	store := openDir(o.t, o.state)
 	c, log, _ := startAs(o.t, o.source.ListenAddrs(), o.target.ListenAddrs(), store, func(cfg *connector.Config, _ *handler.Config) {
 		o.spills(cfg)
 		cfg.LoopInterval, cfg.CreateTopics = 300*time.Millisecond, false
@@ -177,6 +172,7 @@ func TestTargetChangeDoesNotHaltSourceWithMorePartitions(t *testing.T) {
 }
 
 func TestTargetChangeKeepsSpillOfRecreatedSource(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	o := newOutage(t)
 	log := o.startMonitoring()

@@ -16,39 +16,33 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // configFixture is a source and a target cluster in memory, and a connector that compares their configs often.
 type configFixture struct {
-	t              *testing.T
+	t              testing.TB
 	source, target *kfake.Cluster
 	store          offsets.EventReader
 	connector      *connector.Connector
 	events         *events.Log
 }
 
-func newConfigFixture(t *testing.T) *configFixture {
+func newConfigFixture(t testing.TB) *configFixture {
 	t.Helper()
-	l := &configFixture{t: t}
-	for _, c := range []**kfake.Cluster{&l.source, &l.target} {
-		var err error
-		*c, err = kfake.NewCluster(kfake.NumBrokers(1))
-		require.NoError(t, err)
-		t.Cleanup((*c).Close)
-	}
-	return l
+	return &configFixture{t: t, source: kfaketest.NewCluster(t), target: kfaketest.NewCluster(t)}
 }
 
 // mirror starts the connector with partition 0 of the topic "orders".
 func (l *configFixture) mirror(change func(*connector.Config, *handler.Config)) {
 	l.t.Helper()
-	store, err := storetest.OpenDir(l.t.TempDir())
-	require.NoError(l.t, err)
+	store := openDir(l.t, l.t.TempDir())
 	l.store = store
 	l.connector, l.events, _ = startAs(l.t, l.source.ListenAddrs(), l.target.ListenAddrs(), store,
 		func(cfg *connector.Config, h *handler.Config) {
@@ -62,9 +56,7 @@ func (l *configFixture) mirror(change func(*connector.Config, *handler.Config)) 
 
 func (l *configFixture) admin(c *kfake.Cluster) *kadm.Client {
 	l.t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
-	require.NoError(l.t, err)
-	l.t.Cleanup(cl.Close)
+	cl := kfaketest.NewClient(l.t, c)
 	return kadm.NewClient(cl)
 }
 
@@ -77,7 +69,7 @@ func (l *configFixture) alter(c *kfake.Cluster, topic, key, value string) {
 // requireCreated waits for a target topic and checks some of its configs.
 func (l *configFixture) requireCreated(topic string, want map[string]string) {
 	l.t.Helper()
-	require.Eventually(l.t, func() bool { return l.target.TopicInfo(topic) != nil }, 20*time.Second, 5*time.Millisecond)
+	testkit.AwaitTrue(l.t, func() bool { return l.target.TopicInfo(topic) != nil })
 	described, err := l.admin(l.target).DescribeTopicConfigs(l.t.Context(), topic)
 	require.NoError(l.t, err)
 	got := map[string]string{}
@@ -92,7 +84,7 @@ func (l *configFixture) requireCreated(topic string, want map[string]string) {
 // awaitEvents waits until there are at least n events of a type, and returns all of them.
 func (l *configFixture) awaitEvents(kind events.Type, n int) (found []events.Event) {
 	l.t.Helper()
-	require.True(l.t, l.events.Await(l.t.Context(), 20*time.Second, kind, func() bool {
+	require.True(l.t, l.events.Await(l.t.Context(), testkit.Timeout, kind, func() bool {
 		found = nil
 		for _, e := range l.events.Since(0) {
 			if e.Type == kind {
@@ -208,10 +200,10 @@ func TestConfigConflictIsReportedOncePerChangeOnEitherSide(t *testing.T) {
 		require.Contains(t, found[i].Reason, want)
 	}
 	// The events must be in the store, because the controller lists only stored events.
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		stored, err := l.store.Events(t.Context())
 		return err == nil && len(stored) == 3
-	}, 20*time.Second, 5*time.Millisecond)
+	})
 }
 
 func (l *configFixture) risk() string {
@@ -226,14 +218,14 @@ func TestPartitionIsAtRiskWhileTheTargetDeletesEarlier(t *testing.T) {
 	require.NoError(t, l.target.CreateTopic("orders-copy", 1, map[string]string{"max.message.bytes": "1000"}))
 	l.mirror(nil)
 	var shown status.Partition
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		shown = l.connector.Shown()[0]
 		return shown.State != status.StateStarting
-	}, 20*time.Second, time.Millisecond)
+	})
 	require.Equal(t, status.StateDegraded, shown.State, "the partition must never appear healthy")
 	require.Contains(t, l.risk(), "cleanup.policy")
 	l.alter(l.target, "orders-copy", "cleanup.policy", "compact")
-	require.Eventually(t, func() bool { return l.risk() == "" }, 20*time.Second, 5*time.Millisecond,
+	testkit.AwaitTrue(t, func() bool { return l.risk() == "" },
 		"a lower max.message.bytes is a conflict, but it deletes nothing")
 }
 
@@ -248,9 +240,9 @@ func TestPartitionIsAtRiskUntilTheConfigsHaveBeenCompared(t *testing.T) {
 		return r.ResponseKind(), nil, !recovered.Load()
 	})
 	l.mirror(func(cfg *connector.Config, _ *handler.Config) { cfg.LoopInterval = time.Hour })
-	require.Eventually(t, func() bool { return l.risk() != "" }, 20*time.Second, 5*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return l.risk() != "" })
 	recovered.Store(true)
-	require.Eventually(t, func() bool { return l.risk() == "" }, 20*time.Second, 5*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return l.risk() == "" })
 }
 
 func TestOnlyTheOwnerOfPartitionZeroReportsAConflict(t *testing.T) {
@@ -261,7 +253,7 @@ func TestOnlyTheOwnerOfPartitionZeroReportsAConflict(t *testing.T) {
 	require.NoError(t, l.target.CreateTopic("stock-copy", 2, map[string]string{"retention.ms": "1000"}))
 	l.mirror(nil)
 	l.connector.Add(parts("stock", 2)[1])
-	require.Eventually(t, func() bool { return l.connector.Shown()[1].State == status.StateDegraded }, 20*time.Second, 5*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return l.connector.Shown()[1].State == status.StateDegraded })
 	require.Empty(t, l.awaitEvents(events.ConfigConflict, 0))
 	l.connector.Add(parts("stock", 2)[0])
 	require.Len(t, l.awaitEvents(events.ConfigConflict, 1), 1)
@@ -272,9 +264,7 @@ func TestDeadLetterTopicIsCreatedWithoutRetention(t *testing.T) {
 	l := newConfigFixture(t)
 	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
 	require.NoError(t, l.target.CreateTopic("orders-copy", 1, map[string]string{"max.message.bytes": "500"}))
-	cl, err := kgo.NewClient(kgo.SeedBrokers(l.source.ListenAddrs()...), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	require.NoError(t, err)
-	t.Cleanup(cl.Close)
+	cl := kfaketest.NewClient(t, l.source, kgo.ProducerBatchCompression(kgo.NoCompression()))
 	produce(t, cl, &kgo.Record{Topic: "orders", Value: make([]byte, 5000)})
 	l.mirror(func(cfg *connector.Config, _ *handler.Config) {
 		cfg.DeadLetter, cfg.On = "dead", mirror.PoliciesOf(map[string]string{"oversized": "dead-letter"})
@@ -284,20 +274,24 @@ func TestDeadLetterTopicIsCreatedWithoutRetention(t *testing.T) {
 
 func TestSlowDescribeConfigsDoesNotDelayTheStart(t *testing.T) {
 	t.Parallel()
-	l := newConfigFixture(t)
-	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
-	require.NoError(t, l.target.CreateTopic("orders-copy", 1, nil))
-	slow, respond := context.WithCancel(t.Context())
-	defer respond()
-	l.source.ControlKey(int16(kmsg.DescribeConfigs), func(kmsg.Request) (kmsg.Response, error, bool) {
-		l.source.KeepControl()
-		l.source.SleepControl(func() { <-slow.Done() })
-		return nil, nil, false
+	kfaketest.Simulate(t, func(t *kfaketest.T) {
+		l := newConfigFixture(t)
+		require.NoError(t, l.source.CreateTopic("orders", 1, nil))
+		require.NoError(t, l.target.CreateTopic("orders-copy", 1, nil))
+		slow, respond := context.WithCancel(t.Context())
+		defer respond()
+		l.source.ControlKey(int16(kmsg.DescribeConfigs), func(kmsg.Request) (kmsg.Response, error, bool) {
+			l.source.KeepControl()
+			l.source.SleepControl(func() { <-slow.Done() })
+			return nil, nil, false
+		})
+		l.mirror(func(cfg *connector.Config, _ *handler.Config) { cfg.LoopInterval = time.Hour })
+		started := time.Now()
+		testkit.AwaitTrue(t, func() bool { return l.connector.Shown()[0].Acked == 0 })
+		require.Less(t, time.Since(started), clients.DataTimeout, "the start has waited for the request timeout")
+		require.NotEmpty(t, l.risk())
+		require.Equal(t, route.TopicID(l.source.TopicInfo("orders").TopicID), l.connector.Shown()[0].SourceTopicID)
+		respond()
+		testkit.AwaitTrue(t, func() bool { return l.risk() == "" })
 	})
-	l.mirror(func(cfg *connector.Config, _ *handler.Config) { cfg.LoopInterval = time.Hour })
-	require.Eventually(t, func() bool { return l.connector.Shown()[0].Acked == 0 }, 9*time.Second, 5*time.Millisecond)
-	require.NotEmpty(t, l.risk())
-	require.Equal(t, route.TopicID(l.source.TopicInfo("orders").TopicID), l.connector.Shown()[0].SourceTopicID)
-	respond()
-	require.Eventually(t, func() bool { return l.risk() == "" }, 20*time.Second, 5*time.Millisecond)
 }

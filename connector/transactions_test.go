@@ -13,7 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // The transaction opens while the partition is idle or paused, so no fetch response contains a record.
@@ -27,8 +27,7 @@ func TestHangingTransactionDoesNotLookCaughtUp(t *testing.T) {
 			k.CreateTopic(t, topic, 1, nil)
 			plain := k.Client(t, kgo.DefaultProduceTopic(topic))
 			produce(t, plain, kgo.StringRecord("before"))
-			store, err := storetest.OpenDir(t.TempDir())
-			require.NoError(t, err)
+			store := openDir(t, t.TempDir())
 			c, log, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, func(cfg *connector.Config) {
 				cfg.TransactionStallTimeout = 200 * time.Millisecond
 			})
@@ -40,7 +39,7 @@ func TestHangingTransactionDoesNotLookCaughtUp(t *testing.T) {
 			require.NoError(t, open.BeginTransaction())
 			produce(t, open, kgo.StringRecord("open"))
 			produce(t, plain, kgo.StringRecord("held back"), kgo.StringRecord("held back"))
-			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 			defer cancel()
 			_, ok, _ := c.WaitCaughtUp(ctx, topic, 0)
 			require.False(t, ok)
@@ -53,18 +52,18 @@ func TestHangingTransactionDoesNotLookCaughtUp(t *testing.T) {
 				}
 				return n
 			}
-			require.Eventually(t, func() bool {
+			testkit.AwaitTrue(t, func() bool {
 				p := c.Shown()[0]
 				return p.HeldBackRecords == 3 && status.Has(p.Conditions, status.TransactionStalled) && p.State != status.StateMirroring && stalls() > 0
-			}, time.Minute, 20*time.Millisecond)
+			})
 
 			require.NoError(t, open.EndTransaction(t.Context(), kgo.TryAbort))
 			c.Configure(topic, control.Topic{})
 			caughtUp(t, c, topic)
-			require.Eventually(t, func() bool {
+			testkit.AwaitTrue(t, func() bool {
 				p := c.Shown()[0]
 				return p.HeldBackRecords == 0 && p.State == status.StateMirroring
-			}, time.Minute, 20*time.Millisecond)
+			})
 			require.Equal(t, 1, stalls())
 			require.Len(t, read(t, k.Bootstrap(), topic+"-copy", 3), 3)
 		})

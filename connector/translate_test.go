@@ -2,7 +2,6 @@ package connector_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -28,7 +27,7 @@ func TestTranslateRejectsAHaltedPartitionWithItsReason(t *testing.T) {
 	k.DeleteTopic(t, p.Topic+"-copy")
 	c, _ = start(t, k.Bootstrap(), k.Bootstrap(), state, nil)
 	c.Add(p)
-	require.Eventually(t, func() bool { return stateOf(c, p).State == status.StateHalted }, 30*time.Second, 20*time.Millisecond)
+	awaitState(t, c, p, status.StateHalted)
 	got, err := c.Translate(t.Context(), p, 10)
 	require.NoError(t, err)
 	require.False(t, got.Exact)

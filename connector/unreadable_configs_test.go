@@ -3,7 +3,6 @@ package connector_test
 import (
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // A lane keeps the topic configs that it started with. DescribeConfigs must therefore be retried if a broker does not
@@ -30,9 +31,7 @@ func TestDescribeConfigsErrorsAtStart(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders", "orders-copy"))
-			require.NoError(t, err)
-			t.Cleanup(kc.Close)
+			kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "orders", "orders-copy"))
 			var requests atomic.Int64
 			kc.ControlKey(int16(kmsg.DescribeConfigs), func(r kmsg.Request) (kmsg.Response, error, bool) {
 				kc.KeepControl()
@@ -48,17 +47,15 @@ func TestDescribeConfigsErrorsAtStart(t *testing.T) {
 				resp.Resources = append(resp.Resources, one)
 				return resp, nil, true
 			})
-			cl, err := kgo.NewClient(kgo.SeedBrokers(kc.ListenAddrs()...), kgo.DefaultProduceTopic("orders"))
-			require.NoError(t, err)
-			t.Cleanup(cl.Close)
+			cl := kfaketest.NewClient(t, kc, kgo.DefaultProduceTopic("orders"))
 			require.NoError(t, cl.ProduceSync(t.Context(), kgo.StringRecord("one")).FirstErr())
 
 			c, stop := start(t, kc.ListenAddrs(), kc.ListenAddrs(), t.TempDir(), nil)
 			c.Add(route.Partition{Topic: "orders"})
-			require.Eventually(t, func() bool {
+			testkit.AwaitTrue(t, func() bool {
 				info := kc.PartitionInfo("orders-copy", 0)
 				return info != nil && info.HighWatermark == 1
-			}, 20*time.Second, 5*time.Millisecond)
+			})
 			stop()
 			require.GreaterOrEqual(t, requests.Load(), tc.requests)
 		})

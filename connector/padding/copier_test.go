@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // fakeDeps changes no config, which is enough for records that are older than segment.ms. It also counts records.
@@ -109,12 +110,12 @@ func TestCopyOfACompactedPartition(t *testing.T) {
 			}
 			return false
 		})
-		require.Eventually(t, r.deps.lowered.Load, timeout, poll)
+		testkit.AwaitTrue(t, r.deps.lowered.Load)
 		copying.Store(true)
-		require.Eventually(t, func() bool {
+		testkit.AwaitTrue(t, func() bool {
 			progress, _ := o.Progress(r.task.Source, time.Now())
 			return progress.Postponed && progress.Err == nil && !r.deps.lowered.Load()
-		}, timeout, poll)
+		})
 		copying.Store(false)
 		r.deps.ignored.Store(false)
 		requireCopied(t, r, o.result(t))

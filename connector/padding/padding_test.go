@@ -21,11 +21,11 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestMain(m *testing.M) { kafkatest.Main(m) }
-
-const timeout, poll = 2 * time.Minute, 2 * time.Millisecond
 
 // rig is a partition to pad. Its topic is also the source topic.
 type rig struct {
@@ -53,19 +53,17 @@ func newRig(t *testing.T, bootstrap []string, topic string, to route.Offset) *ri
 
 func newFake(t *testing.T) (*rig, *kfake.Cluster) {
 	t.Helper()
-	broker, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
-	require.NoError(t, err)
-	t.Cleanup(broker.Close)
+	broker := kfaketest.NewCluster(t, kfake.SeedTopics(1, "t"))
 	return newRig(t, broker.ListenAddrs(), "t", 1050), broker
 }
 
 func (r *rig) newProducerID(t *testing.T) {
 	t.Helper()
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		id, _, err := r.client.InitProducerID(t.Context())
 		r.task.ProducerID = id
 		return err == nil
-	}, timeout, poll)
+	})
 }
 
 // owner is one worker's padding of the rig's partition.
@@ -93,10 +91,10 @@ func (r *rig) start(t *testing.T, held func() bool) *owner {
 
 func (o *owner) result(t *testing.T) (result padding.Result) {
 	t.Helper()
-	require.Eventually(t, func() (done bool) {
+	testkit.AwaitTrue(t, func() (done bool) {
 		result, done = o.Pad(t.Context(), o.task)
 		return done
-	}, timeout, poll)
+	})
 	return result
 }
 
@@ -109,7 +107,7 @@ func (r *rig) interrupt(t *testing.T) {
 		reached.Store(end >= 200)
 		return end >= 200
 	})
-	require.Eventually(t, reached.Load, timeout, poll)
+	testkit.AwaitTrue(t, reached.Load)
 	o.stop()
 }
 
@@ -175,10 +173,10 @@ func TestPaddingDoesNotEndWhileFillersCannotBeDeleted(t *testing.T) {
 	r.interrupt(t)
 	denied := broker.Fault(fault(kmsg.DeleteRecords, kerr.TopicAuthorizationFailed, -1))
 	o := r.start(t, nil)
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		progress, _ := o.Progress(r.task.Source, time.Now())
 		return cluster.Classify(progress.Err) == cluster.Authorization && progress.Reached == 200
-	}, timeout, poll)
+	})
 	denied.Remove()
 	r.requirePadded(t, o)
 }
@@ -255,7 +253,7 @@ func (r *rig) stall(t *testing.T) (o *owner, resume func()) {
 		}
 		return false
 	})
-	require.Eventually(t, stalled.Load, timeout, poll)
+	testkit.AwaitTrue(t, stalled.Load)
 	return o, resume
 }
 
@@ -263,9 +261,7 @@ func (r *rig) stall(t *testing.T) (o *owner, resume func()) {
 // producer ID, which has the same effect on the first owner's batch.
 func TestPausedOwnerDoesNotRelyOnTheProducerState(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("waits for a second")
-	}
+	testkit.NotShort(t)
 	r, _ := newFake(t)
 	r.cfg.MaxOffsetAge = time.Second
 	paused, resume := r.stall(t)
@@ -273,7 +269,7 @@ func TestPausedOwnerDoesNotRelyOnTheProducerState(t *testing.T) {
 	r.task.From = 100
 	r.newProducerID(t)
 	r.requirePadded(t, r.start(t, nil))
-	require.Eventually(t, func() bool { return time.Since(since) > r.cfg.MaxOffsetAge }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { return time.Since(since) > r.cfg.MaxOffsetAge })
 	resume()
 	r.requirePadded(t, paused)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
 	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
@@ -124,9 +125,7 @@ func (f *fixture) failDescribeProducers(code int16) {
 // produce appends n records with a new producer, and returns it.
 func (f *fixture) produce(n int) *kgo.Client {
 	f.t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(f.broker.ListenAddrs()...), kgo.DefaultProduceTopic("t"))
-	require.NoError(f.t, err)
-	f.t.Cleanup(client.Close)
+	client := kfaketest.NewClient(f.t, f.broker, kgo.DefaultProduceTopic("t"))
 	for i := range n {
 		require.NoError(f.t, client.ProduceSync(f.t.Context(), kgo.StringRecord(strconv.Itoa(i))).FirstErr())
 	}

@@ -3,7 +3,6 @@ package recovery
 import (
 	"errors"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -13,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // Regression test: after the state of a promoted topic was lost, the stranded tail followed the applications' records.
@@ -43,10 +43,10 @@ func TestStartAtTargetHaltsAfterAPromotion(t *testing.T) {
 
 			parts := []*Partition{{Source: p}}
 			var result Result
-			require.Eventually(t, func() bool {
+			testkit.AwaitTrue(t, func() bool {
 				result, err = f.Resolve(t.Context(), f.pair, parts)
 				return len(result.Failures) == 0 || !errors.Is(result.Failures[0].Err, errSearching)
-			}, time.Minute, time.Millisecond)
+			})
 			require.NoError(t, err)
 			if row.halts {
 				require.Empty(t, result.Checkpoints)

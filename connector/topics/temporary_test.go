@@ -13,14 +13,13 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
 )
 
 // managerOf returns a Manager for one cluster, which has the topic "source" with default configs and the topic "target".
 func managerOf(t *testing.T, targetConfigs map[string]string) *Manager {
 	t.Helper()
-	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "source"))
-	require.NoError(t, err)
-	t.Cleanup(fake.Close)
+	fake := kfaketest.NewCluster(t, kfake.SeedTopics(1, "source"))
 	require.NoError(t, fake.CreateTopic("target", 1, maps.Clone(targetConfigs)))
 
 	log := hclog.NewNullLogger()
