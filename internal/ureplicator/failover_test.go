@@ -10,20 +10,19 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
 	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
-
-// limit is the timeout of every wait in these tests.
-const limit = 30 * time.Second
 
 // instance is a controller program that runs in the test process.
 type instance struct {
@@ -65,6 +64,17 @@ func launch(t *testing.T, zookeeper, cluster, id string, more ...string) *instan
 	return p
 }
 
+// launchWithFile runs a controller with a configuration file. text returns the file for the port of the API.
+func launchWithFile(t *testing.T, id string, text func(port int) string) *instance {
+	t.Helper()
+	ports, err := kafkad.FreePorts(1)
+	require.NoError(t, err)
+	path := newFiles(t).write("causeway.yaml", text(ports[0])+"controller: {id: "+id+"}\n")
+	p := &instance{base: fmt.Sprintf("http://127.0.0.1:%d", ports[0]), client: http.DefaultClient, log: &lockedBuffer{}}
+	p.start(t, id, []string{"--config", path})
+	return p
+}
+
 // start runs the program until stop is called or the test ends.
 func (p *instance) start(t *testing.T, id string, args []string) {
 	t.Helper()
@@ -75,12 +85,8 @@ func (p *instance) start(t *testing.T, id string, args []string) {
 		cancel()
 		return <-done
 	})
-	t.Cleanup(func() {
-		p.stop()
-		if t.Failed() {
-			t.Log(id + ":\n" + p.log.String())
-		}
-	})
+	testkit.KeepLog(t, id, p.log.String)
+	t.Cleanup(func() { p.stop() })
 }
 
 // request returns the status and body of an HTTP request. The status is 0 if there is no response.
@@ -104,27 +110,22 @@ func (p *instance) request(method, path, body string) (status int, text string) 
 	return resp.StatusCode, string(all)
 }
 
-// eventually repeats a request until the response has the expected status and text.
-func (p *instance) eventually(t *testing.T, method, path string, status int, contains string) {
+// await repeats a request until the response has the expected status and text.
+func (p *instance) await(t *testing.T, method, path string, status int, contains string) {
 	t.Helper()
-	var is int
-	var text string
-	ok := func() bool {
-		is, text = p.request(method, path, "")
-		return is == status && strings.Contains(text, contains)
-	}
-	for deadline := time.Now().Add(limit); !ok(); {
-		if time.Now().After(deadline) {
-			require.FailNow(t, "timed out waiting for the expected response", "%s %s: %d %s, want %d %s", method, path, is, text, status, contains)
+	testkit.Await(t, func() error {
+		got, text := p.request(method, path, "")
+		if got != status || !strings.Contains(text, contains) {
+			return fmt.Errorf("%s %s: %d %s, want %d %s", method, path, got, text, status, contains)
 		}
-		<-time.After(50 * time.Millisecond)
-	}
+		return nil
+	})
 }
 
 // newChroot returns a ZooKeeper address with a chroot for this test.
 func newChroot(t *testing.T) string {
 	t.Helper()
-	return kafkatest.SharedZooKeeper(t).Addr() + "/" + strings.ToLower(t.Name())
+	return kafkatest.SharedZooKeeper(t).Addr() + "/" + kafkatest.Name(t, "root")
 }
 
 // idle is a worker whose partition state transitions succeed immediately.
@@ -153,41 +154,43 @@ func join(t *testing.T, zookeeper, cluster, name string) (leave func()) {
 }
 
 func TestStandbyForwardsRequestsAndTakesOver(t *testing.T) {
+	t.Parallel()
 	zookeeper := newChroot(t)
 	first := launch(t, zookeeper, "mirrors", "c1")
-	first.eventually(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
+	first.await(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
 	second := launch(t, zookeeper, "mirrors", "c2")
-	second.eventually(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
-	second.eventually(t, http.MethodGet, "/startupz", http.StatusOK, "")
+	second.await(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
+	second.await(t, http.MethodGet, "/startupz", http.StatusOK, "")
 
 	leave := join(t, zookeeper, "mirrors", "w_1")
-	second.eventually(t, http.MethodGet, "/instances", http.StatusOK, `"allInstances":["w_1"]`)
+	second.await(t, http.MethodGet, "/instances", http.StatusOK, `"allInstances":["w_1"]`)
 	status, text := second.request(http.MethodPost, "/topics", `{"topic":"orders","numPartitions":4}`)
 	require.Equal(t, http.StatusOK, status, text)
 	status, text = second.request(http.MethodPost, "/topics", `{"topic":"orders","numPartitions":4}`)
 	require.Equal(t, http.StatusNotFound, status, text)
 	for _, p := range []*instance{first, second} {
-		p.eventually(t, http.MethodGet, "/topics/orders", http.StatusOK, `"serverToNumPartitionsMapping":{"w_1":4}`)
+		p.await(t, http.MethodGet, "/topics/orders", http.StatusOK, `"serverToNumPartitionsMapping":{"w_1":4}`)
 	}
 
 	require.Equal(t, program.OK, first.stop())
-	second.eventually(t, http.MethodGet, "/topics/orders", http.StatusOK, `"serverToNumPartitionsMapping":{"w_1":4}`)
+	second.await(t, http.MethodGet, "/topics/orders", http.StatusOK, `"serverToNumPartitionsMapping":{"w_1":4}`)
 	status, text = second.request(http.MethodPost, "/topics", `{"topic":"payments","numPartitions":2}`)
 	require.Equal(t, http.StatusOK, status, text)
 	join(t, zookeeper, "mirrors", "w_2")
-	second.eventually(t, http.MethodGet, "/instances", http.StatusOK, `"TOTALWORKLOAD.3:3000"],"w_2":`)
+	second.await(t, http.MethodGet, "/instances", http.StatusOK, `"TOTALWORKLOAD.3:3000"],"w_2":`)
 	leave()
-	second.eventually(t, http.MethodGet, "/instances", http.StatusOK, `TOTALWORKLOAD.6:6000`)
-	second.eventually(t, http.MethodGet, "/validation", http.StatusOK, `"numOnlineTopicPartitions":6`)
+	second.await(t, http.MethodGet, "/instances", http.StatusOK, `TOTALWORKLOAD.6:6000`)
+	second.await(t, http.MethodGet, "/validation", http.StatusOK, `"numOnlineTopicPartitions":6`)
 	status, text = second.request(http.MethodDelete, "/topics/orders", "")
 	require.Equal(t, http.StatusOK, status, text)
-	second.eventually(t, http.MethodGet, "/validation", http.StatusOK, `"ExternalView":{"w_2":2}`)
+	second.await(t, http.MethodGet, "/validation", http.StatusOK, `"ExternalView":{"w_2":2}`)
 	require.Equal(t, program.OK, second.stop())
 }
 
 func TestRequestsReturn503WithoutAReachableLeader(t *testing.T) {
+	t.Parallel()
 	zookeeper := newChroot(t)
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	cfg := helix.DefaultConfig()
 	cfg.ZooKeeper, cfg.Cluster = zookeeper, "mirrors"
@@ -202,56 +205,64 @@ func TestRequestsReturn503WithoutAReachableLeader(t *testing.T) {
 	require.NoError(t, s.CreateEphemeral(ctx, cfg.Cluster.Root()+"/CONTROLLER/LEADER", text))
 
 	p := launch(t, zookeeper, "mirrors", "c1")
-	p.eventually(t, http.MethodGet, "/startupz", http.StatusOK, "")
-	p.eventually(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"code":"partial_view"`)
+	p.await(t, http.MethodGet, "/startupz", http.StatusOK, "")
+	p.await(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"code":"partial_view"`)
 	status, body := p.request(http.MethodPost, "/topics", `{"topic":"orders","numPartitions":4}`)
 	require.Equal(t, http.StatusServiceUnavailable, status, body)
-	p.eventually(t, http.MethodGet, "/nosuch", http.StatusNotFound, `"code":404`)
+	p.await(t, http.MethodGet, "/nosuch", http.StatusNotFound, `"code":404`)
 	require.NoError(t, s.Delete(ctx, cfg.Cluster.Root()+"/CONTROLLER/LEADER", helix.AnyVersion))
-	p.eventually(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
+	p.await(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
 }
 
 func TestLeaderNamesAZooKeeperThatHangs(t *testing.T) {
-	address, chroot, _ := strings.Cut(newChroot(t), "/")
-	proxy, err := kafkatest.NewProxy(address)
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, proxy.Close()) })
-	p := launch(t, proxy.Addr()+"/"+chroot, "mirrors", "c1")
-	p.eventually(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
+	t.Parallel()
+	proxy := kafkatest.SharedZooKeeper(t).Proxy()
+	source := kfaketest.NewCluster(t, kfake.ClusterID("source")) // the status would omit the state if a cluster were down
+	target := kfaketest.NewCluster(t, kfake.ClusterID("target"))
+	p := launchWithFile(t, "c1", func(port int) string {
+		return fmt.Sprintf(`
+route: {source: {name: a, bootstrap: [%q]}, target: {name: b, bootstrap: [%q]}}
+coordination: {zookeeper: %s/%s, cluster: mirrors, session_timeout: 3s}
+server: {listen: "127.0.0.1:%d"}
+`, source.ListenAddrs()[0], target.ListenAddrs()[0], proxy.Addr(), kafkatest.Name(t, "root"), port)
+	})
+	p.await(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
 	proxy.Blackhole()
-	p.eventually(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"code":"state_unavailable"`)
-	p.eventually(t, http.MethodGet, "/readyz", http.StatusServiceUnavailable, "ZooKeeper "+proxy.Addr())
+	p.await(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"code":"state_unavailable"`)
+	p.await(t, http.MethodGet, "/readyz", http.StatusServiceUnavailable, "ZooKeeper "+proxy.Addr())
 	require.NoError(t, proxy.Heal())
-	p.eventually(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
+	p.await(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
 }
 
 func TestZooKeeperThatIsDownIsWaitedFor(t *testing.T) {
-	z := kafkatest.StartZooKeeper(t)
-	require.NoError(t, z.Kill())
-	p := launch(t, z.Addr(), "mirrors", "c1")
-	p.eventually(t, http.MethodGet, "/readyz", http.StatusServiceUnavailable, "connection refused")
-	p.eventually(t, http.MethodGet, "/startupz", http.StatusServiceUnavailable, "connection refused")
-	p.eventually(t, http.MethodGet, "/healthz", http.StatusOK, "")
-	p.eventually(t, http.MethodGet, "/topics", http.StatusServiceUnavailable, "")
-	require.NoError(t, z.Start(t.Context()))
-	p.eventually(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
-	p.eventually(t, http.MethodGet, "/startupz", http.StatusOK, "")
+	t.Parallel()
+	proxy := kafkatest.SharedZooKeeper(t).Proxy()
+	proxy.Refuse()
+	p := launch(t, proxy.Addr()+"/"+kafkatest.Name(t, "root"), "mirrors", "c1")
+	p.await(t, http.MethodGet, "/readyz", http.StatusServiceUnavailable, "connection refused")
+	p.await(t, http.MethodGet, "/startupz", http.StatusServiceUnavailable, "connection refused")
+	p.await(t, http.MethodGet, "/healthz", http.StatusOK, "")
+	p.await(t, http.MethodGet, "/topics", http.StatusServiceUnavailable, "")
+	require.NoError(t, proxy.Heal())
+	p.await(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
+	p.await(t, http.MethodGet, "/startupz", http.StatusOK, "")
 	status, text := p.request(http.MethodPost, "/api/v1/topics", `{"topic":"orders","partitions":4}`)
 	require.Equal(t, http.StatusCreated, status, text)
-	p.eventually(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"code":"no_worker"`)
-	p.eventually(t, http.MethodGet, "/readyz", http.StatusServiceUnavailable, "")
+	p.await(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"code":"no_worker"`)
+	p.await(t, http.MethodGet, "/readyz", http.StatusServiceUnavailable, "")
 }
 
 func TestTheNativeAPIChangesTheClusterThroughAStandby(t *testing.T) {
+	t.Parallel()
 	zookeeper := newChroot(t)
 	first := launch(t, zookeeper, "mirrors", "c1")
-	first.eventually(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"leader":"c1"`)
+	first.await(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"leader":"c1"`)
 	second := launch(t, zookeeper, "mirrors", "c2")
-	second.eventually(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"leader":"c1"`)
+	second.await(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"leader":"c1"`)
 	join(t, zookeeper, "mirrors", "w_1")
 	join(t, zookeeper, "mirrors", "w_2")
-	first.eventually(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"workers":2`)
-	second.eventually(t, http.MethodGet, "/api/v1/workers", http.StatusOK, `"id":"w_2","state":"active"`)
+	first.await(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"workers":2`)
+	second.await(t, http.MethodGet, "/api/v1/workers", http.StatusOK, `"id":"w_2","state":"active"`)
 
 	second.client = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	for _, row := range []struct {
@@ -281,12 +292,12 @@ func TestTheNativeAPIChangesTheClusterThroughAStandby(t *testing.T) {
 		status, text := second.request(row.method, "/api/v1"+row.path, row.body)
 		require.Equal(t, row.status, status, "%s %s %s: %s", row.method, row.path, row.body, text)
 	}
-	first.eventually(t, http.MethodGet, "/api/v1/workers", http.StatusOK, `{"id":"w_1","state":"active","partitions":6,`)
-	first.eventually(t, http.MethodGet, "/api/v1/workers", http.StatusOK, `{"id":"w_2","state":"draining","partitions":0,`)
-	second.eventually(t, http.MethodGet, "/api/v1/partitions?topic=orders&limit=1", http.StatusOK, `"state":"paused"`)
-	first.eventually(t, http.MethodGet, "/api/v1/topics/orders", http.StatusOK, `"states":{"mirroring":5,"paused":1}`)
-	first.eventually(t, http.MethodGet, "/api/v1/events?type=worker_joined", http.StatusOK, `worker w_2 joined`)
-	first.eventually(t, http.MethodGet, "/metrics", http.StatusOK, `causeway_controller_leader{route="default"} 1`)
+	first.await(t, http.MethodGet, "/api/v1/workers", http.StatusOK, `{"id":"w_1","state":"active","partitions":6,`)
+	first.await(t, http.MethodGet, "/api/v1/workers", http.StatusOK, `{"id":"w_2","state":"draining","partitions":0,`)
+	second.await(t, http.MethodGet, "/api/v1/partitions?topic=orders&limit=1", http.StatusOK, `"state":"paused"`)
+	first.await(t, http.MethodGet, "/api/v1/topics/orders", http.StatusOK, `"states":{"mirroring":5,"paused":1}`)
+	first.await(t, http.MethodGet, "/api/v1/events?type=worker_joined", http.StatusOK, `worker w_2 joined`)
+	first.await(t, http.MethodGet, "/metrics", http.StatusOK, `causeway_controller_leader{route="default"} 1`)
 
 	status, saved := second.request(http.MethodGet, "/api/v1/backup", "")
 	require.Equal(t, http.StatusOK, status)
@@ -294,7 +305,7 @@ func TestTheNativeAPIChangesTheClusterThroughAStandby(t *testing.T) {
 	require.Equal(t, http.StatusNoContent, status, text)
 	status, text = second.request(http.MethodPost, "/api/v1/restore", saved)
 	require.Equal(t, http.StatusAccepted, status, text)
-	first.eventually(t, http.MethodGet, "/api/v1/topics/orders", http.StatusOK, `"states":{"mirroring":5,"paused":1}`)
+	first.await(t, http.MethodGet, "/api/v1/topics/orders", http.StatusOK, `"states":{"mirroring":5,"paused":1}`)
 	status, text = second.request(http.MethodPost, "/api/v1/restore", `{"v":7}`)
 	require.Equal(t, http.StatusUnprocessableEntity, status, text)
 

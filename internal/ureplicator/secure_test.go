@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -19,37 +20,32 @@ import (
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
-	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // launchSecure runs a controller with a configuration file, a certificate and a token.
 func launchSecure(t *testing.T, zookeeper, id string, ca *testkit.Authority, tokenFile string) *instance {
 	t.Helper()
-	ports, err := kafkad.FreePorts(1)
-	require.NoError(t, err)
-	peers := api.NewPeerTransport(ca.File, "")
-	t.Cleanup(peers.CloseIdleConnections)
-	p := &instance{
-		base: fmt.Sprintf("https://127.0.0.1:%d", ports[0]), log: &lockedBuffer{},
-		client: &http.Client{Transport: peers, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }},
-	}
 	cert, key := ca.Files(t, id)
-	path := filepath.Join(t.TempDir(), "causeway.yaml")
-	require.NoError(t, os.WriteFile(path, fmt.Appendf(nil, `
+	p := launchWithFile(t, id, func(port int) string {
+		return fmt.Sprintf(`
 route: {source: {name: sjc1, bootstrap: ["127.0.0.1:1"]}, target: {name: dca1, bootstrap: ["127.0.0.1:2"]}}
 coordination: {zookeeper: %q, cluster: mirrors}
-controller: {id: %s}
 server: {listen: "127.0.0.1:%d", tls: {cert_file: %s, key_file: %s, ca_file: %s}, auth: {token_file: %s}}
-`, zookeeper, id, ports[0], cert, key, ca.File, tokenFile), 0o600))
-	p.start(t, id, []string{"--config", path})
+`, zookeeper, port, cert, key, ca.File, tokenFile)
+	})
+
+	peers := api.NewPeerTransport(ca.File, "")
+	t.Cleanup(peers.CloseIdleConnections)
+	p.base = strings.Replace(p.base, "http:", "https:", 1)
+	p.client = &http.Client{Transport: peers, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	return p
 }
 
 // publishWorker publishes the address of a worker's API, as the worker would.
 func publishWorker(t *testing.T, zookeeper, worker, address string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	cfg := helix.DefaultConfig()
 	cfg.ZooKeeper, cfg.Cluster = zookeeper, "mirrors"
@@ -64,16 +60,17 @@ func publishWorker(t *testing.T, zookeeper, worker, address string) {
 }
 
 func TestControllersWithTLSAndATokenWorkTogether(t *testing.T) {
+	t.Parallel()
 	zookeeper := newChroot(t)
 	ca := testkit.NewAuthority(t)
 	token := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(token, []byte("s3cret\n"), 0o600))
 	first := launchSecure(t, zookeeper, "c1", ca, token)
-	first.eventually(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"leader":"c1"`)
+	first.await(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"leader":"c1"`)
 	second := launchSecure(t, zookeeper, "c2", ca, token)
-	second.eventually(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added") // forwarded to the leader
+	second.await(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added") // forwarded to the leader
 	join(t, zookeeper, "mirrors", "w_1")
-	second.eventually(t, http.MethodGet, "/api/v1/workers", http.StatusOK, `"id":"w_1","state":"active"`)
+	second.await(t, http.MethodGet, "/api/v1/workers", http.StatusOK, `"id":"w_1","state":"active"`)
 
 	const body = `{"topic":"orders","numPartitions":2}`
 	code, text := second.request(http.MethodPost, "/topics", body)
@@ -109,7 +106,7 @@ func TestControllersWithTLSAndATokenWorkTogether(t *testing.T) {
 	worker.StartTLS()
 	defer worker.Close()
 	publishWorker(t, zookeeper, "w_1", worker.URL)
-	second.eventually(t, http.MethodGet, "/api/v1/topics/orders", http.StatusOK, `"reason":"reported over TLS"`)
+	second.await(t, http.MethodGet, "/api/v1/topics/orders", http.StatusOK, `"reason":"reported over TLS"`)
 	require.True(t, challenged.Load())
 	require.False(t, leaked.Load(), "the listener has a trusted certificate but did not prove that it has the token")
 	for _, p := range []*instance{first, second} {

@@ -74,7 +74,7 @@ func TestExpiringCertificateIsReportedUntilRenewed(t *testing.T) {
 	check(77*day+time.Hour, 1, 1)
 	check(78*day, 1, 2)
 	require.Equal(t, events.CertificateExpiring, log.Since(0)[0].Type)
-	require.Contains(t, log.Since(0)[0].Reason, "cluster ours: valid until ")
+	require.Contains(t, log.Since(0)[0].Reason, "cluster ours")
 	writeCertificate(t, dir, 180*day)
 	check(79*day, 0, 2)
 

@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func (r *recorder) Configure(topic string, t control.Topic) {
@@ -114,22 +115,22 @@ func to(t *testing.T, text string) control.Command {
 
 func TestCommandsAreExecutedOnceByThePartitionOwner(t *testing.T) {
 	t.Parallel()
-	st := newFixture(t, "handler-commands")
+	st := newFixture(t, "handler-commands", longSession)
 	st.lead(t, kafkatest.SharedZooKeeper(t).Addr())
 	st.command(t, to(t, "earliest"), "orders", "0") // before any worker runs the partition
 	st.command(t, control.Command{}, "elsewhere", "3")
 	st.writeProperty(t, func(r *helix.Record) { r.Simple["command"] = "explode" }, "commands", "orders", "2")
 	st.assign(t, "orders", 3)
-	require.Eventually(t, st.executed("orders-0 earliest"), soon, poll)
-	require.Eventually(t, func() bool { return st.commands(t) == 2 }, soon, poll, "the executed command is removed; unreadable commands and those of other workers stay")
+	testkit.AwaitTrue(t, st.executed("orders-0 earliest"))
+	testkit.AwaitTrue(t, func() bool { return st.commands(t) == 2 }, "the executed command is removed; unreadable commands and those of other workers stay")
 
 	st.command(t, control.Command{}, "orders", "1")
-	require.Eventually(t, st.executed("orders-0 earliest", "orders-1 retry"), soon, poll)
-	require.Eventually(t, func() bool { return st.commands(t) == 2 }, soon, poll)
+	testkit.AwaitTrue(t, st.executed("orders-0 earliest", "orders-1 retry"))
+	testkit.AwaitTrue(t, func() bool { return st.commands(t) == 2 })
 
 	// An out-of-range reset is rejected and not retried.
 	st.command(t, to(t, "101"), "orders", "1")
-	require.Eventually(t, func() bool { return st.commands(t) == 2 }, soon, poll)
+	testkit.AwaitTrue(t, func() bool { return st.commands(t) == 2 })
 	require.True(t, st.executed("orders-0 earliest", "orders-1 retry")())
 
 	// The worker is disconnected after it has reset the offset, but before it has removed the reset command.
@@ -137,16 +138,16 @@ func TestCommandsAreExecutedOnceByThePartitionOwner(t *testing.T) {
 	st.cut = 1
 	st.mu.Unlock()
 	st.command(t, to(t, "5"), "orders", "1")
-	require.Eventually(t, func() bool { return st.commands(t) == 2 }, soon, poll)
+	testkit.AwaitTrue(t, func() bool { return st.commands(t) == 2 })
 	require.True(t, st.executed("orders-0 earliest", "orders-1 retry", "orders-1 5")(), "the reset must not run twice")
 
 	st.writeProperty(t, func(r *helix.Record) { control.Command{}.Write(r.Simple) }, "commands", "orders", "2") // overwrites the unreadable command with a valid command
-	require.Eventually(t, st.executed("orders-0 earliest", "orders-1 retry", "orders-1 5", "orders-2 retry"), soon, poll)
+	testkit.AwaitTrue(t, st.executed("orders-0 earliest", "orders-1 retry", "orders-1 5", "orders-2 retry"))
 }
 
 func TestSettingsAreAppliedBeforeAPartitionStarts(t *testing.T) {
 	t.Parallel()
-	st := newFixture(t, "handler-settings")
+	st := newFixture(t, "handler-settings", shortSession)
 	st.lead(t, kafkatest.SharedZooKeeper(t).Addr())
 	paused := control.Topic{Settings: control.Settings{Paused: true}}
 	paused.Set(1, control.Settings{Limits: control.Limits{BytesPerSecond: 1000}})
@@ -155,23 +156,23 @@ func TestSettingsAreAppliedBeforeAPartitionStarts(t *testing.T) {
 		return st.look(func(r *recorder) bool { return r.settings[topic].Equal(want) })
 	}
 	st.assign(t, "orders", 2)
-	require.Eventually(t, st.runs(2), soon, poll)
+	testkit.AwaitTrue(t, st.runs(2))
 	require.True(t, holds("orders", paused)(), "the partition must not start before its settings are applied")
 
 	st.writeProperty(t, func(r *helix.Record) { control.Topic{}.Write(r.Simple, r.Map) }, "topics", "orders")
-	require.Eventually(t, holds("orders", control.Topic{}), soon, poll)
+	testkit.AwaitTrue(t, holds("orders", control.Topic{}))
 	st.writeProperty(t, func(r *helix.Record) { paused.Write(r.Simple, r.Map) }, "topics", "orders")
-	require.Eventually(t, holds("orders", paused), soon, poll)
+	testkit.AwaitTrue(t, holds("orders", paused))
 	st.writeProperty(t, func(r *helix.Record) { r.Simple["paused"] = "what" }, "topics", "orders")
 	st.writeProperty(t, func(r *helix.Record) { paused.Write(r.Simple, r.Map) }, "topics", "later")
-	require.Eventually(t, holds("later", paused), soon, poll)
+	testkit.AwaitTrue(t, holds("later", paused))
 	require.True(t, holds("orders", paused)(), "unreadable settings change nothing")
 
 	// The settings change while the worker is disconnected.
 	st.proxy.Refuse()
-	require.Eventually(t, st.look(func(r *recorder) bool { return r.suspended }), soon, poll)
+	testkit.AwaitTrue(t, st.look(func(r *recorder) bool { return r.suspended }))
 	require.NoError(t, st.admin.RemoveProperty(t.Context(), "causeway", "topics"))
 	require.NoError(t, st.proxy.Heal())
-	require.Eventually(t, holds("later", control.Topic{}), soon, poll)
-	require.Eventually(t, holds("orders", control.Topic{}), soon, poll)
+	testkit.AwaitTrue(t, holds("later", control.Topic{}))
+	testkit.AwaitTrue(t, holds("orders", control.Topic{}))
 }

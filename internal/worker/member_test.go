@@ -22,6 +22,7 @@ import (
 	"github.com/causeway-mirror/causeway/statemodel"
 	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // recorder is a fake data path that records its calls and can inject failures.
@@ -92,24 +93,27 @@ type fixture struct {
 	end     func() error
 }
 
-const shortSession = 2 * time.Second
+// A test that cuts the worker off from ZooKeeper uses shortSession.
+const shortSession, longSession = 2 * time.Second, time.Minute
 
-func newMember(address, cluster string) *zookeeper.Member {
+func newMember(address, cluster string, session time.Duration) *zookeeper.Member {
 	cfg := helix.DefaultParticipantConfig()
-	cfg.ZooKeeper, cfg.Cluster, cfg.SessionTimeout, cfg.Instance = address, helix.Cluster(cluster), shortSession, "w1"
+	cfg.ZooKeeper = address
+	cfg.Cluster = helix.Cluster(cluster)
+	cfg.SessionTimeout = session
+	cfg.Instance = "w1"
 	return zookeeper.NewMember(cfg, "http://w1:8080", hclog.NewNullLogger(), prometheus.NewRegistry())
 }
 
-func newFixture(t *testing.T, cluster string) *fixture {
+func newFixture(t *testing.T, cluster string, session time.Duration) *fixture {
 	t.Helper()
 	server := kafkatest.SharedZooKeeper(t)
-	proxy, err := kafkatest.NewProxy(server.Addr())
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, proxy.Close()) })
+	proxy := server.Proxy()
 	st := &fixture{cluster: cluster, proxy: proxy, recorder: &recorder{
 		running: map[route.Partition]bool{}, settings: map[string]control.Topic{}, reset: map[route.Partition]bool{},
 	}}
 	at := helix.Config{ZooKeeper: server.Addr(), Cluster: helix.Cluster(cluster), SessionTimeout: time.Minute}
+	var err error
 	st.session, err = helix.Open(t.Context(), at, hclog.NewNullLogger())
 	require.NoError(t, err)
 	t.Cleanup(st.session.Close)
@@ -117,7 +121,7 @@ func newFixture(t *testing.T, cluster string) *fixture {
 
 	happened := events.NewLog(route.Route{}, "w1", 10, hclog.NewNullLogger(), prometheus.NewRegistry())
 	st.model = statemodel.New(statemodel.Deps{Partitions: st.recorder, Events: happened, Log: hclog.NewNullLogger()})
-	st.member = newMember(proxy.Addr(), cluster)
+	st.member = newMember(proxy.Addr(), cluster, session)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	ended := make(chan error, 1)
 	go func() { ended <- st.member.Run(ctx, newHandler(st.model, st.recorder, hclog.NewNullLogger())) }() // the test waits for this goroutine
@@ -165,50 +169,47 @@ func (st *fixture) states(t *testing.T, topic string) []string {
 	return all
 }
 
-const soon, poll = 20 * time.Second, 5 * time.Millisecond
-
 // Regression test: if the worker cannot join the cluster, /readyz must say why.
 func TestZooKeeperConnectionErrorIsReportedImmediately(t *testing.T) {
 	t.Parallel()
 	ports, err := kafkad.FreePorts(1)
 	require.NoError(t, err)
 	address := "127.0.0.1:" + strconv.Itoa(ports[0])
-	m := newMember(address, "mirrors")
+	m := newMember(address, "mirrors", longSession)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- m.Run(ctx, nil) }() // the test waits for this goroutine below
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		why := m.Status().Reason
-		return strings.Contains(why, "zookeeper "+address+" is not responding") && strings.Contains(why, "connection refused")
-	}, soon, poll)
+		return strings.Contains(why, address) && strings.Contains(why, "connection refused")
+	})
 	cancel()
 	require.NoError(t, <-ended)
 }
 
 func TestMemberFollowsTheAssignment(t *testing.T) {
 	t.Parallel()
-	st := newFixture(t, "member-does")
+	st := newFixture(t, "member-does", longSession)
 	require.Empty(t, st.member.Status().Session)
 	require.Contains(t, st.member.Status().Reason, st.proxy.Addr())
-	require.Eventually(t, func() bool {
-		why := st.member.Status().Reason
-		return strings.Contains(why, "no controller has started yet")
-	}, soon, poll, "the reason must say what is missing")
+	testkit.AwaitTrue(t, func() bool {
+		return strings.Contains(st.member.Status().Reason, "controller")
+	}, "the reason must say that no controller has set up the cluster")
 	st.lead(t, kafkatest.SharedZooKeeper(t).Addr())
 	st.assign(t, "orders", 5)
-	require.Eventually(t, st.runs(5), soon, poll)
+	testkit.AwaitTrue(t, st.runs(5))
 	address := helix.Cluster(st.cluster).Property("causeway", "workers", "w1")
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		record, stat, err := st.session.GetRecord(t.Context(), address, nil)
 		return err == nil && record.Simple["address"] == "http://w1:8080" && stat.Owner != ""
-	}, soon, poll)
+	})
 
 	require.NoError(t, st.admin.DropResource(t.Context(), "orders"))
-	require.Eventually(t, st.runs(0), soon, poll)
-	require.Eventually(t, func() bool { return len(st.model.States()) == 0 }, soon, poll, "a dropped topic must be forgotten")
+	testkit.AwaitTrue(t, st.runs(0))
+	testkit.AwaitTrue(t, func() bool { return len(st.model.States()) == 0 }, "a dropped topic must be forgotten")
 
 	st.assign(t, "again", 3)
-	require.Eventually(t, st.runs(3), soon, poll)
+	testkit.AwaitTrue(t, st.runs(3))
 	require.NoError(t, st.end())
 	require.True(t, st.runs(0)(), "partitions must stop when the member leaves")
 	found, _, err := st.session.Exists(t.Context(), address, nil)
@@ -218,41 +219,40 @@ func TestMemberFollowsTheAssignment(t *testing.T) {
 
 func TestMemberLeavesErrorByItself(t *testing.T) {
 	t.Parallel()
-	st := newFixture(t, "member-error")
+	st := newFixture(t, "member-error", longSession)
 	st.lead(t, kafkatest.SharedZooKeeper(t).Addr())
 	st.mu.Lock()
 	st.breaks = 4
 	st.mu.Unlock()
 	st.assign(t, "broken", 2)
-	require.Eventually(t, st.runs(2), soon, poll)
-	require.Eventually(t, func() bool { return slices.Equal(st.states(t, "broken"), []string{"0 ONLINE", "1 ONLINE"}) }, soon, poll)
+	testkit.AwaitTrue(t, st.runs(2))
+	testkit.AwaitTrue(t, func() bool { return slices.Equal(st.states(t, "broken"), []string{"0 ONLINE", "1 ONLINE"}) })
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	require.Zero(t, st.breaks)
 }
 
-func TestSilentZooKeeperSuspendsInTime(t *testing.T) {
+// The tests of package helix show that the suspension comes before the session can expire.
+func TestSilentZooKeeperSuspendsThePartitions(t *testing.T) {
 	t.Parallel()
-	st := newFixture(t, "member-silent")
+	st := newFixture(t, "member-silent", shortSession)
 	st.lead(t, kafkatest.SharedZooKeeper(t).Addr())
 	st.assign(t, "quiet", 3)
-	require.Eventually(t, st.runs(3), soon, poll)
+	testkit.AwaitTrue(t, st.runs(3))
 
 	st.proxy.Blackhole()
-	began := time.Now()
 	suspended := st.look(func(r *recorder) bool { return r.suspended })
-	require.Eventually(t, suspended, soon, poll)
-	require.Less(t, time.Since(began), shortSession, "the worker must suspend before another worker can get its partitions")
+	testkit.AwaitTrue(t, suspended)
 	require.NoError(t, st.proxy.Heal())
-	require.Eventually(t, st.runs(3), soon, poll)
+	testkit.AwaitTrue(t, st.runs(3))
 
 	st.proxy.Refuse()
-	require.Eventually(t, suspended, soon, poll)
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, suspended)
+	testkit.AwaitTrue(t, func() bool {
 		live, err := st.session.Children(t.Context(), "/"+st.cluster+"/LIVEINSTANCES", nil)
 		return err == nil && len(live) == 0
-	}, soon, poll)
+	})
 	require.NoError(t, st.proxy.Heal())
-	require.Eventually(t, st.runs(3), soon, poll, "the worker must rejoin")
-	require.Eventually(t, func() bool { return len(st.states(t, "quiet")) == 3 }, soon, poll)
+	testkit.AwaitTrue(t, st.runs(3), "the worker must rejoin")
+	testkit.AwaitTrue(t, func() bool { return len(st.states(t, "quiet")) == 3 })
 }

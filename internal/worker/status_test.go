@@ -26,7 +26,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
 	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // joined is a Member that has always joined.
@@ -49,7 +51,7 @@ func (s *failingStore) LastError() error {
 }
 
 // idleWorker returns a healthy worker that mirrors one empty partition, and its clusters by role.
-func idleWorker(t *testing.T, store *failingStore) (*Worker, map[string]*kfake.Cluster) {
+func idleWorker(t testing.TB, store *failingStore) (*Worker, map[string]*kfake.Cluster) {
 	t.Helper()
 	dir, err := storetest.OpenDir(t.TempDir())
 	require.NoError(t, err)
@@ -57,9 +59,7 @@ func idleWorker(t *testing.T, store *failingStore) (*Worker, map[string]*kfake.C
 	store.Store = dir
 	f, log, fakes := config.Default(), hclog.NewNullLogger(), map[string]*kfake.Cluster{}
 	connect := func(role string) *clients.Set {
-		fakes[role], err = kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(role), kfake.SeedTopics(1, "idle"))
-		require.NoError(t, err)
-		t.Cleanup(fakes[role].Close)
+		fakes[role] = kfaketest.NewCluster(t, kfake.ClusterID(role), kfake.SeedTopics(1, "idle"))
 		set, newErr := clients.New(role, cluster.Config{Bootstrap: fakes[role].ListenAddrs()}, log)
 		require.NoError(t, newErr)
 		t.Cleanup(set.Close)
@@ -81,13 +81,14 @@ func idleWorker(t *testing.T, store *failingStore) (*Worker, map[string]*kfake.C
 	}
 	t.Cleanup(running.Wait)
 	w.data.Add(route.Partition{Topic: "idle"})
-	require.Eventually(t, func() bool { return w.Status().Route.CaughtUp && w.Status().Route.Healthy }, soon, poll)
+	testkit.AwaitTrue(t, func() bool { return w.Status().Route.CaughtUp && w.Status().Route.Healthy })
 	return w, fakes
 }
 
-func awaitEvent(t *testing.T, w *Worker, kind events.Type) (found events.Event) {
+// awaitEvent waits for an event. The limit is on simulated time.
+func awaitEvent(t testing.TB, w *Worker, kind events.Type) (found events.Event) {
 	t.Helper()
-	require.True(t, w.deps.Events.Await(t.Context(), soon, kind, func() bool {
+	require.True(t, w.deps.Events.Await(t.Context(), 20*time.Second, kind, func() bool {
 		for _, found = range w.deps.Events.Since(0) {
 			if found.Type == kind {
 				return true
@@ -101,19 +102,21 @@ func awaitEvent(t *testing.T, w *Worker, kind events.Type) (found events.Event) 
 // The leader polls the report with an entity tag, which helps only if the report does not change by itself.
 func TestReportsOfAnIdleWorkerAreEqual(t *testing.T) {
 	t.Parallel()
-	w, _ := idleWorker(t, &failingStore{})
-	require.Zero(t, w.Report().Partitions[0].RecoveryPointSeconds)
-	require.NoError(t, w.ConfirmTarget(t.Context(), "idle"))
-	require.NoError(t, w.ConfirmTarget(t.Context(), "on-another-worker"))
-	w.data.Configure("idle", control.Topic{Settings: control.Settings{Paused: true}}) // conditions must not change either
-	encoded := func() string {
-		text, err := json.Marshal(w.Report())
-		require.NoError(t, err)
-		return string(text)
-	}
-	first := encoded()
-	require.Contains(t, first, status.PartitionPaused)
-	require.Never(t, func() bool { return encoded() != first }, time.Second, 50*time.Millisecond)
+	kfaketest.Simulate(t, func(t *kfaketest.T) {
+		w, _ := idleWorker(t, &failingStore{})
+		require.Zero(t, w.Report().Partitions[0].RecoveryPointSeconds)
+		require.NoError(t, w.ConfirmTarget(t.Context(), "idle"))
+		require.NoError(t, w.ConfirmTarget(t.Context(), "on-another-worker"))
+		w.data.Configure("idle", control.Topic{Settings: control.Settings{Paused: true}}) // conditions must not change either
+		encoded := func() string {
+			text, err := json.Marshal(w.Report())
+			require.NoError(t, err)
+			return string(text)
+		}
+		first := encoded()
+		require.Contains(t, first, status.PartitionPaused)
+		require.Never(t, func() bool { return encoded() != first }, time.Second, 50*time.Millisecond)
+	})
 }
 
 func TestIdleWorkerReportsAnUnreachableCluster(t *testing.T) {
@@ -121,29 +124,33 @@ func TestIdleWorkerReportsAnUnreachableCluster(t *testing.T) {
 	for role, code := range map[string]status.Code{cluster.RoleSource: status.SourceUnreachable, cluster.RoleTarget: status.TargetUnreachable} {
 		t.Run(role, func(t *testing.T) {
 			t.Parallel()
-			w, fakes := idleWorker(t, &failingStore{})
-			fakes[role].Close()
-			require.Contains(t, awaitEvent(t, w, events.RouteDegraded).Message, code.Entry().Summary)
-			report, s := w.Report(), w.Status()
-			require.True(t, report.Partitions[0].Copying, "the condition of the worker covers its partitions")
-			require.Empty(t, report.Partitions[0].Conditions)
-			require.Equal(t, code, s.Route.Conditions[0].Code)
-			require.Equal(t, status.StateDegraded, s.Partitions[0].State)
-			require.Negative(t, s.Route.RecoveryPointSeconds)
+			kfaketest.Simulate(t, func(t *kfaketest.T) {
+				w, fakes := idleWorker(t, &failingStore{})
+				fakes[role].Close()
+				require.Contains(t, awaitEvent(t, w, events.RouteDegraded).Message, code.Entry().Summary)
+				report, s := w.Report(), w.Status()
+				require.True(t, report.Partitions[0].Copying, "the condition of the worker covers its partitions")
+				require.Empty(t, report.Partitions[0].Conditions)
+				require.Equal(t, code, s.Route.Conditions[0].Code)
+				require.Equal(t, status.StateDegraded, s.Partitions[0].State)
+				require.Negative(t, s.Route.RecoveryPointSeconds)
+			})
 		})
 	}
 }
 
 func TestStoreFailureIsAConditionOnlyIfItLasts(t *testing.T) {
 	t.Parallel()
-	store := &failingStore{}
-	w, _ := idleWorker(t, store)
-	store.failing.Store(true)
-	require.Empty(t, w.Report().Conditions)
-	awaitEvent(t, w, events.RouteDegraded)
-	require.True(t, status.Has(w.Report().Conditions, status.StateUnavailable))
-	store.failing.Store(false)
-	awaitEvent(t, w, events.RouteRecovered)
+	kfaketest.Simulate(t, func(t *kfaketest.T) {
+		store := &failingStore{}
+		w, _ := idleWorker(t, store)
+		store.failing.Store(true)
+		require.Empty(t, w.Report().Conditions)
+		awaitEvent(t, w, events.RouteDegraded)
+		require.True(t, status.Has(w.Report().Conditions, status.StateUnavailable))
+		store.failing.Store(false)
+		awaitEvent(t, w, events.RouteRecovered)
+	})
 }
 
 func TestMetricsCountPartitionsAsTheAPIShowsThem(t *testing.T) {

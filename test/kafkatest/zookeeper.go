@@ -78,7 +78,7 @@ func (z *ZooKeeper) configure(archive classArchive, settings []string) error {
 		return fmt.Errorf("create zookeeper directory: %w", err)
 	}
 	// tickTime and maxSessionTimeout allow both very short and long session timeouts.
-	conf := fmt.Sprintf("dataDir=%s\nclientPort=%d\nclientPortAddress=127.0.0.1\ntickTime=%d\nmaxSessionTimeout=120000\nmaxClientCnxns=0\n"+
+	conf := fmt.Sprintf("dataDir=%s\nclientPort=%d\nclientPortAddress=127.0.0.1\ntickTime=%d\nmaxSessionTimeout=600000\nmaxClientCnxns=0\n"+
 		"admin.enableServer=false\n4lw.commands.whitelist=*\n", data, z.port, zooKeeperTick.Milliseconds())
 	conf += strings.Join(settings, "\n")
 	file := filepath.Join(z.Dir, "zoo.cfg")

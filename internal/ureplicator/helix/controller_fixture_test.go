@@ -12,6 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // testController is a running controller and a channel that receives a Term each time it becomes the leader.
@@ -27,6 +29,7 @@ func (r *fixture) controller(name string, change ...func(*ControllerConfig)) *te
 	r.t.Helper()
 	cfg := DefaultControllerConfig()
 	cfg.Config, cfg.Name, cfg.Debounce, cfg.ViewInterval = r.cfg, name, 2*time.Millisecond, 5*time.Millisecond
+	cfg.StaleAfter = time.Hour
 	for _, f := range change {
 		f(&cfg)
 	}
@@ -42,12 +45,7 @@ func (r *fixture) controller(name string, change ...func(*ControllerConfig)) *te
 	go func() { ended <- l.Run(ctx) }()
 	l.stop = sync.OnceFunc(func() {
 		cancel()
-		select {
-		case err := <-ended:
-			require.NoError(r.t, err)
-		case <-time.After(testTimeout):
-			require.Fail(r.t, "controller did not stop")
-		}
+		require.NoError(r.t, testkit.Receive(r.t, ended, "the controller did not stop"))
 	})
 	r.t.Cleanup(l.stop)
 	return l
@@ -56,13 +54,7 @@ func (r *fixture) controller(name string, change ...func(*ControllerConfig)) *te
 // term waits until the controller next becomes the leader, and returns the new Term.
 func (l *testController) term(t *testing.T) *Term {
 	t.Helper()
-	select {
-	case term := <-l.terms:
-		return term
-	case <-time.After(testTimeout):
-		require.Fail(t, "controller was not elected")
-		return nil
-	}
+	return testkit.Receive(t, l.terms, "the controller was not elected")
 }
 
 // ownerTracker records the transitions and partition owners of all participants in a test.
@@ -142,12 +134,7 @@ func (r *fixture) startParticipant(s *ownerTracker, name string, act func(contex
 	go func() { ended <- p.Run(ctx) }()
 	leave = sync.OnceFunc(func() {
 		cancel()
-		select {
-		case err := <-ended:
-			require.NoError(r.t, err)
-		case <-time.After(testTimeout):
-			require.Fail(r.t, "participant did not stop")
-		}
+		require.NoError(r.t, testkit.Receive(r.t, ended, "the participant did not stop"))
 	})
 	r.t.Cleanup(leave)
 	return leave
@@ -202,7 +189,7 @@ func (p *fakeInstance) queue() []*Message {
 func (p *fakeInstance) awaitQueue(n int) []*Message {
 	p.r.t.Helper()
 	var all []*Message
-	eventually(p.r.t, func() error {
+	testkit.Await(p.r.t, func() error {
 		if all = p.queue(); len(all) != n {
 			return fmt.Errorf("%d messages, want %d", len(all), n)
 		}
@@ -277,7 +264,7 @@ func (r *fixture) awaitView(resource string, owners ...string) {
 
 func (r *fixture) awaitStates(resource string, want map[string]map[string]string) {
 	r.t.Helper()
-	eventually(r.t, func() error {
+	testkit.Await(r.t, func() error {
 		got := r.view(resource)
 		if fmt.Sprint(got) != fmt.Sprint(want) || (got == nil) != (want == nil) {
 			return fmt.Errorf("view of %s is %v, want %v", resource, got, want)
@@ -289,7 +276,7 @@ func (r *fixture) awaitStates(resource string, want map[string]map[string]string
 // awaitEmptyQueues waits until the message queues of the instances are empty.
 func (r *fixture) awaitEmptyQueues(instances ...string) {
 	r.t.Helper()
-	eventually(r.t, func() error {
+	testkit.Await(r.t, func() error {
 		for _, instance := range instances {
 			ids, err := r.session().Children(r.t.Context(), r.cfg.Cluster.messages(instance), nil)
 			if err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
-// testTimeout is how long a test waits for an expected condition.
-const testTimeout = 30 * time.Second
+// shortSession is the session timeout of a client that a test cuts off from ZooKeeper. No other session expires.
+const shortSession = 4 * time.Second
 
 // clusters numbers the Helix clusters, because each test creates its own on the shared ZooKeeper.
 var clusters atomic.Int32
@@ -31,20 +31,19 @@ type fixture struct {
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	z := kafkatest.SharedZooKeeper(t)
-	proxy, err := kafkatest.NewProxy(z.Addr())
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, proxy.Close()) })
+	proxy := z.Proxy()
 	r := &fixture{t: t, proxy: proxy, cfg: DefaultConfig()}
 	r.cfg.ZooKeeper, r.cfg.Cluster = z.Addr(), Cluster(fmt.Sprintf("%s-%d", strings.ReplaceAll(t.Name(), "/", "-"), clusters.Add(1)))
+	r.cfg.SessionTimeout = maxSessionTimeout
 	r.admin = NewAdmin(r.open(r.cfg), r.cfg.Cluster)
 	require.NoError(t, r.admin.CreateCluster(t.Context(), map[string]string{keyAutoJoin: configTrue}))
 	return r
 }
 
-// proxied returns a config that connects through the proxy and has a short session timeout.
+// proxied returns a config that connects through the proxy.
 func (r *fixture) proxied() Config {
 	cfg := r.cfg
-	cfg.ZooKeeper, cfg.SessionTimeout = r.proxy.Addr(), 2*time.Second
+	cfg.ZooKeeper = r.proxy.Addr()
 	return cfg
 }
 
@@ -58,22 +57,6 @@ func (r *fixture) open(cfg Config) *Session {
 }
 
 func (r *fixture) session() *Session { return r.admin.session }
-
-// eventually polls until check returns nil.
-func eventually(t *testing.T, check func() error) {
-	t.Helper()
-	deadline := time.Now().Add(testTimeout)
-	for err := check(); err != nil; err = check() {
-		if time.Now().After(deadline) {
-			require.NoError(t, err, "after %s", testTimeout)
-		}
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-t.Context().Done():
-			require.NoError(t, err)
-		}
-	}
-}
 
 // testLog writes warnings to the test output, and debug messages too in verbose mode.
 func testLog(t *testing.T) hclog.Logger {
@@ -93,13 +76,4 @@ func (w testWriter) Write(p []byte) (int, error) {
 		w.t.Log(strings.TrimSpace(string(p)))
 	}
 	return len(p), nil
-}
-
-func await(t *testing.T, label string, done <-chan struct{}) {
-	t.Helper()
-	select {
-	case <-done:
-	case <-time.After(testTimeout):
-		require.Fail(t, "timed out waiting for "+label)
-	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // invalidZnodeNames returns names that are not valid for a znode. The client library rejects the paths built from some
@@ -32,7 +33,7 @@ func TestInvalidResourceNameDoesNotEndParticipantSession(t *testing.T) {
 	for _, name := range invalidZnodeNames() {
 		m.post(foreignTransition("a_1", anySession, name))
 	}
-	m.idle()
+	m.awaitQueue(0)
 	m.transition("topic", Offline, Online, "1")
 	require.Equal(t, all(2, Online), m.reported("topic"))
 	require.Len(t, m.model.transitions(), 2)
@@ -78,7 +79,7 @@ func TestStaleMessageWithAChildIsRemoved(t *testing.T) {
 	require.Equal(t, 1.0, l.count(t, "causeway_helix_stale_messages_total"))
 	noOp := r.cfg.Cluster.controllerMessage("odd")
 	create(zkconn.CreateOp(noOp, encoded(t, (&Message{ID: "odd", Type: msgNoOp}).record())), zkconn.CreateOp(noOp+"/child", nil))
-	eventually(t, func() error {
+	testkit.Await(t, func() error {
 		found, _, err := r.session().Exists(t.Context(), noOp, nil)
 		if err == nil && found {
 			err = fmt.Errorf("%s still exists", noOp)

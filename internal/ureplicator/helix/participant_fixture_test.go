@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // model is a Handler that records its calls and checks the Handler contract.
@@ -124,7 +125,7 @@ func (r *fixture) prepare(name string, change ...func(*ParticipantConfig, *Parti
 	m := &member{fixture: r, name: name, model: newModel(r.t), done: make(chan struct{})}
 	cfg := DefaultParticipantConfig()
 	cfg.Config, cfg.Instance, cfg.TakeoverGrace = r.proxied(), name, 500*time.Millisecond
-	cfg.SessionTimeout, cfg.RetryMin = 6*time.Second, 0
+	cfg.RetryMin = 0
 	deps := ParticipantDeps{Handler: m.model, Log: testLog(r.t), Registerer: prometheus.NewRegistry()}
 	for _, c := range change {
 		c(&cfg, &deps)
@@ -162,7 +163,7 @@ func (r *fixture) join(name string, change ...func(*ParticipantConfig, *Particip
 // awaitMember waits until the instance has joined the cluster with a session ID that differs from the argument.
 func (m *member) awaitMember(former string) {
 	m.t.Helper()
-	eventually(m.t, func() error {
+	testkit.Await(m.t, func() error {
 		s := m.p.Session()
 		if s == nil || s.ID() == former {
 			return fmt.Errorf("%s has not joined", m.name)
@@ -200,12 +201,12 @@ func (m *member) queue() []string {
 	return names
 }
 
-// idle waits until the queue is empty.
-func (m *member) idle() {
+// awaitQueue waits until the queue has exactly n messages.
+func (m *member) awaitQueue(n int) {
 	m.t.Helper()
-	eventually(m.t, func() error {
-		if queue := m.queue(); len(queue) > 0 {
-			return fmt.Errorf("%d messages are pending", len(queue))
+	testkit.Await(m.t, func() error {
+		if queue := m.queue(); len(queue) != n {
+			return fmt.Errorf("%d messages are pending, want %d", len(queue), n)
 		}
 		return nil
 	})
@@ -225,7 +226,7 @@ func (m *member) transition(resource string, from, to State, partitions ...strin
 	for _, p := range partitions {
 		m.send(resource, from, to, p)
 	}
-	m.idle()
+	m.awaitQueue(0)
 }
 
 // all returns a map in which partitions 0 to n-1 have the given state.

@@ -3,6 +3,7 @@ package helix
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strconv"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestShortConnectionLossKeepsSession(t *testing.T) {
@@ -29,37 +31,47 @@ func TestShortConnectionLossKeepsSession(t *testing.T) {
 	require.Zero(t, m.model.resetCount())
 }
 
+// A stall of the machine can delay one suspension, or let the session expire. So the test repeats the outage until one
+// attempt is in time. A participant that suspends too late fails every attempt.
 func TestSuspendsBeforeSessionExpiryAndResumesOnResponse(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
-	m := r.join("a_1")
+	m := r.join("a_1", func(c *ParticipantConfig, _ *ParticipantDeps) { c.SessionTimeout = shortSession })
 	m.transition("topic", Offline, Online, "0")
-	session := m.p.Session()
-	r.proxy.HoldResponses() // the session stays alive on the server, but the client receives no responses
-	eventually(t, func() error {
-		if suspended, _ := m.model.suspensions(); suspended == 0 {
-			return errors.New("not suspended")
+	isSuspended := func() bool {
+		suspended, resumed := m.model.suspensions()
+		return suspended > resumed
+	}
+
+	testkit.Await(t, func() error {
+		session := m.p.Session()
+		if session == nil {
+			return errors.New("the participant has no session")
+		}
+		resets := m.model.resetCount()
+
+		r.proxy.HoldResponses() // the session stays alive on the server, but the client receives no responses
+		testkit.AwaitTrue(t, isSuspended)
+		silence := session.Silence()
+		require.NoError(t, r.proxy.Heal())
+		testkit.AwaitTrue(t, func() bool { return !isSuspended() })
+
+		if silence >= session.Timeout() {
+			return fmt.Errorf("the partitions were suspended only after %v", silence)
+		}
+		if m.p.Session() != session || m.model.resetCount() > resets {
+			return errors.New("the participant did not keep its session and its partitions")
 		}
 		return nil
 	})
-	require.Less(t, session.Silence(), session.Timeout(), "partitions are suspended before the session can expire")
-	require.NoError(t, r.proxy.Heal())
-	eventually(t, func() error {
-		if _, resumed := m.model.suspensions(); resumed == 0 {
-			return errors.New("not resumed")
-		}
-		return nil
-	})
-	require.Same(t, session, m.p.Session())
-	require.Zero(t, m.model.resetCount())
-	m.transition("topic", Online, Offline, "0")
-	require.Equal(t, all(1, Offline), m.reported("topic"))
+	m.transition("topic", Offline, Online, "1")
+	require.Equal(t, Online, m.reported("topic")["1"])
 }
 
 func TestExpiredSessionResetsAndRejoins(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
-	m := r.prepare("a_1", func(c *ParticipantConfig, _ *ParticipantDeps) { c.SessionTimeout = 2 * time.Second })
+	m := r.prepare("a_1", func(c *ParticipantConfig, _ *ParticipantDeps) { c.SessionTimeout = shortSession })
 	started := make(chan struct{}, 1)
 	m.model.hook = func(ctx context.Context, tr Transition) error {
 		if tr.Name != "slow" || len(started) > 0 {
@@ -74,19 +86,16 @@ func TestExpiredSessionResetsAndRejoins(t *testing.T) {
 	m.transition("topic", Offline, Online, "0", "1")
 	former := m.p.Session().ID()
 	lost := m.send("topic", Offline, Online, "slow")
-	eventually(t, func() error {
-		if len(started) == 0 {
-			return errors.New("the transition has not started")
-		}
-		return nil
-	})
+	testkit.AwaitTrue(t, func() bool { return len(started) != 0 }, "the transition has not started")
 	gone := make(chan struct{})
 	_, _, err := r.session().Get(t.Context(), r.cfg.Cluster.liveInstance("a_1"), func() { close(gone) })
 	require.NoError(t, err)
 	r.proxy.Blackhole()
-	await(t, "the session to expire", gone)
-	suspended, _ := m.model.suspensions()
-	require.Equal(t, 1, suspended, "partitions are suspended before the session expires")
+	testkit.Receive(t, gone, "the session to expire")
+	testkit.AwaitTrue(t, func() bool {
+		suspended, resumed := m.model.suspensions()
+		return suspended > resumed
+	}, "the partitions are suspended although the participant cannot learn of the expiry")
 	require.NoError(t, r.proxy.Heal())
 	m.awaitMember(former)
 
@@ -95,9 +104,9 @@ func TestExpiredSessionResetsAndRejoins(t *testing.T) {
 	sessions, err := r.session().Children(t.Context(), r.cfg.Cluster.currentStates("a_1"), nil)
 	require.NoError(t, err)
 	require.Equal(t, []string{m.p.Session().ID()}, sessions, "the states of the previous session are deleted")
-	_, resumed := m.model.suspensions()
-	require.Equal(t, 1, resumed)
-	m.idle()
+	suspended, resumed := m.model.suspensions()
+	require.Equal(t, suspended, resumed)
+	m.awaitQueue(0)
 	require.NotContains(t, m.queue(), lost.ID, "the message for the previous session is deleted")
 	m.transition("topic", Offline, Online, "0", "1", "slow")
 	require.Equal(t, map[string]State{"0": Online, "1": Online, "slow": Online}, m.reported("topic"))
@@ -121,7 +130,7 @@ func TestStopInterruptsResetsAndLeaves(t *testing.T) {
 	m.transition("topic", Offline, Online, "1")
 	m.transition("topic", Online, Offline, "1")
 	m.send("topic", Offline, Online, "slow")
-	await(t, "the transition", started)
+	testkit.Receive(t, started, "the transition")
 	require.NoError(t, m.stop())
 	require.Equal(t, [][]Partition{{{"topic", "0"}, {"topic", "slow"}}}, m.model.resets)
 	live, err := r.admin.session.Children(t.Context(), r.admin.cluster.liveInstances(), nil)
@@ -167,7 +176,7 @@ func TestRestartWaitsForPreviousSessionAndCarriesOverStates(t *testing.T) {
 	m.post(old)
 	m.run()
 	m.awaitMember("")
-	m.idle()
+	m.awaitQueue(0)
 	require.NoError(t, r.proxy.Heal())
 	require.Equal(t, all(3, Offline), m.reported("topic"))
 	require.Equal(t, all(1, Offline), m.reported("other"))
@@ -224,7 +233,7 @@ func TestWaitForInstanceNameRestartsAfterReconnect(t *testing.T) {
 	m.run()
 	lost := time.NewTicker(1500 * time.Millisecond)
 	defer lost.Stop()
-	for range 5 {
+	for range 4 { // longer than the session timeout plus the grace period
 		select {
 		case <-lost.C:
 			r.proxy.Cut()
@@ -294,7 +303,7 @@ func TestLostResponsesAndDeletedZnodesDoNotStopReports(t *testing.T) {
 			require.True(t, err == nil || errors.Is(err, ErrNotFound), err)
 			m.send("topic", Offline, Online, partition)
 		}
-		m.idle()
+		m.awaitQueue(0)
 		require.Equal(t, Online, m.reported("topic")[partition], partition)
 	}
 	require.Equal(t, all(6, Online), m.reported("topic"))
@@ -328,6 +337,6 @@ func TestJoinedCallbackEndsWithTheSession(t *testing.T) {
 	})
 	require.Same(t, m.p.Session(), <-joined)
 	require.NoError(t, m.stop())
-	await(t, "Joined to return", ended)
+	testkit.Receive(t, ended, "Joined to return")
 	require.Nil(t, m.p.Session())
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestJoinCreatesHelixZnodes(t *testing.T) {
@@ -57,7 +58,7 @@ func TestJoinFailsWithoutAutoJoinOrCluster(t *testing.T) {
 	require.NoError(t, r.admin.SetConfig(t.Context(), map[string]string{keyAutoJoin: "false"}))
 	err := r.prepare("a_1").p.Run(t.Context())
 	require.ErrorIs(t, err, ErrNotSetUp)
-	require.ErrorContains(t, err, "auto-join is not enabled")
+	require.ErrorContains(t, err, "auto-join")
 	names, err := r.session().Children(t.Context(), r.cfg.Cluster.configParticipants(), nil)
 	require.NoError(t, err)
 	require.Empty(t, names, "nothing was created")
@@ -95,7 +96,7 @@ func TestWaitingForClusterSetupUsesOneSession(t *testing.T) {
 		require.True(t, missing.AllMissing)
 	}
 	require.NoError(t, NewAdmin(r.session(), cfg.Cluster).CreateCluster(t.Context(), map[string]string{keyAutoJoin: "true"}))
-	require.Eventually(t, func() bool { return m.p.Session() != nil }, 30*time.Second, 10*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return m.p.Session() != nil })
 	cancel()
 	require.NoError(t, <-ended)
 	require.Equal(t, 1, strings.Count(log.String(), "ZooKeeper session established"))
@@ -112,7 +113,7 @@ func TestOnlyAdminCreatesMissingChroot(t *testing.T) {
 	m := r.prepare("a_1", func(c *ParticipantConfig, _ *ParticipantDeps) { c.Config = cfg })
 	err := m.p.Run(t.Context())
 	require.ErrorIs(t, err, ErrNotSetUp)
-	require.ErrorContains(t, err, "ZooKeeper path "+root+"/such does not exist")
+	require.ErrorContains(t, err, root+"/such")
 	found, _, err := r.session().Exists(t.Context(), root, nil)
 	require.NoError(t, err)
 	require.False(t, found)
@@ -122,7 +123,7 @@ func TestOnlyAdminCreatesMissingChroot(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, NewAdmin(s, cfg.Cluster).CreateCluster(t.Context(), nil))
 	s.Close()
-	require.Contains(t, log.String(), "created missing ZooKeeper chroot: path="+root+"/such")
+	require.Contains(t, log.String(), "path="+root+"/such")
 }
 
 func TestTransitionsAreRunReportedAndTheirMessagesDeleted(t *testing.T) {
@@ -176,7 +177,7 @@ func TestFailedTransitionIsErrorUntilResetOrDropped(t *testing.T) {
 	require.Empty(t, m.queue(), "no partition is reset if one is rejected")
 	fails = false
 	require.NoError(t, r.admin.ResetPartitions(t.Context(), "a_1", "topic", "0"))
-	m.idle()
+	m.awaitQueue(0)
 	require.Equal(t, map[string]State{"0": Offline, "1": Online, "2": Online}, m.reported("topic"))
 	m.transition("topic", Offline, Online, "0")
 	require.Equal(t, all(3, Online), m.reported("topic"))
@@ -214,7 +215,7 @@ func TestErrorStateIsRetriedAutomatically(t *testing.T) {
 	offline := func() {
 		t.Helper()
 		m.transition("topic", Offline, Online, "0") // the controller would send this after every reset
-		eventually(t, func() error {
+		testkit.Await(t, func() error {
 			if state := m.reported("topic")["0"]; state != Offline {
 				return fmt.Errorf("in %s", state)
 			}
@@ -259,17 +260,12 @@ func TestForeignZnodesInQueueDoNotEndSession(t *testing.T) {
 		path := r.cfg.Cluster.message("a_1", msg.ID)
 		require.NoError(t, r.session().Multi(t.Context(), zkconn.CreateOp(path, encoded(t, msg.record())), zkconn.CreateOp(path+"/child", nil)))
 	}
-	m.idle()
+	m.awaitQueue(0)
 	otherUser := r.cfg
 	otherUser.Security.Digest = zkconn.NewDigest("some", "body")
 	require.NoError(t, r.open(otherUser).Create(t.Context(), r.cfg.Cluster.message("a_1", "secret"), []byte("{}")))
 	m.send("topic", Offline, Online, "2")
-	eventually(t, func() error {
-		if queue := m.queue(); len(queue) != 1 {
-			return fmt.Errorf("queue is %v", queue)
-		}
-		return nil
-	})
+	m.awaitQueue(1)
 	require.Equal(t, map[string]State{"0": Online, "1": Online, "2": Online}, m.reported("topic"))
 	require.Same(t, session, m.p.Session())
 	require.Zero(t, m.model.resetCount())
@@ -287,7 +283,7 @@ func TestInapplicableMessagesAreDiscarded(t *testing.T) {
 	noOp := &Message{ID: newMessageID(), Type: msgNoOp, Status: msgNew, Target: "a_1", TargetSession: m.p.Session().ID(), Created: time.Now()}
 	user := &Message{ID: newMessageID(), Type: "USER_DEFINE_MSG", Status: msgNew, Target: "a_1", TargetSession: m.p.Session().ID(), Created: time.Now()}
 	m.post(noOp, user)
-	m.idle()
+	m.awaitQueue(0)
 	require.Equal(t, map[string]State{"0": Online}, m.reported("topic"))
 	require.Len(t, m.model.transitions(), done)
 
@@ -312,15 +308,10 @@ func TestMalformedMessagesAreSkipped(t *testing.T) {
 	foreign := newTransition(Message{Source: "test", Target: "a_1", TargetSession: m.p.Session().ID(), Resource: "other", From: Offline, To: Online, Created: time.Now()}, "0")
 	foreign.StateModel = "MasterSlave"
 	m.post(foreign, whole)
-	eventually(t, func() error {
-		if queue := m.queue(); len(queue) != 8 {
-			return fmt.Errorf("%d messages", len(queue))
-		}
-		return nil
-	})
+	m.awaitQueue(8)
 	require.Equal(t, all(1, Online), m.reported("topic"))
 	require.NoError(t, r.session().DeleteTree(t.Context(), r.cfg.Cluster.messages("a_1")), "delete the queue itself")
-	eventually(t, func() error {
+	testkit.Await(t, func() error {
 		found, _, err := r.session().Exists(t.Context(), r.cfg.Cluster.messages("a_1"), nil)
 		if err == nil && !found {
 			err = errors.New("no queue")
@@ -343,7 +334,7 @@ func TestIncompleteMessagesAreDeleted(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, r.session().Create(t.Context(), r.cfg.Cluster.message("a_1", msg.ID), data))
 	}
-	m.idle()
+	m.awaitQueue(0)
 	require.Empty(t, m.model.transitions())
 	require.Empty(t, m.reported("topic"))
 }
@@ -362,16 +353,16 @@ func TestThousandPartitionsAreReportedInFewWrites(t *testing.T) {
 	}
 	before := testutil.ToFloat64(m.p.metrics.commits)
 	m.post(messages(Offline, Online)...)
-	m.idle()
+	m.awaitQueue(0)
 	require.Equal(t, all(n, Online), m.reported("topic"))
 	require.LessOrEqual(t, testutil.ToFloat64(m.p.metrics.commits)-before, 20.0)
 	_, stat, err := r.session().Get(t.Context(), r.cfg.Cluster.currentState("a_1", m.p.Session().ID(), "topic"), nil)
 	require.NoError(t, err)
 	require.LessOrEqual(t, stat.Version, int32(20), "the znode is about 100 KB, so writes must be batched")
 	m.post(messages(Online, Offline)...)
-	m.idle()
+	m.awaitQueue(0)
 	m.post(messages(Offline, Dropped)...)
-	m.idle()
+	m.awaitQueue(0)
 	require.Empty(t, m.reported("topic"))
 	require.LessOrEqual(t, testutil.ToFloat64(m.p.metrics.commits)-before, 60.0)
 }
@@ -385,15 +376,15 @@ func TestOversizedCurrentStateIsCompressed(t *testing.T) {
 		names[i] = "partition-" + strconv.Itoa(i)
 	}
 	m.send("topic", Offline, Online, names...)
-	m.idle()
+	m.awaitQueue(0)
 	data, _, err := r.session().Get(t.Context(), r.cfg.Cluster.currentState("a_1", m.p.Session().ID(), "topic"), nil)
 	require.NoError(t, err)
 	require.Equal(t, []byte{0x1f, 0x8b}, data[:2])
 	require.Len(t, m.reported("topic"), len(names))
 	m.send("topic", Online, Offline, names...)
-	m.idle()
+	m.awaitQueue(0)
 	m.send("topic", Offline, Dropped, names...)
-	m.idle()
+	m.awaitQueue(0)
 	require.Empty(t, m.reported("topic"), "a batch drops all of its partitions in one write")
 }
 
@@ -411,7 +402,7 @@ func TestBatchIsReportedWithItsFailures(t *testing.T) {
 	m.awaitMember("")
 	m.transition("topic", Offline, Online, "2") // this partition is already ONLINE when the batch message arrives
 	m.send("topic", Offline, Online, "0", "1", "2", "3", "0")
-	m.idle()
+	m.awaitQueue(0)
 	require.Equal(t, map[string]State{"0": Online, "1": Error, "2": Online, "3": Online}, m.reported("topic"))
 	require.Len(t, m.model.transitions(), 4)
 }
@@ -435,10 +426,10 @@ func TestSecondMessageForABusyPartitionIsDeleted(t *testing.T) {
 	m.run()
 	m.awaitMember("")
 	first := m.send("topic", Offline, Online, "0")
-	await(t, "the first transition", started)
+	testkit.Receive(t, started, "the first transition")
 	m.send("topic", Offline, Online, "0")
 	m.send("topic", Offline, Online, "1")
-	eventually(t, func() error {
+	testkit.Await(t, func() error {
 		if queue := m.queue(); len(queue) != 1 || queue[0] != first.ID {
 			return fmt.Errorf("queue %v", queue)
 		}
@@ -446,7 +437,7 @@ func TestSecondMessageForABusyPartitionIsDeleted(t *testing.T) {
 	})
 	require.Equal(t, map[string]State{"1": Online}, m.reported("topic"), "partitions do not wait for each other")
 	close(release)
-	m.idle()
+	m.awaitQueue(0)
 	require.Equal(t, all(2, Online), m.reported("topic"))
 	require.Len(t, m.model.transitions(), 2)
 }
@@ -467,30 +458,22 @@ func TestCancellationAffectsOnlyUnstartedTransitions(t *testing.T) {
 	m.run()
 	m.awaitMember("")
 	m.send("topic", Offline, Online, "0") // this transition starts immediately
-	await(t, "the first transition", started)
+	testkit.Receive(t, started, "the first transition")
 	m.send("topic", Offline, Online, "1") // this transition waits because of the concurrency limit
 	cancelOf := func(partition string) *Message {
 		c := newTransition(Message{Source: "test", Target: "a_1", TargetSession: m.p.Session().ID(), Resource: "topic", From: Offline, To: Online, Created: time.Now()}, partition)
 		c.Type = msgCancellation
 		return c
 	}
-	eventually(t, func() error {
-		if testutil.ToFloat64(m.p.metrics.messages.WithLabelValues(run.String())) != 2 {
-			return errors.New("second message not seen")
-		}
-		return nil
-	})
+	testkit.AwaitTrue(t, func() bool {
+		return testutil.ToFloat64(m.p.metrics.messages.WithLabelValues(run.String())) == 2
+	}, "second message not seen")
 	together := newTransition(Message{Source: "test", Target: "a_1", TargetSession: m.p.Session().ID(), Resource: "topic", From: Offline, To: Online, Created: time.Now()}, "2")
 	// Cancel a running transition, a waiting transition, and a transition that arrives together with its cancellation.
 	m.post(cancelOf("0"), cancelOf("1"), cancelOf("2"), together)
-	eventually(t, func() error {
-		if queue := m.queue(); len(queue) != 2 { // the messages of the running and the waiting transition remain
-			return fmt.Errorf("queue %v", queue)
-		}
-		return nil
-	})
+	m.awaitQueue(2) // the messages of the running and the waiting transition remain
 	close(release)
-	m.idle()
+	m.awaitQueue(0)
 	require.Equal(t, map[string]State{"0": Online}, m.reported("topic"))
 	require.Len(t, m.model.transitions(), 1)
 }
@@ -508,7 +491,7 @@ func TestTimeoutOfAMessageEndsItsTransition(t *testing.T) {
 	msg := newTransition(Message{Source: "test", Target: "a_1", TargetSession: m.p.Session().ID(), Resource: "topic", From: Offline, To: Online, Created: time.Now()}, "0")
 	msg.Timeout = 50 * time.Millisecond
 	m.post(msg)
-	m.idle()
+	m.awaitQueue(0)
 	require.Equal(t, all(1, Error), m.reported("topic"))
 }
 

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestSubtreeTracksCreatesUpdatesAndDeletes(t *testing.T) {
@@ -16,7 +18,7 @@ func TestSubtreeTracksCreatesUpdatesAndDeletes(t *testing.T) {
 	s := NewSubtree(r.open(r.cfg), root, 2, testLog(t))
 	seen := func(want map[string]string) {
 		t.Helper()
-		eventually(t, func() error {
+		testkit.Await(t, func() error {
 			select {
 			case <-s.Changed():
 				if err := s.Refresh(t.Context()); err != nil {

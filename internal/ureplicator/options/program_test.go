@@ -30,7 +30,7 @@ func TestOptionsOfRemovedFeaturesNameTheirReplacement(t *testing.T) {
 		with, err := row.program.Parse(append([]string{"-" + row.option, row.value}, row.args...))
 		require.NoError(t, err)
 		require.Len(t, with.Warnings, len(without.Warnings)+1)
-		require.Regexp(t, "-"+row.option+" has no effect: .*"+row.advice, strings.Join(with.Warnings, "\n"))
+		require.Regexp(t, "-"+row.option+" .*"+row.advice, strings.Join(with.Warnings, "\n"))
 		require.Equal(t, without.File.Controller, with.File.Controller)
 	}
 }

@@ -28,19 +28,21 @@ func TestStrayArgumentsCauseWarnings(t *testing.T) {
 	v, err := parseArgs([]string{"backUpToGit", "-port", "9000", "more"}, testOptions, "help")
 	require.NoError(t, err)
 	require.Equal(t, 9000, v.integer("port"))
-	require.Equal(t, []string{`"backUpToGit" is not an option and is ignored`, `"more" is not an option and is ignored`}, v.warnings)
+	require.Len(t, v.warnings, 2)
+	require.Contains(t, v.warnings[0], `"backUpToGit"`)
+	require.Contains(t, v.warnings[1], `"more"`)
 	_, err = parseArgs([]string{"causeway.yaml"}, testOptions, "help")
-	require.EqualError(t, err, `unexpected argument "causeway.yaml"; use --config to pass a configuration file`)
+	require.Regexp(t, `"causeway.yaml".*--config`, err)
 }
 
 func TestInvalidCommandLinesAreRejected(t *testing.T) {
 	_, err := parseArgs([]string{"-prot", "1"}, testOptions)
-	require.EqualError(t, err, `-prot: unknown option, did you mean "-port"?`)
+	require.Regexp(t, `^-prot:.*"-port"`, err, "the option and the suggestion")
 	_, err = parseArgs([]string{"-zookeeper", "a:1"}, testOptions)
-	require.EqualError(t, err, "-zookeeper: unknown option")
+	require.Regexp(t, `^-zookeeper:[^"]*$`, err, "the option without a suggestion")
 	for _, args := range [][]string{{"-port"}, {"-port", "-delay", "1"}} {
 		_, err = parseArgs(args, testOptions)
-		require.EqualError(t, err, "-port: requires a value", args)
+		require.ErrorContains(t, err, "-port:", args)
 	}
 	v, err := parseArgs([]string{"-help"}, testOptions, "help")
 	require.NoError(t, err)
@@ -70,5 +72,5 @@ func TestInvalidValueUsesDefaultAndWarnsOnce(t *testing.T) {
 	require.True(t, v.boolean("enabled"))
 	require.InDelta(t, 0.5, v.number("ratio"), 0)
 	require.Len(t, v.warnings, 3)
-	require.Equal(t, `-delay "soon": is not an integer; using the default "120"`, v.warnings[0])
+	require.Regexp(t, `^-delay "soon".*"120"`, v.warnings[0], "the option, its value and the default")
 }

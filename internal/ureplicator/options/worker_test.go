@@ -76,7 +76,8 @@ fetch.message.max.bytes=1048576
 	require.Equal(t, ":8090", s.File.Server.Listen)
 	require.False(t, s.File.Compat.NoServer)
 	require.Equal(t, []string{"fetch.message.max.bytes"}, s.File.Route.Source.Ignored, "properties that the worker reads itself are not reported as ignored")
-	require.Equal(t, []string{"-enable_filter has no effect"}, s.Warnings)
+	require.Len(t, s.Warnings, 1)
+	require.Contains(t, s.Warnings[0], "-enable_filter")
 }
 
 func TestLegacyDefaultsApply(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
@@ -17,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // deposed is a fake coordinator on which every write fails. It simulates a controller that has lost leadership without
@@ -54,7 +54,7 @@ func TestRequestToADeposedLeaderIsUnavailable(t *testing.T) {
 	stopped := make(chan error, 1)
 	go func() { stopped <- leader.Run(t.Context()) }() // the test's cleanup waits for this goroutine
 	t.Cleanup(func() { require.NoError(t, <-stopped) })
-	require.Eventually(t, func() bool { _, err := leader.Term(); return err == nil }, 10*time.Second, time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { _, err := leader.Term(); return err == nil })
 
 	c := NewController(Config{}, leader.Term, log)
 	for _, row := range [][3]string{

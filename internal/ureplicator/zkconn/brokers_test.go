@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestParseBroker(t *testing.T) {
@@ -28,16 +29,16 @@ func TestParseBroker(t *testing.T) {
 
 func TestBrokersOfAClusterBelowAChroot(t *testing.T) {
 	z := kafkatest.SharedZooKeeper(t)
-	conn, _, err := zk.Connect([]string{z.Addr()}, 10*time.Second, zk.WithLogger(hclog.NewNullLogger().StandardLogger(nil)))
+	conn, _, err := zk.Connect([]string{z.Addr()}, time.Minute, zk.WithLogger(hclog.NewNullLogger().StandardLogger(nil)))
 	require.NoError(t, err)
 	defer conn.Close()
 	for _, path := range []string{"/kafka", "/kafka/brokers", "/kafka/brokers/ids"} {
-		require.Eventually(t, func() bool { // a server that has just started rejects the first requests
+		testkit.AwaitTrue(t, func() bool { // a server that has just started rejects the first requests
 			_, err = conn.Create(path, nil, 0, zk.WorldACL(zk.PermAll))
 			return err == nil
-		}, 20*time.Second, 50*time.Millisecond)
+		})
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	_, err = BrokerLookup{z.Addr() + "/kafka", Security{}}.Brokers(ctx)
 	require.ErrorIs(t, err, ErrNoBrokers)

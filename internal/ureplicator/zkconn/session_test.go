@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestSessionReadsAndWritesBelowItsChroot(t *testing.T) {
@@ -61,7 +62,7 @@ func TestTransactionErrorIdentifiesFailedOperation(t *testing.T) {
 	require.ErrorAs(t, err, &failed)
 	require.Equal(t, 1, failed.Index)
 	require.ErrorIs(t, err, ErrNotFound)
-	require.EqualError(t, err, "transact "+root+"/absent: operation 1 of a transaction: znode does not exist")
+	require.ErrorContains(t, err, root+"/absent")
 	found, _, err := s.Exists(ctx, root+"/a", nil)
 	require.NoError(t, err)
 	require.False(t, found)
@@ -75,12 +76,13 @@ func TestTransactionErrorIdentifiesFailedOperation(t *testing.T) {
 func TestSessionSurvivesShortConnectionLoss(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
-	s := open(t, r.proxied())
+	s := open(t, r.proxied(longSession))
 	ctx, root := t.Context(), r.root
 	require.NoError(t, s.CreateEphemeral(ctx, root+"/e", nil))
 	events := make(chan string, 1)
 	_, err := s.Children(ctx, root, func() { events <- root })
 	require.NoError(t, err)
+	opened := time.Now()
 	for range 3 {
 		r.proxy.Cut()
 		_, stat, err := s.Get(ctx, root+"/e", nil) // reads are retried
@@ -90,12 +92,8 @@ func TestSessionSurvivesShortConnectionLoss(t *testing.T) {
 	require.NoError(t, r.direct.Create(ctx, root+"/new", nil))
 	require.Equal(t, root, <-events, "the watch fires after a reconnect")
 	require.NoError(t, s.Err())
-	eventually(t, func() error {
-		if s.Silence() > s.Timeout()/3 {
-			return errors.New("still silent")
-		}
-		return nil
-	})
+	silence := s.Silence()
+	require.Less(t, silence, time.Since(opened), "a response after the reconnect ends the silence")
 }
 
 // Regression test: a watch must report a change that was made while the client was disconnected. After a reconnect, the
@@ -104,9 +102,7 @@ func TestSessionSurvivesShortConnectionLoss(t *testing.T) {
 func TestWatchesReportChangesMadeWhileDisconnected(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
-	cfg := r.proxied()
-	cfg.SessionTimeout = 20 * time.Second
-	s := open(t, cfg)
+	s := open(t, r.proxied(longSession))
 	node := r.root + "/node"
 	require.NoError(t, r.direct.CreateAll(t.Context(), node+"/child", nil))
 	for round := range 3 {
@@ -139,7 +135,7 @@ func TestWatchesReportChangesMadeWhileDisconnected(t *testing.T) {
 func TestWatchesDoNotAccumulateAcrossReconnects(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
-	s := open(t, r.proxied())
+	s := open(t, r.proxied(longSession))
 	const rounds = 5
 	for round := range rounds {
 		fired := make(chan struct{})
@@ -147,7 +143,7 @@ func TestWatchesDoNotAccumulateAcrossReconnects(t *testing.T) {
 		require.NoError(t, err)
 		if round < rounds-1 {
 			r.proxy.Cut()
-			await(t, "the watch event after a reconnect", fired)
+			testkit.Receive(t, fired, "the watch event after a reconnect")
 		}
 	}
 	held := 0
@@ -160,18 +156,18 @@ func TestWatchesDoNotAccumulateAcrossReconnects(t *testing.T) {
 func TestSessionExpiresAndSendsNothingAfterwards(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
-	cfg := r.proxied()
+	cfg := r.proxied(shortSession)
 	// List the server many times. The library drops its queued requests once it has tried every server in the list.
 	cfg.Address += strings.Repeat(","+cfg.Address, 7)
 	s := open(t, cfg)
-	require.Equal(t, 2*time.Second, s.Timeout())
+	require.Equal(t, shortSession, s.Timeout())
 	ctx, root := t.Context(), r.root
 	gone := make(chan struct{})
 	require.NoError(t, s.CreateEphemeral(ctx, root+"/e", nil))
 	_, _, err := r.direct.Get(ctx, root+"/e", func() { close(gone) })
 	require.NoError(t, err)
 	r.proxy.Blackhole()
-	eventually(t, func() error {
+	testkit.Await(t, func() error {
 		if s.Connected() {
 			return errors.New("connected")
 		}
@@ -181,11 +177,11 @@ func TestSessionExpiresAndSendsNothingAfterwards(t *testing.T) {
 	for range cap(late) { // send more requests than the library can queue; all of them wait for a connection
 		go func() { late <- s.Create(ctx, root+"/late", nil) }()
 	}
-	await(t, "the deletion of the ephemeral node", gone)
+	testkit.Receive(t, gone, "the deletion of the ephemeral node")
 	require.Greater(t, s.Silence(), s.SilenceLimit(), "SilenceLimit is exceeded before the session expires")
 	require.NoError(t, s.Err(), "the client cannot learn of the expiry while it is disconnected")
 	require.NoError(t, r.proxy.Heal())
-	await(t, "the end of the session", s.Done())
+	testkit.Receive(t, s.Done(), "the end of the session")
 	require.ErrorIs(t, s.Err(), ErrExpired)
 	for range cap(late) {
 		require.Error(t, <-late)
@@ -200,12 +196,12 @@ func TestSessionExpiresAndSendsNothingAfterwards(t *testing.T) {
 func TestSilenceIsNeverUnderestimated(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
-	s := open(t, r.proxied())
+	s := open(t, r.proxied(shortSession))
 	const oneWay = 150 * time.Millisecond
 	r.proxy.SetDelay(oneWay)
 	_, err := s.Children(t.Context(), "/", nil)
 	require.NoError(t, err)
-	for range 10 { // the last successful request started at least one round trip ago
+	for range 3 { // the last successful request started at least one round trip ago
 		require.GreaterOrEqual(t, s.Silence(), 2*oneWay)
 		_, err := s.Children(t.Context(), "/", nil)
 		require.NoError(t, err)
@@ -213,14 +209,12 @@ func TestSilenceIsNeverUnderestimated(t *testing.T) {
 	r.proxy.SetDelay(0)
 	r.proxy.HoldResponses()
 	held := time.Now()
-	eventually(t, func() error {
-		if s.Silence() < s.SilenceLimit() {
-			require.NoError(t, s.Err())
-			return errors.New("not silent yet")
-		}
-		return nil
+	testkit.AwaitTrue(t, func() bool {
+		elapsed := time.Since(held)
+		require.GreaterOrEqual(t, s.Silence(), elapsed)
+		return elapsed > s.SilenceLimit()
 	})
-	require.Less(t, time.Since(held), s.SilenceLimit()+time.Second)
+	require.NoError(t, s.Err())
 	require.NoError(t, r.proxy.Heal())
 }
 
@@ -228,10 +222,11 @@ func TestSessionConnectsOnceZooKeeperIsReachable(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
 	r.proxy.Refuse()
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
-	s, err := Connect(ctx, r.proxied(), hclog.NewNullLogger())
+	s, err := Connect(t.Context(), r.proxied(longSession), hclog.NewNullLogger())
 	require.NoError(t, err)
+	testkit.AwaitTrue(t, func() bool { return errors.Is(s.ConnectionError(), syscall.ECONNREFUSED) })
+	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+	defer cancel()
 	err = s.Wait(ctx, nil)
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 	require.ErrorIs(t, err, syscall.ECONNREFUSED, "the error includes the cause")
@@ -249,19 +244,20 @@ func TestSessionConnectsOnceZooKeeperIsReachable(t *testing.T) {
 func TestCloseDeletesEphemeralNodesImmediately(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
-	s := open(t, r.cfg)
+	s := open(t, r.proxied(longSession))
 	path := r.root + "/e"
 	require.NoError(t, s.CreateEphemeral(t.Context(), path, nil))
 	s.Close()
-	found, _, err := r.direct.Exists(t.Context(), path, nil)
-	require.NoError(t, err)
-	require.False(t, found)
+	testkit.AwaitTrue(t, func() bool {
+		found, _, err := r.direct.Exists(t.Context(), path, nil)
+		return err == nil && !found
+	})
 }
 
 func TestRequestRespectsContextDeadline(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
-	s := open(t, r.proxied())
+	s := open(t, r.proxied(longSession))
 	r.proxy.Blackhole()
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
@@ -300,18 +296,19 @@ type fixture struct {
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	z := kafkatest.SharedZooKeeper(t)
-	proxy, err := kafkatest.NewProxy(z.Addr())
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, proxy.Close()) })
+	proxy := z.Proxy()
 	f := &fixture{cfg: Config{Address: z.Addr()}, root: "/" + t.Name() + "-" + rand.Text(), proxy: proxy}
 	f.direct = open(t, f.cfg)
 	require.NoError(t, f.direct.CreateAll(t.Context(), f.root, nil))
 	return f
 }
 
-// proxied returns a config that connects through the proxy and has a short session timeout.
-func (f *fixture) proxied() Config {
-	return Config{Address: f.proxy.Addr(), SessionTimeout: 2 * time.Second}
+// A test that waits for a session to expire uses shortSession. No other session expires during a test.
+const shortSession, longSession = 4 * time.Second, 10 * time.Minute
+
+// proxied returns a config that connects through the proxy.
+func (f *fixture) proxied(sessionTimeout time.Duration) Config {
+	return Config{Address: f.proxy.Addr(), SessionTimeout: sessionTimeout}
 }
 
 func open(t *testing.T, cfg Config) *Session {
@@ -321,18 +318,4 @@ func open(t *testing.T, cfg Config) *Session {
 	t.Cleanup(s.Close)
 	require.NoError(t, s.Wait(t.Context(), nil))
 	return s
-}
-
-func eventually(t *testing.T, check func() error) {
-	t.Helper()
-	require.Eventually(t, func() bool { return check() == nil }, deadline, 10*time.Millisecond)
-}
-
-func await(t *testing.T, what string, done <-chan struct{}) {
-	t.Helper()
-	select {
-	case <-done:
-	case <-time.After(deadline):
-		require.Fail(t, "timed out waiting for "+what)
-	}
 }

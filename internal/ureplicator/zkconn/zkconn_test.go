@@ -17,8 +17,6 @@ import (
 
 func TestMain(m *testing.M) { kafkatest.Main(m) }
 
-const deadline = 30 * time.Second
-
 func user(password string) Security {
 	return Security{Digest: NewDigest("mirror", password), AuthKey: "coordination.auth", TLSKey: "coordination.tls"}
 }
@@ -42,13 +40,11 @@ func TestRequestsAreAuthenticatedAfterReconnectAndExpiry(t *testing.T) {
 	z := kafkatest.SharedZooKeeper(t)
 	security, node := user("s3cret"), "/"+t.Name()
 	create(t, connect(t, z.Addr(), security, time.Minute), security.ACL(), node)
-	proxy, err := kafkatest.NewProxy(z.Addr())
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, proxy.Close()) })
+	proxy := z.Proxy()
 	conn := connect(t, proxy.Addr(), security, 2*time.Second)
 	// The write is retried continuously, so it is the first request on each new connection.
 	write := func() {
-		for end := time.Now().Add(deadline); ; {
+		for end := time.Now().Add(testkit.Timeout); ; {
 			_, err := conn.Set(node, nil, -1)
 			require.NotErrorIs(t, err, zk.ErrNoAuth)
 			if err == nil {
@@ -63,7 +59,7 @@ func TestRequestsAreAuthenticatedAfterReconnectAndExpiry(t *testing.T) {
 	session := conn.SessionID()
 	proxy.Refuse()
 	proxy.Cut()
-	require.Eventually(t, func() bool { return !z.HasSession(t, session) }, deadline, 50*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return !z.HasSession(t, session) })
 	require.NoError(t, proxy.Heal())
 	write()
 	require.NotEqual(t, session, conn.SessionID())
@@ -134,6 +130,7 @@ func TestForeignNodeDoesNotLeaveTheOthersOpen(t *testing.T) {
 }
 
 func TestTLSMismatchNamesTheServerAndTheKey(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	z := kafkatest.StartTLSZooKeeper(t)
 	pair, err := tls.LoadX509KeyPair(z.Authority.Files(t, "client"))

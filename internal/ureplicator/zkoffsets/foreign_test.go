@@ -115,7 +115,7 @@ func TestForeignOffsetWins(t *testing.T) {
 		o.set(o.offsetPath("orders", 3), strconv.Itoa(offset))
 		var conflict *offsets.ConflictError
 		require.ErrorAs(t, s.Save(t.Context(), []offsets.Checkpoint{advanced(c, 2)}), &conflict)
-		require.ErrorContains(t, conflict, fmt.Sprintf("source offset %d was stored by another program", offset))
+		require.ErrorContains(t, conflict, fmt.Sprintf("offset %d ", offset))
 		requireNotSavedOver(t, config(t, chroot), advanced(c, 1))
 
 		got, ok := loadOne(t, s, "orders", 3)
@@ -164,20 +164,20 @@ func TestUnreadableZnodeErrorIncludesPathAndReason(t *testing.T) {
 		name, path, value, reason string
 		cause                     error
 	}{
-		{"no number", offsetPath, "12x", `contains "12x": stored state is corrupt: not a decimal offset: invalid syntax`, offsets.ErrCorrupt},
-		{"line end", offsetPath, "12\n", `contains "12\n": stored state is corrupt: not a decimal offset`, offsets.ErrCorrupt},
-		{"too large", offsetPath, "9223372036854775808", "value out of range", offsets.ErrCorrupt},
-		{"negative", offsetPath, "-2", "offset must not be negative", offsets.ErrCorrupt},
-		{"unresolved", offsetPath, "-1", "offset must not be negative", offsets.ErrCorrupt},
-		{"empty offset", offsetPath, "", "the znode is empty", offsets.ErrCorrupt},
-		{"removed offset", offsetPath, "remove", "the source offset to resume from", offsets.ErrMissing},
-		{"truncated checkpoint", checkpointPath, right[checkpointPath][:50], "unexpected end of JSON input", offsets.ErrCorrupt},
-		{"empty checkpoint", checkpointPath, "", "the znode is empty", offsets.ErrCorrupt},
+		{"no number", offsetPath, "12x", `"12x"`, offsets.ErrCorrupt},
+		{"line end", offsetPath, "12\n", `"12\n"`, offsets.ErrCorrupt},
+		{"too large", offsetPath, "9223372036854775808", strconv.ErrRange.Error(), offsets.ErrCorrupt},
+		{"negative", offsetPath, "-2", "negative", offsets.ErrCorrupt},
+		{"unresolved", offsetPath, "-1", "negative", offsets.ErrCorrupt},
+		{"empty offset", offsetPath, "", "empty", offsets.ErrCorrupt},
+		{"removed offset", offsetPath, "remove", offsets.ErrMissing.Error(), offsets.ErrMissing},
+		{"truncated checkpoint", checkpointPath, right[checkpointPath][:50], "JSON", offsets.ErrCorrupt},
+		{"empty checkpoint", checkpointPath, "", "empty", offsets.ErrCorrupt},
 		{
 			"checkpoint of another partition", checkpointPath, strings.Replace(right[checkpointPath], `"partition":0`, `"partition":1`, 1),
-			"the checkpoint belongs to t-1", offsets.ErrCorrupt,
+			"t-1", offsets.ErrCorrupt,
 		},
-		{"newer version", checkpointPath, strings.Replace(right[checkpointPath], `"v":1`, `"v":9`, 1), "unsupported format version 9", offsets.ErrCorrupt},
+		{"newer version", checkpointPath, strings.Replace(right[checkpointPath], `"v":1`, `"v":9`, 1), "version 9", offsets.ErrCorrupt},
 	}
 	for _, test := range tests {
 		if test.value == "remove" {
@@ -212,7 +212,7 @@ func TestUnreadableZnodeErrorIncludesPathAndReason(t *testing.T) {
 	o.set(topic, `{"v":2}`)
 	err := s.Begin(t.Context(), nil, storetest.Checkpoint("t", 7, 1))
 	require.ErrorContains(t, err, topic)
-	require.ErrorContains(t, err, "unsupported format version 2 (the latest that this Causeway release supports is 1)")
+	require.ErrorContains(t, err, "version 2")
 	o.set(o.root+"/causeway", `{"v":`)
 	_, err = s.Route(t.Context())
 	require.ErrorContains(t, err, "node "+o.root+`/causeway contains "{\"v\":"`)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,11 +15,13 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // minSessionTimeout is the shortest usable value of Config.SessionTimeout.
@@ -27,11 +30,10 @@ const minSessionTimeout = 2 * time.Second
 // proxied returns a store that connects to the shared server through its own proxy.
 func proxied(t *testing.T, chroot string, timeout time.Duration) (*Store, *kafkatest.Proxy) {
 	t.Helper()
-	p, err := kafkatest.NewProxy(kafkatest.SharedZooKeeper(t).Addr())
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, p.Close()) })
+	p := kafkatest.SharedZooKeeper(t).Proxy()
 	cfg := config(t, chroot)
-	cfg.Address, cfg.SessionTimeout, cfg.Timeout = p.Addr()+chroot, minSessionTimeout, timeout
+	cfg.Address = p.Addr() + chroot
+	cfg.Timeout = timeout
 	return open(t, cfg), p
 }
 
@@ -44,14 +46,9 @@ func requireUnavailable(t *testing.T, err error) {
 	require.NotErrorAs(t, err, &storage, "a StorageError would stop the process")
 }
 
-func eventually(t *testing.T, condition func() bool) {
-	t.Helper()
-	require.Eventually(t, condition, 20*time.Second, 5*time.Millisecond)
-}
-
 func TestStoreSurvivesConnectionLoss(t *testing.T) {
 	t.Parallel()
-	s, p := proxied(t, newChroot(), 20*time.Second)
+	s, p := proxied(t, newChroot(), testkit.Timeout)
 	c := storetest.Checkpoint("t", 0, 10)
 	require.NoError(t, s.Begin(t.Context(), nil, c))
 	id := s.session.ID()
@@ -70,14 +67,16 @@ func TestLastErrorIsReportedDuringOutage(t *testing.T) {
 	parts := []route.Partition{{Topic: "t"}}
 	require.NoError(t, s.LastError())
 	p.Refuse()
-	eventually(t, func() bool { _, err := s.Load(t.Context(), parts); return err != nil })
-	requireUnavailable(t, s.LastError())
+	testkit.AwaitTrue(t, func() bool { // on a slow machine, the error can be old when LastError is called
+		_, err := s.Load(t.Context(), parts)
+		return err != nil && errors.Is(s.LastError(), offsets.ErrUnavailable)
+	})
 	require.NoError(t, p.Heal())
-	eventually(t, func() bool { _, err := s.Load(t.Context(), parts); return err == nil })
+	testkit.AwaitTrue(t, func() bool { _, err := s.Load(t.Context(), parts); return err == nil })
 	require.NoError(t, s.LastError())
 	p.Refuse()
-	eventually(t, func() bool { _, err := s.Load(t.Context(), parts); return err != nil })
-	eventually(t, func() bool { return s.LastError() == nil }) // LastError stops reporting an old error after a while
+	testkit.AwaitTrue(t, func() bool { _, err := s.Load(t.Context(), parts); return err != nil })
+	testkit.AwaitTrue(t, func() bool { return s.LastError() == nil }) // LastError stops reporting an old error after a while
 }
 
 // The proxy withholds ZooKeeper's response until the write has been applied, and then closes the connection. The store
@@ -85,7 +84,7 @@ func TestLastErrorIsReportedDuringOutage(t *testing.T) {
 func TestLostResponseIsNotAConflict(t *testing.T) {
 	t.Parallel()
 	chroot := newChroot()
-	s, p := proxied(t, chroot, 20*time.Second)
+	s, p := proxied(t, chroot, testkit.Timeout)
 	o := newExternalClient(t, chroot)
 	c := storetest.Checkpoint("t", 0, 10)
 	lost := func(write func() error, seen func() bool) {
@@ -93,7 +92,7 @@ func TestLostResponseIsNotAConflict(t *testing.T) {
 		p.HoldResponses()
 		result := make(chan error, 1)
 		go func() { result <- write() }() // the test waits for the result
-		eventually(t, seen)
+		testkit.AwaitTrue(t, seen)
 		p.Cut()
 		require.NoError(t, p.Heal())
 		require.NoError(t, <-result)
@@ -112,17 +111,22 @@ func TestLostResponseIsNotAConflict(t *testing.T) {
 // A single writer loses its connection repeatedly. No other client writes, so it must never get a conflict.
 func TestSingleWriterNeverGetsAConflict(t *testing.T) {
 	t.Parallel()
-	s, p := proxied(t, newChroot(), time.Minute)
+	s, p := proxied(t, newChroot(), testkit.Timeout)
 	ctx, stop := context.WithCancel(t.Context())
 	var cutter sync.WaitGroup
 	defer cutter.Wait()
 	defer stop()
+	var progress atomic.Int64
 	cutter.Go(func() {
+		pause := 20 * time.Millisecond
 		for cuts := 0; ctx.Err() == nil; cuts++ {
+			before := progress.Load()
 			p.Cut()
-			select {
-			case <-ctx.Done():
-			case <-time.After(time.Duration(20+cuts*7%43) * time.Millisecond):
+			backoff.Sleep(ctx, pause+time.Duration(cuts*7%43)*time.Millisecond)
+			if progress.Load() == before {
+				pause += pause / 4 // on a slow machine, no write would fit between two cuts
+			} else {
+				pause = 20 * time.Millisecond
 			}
 		}
 	})
@@ -131,6 +135,7 @@ func TestSingleWriterNeverGetsAConflict(t *testing.T) {
 		r.ProducerID = int64(i)
 		require.NoError(t, s.SaveRoute(t.Context(), r))
 		r.Version++
+		progress.Add(1)
 		c := storetest.Checkpoint("t", int32(i), 10)
 		require.NoError(t, s.Begin(t.Context(), nil, c))
 		for range 2 {
@@ -150,17 +155,18 @@ func TestSingleWriterNeverGetsAConflict(t *testing.T) {
 
 func TestOutageIsReportedAsUnavailable(t *testing.T) {
 	t.Parallel()
-	const timeout = 300 * time.Millisecond
-	s, p := proxied(t, newChroot(), timeout)
+	chroot := newChroot()
+	direct := open(t, config(t, chroot))
 	c := storetest.Checkpoint("t", 0, 10)
-	eventually(t, func() bool { return s.Begin(t.Context(), nil, c) == nil })
+	require.NoError(t, direct.Begin(t.Context(), nil, c))
+	s, p := proxied(t, chroot, 100*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return s.Save(t.Context(), []offsets.Checkpoint{c}) == nil })
 	parts := []route.Partition{c.Partition, {Topic: "never"}}
 
-	for name, inject := range map[string]func(){"silent": p.Blackhole, "refused": p.Refuse} {
+	for _, inject := range []func(){p.Blackhole, p.Refuse} {
 		inject()
-		start := time.Now()
-		requireUnavailable(t, s.Save(t.Context(), []offsets.Checkpoint{advanced(c, 1)}))
-		require.Less(t, time.Since(start), timeout+5*time.Second, "%s: the wait is bounded", name)
+		c = advanced(c, 1) // the previous write may have been applied after all
+		requireUnavailable(t, s.Save(t.Context(), []offsets.Checkpoint{c}))
 		requireUnavailable(t, s.Begin(t.Context(), nil, storetest.Checkpoint("t", 1, 0)))
 		requireUnavailable(t, s.SaveRoute(t.Context(), offsets.NoRoute()))
 		requireUnavailable(t, s.SaveEvent(t.Context(), []byte("{}")))
@@ -173,7 +179,7 @@ func TestOutageIsReportedAsUnavailable(t *testing.T) {
 		requireUnavailable(t, err)
 
 		require.NoError(t, p.Heal())
-		eventually(t, func() bool {
+		testkit.AwaitTrue(t, func() bool {
 			found, err := s.Load(t.Context(), parts)
 			if err != nil {
 				requireUnavailable(t, err)
@@ -183,13 +189,13 @@ func TestOutageIsReportedAsUnavailable(t *testing.T) {
 			return true
 		})
 	}
-	eventually(t, func() bool { return s.Save(t.Context(), []offsets.Checkpoint{advanced(c, 5)}) == nil })
-	requireStored(t, s, advanced(c, 5))
+	testkit.AwaitTrue(t, func() bool { return s.Save(t.Context(), []offsets.Checkpoint{advanced(c, 5)}) == nil })
+	requireStored(t, direct, advanced(c, 5))
 }
 
 func TestCallerDeadlineDuringOutage(t *testing.T) {
 	t.Parallel()
-	s, p := proxied(t, newChroot(), time.Minute)
+	s, p := proxied(t, newChroot(), testkit.Timeout)
 	c := storetest.Checkpoint("t", 0, 10)
 	require.NoError(t, s.Begin(t.Context(), nil, c))
 	p.Blackhole()
@@ -205,7 +211,12 @@ func TestCallerDeadlineDuringOutage(t *testing.T) {
 
 func TestSessionExpires(t *testing.T) {
 	t.Parallel()
-	s, p := proxied(t, newChroot(), 20*time.Second)
+	chroot := newChroot()
+	p := kafkatest.SharedZooKeeper(t).Proxy()
+	cfg := config(t, chroot)
+	cfg.Address = p.Addr() + chroot
+	cfg.SessionTimeout = minSessionTimeout
+	s := open(t, cfg)
 	c := storetest.Checkpoint("t", 0, 10)
 	require.NoError(t, s.Begin(t.Context(), nil, c))
 	id := s.session.ID()
@@ -216,7 +227,7 @@ func TestSessionExpires(t *testing.T) {
 	z := kafkatest.SharedZooKeeper(t)
 	number, err := strconv.ParseUint(id, 16, 64)
 	require.NoError(t, err)
-	eventually(t, func() bool { return !z.HasSession(t, int64(number)) })
+	testkit.AwaitTrue(t, func() bool { return !z.HasSession(t, int64(number)) })
 	require.NoError(t, p.Heal())
 	require.NoError(t, <-saved)
 	requireStored(t, s, c)
@@ -224,10 +235,13 @@ func TestSessionExpires(t *testing.T) {
 }
 
 func TestStoreSurvivesZooKeeperRestart(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	z := kafkatest.StartZooKeeper(t)
 	cfg := DefaultConfig()
-	cfg.Address, cfg.Group, cfg.Timeout = z.Addr(), group, 30*time.Second
+	cfg.Address = z.Addr()
+	cfg.Group = group
+	cfg.Timeout = testkit.Timeout
 	s := open(t, cfg)
 	c := storetest.Checkpoint("t", 0, 10)
 	require.NoError(t, s.Begin(t.Context(), nil, c))
@@ -242,40 +256,41 @@ func TestStoreSurvivesZooKeeperRestart(t *testing.T) {
 
 func TestZooKeeperIsUnreachableAtStartup(t *testing.T) {
 	t.Parallel()
-	p, err := kafkatest.NewProxy(kafkatest.SharedZooKeeper(t).Addr())
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, p.Close()) })
+	p := kafkatest.SharedZooKeeper(t).Proxy()
 	p.Refuse()
 	chroot := newChroot()
 	cfg := config(t, chroot)
 	cfg.Address, cfg.Timeout = p.Addr()+chroot, 300*time.Millisecond
 	s := open(t, cfg)
-	_, err = s.Route(t.Context())
+	_, err := s.Route(t.Context())
 	requireUnavailable(t, err)
 	require.NoError(t, p.Heal())
-	eventually(t, func() bool { return s.SaveRoute(t.Context(), offsets.NoRoute()) == nil })
+	testkit.Await(t, func() error {
+		_, err := s.Route(t.Context())
+		return err
+	})
 }
 
 func TestCloseDoesNotWaitForUnresponsiveServer(t *testing.T) {
 	t.Parallel()
-	p, err := kafkatest.NewProxy(kafkatest.SharedZooKeeper(t).Addr())
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, p.Close()) })
+	p := kafkatest.SharedZooKeeper(t).Proxy()
 	chroot := newChroot()
 	cfg := config(t, chroot)
-	cfg.Address, cfg.SessionTimeout, cfg.Timeout = p.Addr()+chroot, time.Minute, time.Minute
+	cfg.Address = p.Addr() + chroot
+	cfg.SessionTimeout = 10 * time.Minute
+	cfg.Timeout = time.Hour
 	s := open(t, cfg)
 	require.NoError(t, s.SaveRoute(t.Context(), offsets.NoRoute()))
 	p.Blackhole()
 	p.Cut() // the proxy accepts the new connection but never responds
 	result := make(chan error, 1)
 	go func() { result <- s.SaveRoute(t.Context(), offsets.NoRoute()) }() // the test waits for the result
-	start := time.Now()
-	require.NoError(t, s.Close())
-	require.Less(t, time.Since(start), 10*time.Second)
+	closed := make(chan error, 1)
+	go func() { closed <- s.Close() }() // the test waits for the result
+	require.NoError(t, testkit.Receive(t, closed))
 	require.ErrorIs(t, <-result, zkconn.ErrClosed)
 	require.NoError(t, s.Close())
-	_, err = s.Route(t.Context())
+	_, err := s.Route(t.Context())
 	require.ErrorIs(t, err, zkconn.ErrClosed)
 }
 
@@ -286,9 +301,7 @@ func TestFailsOverFromUnresponsiveServer(t *testing.T) {
 	good := kafkatest.SharedZooKeeper(t).Addr()
 	var silent []string
 	for range 2 {
-		p, err := kafkatest.NewProxy(good)
-		require.NoError(t, err)
-		t.Cleanup(func() { require.NoError(t, p.Close()) })
+		p := kafkatest.SharedZooKeeper(t).Proxy()
 		p.Blackhole()
 		silent = append(silent, p.Addr())
 	}

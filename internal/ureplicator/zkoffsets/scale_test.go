@@ -34,7 +34,6 @@ func TestThousandsOfPartitionsTakeFewTransactions(t *testing.T) {
 	t.Parallel()
 	chroot := newChroot()
 	cfg := config(t, chroot)
-	cfg.Timeout = time.Minute
 	s, o := open(t, cfg), newExternalClient(t, chroot)
 	all := many(2_000)
 	took := func(label string, do func()) {
@@ -75,7 +74,6 @@ func (o externalClient) transactions(all []offsets.BeginRequest) map[int64]bool 
 
 func BenchmarkSave10000(b *testing.B) {
 	cfg := config(b, newChroot())
-	cfg.Timeout = time.Minute
 	s, all := open(b, cfg), many(10_000)
 	require.NoError(b, s.BeginAll(b.Context(), all))
 	b.ReportAllocs()

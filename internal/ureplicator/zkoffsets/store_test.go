@@ -2,6 +2,7 @@ package zkoffsets
 
 import (
 	"bytes"
+	"context"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -16,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // chroots numbers the chroots, which isolate the tests from each other on the shared server.
@@ -30,7 +32,9 @@ func config(t testing.TB, chroot string) Config {
 	t.Helper()
 	newExternalClient(t, chroot).set(chroot, "")
 	cfg := DefaultConfig()
-	cfg.Address, cfg.Group, cfg.SessionTimeout = kafkatest.SharedZooKeeper(t).Addr()+chroot, group, 5*time.Second
+	cfg.Address = kafkatest.SharedZooKeeper(t).Addr() + chroot
+	cfg.Group = group
+	cfg.Timeout = testkit.Timeout
 	return cfg
 }
 
@@ -155,25 +159,31 @@ func TestMissingChrootIsNotAnEmptyStore(t *testing.T) {
 	require.NoError(t, err)
 	defer func() { require.NoError(t, s.Close()) }()
 	c := storetest.Checkpoint("t", 0, 10)
+	brief := func() context.Context { // a write may be retried until its deadline, and then reports the store as unavailable
+		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+		t.Cleanup(cancel)
+		return ctx
+	}
 	requireAllUnavailable := func() {
 		t.Helper()
 		_, err := s.Load(t.Context(), []route.Partition{c.Partition})
 		requireUnavailable(t, err)
-		require.ErrorContains(t, err, chroot+"/mistyped: the ZooKeeper chroot does not exist")
+		require.ErrorContains(t, err, chroot+"/mistyped")
+		require.ErrorContains(t, err, errNoRoot.Error())
 		_, err = s.Route(t.Context())
 		requireUnavailable(t, err)
 		_, err = s.Events(t.Context())
 		requireUnavailable(t, err)
-		requireUnavailable(t, s.Begin(t.Context(), nil, c))
-		requireUnavailable(t, s.SaveRoute(t.Context(), offsets.NoRoute()))
-		requireUnavailable(t, s.SaveEvent(t.Context(), []byte("{}")))
+		requireUnavailable(t, s.Begin(brief(), nil, c))
+		requireUnavailable(t, s.SaveRoute(brief(), offsets.NoRoute()))
+		requireUnavailable(t, s.SaveEvent(brief(), []byte("{}")))
 	}
 	requireAllUnavailable()
 	o := newExternalClient(t, chroot)
 	found, _, err := o.conn.Exists(chroot + "/mistyped")
 	require.NoError(t, err)
 	require.False(t, found, "the store must not create the chroot")
-	require.Equal(t, 1, strings.Count(log.String(), "cannot read or write checkpoints"))
+	require.Equal(t, 1, strings.Count(log.String(), errNoRoot.Error()), log.String())
 
 	o.set(chroot+"/mistyped", "")
 	require.NoError(t, s.Begin(t.Context(), nil, c), "the store works once the chroot exists")
@@ -184,5 +194,5 @@ func TestMissingChrootIsNotAnEmptyStore(t *testing.T) {
 	o.remove(chroot + "/mistyped/consumers")
 	o.remove(chroot + "/mistyped")
 	requireAllUnavailable()
-	require.ErrorIs(t, s.Save(t.Context(), []offsets.Checkpoint{advanced(c, 1)}), offsets.ErrUnavailable, "the chroot was deleted while in use")
+	require.ErrorIs(t, s.Save(brief(), []offsets.Checkpoint{advanced(c, 1)}), offsets.ErrUnavailable, "the chroot was deleted while in use")
 }

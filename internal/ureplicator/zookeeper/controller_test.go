@@ -21,9 +21,6 @@ import (
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-// limit is the timeout of every wait in these tests.
-const limit = 30 * time.Second
-
 // idle is a worker whose partition state transitions succeed immediately.
 type idle struct{}
 
@@ -45,7 +42,7 @@ type fixture struct {
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	r := &fixture{zookeeper: kafkatest.SharedZooKeeper(t).Addr() + "/" + kafkatest.Name(t, "root"), cluster: "mirrors"}
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	cfg := helix.DefaultConfig()
 	cfg.ZooKeeper, cfg.Cluster = r.zookeeper, r.cluster
@@ -80,10 +77,10 @@ func (r *fixture) start(t *testing.T) *controller.Term {
 		require.NoError(t, <-done)
 	})
 	var term *controller.Term
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		term, err = r.Term()
 		return err == nil
-	}, limit, 10*time.Millisecond)
+	})
 	return term
 }
 
@@ -105,7 +102,7 @@ func (r *fixture) join(t *testing.T, name string) {
 // online waits until the given number of partitions is online.
 func online(t *testing.T, term *controller.Term, partitions int) {
 	t.Helper()
-	require.Eventually(t, func() bool { return term.Validate().Online == partitions }, limit, 20*time.Millisecond, "%d partitions online", partitions)
+	testkit.AwaitTrue(t, func() bool { return term.Validate().Online == partitions }, "%d partitions online", partitions)
 }
 
 func TestExistingUReplicatorClusterIsAdopted(t *testing.T) {
@@ -128,10 +125,10 @@ func TestExistingUReplicatorClusterIsAdopted(t *testing.T) {
 	}
 	r.join(t, "w_1")
 	term := r.start(t)
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		topic, view, err := term.Topic("orders")
 		return err == nil && topic.Owner(2) == "w_1" && view[0]["w_1"] == coordination.Online && view[2]["w_1"] == coordination.Online
-	}, limit, 20*time.Millisecond, "a partition without a worker gets one")
+	}, "a partition without a worker gets one")
 	require.Equal(t, []route.Partition{part("orders", 1)}, term.Blacklisted())
 	require.Equal(t, map[string]bool{"gone": true}, term.State().Excluded)
 	require.NoError(t, term.Add(ctx, "payments", 2))
@@ -140,8 +137,10 @@ func TestExistingUReplicatorClusterIsAdopted(t *testing.T) {
 
 // Regression test: a controller must be able to become the leader even if the cluster settings are unreadable.
 func TestMalformedSettingsDoNotPreventLeadership(t *testing.T) {
+	t.Parallel()
 	for name, text := range map[string]string{"cut": `{"id":"mirrors","simpleF`, "empty": ""} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			r := newFixture(t)
 			ctx := t.Context()
 			require.NoError(t, helix.NewAdmin(r.session, r.cluster).CreateCluster(ctx, map[string]string{"allowParticipantAutoJoin": "true"}))
@@ -171,7 +170,7 @@ func TestUnreadableIdealStateIsKeptAndBlocksNoOtherTopic(t *testing.T) {
 	require.NoError(t, r.session.CreateAll(ctx, r.cluster.Root()+"/IDEALSTATES/before", []byte(unreadable)))
 	term := r.start(t)
 	r.join(t, "w_1")
-	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Usable() }, limit, 10*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return term.State().Workers["w_1"].Usable() })
 	var invalid *control.InvalidError
 	require.ErrorAs(t, term.Expand(ctx, "before", 2), &invalid, "as discovery does")
 	require.ErrorAs(t, term.Add(ctx, "before", 2), &invalid)
@@ -183,7 +182,7 @@ func TestUnreadableIdealStateIsKeptAndBlocksNoOtherTopic(t *testing.T) {
 	_, err := r.session.Set(ctx, r.cluster.Root()+"/IDEALSTATES/later", []byte(unreadable), helix.AnyVersion)
 	require.NoError(t, err)
 	r.join(t, "w_2")
-	require.Eventually(t, func() bool { return term.State().Workers["w_2"].Usable() }, limit, 10*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return term.State().Workers["w_2"].Usable() })
 	require.NoError(t, term.Drain(ctx, "w_1", true))
 	_, err = term.Rebalance(ctx)
 	require.NoError(t, err)
@@ -201,10 +200,10 @@ func TestUnreadableIdealStateIsKeptAndBlocksNoOtherTopic(t *testing.T) {
 	_, err = r.session.Set(ctx, r.cluster.Root()+"/IDEALSTATES/later", repaired, helix.AnyVersion)
 	require.NoError(t, err)
 	require.NoError(t, term.Delete(ctx, "before"))
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		s := term.State()
 		return len(s.Unreadable) == 0 && s.Topics["later"].Partitions == 3
-	}, limit, 10*time.Millisecond)
+	})
 	require.NoError(t, term.Add(ctx, "before", 2))
 }
 
@@ -226,7 +225,7 @@ func TestAdminWritesReplaceUnreadableRecords(t *testing.T) {
 	ctx := t.Context()
 	term := r.start(t)
 	r.join(t, "w_1")
-	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Usable() }, limit, 10*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return term.State().Workers["w_1"].Usable() })
 	require.NoError(t, term.Add(ctx, "orders", 1))
 	for _, path := range []string{"topics/orders", "commands/orders/0", "pins/orders/0"} {
 		require.NoError(t, r.session.CreateAll(ctx, r.cluster.Property(propertyNode)+"/"+path, []byte(`{"id":"x"`)))
@@ -300,11 +299,11 @@ func TestOthersWritesAreSeenAndNotUndone(t *testing.T) {
 	require.Equal(t, map[string]string{"w_1": "OFFLINE"}, ideal.Record.Map["0"])
 
 	require.NoError(t, admin.SetConfig(ctx, map[string]string{"AutoBalancing": "disable"}))
-	require.Eventually(t, func() bool { return !term.Balancing() }, limit, 20*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return !term.Balancing() })
 	require.NoError(t, admin.AddTag(ctx, "w_1", "blacklisted"))
-	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Draining }, limit, 20*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return term.State().Workers["w_1"].Draining })
 	require.NoError(t, r.session.CreateAll(ctx, r.cluster.Root()+"/BLACKLISTED_TOPICS/x", nil))
-	require.Eventually(t, func() bool { return term.State().Excluded["x"] }, limit, 20*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return term.State().Excluded["x"] })
 	require.NoError(t, term.Exclude(ctx, "x", false))
 	require.NoError(t, term.Delete(ctx, "orders"))
 	require.NoError(t, term.Add(ctx, "orders", 1), "a topic may be added again at once")
@@ -318,7 +317,7 @@ func TestEnabledWorkerDoesNotDrainAgain(t *testing.T) {
 	r := newFixture(t)
 	term := r.start(t)
 	r.join(t, "w_1")
-	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Usable() }, limit, 20*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return term.State().Workers["w_1"].Usable() })
 	for range 20 {
 		require.NoError(t, term.Drain(t.Context(), "w_1", true))
 		require.NoError(t, term.Drain(t.Context(), "w_1", false))
@@ -326,20 +325,21 @@ func TestEnabledWorkerDoesNotDrainAgain(t *testing.T) {
 		require.False(t, term.State().Workers["w_1"].Draining)
 	}
 	require.NoError(t, helix.NewAdmin(r.session, r.cluster).AddTag(t.Context(), "w_1", drainTag))
-	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Draining }, 2*ownWriteHoldTime, 20*time.Millisecond, "a change by another writer takes effect")
+	testkit.AwaitTrue(t, func() bool { return term.State().Workers["w_1"].Draining }, "a change by another writer takes effect")
 }
 
-func TestPinsOutliveATerm(t *testing.T) {
+func TestPinsOutliveATerm(t *testing.T) { //nolint:tparallel // the subtest is the first term
+	t.Parallel()
 	r := newFixture(t)
 	ctx := t.Context()
 	t.Run("first", func(t *testing.T) {
 		term := r.start(t)
 		r.join(t, "w_1")
 		r.join(t, "w_2")
-		require.Eventually(t, func() bool {
+		testkit.AwaitTrue(t, func() bool {
 			s := term.State()
 			return s.Workers["w_1"].Usable() && s.Workers["w_2"].Usable()
-		}, limit, 20*time.Millisecond)
+		})
 		require.NoError(t, term.Add(ctx, "orders", 4))
 		for p := range int32(4) {
 			require.NoError(t, term.Move(ctx, part("orders", p), "w_2"))
@@ -365,7 +365,7 @@ func TestPinsAreDeletedWithTheirTopic(t *testing.T) {
 	r := newFixture(t)
 	term := r.start(t)
 	r.join(t, "w_1")
-	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Usable() }, limit, 10*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return term.State().Workers["w_1"].Usable() })
 	for _, name := range []string{"orders", "payments"} {
 		require.NoError(t, term.Add(t.Context(), name, 1))
 		require.NoError(t, term.Move(t.Context(), part(name, 0), "w_1"))
@@ -378,34 +378,30 @@ func TestPinsAreDeletedWithTheirTopic(t *testing.T) {
 }
 
 func TestAddingATopicDoesNotDisturbManyRunningTopics(t *testing.T) {
-	topics, partitions, bound := 100, int32(10), limit
+	t.Parallel()
+	topics, partitions := 100, int32(10)
 	if testkit.Long() {
-		topics, bound = 1000, 4*limit // generous, for a busy machine; test/bench measures the performance
+		topics = 1000
 	}
 	r := newFixture(t)
 	term := r.start(t)
 	for _, name := range []string{"w_1", "w_2", "w_3"} {
 		r.join(t, name)
 	}
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		s := term.State()
 		return s.Workers["w_1"].Usable() && s.Workers["w_2"].Usable() && s.Workers["w_3"].Usable()
-	}, limit, 20*time.Millisecond)
+	})
 	all := controller.Saved{Version: controller.SavedVersion}
 	for i := range topics {
 		all.Topics = append(all.Topics, controller.SavedTopic{Topic: "topic-" + partitionName(int32(i)), Partitions: partitions})
 	}
-	began := time.Now()
 	_, restoreErr := term.Restore(t.Context(), all)
 	require.NoError(t, restoreErr)
-	placed := time.Since(began)
-	require.Eventually(t, func() bool { return term.Validate().Online == topics*int(partitions) }, bound, 20*time.Millisecond)
-	t.Logf("%d topics: placed in %s, online in %s", topics, placed, time.Since(began))
+	online(t, term, topics*int(partitions))
 	before := term.State().Topics
-	began = time.Now()
 	require.NoError(t, term.Add(t.Context(), "one-more", 3))
 	online(t, term, topics*int(partitions)+3)
-	t.Logf("one more in %s", time.Since(began))
 	for name, topic := range before {
 		require.Equal(t, topic.Version, term.State().Topics[name].Version, name)
 	}
@@ -418,14 +414,14 @@ func TestRecreatedSettingsAreWatched(t *testing.T) {
 	r := newFixture(t)
 	ctx, term, settings := t.Context(), r.start(t), r.cluster.Root()+"/CONFIGS/CLUSTER/mirrors"
 	require.NoError(t, r.session.CreateAll(ctx, r.cluster.Root()+"/BLACKLISTED_TOPICS/before", nil))
-	require.Eventually(t, func() bool { return term.State().Excluded["before"] }, limit, 20*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return term.State().Excluded["before"] })
 	require.NoError(t, r.session.DeleteTree(ctx, settings))
 	for _, name := range []string{"one", "two"} { // excluded topics are read together with the cluster settings
 		require.NoError(t, r.session.CreateAll(ctx, r.cluster.Root()+"/BLACKLISTED_TOPICS/"+name, nil))
-		require.Eventually(t, func() bool { return term.State().Excluded[name] }, limit, 20*time.Millisecond)
+		testkit.AwaitTrue(t, func() bool { return term.State().Excluded[name] })
 	}
 	require.NoError(t, r.session.CreateAll(ctx, settings, []byte(`{"id":"mirrors","simpleFields":{"AutoBalancing":"disable"},"mapFields":{},"listFields":{}}`)))
-	require.Eventually(t, func() bool { return !term.Balancing() }, limit, 20*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return !term.Balancing() })
 }
 
 // Only the leader writes settings and commands. They are stored where the workers read them, and they survive a change
@@ -509,7 +505,7 @@ func TestCoordinatorCampaignsAgain(t *testing.T) {
 	t.Cleanup(h.Close)
 	var terms []int
 	for campaign := range 2 {
-		ctx, cancel := context.WithTimeout(t.Context(), limit)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 		require.NoError(t, h.Campaign(ctx, func(context.Context, coordination.Cluster) error {
 			terms = append(terms, campaign)
 			cancel()

@@ -2,11 +2,11 @@ package zookeeper
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // Regression test: partitions moved although Helix was in maintenance mode.
@@ -15,24 +15,24 @@ func TestNothingMovesInHelixMaintenanceMode(t *testing.T) {
 	r := newFixture(t)
 	term := r.start(t)
 	r.join(t, "w_1")
-	require.Eventually(t, func() bool { return term.State().Workers["w_1"].Live }, limit, 10*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return term.State().Workers["w_1"].Live })
 	require.NoError(t, term.Add(t.Context(), "orders", 4))
 	online(t, term, 4)
 	node := r.cluster.Root() + "/CONTROLLER/MAINTENANCE"
 	require.NoError(t, r.session.Create(t.Context(), node, []byte(`{"id":"maintenance"}`)))
 	balancing := term.Balancing
-	require.Eventually(t, func() bool { return !balancing() }, limit, 10*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return !balancing() })
 	r.join(t, "w_2")
-	require.Eventually(t, func() bool { return term.State().Workers["w_2"].Live }, limit, 10*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return term.State().Workers["w_2"].Live })
 	moved, err := term.Rebalance(t.Context())
 	require.NoError(t, err)
 	require.Zero(t, moved)
 	require.NoError(t, r.session.Delete(t.Context(), node, -1))
-	require.Eventually(t, balancing, limit, 10*time.Millisecond)
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, balancing)
+	testkit.AwaitTrue(t, func() bool {
 		_, err := term.Rebalance(t.Context()) // the rebalance may already have happened automatically
 		return err == nil && owned(term, "w_2") == 2
-	}, limit, 100*time.Millisecond)
+	})
 }
 
 // owned counts the partitions of the topic "orders" that are assigned to a worker.

@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestForeignResourceIsNotATopic(t *testing.T) {
@@ -45,7 +46,7 @@ func TestPartitionsDoNotStartWithSettingsOfAnEarlierSession(t *testing.T) {
 		short, stop := context.WithTimeout(t.Context(), time.Millisecond)
 		require.ErrorIs(t, m.awaitSettings(short), context.DeadlineExceeded)
 		stop()
-		ctx, cancel := context.WithTimeout(t.Context(), limit)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 		done := make(chan struct{})
 		go func() { defer close(done); m.joined(ctx, r.session) }() // the test waits for this goroutine
 		err := m.awaitSettings(ctx)
