@@ -2,7 +2,6 @@ package fetcher
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -11,6 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // endless is a lane that rereads the log from the start until it has received a given number of batches.
@@ -65,7 +66,7 @@ func BenchmarkFetch(b *testing.B) {
 		idle int32
 	}{{"alone", 0}, {"beside 1000 idle", 1000}} {
 		b.Run(row.name, func(b *testing.B) {
-			kc := newKfake(b, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.SeedTopics(max(row.idle, 1), "idle"))
+			kc := kfaketest.NewCluster(b, kfake.SeedTopics(1, "a"), kfake.SeedTopics(max(row.idle, 1), "idle"))
 			cfg := DefaultConfig()
 			r := newRig(b, kc, cfg, 128<<20)
 			cl := r.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -87,7 +88,7 @@ func BenchmarkFetch(b *testing.B) {
 				before = sum
 				return same
 			}
-			require.Eventually(b, allCold, testTimeout, 300*time.Millisecond)
+			testkit.AwaitTrue(b, allCold)
 			b.ReportAllocs()
 			b.ResetTimer()
 			p := route.Partition{Topic: "a"}

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // epochEntry is a leader epoch and its start offset.
@@ -71,7 +73,7 @@ func TestDivergenceWhileStoppedIsReported(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			kc := newKfake(t, append(opts, kfake.NumBrokers(2), kfake.SeedTopics(1, "a"))...)
+			kc := kfaketest.NewCluster(t, append(opts, kfake.NumBrokers(2), kfake.SeedTopics(1, "a"))...)
 			r := newRig(t, kc, fast(), 64<<20)
 			r.writeTwoEpochs(kc)
 			if name != "checked with OffsetForLeaderEpoch" {
@@ -79,7 +81,7 @@ func TestDivergenceWhileStoppedIsReported(t *testing.T) {
 			}
 			l := r.add("a", 0, laneAt(route.Position{Offset: 8, LeaderEpoch: 0}))
 			for range 2 { // a retry must report the divergence again
-				eventually(t, func() bool { return l.lastError() != nil || l.count() > 0 }, "the lane receives records or an error")
+				testkit.AwaitTrue(t, func() bool { return l.lastError() != nil || l.count() > 0 }, "the lane receives records or an error")
 				require.Zero(t, l.count(), "fetching continued in a diverged log without reporting the loss of records 6 and 7")
 				var e *DivergedError
 				require.ErrorAs(t, l.lastError(), &e)
@@ -88,7 +90,7 @@ func TestDivergenceWhileStoppedIsReported(t *testing.T) {
 				l.with(func() { l.errs = nil })
 				r.wake("a", 0)
 			}
-			eventually(t, func() bool { return l.lastError() != nil }, "the error is reported again")
+			testkit.AwaitTrue(t, func() bool { return l.lastError() != nil }, "the error is reported again")
 		})
 	}
 }
@@ -115,7 +117,7 @@ func TestFetchContinuesAcrossLeaderEpochs(t *testing.T) {
 		for version, opts := range map[string][]kfake.Opt{"checked in Fetch": nil, "checked with OffsetForLeaderEpoch": {kfake.MaxVersions(kversion.V2_6_0())}} {
 			t.Run(name+", "+version, func(t *testing.T) {
 				t.Parallel()
-				kc := newKfake(t, append(opts, kfake.NumBrokers(2), kfake.SeedTopics(1, "a"))...)
+				kc := kfaketest.NewCluster(t, append(opts, kfake.NumBrokers(2), kfake.SeedTopics(1, "a"))...)
 				r := newRig(t, kc, fast(), 64<<20)
 				r.writeTwoEpochs(kc)
 				if opts == nil {
@@ -134,7 +136,7 @@ func TestFetchContinuesAcrossLeaderEpochs(t *testing.T) {
 // know that epoch.
 func TestUnknownEpochIsNotDivergence(t *testing.T) {
 	t.Parallel()
-	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"))
 	r := newRig(t, kc, fast(), 64<<20)
 	r.produce("a", 0, 0, 12)
 	compareEpochs(kc, 12, epochEntry{0, 0}, epochEntry{4, 12})
@@ -147,7 +149,7 @@ func TestUnknownEpochIsNotDivergence(t *testing.T) {
 // records were lost.
 func TestDivergenceReportedByFollowerIsIgnored(t *testing.T) {
 	t.Parallel()
-	kc := newKfake(t, kfake.NumBrokers(2), kfake.SeedTopics(1, "a"))
+	kc := kfaketest.NewCluster(t, kfake.NumBrokers(2), kfake.SeedTopics(1, "a"))
 	require.NoError(t, kc.MoveTopicPartition("a", 0, 0))
 	kc.SetFollowers("a", 0, []int32{1})
 	id := kc.TopicInfo("a").TopicID

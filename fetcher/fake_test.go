@@ -19,9 +19,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
-
-const testTimeout = 20 * time.Second
 
 // fakeLane records what it receives, and any violations of the Lane contract.
 type fakeLane struct {
@@ -175,17 +174,14 @@ func fast() Config {
 	c := DefaultConfig()
 	c.Fetchers = 2
 	c.ColdWait, c.ColdAfter, c.RetryMax = 100*time.Millisecond, 200*time.Millisecond, 200*time.Millisecond
-	c.MetadataMin, c.GoneAfter, c.RequestTimeout = 10*time.Millisecond, 500*time.Millisecond, 3*time.Second
+	c.MetadataMin = 10 * time.Millisecond
 	c.RecreatedAfter = 50 * time.Millisecond
-	return c
-}
 
-func newKfake(t testing.TB, opts ...kfake.Opt) *kfake.Cluster {
-	t.Helper()
-	kc, err := kfake.NewCluster(opts...)
-	require.NoError(t, err)
-	t.Cleanup(kc.Close)
-	return kc
+	// Only the tests of these timers shorten them. In the others, they would expire on a busy machine or hide a failure.
+	c.GoneAfter = time.Hour
+	c.RequestTimeout = time.Hour
+	c.MetadataEvery = time.Hour
+	return c
 }
 
 func newRig(t testing.TB, kc *kfake.Cluster, cfg Config, budgetBytes int64) *rig {
@@ -272,14 +268,9 @@ func values(from, n int) []string {
 	return vs
 }
 
-func eventually(t testing.TB, ok func() bool, what string) {
-	t.Helper()
-	require.Eventually(t, ok, testTimeout, 2*time.Millisecond, what)
-}
-
 func (l *fakeLane) requireValues(t testing.TB, want []string) {
 	t.Helper()
-	eventually(t, func() bool { return l.count() >= len(want) }, fmt.Sprintf("expected %d records", len(want)))
+	testkit.AwaitTrue(t, func() bool { return l.count() >= len(want) }, fmt.Sprintf("expected %d records", len(want)))
 	l.with(func() {
 		require.Equal(t, want, l.values)
 		require.Empty(t, l.violations)

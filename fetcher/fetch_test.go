@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestEveryRecordInOrder(t *testing.T) {
@@ -31,7 +33,7 @@ func TestEveryRecordInOrder(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			kc := newKfake(t, append(row.opts, kfake.NumBrokers(3), kfake.SeedTopics(4, "a", "b"))...)
+			kc := kfaketest.NewCluster(t, append(row.opts, kfake.NumBrokers(3), kfake.SeedTopics(4, "a", "b"))...)
 			r := newRig(t, kc, fast(), 64<<20)
 			const n = 40
 			r.produce("a", 0, 0, n) // partition a-0 has records before fetching starts
@@ -57,7 +59,7 @@ func TestEveryRecordInOrder(t *testing.T) {
 
 func TestFollowsLeaderChanges(t *testing.T) {
 	t.Parallel()
-	kc := newKfake(t, kfake.NumBrokers(3), kfake.SeedTopics(1, "a"))
+	kc := kfaketest.NewCluster(t, kfake.NumBrokers(3), kfake.SeedTopics(1, "a"))
 	r := newRig(t, kc, fast(), 64<<20)
 	l := r.add("a", 0, newLane(0))
 	for i := range 6 {
@@ -95,7 +97,7 @@ func TestTransientErrorsAreRetried(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(row.err.Message, row.topLevel), func(t *testing.T) {
 			t.Parallel()
-			kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(2, "a"))
+			kc := kfaketest.NewCluster(t, kfake.SeedTopics(2, "a"))
 			r := newRig(t, kc, fast(), 64<<20)
 			a, b := r.add("a", 0, newLane(0)), r.add("a", 1, newLane(0))
 			r.produce("a", 0, 0, 5)
@@ -106,7 +108,7 @@ func TestTransientErrorsAreRetried(t *testing.T) {
 				failure.Topic, failure.Partitions = "a", []int32{0}
 			}
 			h := kc.Fault(failure)
-			eventually(t, func() bool { return h.Hits() >= row.count }, "the injected error is returned")
+			testkit.AwaitTrue(t, func() bool { return h.Hits() >= row.count }, "the injected error is returned")
 			r.produce("a", 0, 5, 20)
 			r.produce("a", 1, 5, 20)
 			a.requireValues(t, values(0, 25))
@@ -120,13 +122,13 @@ func TestTransientErrorsAreRetried(t *testing.T) {
 
 func TestOutOfRangeReportsLogOffsets(t *testing.T) {
 	t.Parallel()
-	kc := newKfake(t, kfake.NumBrokers(2), kfake.SeedTopics(2, "a"))
+	kc := kfaketest.NewCluster(t, kfake.NumBrokers(2), kfake.SeedTopics(2, "a"))
 	r := newRig(t, kc, fast(), 64<<20)
 	r.produce("a", 0, 0, 10)
 	require.NoError(t, kc.DeleteRecords("a", 0, 4))
 	expired, beyond := r.add("a", 0, newLane(1)), r.add("a", 1, newLane(77))
 	for _, l := range []*fakeLane{expired, beyond} {
-		eventually(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
+		testkit.AwaitTrue(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
 		require.Equal(t, route.SourceChanged, l.lastError().Class)
 		require.Equal(t, "OFFSET_OUT_OF_RANGE", l.lastError().Code)
 	}
@@ -140,16 +142,16 @@ func TestOutOfRangeReportsLogOffsets(t *testing.T) {
 
 func TestAuthorizationErrorParksUntilWake(t *testing.T) {
 	t.Parallel()
-	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"))
 	h := kc.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "a", Err: kerr.TopicAuthorizationFailed, Count: -1})
 	r := newRig(t, kc, fast(), 64<<20)
 	r.produce("a", 0, 0, 3)
 	l := r.add("a", 0, newLane(0))
-	eventually(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
+	testkit.AwaitTrue(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
 	require.Equal(t, route.Rejected, l.lastError().Class)
 	require.ErrorIs(t, l.lastError(), kerr.TopicAuthorizationFailed)
 	r.wake("a", 0)
-	eventually(t, func() bool { n := 0; l.with(func() { n = len(l.errs) }); return n == 2 }, "the retry is rejected too")
+	testkit.AwaitTrue(t, func() bool { n := 0; l.with(func() { n = len(l.errs) }); return n == 2 }, "the retry is rejected too")
 	h.Remove()
 	r.wake("a", 0)
 	l.requireValues(t, values(0, 3))
@@ -159,12 +161,12 @@ func TestAuthorizationErrorParksUntilWake(t *testing.T) {
 // keep sending Metadata requests for the suspended partition.
 func TestParkedPartitionIsNotLookedUp(t *testing.T) {
 	t.Parallel()
-	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"))
 	h := kc.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "a", Err: kerr.TopicAuthorizationFailed, Count: -1})
 	r := newRig(t, kc, fast(), 64<<20)
 	r.produce("a", 0, 0, 3)
 	l := r.add("a", 0, newLane(0))
-	eventually(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
+	testkit.AwaitTrue(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
 	r.f.mu.Lock()
 	m := r.f.members[route.Partition{Topic: "a"}]
 	r.f.mu.Unlock()
@@ -175,7 +177,7 @@ func TestParkedPartitionIsNotLookedUp(t *testing.T) {
 		return nil, nil, false
 	})
 	r.f.router.post(routerMessage{kind: routeStale, m: m})
-	eventually(t, func() bool { return lookups.Load() > 0 }, "metadata is requested")
+	testkit.AwaitTrue(t, func() bool { return lookups.Load() > 0 }, "metadata is requested")
 	require.Never(t, func() bool { return lookups.Load() > 5 }, 300*time.Millisecond, 20*time.Millisecond) // MetadataMin is 10 ms
 	h.Remove()
 	r.wake("a", 0)
@@ -184,8 +186,9 @@ func TestParkedPartitionIsNotLookedUp(t *testing.T) {
 
 func TestDeletedTopicIsReportedAfterGracePeriod(t *testing.T) {
 	t.Parallel()
-	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"))
 	cfg := fast()
+	cfg.GoneAfter = 500 * time.Millisecond
 	r := newRig(t, kc, cfg, 64<<20)
 	l := r.add("a", 0, newLane(0))
 	r.produce("a", 0, 0, 3)
@@ -193,7 +196,7 @@ func TestDeletedTopicIsReportedAfterGracePeriod(t *testing.T) {
 
 	started := time.Now()
 	require.NoError(t, kc.DeleteTopic("a"))
-	eventually(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
+	testkit.AwaitTrue(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
 	require.GreaterOrEqual(t, time.Since(started), cfg.GoneAfter)
 	require.Equal(t, route.SourceChanged, l.lastError().Class)
 	require.Equal(t, "UNKNOWN_TOPIC_OR_PARTITION", l.lastError().Code)
@@ -204,7 +207,7 @@ func TestDeletedTopicIsReportedAfterGracePeriod(t *testing.T) {
 	l.with(func() { l.generation, l.values = 2, nil })
 	r.produce("a", 0, 100, 10)
 	r.wake("a", 0)
-	eventually(t, func() bool { return l.lastError() != nil && l.lastError().Code == "INCONSISTENT_TOPIC_ID" }, "the lane gets an error")
+	testkit.AwaitTrue(t, func() bool { return l.lastError() != nil && l.lastError().Code == "INCONSISTENT_TOPIC_ID" }, "the lane gets an error")
 	require.Empty(t, l.values)
 	r.f.Remove(route.Partition{Topic: "a"})
 	r.add("a", 0, newLane(0)).requireValues(t, values(100, 10))
@@ -214,27 +217,29 @@ func TestDeletedTopicIsReportedAfterGracePeriod(t *testing.T) {
 // that assignment as evidence that the topic still exists.
 func TestTopicDeletedWhileLeaderIsDownIsReported(t *testing.T) {
 	t.Parallel()
-	kc := newKfake(t, kfake.NumBrokers(2), kfake.SeedTopics(1, "a"))
+	kc := kfaketest.NewCluster(t, kfake.NumBrokers(2), kfake.SeedTopics(1, "a"))
 	require.NoError(t, kc.MoveTopicPartition("a", 0, 0))
 	var down atomic.Bool
 	kc.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
 		kc.KeepControl()
 		return nil, errGone, down.Load() && kc.CurrentNode() == 0 // closes the connection
 	})
-	r := newRig(t, kc, fast(), 64<<20)
+	cfg := fast()
+	cfg.GoneAfter = 500 * time.Millisecond
+	r := newRig(t, kc, cfg, 64<<20)
 	r.produce("a", 0, 0, 3)
 	l := r.add("a", 0, newLane(0))
 	l.requireValues(t, values(0, 3))
 	down.Store(true)
-	eventually(t, func() bool { return r.f.Reachable() != nil }, "the broker is reported as unreachable")
+	testkit.AwaitTrue(t, func() bool { return r.f.Reachable() != nil }, "the broker is reported as unreachable")
 	require.NoError(t, kc.DeleteTopic("a"))
-	eventually(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
+	testkit.AwaitTrue(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
 	require.Equal(t, "UNKNOWN_TOPIC_OR_PARTITION", l.lastError().Code)
 }
 
 func TestFetchStopsAtRecreatedTopic(t *testing.T) {
 	t.Parallel()
-	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"))
 	r := newRig(t, kc, fast(), 64<<20)
 	l := r.add("a", 0, newLane(0))
 	r.produce("a", 0, 0, 3)
@@ -243,7 +248,7 @@ func TestFetchStopsAtRecreatedTopic(t *testing.T) {
 	require.NoError(t, kc.CreateTopic("a", 1, nil))
 	r.cl = nil // the old client has cached the deleted topic
 	r.produce("a", 0, 100, 10)
-	eventually(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
+	testkit.AwaitTrue(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
 	require.Equal(t, "INCONSISTENT_TOPIC_ID", l.lastError().Code)
 	require.Equal(t, values(0, 3), l.values)
 }
@@ -251,15 +256,15 @@ func TestFetchStopsAtRecreatedTopic(t *testing.T) {
 // A fetch by name continues in the recreated topic without an error. Only the metadata shows the new topic ID.
 func TestRecreatedTopicIsSeenInMetadata(t *testing.T) {
 	t.Parallel()
-	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.MaxVersions(kversion.V2_8_0()))
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"), kfake.MaxVersions(kversion.V2_8_0()))
 	cfg := fast()
 	cfg.MetadataEvery = 100 * time.Millisecond
 	r := newRig(t, kc, cfg, 64<<20)
 	l := r.add("a", 0, newLane(0))
-	eventually(t, func() bool { n := 0; l.with(func() { n = l.wants }); return n > 2 }, "the partition is being fetched")
+	testkit.AwaitTrue(t, func() bool { n := 0; l.with(func() { n = l.wants }); return n > 2 }, "the partition is being fetched")
 	require.NoError(t, kc.DeleteTopic("a"))
 	require.NoError(t, kc.CreateTopic("a", 1, nil))
-	eventually(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
+	testkit.AwaitTrue(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
 	require.Equal(t, "INCONSISTENT_TOPIC_ID", l.lastError().Code)
 }
 
@@ -274,7 +279,7 @@ func TestUnreachableClusterIsReported(t *testing.T) {
 	before := time.Now()
 	kc.Close()
 	var e *UnreachableError
-	eventually(t, func() bool { return errors.As(r.f.Reachable(), &e) && e.Broker < 0 }, "the whole cluster is reported as unreachable")
+	testkit.AwaitTrue(t, func() bool { return errors.As(r.f.Reachable(), &e) && e.Broker < 0 }, "the whole cluster is reported as unreachable")
 	require.False(t, e.Since.Before(before))
 	require.Error(t, e.Err)
 }
@@ -290,16 +295,16 @@ func TestClusterWithoutPartitionsIsNotReported(t *testing.T) {
 	r.add("a", 0, newLane(0)).requireValues(t, values(0, 3))
 	kc.Close()
 	var e *UnreachableError
-	eventually(t, func() bool { return errors.As(r.f.Reachable(), &e) && e.Broker < 0 }, "the whole cluster is reported as unreachable")
+	testkit.AwaitTrue(t, func() bool { return errors.As(r.f.Reachable(), &e) && e.Broker < 0 }, "the whole cluster is reported as unreachable")
 	r.f.Remove(route.Partition{Topic: "a"})
-	eventually(t, func() bool { return r.f.Reachable() == nil }, "the cluster is no longer reported")
+	testkit.AwaitTrue(t, func() bool { return r.f.Reachable() == nil }, "the cluster is no longer reported")
 }
 
 // Regression test: a broker may stop after all its partitions have moved to other brokers. That broker must not be
 // reported as unreachable, because the report would degrade the route.
 func TestBrokerWithoutPartitionsIsNotReported(t *testing.T) {
 	t.Parallel()
-	kc := newKfake(t, kfake.NumBrokers(2), kfake.SeedTopics(1, "a"))
+	kc := kfaketest.NewCluster(t, kfake.NumBrokers(2), kfake.SeedTopics(1, "a"))
 	require.NoError(t, kc.MoveTopicPartition("a", 0, 0))
 	kc.ControlKey(int16(kmsg.Fetch), func(kmsg.Request) (kmsg.Response, error, bool) {
 		kc.KeepControl()
@@ -308,10 +313,10 @@ func TestBrokerWithoutPartitionsIsNotReported(t *testing.T) {
 	r := newRig(t, kc, fast(), 64<<20)
 	r.produce("a", 0, 0, 3)
 	l := r.add("a", 0, newLane(0))
-	eventually(t, func() bool { return r.f.Reachable() != nil }, "the disconnecting broker is reported as unreachable")
+	testkit.AwaitTrue(t, func() bool { return r.f.Reachable() != nil }, "the disconnecting broker is reported as unreachable")
 	require.NoError(t, kc.MoveTopicPartition("a", 0, 1))
 	l.requireValues(t, values(0, 3))
-	eventually(t, func() bool { return r.f.Reachable() == nil }, "the broker is no longer reported")
+	testkit.AwaitTrue(t, func() bool { return r.f.Reachable() == nil }, "the broker is no longer reported")
 }
 
 var errGone = errors.New("gone")

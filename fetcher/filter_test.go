@@ -11,11 +11,12 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
 )
 
 func TestFilter(t *testing.T) {
 	t.Parallel()
-	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.MaxVersions(kversion.V2_3_0()))
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"), kfake.MaxVersions(kversion.V2_3_0()))
 	r := newRig(t, kc, fast(), 64<<20)
 	r.produce("a", 0, 0, 3)
 	raw := rawBatches(t, r.cl)

@@ -2,6 +2,7 @@ package fetcher
 
 import (
 	"context"
+	"runtime"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -16,6 +17,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // watchFetches calls see for every Fetch request, on the cluster's goroutine.
@@ -30,7 +33,7 @@ func watchFetches(kc *kfake.Cluster, see func(*kmsg.FetchRequest)) {
 
 func TestRewoundLaneRefetches(t *testing.T) {
 	t.Parallel()
-	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"))
 	r := newRig(t, kc, fast(), 64<<20)
 	r.produce("a", 0, 0, 10)
 	l := r.add("a", 0, newLane(0))
@@ -45,30 +48,29 @@ func TestRewoundLaneRefetches(t *testing.T) {
 
 func TestRewindDoesNotWaitForColdLongPoll(t *testing.T) {
 	t.Parallel()
-	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"))
 	cfg := fast()
-	cfg.ColdWait, cfg.ColdAfter = 8*time.Second, 20*time.Millisecond
+	cfg.ColdWait = time.Hour
+	cfg.ColdAfter = 20 * time.Millisecond
 	r := newRig(t, kc, cfg, 64<<20)
 	r.produce("a", 0, 0, 10)
 	var cold atomic.Bool
 	watchFetches(kc, func(req *kmsg.FetchRequest) {
-		if req.MaxWaitMillis == 8000 {
+		if int64(req.MaxWaitMillis) == cfg.ColdWait.Milliseconds() {
 			cold.Store(true)
 		}
 	})
 	l := r.add("a", 0, newLane(0))
 	l.requireValues(t, values(0, 10))
-	eventually(t, cold.Load, "the partition becomes cold")
+	testkit.AwaitTrue(t, cold.Load, "the partition becomes cold")
 	l.with(func() { l.generation, l.position, l.values = 2, 0, nil })
-	started := time.Now()
 	r.wake("a", 0)
 	l.requireValues(t, values(0, 10))
-	require.Less(t, time.Since(started), 4*time.Second, "the rewind waited for the long poll")
 }
 
 func TestColdPartitionWithDataBecomesHot(t *testing.T) {
 	t.Parallel()
-	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"))
 	cfg := fast()
 	cfg.ColdWait, cfg.ColdAfter, cfg.HotIdleWait = 7*time.Second, 50*time.Millisecond, 33*time.Millisecond
 	var cold, hot atomic.Int32
@@ -84,16 +86,16 @@ func TestColdPartitionWithDataBecomesHot(t *testing.T) {
 	l := r.add("a", 0, newLane(0))
 	for i := range 3 {
 		before := hot.Load()
-		eventually(t, func() bool { return cold.Load() > int32(i) }, "the partition becomes cold")
+		testkit.AwaitTrue(t, func() bool { return cold.Load() > int32(i) }, "the partition becomes cold")
 		r.produce("a", 0, i, 1)
 		l.requireValues(t, values(0, i+1))
-		eventually(t, func() bool { return hot.Load() > before }, "the partition becomes hot")
+		testkit.AwaitTrue(t, func() bool { return hot.Load() > before }, "the partition becomes hot")
 	}
 }
 
 func TestCorruptMessageIsRefetchedInNewSession(t *testing.T) {
 	t.Parallel()
-	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"))
 	cfg := fast()
 	var opened, incremental atomic.Int32 // fetch sessions for idle partitions, and the incremental fetches in them
 	watchFetches(kc, func(req *kmsg.FetchRequest) {
@@ -109,10 +111,10 @@ func TestCorruptMessageIsRefetchedInNewSession(t *testing.T) {
 	l := r.add("a", 0, newLane(0))
 	r.produce("a", 0, 0, 1)
 	l.requireValues(t, values(0, 1))
-	eventually(t, func() bool { return incremental.Load() > 2 }, "only the cold loop fetches the partition")
+	testkit.AwaitTrue(t, func() bool { return incremental.Load() > 2 }, "only the cold loop fetches the partition")
 	require.Equal(t, int32(1), opened.Load())
 	h := kc.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "a", Err: kerr.CorruptMessage})
-	eventually(t, func() bool { return h.Hits() > 0 && opened.Load() == 2 }, "a new session is opened")
+	testkit.AwaitTrue(t, func() bool { return h.Hits() > 0 && opened.Load() == 2 }, "a new session is opened")
 	r.produce("a", 0, 1, 1)
 	l.requireValues(t, values(0, 2))
 	require.Nil(t, l.lastError())
@@ -120,7 +122,7 @@ func TestCorruptMessageIsRefetchedInNewSession(t *testing.T) {
 
 func TestFullLaneIsNotFetchedUntilWake(t *testing.T) {
 	t.Parallel()
-	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"))
 	r := newRig(t, kc, fast(), 64<<20)
 	l := newLane(0)
 	l.capacity = 0
@@ -128,7 +130,7 @@ func TestFullLaneIsNotFetchedUntilWake(t *testing.T) {
 	watchFetches(kc, func(*kmsg.FetchRequest) { fetches.Add(1) })
 	r.add("a", 0, l)
 	r.produce("a", 0, 0, 10)
-	eventually(t, func() bool { n := 0; l.with(func() { n = l.wants }); return n > 0 }, "Want is called")
+	testkit.AwaitTrue(t, func() bool { n := 0; l.with(func() { n = l.wants }); return n > 0 }, "Want is called")
 	require.Never(t, func() bool { return fetches.Load() > 0 }, 300*time.Millisecond, 20*time.Millisecond)
 	l.with(func() { l.capacity = 1 << 20 })
 	r.wake("a", 0)
@@ -145,9 +147,10 @@ func TestFullLaneIsNotFetchedUntilWake(t *testing.T) {
 // throughput by 97%.
 func TestIdlePartitionsDoNotDelayHotPartition(t *testing.T) {
 	t.Parallel()
-	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(50, "idle"), kfake.SeedTopics(1, "a"))
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(50, "idle"), kfake.SeedTopics(1, "a"))
 	cfg := fast()
-	cfg.Fetchers, cfg.ColdWait = 1, 5*time.Second
+	cfg.Fetchers = 1
+	cfg.ColdWait = time.Hour
 	r := newRig(t, kc, cfg, 64<<20)
 	for p := range int32(50) {
 		r.add("idle", p, newLane(0))
@@ -166,16 +169,14 @@ func TestIdlePartitionsDoNotDelayHotPartition(t *testing.T) {
 		}()
 	}
 	r.add("a", 0, l)
-	started := time.Now()
 	l.requireValues(t, values(0, n))
 	require.Greater(t, int(toggles.Load()), n/4, "the lane was never full")
-	require.Less(t, time.Since(started), 5*time.Second)
 }
 
 func TestColdSessionListsOnlyWhatChanged(t *testing.T) {
 	t.Parallel()
 	const n = 60
-	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(n, "a"))
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(n, "a"))
 	cfg := fast()
 	cfg.Fetchers, cfg.ColdWait = 1, 20*time.Millisecond
 	var empty, listed atomic.Int32
@@ -195,7 +196,7 @@ func TestColdSessionListsOnlyWhatChanged(t *testing.T) {
 	for p := range int32(n) {
 		r.add("a", p, newLane(0))
 	}
-	eventually(t, func() bool { return empty.Load() > 5 }, "incremental cold fetches list no partitions")
+	testkit.AwaitTrue(t, func() bool { return empty.Load() > 5 }, "incremental cold fetches list no partitions")
 	wants := func() (sum int) {
 		for _, l := range r.lanes {
 			l.with(func() { sum += l.wants })
@@ -203,7 +204,7 @@ func TestColdSessionListsOnlyWhatChanged(t *testing.T) {
 		return sum
 	}
 	before, rounds := wants(), empty.Load()
-	eventually(t, func() bool { return empty.Load() > rounds+10 }, "ten more cold fetches")
+	testkit.AwaitTrue(t, func() bool { return empty.Load() > rounds+10 }, "ten more cold fetches")
 	require.Equal(t, before, wants(), "idle lanes must not be queried before each fetch")
 	require.Equal(t, int32(n), listed.Load())
 	r.produce("a", 7, 0, 5)
@@ -212,7 +213,7 @@ func TestColdSessionListsOnlyWhatChanged(t *testing.T) {
 
 func TestNoLaneCallsAfterRemove(t *testing.T) {
 	t.Parallel()
-	kc := newKfake(t, kfake.NumBrokers(2), kfake.SeedTopics(8, "a"))
+	kc := kfaketest.NewCluster(t, kfake.NumBrokers(2), kfake.SeedTopics(8, "a"))
 	r := newRig(t, kc, fast(), 64<<20)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -231,7 +232,7 @@ func TestNoLaneCallsAfterRemove(t *testing.T) {
 			lanes = append(lanes, r.add("a", p, newLane(0)))
 		}
 		if round%3 > 0 {
-			eventually(t, func() bool { return lanes[round%8].count() > 0 }, "data flows")
+			testkit.AwaitTrue(t, func() bool { return lanes[round%8].count() > 0 }, "data flows")
 		}
 		for p, l := range lanes {
 			r.f.Remove(route.Partition{Topic: "a", Partition: int32(p)})
@@ -242,7 +243,7 @@ func TestNoLaneCallsAfterRemove(t *testing.T) {
 
 func TestRemoveWaitsForARunningCall(t *testing.T) {
 	t.Parallel()
-	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"))
 	r := newRig(t, kc, fast(), 64<<20)
 	r.produce("a", 0, 0, 1)
 	l := newLane(0)
@@ -263,7 +264,7 @@ func TestRemoveWaitsForARunningCall(t *testing.T) {
 
 func TestMemoryBudgetIsRespected(t *testing.T) {
 	t.Parallel()
-	kc := newKfake(t, kfake.NumBrokers(3), kfake.SeedTopics(6, "a"))
+	kc := kfaketest.NewCluster(t, kfake.NumBrokers(3), kfake.SeedTopics(6, "a"))
 	const budget = 400 << 10
 	r := newRig(t, kc, fast(), budget)
 	cl := r.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -282,6 +283,7 @@ func TestMemoryBudgetIsRespected(t *testing.T) {
 				most <- m
 				return
 			default:
+				runtime.Gosched()
 			}
 		}
 	}()
@@ -292,7 +294,7 @@ func TestMemoryBudgetIsRespected(t *testing.T) {
 	}
 	// The lanes keep their Fetch response buffers until the memory budget is exhausted, and then release the buffers
 	// one at a time.
-	eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		all := 0
 		for _, l := range r.lanes {
 			var give *slab.Slab
@@ -317,7 +319,7 @@ func TestAbortedTransactionsAreSkipped(t *testing.T) {
 	for _, committed := range []bool{true, false} {
 		t.Run(strconv.FormatBool(committed), func(t *testing.T) {
 			t.Parallel()
-			kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
+			kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"))
 			cfg := fast()
 			cfg.ReadCommitted = committed
 			r := newRig(t, kc, cfg, 64<<20)
@@ -373,7 +375,7 @@ func TestCorruptBatchIsRefetchedOnceThenReported(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			// Use a version that fetches by name, because a control function sees only the topic ID in newer versions.
-			kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.MaxVersions(kversion.V2_3_0()))
+			kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"), kfake.MaxVersions(kversion.V2_3_0()))
 			r := newRig(t, kc, fast(), 64<<20)
 			cl := r.client()
 			r.produce("a", 0, 0, 3)
@@ -395,7 +397,7 @@ func TestCorruptBatchIsRefetchedOnceThenReported(t *testing.T) {
 				require.Nil(t, l.lastError())
 				return
 			}
-			eventually(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
+			testkit.AwaitTrue(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
 			require.Equal(t, route.Corrupt, l.lastError().Class)
 			require.ErrorContains(t, l.lastError(), "offset 2")
 			require.Equal(t, values(0, 2), l.values, "the batches before the corrupt one are delivered")
@@ -431,7 +433,7 @@ func fetchResponse(req *kmsg.FetchRequest, raw []byte) *kmsg.FetchResponse {
 
 func TestCompactionGapIsNotAnError(t *testing.T) {
 	t.Parallel()
-	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.MaxVersions(kversion.V2_3_0()))
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"), kfake.MaxVersions(kversion.V2_3_0()))
 	r := newRig(t, kc, fast(), 64<<20)
 	cl := r.client()
 	r.produce("a", 0, 0, 3)
@@ -452,7 +454,7 @@ func TestCompactionGapIsNotAnError(t *testing.T) {
 
 func TestPreferredReplicaIsUsedAndLeftOnError(t *testing.T) {
 	t.Parallel()
-	kc := newKfake(t, kfake.NumBrokers(2), kfake.SeedTopics(1, "a"), kfake.MaxVersions(kversion.V2_7_0()))
+	kc := kfaketest.NewCluster(t, kfake.NumBrokers(2), kfake.SeedTopics(1, "a"), kfake.MaxVersions(kversion.V2_7_0()))
 	require.NoError(t, kc.MoveTopicPartition("a", 0, 0))
 	kc.SetFollowers("a", 0, []int32{1})
 	var hints atomic.Int32
@@ -481,7 +483,7 @@ func TestPreferredReplicaIsUsedAndLeftOnError(t *testing.T) {
 	require.Equal(t, int32(1), hints.Load())
 	require.Positive(t, fromReplica.Load(), "no fetch went to the follower")
 	h := kc.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Nodes: []int32{1}, Topic: "a", Err: kerr.OffsetOutOfRange, Count: -1})
-	eventually(t, func() bool { return h.Hits() > 0 }, "the follower returns an error")
+	testkit.AwaitTrue(t, func() bool { return h.Hits() > 0 }, "the follower returns an error")
 	r.produce("a", 0, 5, 5)
 	l.requireValues(t, values(0, 10))
 	require.Nil(t, l.lastError())
@@ -489,7 +491,7 @@ func TestPreferredReplicaIsUsedAndLeftOnError(t *testing.T) {
 
 func TestDivergedLogIsReported(t *testing.T) {
 	t.Parallel()
-	kc := newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"))
 	id := kc.TopicInfo("a").TopicID
 	var sentEpoch atomic.Int32
 	sentEpoch.Store(-2)
@@ -504,7 +506,7 @@ func TestDivergedLogIsReported(t *testing.T) {
 	r.produce("a", 0, 0, 5)
 	l := r.add("a", 0, newLane(0))
 	l.requireValues(t, values(0, 5))
-	eventually(t, func() bool { return sentEpoch.Load() >= 0 }, "the last fetched epoch is sent")
+	testkit.AwaitTrue(t, func() bool { return sentEpoch.Load() >= 0 }, "the last fetched epoch is sent")
 	kc.ControlKey(int16(kmsg.Fetch), func(kr kmsg.Request) (kmsg.Response, error, bool) {
 		req, ok := kr.(*kmsg.FetchRequest)
 		if !ok {
@@ -518,7 +520,7 @@ func TestDivergedLogIsReported(t *testing.T) {
 		resp.Topics[0].Partitions[0].DivergingEpoch = d
 		return resp, nil, true
 	})
-	eventually(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
+	testkit.AwaitTrue(t, func() bool { return l.lastError() != nil }, "the lane gets an error")
 	require.Equal(t, route.SourceChanged, l.lastError().Class)
 	var e *DivergedError
 	require.ErrorAs(t, l.lastError(), &e)
@@ -526,6 +528,6 @@ func TestDivergedLogIsReported(t *testing.T) {
 
 	sentEpoch.Store(-2)
 	r.f.Wake(route.Partition{Topic: "a"})
-	eventually(t, func() bool { return sentEpoch.Load() != -2 }, "the partition is fetched again")
+	testkit.AwaitTrue(t, func() bool { return sentEpoch.Load() != -2 }, "the partition is fetched again")
 	require.Zero(t, sentEpoch.Load(), "the retry must include the epoch, or it would silently continue in the diverged log")
 }

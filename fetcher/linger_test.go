@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/causeway-mirror/causeway/test/kfaketest"
 )
 
 func TestOnlyFetchersThatHaveCaughtUpLinger(t *testing.T) {
@@ -55,7 +57,7 @@ func TestLingerDoesNotDelayABacklog(t *testing.T) {
 	t.Parallel()
 	cfg := fast()
 	cfg.Linger, cfg.ColdAfter = time.Hour, time.Hour
-	r := newRig(t, newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a")), cfg, 1<<20)
+	r := newRig(t, kfaketest.NewCluster(t, kfake.SeedTopics(1, "a")), cfg, 1<<20)
 	r.produce("a", 0, 0, 20)
 	l := newLane(0)
 	l.capacity = 1 // one batch per response
@@ -66,7 +68,7 @@ func TestSteadyRecordsShareFetchRequests(t *testing.T) {
 	t.Parallel()
 	cfg, started := fast(), time.Now()
 	cfg.Linger, cfg.ColdAfter = 100*time.Millisecond, time.Hour
-	r := newRig(t, newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a")), cfg, 1<<20)
+	r := newRig(t, kfaketest.NewCluster(t, kfake.SeedTopics(1, "a")), cfg, 1<<20)
 	l := r.add("a", 0, newLane(0))
 	r.produce("a", 0, 0, 1)
 	l.requireValues(t, values(0, 1))

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
 )
 
 // Regression test: a lagging partition must still be fetched as an active partition if it leaves a fetch loop and
@@ -19,7 +20,7 @@ import (
 // rare.
 func TestLaggingPartitionStaysHotAfterRejoiningSession(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, newKfake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a")), fast(), 1<<20)
+	r := newRig(t, kfaketest.NewCluster(t, kfake.SeedTopics(1, "a")), fast(), 1<<20)
 	cl := r.client(kgo.MaxVersions(kversion.V2_8_0()))
 	require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "a"}).FirstErr())
 	served, waiting := kmsg.NewFetchResponseTopicPartition(), kmsg.NewFetchResponseTopicPartition()
@@ -76,7 +77,7 @@ func TestLaneWithoutLogOffsetsOpensNewSession(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p := newPair(newRig(t, newKfake(t, kfake.NumBrokers(1)), fast(), 1<<20).f, 0)
+			p := newPair(newRig(t, kfaketest.NewCluster(t, kfake.NumBrokers(1)), fast(), 1<<20).f, 0)
 			l, m := p.cold, &member{p: route.Partition{Topic: "a"}, lane: newLane(7)}
 			m.placement.Store(&placement{pair: p, epoch: -1})
 			l.session.setVersion(12)

@@ -20,12 +20,15 @@ func TestRealBrokersWithCompactionAndFaults(t *testing.T) {
 	t.Parallel()
 	for _, version := range []string{kafkatest.Kafka3, kafkatest.Kafka4} {
 		t.Run(version, func(t *testing.T) {
+			if version == kafkatest.Kafka3 {
+				testkit.LongOnly(t)
+			}
 			t.Parallel()
 			c := kafkatest.Start(t, kafkatest.Options{Version: version, Proxy: true, Config: map[string]string{
 				"log.cleaner.backoff.ms": "100", "log.cleaner.min.cleanable.ratio": "0.01",
 			}})
 			cfg := fast()
-			cfg.GoneAfter = 30 * time.Second
+			cfg.RequestTimeout = 2 * time.Second // detects the blackhole
 			r := newRigAt(t, c.ProxyBootstrap(), cfg, 64<<20)
 			realCompaction(t, c, r)
 			realFaults(t, c, r)
@@ -40,7 +43,6 @@ func TestRealBrokersWithoutFaults(t *testing.T) {
 			t.Parallel()
 			c := kafkatest.Shared(t, version)
 			cfg := fast()
-			cfg.GoneAfter = 30 * time.Second
 			realTransactions(t, c, newRigAt(t, c.Bootstrap(), cfg, 64<<20))
 			realIdlePartitionThatComesBackHasAnExtent(t, c, cfg)
 		})
@@ -54,7 +56,7 @@ func realTransactions(t *testing.T, c *kafkatest.Cluster, r *rig) {
 	want := writeTransactions(t, c.Bootstrap(), topic, true)
 	l := r.add(topic, 0, newLane(0))
 	l.requireValues(t, want)
-	eventually(t, func() bool { ok := false; l.with(func() { ok = l.position == l.extent.End }); return ok }, "the position passes the last transaction marker")
+	testkit.AwaitTrue(t, func() bool { ok := false; l.with(func() { ok = l.position == l.extent.End }); return ok }, "the position passes the last transaction marker")
 }
 
 // Regression test: a partition that is removed and added again must get its log offsets immediately, even if the fetch
@@ -67,7 +69,7 @@ func realIdlePartitionThatComesBackHasAnExtent(t *testing.T, c *kafkatest.Cluste
 	r.produce(topic, 0, 0, 3)
 	for range 5 { // the first two iterations could pass by accident, because both fetch sessions are new
 		l := r.add(topic, 0, newLane(3))
-		eventually(t, func() bool { ok := false; l.with(func() { ok = l.extent.End == 3 }); return ok }, "the lane gets the high watermark")
+		testkit.AwaitTrue(t, func() bool { ok := false; l.with(func() { ok = l.extent.End == 3 }); return ok }, "the lane gets the high watermark")
 		r.f.Remove(route.Partition{Topic: topic})
 	}
 }
@@ -91,7 +93,7 @@ func realCompaction(t *testing.T, c *kafkatest.Cluster, r *rig) {
 		l := newLane(0)
 		r.f.Add(route.Partition{Topic: "compacted"}, route.TopicID{}, l)
 		defer r.f.Remove(route.Partition{Topic: "compacted"})
-		eventually(t, func() bool {
+		testkit.AwaitTrue(t, func() bool {
 			ok := false
 			l.with(func() { ok = l.extent.End > 0 && l.position >= l.extent.End })
 			return ok
@@ -99,7 +101,7 @@ func realCompaction(t *testing.T, c *kafkatest.Cluster, r *rig) {
 		require.Empty(t, l.violations)
 		return l.count() < 70
 	}
-	require.Eventually(t, compacted, 60*time.Second, 300*time.Millisecond, "the log cleaner leaves gaps")
+	testkit.AwaitTrue(t, compacted, "the log cleaner leaves gaps")
 }
 
 // realFaults disconnects, blackholes, kills and restarts the broker while records are written.
@@ -123,12 +125,12 @@ func realFaults(t *testing.T, c *kafkatest.Cluster, r *rig) {
 	a.requireValues(t, values(0, n))
 	broker.Proxy().Blackhole()
 	more()
-	eventually(t, func() bool { return r.f.Reachable() != nil }, "the blackholed broker is reported as unreachable")
+	testkit.AwaitTrue(t, func() bool { return r.f.Reachable() != nil }, "the blackholed broker is reported as unreachable")
 	require.NoError(t, broker.Proxy().Heal())
 	a.requireValues(t, values(0, n))
-	eventually(t, func() bool { return r.f.Reachable() == nil }, "the broker is reported as reachable again")
+	testkit.AwaitTrue(t, func() bool { return r.f.Reachable() == nil }, "the broker is reported as reachable again")
 	require.NoError(t, broker.Kill())
-	eventually(t, func() bool { return r.f.Reachable() != nil }, "the killed broker is reported as unreachable")
+	testkit.AwaitTrue(t, func() bool { return r.f.Reachable() != nil }, "the killed broker is reported as unreachable")
 	require.NoError(t, broker.Start(t.Context()))
 	more()
 	a.requireValues(t, values(0, n))
@@ -158,7 +160,7 @@ func TestLaggingPartitionsAreFetchedTogether(t *testing.T) {
 	responsesWith := func(record int) int {
 		responses := map[*slab.Slab]bool{}
 		for _, l := range r.lanes {
-			eventually(t, func() bool { return l.count() > record }, "the lane receives its record")
+			testkit.AwaitTrue(t, func() bool { return l.count() > record }, "the lane receives its record")
 			l.with(func() { responses[l.keep[record]] = true })
 		}
 		t.Log(len(responses), "responses")

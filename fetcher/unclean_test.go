@@ -3,7 +3,6 @@ package fetcher
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -17,7 +16,7 @@ import (
 // some records that were already fetched. Its log then grows past the old fetch offset. The test needs ZooKeeper mode,
 // because a single broker out of three must keep working.
 func TestUncleanElectionWhileStoppedIsReported(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	c := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Brokers: 3})
 	c.CreateTopic(t, "a", 1, map[string]string{"unclean.leader.election.enable": "true", "min.insync.replicas": "1"})
@@ -37,7 +36,7 @@ func TestUncleanElectionWhileStoppedIsReported(t *testing.T) {
 	for _, id := range others {
 		require.NoError(t, c.Broker(int(id)).Kill())
 	}
-	require.Eventually(t, func() bool { p := look(); return slices.Equal(p.ISR, []int32{first}) }, time.Minute, 50*time.Millisecond, "the other replicas leave the ISR")
+	testkit.AwaitTrue(t, func() bool { p := look(); return slices.Equal(p.ISR, []int32{first}) }, "the other replicas leave the ISR")
 	r.cl = nil // the old client would try the killed brokers first
 	r.produce("a", 0, 6, 4)
 	l := r.add("a", 0, newLane(0))
@@ -47,11 +46,11 @@ func TestUncleanElectionWhileStoppedIsReported(t *testing.T) {
 
 	require.NoError(t, c.Broker(int(first)).Kill())
 	require.NoError(t, c.Broker(int(others[0])).Start(t.Context()))
-	require.Eventually(t, func() bool { return look().Leader == others[0] }, time.Minute, 50*time.Millisecond, "unclean election")
+	testkit.AwaitTrue(t, func() bool { return look().Leader == others[0] }, "unclean election")
 	r.cl = nil
 	r.produce("a", 0, 100, 8)
 	l = r.add("a", 0, laneAt(at))
-	require.Eventually(t, func() bool { return l.lastError() != nil || l.count() > 0 }, time.Minute, 10*time.Millisecond, "the lane receives records or an error")
+	testkit.AwaitTrue(t, func() bool { return l.lastError() != nil || l.count() > 0 }, "the lane receives records or an error")
 	require.Zero(t, l.count(), "fetching continued in a diverged log")
 	var e *DivergedError
 	require.ErrorAs(t, l.lastError(), &e)

@@ -30,5 +30,6 @@ overrides:
 	}, got)
 	require.NoError(t, got.Validate())
 	err := conf.Decode([]byte("overrides: {orders: {filter: {headers: {name: x}}}}"), &got, nil)
-	require.ErrorContains(t, err, `overrides.orders.filter.headers: unknown key, did you mean "header"?`)
+	require.ErrorContains(t, err, "overrides.orders.filter.headers")
+	require.ErrorContains(t, err, `"header"`, "the suggested key")
 }

@@ -1,6 +1,7 @@
 package handler
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -8,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func mappingFile(t *testing.T, text string) string {
@@ -74,43 +77,43 @@ func TestConfigErrors(t *testing.T) {
 	t.Parallel()
 	over := func(tc TopicConfig) Config { return Config{Overrides: map[string]TopicConfig{"orders": tc}} }
 	filtered := func(f FilterConfig) Config { return over(TopicConfig{Filter: &f}) }
+	illegal := mappingFile(t, "a=b/c")
 	tests := []struct {
 		name string
 		cfg  Config
-		want string
 	}{
-		{"rename without topic", Config{Rename: "all"}, `rename "all": must contain {topic}`},
-		{"rename with a blank", Config{Rename: "{topic} x"}, `rename "{topic} x": cannot produce a valid topic name: the result contains the character ' '`},
-		{"rename with a slash", Config{Rename: "{topic}x/y"}, `rename "{topic}x/y": cannot produce a valid topic name: the result contains the character '/'`},
-		{"rename that is always too long", Config{Rename: "{topic}" + strings.Repeat("x", 249)}, "has 250 characters, but the maximum is 249"},
-		{"override of a pattern", Config{Overrides: map[string]TopicConfig{"(": {}}}, `overrides "(": must be the exact name of one topic: the name contains the character '('`},
-		{"unknown placeholder", Config{Rename: "{topic}.{dc}"}, `rename "{topic}.{dc}": has a placeholder other than`},
-		{"mismatch", Config{PartitionMismatch: "wrap"}, `partition_mismatch "wrap": must be halt or modulo`},
-		{"illegal target", Config{Mapping: map[string]string{"a": "b c"}}, `mapping.a: topic "a" maps to "b c", which contains the character ' '`},
-		{"empty target", Config{Mapping: map[string]string{"a": ""}}, `mapping.a: topic "a" maps to "", which is empty`},
-		{"illegal source", Config{Mapping: map[string]string{"ä": "b"}}, `mapping "ä": is not a valid source topic name: the name contains the character 'ä'`},
-		{"no file", Config{MappingFile: "/nowhere/x"}, `mapping_file "/nowhere/x": cannot be read: no such file`},
-		{"illegal in file", Config{MappingFile: mappingFile(t, "a=b/c")}, `maps to "b/c", which contains the character '/'`},
-		{"header pattern", filtered(FilterConfig{Header: &HeaderMatch{Name: "h", Matches: "("}}), `overrides.orders.filter.header.matches "(": is not a valid RE2 expression`},
-		{"backreference", filtered(FilterConfig{Key: &KeyMatch{Matches: `(a)\1`}}), `overrides.orders.filter.key.matches`},
-		{"empty pattern", filtered(FilterConfig{Key: &KeyMatch{}}), `overrides.orders.filter.key.matches: is empty`},
-		{"header without name", filtered(FilterConfig{Header: &HeaderMatch{Matches: "x"}}), `overrides.orders.filter.header.name: is empty`},
-		{"tombstones", filtered(FilterConfig{Key: &KeyMatch{Matches: "x"}, Tombstones: "hide"}), `overrides.orders.filter.tombstones "hide": must be keep or drop`},
-		{"negative limit", over(TopicConfig{Limits: Limits{RecordsPerSecond: -1}}), `overrides.orders.limits.records_per_second "-1"`},
-		{"empty filter", filtered(FilterConfig{}), `overrides.orders.filter: must set "header" or "key", or set "tombstones" to drop`},
-		{"no headers", over(TopicConfig{Transform: &TransformConfig{}}), `overrides.orders.transform.add_headers: is empty`},
-		{"header without a name", over(TopicConfig{Transform: &TransformConfig{AddHeaders: map[string]string{"": "x"}}}), "a header with an empty name"},
+		{"rename without topic", Config{Rename: "all"}},
+		{"rename with a blank", Config{Rename: "{topic} x"}},
+		{"rename with a slash", Config{Rename: "{topic}x/y"}},
+		{"rename that is always too long", Config{Rename: "{topic}" + strings.Repeat("x", 249)}},
+		{"override of a pattern", Config{Overrides: map[string]TopicConfig{"(": {}}}},
+		{"unknown placeholder", Config{Rename: "{topic}.{dc}"}},
+		{"mismatch", Config{PartitionMismatch: "wrap"}},
+		{"illegal target", Config{Mapping: map[string]string{"a": "b c"}}},
+		{"empty target", Config{Mapping: map[string]string{"a": ""}}},
+		{"illegal source", Config{Mapping: map[string]string{"ä": "b"}}},
+		{"no file", Config{MappingFile: "/nowhere/x"}},
+		{"illegal in file", Config{MappingFile: illegal}},
+		{"header pattern", filtered(FilterConfig{Header: &HeaderMatch{Name: "h", Matches: "("}})},
+		{"backreference", filtered(FilterConfig{Key: &KeyMatch{Matches: `(a)\1`}})},
+		{"empty pattern", filtered(FilterConfig{Key: &KeyMatch{}})},
+		{"header without name", filtered(FilterConfig{Header: &HeaderMatch{Matches: "x"}})},
+		{"tombstones", filtered(FilterConfig{Key: &KeyMatch{Matches: "x"}, Tombstones: "hide"})},
+		{"negative limit", over(TopicConfig{Limits: Limits{RecordsPerSecond: -1}})},
+		{"empty filter", filtered(FilterConfig{})},
+		{"no headers", over(TopicConfig{Transform: &TransformConfig{}})},
+		{"header without a name", over(TopicConfig{Transform: &TransformConfig{AddHeaders: map[string]string{"": "x"}}})},
+	}
+	var messages strings.Builder
+	for _, test := range tests {
+		_, err := New(test.cfg, "a", "b")
+		require.Error(t, err, test.name)
+		fmt.Fprintf(&messages, "# %s\n%v\n", test.name, err)
 	}
 	_, err := New(Config{Rename: "{source}.{topic}", MappingFile: "/nowhere/x"}, "a b", "c")
-	require.ErrorContains(t, err, `rename "{source}.{topic}": expands to "a b.{topic}", which cannot produce a valid topic name`)
-	require.ErrorContains(t, err, "mapping_file")
-	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			t.Parallel()
-			_, err := New(test.cfg, "a", "b")
-			require.ErrorContains(t, err, test.want)
-		})
-	}
+	fmt.Fprintf(&messages, "# cluster name with a blank, and no file\n%v\n", err)
+	testkit.Golden(t, "testdata/config_errors.txt", strings.ReplaceAll(messages.String(), illegal, "FILE"))
+
 	all := Config{Rename: "x", PartitionMismatch: "y", Mapping: map[string]string{"a": " "}, MappingFile: "/nowhere/x"}
 	_, err = New(all, "a", "b")
 	for _, want := range []string{"rename", "partition_mismatch", "mapping.a", "mapping_file"} {
@@ -141,7 +144,8 @@ func TestAlign(t *testing.T) {
 		}
 	}
 	_, err := h.Align("orders", 8, 6)
-	require.EqualError(t, err, "topic orders has 8 partitions, target topic x.orders has 6: add partitions to x.orders until it has 8, or set partition_mismatch: modulo")
+	require.Error(t, err)
+	testkit.Golden(t, "testdata/partition_mismatch.txt", err.Error()+"\n")
 	_, err = h.Align("a b", 1, 1)
 	var rejected *MappingError
 	require.ErrorAs(t, err, &rejected)

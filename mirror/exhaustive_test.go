@@ -273,7 +273,7 @@ func TestEveryInterleavingOfASmallWorld(t *testing.T) {
 }
 
 func TestExhaustiveSearchDetectsInjectedBugs(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.NotShort(t)
 	t.Parallel()
 	for name, in := range map[string]space{
 		"response before the batch is replicated":               {owners: 1, batches: 3, variant: variant{leaderOnly: true}},

@@ -21,6 +21,7 @@ import (
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 const (
@@ -90,14 +91,15 @@ func (w *twins) producers() kadm.DescribedProducers {
 
 func (w *twins) connect() {
 	w.clients = [2]*kgo.Client{w.kafka.Client(w.t), w.kafka.Client(w.t)}
-	require.Eventually(w.t, func() bool {
+	testkit.AwaitTrue(w.t, func() bool {
 		ends, err := w.admin().ListEndOffsets(w.t.Context(), twinTopic)
 		return err == nil && ends.Error() == nil
-	}, time.Minute, 50*time.Millisecond)
+	})
 }
 
 // The simulation tests are valid only if the simulated broker behaves like Kafka.
 func TestModelMatchesRealBrokers(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	for _, version := range []string{kafkatest.Kafka3, kafkatest.Kafka4} {
 		t.Run(version, func(t *testing.T) {
@@ -234,7 +236,7 @@ func (w *twins) deleted() {
 func (w *twins) expired() {
 	_, err := w.admin().AlterBrokerConfigs(w.t.Context(), []kadm.AlterConfig{{Name: "producer.id.expiration.ms", Value: new("5000")}})
 	require.NoError(w.t, err)
-	require.Eventually(w.t, func() bool { return len(w.producers()) == 0 }, time.Minute, 100*time.Millisecond)
+	testkit.AwaitTrue(w.t, func() bool { return len(w.producers()) == 0 })
 	w.model.now = func() time.Time { return time.Now().Add(2 * expiration) }
 	before := w.model.leader.end()
 	require.Empty(w.t, w.send(1, 1, 20, 10))

@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror/takeover"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestOldGenerationsAndKnownBatchesAreDropped(t *testing.T) {
@@ -447,7 +448,7 @@ func TestRunServesLanesUntilItEnds(t *testing.T) {
 	r.lane.Append(0, s, []batch.Batch{s.Bytes()[:n:n]}, route.Position{Offset: 2, LeaderEpoch: -1}, route.LogOffsets{LastStable: 2, End: 2})
 	s.Release()
 	r.lane.HandleQueryResult(fresh, nil)
-	require.Eventually(t, func() bool { return r.lane.Next() > 0 }, 10*time.Second, time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return r.lane.Next() > 0 })
 	cancel()
 	require.NoError(t, <-done)
 }

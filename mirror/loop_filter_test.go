@@ -88,7 +88,7 @@ func TestUnknownIDHoldsTheLaneUntilItIsLookedUp(t *testing.T) {
 	require.Equal(t, status.StateMirroring, shown(r.lane).State)
 	r.after(loopLookupTimeout + time.Second)
 	require.Equal(t, status.StateDegraded, shown(r.lane).State)
-	require.Contains(t, shown(r.lane).Reason, "the loop markers on the source")
+	require.True(t, status.Has(shown(r.lane).Conditions, status.SourceFailing))
 
 	woken := r.sources
 	s.learn(map[int64]bool{ours: true, theirs: false})

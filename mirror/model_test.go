@@ -646,7 +646,7 @@ func TestTargetHoldsEveryRecordOnceInOrder(t *testing.T) {
 
 // A passing model test is meaningful only if the model detects deliberately injected bugs.
 func TestModelDetectsInjectedBugs(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.NotShort(t)
 	t.Parallel()
 	for name, v := range map[string]variant{
 		"response before the batch is replicated":      {leaderOnly: true},

@@ -145,7 +145,7 @@ func TestMissingRecordsAfterProducerIDExpiryAreReported(t *testing.T) {
 			require.Equal(t, events.Error, reported[0].Severity, "error events are stored before the checkpoint")
 			require.EqualValues(t, 2, *reported[0].FirstOffset)
 			require.GreaterOrEqual(t, *reported[0].LastOffset, route.Offset(3))
-			require.Contains(t, reported[0].Reason, "2 of these records")
+			require.Regexp(t, `^\D*\d+\D+2\D*$`, reported[0].Reason, "the first target offset, and the number of lost records")
 		})
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -113,33 +114,35 @@ func TestCommitConflictRequestsACheckpointReload(t *testing.T) {
 
 func TestUnavailableStoreDoesNotStopTheCommitLoop(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, firstAt(0), Plan{})
-	r.confirmFirst()
-	r.saveErr = fmt.Errorf("save: %w", offsets.ErrUnavailable)
-	s := r.lane.stream
-	s.cfg.CommitInterval = time.Nanosecond
-	tried := make(chan struct{})
-	s.deps.Saver = saver(func(context.Context, []offsets.Checkpoint) error {
-		select {
-		case tried <- struct{}{}:
-		default:
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, firstAt(0), Plan{})
+		r.confirmFirst()
+		r.saveErr = fmt.Errorf("save: %w", offsets.ErrUnavailable)
+		s := r.lane.stream
+		s.cfg.CommitInterval = time.Nanosecond
+		tried := make(chan struct{})
+		s.deps.Saver = saver(func(context.Context, []offsets.Checkpoint) error {
+			select {
+			case tried <- struct{}{}:
+			default:
+			}
+			return r.saveErr
+		})
+		clock := time.Now()
+		s.now = func() time.Time { clock = clock.Add(time.Second); return clock } // called only by the commit loop
+		ctx, cancel := context.WithCancel(t.Context())
+		ended := make(chan error, 1)
+		go func() { ended <- s.commitLoop(ctx) }() // the test waits for this goroutine to exit
+		for range 3 {
+			select {
+			case <-tried:
+			case err := <-ended:
+				t.Fatalf("the loop ended: %v", err)
+			}
 		}
-		return r.saveErr
+		cancel()
+		require.NoError(t, <-ended)
 	})
-	clock := time.Now()
-	s.now = func() time.Time { clock = clock.Add(time.Second); return clock } // called only by the commit loop
-	ctx, cancel := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
-	go func() { ended <- s.commitLoop(ctx) }() // the test waits for this goroutine to exit
-	for range 3 {
-		select {
-		case <-tried:
-		case err := <-ended:
-			t.Fatalf("the loop ended: %v", err)
-		}
-	}
-	cancel()
-	require.NoError(t, <-ended)
 }
 
 type saver func(context.Context, []offsets.Checkpoint) error

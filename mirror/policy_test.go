@@ -91,7 +91,7 @@ func TestSkippedRangeShowsInTheState(t *testing.T) {
 		r.ok(2)
 		s := shown(r.lane)
 		require.Equal(t, status.StateMirroring, s.State)
-		require.Equal(t, "offsets 2 to 19 were skipped: source_truncated", s.Reason)
+		require.Regexp(t, `\b2\b.*\b19\b.*source_truncated`, s.Reason)
 	}
 }
 

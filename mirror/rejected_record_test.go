@@ -58,7 +58,7 @@ func TestOnlyTheRejectedRecordOfABatchIsSkipped(t *testing.T) {
 	next := newRig(t, behind, Plan{Skipped: a})
 	next.respond(fresh)
 	next.lane.Extent(route.LogOffsets{Start: 0, LastStable: 3, End: 3})
-	require.Equal(t, "the record at offset 2 was skipped: refused", shown(next.lane).Reason)
+	require.Regexp(t, `\b2\b.*refused`, shown(next.lane).Reason)
 }
 
 // Scenario: the previous worker is killed after producing records past the checkpoint, and the target rejects the next

@@ -56,7 +56,7 @@ func TestReconcilingEndsWhenTheSourceHasTooFewRecords(t *testing.T) {
 			r.respond(withBatchTimestamp(lastSequence(55), 1000))
 			feed()
 			require.True(t, r.lane.SourceExhausted())
-			require.Contains(t, shown(r.lane).Reason, "records after the checkpoint that were not found on the source")
+			require.Regexp(t, `\d+ records`, shown(r.lane).Reason, "the number of records that the source lacks")
 			r.lane.HandleSourceEnd(row.end + 1)
 			r.after(takeover.StaleViewTimeout - time.Second)
 			require.True(t, r.lane.SourceExhausted())

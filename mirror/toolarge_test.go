@@ -2,13 +2,13 @@ package mirror
 
 import (
 	"errors"
-	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // The status reason must have everything that an operator needs: partitions, offset, size, limit and settings.
@@ -22,9 +22,7 @@ func TestOversizedBatchIsReportedWithItsSizeAndTheLimit(t *testing.T) {
 	r.lane.HandleResponse(route.NoOffset, &route.PartitionError{Class: route.Rejected, Code: codeTooLarge, Err: errors.New("MESSAGE_TOO_LARGE: it is larger than it may be")}) //nolint:err113 // simulates the broker's error
 	s := shown(r.lane)
 	require.Equal(t, status.StateHalted, s.State)
-	require.Equal(t, "MESSAGE_TOO_LARGE: target partition u-0 rejected the record at offset 2 of source partition t-0 ("+
-		strconv.Itoa(size)+" bytes): the broker reports that the batch exceeds the topic's max.message.bytes, which was 5000 when last read; "+
-		"raise max.message.bytes on the target topic, or set route.on.oversized to skip or dead-letter", s.Reason)
+	testkit.Golden(t, "testdata/too_large.txt", s.Reason+"\n")
 }
 
 func TestRejectedRecordIsReportedWithTheSettingToChange(t *testing.T) {

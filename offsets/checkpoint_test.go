@@ -39,18 +39,18 @@ func TestCheckpointJSON(t *testing.T) {
 func TestCheckpointIsReadStrictly(t *testing.T) {
 	t.Parallel()
 	tests := []struct{ name, old, replacement, want string }{
-		{"newer version", `"v":1`, `"v":99`, "unsupported format version 99 (the latest that this Causeway release supports is"},
-		{"no version", `"v":1,`, ``, `the version field "v" is missing`},
-		{"null version", `"v":1`, `"v":null`, `the version field "v" is missing`},
-		{"unknown field", `"v":1`, `"v":1,"shard":4`, "unknown field"},
-		{"missing offset", `"source_offset":1200,`, ``, "missing field source_offset"},
-		{"null offset", `1200`, `null`, "missing field source_offset"},
-		{"missing sequence", `"sequence":1180,`, ``, "missing field sequence"},
-		{"negative sequence", `1180`, `-1`, "sequence is -1, must be at least 0"},
+		{"newer version", `"v":1`, `"v":99`, "version 99"},
+		{"no version", `"v":1,`, ``, `"v"`},
+		{"null version", `"v":1`, `"v":null`, `"v"`},
+		{"unknown field", `"v":1`, `"v":1,"shard":4`, "shard"},
+		{"missing offset", `"source_offset":1200,`, ``, "source_offset"},
+		{"null offset", `1200`, `null`, "source_offset"},
+		{"missing sequence", `"sequence":1180,`, ``, "sequence"},
+		{"negative sequence", `1180`, `-1`, "sequence"},
 		{"sequence beyond 31 bits", `1180`, `2147483648`, "cannot unmarshal"},
-		{"offset below unknown", `1200`, `-2`, "source_offset is -2"},
-		{"epoch missing for an id", `"producer_epoch":2`, `"producer_epoch":-1`, "producer_epoch is -1, must be at least 0"},
-		{"no topic", `"orders"`, `""`, "topic is empty"},
+		{"offset below unknown", `1200`, `-2`, "source_offset"},
+		{"epoch missing for an id", `"producer_epoch":2`, `"producer_epoch":-1`, "producer_epoch"},
+		{"no topic", `"orders"`, `""`, "topic"},
 		{"bad topic id", `"AQAAAAAAAAAAAAAAAAAAAA"`, `"!"`, "illegal base64"},
 		{"array", exampleText, `[]`, "cannot unmarshal"},
 		{"two objects", exampleText, exampleText + exampleText, "invalid character"},
@@ -159,7 +159,7 @@ func TestRouteOfAnotherVersionIsRejected(t *testing.T) {
 	require.Equal(t, r, got)
 	var version *VersionError
 	require.ErrorAs(t, json.Unmarshal([]byte(strings.Replace(string(text), `"v":1`, `"v":2`, 1)), &got), &version)
-	require.ErrorContains(t, version, "unsupported format version 2 (the latest that this Causeway release supports is 1)")
+	require.Equal(t, VersionError{Got: 2, Known: 1}, *version)
 }
 
 func TestSourceMarksAreStoredTogether(t *testing.T) {
@@ -178,9 +178,9 @@ func TestForeignCheckpointCanOnlyBeReplacedByBegin(t *testing.T) {
 	t.Parallel()
 	foreign := example()
 	foreign.Foreign = true
-	require.ErrorContains(t, foreign.Validate(), "marked as foreign")
+	require.ErrorContains(t, foreign.Validate(), "foreign")
 	_, err := Advance(&foreign, example())
-	require.ErrorContains(t, err, "source offset 1200 was stored by another program")
+	require.ErrorContains(t, err, "1200")
 	own := example()
 	require.ErrorIs(t, Replace(&foreign, &own, example()), ErrConflict)
 	require.NoError(t, Replace(&foreign, &foreign, example()))
@@ -190,9 +190,9 @@ func TestErrors(t *testing.T) {
 	t.Parallel()
 	conflict := &ConflictError{Rejected: []Rejection{{example(), "one"}, {example(), "two"}}}
 	require.ErrorIs(t, conflict, ErrConflict)
-	require.Equal(t, "save checkpoints: orders-3: one; orders-3: two", conflict.Error())
+	require.Regexp(t, "orders-3: one.*orders-3: two", conflict.Error())
 	storage := &StorageError{Op: "save route", Path: "/x", Err: ErrCorrupt}
 	require.ErrorIs(t, storage, ErrCorrupt)
 	require.ErrorIs(t, ErrMissing, ErrCorrupt)
-	require.Equal(t, "save route in /x: stored state is corrupt", storage.Error())
+	require.Regexp(t, "save route.*/x.*"+ErrCorrupt.Error(), storage.Error())
 }

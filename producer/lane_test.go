@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // fakeLane sends numbered batches. After an error, it queries the producer state and resumes after the last
@@ -152,7 +153,8 @@ func newRig(t testing.TB, brokers int, change func(*Config)) *rig {
 	t.Helper()
 	k := newTarget(t, brokers)
 	cfg := DefaultConfig()
-	cfg.RequestTimeout = 5 * time.Second
+	cfg.RequestTimeout = time.Hour
+	cfg.Late = time.Hour // a stall of the machine must not move a partition to a dedicated link
 	if change != nil {
 		change(&cfg)
 	}
@@ -187,15 +189,10 @@ func (r *rig) unattached(part, leader int32) *fakeLane {
 	return &fakeLane{slot: r.p.Slot(p), size: 100, needsQuery: true}
 }
 
-func eventually(t testing.TB, ok func() bool, what string) {
-	t.Helper()
-	require.Eventually(t, ok, 20*time.Second, time.Millisecond, what)
-}
-
 func (r *rig) finish(lanes ...*fakeLane) {
 	r.t.Helper()
 	for _, l := range lanes {
-		eventually(r.t, l.done, "all batches of the lane are acknowledged")
+		testkit.AwaitTrue(r.t, l.done, "all batches of the lane are acknowledged")
 		require.Empty(r.t, l.violation)
 	}
 }

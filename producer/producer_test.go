@@ -21,6 +21,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // accepted returns the batch numbers that the brokers received, by partition. It fails the test if a request had two
@@ -165,7 +166,7 @@ func TestInFlightIsBounded(t *testing.T) {
 	})
 	l := r.lane(0, 0)
 	l.add(100)
-	eventually(t, func() (full bool) { l.with(func() { full = len(l.inFlight) == 10 }); return full }, "the in-flight limit is reached")
+	testkit.AwaitTrue(t, func() (full bool) { l.with(func() { full = len(l.inFlight) == 10 }); return full }, "the in-flight limit is reached")
 	close(hold)
 	r.finish(l)
 	require.LessOrEqual(t, l.maxInFlight, 11, "one more batch may be taken while a response is being delivered")
@@ -274,11 +275,11 @@ func TestSlowPartitionMovesToDedicatedLinkAndBack(t *testing.T) {
 		}
 	})
 	slow.add(1)
-	eventually(t, func() (sent bool) { slow.with(func() { sent = len(slow.inFlight) == 1 }); return sent }, "the slow partition's batch is sent")
+	testkit.AwaitTrue(t, func() (sent bool) { slow.with(func() { sent = len(slow.inFlight) == 1 }); return sent }, "the slow partition's batch is sent")
 	quick.add(50)
 	r.finish(quick)
 	require.False(t, slow.done())
-	eventually(t, func() bool { return slow.slot.dedicated.Load() }, "the slow partition moves to a dedicated link")
+	testkit.AwaitTrue(t, func() bool { return slow.slot.dedicated.Load() }, "the slow partition moves to a dedicated link")
 	close(release)
 	r.finish(slow)
 	conns := map[int32]int32{} // the connection of each partition's latest batch
@@ -340,7 +341,7 @@ func TestThrottledPartitionIsNotLate(t *testing.T) {
 	for _, l := range lanes { // one request per lane; throttling delays the second request, which blocks the third
 		l.add(1)
 	}
-	eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		sent := 0
 		for _, l := range lanes {
 			l.with(func() { sent += len(l.inFlight) })
@@ -409,7 +410,7 @@ func TestSlowConnectionIsNotClosedUnderLock(t *testing.T) {
 		require.NoError(t, conn.Produce(&q.wire, q.done))
 	}
 	var slots []*Slot
-	eventually(t, func() bool { slots, _, _ = l.findSlow(); return len(slots) == 1 }, "the first request counts as slow")
+	testkit.AwaitTrue(t, func() bool { slots, _, _ = l.findSlow(); return len(slots) == 1 }, "the first request counts as slow")
 	require.NoError(t, conn.Err())
 	conn.Close()
 }
@@ -455,7 +456,7 @@ func TestInFlightMetricSumsOpenConnections(t *testing.T) {
 	r.finish(l)
 	require.Equal(t, []string{"0"}, reported())
 	r.k.drop(0)
-	require.Eventually(t, func() bool { return len(reported()) == 0 }, 10*time.Second, time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return len(reported()) == 0 })
 }
 
 func TestStopFailsInFlightBatches(t *testing.T) {
@@ -469,7 +470,7 @@ func TestStopFailsInFlightBatches(t *testing.T) {
 	})
 	l := r.lane(0, 0)
 	l.add(3)
-	eventually(t, func() (sent bool) { l.with(func() { sent = len(l.inFlight) == 3 }); return sent }, "all batches are in flight")
+	testkit.AwaitTrue(t, func() (sent bool) { l.with(func() { sent = len(l.inFlight) == 3 }); return sent }, "all batches are in flight")
 	r.stop()
 	l.with(func() {
 		require.Empty(t, l.inFlight)
@@ -485,11 +486,12 @@ func TestUnreachableClusterIsReported(t *testing.T) {
 	r.finish(l)
 	_, down := r.p.Reachable()
 	require.NoError(t, down)
+	before := time.Now()
 	r.p.recordMetadataResult(io.ErrUnexpectedEOF)
 	r.p.recordMetadataResult(io.EOF)
 	since, down := r.p.Reachable()
 	require.ErrorIs(t, down, io.EOF)
-	require.WithinDuration(t, time.Now(), since, time.Minute)
+	require.WithinRange(t, since, before, time.Now())
 
 	l.slot.Detach()
 	_, down = r.p.Reachable()
@@ -590,7 +592,7 @@ func TestCatchUpRespectsRequestLimit(t *testing.T) {
 		l.with(func() { n = l.maxInFlight })
 		return n
 	}
-	eventually(t, func() bool { return most() >= minInFlightRequests }, "requests are pipelined")
+	testkit.AwaitTrue(t, func() bool { return most() >= minInFlightRequests }, "requests are pipelined")
 	require.Never(t, func() bool { return most() > minInFlightRequests }, 200*time.Millisecond, 5*time.Millisecond)
 	close(stalled)
 	r.finish(l)

@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // logged encodes a batch as a target log would store it. The batch has producer ID 7 and base sequence seq. Its records
@@ -140,7 +141,7 @@ func TestSlowLogScanDoesNotDelayOtherQueries(t *testing.T) {
 		r.p.runQueries(t.Context(), append(append(queries, also...), more...))
 	}()
 	for _, l := range append(others, logs...) {
-		eventually(t, func() bool { return l.resultCount() == 1 }, "the query completes without waiting for another partition's log")
+		testkit.AwaitTrue(t, func() bool { return l.resultCount() == 1 }, "the query completes without waiting for another partition's log")
 	}
 	require.Zero(t, long[0].resultCount())
 	close(free)
@@ -163,7 +164,7 @@ func TestLongLogIsReadInSeveralRounds(t *testing.T) {
 		l.slot.Wake() // the lane repeats its query until the scan is complete
 	}
 	for _, l := range lanes {
-		eventually(t, func() bool { return l.resultCount() == 5 }, "the log is scanned to its end")
+		testkit.AwaitTrue(t, func() bool { return l.resultCount() == 5 }, "the log is scanned to its end")
 		for _, f := range l.queryErrs {
 			require.Equal(t, "LOG_LONG", f.Code)
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func (l *fakeLane) tooLarge() (found *RequestTooLargeError) {
@@ -53,7 +54,7 @@ func TestBatchAboveTheRequestLimitFailsAloneUntilTheLimitIsRaised(t *testing.T) 
 	large.size = 90_000
 	large.slot.Attach(large)
 	large.add(1)
-	eventually(t, func() bool { return large.tooLarge() != nil }, "the batch is rejected")
+	testkit.AwaitTrue(t, func() bool { return large.tooLarge() != nil }, "the batch is rejected")
 	require.Equal(t, 50_000, large.tooLarge().Limit)
 
 	var before int

@@ -3,10 +3,11 @@ package slab
 import (
 	"context"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestClassIsTheSmallestThatFits(t *testing.T) {
@@ -56,13 +57,13 @@ func TestReserveIsOrderedAndCancellable(t *testing.T) {
 		defer b.limit.mu.Unlock()
 		return len(b.waiters) == 1
 	}
-	require.Eventually(t, waiting, 5*time.Second, time.Millisecond)
+	testkit.AwaitTrue(t, waiting)
 	require.ErrorIs(t, b.Reserve(ended, 1), context.Canceled, "a small reservation overtook a waiting large one")
 	cancel()
 	require.ErrorIs(t, <-got, context.Canceled)
 	require.NoError(t, b.Reserve(t.Context(), 1))
 	go func() { got <- b.Reserve(t.Context(), 1000) }()
-	require.Eventually(t, waiting, 5*time.Second, time.Millisecond)
+	testkit.AwaitTrue(t, waiting)
 	b.Return(81)
 	require.NoError(t, <-got)
 	require.Equal(t, int64(1000), b.Used())

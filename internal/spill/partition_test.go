@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestRecordsDeletedByTheSourceComeFromDisk(t *testing.T) {
@@ -181,6 +182,7 @@ func TestFullDiskIsNotADiskFailure(t *testing.T) {
 	r.join()
 	r.grow(100_000)
 	r.lane.targetDown()
+	r.until("the disk is full", func() bool { return len(r.eventsOf(events.DiskFull)) > 0 })
 	for until := time.Now().Add(300 * time.Millisecond); time.Now().Before(until); {
 		r.fetch()
 	}
@@ -265,7 +267,7 @@ func TestLaneRewoundBeforeAHoleReadsFromDisk(t *testing.T) {
 	r.start = r.end
 	r.spill(50)
 	r.lane.targetUp()
-	require.Eventually(t, func() bool { return r.part.holeEnd() == gap+10*perBatch }, 20*time.Second, time.Millisecond, "the lane did not reach the gap")
+	testkit.AwaitTrue(t, func() bool { return r.part.holeEnd() == gap+10*perBatch }, "the lane did not reach the gap")
 	_, stale, _ := r.part.Want()
 	r.part.stepMu.Lock() // simulates that all I/O goroutines are busy
 	r.lane.targetDown()  // nothing was acknowledged
@@ -348,7 +350,7 @@ func TestCorruptTailIsRefetchedForARewoundLane(t *testing.T) {
 	text[len(text)-batchBytes] ^= 1
 	require.NoError(t, os.WriteFile(slices.Max(files), text, 0o600))
 	r.lane.targetUp()
-	require.Eventually(t, func() bool { return r.part.holeEnd() == r.end }, 20*time.Second, time.Millisecond, "the lane did not reach the corrupt range")
+	testkit.AwaitTrue(t, func() bool { return r.part.holeEnd() == r.end }, "the lane did not reach the corrupt range")
 	r.lane.targetDown()
 	r.drain()
 	r.requireComplete(0)

@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/slab"
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
 	"github.com/causeway-mirror/causeway/mirror"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 const (
@@ -278,10 +279,10 @@ func (r *rig) fetch() bool {
 // until keeps fetching until the condition holds.
 func (r *rig) until(what string, holds func() bool) {
 	r.t.Helper()
-	require.Eventually(r.t, func() bool {
+	testkit.AwaitTrue(r.t, func() bool {
 		r.fetch()
 		return holds()
-	}, 20*time.Second, time.Millisecond, what)
+	}, what)
 }
 
 // onDisk returns the offset at which the queue ends, or NoOffset if there is no queue.

@@ -63,7 +63,7 @@ func testSaveSome(t *testing.T, open Open) {
 	require.Len(t, conflict.Rejected, 2)
 	require.Equal(t, b.Partition, conflict.Rejected[0].Checkpoint.Partition)
 	require.Equal(t, unknown.Partition, conflict.Rejected[1].Checkpoint.Partition)
-	require.ErrorContains(t, conflict, "b-1: stored source offset 10")
+	require.Regexp(t, `b-1\D+10\b`, conflict.Error(), "the partition and its stored offset")
 	requireStored(t, s, a)
 	requireStored(t, s, Checkpoint("b", 1, 10))
 	requireStored(t, s, c)

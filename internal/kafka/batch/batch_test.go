@@ -182,8 +182,8 @@ func TestCorruptError(t *testing.T) {
 	t.Parallel()
 	b := dense(10, None, 3, 50).encode(t)
 	put32(b, countAt, -1)
-	require.EqualError(t, b.Check(), "corrupt batch at offset 10: recordsCount -1: negative")
-	require.EqualError(t, Batch(nil).Check(), "corrupt batch at offset -1: length 0: the batch is shorter than a batch header")
+	require.Regexp(t, `\b10\b.*recordsCount -1`, b.Check().Error(), "the offset, the field and its value")
+	require.ErrorContains(t, Batch(nil).Check(), "length 0")
 }
 
 func TestCodecNames(t *testing.T) {

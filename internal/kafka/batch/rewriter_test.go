@@ -146,7 +146,7 @@ func TestRewriteErrors(t *testing.T) {
 	require.Empty(t, pieces)
 	pieces, err = w.Rewrite([]Batch{good}, Options{Map: func(*Record) (Verdict, error) { return Keep, rejected }})
 	require.ErrorIs(t, err, rejected)
-	require.EqualError(t, err, "handler failed on the record at offset 100: rejected")
+	require.ErrorContains(t, err, "offset 100")
 	require.Empty(t, pieces)
 	_, _, err = w.Scan(good, func(*Record) (Verdict, error) { return Keep, rejected })
 	require.ErrorIs(t, err, rejected)

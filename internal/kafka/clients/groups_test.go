@@ -6,37 +6,37 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
 )
 
 // If the loop markers cannot be read, topics start unchecked, or with `loops: drop` do not start at all.
 func TestLoopMarkersAreReadFromACoordinatorThatIsTooSlowForGroupSync(t *testing.T) {
 	t.Parallel()
-	fake, err := kfake.NewCluster(kfake.NumBrokers(1))
-	require.NoError(t, err)
-	t.Cleanup(fake.Close)
-	s, err := New(cluster.RoleTarget, cluster.Config{Bootstrap: fake.ListenAddrs()}, hclog.NewNullLogger())
-	require.NoError(t, err)
-	t.Cleanup(s.Close)
-	received, respond, read := make(chan struct{}), make(chan struct{}), make(chan error, 1)
-	onReceived := sync.OnceFunc(func() { close(received) })
-	fake.ControlKey(int16(kmsg.OffsetFetch), func(kmsg.Request) (kmsg.Response, error, bool) {
-		fake.KeepControl()
-		onReceived()
-		fake.SleepControl(func() { <-respond })
-		return nil, nil, false
-	})
+	kfaketest.Simulate(t, func(t *kfaketest.T) {
+		fake := kfaketest.NewCluster(t)
+		s, err := New(cluster.RoleTarget, cluster.Config{Bootstrap: fake.ListenAddrs()}, hclog.NewNullLogger())
+		require.NoError(t, err)
+		t.Cleanup(s.Close)
+		received, respond, read := make(chan struct{}), make(chan struct{}), make(chan error, 1)
+		onReceived := sync.OnceFunc(func() { close(received) })
+		fake.ControlKey(int16(kmsg.OffsetFetch), func(kmsg.Request) (kmsg.Response, error, bool) {
+			fake.KeepControl()
+			onReceived()
+			fake.SleepControl(func() { <-respond })
+			return nil, nil, false
+		})
 
-	go func() {
-		_, readErr := s.Groups.GroupMetadata(t.Context(), "markers")
-		read <- readErr
-	}()
-	<-received
-	syncErr := s.GroupSync.Fetch(t.Context(), []string{"application"})["application"].Err
-	close(respond)
-	require.Error(t, syncErr)
-	require.NoError(t, <-read)
+		go func() {
+			_, readErr := s.Groups.GroupMetadata(t.Context(), "markers")
+			read <- readErr
+		}()
+		<-received
+		syncErr := s.GroupSync.Fetch(t.Context(), []string{"application"})["application"].Err
+		close(respond)
+		require.Error(t, syncErr)
+		require.NoError(t, <-read)
+	})
 }

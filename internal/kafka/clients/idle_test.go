@@ -15,6 +15,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // Regression test: behind a proxy that silently drops idle connections, the next request waited for its timeout. The broker
@@ -22,9 +24,7 @@ import (
 func TestNoClientWaitsOnAConnectionThatWasDroppedWhileIdle(t *testing.T) {
 	t.Parallel()
 	const interval, idleTimeout = 50 * time.Millisecond, 2 * time.Second
-	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"), kfake.EnableSASL(), kfake.Superuser("PLAIN", "u", "p"))
-	require.NoError(t, err)
-	t.Cleanup(fake.Close)
+	fake := kfaketest.NewCluster(t, kfake.SeedTopics(1, "t"), kfake.EnableSASL(), kfake.Superuser("PLAIN", "u", "p"))
 	proxy, err := kafkatest.NewProxy(fake.ListenAddrs()[0])
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, proxy.Close()) })
@@ -58,6 +58,6 @@ func TestNoClientWaitsOnAConnectionThatWasDroppedWhileIdle(t *testing.T) {
 	}
 
 	useAll()
-	require.Eventually(t, func() bool { return proxy.LongestIdle() > idleTimeout }, time.Minute, interval)
+	testkit.AwaitTrue(t, func() bool { return proxy.LongestIdle() > idleTimeout })
 	useAll()
 }

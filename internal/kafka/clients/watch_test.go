@@ -3,6 +3,7 @@ package clients
 import (
 	"context"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -13,14 +14,14 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // watched returns a cluster of three brokers and a Set whose first probe has succeeded.
-func watched(t *testing.T, role string) (*kfake.Cluster, *Set) {
+func watched(t testing.TB, role string) (*kfake.Cluster, *Set) {
 	t.Helper()
-	fake, err := kfake.NewCluster(kfake.NumBrokers(3))
-	require.NoError(t, err)
-	t.Cleanup(fake.Close)
+	fake := kfaketest.NewCluster(t, kfake.NumBrokers(3))
 	s, err := New(role, cluster.Config{Bootstrap: fake.ListenAddrs()}, hclog.NewNullLogger())
 	require.NoError(t, err)
 	t.Cleanup(s.Close)
@@ -33,57 +34,65 @@ func watched(t *testing.T, role string) (*kfake.Cluster, *Set) {
 	return fake, s
 }
 
-func awaitReachable(t *testing.T, s *Set) {
+func awaitReachable(t testing.TB, s *Set) {
 	t.Helper()
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		o := s.Status()
 		return len(o.Current(time.Now(), status.SourceUnknown)) == 0
-	}, 20*time.Second, 10*time.Millisecond)
+	})
 }
 
-func awaitOutage(t *testing.T, s *Set, code status.Code) status.Condition {
+func awaitOutage(t testing.TB, s *Set, code status.Code) status.Condition {
 	t.Helper()
-	require.Eventually(t, func() bool { return status.Has(s.Status().Conditions, code) }, 10*time.Second, 10*time.Millisecond)
+	started := time.Now()
+	testkit.AwaitTrue(t, func() bool { return status.Has(s.Status().Conditions, code) })
+	require.Less(t, time.Since(started), 2*unreachableAfter)
 	return s.Status().Conditions[0]
 }
 
 func TestDeadClusterIsUnreachableSinceTheFirstFailedProbe(t *testing.T) {
 	t.Parallel()
-	fake, s := watched(t, cluster.RoleTarget)
-	fake.Close()
-	outage := awaitOutage(t, s, status.TargetUnreachable)
-	require.GreaterOrEqual(t, time.Since(outage.Since), unreachableAfter)
-	require.Contains(t, outage.Message, "127.0.0.1:")
-	require.Contains(t, outage.Message, "connection refused")
+	kfaketest.Simulate(t, func(t *kfaketest.T) {
+		fake, s := watched(t, cluster.RoleTarget)
+		fake.Close()
+		outage := awaitOutage(t, s, status.TargetUnreachable)
+		require.GreaterOrEqual(t, time.Since(outage.Since), unreachableAfter)
+		require.Contains(t, outage.Message, "localhost:")
+		require.Contains(t, outage.Message, syscall.ECONNREFUSED.Error())
+	})
 }
 
 func TestHangingClusterIsUnreachableUntilItResponds(t *testing.T) {
 	t.Parallel()
-	fake, s := watched(t, cluster.RoleSource)
-	hang, respond := context.WithCancel(t.Context())
-	defer respond()
-	fake.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
-		fake.KeepControl()
-		if hang.Err() == nil {
-			fake.SleepControl(func() { <-hang.Done() })
-		}
-		return nil, nil, false
+	kfaketest.Simulate(t, func(t *kfaketest.T) {
+		fake, s := watched(t, cluster.RoleSource)
+		hang, respond := context.WithCancel(t.Context())
+		defer respond()
+		fake.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
+			fake.KeepControl()
+			if hang.Err() == nil {
+				fake.SleepControl(func() { <-hang.Done() })
+			}
+			return nil, nil, false
+		})
+		require.Contains(t, awaitOutage(t, s, status.SourceUnreachable).Message, "localhost:")
+		respond()
+		awaitReachable(t, s)
 	})
-	require.Contains(t, awaitOutage(t, s, status.SourceUnreachable).Message, "127.0.0.1:")
-	respond()
-	awaitReachable(t, s)
 }
 
 func TestOneHangingBrokerIsNotAnOutage(t *testing.T) {
 	t.Parallel()
-	fake, s := watched(t, cluster.RoleSource)
-	hanging := sync.OnceValue(fake.CurrentNode) // the broker that receives the next probe
-	fake.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
-		fake.KeepControl()
-		if fake.CurrentNode() == hanging() && t.Context().Err() == nil {
-			fake.SleepControl(func() { <-t.Context().Done() })
-		}
-		return nil, nil, false
+	kfaketest.Simulate(t, func(t *kfaketest.T) {
+		fake, s := watched(t, cluster.RoleSource)
+		hanging := sync.OnceValue(fake.CurrentNode) // the broker that receives the next probe
+		fake.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
+			fake.KeepControl()
+			if fake.CurrentNode() == hanging() && t.Context().Err() == nil {
+				fake.SleepControl(func() { <-t.Context().Done() })
+			}
+			return nil, nil, false
+		})
+		require.Never(t, func() bool { return len(s.Status().Conditions) > 0 }, probeInterval+unreachableAfter+time.Second, 10*time.Millisecond)
 	})
-	require.Never(t, func() bool { return len(s.Status().Conditions) > 0 }, probeInterval+unreachableAfter+time.Second, 10*time.Millisecond)
 }

@@ -16,6 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // newCluster starts a fake cluster and returns an Admin for it.
@@ -108,7 +111,8 @@ func TestAdminFailures(t *testing.T) {
 	ctx := t.Context()
 	configs, err := admin.TopicConfigs(ctx, "orders", "nosuch")
 	require.Equal(t, NotFound, Classify(err), "%v", err)
-	require.ErrorContains(t, err, "describe topic configs on sjc1: describe nosuch")
+	require.ErrorContains(t, err, "sjc1")
+	require.ErrorContains(t, err, "nosuch")
 	require.Contains(t, configs, "orders", "the other topics are returned")
 	configs, err = admin.TopicConfigs(ctx)
 	require.NoError(t, err)
@@ -152,7 +156,8 @@ func TestManyTopicsAreCreatedWithFewRequests(t *testing.T) {
 	failed := admin.CreateTopics(t.Context(), specs...)
 	require.Len(t, failed, 1, "only the rejected topic fails, not the existing one or the others: %v", failed)
 	require.Equal(t, Invalid, Classify(failed["wide"]), "%v", failed["wide"])
-	require.ErrorContains(t, failed["wide"], "create topic wide on sjc1")
+	require.ErrorContains(t, failed["wide"], "sjc1")
+	require.ErrorContains(t, failed["wide"], "wide")
 	require.LessOrEqual(t, requests.Load(), int32(5))
 	require.LessOrEqual(t, widest.Load(), int32(maxTopicsPerRequest))
 	topics, err := partitionCounts(t.Context(), admin)
@@ -282,55 +287,42 @@ func TestAdminReplacesStaleSession(t *testing.T) {
 	require.NotSame(t, links, admin.current.dialer)
 }
 
-// silent starts a listener that accepts connections and never responds.
-func silent(t *testing.T) string {
+// silentHost returns a context in which every broker accepts connections and never responds. The connections ignore
+// their deadlines, so only a cancellation ends a call.
+func silentHost(t *testing.T) context.Context {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	var open sync.WaitGroup
-	open.Go(func() { // the cleanup below waits for this goroutine
-		var conns []net.Conn
-		defer func() {
-			for _, conn := range conns {
-				_ = conn.Close()
-			}
-		}()
-		for {
-			conn, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			conns = append(conns, conn)
-		}
-	})
-	t.Cleanup(func() {
-		_ = listener.Close()
-		open.Wait()
-	})
-	return listener.Addr().String()
+	dial := func(context.Context, string, string) (net.Conn, error) {
+		conn, _ := net.Pipe()
+		return withoutDeadlines{conn}, nil
+	}
+	return program.WithHost(t.Context(), program.Host{Dial: dial})
 }
+
+type withoutDeadlines struct{ net.Conn }
+
+func (withoutDeadlines) SetDeadline(time.Time) error      { return nil }
+func (withoutDeadlines) SetReadDeadline(time.Time) error  { return nil }
+func (withoutDeadlines) SetWriteDeadline(time.Time) error { return nil }
 
 // When the context expires, both the caller's wait and the sarama call end, even if the broker never responds.
 func TestAdminHonoursContext(t *testing.T) {
 	t.Parallel()
-	admin := newAdmin(t, Config{Name: "sjc1", Bootstrap: []string{silent(t)}})
-	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	admin := newAdmin(t, Config{Name: "sjc1", Bootstrap: []string{"silent:9092"}})
+	ctx, cancel := context.WithTimeout(silentHost(t), 100*time.Millisecond)
 	defer cancel()
-	start := time.Now()
 	_, err := partitionCounts(ctx, admin)
 	require.ErrorIs(t, err, context.DeadlineExceeded)
-	require.Less(t, time.Since(start), 3*time.Second)
-	require.Eventually(t, func() bool { return len(admin.semaphore) == 0 }, 5*time.Second, 10*time.Millisecond, "the sarama call also returns")
+	testkit.AwaitTrue(t, func() bool { return len(admin.semaphore) == 0 }, "the sarama call also returns")
 }
 
 // While one call hangs, queued calls return when their own contexts expire.
 func TestAdminQueuedCallsHonourContext(t *testing.T) {
 	t.Parallel()
-	admin := newAdmin(t, Config{Name: "sjc1", Bootstrap: []string{silent(t)}})
-	hanging, stop := context.WithCancel(t.Context())
+	admin := newAdmin(t, Config{Name: "sjc1", Bootstrap: []string{"silent:9092"}})
+	hanging, stop := context.WithCancel(silentHost(t))
 	var call sync.WaitGroup
 	call.Go(func() { _, _ = partitionCounts(hanging, admin) })
-	require.Eventually(t, func() bool { return len(admin.semaphore) == 1 }, 5*time.Second, time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return len(admin.semaphore) == 1 })
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	_, err := admin.BrokerConfig(ctx)
@@ -342,21 +334,20 @@ func TestAdminQueuedCallsHonourContext(t *testing.T) {
 // Close aborts a hanging call immediately.
 func TestAdminCloseEndsCalls(t *testing.T) {
 	t.Parallel()
-	admin := NewAdmin(Config{Name: "sjc1", Bootstrap: []string{silent(t)}}, hclog.NewNullLogger())
+	admin := NewAdmin(Config{Name: "sjc1", Bootstrap: []string{"silent:9092"}}, hclog.NewNullLogger())
 	failed := make(chan error, 1)
 	var call sync.WaitGroup
+	ctx := silentHost(t)
 	call.Go(func() {
-		_, err := partitionCounts(t.Context(), admin)
+		_, err := partitionCounts(ctx, admin)
 		failed <- err
 	})
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		admin.mu.Lock()
 		defer admin.mu.Unlock()
 		return admin.current != nil
-	}, 5*time.Second, time.Millisecond)
-	start := time.Now()
+	})
 	require.NoError(t, admin.Close())
-	require.Less(t, time.Since(start), 5*time.Second)
 	call.Wait()
 	require.Error(t, <-failed)
 	require.NoError(t, admin.Close())

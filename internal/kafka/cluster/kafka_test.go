@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -25,6 +24,9 @@ func TestRealBrokers(t *testing.T) {
 	testkit.Integration(t)
 	for _, version := range []string{kafkatest.Kafka3, kafkatest.Kafka4} {
 		t.Run(version, func(t *testing.T) { // not parallel: a starting broker uses a whole core
+			if version == kafkatest.Kafka3 {
+				testkit.LongOnly(t)
+			}
 			secure := startSecure(t, version).Secure()
 			for mechanism, jaas := range map[string]string{
 				"PLAIN":         plainModule + `username="` + secure.User + `" password="` + secure.Password + `";`,
@@ -70,10 +72,10 @@ func administer(t *testing.T, admin *Admin, topic string) {
 	require.NoError(t, errorOf(admin.CreatePartitions(ctx, topic, 3)))
 	require.NoError(t, errorOf(admin.CreatePartitions(ctx, topic, 3)))
 	require.NoError(t, errorOf(admin.CreatePartitions(ctx, topic, 2)))
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		topics, err := partitionCounts(ctx, admin)
 		return err == nil && topics[topic] == 3
-	}, 20*time.Second, 50*time.Millisecond)
+	})
 	configs, err := admin.TopicConfigs(ctx, topic)
 	require.NoError(t, err)
 	require.Equal(t, "4242", configs[topic]["max.message.bytes"])

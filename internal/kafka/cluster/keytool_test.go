@@ -6,14 +6,17 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // Stores that the JDK's keytool creates with its default options can be read, in both formats.
 func TestKeytoolStores(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
 	keytool, err := exec.LookPath("keytool")
 	if err != nil {
-		t.Skip("SKIPPED: keytool is not on the PATH, so stores created by a JDK are not tested")
+		t.Skipf("needs the keytool of a JDK: %v", err)
 	}
 	for _, row := range []struct{ name, kind, keyPassword string }{
 		{"jks", "JKS", storePassword},

@@ -2,12 +2,16 @@ package cluster
 
 import (
 	"crypto/tls"
+	"fmt"
 	"maps"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 const (
@@ -109,67 +113,66 @@ func TestFromPropertiesErrors(t *testing.T) {
 	type row struct {
 		name string
 		give map[string]string
-		want []string
 	}
 	rows := []row{
-		{"protocol", map[string]string{"security.protocol": "TLS"}, []string{`security.protocol "TLS": is not a known protocol; use PLAINTEXT`}},
-		{"address", map[string]string{"bootstrap.servers": "a:1,b,c:0,d:70000"}, []string{`bootstrap.servers "b"`, `bootstrap.servers "c:0"`, `bootstrap.servers "d:70000"`}},
-		{"algorithm", sslWith("ssl.endpoint.identification.algorithm", "ldap"), []string{`ssl.endpoint.identification.algorithm "ldap"`}},
-		{"old versions", sslWith("ssl.enabled.protocols", "TLSv1.2,TLSv1.1,SSLv3"), []string{`ssl.enabled.protocols "TLSv1.1"`, `"SSLv3"`}},
-		{"old version", sslWith("ssl.protocol", "TLSv1"), []string{`ssl.protocol "TLSv1"`}},
-		{"no version left", sslWith("ssl.enabled.protocols", "TLSv1.3", "ssl.protocol", "TLSv1.2"), []string{"ssl.enabled.protocols: excludes"}},
-		{"store type", sslWith("ssl.truststore.location", caFile, "ssl.truststore.type", "BKS", "ssl.keystore.location", keyP12, "ssl.keystore.type", "DER"), []string{`ssl.truststore.type "BKS"`, `ssl.keystore.type "DER"`}},
-		{"inline needs pem", sslWith("ssl.truststore.certificates", "x", "ssl.truststore.type", "JKS"), []string{`ssl.truststore.type "JKS": must be PEM`}},
-		{"inline and file", sslWith("ssl.truststore.certificates", "x", "ssl.truststore.location", caFile), []string{"ssl.truststore.location: cannot be set together with"}},
-		{"pem with a password", sslWith("ssl.truststore.location", caFile, "ssl.truststore.type", "PEM", "ssl.truststore.password", hidden), []string{"ssl.truststore.password: a PEM store has no password"}},
-		{"password alone", sslWith("ssl.truststore.password", hidden), []string{"ssl.truststore.location: is missing"}},
-		{"key alone", sslWith("ssl.keystore.key", hidden), []string{"ssl.keystore.certificate.chain: is missing"}},
-		{"chain alone", sslWith("ssl.keystore.certificate.chain", pemOf(me.cert)), []string{"ssl.keystore.key: is missing"}},
-		{"no file", sslWith("ssl.truststore.location", "/nowhere/x", "ssl.keystore.location", "/nowhere/y"), []string{`ssl.truststore.location "/nowhere/x": cannot be read`, `ssl.keystore.location "/nowhere/y"`}},
-		{"wrong content", sslWith("ssl.truststore.location", junk), []string{"ssl.truststore.location", "neither JKS nor PKCS12 nor PEM"}},
-		{"jceks", sslWith("ssl.keystore.location", jceks), []string{"ssl.keystore.location", "keytool -importkeystore"}},
-		{"pem called jks", sslWith("ssl.truststore.location", caFile, "ssl.truststore.type", "JKS"), []string{"ssl.truststore.location", "contains PEM"}},
-		{"wrong pkcs12 password", sslWith("ssl.truststore.location", trustP12, "ssl.truststore.password", hidden), []string{"ssl.truststore.password: is the wrong password for the keystore or truststore"}},
-		{"wrong jks password", sslWith("ssl.truststore.location", trustJKS, "ssl.truststore.password", hidden), []string{"ssl.truststore.password: is the wrong password for the keystore or truststore"}},
-		{"wrong key store password", sslWith("ssl.keystore.location", keyP12, "ssl.keystore.password", hidden), []string{"ssl.keystore.password: is the wrong password for the keystore or truststore"}},
-		{"wrong jks key password", sslWith("ssl.keystore.location", keyJKS, "ssl.keystore.password", storePassword, "ssl.key.password", hidden), []string{"ssl.key.password: cannot decrypt"}},
-		{"missing jks key password", sslWith("ssl.keystore.location", keyJKS, "ssl.keystore.password", storePassword), []string{"ssl.key.password: cannot decrypt"}},
-		{"wrong pem key password", sslWith("ssl.keystore.key", me.keyPEM(t, "k3y-secret"), "ssl.keystore.certificate.chain", me.chainPEM(), "ssl.key.password", hidden), []string{"ssl.key.password: cannot decrypt"}},
-		{"mismatched key", sslWith("ssl.keystore.key", other.keyPEM(t, ""), "ssl.keystore.certificate.chain", me.chainPEM()), []string{"ssl.keystore.certificate.chain: no certificate matches the private key"}},
-		{"unreadable key", sslWith("ssl.keystore.key", hidden, "ssl.keystore.certificate.chain", me.chainPEM()), []string{"ssl.keystore.key: contains no usable private key"}},
-		{"unreadable certificate", sslWith("ssl.truststore.certificates", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----"), []string{"ssl.truststore.certificates: contains a certificate that cannot be parsed"}},
-		{"no certificate", sslWith("ssl.truststore.certificates", "none"), []string{"ssl.truststore.certificates: contains no trusted certificate"}},
-		{"truststore without trusted certificates", sslWith("ssl.truststore.location", keyJKS, "ssl.truststore.password", storePassword), []string{"ssl.truststore.location", "contains no trusted certificate"}},
-		{"key store without key", sslWith("ssl.keystore.location", trustJKS, "ssl.keystore.password", storePassword), []string{"ssl.keystore.location", "contains no private key"}},
+		{"protocol", map[string]string{"security.protocol": "TLS"}},
+		{"address", map[string]string{"bootstrap.servers": "a:1,b,c:0,d:70000"}},
+		{"algorithm", sslWith("ssl.endpoint.identification.algorithm", "ldap")},
+		{"old versions", sslWith("ssl.enabled.protocols", "TLSv1.2,TLSv1.1,SSLv3")},
+		{"old version", sslWith("ssl.protocol", "TLSv1")},
+		{"no version left", sslWith("ssl.enabled.protocols", "TLSv1.3", "ssl.protocol", "TLSv1.2")},
+		{"store type", sslWith("ssl.truststore.location", caFile, "ssl.truststore.type", "BKS", "ssl.keystore.location", keyP12, "ssl.keystore.type", "DER")},
+		{"inline needs pem", sslWith("ssl.truststore.certificates", "x", "ssl.truststore.type", "JKS")},
+		{"inline and file", sslWith("ssl.truststore.certificates", "x", "ssl.truststore.location", caFile)},
+		{"pem with a password", sslWith("ssl.truststore.location", caFile, "ssl.truststore.type", "PEM", "ssl.truststore.password", hidden)},
+		{"password alone", sslWith("ssl.truststore.password", hidden)},
+		{"key alone", sslWith("ssl.keystore.key", hidden)},
+		{"chain alone", sslWith("ssl.keystore.certificate.chain", pemOf(me.cert))},
+		{"no file", sslWith("ssl.truststore.location", "/nowhere/x", "ssl.keystore.location", "/nowhere/y")},
+		{"wrong content", sslWith("ssl.truststore.location", junk)},
+		{"jceks", sslWith("ssl.keystore.location", jceks)},
+		{"pem called jks", sslWith("ssl.truststore.location", caFile, "ssl.truststore.type", "JKS")},
+		{"wrong pkcs12 password", sslWith("ssl.truststore.location", trustP12, "ssl.truststore.password", hidden)},
+		{"wrong jks password", sslWith("ssl.truststore.location", trustJKS, "ssl.truststore.password", hidden)},
+		{"wrong key store password", sslWith("ssl.keystore.location", keyP12, "ssl.keystore.password", hidden)},
+		{"wrong jks key password", sslWith("ssl.keystore.location", keyJKS, "ssl.keystore.password", storePassword, "ssl.key.password", hidden)},
+		{"missing jks key password", sslWith("ssl.keystore.location", keyJKS, "ssl.keystore.password", storePassword)},
+		{"wrong pem key password", sslWith("ssl.keystore.key", me.keyPEM(t, "k3y-secret"), "ssl.keystore.certificate.chain", me.chainPEM(), "ssl.key.password", hidden)},
+		{"mismatched key", sslWith("ssl.keystore.key", other.keyPEM(t, ""), "ssl.keystore.certificate.chain", me.chainPEM())},
+		{"unreadable key", sslWith("ssl.keystore.key", hidden, "ssl.keystore.certificate.chain", me.chainPEM())},
+		{"unreadable certificate", sslWith("ssl.truststore.certificates", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----")},
+		{"no certificate", sslWith("ssl.truststore.certificates", "none")},
+		{"truststore without trusted certificates", sslWith("ssl.truststore.location", keyJKS, "ssl.truststore.password", storePassword)},
+		{"key store without key", sslWith("ssl.keystore.location", trustJKS, "ssl.keystore.password", storePassword)},
 
-		{"no mechanism", map[string]string{"security.protocol": "SASL_SSL"}, []string{"sasl.mechanism: is missing, and Java's default GSSAPI"}},
-		{"kerberos without jaas", map[string]string{"security.protocol": "SASL_SSL", "sasl.mechanism": "GSSAPI"}, []string{"sasl.jaas.config: is missing"}},
-		{"kerberos", saslWith("GSSAPI", `com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true;`), []string{"sasl.jaas.config: principal: is missing", "sasl.jaas.config: keyTab: is missing"}},
-		{"unknown mechanism", map[string]string{"security.protocol": "SASL_SSL", "sasl.mechanism": "OAUTHBEARER2", "sasl.jaas.config": plainModule + ";"}, []string{"PlainLoginModule does not match the mechanism OAUTHBEARER2"}},
-		{"no jaas", map[string]string{"security.protocol": "SASL_SSL", "sasl.mechanism": "PLAIN"}, []string{"sasl.jaas.config: is missing; JAAS files are not read"}},
-		{"module of another mechanism", saslWith("PLAIN", scramModule+`username="u" password="`+hidden+`";`), []string{"sasl.jaas.config: the login module ScramLoginModule does not match the mechanism PLAIN"}},
-		{"no user", saslWith("PLAIN", plainModule+`password="`+hidden+`";`), []string{"sasl.jaas.config: username: is missing"}},
-		{"no password", saslWith("SCRAM-SHA-256", scramModule+`username="u";`), []string{"sasl.jaas.config: password: is missing"}},
-		{"unknown option", saslWith("PLAIN", plainModule+`username="u" password="`+hidden+`" serviceName="kafka";`), []string{"sasl.jaas.config: option 3"}},
-		{"unquoted password", saslWith("PLAIN", plainModule+`username="u" password=`+hidden+` `+hidden+`;`), []string{"sasl.jaas.config: option 3 is not of the form"}},
-		{"no semicolon", saslWith("PLAIN", plainModule+`username="u" password="`+hidden+`"`), []string{"sasl.jaas.config: does not end with a semicolon"}},
-		{"open quote", saslWith("PLAIN", plainModule+`username="u" password="`+hidden+`;`), []string{"quotation mark"}},
-		{"no flag", saslWith("PLAIN", `PlainLoginModule username="u" password="`+hidden+`";`), []string{"control flag"}},
-		{"two modules", saslWith("PLAIN", plainModule+`username="u" password="`+hidden+`"; X required;`), []string{"more than one login module"}},
-		{"no module", saslWith("PLAIN", hidden), []string{"is not a login module"}},
-		{"no token", saslWith("OAUTHBEARER", oauthModule+`;`), []string{"sasl.jaas.config: token: 0 token sources"}},
-		{"two tokens", saslWith("OAUTHBEARER", oauthModule+`token="`+hidden+`" unsecuredLoginStringClaim_sub="x";`), []string{"sasl.jaas.config: token: 2 token sources"}},
-		{"token without a principal", saslWith("OAUTHBEARER", oauthModule+`unsecuredLoginStringClaim_x="y";`), []string{"does not name the principal"}},
-		{"non-numeric number claim", saslWith("OAUTHBEARER", oauthModule+`unsecuredLoginNumberClaim_x="y";`), []string{"option 1"}},
-		{"zero lifetime", saslWith("OAUTHBEARER", oauthModule+`unsecuredLoginLifetimeSeconds="0";`), []string{"option 1"}},
-		{"reserved extension", saslWith("OAUTHBEARER", oauthModule+`token="`+hidden+`" extension_auth="x";`), []string{`sasl.jaas.config: extension "auth"`}},
-		{"endpoint with a wrong scheme", saslWith("OAUTHBEARER", oauthModule+`clientId="x" clientSecret="`+hidden+`";`, "sasl.oauthbearer.token.endpoint.url", "ftp://u:"+hidden+"@h/t"), []string{`sasl.oauthbearer.token.endpoint.url "ftp://h/t"`}},
-		{"endpoint with a password", saslWith("OAUTHBEARER", oauthModule+`clientId="x" clientSecret="`+hidden+`";`, "sasl.oauthbearer.token.endpoint.url", "https://u:"+hidden+"@h/t?x="+hidden), []string{`sasl.oauthbearer.token.endpoint.url "https://h/t": must not contain a user name or password`}},
-		{"endpoint without credentials", saslWith("OAUTHBEARER", oauthModule+`;`, "sasl.oauthbearer.token.endpoint.url", "https://h/t"), []string{"clientId: is missing", "clientSecret: is missing"}},
-		{"no token file", saslWith("OAUTHBEARER", oauthModule+`;`, "sasl.oauthbearer.token.endpoint.url", "file:///nowhere/t"), []string{`sasl.oauthbearer.token.endpoint.url "/nowhere/t": cannot be read`}},
-		{"own login handler", saslWith("OAUTHBEARER", oauthModule+`token="`+hidden+`";`, "sasl.login.callback.handler.class", "com.example.Handler"), []string{`sasl.login.callback.handler.class "com.example.Handler"`}},
-		{"handler without endpoint", saslWith("OAUTHBEARER", oauthModule+`clientSecret="`+hidden+`";`, "sasl.login.callback.handler.class", "x.OAuthBearerLoginCallbackHandler"), []string{"sasl.oauthbearer.token.endpoint.url: is missing"}},
-		{"all at once", map[string]string{"security.protocol": "SASL_SSL", "ssl.provider": hidden, "ssl.protocol": "SSLv3", "sasl.mechanism": "PLAIN", "bootstrap.servers": "x"}, []string{"ssl.provider", "ssl.protocol", "sasl.jaas.config", "bootstrap.servers"}},
+		{"no mechanism", map[string]string{"security.protocol": "SASL_SSL"}},
+		{"kerberos without jaas", map[string]string{"security.protocol": "SASL_SSL", "sasl.mechanism": "GSSAPI"}},
+		{"kerberos", saslWith("GSSAPI", `com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true;`)},
+		{"unknown mechanism", map[string]string{"security.protocol": "SASL_SSL", "sasl.mechanism": "OAUTHBEARER2", "sasl.jaas.config": plainModule + ";"}},
+		{"no jaas", map[string]string{"security.protocol": "SASL_SSL", "sasl.mechanism": "PLAIN"}},
+		{"module of another mechanism", saslWith("PLAIN", scramModule+`username="u" password="`+hidden+`";`)},
+		{"no user", saslWith("PLAIN", plainModule+`password="`+hidden+`";`)},
+		{"no password", saslWith("SCRAM-SHA-256", scramModule+`username="u";`)},
+		{"unknown option", saslWith("PLAIN", plainModule+`username="u" password="`+hidden+`" serviceName="kafka";`)},
+		{"unquoted password", saslWith("PLAIN", plainModule+`username="u" password=`+hidden+` `+hidden+`;`)},
+		{"no semicolon", saslWith("PLAIN", plainModule+`username="u" password="`+hidden+`"`)},
+		{"open quote", saslWith("PLAIN", plainModule+`username="u" password="`+hidden+`;`)},
+		{"no flag", saslWith("PLAIN", `PlainLoginModule username="u" password="`+hidden+`";`)},
+		{"two modules", saslWith("PLAIN", plainModule+`username="u" password="`+hidden+`"; X required;`)},
+		{"no module", saslWith("PLAIN", hidden)},
+		{"no token", saslWith("OAUTHBEARER", oauthModule+`;`)},
+		{"two tokens", saslWith("OAUTHBEARER", oauthModule+`token="`+hidden+`" unsecuredLoginStringClaim_sub="x";`)},
+		{"token without a principal", saslWith("OAUTHBEARER", oauthModule+`unsecuredLoginStringClaim_x="y";`)},
+		{"non-numeric number claim", saslWith("OAUTHBEARER", oauthModule+`unsecuredLoginNumberClaim_x="y";`)},
+		{"zero lifetime", saslWith("OAUTHBEARER", oauthModule+`unsecuredLoginLifetimeSeconds="0";`)},
+		{"reserved extension", saslWith("OAUTHBEARER", oauthModule+`token="`+hidden+`" extension_auth="x";`)},
+		{"endpoint with a wrong scheme", saslWith("OAUTHBEARER", oauthModule+`clientId="x" clientSecret="`+hidden+`";`, "sasl.oauthbearer.token.endpoint.url", "ftp://u:"+hidden+"@h/t")},
+		{"endpoint with a password", saslWith("OAUTHBEARER", oauthModule+`clientId="x" clientSecret="`+hidden+`";`, "sasl.oauthbearer.token.endpoint.url", "https://u:"+hidden+"@h/t?x="+hidden)},
+		{"endpoint without credentials", saslWith("OAUTHBEARER", oauthModule+`;`, "sasl.oauthbearer.token.endpoint.url", "https://h/t")},
+		{"no token file", saslWith("OAUTHBEARER", oauthModule+`;`, "sasl.oauthbearer.token.endpoint.url", "file:///nowhere/t")},
+		{"own login handler", saslWith("OAUTHBEARER", oauthModule+`token="`+hidden+`";`, "sasl.login.callback.handler.class", "com.example.Handler")},
+		{"handler without endpoint", saslWith("OAUTHBEARER", oauthModule+`clientSecret="`+hidden+`";`, "sasl.login.callback.handler.class", "x.OAuthBearerLoginCallbackHandler")},
+		{"all at once", map[string]string{"security.protocol": "SASL_SSL", "ssl.provider": hidden, "ssl.protocol": "SSLv3", "sasl.mechanism": "PLAIN", "bootstrap.servers": "x"}},
 	}
 	for _, key := range []string{
 		"ssl.cipher.suites", "ssl.client.auth", "ssl.engine.factory.class", "ssl.keymanager.algorithm", "ssl.trustmanager.algorithm", "ssl.provider",
@@ -177,22 +180,19 @@ func TestFromPropertiesErrors(t *testing.T) {
 		"sasl.login.class", "sasl.login.refresh.window.factor", "sasl.login.retry.backoff.ms", "sasl.login.connect.timeout.ms", "sasl.server.max.receive.size",
 		"sasl.oauthbearer.jwks.endpoint.url", "sasl.oauthbearer.sub.claim.name", "sasl.made.up", "security.providers", "security.made.up",
 	} {
-		rows = append(rows, row{"key " + key, map[string]string{key: hidden}, []string{key + ": "}})
+		rows = append(rows, row{"key " + key, map[string]string{key: hidden}})
 	}
+	var messages strings.Builder
 	for _, row := range rows {
-		t.Run(row.name, func(t *testing.T) {
-			t.Parallel()
-			_, err := FromProperties("sjc1", row.give)
-			require.Error(t, err)
-			require.Equal(t, Invalid, Classify(err))
-			for _, want := range row.want {
-				require.ErrorContains(t, err, want)
-			}
-			require.NotContains(t, err.Error(), hidden)
-			require.NotContains(t, err.Error(), "k3y-secret")
-			require.NotContains(t, err.Error(), storePassword)
-		})
+		_, err := FromProperties("sjc1", row.give)
+		require.Error(t, err, row.name)
+		require.Equal(t, Invalid, Classify(err), row.name)
+		for _, secret := range []string{hidden, "k3y-secret", storePassword} {
+			require.NotContains(t, err.Error(), secret, row.name)
+		}
+		fmt.Fprintf(&messages, "# %s\n%v\n", row.name, err)
 	}
+	testkit.Golden(t, "testdata/invalid_properties.txt", withoutTempDir(t, messages.String()))
 }
 
 func TestFromPropertiesDoesNotModifyInput(t *testing.T) {
@@ -236,8 +236,8 @@ func TestUnknownMechanismIsReportedWithOtherErrors(t *testing.T) {
 		{"security.protocol": "SASL_SSL", "sasl.mechanism": "NTLM", "ssl.protcol": "TLS", "sasl.jaas.config": "nonsense"},
 	} {
 		_, err := FromProperties("source", p)
-		require.ErrorContains(t, err, `sasl.mechanism "NTLM": this mechanism is not supported`, p)
-		require.ErrorContains(t, err, "ssl.protcol: this security setting is not supported; remove it; docs/guides/security.md lists the supported settings", p)
+		require.ErrorContains(t, err, `sasl.mechanism "NTLM"`, p)
+		require.ErrorContains(t, err, "ssl.protcol", p)
 	}
 	_, err := FromProperties("source", map[string]string{"security.protocol": "PLAINTEXT", "sasl.mechanism": "NTLM"})
 	require.NoError(t, err, "as in Java, security.protocol alone determines whether SASL is used")

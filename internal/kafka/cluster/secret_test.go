@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"path/filepath"
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -11,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/causeway-mirror/causeway/internal/redact"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // No way of printing a configuration reveals its secrets.
@@ -77,54 +81,50 @@ func TestValidate(t *testing.T) {
 		change(&cfg)
 		return cfg
 	}
+	var results strings.Builder
 	for _, row := range []struct {
 		name string
 		give Config
-		want []string // empty if the configuration is valid
 	}{
-		{"plaintext", with(func(*Config) {}), nil},
-		{"files", with(func(c *Config) { c.TLS = TLS{CAFile: certFile, CertFile: certFile, KeyFile: keyFile} }), nil},
-		{"encrypted key", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: lockedKey, KeyPassword: "pw"} }), nil},
-		{"password file", with(func(c *Config) { c.SASL = SASL{Mechanism: "plain", Username: "u", PasswordFile: secretFile} }), nil},
-		{"no brokers", Config{SASL: SASL{Mechanism: "X"}}, []string{"bootstrap: no broker is configured", `sasl.mechanism "X"`}},
-		{"kerberos", with(func(c *Config) { c.SASL.Mechanism = "GSSAPI" }), []string{"sasl.principal: is missing", "sasl.keytab_file: is missing"}},
-		{"key without certificate", with(func(c *Config) { c.TLS.KeyFile = keyFile }), []string{"tls.cert_file: is missing"}},
-		{"certificate without key", with(func(c *Config) { c.TLS.CertFile = certFile }), []string{"tls.key_file: is missing"}},
-		{"no ca", with(func(c *Config) { c.TLS.CAFile = "/nowhere" }), []string{`tls.ca_file "/nowhere": cannot be read`}},
-		{"no certificate file", with(func(c *Config) { c.TLS = TLS{CertFile: "/nowhere", KeyFile: keyFile} }), []string{`tls.cert_file "/nowhere"`}},
-		{"no key file", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: "/nowhere"} }), []string{`tls.key_file "/nowhere"`}},
-		{"mismatched key", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: otherKey} }), []string{"tls.cert_file", "does not match key_file"}},
-		{"key file without a key", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: certFile} }), []string{"tls.key_file", "contains no usable private key"}},
-		{"certificate file without a certificate", with(func(c *Config) { c.TLS = TLS{CertFile: keyFile, KeyFile: keyFile} }), []string{"tls.cert_file", "contains no readable certificate"}},
-		{"encrypted key without password", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: lockedKey} }), []string{"tls.key_password: cannot decrypt"}},
-		{"two CA settings", with(func(c *Config) { c.TLS = TLS{CAFile: certFile, TrustStore: Store{Location: certFile}} }), []string{"tls.ca_file: cannot be set together with tls.truststore"}},
-		{"two keys", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: keyFile, KeyStore: Store{Location: keyFile}} }), []string{"tls.cert_file: cannot be set together with tls.keystore"}},
-		{"two key passwords", with(func(c *Config) { c.TLS = TLS{KeyPassword: "a", KeyPasswordFile: "b"} }), []string{"tls.key_password: cannot be set together"}},
-		{"no key password file", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: keyFile, KeyPasswordFile: "/nowhere"} }), []string{"tls.key_password_file"}},
-		{"two store passwords", with(func(c *Config) { c.TLS.TrustStore = Store{Location: "x", Password: "a", PasswordFile: "b"} }), []string{"tls.truststore.password: cannot be set together"}},
-		{"no store password file", with(func(c *Config) { c.TLS.TrustStore = Store{Location: certFile, PasswordFile: "/nowhere"} }), []string{"tls.truststore.password_file"}},
-		{"credentials without mechanism", with(func(c *Config) { c.SASL.Username = "u" }), []string{"sasl.mechanism: is missing"}},
+		{"plaintext", with(func(*Config) {})},
+		{"files", with(func(c *Config) { c.TLS = TLS{CAFile: certFile, CertFile: certFile, KeyFile: keyFile} })},
+		{"encrypted key", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: lockedKey, KeyPassword: "pw"} })},
+		{"password file", with(func(c *Config) { c.SASL = SASL{Mechanism: "plain", Username: "u", PasswordFile: secretFile} })},
+		{"no brokers", Config{SASL: SASL{Mechanism: "X"}}},
+		{"kerberos", with(func(c *Config) { c.SASL.Mechanism = "GSSAPI" })},
+		{"key without certificate", with(func(c *Config) { c.TLS.KeyFile = keyFile })},
+		{"certificate without key", with(func(c *Config) { c.TLS.CertFile = certFile })},
+		{"no ca", with(func(c *Config) { c.TLS.CAFile = "/nowhere" })},
+		{"no certificate file", with(func(c *Config) { c.TLS = TLS{CertFile: "/nowhere", KeyFile: keyFile} })},
+		{"no key file", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: "/nowhere"} })},
+		{"mismatched key", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: otherKey} })},
+		{"key file without a key", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: certFile} })},
+		{"certificate file without a certificate", with(func(c *Config) { c.TLS = TLS{CertFile: keyFile, KeyFile: keyFile} })},
+		{"encrypted key without password", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: lockedKey} })},
+		{"two CA settings", with(func(c *Config) { c.TLS = TLS{CAFile: certFile, TrustStore: Store{Location: certFile}} })},
+		{"two keys", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: keyFile, KeyStore: Store{Location: keyFile}} })},
+		{"two key passwords", with(func(c *Config) { c.TLS = TLS{KeyPassword: "a", KeyPasswordFile: "b"} })},
+		{"no key password file", with(func(c *Config) { c.TLS = TLS{CertFile: certFile, KeyFile: keyFile, KeyPasswordFile: "/nowhere"} })},
+		{"two store passwords", with(func(c *Config) { c.TLS.TrustStore = Store{Location: "x", Password: "a", PasswordFile: "b"} })},
+		{"no store password file", with(func(c *Config) { c.TLS.TrustStore = Store{Location: certFile, PasswordFile: "/nowhere"} })},
+		{"credentials without mechanism", with(func(c *Config) { c.SASL.Username = "u" })},
 		{"two passwords", with(func(c *Config) {
 			c.SASL = SASL{Mechanism: "PLAIN", Username: "u", Password: "a", PasswordFile: secretFile}
-		}), []string{"sasl.password: cannot be set together"}},
-		{"no password file", with(func(c *Config) { c.SASL = SASL{Mechanism: "PLAIN", Username: "u", PasswordFile: "/nowhere"} }), []string{`sasl.password_file "/nowhere": cannot be read`}},
-		{"empty password file", with(func(c *Config) { c.SASL = SASL{Mechanism: "PLAIN", Username: "u", PasswordFile: emptyFile} }), []string{"sasl.password_file", "is empty"}},
-		{"token with scram", with(func(c *Config) { c.SASL = SASL{Mechanism: "SCRAM-SHA-256", Username: "u", Password: "p", Token: "t"} }), []string{"sasl.token: requires OAUTHBEARER"}},
+		})},
+		{"no password file", with(func(c *Config) { c.SASL = SASL{Mechanism: "PLAIN", Username: "u", PasswordFile: "/nowhere"} })},
+		{"empty password file", with(func(c *Config) { c.SASL = SASL{Mechanism: "PLAIN", Username: "u", PasswordFile: emptyFile} })},
+		{"token with scram", with(func(c *Config) { c.SASL = SASL{Mechanism: "SCRAM-SHA-256", Username: "u", Password: "p", Token: "t"} })},
 		{"two client secrets", with(func(c *Config) {
 			c.SASL = SASL{Mechanism: "OAUTHBEARER", TokenEndpoint: "https://h/t", ClientID: "i", ClientSecret: "s", ClientSecretFile: secretFile}
-		}), []string{"sasl.client_secret: cannot be set together"}},
+		})},
 	} {
-		t.Run(row.name, func(t *testing.T) {
-			t.Parallel()
-			err := row.give.Validate()
-			if len(row.want) == 0 {
-				require.NoError(t, err)
-				return
-			}
-			require.Error(t, err)
-			for _, want := range row.want {
-				require.ErrorContains(t, err, want)
-			}
-		})
+		fmt.Fprintf(&results, "# %s\n%v\n", row.name, row.give.Validate())
 	}
+	testkit.Golden(t, "testdata/validate.txt", withoutTempDir(t, results.String()))
+}
+
+// withoutTempDir replaces the test's temporary directories in a text.
+func withoutTempDir(t *testing.T, text string) string {
+	t.Helper()
+	return regexp.MustCompile(regexp.QuoteMeta(filepath.Dir(t.TempDir()))+`/\d+`).ReplaceAllString(text, "DIR")
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // tlsServer responds to each connection with the common name of the client certificate.
@@ -59,7 +61,7 @@ func newTLSServer(t *testing.T, own *identity, clients *authority, change func(*
 // serveConn serves one connection.
 func serveConn(conn net.Conn) {
 	defer func() { _ = conn.Close() }()
-	_ = conn.SetDeadline(time.Now().Add(5 * time.Second))
+	_ = conn.SetDeadline(time.Now().Add(testkit.Timeout))
 	secure, ok := conn.(*tls.Conn)
 	if !ok || secure.Handshake() != nil {
 		return

@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
 )
 
 func TestPurgingGroups(t *testing.T) {
@@ -48,15 +49,11 @@ func TestPurgeDeletesOnlyCopies(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			p := route.Partition{Topic: "app-count-repartition"}
-			fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, p.Topic))
-			require.NoError(t, err)
-			t.Cleanup(fake.Close)
+			fake := kfaketest.NewCluster(t, kfake.SeedTopics(1, p.Topic))
 
 			producers := map[rune]*kgo.Client{}
 			for _, letter := range "cx" {
-				producers[letter], err = kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...), kgo.ProducerLinger(0))
-				require.NoError(t, err)
-				t.Cleanup(producers[letter].Close)
+				producers[letter] = kfaketest.NewClient(t, fake, kgo.ProducerLinger(0))
 			}
 			var checkpoint offsets.Checkpoint
 			for _, letter := range row.log {

@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -30,9 +31,7 @@ func newClient(t *testing.T, bootstrap []string) *Client {
 
 func newFake(t *testing.T) (*kfake.Cluster, *Client) {
 	t.Helper()
-	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(3, "orders"))
-	require.NoError(t, err)
-	t.Cleanup(fake.Close)
+	fake := kfaketest.NewCluster(t, kfake.SeedTopics(3, "orders"))
 	return fake, newClient(t, fake.ListenAddrs())
 }
 
@@ -153,13 +152,16 @@ func TestSingleGroupOnRealBrokers(t *testing.T) {
 	testkit.Integration(t)
 	for _, version := range []string{kafkatest.Kafka0, kafkatest.Kafka4} {
 		t.Run(version, func(t *testing.T) { // not parallel: a starting broker uses a whole core
+			if version == kafkatest.Kafka0 {
+				testkit.LongOnly(t)
+			}
 			kafka, topic, group := kafkatest.Shared(t, version), kafkatest.Name(t, "orders"), kafkatest.Name(t, "progress")
 			kafka.CreateTopic(t, topic, 2, nil)
 			c, ctx := newClient(t, kafka.Bootstrap()), t.Context()
-			require.Eventually(t, func() bool { // a new broker must create __consumer_offsets first
+			testkit.AwaitTrue(t, func() bool { // a new broker must create __consumer_offsets first
 				_, err := c.GroupOffsets(ctx, "notes."+topic)
 				return err == nil
-			}, time.Minute, 100*time.Millisecond)
+			})
 			checkGroupMetadata(t, c, topic)
 
 			p, missing := route.Partition{Topic: topic, Partition: 1}, route.Partition{Topic: topic + "-missing"}

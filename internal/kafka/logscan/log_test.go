@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
 )
 
 var part = route.Partition{Topic: "t"}
@@ -30,9 +31,7 @@ type broker struct {
 
 func newBroker(t *testing.T) *broker {
 	t.Helper()
-	kc, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, part.Topic))
-	require.NoError(t, err)
-	t.Cleanup(kc.Close)
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, part.Topic))
 	w, err := wire.NewClient(cluster.Config{Name: "c", Bootstrap: kc.ListenAddrs()}, hclog.NewNullLogger())
 	require.NoError(t, err)
 	t.Cleanup(w.Close)
@@ -42,9 +41,7 @@ func newBroker(t *testing.T) *broker {
 // writer returns a client with its own producer ID.
 func (b *broker) writer() *kgo.Client {
 	b.t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(b.kc.ListenAddrs()...), kgo.DefaultProduceTopic(part.Topic))
-	require.NoError(b.t, err)
-	b.t.Cleanup(cl.Close)
+	cl := kfaketest.NewClient(b.t, b.kc, kgo.DefaultProduceTopic(part.Topic))
 	return cl
 }
 
@@ -106,7 +103,7 @@ func TestRecordsAreCountedBack(t *testing.T) {
 	}
 	s := Source{Log: b.open(), Records: odd}
 	_, err := s.Back(t.Context(), 101, 1)
-	require.ErrorContains(t, err, "t-0 ends at offset 100, before the expected offset 101")
+	require.Regexp(t, `t-0\D+100\D+101`, err, "the partition, its log end offset and the expected offset")
 	n, err := s.Count(t.Context(), 15, 95)
 	require.NoError(t, err)
 	require.EqualValues(t, 40, n)

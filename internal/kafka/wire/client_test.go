@@ -13,7 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // fetchRequest builds a request for offset 0 of one partition.
@@ -43,7 +46,7 @@ func TestProduceAndFetchThroughRealFrames(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			kc := newCluster(t, append(row.opts, kfake.NumBrokers(3), kfake.SeedTopics(6, "a", "b"))...)
+			kc := kfaketest.NewCluster(t, append(row.opts, kfake.NumBrokers(3), kfake.SeedTopics(6, "a", "b"))...)
 			c := newClient(t, cluster.Config{Bootstrap: kc.ListenAddrs()}, DefaultConfig())
 			m, err := c.Metadata(t.Context(), "a")
 			require.NoError(t, err)
@@ -54,7 +57,7 @@ func TestProduceAndFetchThroughRealFrames(t *testing.T) {
 			conn := dialBroker(t, c, part.Leader)
 
 			want := someBatch(3, 100)
-			resp, err := produce(t, conn, &Produce{Timeout: time.Second, Batches: []ProduceBatch{{Topic: "a", Partition: part.Partition, Records: want}}})
+			resp, err := produce(t, conn, &Produce{Timeout: testkit.Timeout, Batches: []ProduceBatch{{Topic: "a", Partition: part.Partition, Records: want}}})
 			require.NoError(t, err)
 			require.NoError(t, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
 
@@ -82,7 +85,7 @@ func TestProduceAndFetchThroughRealFrames(t *testing.T) {
 
 func TestQueries(t *testing.T) {
 	t.Parallel()
-	kc := newCluster(t, kfake.NumBrokers(2), kfake.SeedTopics(4, "a"))
+	kc := kfaketest.NewCluster(t, kfake.NumBrokers(2), kfake.SeedTopics(4, "a"))
 	c := newClient(t, cluster.Config{Bootstrap: kc.ListenAddrs()}, DefaultConfig())
 	m, err := c.Metadata(t.Context())
 	require.NoError(t, err)
@@ -96,7 +99,7 @@ func TestQueries(t *testing.T) {
 	require.Zero(t, epoch)
 	p0 := route.Partition{Topic: "a", Partition: 0}
 	conn := dialBroker(t, c, leaders[p0])
-	resp, err := produce(t, conn, &Produce{Timeout: time.Second, Batches: []ProduceBatch{{Topic: "a", Records: idempotent(someBatch(5, 10), id, epoch, 0)}}})
+	resp, err := produce(t, conn, &Produce{Timeout: testkit.Timeout, Batches: []ProduceBatch{{Topic: "a", Records: idempotent(someBatch(5, 10), id, epoch, 0)}}})
 	require.NoError(t, err)
 	require.NoError(t, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
 
@@ -139,7 +142,7 @@ func idempotent(b []byte, id int64, epoch int16, sequence int32) []byte {
 
 func TestInitProducerIDRetriesWhileCoordinatorLoads(t *testing.T) {
 	t.Parallel()
-	kc := newCluster(t, kfake.NumBrokers(1))
+	kc := kfaketest.NewCluster(t)
 	c := newClient(t, cluster.Config{Bootstrap: kc.ListenAddrs()}, quick())
 	kc.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.InitProducerID}, Err: kerr.CoordinatorLoadInProgress, TopLevel: true, Count: 3})
 	_, _, err := c.InitProducerID(t.Context())
@@ -151,7 +154,7 @@ func TestInitProducerIDRetriesWhileCoordinatorLoads(t *testing.T) {
 
 func TestWriteClassifiesRejections(t *testing.T) {
 	t.Parallel()
-	kc := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"))
 	c := newClient(t, cluster.Config{Bootstrap: kc.ListenAddrs()}, quick())
 	p := route.Partition{Topic: "a"}
 	require.NoError(t, c.Write(t.Context(), 0, p, someBatch(5, 10)))
@@ -174,7 +177,7 @@ func TestWriteClassifiesRejections(t *testing.T) {
 
 func TestListOffsetsFailsPerPartition(t *testing.T) {
 	t.Parallel()
-	kc := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"))
 	c := newClient(t, cluster.Config{Bootstrap: kc.ListenAddrs()}, quick())
 	good, leaderless, unknown := route.Partition{Topic: "a"}, route.Partition{Topic: "a", Partition: 1}, route.Partition{Topic: "a", Partition: 2}
 	got, err := c.ListOffsets(t.Context(), map[route.Partition]int32{good: 0, leaderless: -1, unknown: 77}, AtEnd, false)
@@ -190,7 +193,7 @@ func TestListOffsetsFailsPerPartition(t *testing.T) {
 // producers.
 func TestDescribeProducersFailsForMissingPartition(t *testing.T) {
 	t.Parallel()
-	kc := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(2, "a"))
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(2, "a"))
 	c := newClient(t, cluster.Config{Bootstrap: kc.ListenAddrs()}, quick())
 	kc.ControlKey(int16(kmsg.DescribeProducers), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		resp := req.ResponseKind().(*kmsg.DescribeProducersResponse)
@@ -206,7 +209,7 @@ func TestDescribeProducersFailsForMissingPartition(t *testing.T) {
 
 func TestUnsupportedRequests(t *testing.T) {
 	t.Parallel()
-	kc := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.MaxVersions(kversion.V1_0_0()))
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"), kfake.MaxVersions(kversion.V1_0_0()))
 	c := newClient(t, cluster.Config{Bootstrap: kc.ListenAddrs()}, quick())
 	_, err := c.Metadata(t.Context())
 	require.NoError(t, err)
@@ -218,7 +221,7 @@ func TestUnsupportedRequests(t *testing.T) {
 
 func TestMetadataOfUnknownTopicCreatesNothing(t *testing.T) {
 	t.Parallel()
-	kc := newCluster(t, kfake.NumBrokers(1), kfake.AllowAutoTopicCreation())
+	kc := kfaketest.NewCluster(t, kfake.AllowAutoTopicCreation())
 	c := newClient(t, cluster.Config{Bootstrap: kc.ListenAddrs()}, quick())
 	for range 2 {
 		m, err := c.Metadata(t.Context(), "nosuch")
@@ -228,9 +231,9 @@ func TestMetadataOfUnknownTopicCreatesNothing(t *testing.T) {
 }
 
 // silentAddr returns the address of a listener that never responds, like a paused broker.
-func silentAddr(t *testing.T) string {
+func silentAddr(t testing.TB) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := program.HostOf(t.Context()).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = l.Close() })
 	return l.Addr().String()
@@ -238,18 +241,20 @@ func silentAddr(t *testing.T) string {
 
 func TestMetadataSkipsUnreachableAddresses(t *testing.T) {
 	t.Parallel()
-	kc := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
-	c := newClient(t, cluster.Config{Bootstrap: append([]string{silentAddr(t), "127.0.0.1:1"}, kc.ListenAddrs()...)}, quick())
-	for range 3 {
-		m, err := c.Metadata(t.Context())
-		require.NoError(t, err)
-		require.Contains(t, m.Topics, "a")
-	}
+	kfaketest.Simulate(t, func(t *kfaketest.T) {
+		kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"))
+		c := newClient(t, cluster.Config{Bootstrap: append([]string{silentAddr(t), "localhost:999"}, kc.ListenAddrs()...)}, DefaultConfig())
+		for range 3 {
+			m, err := c.Metadata(t.Context())
+			require.NoError(t, err)
+			require.Contains(t, m.Topics, "a")
+		}
+	})
 }
 
 func TestKnownBrokersServeWhenBootstrapIsGone(t *testing.T) {
 	t.Parallel()
-	kc := newCluster(t, kfake.NumBrokers(3), kfake.SeedTopics(1, "a"))
+	kc := kfaketest.NewCluster(t, kfake.NumBrokers(3), kfake.SeedTopics(1, "a"))
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	through := make(chan struct{})
@@ -285,8 +290,8 @@ func TestKnownBrokersServeWhenBootstrapIsGone(t *testing.T) {
 // If a broker's address is reassigned to a broker of another cluster, the client must refuse the connection.
 func TestBrokerOfAnotherClusterIsRejected(t *testing.T) {
 	t.Parallel()
-	otherCluster := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.ClusterID("stranger"))
-	original := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.ClusterID("ours"))
+	otherCluster := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"), kfake.ClusterID("stranger"))
+	original := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"), kfake.ClusterID("ours"))
 	c := newClient(t, cluster.Config{Bootstrap: original.ListenAddrs()}, quick())
 	m, err := c.Metadata(t.Context())
 	require.NoError(t, err)
@@ -331,7 +336,7 @@ func TestRedialBacksOff(t *testing.T) {
 
 func TestRequestSharesOneConnectionAndRedials(t *testing.T) {
 	t.Parallel()
-	kc := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"))
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"))
 	c := newClient(t, cluster.Config{Bootstrap: kc.ListenAddrs()}, quick())
 	send := func() error {
 		_, err := c.Request(t.Context(), 0, kmsg.NewPtrMetadataRequest())
@@ -348,24 +353,23 @@ func TestRequestSharesOneConnectionAndRedials(t *testing.T) {
 
 func TestClosedClientRejectsRequests(t *testing.T) {
 	t.Parallel()
-	c := newClient(t, cluster.Config{Bootstrap: []string{silentAddr(t)}}, DefaultConfig())
+	cfg := DefaultConfig()
+	cfg.DialTimeout = time.Hour
+	cfg.ProbeTimeout = time.Hour
+	cfg.RequestTimeout = time.Hour
+	c := newClient(t, cluster.Config{Bootstrap: []string{silentAddr(t)}}, cfg)
 	got := make(chan error, 1)
 	go func() {
 		_, err := c.Metadata(context.WithoutCancel(t.Context()))
 		got <- err
 	}()
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		return len(c.controls) > 0
-	}, 5*time.Second, time.Millisecond)
+	})
 	c.Close()
-	select {
-	case err := <-got:
-		require.ErrorIs(t, err, ErrClosed)
-	case <-time.After(2 * time.Second):
-		t.Fatal("Close did not cancel the dial in progress")
-	}
+	require.ErrorIs(t, testkit.Receive(t, got, "Close did not cancel the dial in progress"), ErrClosed)
 	_, err := c.Metadata(t.Context())
 	require.ErrorIs(t, err, ErrClosed)
 }
@@ -375,12 +379,12 @@ func TestProbeTimeoutAdapts(t *testing.T) {
 	cfg := quick()
 	cfg.ProbeTimeout, cfg.RequestTimeout = 20*time.Millisecond, 30*time.Second
 	c := newClient(t, cluster.Config{Bootstrap: []string{silentAddr(t)}}, cfg)
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		_, err := c.Metadata(t.Context())
 		require.Error(t, err)
 		return time.Duration(c.probeTimeout.Load()) >= 4*cfg.ProbeTimeout
-	}, 20*time.Second, cfg.RedialLimit)
-	kc := newCluster(t, kfake.NumBrokers(1))
+	})
+	kc := kfaketest.NewCluster(t)
 	c.setProbeTimeout(cfg.RequestTimeout)
 	c.setBrokers([]int32{0}, map[int32]Broker{0: {Addr: kc.ListenAddrs()[0]}})
 	_, err := c.Metadata(t.Context())
@@ -397,8 +401,8 @@ func (r *registry) Brokers(context.Context) ([]string, error) { return r.brokers
 
 func TestBrokersAreLookedUpAgainWhenNoneResponds(t *testing.T) {
 	t.Parallel()
-	before := newCluster(t, kfake.NumBrokers(1), kfake.ClusterID("ours"))
-	after := newCluster(t, kfake.NumBrokers(1), kfake.ClusterID("ours"), kfake.SeedTopics(1, "moved"))
+	before := kfaketest.NewCluster(t, kfake.ClusterID("ours"))
+	after := kfaketest.NewCluster(t, kfake.ClusterID("ours"), kfake.SeedTopics(1, "moved"))
 	lookup := &registry{before.ListenAddrs()}
 	c := newClient(t, cluster.Config{Lookup: lookup}, quick())
 	_, err := c.Metadata(t.Context())

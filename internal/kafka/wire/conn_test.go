@@ -15,6 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func oneBatch(records []byte) *Produce {
@@ -149,7 +151,7 @@ func TestDisconnectFailsRequestsInOrder(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, p.reply(f, nil))
 	}
-	require.Eventually(t, func() bool { return got.count() == 3 }, 5*time.Second, time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return got.count() == 3 })
 	require.NoError(t, p.Close())
 	<-c.Done()
 	require.Equal(t, []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}, got.ids)
@@ -303,13 +305,13 @@ func TestOldestWaitExcludesThrottleTime(t *testing.T) {
 	calls.Go(func() { _, _ = c.Call(t.Context(), kmsg.NewPtrMetadataRequest()) }) // sent before the client knows about the throttle
 	_, err = p.receive()
 	require.NoError(t, err)
-	require.Eventually(t, func() bool { return c.OldestWait() > time.Millisecond }, 20*time.Second, time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return c.OldestWait() > time.Millisecond })
 	require.NoError(t, p.reply(first, func(r kmsg.Response) {
 		if m, ok := r.(*kmsg.MetadataResponse); ok {
 			m.ThrottleMillis = 1 << 30
 		}
 	}))
-	require.Eventually(t, func() bool { return c.Throttled() > 0 }, 20*time.Second, time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return c.Throttled() > 0 })
 	require.Never(t, func() bool { return c.OldestWait() > time.Millisecond }, 100*time.Millisecond, 10*time.Millisecond)
 	require.Positive(t, c.OldestWait(), "the second request is still in flight")
 }

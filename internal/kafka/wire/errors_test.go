@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"regexp"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -11,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // Operators read these messages as the first line of the route status.
@@ -19,10 +23,9 @@ func TestConnectionErrorsAreOneActionableLine(t *testing.T) {
 	down := cluster.Config{Name: "sjc1", Bootstrap: []string{"127.0.0.1:1", "127.0.0.1:2"}}.WithRole(cluster.RoleSource)
 	_, err := newClient(t, down, quick()).Metadata(t.Context())
 	require.ErrorIs(t, err, syscall.ECONNREFUSED)
-	require.EqualError(t, err, "source cluster sjc1, bootstrap server 127.0.0.1:1: cannot connect: connection refused "+
-		"(check the address and that the broker is running); 1 other address also failed")
+	messages := []string{err.Error()}
 
-	kc := newCluster(t, kfake.NumBrokers(1), kfake.EnableSASL(), kfake.Superuser("PLAIN", "me", "secret"))
+	kc := kfaketest.NewCluster(t, kfake.EnableSASL(), kfake.Superuser("PLAIN", "me", "secret"))
 	kc.ControlKey(int16(kmsg.SASLAuthenticate), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		kc.KeepControl()
 		resp := req.ResponseKind().(*kmsg.SASLAuthenticateResponse)
@@ -34,21 +37,18 @@ func TestConnectionErrorsAreOneActionableLine(t *testing.T) {
 	denied := down
 	denied.Bootstrap, denied.SASL = []string{"127.0.0.1:1", addr}, user("PLAIN", "wrong")
 	_, err = newClient(t, denied, quick()).Metadata(t.Context())
-	const failure = "SASL PLAIN authentication failed for user me: SASL_AUTHENTICATION_FAILED: Invalid username or " +
-		"password (check sasl.username and the password)"
-	require.EqualError(t, err, "source cluster sjc1, bootstrap server "+addr+": cannot connect: "+failure+
-		"; 1 other address also failed")
+	require.ErrorIs(t, err, kerr.SaslAuthenticationFailed)
+	messages = append(messages, err.Error())
 
 	denied.Bootstrap = []string{addr}
-	for cfg, want := range map[*cluster.Config]string{
-		&denied: "cannot connect to " + addr + ": " + failure,
-		&down:   ": connection refused (check the address and that the broker is running); 1 other address also failed",
-	} {
-		admin := cluster.NewAdmin(*cfg, hclog.NewNullLogger())
+	for _, cfg := range []cluster.Config{denied, down} {
+		admin := cluster.NewAdmin(cfg, hclog.NewNullLogger())
 		_, err = admin.BrokerConfig(t.Context())
 		admin.Close()
-		require.ErrorContains(t, err, want)
-		require.NotContains(t, err.Error(), "dial")
-		t.Log(err)
+		require.Error(t, err)
+		messages = append(messages, err.Error())
 	}
+	// The admin client tries the addresses in random order.
+	text := regexp.MustCompile(`127\.0\.0\.1:\d+`).ReplaceAllString(strings.Join(messages, "\n"), "ADDRESS")
+	testkit.Golden(t, "testdata/connection_errors.txt", text+"\n")
 }

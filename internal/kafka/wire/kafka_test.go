@@ -20,8 +20,11 @@ func TestRealBrokers(t *testing.T) {
 	t.Parallel()
 	for _, version := range []string{kafkatest.Kafka3, kafkatest.Kafka4} {
 		t.Run(version, func(t *testing.T) {
+			if version == kafkatest.Kafka3 {
+				testkit.LongOnly(t)
+			}
 			t.Parallel()
-			kc := kafkatest.Start(t, kafkatest.Options{Version: version, Secure: true, Heap: "384m", Config: map[string]string{"connections.max.reauth.ms": "10000"}})
+			kc := kafkatest.Start(t, kafkatest.Options{Version: version, Secure: true, Heap: "384m", Config: map[string]string{"connections.max.reauth.ms": "3600000"}})
 			secure := kc.Secure()
 			for name, cl := range map[string]cluster.Config{
 				"plain": {Bootstrap: kc.Bootstrap()},
@@ -44,7 +47,7 @@ func TestRealBrokers(t *testing.T) {
 }
 
 // exercise pipelines idempotent batches, reads them back in a fetch session, and sends every other request that the
-// mirror uses. If renewed is true, it keeps producing until the connection has re-authenticated.
+// mirror uses. If renewed is true, the connection re-authenticates while batches are in flight.
 func exercise(t *testing.T, c *Client, topic string, renewed bool) {
 	t.Helper()
 	m, err := c.Metadata(t.Context(), topic)
@@ -56,18 +59,21 @@ func exercise(t *testing.T, c *Client, topic string, renewed bool) {
 	id, epoch, err := c.InitProducerID(t.Context())
 	require.NoError(t, err)
 	conn := dialBroker(t, c, leader)
-	sequence, enough := int32(0), time.Second
-	conn.sem <- struct{}{}
-	due := conn.login.due
-	conn.unlock()
-	if renewed {
-		enough = time.Until(due) + time.Second
-	}
+	const batches = 400
+	var sequence int32
 	var completed outcomes
-	for stop := time.Now().Add(enough); time.Now().Before(stop); {
+	var due time.Time
+	for i := range batches {
+		if i == batches/2 { // the broker's session lifetime is an hour, so the test brings the renewal forward
+			conn.sem <- struct{}{}
+			due = conn.login.due
+			conn.login.due = time.Now()
+			conn.unlock()
+			require.Equal(t, renewed, time.Until(due) > 0 && time.Until(due) < time.Hour, "the broker has set a lifetime")
+		}
 		batch := idempotent(someBatch(3, 1000), id, epoch, sequence)
 		n := int(sequence)
-		require.NoError(t, conn.Produce(&Produce{Timeout: 10 * time.Second, Batches: []ProduceBatch{{Topic: topic, Partition: 1, Records: batch}}},
+		require.NoError(t, conn.Produce(&Produce{Timeout: testkit.Timeout, Batches: []ProduceBatch{{Topic: topic, Partition: 1, Records: batch}}},
 			func(r *kmsg.ProduceResponse, err error) {
 				if err == nil {
 					err = kerr.ErrorForCode(r.Topics[0].Partitions[0].ErrorCode)
@@ -78,11 +84,8 @@ func exercise(t *testing.T, c *Client, topic string, renewed bool) {
 				completed.of(n)(r, err)
 			}))
 		sequence += 3
-		for requests, _ := conn.InFlight(); requests > 10; requests, _ = conn.InFlight() {
-			<-time.After(time.Millisecond)
-		}
 	}
-	require.Eventually(t, func() bool { return completed.count() == int(sequence)/3 }, 10*time.Second, time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return completed.count() == batches })
 	for _, err := range completed.errs {
 		require.NoError(t, err)
 	}

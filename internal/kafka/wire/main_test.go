@@ -10,7 +10,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -23,20 +22,11 @@ func TestMain(m *testing.M) { testkit.Main(m) }
 // quick returns a configuration with short delays, for tests that redial, retry or re-authenticate.
 func quick() Config {
 	cfg := DefaultConfig()
-	cfg.ProbeTimeout = 2 * time.Second
-	cfg.WriteGrace = 200 * time.Millisecond
+	cfg.ProbeTimeout = cfg.RequestTimeout
 	cfg.ReauthInterval = 10 * time.Millisecond
 	cfg.RedialBackoff = 10 * time.Millisecond
 	cfg.RedialLimit = 50 * time.Millisecond
 	return cfg
-}
-
-func newCluster(t testing.TB, opts ...kfake.Opt) *kfake.Cluster {
-	t.Helper()
-	kc, err := kfake.NewCluster(opts...)
-	require.NoError(t, err)
-	t.Cleanup(kc.Close)
-	return kc
 }
 
 func newClient(t testing.TB, cl cluster.Config, cfg Config) *Client {

@@ -1,17 +1,7 @@
 package wire
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
-	"math/big"
-	"net"
-	"os"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"sync"
@@ -25,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func user(mechanism, password string) cluster.SASL {
@@ -36,7 +28,7 @@ func TestMechanisms(t *testing.T) {
 	for _, mechanism := range []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"} {
 		t.Run(mechanism, func(t *testing.T) {
 			t.Parallel()
-			kc := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.EnableSASL(), kfake.Superuser(mechanism, "me", "secret"))
+			kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"), kfake.EnableSASL(), kfake.Superuser(mechanism, "me", "secret"))
 			c := newClient(t, cluster.Config{Bootstrap: kc.ListenAddrs(), SASL: user(mechanism, "secret")}, quick())
 			m, err := c.Metadata(t.Context())
 			require.NoError(t, err)
@@ -75,7 +67,7 @@ func TestRejectedCredentialsReturnAuthError(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			kc := newCluster(t, kfake.NumBrokers(1), kfake.EnableSASL(), kfake.Superuser("PLAIN", "me", "secret"), kfake.Superuser("SCRAM-SHA-256", "me", "secret"))
+			kc := kfaketest.NewCluster(t, kfake.EnableSASL(), kfake.Superuser("PLAIN", "me", "secret"), kfake.Superuser("SCRAM-SHA-256", "me", "secret"))
 			kc.ControlKey(int16(row.key), func(req kmsg.Request) (kmsg.Response, error, bool) {
 				resp := req.ResponseKind()
 				row.fill(resp)
@@ -101,7 +93,7 @@ func TestRejectedCredentialsReturnAuthError(t *testing.T) {
 // wrong time.
 func TestSessionIsRenewedUnderLoad(t *testing.T) {
 	t.Parallel()
-	kc := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.EnableSASL(), kfake.Superuser("SCRAM-SHA-256", "me", "secret"),
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"), kfake.EnableSASL(), kfake.Superuser("SCRAM-SHA-256", "me", "secret"),
 		kfake.BrokerConfigs(map[string]string{"connections.max.reauth.ms": "50"}))
 	cfg := DefaultConfig()
 	cfg.ReauthInterval = time.Millisecond
@@ -115,7 +107,7 @@ func TestSessionIsRenewedUnderLoad(t *testing.T) {
 		}
 		return nil, nil, false
 	})
-	giveUp := time.Now().Add(20 * time.Second)
+	giveUp := time.Now().Add(testkit.Timeout)
 	enough := func() bool { return handshakes.Load() >= 5 || time.Now().After(giveUp) }
 	var wg sync.WaitGroup
 	for range 3 {
@@ -135,10 +127,10 @@ func TestSessionIsRenewedUnderLoad(t *testing.T) {
 		for n, _ := conn.InFlight(); n > 20; n, _ = conn.InFlight() {
 			runtime.Gosched()
 		}
-		require.NoError(t, conn.Produce(&Produce{Timeout: time.Second, Batches: []ProduceBatch{{Topic: "a", Records: batch}}}, completed.of(sent)))
+		require.NoError(t, conn.Produce(&Produce{Timeout: testkit.Timeout, Batches: []ProduceBatch{{Topic: "a", Records: batch}}}, completed.of(sent)))
 	}
 	wg.Wait()
-	require.Eventually(t, func() bool { return completed.count() == sent }, 5*time.Second, time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return completed.count() == sent })
 	require.GreaterOrEqual(t, handshakes.Load(), int32(5))
 	require.NoError(t, conn.Err())
 	require.True(t, slices.IsSorted(completed.ids))
@@ -149,7 +141,7 @@ func TestSessionIsRenewedUnderLoad(t *testing.T) {
 
 func TestFailedReauthenticationClosesConnection(t *testing.T) {
 	t.Parallel()
-	kc := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "a"), kfake.EnableSASL(), kfake.Superuser("PLAIN", "me", "secret"),
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"), kfake.EnableSASL(), kfake.Superuser("PLAIN", "me", "secret"),
 		kfake.BrokerConfigs(map[string]string{"connections.max.reauth.ms": "50"}))
 	c := newClient(t, cluster.Config{Bootstrap: kc.ListenAddrs(), SASL: user("PLAIN", "secret")}, quick())
 	conn := dialBroker(t, c, 0)
@@ -159,10 +151,10 @@ func TestFailedReauthenticationClosesConnection(t *testing.T) {
 		return resp, nil, true
 	})
 	var err error
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		_, err = conn.Call(t.Context(), kmsg.NewPtrMetadataRequest())
 		return err != nil
-	}, 5*time.Second, time.Millisecond)
+	})
 	var auth *cluster.AuthenticationError
 	require.ErrorAs(t, err, &auth)
 	<-conn.Done()
@@ -177,39 +169,20 @@ func TestDueIn(t *testing.T) {
 	require.True(t, dueIn(now, 0, time.Second).After(now.Add(24*365*time.Hour)))
 }
 
-// authority creates a CA, writes its certificate to a file, and issues a server certificate for 127.0.0.1.
-func authority(t *testing.T) (caFile string, server tls.Certificate) {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	require.NoError(t, err)
-	ca := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "ca"}, NotAfter: time.Now().Add(time.Hour),
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, ca, ca, &key.PublicKey, key)
-	require.NoError(t, err)
-	leaf := &x509.Certificate{SerialNumber: big.NewInt(2), NotAfter: time.Now().Add(time.Hour), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}
-	leafKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	require.NoError(t, err)
-	leafDER, err := x509.CreateCertificate(rand.Reader, leaf, ca, &leafKey.PublicKey, key)
-	require.NoError(t, err)
-	caFile = filepath.Join(t.TempDir(), "ca.pem")
-	require.NoError(t, os.WriteFile(caFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600))
-	return caFile, tls.Certificate{Certificate: [][]byte{leafDER}, PrivateKey: leafKey}
-}
-
 func TestTLS(t *testing.T) {
 	t.Parallel()
-	caFile, server := authority(t)
-	otherCA, _ := authority(t)
-	kc := newCluster(t, kfake.NumBrokers(1), kfake.SeedTopics(2, "a"), kfake.TLS(&tls.Config{Certificates: []tls.Certificate{server}}),
+	ca := testkit.NewAuthority(t)
+	caFile, otherCA := ca.File, testkit.NewAuthority(t).File
+	server, err := tls.LoadX509KeyPair(ca.Files(t, "broker"))
+	require.NoError(t, err)
+	kc := kfaketest.NewCluster(t, kfake.SeedTopics(2, "a"), kfake.TLS(&tls.Config{Certificates: []tls.Certificate{server}}),
 		kfake.EnableSASL(), kfake.Superuser("PLAIN", "me", "secret"))
 	sasl := user("PLAIN", "secret")
 	c := newClient(t, cluster.Config{Bootstrap: kc.ListenAddrs(), TLS: cluster.TLS{CAFile: caFile}, SASL: sasl}, DefaultConfig())
 	conn := dialBroker(t, c, 0)
 	want := someBatch(10, 30_000)
 	for range 3 {
-		resp, err := produce(t, conn, &Produce{Timeout: time.Second, Batches: []ProduceBatch{{Topic: "a", Records: want}, {Topic: "a", Partition: 1, Records: want}}})
+		resp, err := produce(t, conn, &Produce{Timeout: testkit.Timeout, Batches: []ProduceBatch{{Topic: "a", Records: want}, {Topic: "a", Partition: 1, Records: want}}})
 		require.NoError(t, err)
 		require.Len(t, resp.Topics[0].Partitions, 2)
 	}

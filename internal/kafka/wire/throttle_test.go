@@ -11,22 +11,24 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/slab"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // The broker responds on other connections, but never to the Fetch request.
 func TestWaitForADelayedResponseIsLimited(t *testing.T) {
 	t.Parallel()
-	kc := newCluster(t, kfake.NumBrokers(1), kfake.MaxVersions(kversion.V1_1_0()))
+	kc := kfaketest.NewCluster(t, kfake.MaxVersions(kversion.V1_1_0()))
 	kc.ControlKey(keyFetch, func(kmsg.Request) (kmsg.Response, error, bool) { return nil, nil, true })
 	cfg := quick()
 	cfg.ProbeTimeout, cfg.RequestTimeout, cfg.MaxResponseDelay = 100*time.Millisecond, 100*time.Millisecond, 500*time.Millisecond
 	c := newClient(t, cluster.Config{Bootstrap: kc.ListenAddrs()}, cfg)
 	var conn *Conn
-	require.Eventually(t, func() bool { // the short timeouts can expire on a busy machine
+	testkit.AwaitTrue(t, func() bool { // the short timeouts can expire on a busy machine
 		var err error
 		conn, err = c.Dial(t.Context(), 0)
 		return err == nil
-	}, time.Minute, time.Millisecond)
+	})
 	defer conn.Close()
 	_, _, err := conn.Fetch(t.Context(), kmsg.NewPtrFetchRequest(), slab.NewPool(slab.NewBudget(1<<20), 0), 0)
 	require.ErrorAs(t, err, new(*LinkError))

@@ -44,6 +44,7 @@ func store(dir string, at route.Offset) error {
 // repeatedly kills it and restarts it in the same directory. Every item that the child reported as spilled must be on
 // disk and intact. The items must follow the committed checkpoint without a gap.
 func TestKilledProcessLosesNothingThatItSpilled(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	if os.Getenv(childVariable) != "" {
 		spillUntilKilled(t)
@@ -78,7 +79,7 @@ func TestKilledProcessLosesNothingThatItSpilled(t *testing.T) {
 // child reported as spilled.
 func killAfter(t *testing.T, dir string, enough int) (spilled route.Offset, lines int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	child := exec.CommandContext(ctx, os.Args[0], "-test.run", "^"+t.Name()+"$")
 	child.Dir, child.Env = dir, append(os.Environ(), childVariable+"=1")

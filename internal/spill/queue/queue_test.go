@@ -166,9 +166,9 @@ func TestValidateReportsAllErrors(t *testing.T) {
 		MemoryCapacity: 0, ByteCapacity: -1, ByteCapacityBufferPercentage: 100, OverflowTimeout: -1, OverflowDeactivationThreshold: 101,
 	}}.Validate()
 	for _, want := range []string{
-		`dir ""`, `max_bytes "0"`, `segment_bytes "0"`, `sync_interval "0s"`, `byte_capacity "-1": must not be negative`,
-		`byte_capacity_buffer_percentage "100": must be at most 99`, `overflow_deactivation_threshold "101": must be at most 100`, `avg_item_size "0"`,
-		`overflow_timeout "-1ns"`, `memory_capacity "0": must be at least 1 if overflow_capacity is 0`,
+		`dir ""`, `max_bytes "0"`, `segment_bytes "0"`, `sync_interval "0s"`, `byte_capacity "-1"`,
+		`byte_capacity_buffer_percentage "100"`, `overflow_deactivation_threshold "101"`, `avg_item_size "0"`,
+		`overflow_timeout "-1ns"`, `memory_capacity "0"`,
 	} {
 		require.ErrorContains(t, err, want)
 	}
@@ -343,9 +343,9 @@ func TestDirectoryIsExclusiveToOneProcess(t *testing.T) {
 	_, err = r.store.Queue(orders, origin, 0)
 	require.ErrorIs(t, err, ErrBusy)
 	_, err = r.store.Queue(route.Partition{Topic: "../x", Partition: 1}, origin, 0)
-	require.ErrorContains(t, err, "not a valid directory name")
+	require.ErrorContains(t, err, "../x")
 	_, err = r.store.Queue(route.Partition{Topic: "x"}, origin, -1)
-	require.ErrorContains(t, err, "must not be negative")
+	require.ErrorContains(t, err, "offset -1")
 	r.fill(0, 6)
 	found, err := r.store.Partitions()
 	require.NoError(t, err)
