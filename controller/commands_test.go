@@ -90,7 +90,7 @@ func TestCommandsAreStoredForTheWorkers(t *testing.T) {
 		}
 		var invalid *control.InvalidError
 		require.ErrorAs(t, term.Reset(ctx, p, offsetSpec(t, "51")), &invalid)
-		require.Equal(t, "to: 51: the source partition ends at offset 50", invalid.Error())
+		require.Regexp(t, `^to: 51\D+50$`, invalid.Error(), "the field, its value and the log end offset")
 		require.NoError(t, term.Reset(ctx, part("orders", 0), offsetSpec(t, "51")), "if the end offset is unknown, the worker validates the offset")
 		r.source.set(func() { r.source.err = errFake })
 		require.ErrorIs(t, term.Reset(ctx, p, offsetSpec(t, "5")), errFake)

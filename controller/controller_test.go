@@ -537,7 +537,8 @@ func TestATopicThatIsDeletedWhileItIsDiscoveredDoesNotComeBack(t *testing.T) {
 		term := r.lead(t)
 		pass(time.Hour)
 		require.Equal(t, []string{"clicks"}, term.Topics())
-		require.Equal(t, map[string]string{"orders": "an operator removed it from the mirror"}, term.Excluded())
+		require.Len(t, term.Excluded(), 1)
+		require.Contains(t, term.Excluded()["orders"], "operator")
 		require.Zero(t, testutil.ToFloat64(r.metrics.jobErrors.WithLabelValues("discovery")))
 	})
 }

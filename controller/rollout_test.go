@@ -16,6 +16,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 const simulatedPartitions = 16
@@ -207,6 +208,7 @@ func rollouts() map[string]rollout {
 }
 
 func TestRollingRestartMovesNoMoreThanNeeded(t *testing.T) {
+	testkit.NotShort(t)
 	for loadName, load := range steadyLoads() {
 		for rolloutName, r := range rollouts() {
 			for _, failover := range []bool{false, true} {

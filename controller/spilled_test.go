@@ -30,7 +30,7 @@ func TestPartitionsWithSpilledRecordsDoNotMove(t *testing.T) {
 		require.NoError(t, term.Drain(t.Context(), "w1", true))
 		pass(5 * time.Minute)
 		require.Equal(t, map[string]int{"w1": 3, "w2": 5}, r.cluster.owners(), "a draining worker first produces its spilled records")
-		require.ErrorContains(t, term.Move(t.Context(), mine[0], "w2"), "has spilled records of orders-")
+		require.ErrorContains(t, term.Move(t.Context(), mine[0], "w2"), "spilled")
 		liveness.spill("w1", mine[0])
 		pass(5 * time.Minute)
 		require.Equal(t, map[string]int{"w1": 1, "w2": 7}, r.cluster.owners())

@@ -27,6 +27,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
 	"github.com/causeway-mirror/causeway/test/storetest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -38,12 +39,8 @@ func orders() route.Partition { return route.Partition{Topic: "orders"} }
 // newCluster returns a cluster whose topic orders has n records of a size in bytes.
 func newCluster(t *testing.T, n, size int) *Cluster {
 	t.Helper()
-	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
-	require.NoError(t, err)
-	t.Cleanup(fake.Close)
-	producer, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...), kgo.DefaultProduceTopic("orders"), kgo.ProducerLinger(0))
-	require.NoError(t, err)
-	defer producer.Close()
+	fake := kfaketest.NewCluster(t, kfake.SeedTopics(1, "orders"))
+	producer := kfaketest.NewClient(t, fake, kgo.DefaultProduceTopic("orders"), kgo.ProducerLinger(0))
 	for range n { // all records are equal, also between two clusters
 		require.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Value: make([]byte, size), Timestamp: time.UnixMilli(1)}).FirstErr())
 	}
@@ -192,12 +189,12 @@ func (p *pair) lead(req Request) (Plan, bool) {
 	defer p.start(ctx).Wait()
 	defer kill()
 	plan, err := p.forward.manager.Start(ctx, req)
-	require.Eventually(p.t, func() bool {
+	testkit.AwaitTrue(p.t, func() bool {
 		if err == nil && plan.State == Running {
 			plan, err = p.forward.manager.Plan(ctx, plan.ID)
 		}
 		return err != nil || plan.State.Finished()
-	}, time.Minute, time.Millisecond)
+	})
 	if ctx.Err() != nil {
 		return plan, false
 	}
@@ -206,9 +203,7 @@ func (p *pair) lead(req Request) (Plan, bool) {
 }
 
 func TestNextLeaderFinishesAfterEveryWrite(t *testing.T) {
-	if testing.Short() {
-		t.Skip("opens many stores")
-	}
+	testkit.NotShort(t)
 	t.Parallel()
 	a, b := newCluster(t, 5, 1), newCluster(t, 3, 1)
 	for writes := int64(1); ; writes++ {
@@ -267,10 +262,10 @@ func TestRepeatedFailbackKeepsALaterFailoverOfTheOppositeDirection(t *testing.T)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer p.start(ctx).Wait()
 	defer cancel()
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		plans, err := p.forward.manager.Plans(ctx)
 		return err == nil && plans[len(plans)-1].State == Done
-	}, time.Minute, time.Millisecond)
+	})
 	require.False(t, p.reverse.assigned.Load())
 }
 

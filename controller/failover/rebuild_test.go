@@ -19,6 +19,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // oldSource is cluster a of a pair, with a topic that has settings of its own. It implements TopicAdmin.
@@ -49,9 +51,7 @@ func ownSettings() cluster.TopicSpec {
 // newPromotedPair returns a pair whose topic is promoted. Two of the five records of cluster a have no copy on b.
 func newPromotedPair(t *testing.T) *oldSource {
 	t.Helper()
-	fake, err := kfake.NewCluster(kfake.NumBrokers(2))
-	require.NoError(t, err)
-	t.Cleanup(fake.Close)
+	fake := kfaketest.NewCluster(t, kfake.NumBrokers(2))
 	cfg := cluster.Config{Name: "a", Bootstrap: fake.ListenAddrs()}
 	a := &oldSource{Admin: cluster.NewAdmin(cfg, hclog.NewNullLogger()), t: t, fake: fake, afterDelete: func() {}}
 	t.Cleanup(func() { require.NoError(t, a.Close()) })
@@ -70,9 +70,7 @@ func newPromotedPair(t *testing.T) *oldSource {
 
 // produce appends records that equal those of newCluster.
 func (a *oldSource) produce(n int) {
-	producer, err := kgo.NewClient(kgo.SeedBrokers(a.fake.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
-	require.NoError(a.t, err)
-	defer producer.Close()
+	producer := kfaketest.NewClient(a.t, a.fake, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
 	for range n {
 		record := &kgo.Record{Topic: "orders", Value: make([]byte, 1), Timestamp: time.UnixMilli(1)}
 		require.NoError(a.t, producer.ProduceSync(a.t.Context(), record).FirstErr())
@@ -232,9 +230,7 @@ func TestRebuildDeletesNothingThatItCannotRead(t *testing.T) {
 }
 
 func TestRebuiltTopicHasItsOwnSettingsAfterEveryWrite(t *testing.T) {
-	if testing.Short() {
-		t.Skip("opens many stores")
-	}
+	testkit.NotShort(t)
 	t.Parallel()
 	for writes := int64(1); ; writes++ {
 		a := newPromotedPair(t)

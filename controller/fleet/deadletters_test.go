@@ -12,14 +12,13 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
 )
 
 // If the reverse route does not know the producer ID of replayed records, it copies them back to their source.
 func TestDeadLettersAreNotReplayedIfTheProducerIDCannotBeClaimed(t *testing.T) {
 	t.Parallel()
-	k, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders", "orders.dead-letter"))
-	require.NoError(t, err)
-	t.Cleanup(k.Close)
+	k := kfaketest.NewCluster(t, kfake.SeedTopics(1, "orders", "orders.dead-letter"))
 	f := config.Default()
 	f.Route.Target.Bootstrap = k.ListenAddrs()
 	c := &Controller{file: &f, deps: Deps{Log: hclog.NewNullLogger(), Target: clientsOf(t, cluster.RoleTarget, f.Route.Target)}}
@@ -27,11 +26,9 @@ func TestDeadLettersAreNotReplayedIfTheProducerIDCannotBeClaimed(t *testing.T) {
 		_, err := c.newDeadLetterQueue().Replay(t.Context(), "orders", "orders.dead-letter")
 		return err
 	}
-	err = retry()
+	err := retry()
 	require.NoError(t, err)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(k.ListenAddrs()...))
-	require.NoError(t, err)
-	defer cl.Close()
+	cl := kfaketest.NewClient(t, k)
 	require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders.dead-letter"}).FirstErr())
 	f.Route.Loops = config.LoopsDrop
 	err = retry()

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -24,6 +25,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/coordinationtest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // withoutFeatures returns a controller that has no Kafka clusters and no checkpoint store.
@@ -91,10 +93,10 @@ func (r viewRig) join(id, address string) (leave func()) {
 
 func (r viewRig) await(condition func(*coordination.State) bool) {
 	r.t.Helper()
-	require.Eventually(r.t, func() bool {
+	testkit.AwaitTrue(r.t, func() bool {
 		term, err := r.Term()
 		return err == nil && condition(term.State())
-	}, time.Minute, 5*time.Millisecond)
+	})
 }
 
 // leadingRig returns a leader that has assigned the partition orders-0 to the worker w1, and has not polled that worker.
@@ -247,15 +249,19 @@ func (d hangingDirectory) Workers(ctx context.Context) (map[string]coordination.
 // Regression test: a poll that waited for ZooKeeper stopped the lookups of the leader, so the status named no cause.
 func TestLeaderIsLookedUpWhileAPollHangs(t *testing.T) {
 	t.Parallel()
-	r, directory := newViewRig(t), hangingDirectory{asked: make(chan struct{}, 1)}
-	r.workers.directory = directory
-	resign := r.run(r.Run)
-	r.run(func(ctx context.Context) error { r.watch(ctx); return nil })
-	<-directory.asked
-	// A process that has never seen a leader reports that it is starting.
-	require.Eventually(t, func() bool { return r.leader.Load().seen }, 15*time.Second, 10*time.Millisecond)
-	resign()
-	require.Eventually(t, func() bool { return status.Has(r.Status().Route.Conditions, status.NoLeader) }, 15*time.Second, 10*time.Millisecond)
+	synctest.Test(t, func(t *testing.T) {
+		r, directory := newViewRig(t), hangingDirectory{asked: make(chan struct{}, 1)}
+		r.workers.directory = directory
+		resign := r.run(r.Run)
+		r.run(func(ctx context.Context) error { r.watch(ctx); return nil })
+		<-directory.asked
+		// A process that has never seen a leader reports that it is starting.
+		testkit.AwaitTrue(t, func() bool { return r.leader.Load().seen })
+		resign()
+		started := time.Now()
+		testkit.AwaitTrue(t, func() bool { return status.Has(r.Status().Route.Conditions, status.NoLeader) })
+		require.Less(t, time.Since(started), 15*time.Second)
+	})
 }
 
 // incompleteRoutes is a list of routes that cannot be read.

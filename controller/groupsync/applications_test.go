@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // streamsMetadata returns the metadata that Kafka Streams commits after it has emitted the windows up to a time.
@@ -181,6 +182,7 @@ func TestPatternsOfOutputsThatMatchNothingAreReported(t *testing.T) {
 
 // The application reads orders, and writes one result for each record to each of its outputs before it commits.
 func TestSyncedOffsetIsNeverAheadOfItsResults(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	held := 0
 	for seed := range uint64(300) {

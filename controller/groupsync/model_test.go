@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // site is a cluster with one partition. Its log holds record IDs, and 0 for a transaction marker.
@@ -177,6 +178,7 @@ func (m *model) connect(from, to *site) {
 }
 
 func TestRowsMatchWhatTheGroupWouldRead(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	actions := []struct {
 		name   string

@@ -12,18 +12,15 @@ import (
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
 )
 
 // connectJob returns a job whose clusters both have the topics of a Connect cluster with two source connectors. The
 // connector files writes the topic lines, and has stored offsets at the seconds 10, 20 and 30.
 func connectJob(t *testing.T) *Job {
 	t.Helper()
-	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "lines", "rows", "order-status", "c-configs", "c-offsets", "c-status"))
-	require.NoError(t, err)
-	t.Cleanup(fake.Close)
-	client, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...))
-	require.NoError(t, err)
-	t.Cleanup(client.Close)
+	fake := kfaketest.NewCluster(t, kfake.SeedTopics(1, "lines", "rows", "order-status", "c-configs", "c-offsets", "c-status"))
+	client := kfaketest.NewClient(t, fake)
 	record := func(topic, key, value string, second int64) *kgo.Record {
 		return &kgo.Record{Topic: topic, Key: []byte(key), Value: []byte(value), Timestamp: time.Unix(second, 0)}
 	}

@@ -1,6 +1,8 @@
 package inventory
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"testing"
@@ -20,13 +22,14 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestMain(m *testing.M) { kafkatest.Main(m) }
 
 // newJob returns the job of a route that mirrors one topic, with group sync off.
-func newJob(t *testing.T, source, target []string, topic string) *Job {
+func newJob(t testing.TB, source, target []string, topic string) *Job {
 	t.Helper()
 	connect := func(role string, bootstrap []string) *clients.Set {
 		set, err := clients.New(role, cluster.Config{Name: role, Bootstrap: bootstrap}, hclog.NewNullLogger())
@@ -43,63 +46,56 @@ func newJob(t *testing.T, source, target []string, topic string) *Job {
 }
 
 // await waits until the job has a current observation with exactly the given items. It refreshes the job if asked to.
-func await(t *testing.T, j *Job, refresh bool, want ...string) {
+func await(t testing.TB, j *Job, refresh bool, want ...string) {
 	t.Helper()
 	slices.Sort(want)
-	var got []string
-	var err error
-	for deadline := time.After(30 * time.Second); ; {
+	testkit.Await(t, func() error {
+		var err error
 		if refresh {
 			err = j.Refresh(t.Context())
 		}
 		o := j.Observation()
-		if got = items(o.Current(time.Now(), status.InventoryUnknown)); slices.Equal(want, got) {
-			return
+		if got := items(o.Current(time.Now(), status.InventoryUnknown)); !slices.Equal(want, got) {
+			return errors.Join(fmt.Errorf("items are %v, want %v: %v", got, want, o.Conditions), err)
 		}
-		select {
-		case <-deadline:
-			require.Equal(t, want, got, "%v %v", err, o.Conditions)
-		case <-time.After(50 * time.Millisecond):
-		}
-	}
+		return nil
+	})
 }
 
 func TestRunRetriesSoonAndAnOutageKeepsTheItems(t *testing.T) {
 	t.Parallel()
-	start := func() *kfake.Cluster {
-		fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
-		require.NoError(t, err)
-		t.Cleanup(fake.Close)
-		return fake
-	}
-	source := start()
-	j := newJob(t, source.ListenAddrs(), start().ListenAddrs(), "orders")
-	acl := acls("allow app write transactional_id tx")
-	require.Empty(t, j.deps.Source.Admin.CreateBindings(t.Context(), acl))
-	require.NoError(t, j.deps.Source.Groups.CommitGroup(t.Context(), "audit", groups.Offsets{{Topic: "orders"}: {}}, false))
-	require.NoError(t, j.deps.Source.Groups.SaveGroupMetadata(t.Context(), "__causeway.loops", map[string]string{"orders": "marker"}))
-	await(t, j, false, item(status.InventoryUnknown, ""))
-	require.Zero(t, j.ReadAt())
+	kfaketest.Simulate(t, func(t *kfaketest.T) {
+		source := kfaketest.NewCluster(t, kfake.SeedTopics(1, "orders"))
+		target := kfaketest.NewCluster(t, kfake.SeedTopics(1, "orders"))
+		j := newJob(t, source.ListenAddrs(), target.ListenAddrs(), "orders")
+		acl := acls("allow app write transactional_id tx")
+		require.Empty(t, j.deps.Source.Admin.CreateBindings(t.Context(), acl))
+		require.NoError(t, j.deps.Source.Groups.CommitGroup(t.Context(), "audit", groups.Offsets{{Topic: "orders"}: {}}, false))
+		require.NoError(t, j.deps.Source.Groups.SaveGroupMetadata(t.Context(), "__causeway.loops", map[string]string{"orders": "marker"}))
+		await(t, j, false, item(status.InventoryUnknown, ""))
+		require.Zero(t, j.ReadAt())
 
-	var running sync.WaitGroup
-	t.Cleanup(running.Wait)
-	running.Go(func() { j.Run(t.Context()) })
-	unselected := item(status.GroupNotSelected, "audit")
-	await(t, j, false, unselected, item(status.ACLNotOnTarget, acl[0].String()))
-	require.Empty(t, j.deps.Target.Admin.CreateBindings(t.Context(), acl))
-	await(t, j, false, unselected)
+		var running sync.WaitGroup
+		t.Cleanup(running.Wait)
+		started := time.Now()
+		running.Go(func() { j.Run(t.Context()) })
+		unselected := item(status.GroupNotSelected, "audit")
+		await(t, j, false, unselected, item(status.ACLNotOnTarget, acl[0].String()))
+		require.Empty(t, j.deps.Target.Admin.CreateBindings(t.Context(), acl))
+		await(t, j, false, unselected)
 
-	source.Close()
-	require.Error(t, j.Refresh(t.Context()))
-	require.WithinRange(t, j.ReadAt(), time.Now().Add(-validity), time.Now())
-	await(t, j, false, unselected)
+		require.Less(t, time.Since(started), interval, "the job has waited for its next regular run")
+
+		source.Close()
+		require.Error(t, j.Refresh(t.Context()))
+		require.WithinRange(t, j.ReadAt(), time.Now().Add(-validity), time.Now())
+		await(t, j, false, unselected)
+	})
 }
 
 func TestDeniedMarkersAreAnItem(t *testing.T) {
 	t.Parallel()
-	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
-	require.NoError(t, err)
-	t.Cleanup(fake.Close)
+	fake := kfaketest.NewCluster(t, kfake.SeedTopics(1, "orders"))
 	j := newJob(t, fake.ListenAddrs(), fake.ListenAddrs(), "orders")
 	denial := fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.WriteTxnMarkers}, Err: kerr.ClusterAuthorizationFailed, Count: -1})
 	await(t, j, true, item(status.FenceUnavailable, partFence))
@@ -109,9 +105,7 @@ func TestDeniedMarkersAreAnItem(t *testing.T) {
 
 func TestActiveGroupsWithoutACommitAreItems(t *testing.T) {
 	t.Parallel()
-	fake, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.SeedTopics(1, "orders", "clicks"))
-	require.NoError(t, err)
-	t.Cleanup(fake.Close)
+	fake := kfaketest.NewCluster(t, kfake.NumBrokers(2), kfake.SeedTopics(1, "orders", "clicks"))
 	for group, opts := range map[string][]kgo.Opt{
 		"classic": {kgo.ConsumeTopics("orders")}, "other": {kgo.ConsumeTopics("clicks")}, "kip848": {kgo.ConsumeTopics("orders"), kgo.ServerSideBalancer()},
 	} {
@@ -124,17 +118,13 @@ func TestActiveGroupsWithoutACommitAreItems(t *testing.T) {
 
 func TestAddedPartitionsAreReportedOnce(t *testing.T) {
 	t.Parallel()
-	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
-	require.NoError(t, err)
-	t.Cleanup(fake.Close)
+	fake := kfaketest.NewCluster(t, kfake.SeedTopics(1, "orders"))
 	j, calls := newJob(t, fake.ListenAddrs(), fake.ListenAddrs(), "orders"), 0
 	j.deps.TopicsGrew = func() { calls++ }
 	j.checkLeaders(t.Context())
 	require.Zero(t, calls)
-	client, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...))
-	require.NoError(t, err)
-	defer client.Close()
-	_, err = kadm.NewClient(client).CreatePartitions(t.Context(), 1, "orders")
+	client := kfaketest.NewClient(t, fake)
+	_, err := kadm.NewClient(client).CreatePartitions(t.Context(), 1, "orders")
 	require.NoError(t, err)
 	j.checkLeaders(t.Context())
 	j.checkLeaders(t.Context())
@@ -202,7 +192,7 @@ func TestInventoryOfRealBrokers(t *testing.T) {
 }
 
 func TestOldSourceHasNoItemsThatItCannotList(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	topic, old := kafkatest.Name(t, ""), kafkatest.Shared(t, kafkatest.Kafka0)
 	old.CreateTopic(t, topic, 1, nil)

@@ -479,7 +479,7 @@ func withSeedsThatFoundFaults(all ...uint64) []uint64 {
 }
 
 func TestGeneratedCutovers(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.NotShort(t)
 	t.Parallel()
 	for _, seed := range withSeedsThatFoundFaults(307, 316, 389) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

@@ -24,6 +24,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
 )
 
 // fixture is a Syncer for the topic "orders", between two in-memory clusters.
@@ -73,9 +74,7 @@ func (s *faultyStore) SwapDocument(_ context.Context, name string, old, next []b
 // connect starts an in-memory cluster that has the given topics.
 func connect(t *testing.T, role, id string, configs map[string]string, topics ...string) (*kfake.Cluster, *clients.Set) {
 	t.Helper()
-	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id))
-	require.NoError(t, err)
-	t.Cleanup(fake.Close)
+	fake := kfaketest.NewCluster(t, kfake.ClusterID(id))
 	for _, name := range topics {
 		require.NoError(t, fake.CreateTopic(name, 1, configs))
 	}

@@ -22,6 +22,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/kv/statelog"
 	"github.com/causeway-mirror/causeway/test/coordinationtest"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // embedded is a deployment on an embedded cluster. Its nodes share one store, unless a test opens another.
@@ -34,9 +36,7 @@ type embedded struct {
 
 func newEmbedded(t *testing.T) *embedded {
 	t.Helper()
-	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.GroupMinSessionTimeout(time.Millisecond))
-	require.NoError(t, err)
-	t.Cleanup(fake.Close)
+	fake := kfaketest.NewCluster(t, kfake.GroupMinSessionTimeout(time.Millisecond))
 	d := deployment{t: t, state: statelog.DefaultConfig(), node: coordination.DefaultNodeConfig(), group: coordination.DefaultKafkaGroup()}
 	d.state.Topic, d.group.Name, d.group.HeartbeatInterval = "state", "group", 50*time.Millisecond
 	d = d.via(fake.ListenAddrs())
@@ -71,19 +71,17 @@ func (e *embedded) start(id string, process *coordination.Process, routes ...map
 func awaitRoster(t *testing.T, leader string, workers int, nodes ...*running) {
 	t.Helper()
 	for _, n := range nodes {
-		require.Eventually(t, func() bool {
+		testkit.AwaitTrue(t, func() bool {
 			found, _ := n.route.Leader(t.Context())
 			endpoints, _ := n.route.Workers(t.Context())
 			return n.exit.Load() != nil || found.ID == leader && len(endpoints) == workers
-		}, timeout, poll)
+		})
 		require.Nil(t, n.exit.Load(), "the worker has stopped")
 	}
 }
 
 func (e *embedded) client(id string) *kgo.Client {
-	client, err := kgo.NewClient(kgo.SeedBrokers(e.fake.ListenAddrs()...), kgo.ClientID(id))
-	require.NoError(e.t, err)
-	e.t.Cleanup(client.Close)
+	client := kfaketest.NewClient(e.t, e.fake, kgo.ClientID(id))
 	return client
 }
 
@@ -125,16 +123,17 @@ func TestGroupMemberCannotEndOrReplaceAProcess(t *testing.T) {
 		p0 := e.start("p0", nil)
 		awaitRoster(t, "p0", 1, p0)
 		e.intrude("causeway", metadata)
-		require.Eventually(t, func() bool { return e.describe().State == "Stable" }, timeout, poll)
+		testkit.AwaitTrue(t, func() bool { return e.describe().State == "Stable" })
 		require.Never(t, func() bool {
 			leader, _ := p0.route.Leader(t.Context())
 			return p0.exit.Load() != nil || p0.Problem() != nil || leader.Address != "http://p0"
-		}, 300*time.Millisecond, poll)
+		}, 300*time.Millisecond, 10*time.Millisecond)
 	}
 }
 
 // The group coordinator stores the metadata and the assignments of all members in one record of at most 1 MiB.
 func TestFiftyProcessesWithALongIncludeListLeaveTheGroupMetadataEmpty(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	e, f := newEmbedded(t), config.DefaultForRun()
 	e.group.HeartbeatInterval = 250 * time.Millisecond
@@ -147,7 +146,7 @@ func TestFiftyProcessesWithALongIncludeListLeaveTheGroupMetadataEmpty(t *testing
 	}
 	awaitRoster(t, "p00", len(nodes), nodes...)
 	var group kmsg.DescribeGroupsResponseGroup
-	require.Eventually(t, func() bool { group = e.describe(); return group.State == "Stable" }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { group = e.describe(); return group.State == "Stable" })
 	require.Len(t, group.Members, len(nodes))
 	for _, member := range group.Members {
 		require.LessOrEqual(t, len(member.ProtocolMetadata)+len(member.MemberAssignment), 1)
@@ -160,10 +159,10 @@ func TestMemberThatStallsTheRebalanceIsNamed(t *testing.T) {
 	e.group.SessionTimeout = time.Second
 	intruder := e.intrude("causeway", "") // it never joins again, so the next rebalance waits for it
 	p0 := e.start("p0", nil)
-	require.Eventually(t, func() bool { return strings.Contains(fmt.Sprint(p0.Problem()), `"intruder" on 127.0.0.1`) }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { return strings.Contains(fmt.Sprint(p0.Problem()), `"intruder" on 127.0.0.1`) })
 	e.evict(intruder.MemberID)
 	awaitRoster(t, "p0", 1, p0)
-	require.Eventually(t, func() bool { return p0.Problem() == nil }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { return p0.Problem() == nil })
 }
 
 func TestMissingGroupCoordinatorIsNamed(t *testing.T) {
@@ -176,7 +175,7 @@ func TestMissingGroupCoordinatorIsNamed(t *testing.T) {
 		return &kmsg.FindCoordinatorResponse{Version: r.GetVersion(), Coordinators: []kmsg.FindCoordinatorResponseCoordinator{missing}}, nil, !repaired.Load()
 	})
 	p0 := e.start("p0", nil)
-	require.Eventually(t, func() bool { return p0.Problem() != nil }, 25*time.Second, poll)
+	testkit.AwaitTrue(t, func() bool { return p0.Problem() != nil })
 	require.ErrorIs(t, p0.Problem(), kerr.CoordinatorNotAvailable)
 	require.ErrorContains(t, p0.Problem(), "offsets.topic.replication.factor")
 	repaired.Store(true)
@@ -189,7 +188,7 @@ func TestForeignProtocolRefusesOnlyAProcessThatWasNeverAdmitted(t *testing.T) {
 	awaitRoster(t, "p0", 1, own.start("p0", process))
 	consumer := taken.intrude("consumer", "")
 	admitted, fresh := taken.start("p0", process), taken.start("p1", nil)
-	require.Eventually(t, func() bool { return fresh.exit.Load() != nil && admitted.Problem() != nil }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { return fresh.exit.Load() != nil && admitted.Problem() != nil })
 	require.ErrorIs(t, *fresh.exit.Load(), coordination.ErrRefused)
 	require.ErrorIs(t, admitted.Problem(), kerr.InconsistentGroupProtocol)
 	taken.evict(consumer.MemberID)
@@ -218,12 +217,12 @@ func TestOldestProcessLeadsAgainAfterAnEviction(t *testing.T) {
 	younger := e.start("a", nil)
 	awaitRoster(t, "z", 2, oldest, younger)
 	e.evict(member)
-	require.Eventually(t, func() bool { g := e.describe(); return g.State == "Stable" && len(g.Members) == 2 }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { g := e.describe(); return g.State == "Stable" && len(g.Members) == 2 })
 	awaitRoster(t, "z", 2, oldest, younger)
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		keys, err := e.store.Keys(t.Context(), "nodes/")
 		return err == nil && len(keys) == 2
-	}, timeout, poll, "the record of the evicted member is never deleted")
+	}, "the record of the evicted member is never deleted")
 }
 
 func TestAdmittedProcessWithADuplicateIDKeepsRunningButStartsNothing(t *testing.T) {
@@ -242,7 +241,7 @@ func TestAdmittedProcessWithADuplicateIDKeepsRunningButStartsNothing(t *testing.
 	}
 	awaitOnline := func(c *counter, n int32) {
 		t.Helper()
-		require.Eventually(t, func() bool { return c.online.Load() == n }, timeout, poll)
+		testkit.AwaitTrue(t, func() bool { return c.online.Load() == n })
 	}
 	create("dropped", "paused", "kept")
 	awaitOnline(&younger.work, 3)
@@ -250,12 +249,12 @@ func TestAdmittedProcessWithADuplicateIDKeepsRunningButStartsNothing(t *testing.
 	winner := coordination.NewNode(ctx, coordination.NodeConfig{Process: older, ID: "w", Worker: true}, e.store, e.group, hclog.NewNullLogger())
 	t.Cleanup(winner.Close)
 	winner.Join()
-	require.Eventually(t, func() bool { return errors.Is(younger.Problem(), coordination.ErrDuplicateID) }, timeout, poll)
-	require.Eventually(t, func() bool { return errors.Is(winner.Conflict(), coordination.ErrDuplicateID) }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { return errors.Is(younger.Problem(), coordination.ErrDuplicateID) })
+	testkit.AwaitTrue(t, func() bool { return errors.Is(winner.Conflict(), coordination.ErrDuplicateID) })
 	create("new")
 	require.NoError(t, leader.Drop(ctx, "dropped"))
 	require.NoError(t, leader.Configure(ctx, "paused", func(s *control.Topic) { s.Paused = true }))
-	require.Eventually(t, func() bool { return (*younger.work.settings.Load())["paused"].Paused }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { return (*younger.work.settings.Load())["paused"].Paused })
 	awaitOnline(&younger.work, 2)
 	require.EqualValues(t, 1, younger.work.interruptions.Load())
 
@@ -274,7 +273,7 @@ func TestAdmittedProcessWithADuplicateIDKeepsRunningButStartsNothing(t *testing.
 func TestProcessWhoseRecordIsRejectedReportsIt(t *testing.T) {
 	t.Parallel()
 	p0 := newEmbedded(t).start(strings.Repeat("p", kv.MaxEntryBytes), nil)
-	require.Eventually(t, func() bool { return errors.Is(p0.Problem(), kv.ErrRejected) }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { return errors.Is(p0.Problem(), kv.ErrRejected) })
 }
 
 func TestRoutesOfTwoNodesOfOneProcessAreComparedTogether(t *testing.T) {
@@ -288,7 +287,7 @@ func TestRoutesOfTwoNodesOfOneProcessAreComparedTogether(t *testing.T) {
 			nodes[len(nodes)-1].Describe(map[string]control.Digests{name: {}})
 		}
 	}
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		return len(nodes[0].RoutesOfOthers()) == 2 && len(nodes[0].route.Differences()) == 0
-	}, 20*time.Second, poll)
+	})
 }

@@ -24,8 +24,6 @@ import (
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-const timeout, poll = time.Minute, 10 * time.Millisecond
-
 func TestMain(m *testing.M) { kafkatest.Main(m) }
 
 // deployment gives each controller and worker its own node, as if it were a separate process.
@@ -40,7 +38,6 @@ func newDeployment(t *testing.T, k *kafkatest.Cluster) deployment {
 	t.Helper()
 	d := deployment{t: t, state: statelog.DefaultConfig(), node: coordination.DefaultNodeConfig(), group: coordination.DefaultKafkaGroup()}
 	d.state.Topic, d.group.Name = kafkatest.Name(t, "state"), kafkatest.Name(t, "group")
-	d.state.TopicConfigs = map[string]string{"segment.ms": "200", "min.cleanable.dirty.ratio": "0", "min.compaction.lag.ms": "2000"}
 	d.group.HeartbeatInterval = 50 * time.Millisecond
 	return d.via(k.Bootstrap())
 }
@@ -79,6 +76,7 @@ func TestConformanceInADirectory(t *testing.T) {
 
 // The store of the first process is closed without notice, so its records still say that it leads and runs the partitions.
 func TestKilledProcessResumesItsPartitionsWithoutATimeout(t *testing.T) {
+	testkit.NotShort(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const partitions = 10_000
@@ -93,7 +91,7 @@ func TestKilledProcessResumesItsPartitionsWithoutATimeout(t *testing.T) {
 			if leader := campaign(t, nodes, "local")(); first {
 				require.NoError(t, leader.Create(t.Context(), topic))
 			}
-			require.Eventually(t, func() bool { return w.online.Load() == partitions }, timeout, poll)
+			testkit.AwaitTrue(t, func() bool { return w.online.Load() == partitions })
 			require.Less(t, time.Since(started), time.Second)
 			require.NoError(t, store.Close())
 		}
@@ -108,7 +106,7 @@ func TestLastWorkerLeavesTheDrainToTheDataPath(t *testing.T) {
 	member := nodes.Member("w1", "")
 	var running errgroup.Group
 	running.Go(func() error { return member.Run(ctx, w) })
-	require.Eventually(t, func() bool { return w.online.Load() == 1 }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { return w.online.Load() == 1 })
 	require.ErrorIs(t, nodes.Member("w1", "").Run(ctx, &counter{}), coordination.ErrDuplicateID)
 	stop()
 	require.NoError(t, running.Wait())
@@ -172,7 +170,7 @@ func work(t *testing.T, b coordinationtest.Backend, id string) (*counter, coordi
 	t.Helper()
 	c, m := &counter{}, b.Member(id, "")
 	background(t, func(ctx context.Context) { _ = m.Run(ctx, c) })
-	require.Eventually(t, func() bool { return m.Status().Session != "" }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { return m.Status().Session != "" })
 	return c, m
 }
 
@@ -189,7 +187,7 @@ func campaign(t *testing.T, b coordinationtest.Backend, id string) (await func()
 		})
 	})
 	return func() coordination.Cluster {
-		require.Eventually(t, func() bool { return term.Load() != nil }, timeout, poll)
+		testkit.AwaitTrue(t, func() bool { return term.Load() != nil })
 		return *term.Load()
 	}
 }
@@ -209,22 +207,22 @@ func TestNodesThatAreCutOffKeepMirroringAndAreReplaced(t *testing.T) {
 	oldLeader := campaign(t, remote.nodes(), "c1")()
 	w1, member := work(t, remote.nodes(), "w1")
 	require.NoError(t, oldLeader.Create(ctx, orders("w1")))
-	require.Eventually(t, func() bool { return w1.online.Load() == 1 }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { return w1.online.Load() == 1 })
 	awaitLeader := campaign(t, d.nodes(), "c2")
 	w2, _ := work(t, d.nodes(), "w2")
 
 	k.Broker(0).Proxy().Refuse()
 	leader := awaitLeader()
-	require.Eventually(t, func() bool { return !leader.State().Workers["w1"].Live && member.Status().Reason != "" }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { return !leader.State().Workers["w1"].Live && member.Status().Reason != "" })
 	require.NoError(t, leader.Write(ctx, []coordination.Topic{orders("w2")}))
-	require.Eventually(t, func() bool { return w2.online.Load() == 1 }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { return w2.online.Load() == 1 })
 	require.Zero(t, w1.interruptions.Load(), "a rebalance or an outage stopped a partition")
-	require.Eventually(t, func() bool { return len(leader.State().Workers) == 1 }, timeout, poll, "the lost worker is never forgotten")
+	testkit.AwaitTrue(t, func() bool { return len(leader.State().Workers) == 1 }, "the lost worker is never forgotten")
 
 	require.NoError(t, k.Broker(0).Proxy().Heal())
-	require.Eventually(t, func() bool { return w1.online.Load() == 0 && leader.State().Workers["w1"].Live }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { return w1.online.Load() == 0 && leader.State().Workers["w1"].Live })
 	require.ErrorIs(t, oldLeader.Exclude(ctx, true, "orders"), control.ErrNotLeader)
-	require.Eventually(t, func() bool { return errors.Is(leader.Exclude(ctx, true, "orders"), control.ErrNotLeader) }, timeout, poll,
+	testkit.AwaitTrue(t, func() bool { return errors.Is(leader.Exclude(ctx, true, "orders"), control.ErrNotLeader) },
 		"the oldest controller did not take the leadership back")
 }
 
@@ -237,7 +235,7 @@ func TestSecondProcessWithTheSameIDIsRefused(t *testing.T) {
 	require.NoError(t, leader.Create(t.Context(), orders("same")))
 	second := &counter{}
 	require.ErrorIs(t, d.nodes().Member("same", "").Run(t.Context(), second), coordination.ErrDuplicateID)
-	require.Eventually(t, func() bool { return first.online.Load() == 1 }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { return first.online.Load() == 1 })
 	require.Zero(t, second.online.Load())
 	require.Zero(t, first.interruptions.Load())
 	require.NotEmpty(t, member.Status().Session)

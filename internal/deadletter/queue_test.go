@@ -17,6 +17,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
 )
 
 const (
@@ -73,17 +74,13 @@ func newFixture(t *testing.T) *fixture {
 	o := &fixture{t: t, progressStore: &fakeProgressStore{}}
 	o.limit.Store(1 << 20)
 	var err error
-	o.kc, err = kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, targetTopic), kfake.SeedTopics(1, letterTopic))
-	require.NoError(t, err)
-	t.Cleanup(o.kc.Close)
+	o.kc = kfaketest.NewCluster(t, kfake.SeedTopics(2, targetTopic), kfake.SeedTopics(1, letterTopic))
 	o.kc.ControlKey(int16(kmsg.Produce), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		o.kc.KeepControl()
 		rejection := o.rejection(req.(*kmsg.ProduceRequest))
 		return rejection, nil, rejection != nil
 	})
-	o.client, err = kgo.NewClient(kgo.SeedBrokers(o.kc.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	require.NoError(t, err)
-	t.Cleanup(o.client.Close)
+	o.client = kfaketest.NewClient(t, o.kc, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	w, err := wire.NewClient(cluster.Config{Name: "target", Bootstrap: o.kc.ListenAddrs()}, hclog.NewNullLogger())
 	require.NoError(t, err)
 	t.Cleanup(w.Close)
@@ -149,10 +146,8 @@ func (o *fixture) list() []Letter {
 // read returns the values of the n records in a partition of the target topic, and the last record.
 func (o *fixture) read(partition int32, n int) (values []string, last *kgo.Record) {
 	o.t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(o.kc.ListenAddrs()...), kgo.FetchMaxWait(100*time.Millisecond),
+	cl := kfaketest.NewClient(o.t, o.kc, kgo.FetchMaxWait(100*time.Millisecond),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{targetTopic: {partition: kgo.NewOffset().AtStart()}}))
-	require.NoError(o.t, err)
-	defer cl.Close()
 	for len(values) < n {
 		fetched := cl.PollFetches(o.t.Context())
 		require.NoError(o.t, fetched.Err())
@@ -199,7 +194,7 @@ func TestReplayFailsIfProgressCannotBeSaved(t *testing.T) {
 	o.writeLetters(letterOf("orders", "first", 1))
 	o.progressStore.err = errors.New("group access denied")
 	got, err := o.Replay(t.Context(), "orders", letterTopic)
-	require.ErrorContains(t, err, "group access denied")
+	require.ErrorIs(t, err, o.progressStore.err)
 	require.Empty(t, got, "every call would replay the record again")
 	o.progressStore.err = nil
 	o.requireReplay(Result{Replayed: 1})

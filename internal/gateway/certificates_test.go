@@ -38,7 +38,7 @@ func TestMutualTLSOnBothSides(t *testing.T) {
 	cl := client(pair(ca, "ann"))
 	produce(t, cl, 0, 100)
 	consume(t, cl, 100)
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	require.Error(t, client().Ping(ctx), "no certificate")
 	require.Error(t, client(pair(other, "eve")).Ping(ctx), "certificate from another CA")

@@ -26,11 +26,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"github.com/causeway-mirror/causeway/test/kfaketest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
-
-// testTimeout limits each wait in these tests.
-const testTimeout = 30 * time.Second
 
 // fixture is a running gateway. It records the addresses that its clients dial.
 type fixture struct {
@@ -62,6 +60,10 @@ func startWith(t *testing.T, upstream []string, ports int, adapt func(*Config), 
 	t.Helper()
 	cfg := DefaultConfig()
 	cfg.Upstream.Bootstrap, cfg.Advertise, cfg.DrainTimeout = upstream, "127.0.0.1", time.Second
+	// These timers would close a connection, or end a hold, that a test expects the gateway to handle earlier.
+	cfg.FrameTimeout = time.Hour
+	cfg.Follow.HoldTimeout = time.Hour
+	cfg.Follow.AbandonTimeout = time.Hour
 	if adapt != nil {
 		adapt(&cfg)
 	}
@@ -105,16 +107,13 @@ func (s *fixture) dial(ctx context.Context, network, address string) (net.Conn, 
 
 func fake(t *testing.T, opts ...kfake.Opt) *kfake.Cluster {
 	t.Helper()
-	c, err := kfake.NewCluster(append([]kfake.Opt{kfake.NumBrokers(3), kfake.SeedTopics(6, "numbers")}, opts...)...)
-	require.NoError(t, err)
-	t.Cleanup(c.Close)
-	return c
+	return kfaketest.NewCluster(t, append([]kfake.Opt{kfake.NumBrokers(3), kfake.SeedTopics(6, "numbers")}, opts...)...)
 }
 
 // produce sends one record for each key in the range [from, to), spread over all partitions.
 func produce(t *testing.T, cl *kgo.Client, from, to int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	var records []*kgo.Record
 	for i := from; i < to; i++ {
@@ -126,7 +125,7 @@ func produce(t *testing.T, cl *kgo.Client, from, to int) {
 // consume polls until it has seen n distinct keys.
 func consume(t *testing.T, cl *kgo.Client, n int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	seen := map[string]bool{}
 	for len(seen) < n {
@@ -142,7 +141,7 @@ func TestClientsSeeOnlyTheGateway(t *testing.T) {
 	produce(t, s.client(t), 0, 3000)
 	group := s.client(t, kgo.ConsumeTopics("numbers"), kgo.ConsumerGroup("readers"))
 	consume(t, group, 3000)
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	require.NoError(t, group.CommitUncommittedOffsets(ctx))
 	adm := kadm.NewClient(s.client(t))
@@ -222,7 +221,7 @@ func TestClientsAuthenticateAtTheBrokers(t *testing.T) {
 	cl := s.client(t, kgo.ConsumeTopics("numbers"), kgo.SASL(plain.Auth{User: "ann", Pass: "secret"}.AsMechanism()))
 	produce(t, cl, 0, 100)
 	consume(t, cl, 100)
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	wrong := s.client(t, kgo.SASL(plain.Auth{User: "ann", Pass: "guessed"}.AsMechanism()), kgo.RetryTimeout(time.Second))
 	require.Error(t, wrong.Ping(ctx)) // the fake broker disconnects without an error code
@@ -231,7 +230,7 @@ func TestClientsAuthenticateAtTheBrokers(t *testing.T) {
 // call sends a raw request and returns the response body.
 func call(t *testing.T, conn net.Conn, req kmsg.Request, correlation int32) (body []byte, err error) {
 	t.Helper()
-	require.NoError(t, conn.SetDeadline(time.Now().Add(testTimeout)))
+	require.NoError(t, conn.SetDeadline(time.Now().Add(testkit.Timeout)))
 	_, err = conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, correlation))
 	require.NoError(t, err)
 	var head [8]byte
@@ -301,14 +300,14 @@ func TestRejectedRequestClosesItsConnection(t *testing.T) {
 		"Produce of zeroes": append(binary.BigEndian.AppendUint32(nil, 10), []byte{0, 0, 0, 9, 0, 0, 0, 1, 0, 0}...),
 	} {
 		conn := s.connect(t)
-		require.NoError(t, conn.SetDeadline(time.Now().Add(testTimeout)))
+		require.NoError(t, conn.SetDeadline(time.Now().Add(testkit.Timeout)))
 		_, err := conn.Write(bytes)
 		require.NoError(t, err)
 		_, err = conn.Read(make([]byte, 1))
 		require.Error(t, err, name)
 		require.NotErrorIs(t, err, os.ErrDeadlineExceeded, name)
 	}
-	require.Eventually(t, func() bool { return testutil.ToFloat64(s.metrics.rejected) == 8 }, testTimeout, time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return testutil.ToFloat64(s.metrics.rejected) == 8 })
 	produce(t, s.client(t), 0, 10) // other clients are still served
 }
 
@@ -323,7 +322,7 @@ func TestStalledClientIsDisconnected(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			conn := s.connect(t)
-			require.NoError(t, conn.SetDeadline(time.Now().Add(testTimeout)))
+			require.NoError(t, conn.SetDeadline(time.Now().Add(testkit.Timeout)))
 			_, err := conn.Write(bytes)
 			require.NoError(t, err)
 			_, err = conn.Read(make([]byte, 1))
@@ -346,7 +345,7 @@ func TestAddressQuotaCoversAllPorts(t *testing.T) {
 	_, err = call(t, second, &kmsg.ApiVersionsRequest{}, 1)
 	require.NoError(t, err)
 	third := s.connect(t)
-	require.NoError(t, third.SetDeadline(time.Now().Add(testTimeout)))
+	require.NoError(t, third.SetDeadline(time.Now().Add(testkit.Timeout)))
 	_, err = third.Read(make([]byte, 1))
 	require.Error(t, err)
 	require.NotErrorIs(t, err, os.ErrDeadlineExceeded)
@@ -378,7 +377,7 @@ func TestConnectionToWrongBrokerIsClosed(t *testing.T) {
 func TestShutdownDrainsInFlightRequests(t *testing.T) {
 	t.Parallel()
 	c := fake(t)
-	s := startGateway(t, c.ListenAddrs()[:1], 3, func(c *Config) { c.DrainTimeout = testTimeout })
+	s := startGateway(t, c.ListenAddrs()[:1], 3, func(c *Config) { c.DrainTimeout = time.Hour })
 	received, respond := make(chan struct{}), make(chan struct{})
 	c.ControlKey(keyMetadata, func(kmsg.Request) (kmsg.Response, error, bool) {
 		close(received)
@@ -388,13 +387,13 @@ func TestShutdownDrainsInFlightRequests(t *testing.T) {
 	conn, idle := s.connect(t), s.connect(t)
 	_, err := call(t, idle, &kmsg.ApiVersionsRequest{}, 1)
 	require.NoError(t, err)
-	require.NoError(t, conn.SetDeadline(time.Now().Add(testTimeout)))
+	require.NoError(t, conn.SetDeadline(time.Now().Add(testkit.Timeout)))
 	_, err = conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, &kmsg.MetadataRequest{Version: 4}, 1))
 	require.NoError(t, err)
 	<-received
 	ended := make(chan error, 1)
 	go func() { ended <- s.finish() }()
-	require.NoError(t, idle.SetDeadline(time.Now().Add(testTimeout)))
+	require.NoError(t, idle.SetDeadline(time.Now().Add(testkit.Timeout)))
 	_, err = idle.Read(make([]byte, 1))
 	require.ErrorIs(t, err, syscall.ECONNRESET, "franz-go does not retry its first request after an EOF")
 	close(respond)

@@ -5,16 +5,15 @@ import (
 	"runtime"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // The test opens 10,000 idle connections, or as many as the file limit allows. Other clients must still be served.
 func TestTenThousandIdleConnectionsCostLittle(t *testing.T) {
-	if testing.Short() {
-		t.Skip("needs 20,000 file descriptors")
-	}
+	testkit.NotShort(t)
 	var files syscall.Rlimit
 	require.NoError(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files))
 	n := min(10000, (int(files.Cur)-1000)/2) // both ends of each connection are in this process
@@ -34,11 +33,11 @@ func TestTenThousandIdleConnectionsCostLittle(t *testing.T) {
 		}
 	}()
 	for range n {
-		conn, err := (&net.Dialer{Timeout: testTimeout}).DialContext(t.Context(), "tcp", s.front)
+		conn, err := (&net.Dialer{Timeout: testkit.Timeout}).DialContext(t.Context(), "tcp", s.front)
 		require.NoError(t, err)
 		conns = append(conns, conn)
 	}
-	require.Eventually(t, func() bool { return openNow(s) >= float64(n) }, testTimeout, 10*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return openNow(s) >= float64(n) })
 	each := (used() - before) / uint64(n)
 	t.Logf("%d idle connections, %d bytes each, including the client side", n, each)
 	require.Less(t, each, uint64(32<<10))

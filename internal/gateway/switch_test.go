@@ -26,6 +26,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // switchFixture is a gateway between two clusters with the topic t. The test acts as the leader, and nothing is mirrored.
@@ -48,9 +50,7 @@ func newSwitch(t *testing.T, opts ...kfake.Opt) *switchFixture {
 	for i := range s.clusters {
 		s.clusters[i] = fake(t, append(opts, kfake.NumBrokers(1), kfake.SeedTopics(1, "t"), kfake.ClusterID(strconv.Itoa(i)),
 			kfake.BrokerConfigs(map[string]string{"group.consumer.heartbeat.interval.ms": "100"}))...)
-		cl, err := kgo.NewClient(kgo.SeedBrokers(s.clusters[i].ListenAddrs()...))
-		require.NoError(t, err)
-		t.Cleanup(cl.Close)
+		cl := kfaketest.NewClient(t, s.clusters[i])
 		s.direct[i] = cl
 	}
 	s.directive.Store(&clientswitch.Directive{Route: "r", Active: clientswitch.Cluster{Name: "a", ID: "0"}, Standby: clientswitch.Cluster{Name: "b", ID: "1"}})
@@ -80,18 +80,13 @@ func (s *switchFixture) report(ctx context.Context, _ string, r *clientswitch.Re
 	return nil, errors.New("unavailable")
 }
 
-func (s *switchFixture) until(condition func() bool) {
-	s.t.Helper()
-	require.Eventually(s.t, condition, testTimeout, time.Millisecond)
-}
-
 // change changes the directive, and waits until the gateway has applied it.
 func (s *switchFixture) change(change func(*clientswitch.Directive)) {
 	d := *s.directive.Load()
 	d.Revision++
 	change(&d)
 	s.directive.Store(&d)
-	s.until(func() bool { r := s.latest.Load(); return r.Applied != nil && *r.Applied == d.Version })
+	testkit.AwaitTrue(s.t, func() bool { r := s.latest.Load(); return r.Applied != nil && *r.Applied == d.Version })
 }
 
 func (s *switchFixture) hold(phase clientswitch.Phase, finishing ...clientswitch.Producer) {
@@ -130,7 +125,7 @@ func (s *switchFixture) write(cluster, n int) {
 // poll returns the next n records.
 func (s *switchFixture) poll(cl *kgo.Client, n int) (records []*kgo.Record) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(s.t.Context(), testkit.Timeout)
 	defer cancel()
 	for len(records) < n {
 		records = append(records, cl.PollRecords(ctx, n-len(records)).Records()...)
@@ -149,7 +144,7 @@ func produceOf(version int16, producer int64, sequence int32) *kmsg.ProduceReque
 func begin[R kmsg.Response](t *testing.T, conn net.Conn, req kmsg.Request) func() R {
 	t.Helper()
 	a, frame := ownRequest(req, 9)
-	require.NoError(t, conn.SetDeadline(time.Now().Add(testTimeout)))
+	require.NoError(t, conn.SetDeadline(time.Now().Add(testkit.Timeout)))
 	_, err := conn.Write(frame)
 	require.NoError(t, err)
 	return func() (resp R) {
@@ -309,7 +304,7 @@ func TestMembersCommitBeforeTheyAreReleased(t *testing.T) {
 				s.change(func(d *clientswitch.Directive) {
 					d.Hold = &clientswitch.Hold{Plan: strconv.Itoa(int(offset)), Phase: clientswitch.HoldGroups}
 				})
-				s.until(func() bool { m := s.latest.Load().Members; return len(m) == 1 && m[0].Released })
+				testkit.AwaitTrue(t, func() bool { m := s.latest.Load().Members; return len(m) == 1 && m[0].Released })
 				committed, err := kadm.NewClient(s.direct[0]).FetchOffsets(t.Context(), "g")
 				require.NoError(t, err)
 				require.Equal(t, offset+1, committed["t"][0].At)
@@ -319,7 +314,7 @@ func TestMembersCommitBeforeTheyAreReleased(t *testing.T) {
 			s.switchOver()
 			s.write(1, 1)
 			require.Equal(t, int64(2), s.poll(cl, 1)[0].Offset)
-			s.until(func() bool {
+			testkit.AwaitTrue(t, func() bool {
 				groups, err := kadm.NewClient(s.direct[0]).ListGroups(t.Context())
 				return err == nil && groups["g"].State == "Empty"
 			})
@@ -351,12 +346,12 @@ func TestOpenTransactionFinishesAndTheNextOneWaits(t *testing.T) {
 	open := s.latest.Load().Transactions
 	require.Len(t, open, 1)
 	commit := begin[*kmsg.TxnOffsetCommitResponse](t, s.connect(t), &kmsg.TxnOffsetCommitRequest{TransactionalID: "tx", ProducerID: id.ProducerID, Group: "g"})
-	s.until(s.holdsRequest)
+	testkit.AwaitTrue(t, s.holdsRequest)
 	s.hold(clientswitch.HoldTransactions, open[0].Producer)
 	require.NotNil(t, commit())
 	require.Zero(t, begin[*kmsg.EndTxnResponse](t, conn, &kmsg.EndTxnRequest{TransactionalID: "tx", ProducerID: id.ProducerID, Commit: true})().ErrorCode)
 	next := begin[*kmsg.AddOffsetsToTxnResponse](t, conn, add)
-	s.until(func() bool { return s.holdsRequest() && len(s.latest.Load().Transactions) == 0 })
+	testkit.AwaitTrue(t, func() bool { return s.holdsRequest() && len(s.latest.Load().Transactions) == 0 })
 
 	s.switchOver()
 	require.Nil(t, next())
@@ -381,17 +376,17 @@ func TestHoldIsConfirmedOnlyWithoutWritesInFlight(t *testing.T) {
 		<-received
 		s.hold(clientswitch.HoldAll)
 		second := s.send(s.connect(t), 2, 0)
-		s.until(s.holdsRequest)
+		testkit.AwaitTrue(t, s.holdsRequest)
 		require.False(t, s.confirmed())
 		if forced {
 			s.change(func(d *clientswitch.Directive) {
 				d.Hold = &clientswitch.Hold{Plan: "p", Phase: clientswitch.HoldAll, Forced: true}
 			})
-			s.until(s.confirmed)
+			testkit.AwaitTrue(t, s.confirmed)
 		}
 		close(respond)
 		require.Equal(t, forced, first() == nil)
-		s.until(s.confirmed)
+		testkit.AwaitTrue(t, s.confirmed)
 		require.LessOrEqual(t, s.end(0), 1)
 		s.resume()
 		require.Equal(t, []int16{0}, second())
@@ -403,7 +398,7 @@ func TestOnlyAnEarlyPhaseIsAbandoned(t *testing.T) {
 	s := newSwitch(t).start(nil, func(f *Follow) { f.AbandonTimeout = 200 * time.Millisecond })
 	s.hold(clientswitch.HoldGroups)
 	s.down.Store(true)
-	s.until(func() bool { return s.latest.Load().Abandoned })
+	testkit.AwaitTrue(t, func() bool { return s.latest.Load().Abandoned })
 	s.down.Store(false)
 	s.hold(clientswitch.HoldAll)
 	require.Equal(t, []int16{0}, s.send(s.connect(t), 1, 0)())
@@ -414,7 +409,7 @@ func TestOnlyAnEarlyPhaseIsAbandoned(t *testing.T) {
 	})
 	s.down.Store(true)
 	before := s.latest.Load().Number
-	s.until(func() bool { return s.latest.Load().Number > before+4 })
+	testkit.AwaitTrue(t, func() bool { return s.latest.Load().Number > before+4 })
 	require.True(t, s.confirmed())
 }
 
@@ -438,16 +433,16 @@ func TestStartWithoutTheAPI(t *testing.T) {
 	// A leader that has lost its state must not move the clients back.
 	current, before := s.directive.Swap(initial), s.latest.Load().Number
 	s.down.Store(false)
-	s.until(func() bool { return s.latest.Load().Number > before+2 })
+	testkit.AwaitTrue(t, func() bool { return s.latest.Load().Number > before+2 })
 	require.Equal(t, []int16{0}, s.send(s.connect(t), 1, 1)())
 	s.directive.Store(current)
 
 	s.hold(clientswitch.HoldAll)
 	for _, with := range []kv.Store{state, nil} {
 		restart(with)
-		s.until(func() bool { return s.latest.Load().Number > 1 })
+		testkit.AwaitTrue(t, func() bool { return s.latest.Load().Number > 1 })
 		s.send(s.connect(t), 1, 2)
-		s.until(s.holdsRequest)
+		testkit.AwaitTrue(t, s.holdsRequest)
 		require.Equal(t, with != nil, s.Ready())
 	}
 	require.NoError(t, s.finish())
@@ -470,7 +465,7 @@ func TestSurveyListsOnlyAuthenticatedClients(t *testing.T) {
 		s.send(s.connect(t), 7, 0)()
 		s.clusters[1].Close()
 		s.change(func(d *clientswitch.Directive) { d.SurveyID = "now" })
-		s.until(func() bool { return s.survey.Load() != nil && s.survey.Load().ID == "now" })
+		testkit.AwaitTrue(t, func() bool { return s.survey.Load() != nil && s.survey.Load().ID == "now" })
 		survey := s.survey.Load()
 		require.NotEmpty(t, survey.Standby.Error)
 		require.Empty(t, survey.Active.Error)
@@ -491,11 +486,11 @@ func TestHeldRequestsStayWithinTheBudget(t *testing.T) {
 	req := produceOf(8, 1, 0)
 	req.TransactionID = new("tx")
 	held := begin[*kmsg.ProduceResponse](t, s.connect(t), req)
-	s.until(s.holdsRequest)
+	testkit.AwaitTrue(t, s.holdsRequest)
 	require.Nil(t, begin[*kmsg.ProduceResponse](t, s.connect(t), req)())
 	s.switchOver()
 	require.Nil(t, held())
-	s.until(func() bool { return s.follower.small.TryAcquire(100 << 10) })
+	testkit.AwaitTrue(t, func() bool { return s.follower.small.TryAcquire(100 << 10) })
 }
 
 func TestBatchDoesNotOvertakeALostBatchAfterAFailover(t *testing.T) {
@@ -525,7 +520,7 @@ func TestIncompleteLargeRequestsDoNotDelayOtherClients(t *testing.T) {
 		_, err := s.connect(t).Write(frame)
 		require.NoError(t, err)
 	}
-	s.until(func() bool { return !s.follower.large.TryAcquire(0) }) // a request waits for the budget
+	testkit.AwaitTrue(t, func() bool { return !s.follower.large.TryAcquire(0) }) // a request waits for the budget
 	require.NotNil(t, begin[*kmsg.MetadataResponse](t, s.connect(t), listBrokers())())
 }
 
@@ -539,7 +534,7 @@ func TestStateOfAnotherGatewayIsNotUsed(t *testing.T) {
 	require.NoError(t, s.finish())
 	s.down.Store(true)
 	s.start(state, func(f *Follow) { f.ID = "copy" })
-	s.until(func() bool { return s.latest.Load().Number > 1 })
+	testkit.AwaitTrue(t, func() bool { return s.latest.Load().Number > 1 })
 	require.False(t, s.Ready())
 	require.Equal(t, "copy", s.latest.Load().ID)
 }

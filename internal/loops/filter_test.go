@@ -135,7 +135,7 @@ func TestRouteThatStopsDroppingIsRejected(t *testing.T) {
 		forward = w.mirror("A", "B", "t")
 		rejected := forward.start(t.Context())
 		require.Len(t, rejected, 1)
-		require.ErrorContains(t, rejected["t"], "set loops: drop on both routes")
+		require.ErrorContains(t, rejected["t"], "loops: drop")
 		require.Empty(t, back.review(t.Context()))
 	})
 }

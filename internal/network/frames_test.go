@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // framed returns a connection pair: a raw client side, and a server side wrapped in Frames.
@@ -28,14 +30,14 @@ func frame(body []byte) []byte {
 
 func send(t *testing.T, c net.Conn, b []byte) {
 	t.Helper()
-	require.NoError(t, c.SetDeadline(time.Now().Add(limit)))
+	require.NoError(t, c.SetDeadline(time.Now().Add(testkit.Timeout)))
 	_, err := c.Write(b)
 	require.NoError(t, err)
 }
 
 func TestFramesAreStreamed(t *testing.T) {
 	t.Parallel()
-	limits := Limits{Frame: 1 << 20, ReadTimeout: limit, WriteTimeout: limit}
+	limits := Limits{Frame: 1 << 20, ReadTimeout: testkit.Timeout, WriteTimeout: testkit.Timeout}
 	from, in := framed(t, limits)
 	to, out := framed(t, limits)
 	for _, size := range []int{4, 5, StreamBuffer - 4, StreamBuffer, StreamBuffer + 1, 1 << 20} {
@@ -43,7 +45,7 @@ func TestFramesAreStreamed(t *testing.T) {
 		done := make(chan error, 1)
 		go func() {
 			var head [8]byte
-			left, err := in.Await(head[:], limit)
+			left, err := in.Await(head[:], testkit.Timeout)
 			if err == nil {
 				err = new(in.Stream(out, head[:], left)).Finish()
 			}
@@ -51,7 +53,7 @@ func TestFramesAreStreamed(t *testing.T) {
 		}()
 		go func() { _, _ = from.Write(want) }() // the test checks the received bytes instead
 		got := make([]byte, len(want))
-		require.NoError(t, to.SetDeadline(time.Now().Add(limit)))
+		require.NoError(t, to.SetDeadline(time.Now().Add(testkit.Timeout)))
 		_, err := io.ReadFull(to, got)
 		require.NoError(t, err)
 		require.Equal(t, want, got)
@@ -59,13 +61,13 @@ func TestFramesAreStreamed(t *testing.T) {
 	}
 	send(t, from, frame(bytes.Repeat([]byte{1}, 3*StreamBuffer)))
 	var head [8]byte
-	left, err := in.Await(head[:], limit)
+	left, err := in.Await(head[:], testkit.Timeout)
 	require.NoError(t, err)
 	whole, err := in.ReadFrame(head[:], left)
 	require.NoError(t, err)
 	require.Equal(t, frame(bytes.Repeat([]byte{1}, 3*StreamBuffer)), whole)
 	require.NoError(t, from.Close())
-	_, err = in.Await(head[:], limit)
+	_, err = in.Await(head[:], testkit.Timeout)
 	require.ErrorIs(t, err, io.EOF)
 }
 
@@ -77,10 +79,10 @@ func TestInvalidFrameSizeIsRejected(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			client, f := framed(t, Limits{Frame: 1024, ReadTimeout: limit, WriteTimeout: limit})
+			client, f := framed(t, Limits{Frame: 1024, ReadTimeout: testkit.Timeout, WriteTimeout: testkit.Timeout})
 			send(t, client, sent)
 			var head [8]byte
-			_, err := f.Await(head[:], limit)
+			_, err := f.Await(head[:], testkit.Timeout)
 			var rejected *FrameError
 			require.ErrorAs(t, err, &rejected)
 			require.Equal(t, 1024, rejected.Max)
@@ -96,39 +98,39 @@ func TestStalledFrameTimesOut(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			client, f := framed(t, Limits{Frame: 1024, ReadTimeout: 50 * time.Millisecond, WriteTimeout: limit})
+			client, f := framed(t, Limits{Frame: 1024, ReadTimeout: 50 * time.Millisecond, WriteTimeout: testkit.Timeout})
 			send(t, client, prefix)
 			var head [8]byte
-			left, err := f.Await(head[:], limit)
+			left, err := f.Await(head[:], time.Hour)
 			if err == nil {
 				_, err = f.ReadFrame(head[:], left)
 			}
 			require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 		})
 	}
-	client, f := framed(t, Limits{Frame: 1024, ReadTimeout: limit, WriteTimeout: limit})
+	client, f := framed(t, Limits{Frame: 1024, ReadTimeout: testkit.Timeout, WriteTimeout: testkit.Timeout})
 	send(t, client, []byte{0, 0, 1, 0, 9})
 	require.NoError(t, client.Close())
 	var head [8]byte
-	_, err := f.Await(head[:], limit)
+	_, err := f.Await(head[:], testkit.Timeout)
 	require.ErrorIs(t, err, io.ErrUnexpectedEOF)
 }
 
 func TestAwaitCanBeRetriedAfterTimeout(t *testing.T) {
 	t.Parallel()
-	client, f := framed(t, Limits{Frame: 1024, ReadTimeout: limit, WriteTimeout: limit})
+	client, f := framed(t, Limits{Frame: 1024, ReadTimeout: testkit.Timeout, WriteTimeout: testkit.Timeout})
 	var head [8]byte
 	_, err := f.Await(head[:], time.Millisecond)
 	require.ErrorIs(t, err, ErrNoFrame)
 	send(t, client, frame([]byte("late")))
-	left, err := f.Await(head[:], limit)
+	left, err := f.Await(head[:], testkit.Timeout)
 	require.NoError(t, err)
 	require.Zero(t, left)
 }
 
 func TestWriteTimesOutIfPeerDoesNotRead(t *testing.T) {
 	t.Parallel()
-	_, f := framed(t, Limits{Frame: 1024, ReadTimeout: limit, WriteTimeout: 50 * time.Millisecond})
+	_, f := framed(t, Limits{Frame: 1024, ReadTimeout: testkit.Timeout, WriteTimeout: 50 * time.Millisecond})
 	var err error
 	for range 10000 { // more than the socket buffers hold
 		if _, err = f.Write(make([]byte, StreamBuffer)); err != nil {
@@ -140,10 +142,10 @@ func TestWriteTimesOutIfPeerDoesNotRead(t *testing.T) {
 
 // The client declares a 2 GiB frame but sends only 1,000 bytes. The server must not allocate the declared size.
 func TestDeclaredFrameSizeIsNotPreallocated(t *testing.T) {
-	client, f := framed(t, Limits{Frame: 1<<31 - 1, ReadTimeout: 50 * time.Millisecond, WriteTimeout: limit})
+	client, f := framed(t, Limits{Frame: 1<<31 - 1, ReadTimeout: 50 * time.Millisecond, WriteTimeout: testkit.Timeout})
 	send(t, client, append([]byte{0x7f, 0xff, 0xff, 0xff}, make([]byte, 1000)...))
 	var head [8]byte
-	left, err := f.Await(head[:], limit)
+	left, err := f.Await(head[:], testkit.Timeout)
 	require.NoError(t, err)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -155,10 +157,10 @@ func TestDeclaredFrameSizeIsNotPreallocated(t *testing.T) {
 
 func TestPartialFrameIsReadAfterStop(t *testing.T) {
 	t.Parallel()
-	client, f := framed(t, Limits{Frame: 1024, ReadTimeout: limit, WriteTimeout: limit})
+	client, f := framed(t, Limits{Frame: 1024, ReadTimeout: testkit.Timeout, WriteTimeout: testkit.Timeout})
 	send(t, client, frame(make([]byte, 100))[:50])
 	var head [8]byte
-	left, err := f.Await(head[:], limit)
+	left, err := f.Await(head[:], testkit.Timeout)
 	require.NoError(t, err)
 	got := make(chan error, 1)
 	go func() {
@@ -168,13 +170,13 @@ func TestPartialFrameIsReadAfterStop(t *testing.T) {
 	f.Stop()
 	send(t, client, make([]byte, 54))
 	require.NoError(t, <-got)
-	_, err = f.Await(head[:], limit)
+	_, err = f.Await(head[:], testkit.Timeout)
 	require.ErrorIs(t, err, ErrStopped)
 }
 
 func TestStopInterruptsAwait(t *testing.T) {
 	t.Parallel()
-	_, f := framed(t, Limits{Frame: 1024, ReadTimeout: limit, WriteTimeout: limit})
+	_, f := framed(t, Limits{Frame: 1024, ReadTimeout: testkit.Timeout, WriteTimeout: testkit.Timeout})
 	got := make(chan error, 1)
 	go func() {
 		var head [8]byte
@@ -199,20 +201,20 @@ func (p eagerEOFConn) Read(b []byte) (int, error) { return p.last.Read(b) }
 // acks=0 producer, and the last response of a broker.
 func TestLastFrameBeforeEOFIsForwarded(t *testing.T) {
 	t.Parallel()
-	limits := Limits{Frame: 1 << 20, ReadTimeout: limit, WriteTimeout: limit}
+	limits := Limits{Frame: 1 << 20, ReadTimeout: testkit.Timeout, WriteTimeout: testkit.Timeout}
 	to, out := framed(t, limits)
 	from, _ := framed(t, limits)
 	want := frame(bytes.Repeat([]byte{7}, 100))
 	pass := func(b []byte) error {
 		in := NewFrames(eagerEOFConn{from, iotest.DataErrReader(bytes.NewReader(b))}, limits)
 		var head [8]byte
-		left, err := in.Await(head[:], limit)
+		left, err := in.Await(head[:], testkit.Timeout)
 		require.NoError(t, err)
 		return new(in.Stream(out, head[:], left)).Finish()
 	}
 	require.NoError(t, pass(want))
 	got := make([]byte, len(want))
-	require.NoError(t, to.SetDeadline(time.Now().Add(limit)))
+	require.NoError(t, to.SetDeadline(time.Now().Add(testkit.Timeout)))
 	_, err := io.ReadFull(to, got)
 	require.NoError(t, err)
 	require.Equal(t, want, got)

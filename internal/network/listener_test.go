@@ -12,10 +12,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
-)
 
-// limit is the timeout for each wait in these tests.
-const limit = 20 * time.Second
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
 
 // testListener listens on a free port and passes the accepted connections to the test.
 type testListener struct {
@@ -57,7 +56,7 @@ func open(t *testing.T, q Quotas) *testListener {
 // dial connects from the given local address.
 func (d *testListener) dial(from string) net.Conn {
 	d.t.Helper()
-	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Timeout: limit}
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Timeout: testkit.Timeout}
 	c, err := dialer.DialContext(d.t.Context(), "tcp", d.Addr().String())
 	require.NoError(d.t, err)
 	d.t.Cleanup(func() { _ = c.Close() })
@@ -68,11 +67,7 @@ func (d *testListener) dial(from string) net.Conn {
 func (d *testListener) connect(from string) (client, server net.Conn) {
 	d.t.Helper()
 	client = d.dial(from)
-	select {
-	case server = <-d.accepted:
-	case <-time.After(limit):
-		require.Fail(d.t, "the connection was not accepted")
-	}
+	server = testkit.Receive(d.t, d.accepted, "the connection was not accepted")
 	d.t.Cleanup(func() { _ = server.Close() })
 	return client, server
 }
@@ -80,7 +75,7 @@ func (d *testListener) connect(from string) (client, server net.Conn) {
 // requireClosed waits until the other side has closed a connection.
 func requireClosed(t *testing.T, c net.Conn) {
 	t.Helper()
-	require.NoError(t, c.SetReadDeadline(time.Now().Add(limit)))
+	require.NoError(t, c.SetReadDeadline(time.Now().Add(testkit.Timeout)))
 	_, err := c.Read(make([]byte, 1))
 	require.Error(t, err)
 	var late net.Error
@@ -92,7 +87,7 @@ func requireOpen(t *testing.T, client, server net.Conn) {
 	t.Helper()
 	_, err := client.Write([]byte{1})
 	require.NoError(t, err)
-	require.NoError(t, server.SetReadDeadline(time.Now().Add(limit)))
+	require.NoError(t, server.SetReadDeadline(time.Now().Add(testkit.Timeout)))
 	_, err = io.ReadFull(server, make([]byte, 1))
 	require.NoError(t, err)
 }

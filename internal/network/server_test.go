@@ -10,6 +10,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // serve runs Serve on a free port. The returned function stops Serve and returns its error.
@@ -30,7 +32,7 @@ func serve(t *testing.T, q Quotas, drain time.Duration, handle Handle) (l *Liste
 
 func dialed(t *testing.T, l net.Listener) net.Conn {
 	t.Helper()
-	c, err := (&net.Dialer{Timeout: limit}).DialContext(t.Context(), "tcp", l.Addr().String())
+	c, err := (&net.Dialer{Timeout: testkit.Timeout}).DialContext(t.Context(), "tcp", l.Addr().String())
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	return c
@@ -39,7 +41,7 @@ func dialed(t *testing.T, l net.Listener) net.Conn {
 func TestShutdownDrainsHandlers(t *testing.T) {
 	t.Parallel()
 	started, stopped := make(chan struct{}), make(chan struct{})
-	l, end := serve(t, Quotas{PerAddress: 10, Total: 10}, limit, func(ctx, stop context.Context, c net.Conn) {
+	l, end := serve(t, Quotas{PerAddress: 10, Total: 10}, testkit.Timeout, func(ctx, stop context.Context, c net.Conn) {
 		close(started)
 		<-stop.Done()
 		close(stopped)
@@ -51,7 +53,7 @@ func TestShutdownDrainsHandlers(t *testing.T) {
 	<-started
 	require.NoError(t, end())
 	<-stopped
-	require.NoError(t, c.SetReadDeadline(time.Now().Add(limit)))
+	require.NoError(t, c.SetReadDeadline(time.Now().Add(testkit.Timeout)))
 	n, err := c.Read(make([]byte, 1))
 	require.NoError(t, err)
 	require.Equal(t, 1, n)

@@ -1,6 +1,7 @@
 package purgatory
 
 import (
+	"context"
 	"math/rand/v2"
 	"runtime"
 	"sync"
@@ -194,26 +195,18 @@ func TestEachOperationEndsExactlyOnce(t *testing.T) {
 			}
 		})
 	}
-	stop := make(chan struct{})
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
 	cancellers.Go(func() { // cancels the operations that have a timeout; no other operation watches this key
-		for {
-			select {
-			case <-stop:
-				return
-			default:
-				p.Cancel(keys + 1)
-				runtime.Gosched()
-			}
+		for ctx.Err() == nil {
+			p.Cancel(keys + 1)
+			runtime.Gosched()
 		}
 	})
 	wg.Wait()
-	deadline := time.Now().Add(20 * time.Second)
-	for p.Pending() > 0 && time.Now().Before(deadline) {
-		<-time.After(time.Millisecond)
-	}
-	close(stop)
+	testkit.AwaitTrue(t, func() bool { return p.Pending() == 0 }, "lost signal: a ready operation is still waiting")
+	stop()
 	cancellers.Wait()
-	require.Zero(t, p.Pending(), "lost signal: a ready operation is still waiting")
 	p.Close()
 	counts := map[Outcome]int{}
 	for a := range probes {

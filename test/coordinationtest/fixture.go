@@ -6,7 +6,6 @@ import (
 	"maps"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -14,9 +13,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
-
-const timeout, poll = 30 * time.Second, 2 * time.Millisecond
 
 // Backend connects controllers and workers to one route.
 type Backend interface {
@@ -39,16 +37,6 @@ func background(t *testing.T, run func(context.Context) error) (stop func()) {
 	})
 	t.Cleanup(stop)
 	return stop
-}
-
-func receive[T any](t *testing.T, from <-chan T) (value T) {
-	t.Helper()
-	select {
-	case value = <-from:
-	case <-time.After(timeout):
-		require.FailNow(t, "timeout")
-	}
-	return value
 }
 
 // candidate is a controller that takes part in leader election. Its field Cluster is set once it has been elected.
@@ -76,7 +64,7 @@ func campaign(t *testing.T, b Backend, id string) *candidate {
 func lead(t *testing.T, b Backend) *candidate {
 	t.Helper()
 	c := campaign(t, b, "c1")
-	c.Cluster = receive(t, c.elected)
+	c.Cluster = testkit.Receive(t, c.elected)
 	return c
 }
 
@@ -85,7 +73,7 @@ func lead(t *testing.T, b Backend) *candidate {
 func (c *candidate) await(t *testing.T, condition func(s *coordination.State) bool) {
 	t.Helper()
 	for changed := c.Changed(); !condition(c.State()); changed = c.Changed() {
-		receive(t, changed)
+		testkit.Receive(t, changed)
 	}
 }
 
@@ -133,7 +121,7 @@ func join(t *testing.T, b Backend, id string, before func(context.Context, *work
 		states: map[route.Partition]string{},
 	}
 	w.stop = background(t, func(ctx context.Context) error { return w.member.Run(ctx, w) })
-	require.Eventually(t, func() bool { return w.member.Status().Session != "" }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { return w.member.Status().Session != "" })
 	return w
 }
 
@@ -206,7 +194,7 @@ func awaitPending(t *testing.T, commands coordination.Commands, description stri
 		if len(pending) == 1 && pending[0].String() == description {
 			return pending[0]
 		}
-		receive(t, commands.Changed())
+		testkit.Receive(t, commands.Changed())
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/ownership"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // Run tests a backend. For each test, the function create makes empty storage and returns a function that opens the
@@ -40,16 +41,16 @@ func election(t *testing.T, b Backend) {
 	t.Helper()
 	first, second := lead(t, b), campaign(t, b, "c2")
 	awaitLeader := func(id string) {
-		require.Eventually(t, func() bool {
+		testkit.AwaitTrue(t, func() bool {
 			leader, err := second.coordinator.Leader(t.Context())
 			return err == nil && leader.ID == id && leader.Address == "http://"+id
-		}, timeout, poll)
+		})
 	}
 	awaitLeader("c1")
 	require.NoError(t, first.Create(t.Context(), newTopic("orders", 1)))
 	require.Empty(t, second.elected, "two leaders")
 	first.stop()
-	second.Cluster = receive(t, second.elected)
+	second.Cluster = testkit.Receive(t, second.elected)
 	awaitLeader("c2")
 	require.Equal(t, "w1", second.State().Topics["orders"].Owner(0))
 	require.ErrorIs(t, first.Create(t.Context(), newTopic("late", 1)), control.ErrNotLeader)
@@ -62,7 +63,7 @@ func topics(t *testing.T, b Backend) {
 	c, ctx := lead(t, b), t.Context()
 	empty, changed := c.State(), c.Changed()
 	require.NoError(t, c.Create(ctx, newTopic("orders", 2), newTopic("clicks", 1)))
-	receive(t, changed)
+	testkit.Receive(t, changed)
 	require.Empty(t, empty.Topics, "a snapshot was changed")
 	require.Equal(t, []string{"clicks", "orders"}, c.State().TopicNames())
 	require.ErrorIs(t, c.Create(ctx, newTopic("orders", 2)), control.ErrExists)
@@ -103,15 +104,15 @@ func membership(t *testing.T, b Backend) {
 	w1, w2 := join(t, b, "w1", nil), join(t, b, "w2", nil)
 	require.NotEqual(t, w1.member.Status().Session, w2.member.Status().Session)
 	awaitEndpoints := func(n int) (endpoints map[string]coordination.Endpoint) {
-		require.Eventually(t, func() bool {
+		testkit.AwaitTrue(t, func() bool {
 			endpoints, _ = c.coordinator.Workers(t.Context())
 			return len(endpoints) == n
-		}, timeout, poll)
+		})
 		return endpoints
 	}
 	require.Equal(t, coordination.Endpoint{Address: "http://w1", Session: w1.member.Status().Session}, awaitEndpoints(2)["w1"])
 	require.NoError(t, c.Create(t.Context(), newTopic("orders", 3)))
-	require.Eventually(t, func() bool { return w1.count(coordination.Online) == 3 }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { return w1.count(coordination.Online) == 3 })
 
 	w1.stop()
 	require.Zero(t, w1.count(coordination.Online), "the worker left without draining")
@@ -124,7 +125,7 @@ func membership(t *testing.T, b Backend) {
 	})
 
 	w1 = join(t, b, "w1", nil)
-	require.Eventually(t, func() bool { return w1.count(coordination.Online) == 3 }, timeout, poll, "the assignment was lost")
+	testkit.AwaitTrue(t, func() bool { return w1.count(coordination.Online) == 3 }, "the assignment was lost")
 }
 
 func transitions(t *testing.T, b Backend) {
@@ -143,7 +144,7 @@ func transitions(t *testing.T, b Backend) {
 		return nil
 	})
 	require.NoError(t, c.Create(t.Context(), newTopic("orders", partitions)))
-	require.Eventually(t, func() bool { return w.count(coordination.Online) == partitions }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { return w.count(coordination.Online) == partitions })
 	c.awaitView(t, "orders", "w1", coordination.Online)
 	for _, state := range []string{coordination.Offline, coordination.Online} {
 		c.assign(t, "w1", state)
@@ -173,7 +174,7 @@ func handover(t *testing.T, b Backend) {
 	c.assign(t, "w2", coordination.Online)
 	c.awaitView(t, "orders", "w2", coordination.Online)
 	require.False(t, overlapped.Load())
-	require.Eventually(t, func() bool { return old.count(coordination.Dropped) == 1 }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { return old.count(coordination.Dropped) == 1 })
 }
 
 func failedTransition(t *testing.T, b Backend) {
@@ -211,14 +212,14 @@ func settings(t *testing.T, b Backend) {
 	require.True(t, startedPaused.Load(), "the partition started before the worker had the settings")
 	require.NoError(t, c.Configure(ctx, "orders", func(s *control.Topic) { s.Paused = !s.Paused }))
 	require.Empty(t, c.State().Settings)
-	require.Eventually(t, func() bool { return !w.paused("orders") }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { return !w.paused("orders") })
 }
 
 func commands(t *testing.T, b Backend) {
 	t.Helper()
 	c, ctx := lead(t, b), t.Context()
 	require.NoError(t, c.Command(ctx, orders(1), control.Command{})) // before any worker has joined
-	queue := receive(t, join(t, b, "w1", nil).commands)
+	queue := testkit.Receive(t, join(t, b, "w1", nil).commands)
 	retry := awaitPending(t, queue, "retry")
 	require.Equal(t, orders(1), retry.Partition)
 
@@ -247,7 +248,7 @@ func commands(t *testing.T, b Backend) {
 func rejection(t *testing.T, b Backend) {
 	t.Helper()
 	c, ctx, command := lead(t, b), t.Context(), resetTo(t, "5")
-	queue := receive(t, join(t, b, "w1", nil).commands)
+	queue := testkit.Receive(t, join(t, b, "w1", nil).commands)
 	for _, reason := range []string{"out of range", ""} { // after a rejected command is sent again, the old rejection must not be reported
 		require.NoError(t, c.Command(ctx, orders(0), command))
 		short, cancel := context.WithTimeout(ctx, 20*time.Millisecond)
@@ -261,7 +262,7 @@ func rejection(t *testing.T, b Backend) {
 			return err
 		})
 		require.NoError(t, queue.Complete(ctx, awaitPending(t, queue, "reset to 5"), reason))
-		require.Equal(t, reason, receive(t, result))
+		require.Equal(t, reason, testkit.Receive(t, result))
 		stop()
 	}
 }
@@ -281,15 +282,15 @@ func drop(t *testing.T, b Backend) {
 	require.NoError(t, c.Drop(ctx, "orders"))
 	require.Equal(t, []string{"clicks"}, c.State().TopicNames())
 	require.Empty(t, c.State().Pins)
-	require.Eventually(t, func() bool { return w.count(coordination.Dropped) == 1 }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { return w.count(coordination.Dropped) == 1 })
 	require.True(t, c.State().Paused("orders"), "the topic's settings must remain after the topic is removed")
 	require.True(t, w.paused("orders"), "the removed topic must stay paused, or its partitions would resume before they stop")
 	require.True(t, w.paused("clicks"))
-	pending, err := receive(t, w.commands).Pending(ctx)
+	pending, err := testkit.Receive(t, w.commands).Pending(ctx)
 	require.NoError(t, err)
 	require.Empty(t, pending)
 	require.NoError(t, c.Create(ctx, newTopic("orders", 1)))
-	require.Eventually(t, func() bool { return w.count(coordination.Online) == 2 }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { return w.count(coordination.Online) == 2 })
 }
 
 func setRoute(t *testing.T, store coordination.RouteStore, to coordination.Route) {
@@ -369,16 +370,16 @@ func activity(t *testing.T, b Backend) {
 		return nil
 	})
 	await := func(topic string, assigned, running bool) {
-		require.Eventually(t, func() bool {
+		testkit.AwaitTrue(t, func() bool {
 			a, err := other.Inspect(t.Context(), RouteName)
 			return err == nil && !a.Stored && a.Assigned[topic] == assigned && a.Running[topic] == running
-		}, timeout, poll)
+		})
 	}
 	require.NoError(t, c.Create(t.Context(), newTopic("orders", 1), newTopic("clicks", 1)))
 	c.awaitView(t, "orders", "w1", coordination.Online)
 	await("orders", true, true)
 	require.NoError(t, c.Drop(t.Context(), "orders"))
-	receive(t, draining)
+	testkit.Receive(t, draining)
 	await("orders", false, true)
 	close(drained)
 	await("orders", false, false)
@@ -400,7 +401,7 @@ func restart(t *testing.T, open func() Backend) {
 	require.NoError(t, c.Configure(ctx, "orders", pause))
 	require.NoError(t, c.Exclude(ctx, true, "removed"))
 	require.NoError(t, c.Command(ctx, orders(1), resetTo(t, "5")))
-	queue := receive(t, w.commands)
+	queue := testkit.Receive(t, w.commands)
 	require.NoError(t, queue.SaveFrom(ctx, new(awaitPending(t, queue, "reset to 5")), from))
 	setRoute(t, w.member, someRoute())
 	c.stop()
@@ -423,6 +424,6 @@ func restart(t *testing.T, open func() Backend) {
 	require.False(t, s.Topics["orders"].Blacklisted(1))
 	require.True(t, s.Paused("orders"))
 	require.Equal(t, map[string]bool{"removed": true}, s.Excluded)
-	require.Equal(t, &from, awaitPending(t, receive(t, w.commands), "reset to 5").From)
+	require.Equal(t, &from, awaitPending(t, testkit.Receive(t, w.commands), "reset to 5").From)
 	require.Equal(t, someRoute(), getRoute(t, w.member))
 }

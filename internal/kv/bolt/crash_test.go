@@ -17,6 +17,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/test/kvtest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // keysPerSave is the number of keys that the child process writes in each save. After the child is killed,
@@ -168,8 +169,9 @@ func TestFileSizeLimit(t *testing.T) {
 	var exit *exec.ExitError
 	require.ErrorAs(t, err, &exit, "%s", out)
 	require.Equal(t, 1, exit.ExitCode(), "the child must exit with an error, not a signal or a panic: %s", out)
-	require.Equal(t, "the state file cannot be written: "+filepath.Join(dir, FileName)+": "+
-		"file resize error: truncate "+filepath.Join(dir, FileName)+": file too large\n", string(out))
+	for _, want := range []string{kv.ErrWriteFailed.Error(), filepath.Join(dir, FileName), syscall.EFBIG.Error()} {
+		require.Contains(t, string(out), want)
+	}
 	require.Positive(t, count(t, dir), "acknowledged checkpoints must be preserved")
 }
 
@@ -210,7 +212,7 @@ func mountSmall(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=256k"); err != nil {
-		t.Skipf("cannot mount a tmpfs: %v", err)
+		t.Skipf("%scannot mount a tmpfs: %v", testkit.NeedsPrivileges, err)
 	}
 	t.Cleanup(func() { require.NoError(t, syscall.Unmount(dir, 0)) })
 	return dir

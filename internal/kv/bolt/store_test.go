@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/test/kvtest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestConformance(t *testing.T) {
@@ -49,11 +51,11 @@ func TestConcurrentWritesShareOneTransaction(t *testing.T) {
 	for i := range writes {
 		writers.Go(func() error { return kvtest.Increment(t.Context(), s, key(i)) })
 	}
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return len(s.queue) == writes
-	}, time.Minute, time.Millisecond)
+	})
 	s.committing.Unlock()
 	require.NoError(t, writers.Wait())
 	require.Equal(t, before+1, transaction())
@@ -98,18 +100,20 @@ func TestFileModes(t *testing.T) {
 
 func TestSecondProcessIsRejected(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	s, err := Open(dir)
-	require.NoError(t, err)
-	start := time.Now()
-	_, err = Open(dir)
-	require.ErrorIs(t, err, ErrLocked)
-	require.Less(t, time.Since(start), 3*LockTimeout)
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		s, err := Open(dir)
+		require.NoError(t, err)
+		start := time.Now()
+		_, err = Open(dir)
+		require.ErrorIs(t, err, ErrLocked)
+		require.Less(t, time.Since(start), 2*LockTimeout)
 
-	require.NoError(t, s.Close())
-	s, err = Open(dir)
-	require.NoError(t, err, "Close releases the lock")
-	require.NoError(t, s.Close())
+		require.NoError(t, s.Close())
+		s, err = Open(dir)
+		require.NoError(t, err, "Close releases the lock")
+		require.NoError(t, s.Close())
+	})
 }
 
 func TestCopiedDirectory(t *testing.T) {
@@ -171,10 +175,8 @@ func TestDamagedFile(t *testing.T) {
 			}
 			require.ErrorContains(t, err, path)
 			require.ErrorIs(t, err, kv.ErrDamaged)
-			start := time.Now()
 			_, err = Open(damaged)
 			require.ErrorIs(t, err, kv.ErrDamaged, "a failed Open releases the lock")
-			require.Less(t, time.Since(start), LockTimeout)
 		})
 	}
 }

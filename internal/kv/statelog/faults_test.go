@@ -24,7 +24,9 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/kv/statelog"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
 	"github.com/causeway-mirror/causeway/test/kvtest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // embedded is a state topic on an embedded cluster.
@@ -34,18 +36,16 @@ type embedded struct {
 	cfg statelog.Config
 }
 
-func newEmbedded(t *testing.T, brokers int) *embedded {
+func newEmbedded(t testing.TB, brokers int) *embedded {
 	t.Helper()
-	c, err := kfake.NewCluster(kfake.NumBrokers(brokers))
-	require.NoError(t, err)
-	t.Cleanup(c.Close)
+	c := kfaketest.NewCluster(t, kfake.NumBrokers(brokers))
 	e := &embedded{Cluster: c, cfg: config(t, c.ListenAddrs())}
 	e.cfg.InspectInterval, e.cfg.CleanerInterval = 50*time.Millisecond, time.Millisecond
 	return e
 }
 
 // start opens the topic, and sets the key n to 1.
-func (e *embedded) start(t *testing.T) *statelog.Log {
+func (e *embedded) start(t testing.TB) *statelog.Log {
 	t.Helper()
 	l := open(t, e.cfg)
 	require.NoError(t, kvtest.Increment(t.Context(), l, "n"))
@@ -54,10 +54,7 @@ func (e *embedded) start(t *testing.T) *statelog.Log {
 
 func (e *embedded) client(t *testing.T, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(e.ListenAddrs()...), kgo.DefaultProduceTopic(e.cfg.Topic))...)
-	require.NoError(t, err)
-	t.Cleanup(client.Close)
-	return client
+	return kfaketest.NewClient(t, e.Cluster, append(opts, kgo.DefaultProduceTopic(e.cfg.Topic))...)
 }
 
 func (e *embedded) setConfig(t *testing.T, name, value string) {
@@ -74,9 +71,9 @@ func random(n int) []byte {
 
 func awaitCondition(t *testing.T, l *statelog.Log, code status.Code, want bool) {
 	t.Helper()
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		return synchronize(t, l) == nil && status.Has(l.Conditions("any"), code) == want
-	}, timeout, poll)
+	})
 }
 
 // allocated returns the bytes that the process allocates during a call. That is an upper bound for the growth of the heap.
@@ -120,6 +117,7 @@ func TestConformanceOnAnEmbeddedCluster(t *testing.T) {
 
 // The test is not parallel, because it measures the heap of the process.
 func TestReplayNeedsLittleMemory(t *testing.T) {
+	testkit.NotShort(t)
 	e := newEmbedded(t, 1)
 	require.NoError(t, e.start(t).Close())
 	const versions = 100_000
@@ -145,6 +143,7 @@ func TestReplayNeedsLittleMemory(t *testing.T) {
 
 // The test is not parallel, because it measures the allocations of the process.
 func TestBatchThatDecompressesToAHugeSizeIsIgnored(t *testing.T) {
+	testkit.NotShort(t)
 	e := newEmbedded(t, 1)
 	require.NoError(t, e.start(t).Close())
 	client := e.client(t, kgo.ProducerBatchCompression(kgo.ZstdCompression()), kgo.ProducerBatchMaxBytes(90<<20))
@@ -311,21 +310,23 @@ func TestThrottleTimeDoesNotCountTowardTheTimeout(t *testing.T) {
 	} {
 		t.Run(name.Name(), func(t *testing.T) {
 			t.Parallel()
-			e := newEmbedded(t, 1)
-			e.cfg.Timeout = 2 * time.Second
-			l := open(t, e.cfg)
-			require.Eventually(t, func() bool { return synchronize(t, l) == nil }, timeout, poll)
-			var throttled atomic.Bool
-			e.ControlKey(int16(name), func(req kmsg.Request) (kmsg.Response, error, bool) {
-				throttled.Store(true)
-				return respond(req), nil, true
+			kfaketest.Simulate(t, func(t *kfaketest.T) {
+				e := newEmbedded(t, 1)
+				e.cfg.Timeout = 2 * time.Second
+				l := open(t, e.cfg)
+				testkit.AwaitTrue(t, func() bool { return synchronize(t, l) == nil })
+				var throttled atomic.Bool
+				e.ControlKey(int16(name), func(req kmsg.Request) (kmsg.Response, error, bool) {
+					throttled.Store(true)
+					return respond(req), nil, true
+				})
+				for last := false; !last; {
+					last = throttled.Load()
+					require.NoError(t, kvtest.Increment(t.Context(), l, "n"))
+				}
+				require.NoError(t, l.Problem())
+				require.True(t, status.Has(l.Conditions("any"), status.Throttled))
 			})
-			for last := false; !last; {
-				last = throttled.Load()
-				require.NoError(t, kvtest.Increment(t.Context(), l, "n"))
-			}
-			require.NoError(t, l.Problem())
-			require.True(t, status.Has(l.Conditions("any"), status.Throttled))
 		})
 	}
 }
@@ -344,17 +345,19 @@ func TestReaderFollowsTheLeader(t *testing.T) {
 
 func TestReaderLeavesAFormerLeaderThatHangs(t *testing.T) {
 	t.Parallel()
-	e := newEmbedded(t, 2)
-	e.cfg.Timeout = 15 * time.Second // less than the timeout of a fetch
-	l, former := e.start(t), e.LeaderFor(e.cfg.Topic, 0)
-	var hangs atomic.Bool
-	e.ControlKey(int16(kmsg.Fetch), func(kmsg.Request) (kmsg.Response, error, bool) {
-		hangs.Store(true)
-		return nil, nil, true
+	kfaketest.Simulate(t, func(t *kfaketest.T) {
+		e := newEmbedded(t, 2)
+		e.cfg.Timeout = 15 * time.Second // less than the timeout of a fetch
+		l, former := e.start(t), e.LeaderFor(e.cfg.Topic, 0)
+		var hangs atomic.Bool
+		e.ControlKey(int16(kmsg.Fetch), func(kmsg.Request) (kmsg.Response, error, bool) {
+			hangs.Store(true)
+			return nil, nil, true
+		})
+		testkit.AwaitTrue(t, hangs.Load)
+		require.NoError(t, e.MoveTopicPartition(e.cfg.Topic, 0, 1-former))
+		require.Equal(t, "1", value(t, l, "n"))
 	})
-	require.Eventually(t, hangs.Load, timeout, poll)
-	require.NoError(t, e.MoveTopicPartition(e.cfg.Topic, 0, 1-former))
-	require.Equal(t, "1", value(t, l, "n"))
 }
 
 func TestAdviceDependsOnTheDamage(t *testing.T) {
@@ -388,7 +391,7 @@ func TestAdviceDependsOnTheDamage(t *testing.T) {
 			l := e.start(t)
 			require.NoError(t, c.damage(e))
 			awaitDamage(t, l)
-			require.Eventually(t, func() bool { return bytes.Contains(fmt.Append(nil, l.Problem()), []byte(c.advice)) }, timeout, poll)
+			testkit.AwaitTrue(t, func() bool { return bytes.Contains(fmt.Append(nil, l.Problem()), []byte(c.advice)) })
 			if c.advice == restart {
 				require.Equal(t, "1", value(t, open(t, e.cfg), "n"))
 			}

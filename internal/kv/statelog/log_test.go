@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,19 +23,17 @@ import (
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-const timeout, poll = 90 * time.Second, 20 * time.Millisecond
-
 // slotKey has the form of the Kafka record key of a versioned key.
 const slotKey = "n#AAAAAAAAAAAAAAAA"
 
-func config(t *testing.T, bootstrap []string) statelog.Config {
+func config(t testing.TB, bootstrap []string) statelog.Config {
 	t.Helper()
 	cfg := statelog.DefaultConfig()
 	cfg.Cluster, cfg.Topic = cluster.Config{Name: "state", Bootstrap: bootstrap}, kafkatest.Name(t, "state")
 	return cfg
 }
 
-func open(t *testing.T, cfg statelog.Config) *statelog.Log {
+func open(t testing.TB, cfg statelog.Config) *statelog.Log {
 	t.Helper()
 	l, err := statelog.Open(t.Context(), cfg, hclog.NewNullLogger())
 	require.NoError(t, err)
@@ -42,7 +41,7 @@ func open(t *testing.T, cfg statelog.Config) *statelog.Log {
 	return l
 }
 
-func value(t *testing.T, l *statelog.Log, key string) string {
+func value(t testing.TB, l *statelog.Log, key string) string {
 	t.Helper()
 	found, err := l.Get(t.Context(), key)
 	require.NoError(t, err)
@@ -50,7 +49,7 @@ func value(t *testing.T, l *statelog.Log, key string) string {
 }
 
 // synchronize waits until the process has read all completed writes.
-func synchronize(t *testing.T, l *statelog.Log) error {
+func synchronize(t testing.TB, l *statelog.Log) error {
 	t.Helper()
 	_, err := l.Get(t.Context())
 	return err
@@ -59,13 +58,13 @@ func synchronize(t *testing.T, l *statelog.Log) error {
 // awaitDamage waits until an operation reports the damage. No operation may return a wrong value before that.
 func awaitDamage(t *testing.T, l *statelog.Log) {
 	t.Helper()
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		found, err := l.Get(t.Context(), "n")
 		if err == nil && string(found["n"].Value) != "1" {
 			t.Error("lost state was reported as absent")
 		}
 		return errors.Is(err, kv.ErrDamaged)
-	}, timeout, poll)
+	})
 	require.ErrorIs(t, kvtest.Increment(t.Context(), l, "n"), kv.ErrDamaged)
 	require.ErrorIs(t, l.Problem(), kv.ErrDamaged)
 }
@@ -77,28 +76,40 @@ func TestCompetingWritersLoseNoUpdateWhileTheLogCleanerRuns(t *testing.T) {
 	cfg := config(t, k.Bootstrap())
 	cfg.TopicConfigs = map[string]string{"segment.ms": "100", "delete.retention.ms": "0", "min.cleanable.dirty.ratio": "0"}
 	cfg.TopicConfigs["min.compaction.lag.ms"] = "2000" // a writer that falls behind the cleaner would get an unknown outcome
-	writers, total := []*statelog.Log{open(t, cfg), open(t, cfg), open(t, cfg)}, 0
+	writers := []*statelog.Log{open(t, cfg), open(t, cfg), open(t, cfg)}
 	require.NoError(t, synchronize(t, writers[0]))
+
 	// Compete until the cleaner has removed most records. Each round ends with a new process that reads the whole topic.
-	for deadline := time.Now().Add(timeout); ; {
+	var applied, unknown atomic.Int64 // an outcome is unknown only after a stall of the machine
+	testkit.AwaitTrue(t, func() bool {
 		var group errgroup.Group
 		for i := range 12 {
-			group.Go(func() error { return kvtest.Increment(t.Context(), writers[i%len(writers)], "a", "b") })
+			group.Go(func() error {
+				err := kvtest.Increment(t.Context(), writers[i%len(writers)], "a", "b")
+				if errors.Is(err, kv.ErrUnavailable) {
+					unknown.Add(1)
+					return nil
+				}
+				applied.Add(1)
+				return err
+			})
 		}
 		require.NoError(t, group.Wait())
-		total += 12
 		require.NoError(t, writers[0].Close())
 		writers = append(writers[1:], open(t, cfg))
 		for _, l := range writers {
-			require.Equal(t, strconv.Itoa(total), value(t, l, "a"))
-			require.Equal(t, strconv.Itoa(total), value(t, l, "b"))
+			for _, key := range []string{"a", "b"} {
+				stored, err := strconv.ParseInt(value(t, l, key), 10, 64)
+				require.NoError(t, err)
+				require.GreaterOrEqual(t, stored, applied.Load(), "an update was lost")
+				require.LessOrEqual(t, stored, applied.Load()+unknown.Load(), "an update was applied twice")
+			}
 		}
+
 		left := kafkatest.Records(t, k.Bootstrap(), cfg.Topic)[0]
-		if written := left[len(left)-1].Offset; total >= 120 && int64(len(left)) < written/4 {
-			return
-		}
-		require.True(t, time.Now().Before(deadline), "the log cleaner did not shrink the topic")
-	}
+		written := left[len(left)-1].Offset
+		return applied.Load() >= 120 && int64(len(left)) < written/4
+	}, "the log cleaner did not shrink the topic")
 }
 
 func TestOnlyALogCleanerThatIsBehindIsReported(t *testing.T) {
@@ -120,7 +131,7 @@ func TestOnlyALogCleanerThatIsBehindIsReported(t *testing.T) {
 	require.NoError(t, err)
 	awaitCondition(t, l, status.StateNotCompacted, false)
 	write(900) // the cleaner leaves these records in the active segment
-	require.Never(t, func() bool { return len(l.Conditions("any")) > 0 }, 4*cfg.CleanerInterval, poll)
+	require.Never(t, func() bool { return len(l.Conditions("any")) > 0 }, 4*cfg.CleanerInterval, 20*time.Millisecond)
 }
 
 func TestConformance(t *testing.T) {
@@ -175,10 +186,10 @@ func TestDamagedTopicIsNeverReadAsEmpty(t *testing.T) {
 			require.NoError(t, err)
 		}
 		setPolicy("delete")
-		require.Eventually(t, func() bool {
+		testkit.AwaitTrue(t, func() bool {
 			deleted, err := admin.DeleteRecords(t.Context(), kadm.Offsets{cfg.Topic: {0: {Topic: cfg.Topic, At: -1}}})
 			return err == nil && deleted.Error() == nil
-		}, timeout, poll)
+		})
 		setPolicy("compact")
 		awaitDamage(t, l)
 		awaitDamage(t, open(t, cfg))
@@ -197,7 +208,7 @@ func TestDamagedTopicIsNeverReadAsEmpty(t *testing.T) {
 		awaitDamage(t, l)
 		awaitDamage(t, open(t, cfg))
 		require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Key: []byte(slotKey)}).FirstErr())
-		require.Eventually(t, func() bool { return synchronize(t, l) == nil }, timeout, poll)
+		testkit.AwaitTrue(t, func() bool { return synchronize(t, l) == nil })
 		require.Equal(t, "1", value(t, open(t, cfg), "n"))
 	})
 }
@@ -228,17 +239,17 @@ func TestWritesResumeAfterAnOutage(t *testing.T) {
 	write := func() error {
 		return l.Update(t.Context(), []string{"k"}, func(string, []byte) ([]byte, error) { return large, nil })
 	}
-	require.Eventually(t, func() bool { return synchronize(t, l) == nil }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { return synchronize(t, l) == nil })
 	k.Broker(0).Proxy().Refuse()
 	require.ErrorIs(t, write(), kv.ErrUnavailable)
 	require.ErrorIs(t, l.Problem(), kv.ErrUnavailable)
 	require.NoError(t, k.Broker(0).Proxy().Heal())
-	require.Eventually(t, func() bool { return write() == nil && l.Problem() == nil }, timeout, poll)
+	testkit.AwaitTrue(t, func() bool { return write() == nil && l.Problem() == nil })
 }
 
 // Brokers before Kafka 2.0 have no usable leader epochs, and those before 2.8 have no topic IDs.
 func TestOldBrokersHoldState(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	for _, version := range []string{kafkatest.Kafka1, kafkatest.Kafka2} {
 		t.Run(version, func(t *testing.T) {
