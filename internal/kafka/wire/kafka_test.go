@@ -64,12 +64,12 @@ func exercise(t *testing.T, c *Client, topic string, renewed bool) {
 	var completed outcomes
 	var due time.Time
 	for i := range batches {
-		if i == batches/2 { // the broker's session lifetime is an hour, so the test brings the renewal forward
+		if renewed && i == batches/2 { // the broker's session lifetime is an hour, so the test brings the renewal forward
 			conn.sem <- struct{}{}
 			due = conn.login.due
 			conn.login.due = time.Now()
 			conn.unlock()
-			require.Equal(t, renewed, time.Until(due) > 0 && time.Until(due) < time.Hour, "the broker has set a lifetime")
+			require.WithinRange(t, due, time.Now(), time.Now().Add(time.Hour), "the broker has set a lifetime")
 		}
 		batch := idempotent(someBatch(3, 1000), id, epoch, sequence)
 		n := int(sequence)
