@@ -238,7 +238,7 @@ func (e *embedded) refreshLocked(topic string, replicas int) {
 		replicas = known[0].replicas
 	}
 	for range len(e.fake.PartitionInfos(topic)) - len(e.logs[info.TopicID]) {
-		e.logs[info.TopicID] = append(e.logs[info.TopicID], &partitionLog{epochStarts: []int64{0}, replicas: replicas})
+		e.logs[info.TopicID] = append(e.logs[info.TopicID], newPartitionLog(replicas))
 	}
 
 	config := func(key string) string { return *cmp.Or(info.Configs[key], new("")) }
@@ -340,7 +340,7 @@ func (e *embedded) fetch(request *kmsg.FetchRequest) (response *kmsg.FetchRespon
 }
 
 func (l *partitionLog) fetch(p *kmsg.FetchRequestTopicPartition, committed bool, out *kmsg.FetchResponseTopicPartition) {
-	stable, aborted := l.transactions(p.FetchOffset)
+	stable := l.lastStable()
 	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = l.end, stable, l.start
 	switch {
 	case p.LastFetchedEpoch >= 0 && p.FetchOffset >= l.start && l.endOfEpoch(p.LastFetchedEpoch) < p.FetchOffset:
@@ -350,7 +350,7 @@ func (l *partitionLog) fetch(p *kmsg.FetchRequestTopicPartition, committed bool,
 		out.ErrorCode = kerr.OffsetOutOfRange.Code
 		return
 	case committed:
-		out.AbortedTransactions = aborted
+		out.AbortedTransactions = l.abortedFrom(p.FetchOffset)
 	default:
 		stable = l.end
 	}
@@ -411,7 +411,7 @@ func (e *embedded) listOffsets(request *kmsg.ListOffsetsRequest) kmsg.Response {
 			case p.Timestamp == -2:
 				out.Offset = l.start
 			case p.Timestamp == -1 && request.IsolationLevel == 1:
-				out.Offset, _ = l.transactions(l.end)
+				out.Offset = l.lastStable()
 			case p.Timestamp == -1:
 				out.Offset = l.end
 			default:
@@ -452,7 +452,7 @@ func (e *embedded) describeProducers(request *kmsg.DescribeProducersRequest) kms
 			l, code := e.logLocked(t.Topic, [16]byte{}, p, -1)
 			out := kmsg.DescribeProducersResponseTopicPartition{Partition: p, ErrorCode: code}
 			if code == 0 {
-				for _, producer := range l.producers() {
+				for _, producer := range l.producers {
 					out.ActiveProducers = append(out.ActiveProducers, producer)
 				}
 			}
@@ -511,7 +511,7 @@ func (e *embedded) writeMarkers(request *kmsg.WriteTxnMarkersRequest) kmsg.Respo
 func (e *embedded) appendMarkers(producer int64, epoch int16, commit bool) {
 	for _, logs := range e.logs {
 		for l := range slices.Values(logs) {
-			if p, ok := l.producers()[producer]; ok && p.CurrentTxnStartOffset >= 0 {
+			if p, ok := l.producers[producer]; ok && p.CurrentTxnStartOffset >= 0 {
 				l.appendMarker(producer, epoch, 0, commit)
 			}
 		}

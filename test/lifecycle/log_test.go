@@ -28,9 +28,23 @@ type partitionLog struct {
 	epochStarts []int64 // the first offset of each leader epoch
 	offline     bool
 
+	// These are derived from the batches, so they follow a truncation. A broker keeps the state of a producer whose
+	// batches were deleted, so the log keeps the batches below its start offset.
+	producers map[int64]producerState
+	aborted   []abortedTransaction
+
 	replicas   int  // only reported
 	appendTime bool // message.timestamp.type is LogAppendTime
 	sizeLimit  int  // max.message.bytes, or 0 if the topic does not set it
+}
+
+// producerState is what a partition knows about a producer (KIP-664).
+type producerState = kmsg.DescribeProducersResponseTopicPartitionActiveProducer
+
+type abortedTransaction struct{ producer, first, marker int64 }
+
+func newPartitionLog(replicas int) *partitionLog {
+	return &partitionLog{epochStarts: []int64{0}, producers: map[int64]producerState{}, replicas: replicas}
 }
 
 func nextOffset(b *kmsg.RecordBatch) int64 { return b.FirstOffset + int64(b.LastOffsetDelta) + 1 }
@@ -58,58 +72,67 @@ func (l *partitionLog) elect(lost int) {
 		l.epochStarts[i] = min(l.epochStarts[i], l.end)
 	}
 	l.epochStarts = append(l.epochStarts, l.end)
+	l.replay()
 }
 
-// producers returns the state of each producer (KIP-664). It is derived from the batches, so it follows a truncation.
-// A broker keeps the state of a producer whose batches were deleted, so the log keeps the batches below its start offset.
-func (l *partitionLog) producers() map[int64]kmsg.DescribeProducersResponseTopicPartitionActiveProducer {
-	all := map[int64]kmsg.DescribeProducersResponseTopicPartitionActiveProducer{}
-	for _, b := range l.batches {
-		p, known := all[b.ProducerID]
-		if !known || p.ProducerEpoch != int32(b.ProducerEpoch) {
-			p.LastSequence = -1
-		}
-		if b.Attributes&controlBit != 0 { // the value of a marker ends with the coordinator epoch, and no header follows
-			p.CoordinatorEpoch = int32(binary.BigEndian.Uint32(b.Records[len(b.Records)-5:]))
-		} else if !known {
-			p.CoordinatorEpoch = -1
-		}
-		if !known || b.Attributes&controlBit != 0 {
-			p.CurrentTxnStartOffset = -1
-		}
-		if b.Attributes&controlBit == 0 {
-			p.LastSequence = b.FirstSequence + b.LastOffsetDelta
-			if b.Attributes&transactionalBit != 0 && p.CurrentTxnStartOffset < 0 {
-				p.CurrentTxnStartOffset = b.FirstOffset
-			}
-		}
-		p.ProducerID, p.ProducerEpoch, p.LastTimestamp = b.ProducerID, int32(b.ProducerEpoch), b.MaxTimestamp
-		all[b.ProducerID] = p
-	}
-	delete(all, -1)
-	return all
-}
-
-// transactions returns the last stable offset, and the aborted transactions that end at or after an offset.
-func (l *partitionLog) transactions(from int64) (stable int64, aborted []kmsg.FetchResponseTopicPartitionAbortedTransaction) {
-	open := map[int64]int64{}
+// replay derives the producers and the aborted transactions again, after batches were removed.
+func (l *partitionLog) replay() {
+	clear(l.producers)
+	l.aborted = nil
 	for i := range l.batches {
-		b := &l.batches[i]
-		first, isOpen := open[b.ProducerID]
-		if b.Attributes&controlBit != 0 {
-			if isOpen && b.FirstOffset >= from && isAbortMarker(b) {
-				aborted = append(aborted, kmsg.FetchResponseTopicPartitionAbortedTransaction{ProducerID: b.ProducerID, FirstOffset: first})
-			}
-			delete(open, b.ProducerID)
-		} else if b.Attributes&transactionalBit != 0 && !isOpen {
-			open[b.ProducerID] = b.FirstOffset
+		l.track(&l.batches[i])
+	}
+}
+
+// track updates the state of the producer of a batch.
+func (l *partitionLog) track(b *kmsg.RecordBatch) {
+	if b.ProducerID < 0 {
+		return
+	}
+	p, known := l.producers[b.ProducerID]
+	if !known {
+		p = producerState{ProducerID: b.ProducerID, LastSequence: -1, CoordinatorEpoch: -1, CurrentTxnStartOffset: -1}
+	}
+	if p.ProducerEpoch != int32(b.ProducerEpoch) {
+		p.LastSequence = -1
+	}
+	p.ProducerEpoch = int32(b.ProducerEpoch)
+	p.LastTimestamp = b.MaxTimestamp
+
+	if b.Attributes&controlBit != 0 {
+		if p.CurrentTxnStartOffset >= 0 && isAbortMarker(b) {
+			l.aborted = append(l.aborted, abortedTransaction{b.ProducerID, p.CurrentTxnStartOffset, b.FirstOffset})
+		}
+		p.CurrentTxnStartOffset = -1
+		// The value of a marker ends with the coordinator epoch, and no header follows.
+		p.CoordinatorEpoch = int32(binary.BigEndian.Uint32(b.Records[len(b.Records)-5:]))
+	} else {
+		p.LastSequence = b.FirstSequence + b.LastOffsetDelta
+		if b.Attributes&transactionalBit != 0 && p.CurrentTxnStartOffset < 0 {
+			p.CurrentTxnStartOffset = b.FirstOffset
 		}
 	}
-	stable = l.end
-	for _, first := range open {
-		stable = max(l.start, min(stable, first))
+	l.producers[b.ProducerID] = p
+}
+
+func (l *partitionLog) lastStable() int64 {
+	stable := l.end
+	for _, p := range l.producers {
+		if p.CurrentTxnStartOffset >= 0 {
+			stable = max(l.start, min(stable, p.CurrentTxnStartOffset))
+		}
 	}
-	return stable, aborted
+	return stable
+}
+
+// abortedFrom returns the aborted transactions that end at or after an offset.
+func (l *partitionLog) abortedFrom(offset int64) (all []kmsg.FetchResponseTopicPartitionAbortedTransaction) {
+	for _, tx := range l.aborted {
+		if tx.marker >= offset {
+			all = append(all, kmsg.FetchResponseTopicPartitionAbortedTransaction{ProducerID: tx.producer, FirstOffset: tx.first})
+		}
+	}
+	return all
 }
 
 // decompressor closes each zstd decoder itself. franz-go closes them in a finalizer, which crashes the process if the decoder
@@ -143,7 +166,7 @@ func isAbortMarker(b *kmsg.RecordBatch) bool {
 
 // append checks the epoch and the sequence of a batch as a broker does, and returns its offset or an error code.
 func (l *partitionLog) append(b kmsg.RecordBatch) (offset int64, code int16) {
-	p, known := l.producers()[b.ProducerID]
+	p, known := l.producers[b.ProducerID]
 	if known && int32(b.ProducerEpoch) < p.ProducerEpoch {
 		return -1, kerr.InvalidProducerEpoch.Code
 	}
@@ -160,6 +183,7 @@ func (l *partitionLog) append(b kmsg.RecordBatch) (offset int64, code int16) {
 	}
 	b.FirstOffset, b.PartitionLeaderEpoch = l.end, l.epoch()
 	l.batches, l.end = append(l.batches, b), nextOffset(&b)
+	l.track(&b)
 	return b.FirstOffset, 0
 }
 
@@ -177,7 +201,7 @@ func (l *partitionLog) findRecent(b *kmsg.RecordBatch) (offset int64, found bool
 
 // appendMarker ends the transaction of a producer, and fences its older epochs.
 func (l *partitionLog) appendMarker(producer int64, epoch int16, coordinatorEpoch int32, commit bool) (code int16) {
-	if p, known := l.producers()[producer]; known && int32(epoch) >= p.ProducerEpoch && coordinatorEpoch < p.CoordinatorEpoch {
+	if p, known := l.producers[producer]; known && int32(epoch) >= p.ProducerEpoch && coordinatorEpoch < p.CoordinatorEpoch {
 		return kerr.TransactionCoordinatorFenced.Code
 	}
 	marker := kmsg.Record{Key: make([]byte, 4), Value: binary.BigEndian.AppendUint32(make([]byte, 2), uint32(coordinatorEpoch))}
@@ -214,6 +238,7 @@ func (l *partitionLog) compact() {
 		}
 		producers[b.ProducerID] = true
 	}
+	l.replay()
 }
 
 // withRecords returns the batch with other records, without compression.
