@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -14,12 +15,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/test/simulation"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 var (
-	seedRange    = flag.String("seeds", "", "run the seeds `FIRST-LAST`, or one seed")
+	seedRange    = flag.String("seeds", "", "run only the seeds `FIRST-LAST`, or one seed")
 	scenarioText = flag.String("scenario", "", "replay a printed `scenario`")
-	regressions  = flag.Bool("regressions", false, "run the scenarios of testdata/regressions.txt")
 	shrinkLimit  = flag.Int("shrink", 1, "shrink this many scenarios of each class of violations")
 	knownClasses = flag.String("known", "^$", "ignore the classes of violations that this `regexp` matches")
 	realFor      = flag.Duration("real-for", 0, "run scenarios on real brokers for this long")
@@ -30,40 +31,68 @@ var (
 
 func TestMain(m *testing.M) { simulation.Main(m) }
 
+// defaultSeeds is the number of seeds that fit into `make test`, beside the regressions.
+const defaultSeeds = 90
+
+// clientSwitches lets the race detector, which uses short mode, see a planned switch and a failover of running clients.
+const clientSwitches = "gateway state second-gateway round-robin transactions same-offsets two-partitions; " +
+	"reverse all careful; settle; outage t1 active refuse; failover all accept"
+
+// TestLifecycle runs one scenario at a time; see simulation.Test.
 func TestLifecycle(t *testing.T) {
-	seeds := seedsFrom(1, 10)
-	if testing.Short() {
-		seeds = seedsFrom(1, 4)
+	if os.Getenv("GOMAXPROCS") == "" { // a simulation has little parallel work, and a second thread costs 30 % more CPU time
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	}
-	search(t, seeds, func() bool { return true }, func(s scenario, last func(violation) bool) (w *world) {
-		simulation.Test(t, func(t *testing.T) { w = run(t, s, startEmbedded, last) })
-		return w
-	})
+	scenarios := slices.Concat(readRegressions(t), generateAll(1, defaultSeeds))
+	if testing.Short() {
+		scenarios = append(generateAll(1, 2), parseNamed(t, "client-switches", clientSwitches))
+	}
+
+	search{execute: simulate}.run(t, scenarios)
+}
+
+func simulate(t *testing.T, s scenario, last func(violation) bool) (w *world) {
+	t.Helper()
+	simulation.Test(t, func(t *testing.T) { w = run(t, s, startEmbedded, last) })
+	return w
 }
 
 func TestLifecycleOnRealBrokers(t *testing.T) {
 	if *realFor == 0 {
-		t.Skip("needs -real-for; see `make lifecycle-real`")
+		t.Skip(testkit.OtherTier + "make lifecycle-real")
 	}
-	first, end := uint64(time.Now().Unix()), time.Now().Add(*realFor)
-	search(t, seedsFrom(first, first+10_000), func() bool { return time.Now().Before(end) }, func(s scenario, last func(violation) bool) (w *world) {
-		if !t.Run("scenario", func(t *testing.T) { w = run(t, s, startReal, last) }) || w == nil {
-			t.FailNow()
-		}
-		return w
-	})
+	first := uint64(time.Now().Unix())
+	search{execute: runOnRealBrokers, deadline: time.Now().Add(*realFor)}.run(t, generateAll(first, first+10_000))
 }
 
-func seedsFrom(first, last uint64) (seeds []uint64) {
-	for seed := first; seed <= last; seed++ {
-		seeds = append(seeds, seed)
+// runOnRealBrokers uses a subtest, so that the brokers stop after each run.
+func runOnRealBrokers(t *testing.T, s scenario, last func(violation) bool) (w *world) {
+	t.Helper()
+	t.Run("brokers", func(t *testing.T) { w = run(t, s, startReal, last) })
+	if w == nil {
+		t.SkipNow() // the subtest has failed or was skipped
 	}
-	return seeds
+	return w
 }
 
 type namedScenario struct {
-	name     string
-	scenario scenario
+	scenario
+
+	name string
+}
+
+func parseNamed(t *testing.T, name, text string) namedScenario {
+	t.Helper()
+	s, err := parseScenario(text)
+	require.NoError(t, err, name)
+	return namedScenario{s, name}
+}
+
+func generateAll(first, last uint64) (all []namedScenario) {
+	for seed := first; seed <= last; seed++ {
+		all = append(all, namedScenario{generate(seed), fmt.Sprint("seed-", seed)})
+	}
+	return all
 }
 
 func readRegressions(t *testing.T) (all []namedScenario) {
@@ -72,73 +101,88 @@ func readRegressions(t *testing.T) (all []namedScenario) {
 	require.NoError(t, err)
 	for i, line := range strings.Split(string(text), "\n") {
 		if line != "" && line[0] != '#' {
-			s, err := parseScenario(line)
-			require.NoError(t, err)
-			all = append(all, namedScenario{fmt.Sprint("regressions.txt:", i+1), s})
+			all = append(all, parseNamed(t, fmt.Sprint("regressions.txt:", i+1), line))
 		}
 	}
 	return all
 }
 
-// search runs the scenarios that the flags select, or else the given seeds, while there is time.
-func search(t *testing.T, seeds []uint64, inTime func() bool, execute func(s scenario, last func(violation) bool) *world) {
+// search runs scenarios, and shrinks those that violate a property.
+type search struct {
+	execute  func(t *testing.T, s scenario, last func(violation) bool) *world
+	deadline time.Time // zero if there is none
+}
+
+func (s search) expired() bool { return !s.deadline.IsZero() && time.Now().After(s.deadline) }
+
+// run has a subtest for each scenario that the flags select, or else for each of the given scenarios.
+func (s search) run(t *testing.T, scenarios []namedScenario) {
 	t.Helper()
 	if *seedRange != "" {
 		var first, last uint64
 		n, _ := fmt.Sscanf(*seedRange, "%d-%d", &first, &last)
 		require.Positive(t, n, "-seeds must be a number or FIRST-LAST")
-		seeds = seedsFrom(first, max(first, last))
+		scenarios = generateAll(first, max(first, last))
 	}
-	known, counts := regexp.MustCompile(*knownClasses), map[string]int{}
-	isNew := func(v violation) bool { return !known.MatchString(v.class) }
 	if *scenarioText != "" {
-		s, err := parseScenario(*scenarioText)
-		require.NoError(t, err)
-		w := execute(s, isNew)
-		t.Log("\n" + strings.Join(w.trace, "\n"))
-		require.False(t, slices.ContainsFunc(w.violations, isNew), "the scenario violates a property")
-		return
+		scenarios = []namedScenario{parseNamed(t, "replay", *scenarioText)}
 	}
-	var all []namedScenario
-	if *regressions {
-		all = readRegressions(t)
-	}
-	for _, seed := range seeds {
-		all = append(all, namedScenario{fmt.Sprint("seed ", seed), generate(seed)})
-	}
-	for _, s := range all {
-		if !inTime() {
-			break
-		}
-		if *withOption != "" && !s.scenario.has(*withOption) {
-			continue
-		}
-		t.Log(s.name) // a panic does not name the scenario
-		w := execute(s.scenario, isNew)
-		for _, v := range w.violations {
-			if counts[v.class]++; !isNew(v) {
-				continue
-			}
-			small := w.scenario
-			if counts[v.class] <= *shrinkLimit {
-				same := func(other violation) bool { return other.class == v.class }
-				small = shrink(small, func(candidate *scenario) bool {
-					if !inTime() {
-						return false
-					}
-					again := execute(*candidate, same)
-					i := slices.IndexFunc(again.violations, same)
-					if i >= 0 {
-						v, *candidate = again.violations[i], again.scenario
-					}
-					return i >= 0
-				})
-			}
-			t.Errorf("%s violates property %d: %s %v\n%s\n-scenario '%s'", s.name, v.property, v.class, v.history, v.detail, small)
-			break // the other violations usually have the same cause
+
+	counts := map[string]int{}
+	for _, one := range scenarios {
+		selected := *withOption == "" || one.has(*withOption)
+		if selected && !s.expired() {
+			t.Run(one.name, func(t *testing.T) { s.check(t, one.scenario, counts) })
 		}
 	}
 	for _, class := range slices.Sorted(maps.Keys(counts)) {
 		t.Logf("%4d %s", counts[class], class)
 	}
+}
+
+// check runs a scenario, and adds its violations to the counts of their classes.
+func (s search) check(t *testing.T, original scenario, counts map[string]int) {
+	t.Helper()
+	known := regexp.MustCompile(*knownClasses)
+	isNew := func(v violation) bool { return !known.MatchString(v.class) }
+	w := s.execute(t, original, isNew)
+	trace := strings.Join(w.trace, "\n")
+	if *scenarioText != "" {
+		t.Log("\n" + trace)
+	} else {
+		testkit.KeepLog(t, "steps", func() string { return trace })
+	}
+
+	for _, v := range w.violations {
+		counts[v.class]++
+		if !isNew(v) {
+			continue
+		}
+		failing := w.scenario
+		if *scenarioText == "" && counts[v.class] <= *shrinkLimit {
+			failing, v = s.shrink(t, failing, v)
+		}
+		// The other violations usually have the same cause.
+		t.Fatalf("property %d is violated: %s %v\n%s\n-scenario '%s'", v.property, v.class, v.history, v.detail, failing)
+	}
+}
+
+// shrink returns a small scenario that has a violation of the same class, and that violation.
+func (s search) shrink(t *testing.T, failing scenario, v violation) (scenario, violation) {
+	t.Helper()
+	same := func(other violation) bool { return other.class == v.class }
+	small := shrink(failing, func(candidate *scenario) bool {
+		if s.expired() {
+			return false
+		}
+		w := s.execute(t, *candidate, same)
+		i := slices.IndexFunc(w.violations, same)
+		if i < 0 {
+			return false
+		}
+		v = w.violations[i]
+		*candidate = w.scenario
+		return true
+	})
+	return small, v
 }
