@@ -48,6 +48,7 @@ type message struct {
 
 	stranded  bool // a cutover has left it on the old cluster
 	unplanned bool // it was in flight during a failover
+	exposed   bool // a delayed EndTxn request of an earlier transaction may have ended its transaction
 }
 
 func (m *message) String() string { return fmt.Sprint(m.producer, "-", m.number) }

@@ -13,6 +13,9 @@ func (w *world) addFault(kind string, repair func()) {
 
 // heal ends all faults, and the open transaction.
 func (w *world) heal() {
+	if !w.clientPathWorks() {
+		w.released = time.Now()
+	}
 	for _, repair := range w.repairs {
 		repair()
 	}

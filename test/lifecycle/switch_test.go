@@ -15,6 +15,7 @@ type switchModel struct {
 	checked    time.Time // the latest call of checkGateways
 	gaps       []reportedGap
 	lastBypass time.Time // the latest write of an application that uses no gateway
+	released   time.Time // when a fault that can hold the requests of the running clients last ended
 	memberSeen bool      // the running instances of the gateways have forwarded heartbeats since the latest switch
 	// mayWait is true if a gateway may need the API to continue, because it has started or has taken part in a cutover.
 	mayWait bool
@@ -32,6 +33,8 @@ const (
 	progressTimeout = 2 * time.Minute
 	// longestPause is the time within which an undisturbed record is acknowledged, also by a real broker on a busy machine.
 	longestPause = 8 * time.Second
+	// releaseTime is the time within which the requests that a fault has held reach their broker.
+	releaseTime = 2 * time.Second
 )
 
 func (w *world) openGateways() {
@@ -229,6 +232,10 @@ func (w *world) excuseMessages() {
 		if w.hasAbandonedGateway() && (m.ended.IsZero() || !m.ended.Before(w.checked)) {
 			m.stranded, m.unplanned = true, true
 		}
+		// Before KIP-890, the transactions of a producer share one epoch. A broker therefore applies a delayed EndTxn request
+		// to the transaction that is open when it arrives, with or without a gateway.
+		open := m.sent.Before(w.released.Add(releaseTime)) && (m.ended.IsZero() || !m.ended.Before(w.released))
+		m.exposed = m.exposed || open && m.producer == transactionalClient && w.has("old-clients")
 	}
 	w.checked = time.Now()
 }
@@ -238,7 +245,7 @@ func (w *world) checkOrder(t *topic, i int) {
 	for _, m := range t.on[t.active].partitions[i].messages {
 		first, again := seen[m.message]
 		switch seen[m.message] = m.offset; {
-		case m.aborted:
+		case m.aborted && !m.exposed:
 			w.violate(8, "aborted-message-stored", t, "%v is committed at offset %d of partition %d", m, m.offset, i)
 		case m.unplanned || m.stranded || t.recopied:
 		case again:
@@ -307,14 +314,14 @@ func (w *world) checkMessages(before time.Time) {
 	t := w.topics[0]
 	stored := storedOn(t.active, w.clients.topics...)
 	for _, m := range w.clients.messages {
-		if m.ended.IsZero() || !m.ended.Before(before) || m.stranded {
+		if m.ended.IsZero() || !m.ended.Before(before) || m.stranded || m.exposed {
 			continue
 		}
 		sent := m.sent.Sub(w.start).Seconds()
 		if m.acknowledged && !stored[m] {
 			w.violate(8, "message-lost", t, "%v, sent at %.3f, is acknowledged, but is not in %v on %s", m, sent, m.partitionID, t.active.name)
 		}
-		if stored[m] && slices.ContainsFunc(m.transaction, func(other *message) bool { return !stored[other] && !other.stranded }) {
+		if stored[m] && slices.ContainsFunc(m.transaction, func(other *message) bool { return !stored[other] && !other.stranded && !other.exposed }) {
 			w.violate(8, "transaction-split", t, "%s has only a part of %v", t.active.name, m.transaction)
 		}
 		if !w.steadySince.IsZero() && m.sent.After(w.steadySince) && (m.ended.Sub(m.sent) > longestPause || !m.acknowledged && !m.aborted) {
