@@ -1,8 +1,10 @@
 package lifecycle
 
 import (
+	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/causeway-mirror/causeway/test/simulation"
@@ -27,6 +29,13 @@ type action struct {
 	params [][]string // the values of each argument; a repeated value is more likely
 	do     func(w *world, args arguments)
 }
+
+// After routine actions, a route that was ready still owes a flawless cutover. A promote must also be flawless if a
+// harmless fault interrupts it, because such a fault changes no record, offset or ACL.
+var (
+	routine  = strings.Fields("produce consume transact lag outage cut-leader wait verify during at promote reverse failover")
+	harmless = strings.Fields("kill kill-leader restart fail")
+)
 
 // canInterrupt reports whether the action can happen within a cutover command.
 func (a *action) canInterrupt() bool {
@@ -64,6 +73,11 @@ func (a arguments) number(i int) int {
 func (a arguments) partition(i int) int32  { return int32(a.number(i)) }
 func (a arguments) process(i int) *process { return a.w.processes[a.number(i)%len(a.w.processes)] }
 func (a arguments) is(word string) bool    { return slices.Contains(a.values, word) }
+
+func (a arguments) duration(i int) time.Duration {
+	d, _ := time.ParseDuration(a.values[i]) // a wrong argument makes the step do nothing
+	return d
+}
 
 func (a arguments) link() simulation.LinkState {
 	if a.is("hang") {
@@ -127,7 +141,7 @@ func actions() []action {
 		{"verify", operator, 2, with(topics), func(w *world, a arguments) { w.checkVerify(a.topic(), false) }},
 		{"settle", operator, 3, nil, func(w *world, _ arguments) { w.settle() }},
 		{"during", operator, 0, with([]string{"10ms", "30ms", "60ms", "1s", "2050ms", "2150ms", "2300ms", "3s"}), func(w *world, a arguments) {
-			w.delay, _ = time.ParseDuration(a.values[0])
+			w.delay = a.duration(0)
 		}},
 
 		{"produce", application, commonWeight, with(topics, active, amounts), produce},
@@ -171,6 +185,11 @@ func actions() []action {
 		{"lose-newest", fault, 3, with(topics, either, []string{"x1", "x2"}), func(w *world, a arguments) { w.loseNewest(a.topic(), a.site(), a.number(2)) }},
 		{"replace", fault, 1, with(topics, standby), func(w *world, a arguments) { w.replace(a.site()) }},
 		{"compact", fault, 3, with([]string{"t1"}, either), func(w *world, a arguments) { w.compact(a.topic(), a.site()) }},
+		{"lag", fault, 3, with(topics, []string{"4s", "4s", "18s"}), func(w *world, a arguments) { w.lag(a.topic(), a.duration(1)) }},
+		{"fail", fault, 2, with(topics, either, slices.Sorted(maps.Keys(failingRequests))), func(w *world, a arguments) {
+			w.failRequests(a.site(), a.values[2])
+		}},
+		{"cut-leader", fault, 0, with(links), func(w *world, a arguments) { w.cutLeader(a.link()) }},
 		{"heal", fault, 2, nil, func(w *world, _ arguments) { w.heal() }},
 	})
 }
@@ -194,7 +213,7 @@ func gatewayActions() []action {
 	return []action{
 		{"at", operator, 0, [][]string{phases, delays}, func(w *world, a arguments) {
 			w.phase = a.values[0]
-			w.delay, _ = time.ParseDuration(a.values[1])
+			w.delay = a.duration(1)
 		}},
 		{"traffic", application, 0, [][]string{{"off", "on"}}, func(w *world, a arguments) {
 			if w.clients != nil {

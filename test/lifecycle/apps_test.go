@@ -191,6 +191,9 @@ func (w *world) consume(t *topic, s *site, name, partitions string, count int) {
 		return
 	}
 	g, right, started := t.groups[name], s == t.active, t.groups[name].started
+	if !started && (len(t.history) > 0 || w.hasHistory()) { // a new group may need records that the standby lacks
+		t.ready = false
+	}
 	for i, p := range t.on[s].partitions {
 		for _, e := range p.entries {
 			if right && !started { // the consumer has been running since the topic was empty

@@ -145,14 +145,22 @@ func (w *world) gatewayArgs(g *gateway) []string {
 	return args
 }
 
-var anyPhase = directiveOf(`\w+`)
+var anyPhase = startOf(`\w+`)
 
-// directiveOf matches the API response that starts a phase of the hold, or the "switch".
-func directiveOf(phase string) *regexp.Regexp {
+// startOf matches the API response that starts a phase of the hold or the "switch", or the log line for "after-STEP".
+func startOf(phase string) *regexp.Regexp {
+	if name, ok := strings.CutPrefix(phase, "after-"); ok {
+		return regexp.MustCompile(`cutover step finished.* step=` + name + ` `)
+	}
 	if phase == "switch" {
 		return regexp.MustCompile(`"switch":`)
 	}
 	return regexp.MustCompile(`"phase":\s*"` + phase + `"`)
+}
+
+// continuedAfterLoss reports whether a worker has logged that it continues although the target lacks records of a topic.
+func (w *world) continuedAfterLoss(t *topic) bool {
+	return regexp.MustCompile(`although later records were stored: .* topic=\S*` + t.name).MatchString(w.logs.String())
 }
 
 type listedGateway struct {
@@ -248,8 +256,16 @@ func (w *world) selectionFlags(s selection) (flags []string) {
 	return flags
 }
 
-// refreshReadiness makes the mirror compare the groups and ACLs of the clusters, which it otherwise does once a minute.
-func (w *world) refreshReadiness() { w.command("failover", "--dry-run")() }
+type readinessView struct {
+	Ready    bool
+	Failover string
+	Problems []condition
+}
+
+func (w *world) readiness(route string) (view readinessView) {
+	w.get(&view, "readiness", route)
+	return view
+}
 
 func (w *world) caughtUp(within time.Duration) bool {
 	return w.causeway("wait", "--timeout", within.String()).ok
@@ -383,6 +399,14 @@ func (w *world) syncGroup(t *topic, group string) {
 	w.causeway("groups", "sync", group, "--route", t.route)
 }
 
+func (w *world) forceGroupSync(t *topic) {
+	for _, group := range groups {
+		if t.replicated() {
+			w.causeway("groups", "sync", group, "--force", "--topics", w.sourceName(t), "--route", t.route)
+		}
+	}
+}
+
 func (w *world) resetTo(t *topic, r remedy) bool {
 	args := []string{"partitions", "reset", "--yes", "--route", r.route, "--topic", w.sourceName(t), "--to", r.position}
 	if r.partition != "" {
@@ -405,6 +429,7 @@ var (
 const (
 	strandedRecords = "stranded_records"
 	onlyCopy        = "only_copy"
+	sourceReachable = "source_reachable"
 	stillWritten    = "source_still_written"
 	topicNotMoved   = "topic_not_moved" // the operator never accepts it, because the clients would lose a topic
 )
@@ -662,8 +687,18 @@ type status struct {
 	routes  map[string]*routeStatus
 }
 
+// The values of a route's readiness for a failover.
+const (
+	ready           = "ready"
+	readyWithLimits = "ready with limits"
+	notReady        = "not ready"
+)
+
+const unknownLag = -1
+
 type routeStatus struct {
-	ready, noLag  bool
+	failover      string
+	lag           int64         // includes the records that an open transaction holds back
 	recoveryPoint time.Duration // negative if it is unknown
 	limits        []string      // the codes that limit the readiness
 	conditions    []condition
@@ -680,7 +715,6 @@ func (w *world) status() status {
 					Lag           int64   `json:"lag_records"`
 					HeldBack      int64   `json:"held_back_records"`
 					RecoveryPoint float64 `json:"recovery_point_seconds"`
-					Partitions    map[string]int
 				}
 			}
 		}
@@ -691,8 +725,11 @@ func (w *world) status() status {
 	for _, one := range list.Routes {
 		r := one.Status.Route
 		route := &routeStatus{
-			ready: r.Failover == "ready", noLag: r.Lag == 0 && r.HeldBack == 0 && len(r.Partitions) > 0, conditions: r.Conditions,
+			failover: r.Failover, lag: r.Lag, conditions: r.Conditions,
 			recoveryPoint: time.Duration(r.RecoveryPoint * float64(time.Second)),
+		}
+		if r.Lag != unknownLag {
+			route.lag += r.HeldBack
 		}
 		for _, c := range r.Conditions {
 			if c.Failover != "" {
@@ -709,7 +746,7 @@ func (s status) String() string {
 	var text strings.Builder
 	fmt.Fprint(&text, "healthy: ", s.healthy)
 	for _, name := range slices.Sorted(maps.Keys(s.routes)) {
-		fmt.Fprintf(&text, "\n  route %s: ready: %t, lag 0: %t", name, s.routes[name].ready, s.routes[name].noLag)
+		fmt.Fprintf(&text, "\n  route %s: %s, lag: %d", name, s.routes[name].failover, s.routes[name].lag)
 		for _, c := range s.routes[name].conditions {
 			fmt.Fprintf(&text, "\n    %s %s %v: %s", c.Severity, c.Code, c.Subjects, c.Message)
 		}
@@ -761,6 +798,12 @@ func (w *world) remediesOf(route string, c condition) (all []remedy) {
 	}
 	if strings.Contains(c.Message, "cutovers retire") { // the operator has tried to add the topic again
 		r.intent = retire
+	}
+	if strings.Contains(c.Message, "if the other route no longer exists") { // its source was replaced
+		r.intent = forceSync
+	}
+	if strings.Contains(c.Message, "the source lists no ACL at all") { // it was replaced, and became active before an ACL sync
+		r.intent = createACL
 	}
 	if command := remedyCommand.FindStringSubmatch(text); r.intent == "" && command != nil {
 		r.intent = command[1]

@@ -29,6 +29,10 @@ type cluster interface {
 	compact(topic string)
 	// setOffline takes away or restores the leader of a partition. It reports whether the cluster can do that.
 	setOffline(topic string, partition int32, offline bool) bool
+	// delayWrites holds the mirror's Produce requests for a topic until a time, if the cluster can do that.
+	delayWrites(topic string, until time.Time)
+	// failRequests closes each connection on which the mirror sends a type of request until a time, if the cluster can do that.
+	failRequests(key kmsg.Key, until time.Time)
 	// replicas returns the replication factor that the cluster can give a topic instead of the wanted one.
 	replicas(wanted int) int
 	close()
@@ -48,6 +52,7 @@ type embedded struct {
 	appended chan struct{} // closed and replaced after each write
 	ids      map[string][16]byte
 	logs     map[[16]byte][]*partitionLog
+	failing  map[kmsg.Key]time.Time // see failRequests
 
 	// The transaction coordinator of the running clients.
 	transactions map[string]*transactionState
@@ -58,6 +63,7 @@ func startEmbedded(t *testing.T, n *simulation.Network, s *site, id string) clus
 	t.Helper()
 	e := &embedded{private: simulation.NewNetwork(), appended: make(chan struct{}), ids: map[string][16]byte{}, logs: map[[16]byte][]*partitionLog{}}
 	e.transactions = map[string]*transactionState{}
+	e.failing = map[kmsg.Key]time.Time{}
 	var err error
 	e.fake, err = kfake.NewCluster(kfake.NumBrokers(1), kfake.ClusterID(id),
 		kfake.ListenFn(func(_, _ string) (net.Listener, error) { return e.private.Listen(apps, s.address), nil }))
@@ -104,6 +110,30 @@ func (e *embedded) setOffline(topic string, partition int32, offline bool) bool 
 		}
 	})
 	return true
+}
+
+func (e *embedded) delayWrites(topic string, until time.Time) {
+	e.each(topic, func(_ int32, l *partitionLog) { l.delayedUntil = until })
+}
+
+func (e *embedded) failRequests(key kmsg.Key, until time.Time) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.failing[key] = until
+}
+
+// faultsOf returns what delayWrites and failRequests mean for a request of the mirror.
+func (e *embedded) faultsOf(request kmsg.Request) (delay time.Duration, fails bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if produce, ok := request.(*kmsg.ProduceRequest); ok {
+		for _, t := range produce.Topics {
+			if l, _ := e.logLocked(t.Topic, t.TopicID, 0, -1); l != nil {
+				delay = max(delay, time.Until(l.delayedUntil))
+			}
+		}
+	}
+	return delay, time.Now().Before(e.failing[kmsg.Key(request.Key())])
 }
 
 func (*embedded) replicas(wanted int) int { return wanted }
@@ -157,6 +187,12 @@ func (e *embedded) serveRequest(client, fake net.Conn) error {
 	var response kmsg.Response
 	if id != nil && strings.HasPrefix(*id, clientPrefix) {
 		response = e.coordinate(request)
+	} else if !byApplication {
+		delay, fails := e.faultsOf(request)
+		if fails {
+			return net.ErrClosed
+		}
+		time.Sleep(delay)
 	}
 	if response == nil {
 		response = e.handle(request)

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/causeway-mirror/causeway/test/simulation"
 )
 
@@ -36,6 +38,32 @@ func (w *world) outage(s *site, state simulation.LinkState) {
 func (w *world) breakLink(a, b string, state simulation.LinkState) {
 	w.net.Set(a, b, state)
 	w.addFault("link", func() { w.net.Set(a, b, simulation.Up) })
+}
+
+// cutLeader takes the active cluster of t1 away from the leader, but not from the other processes.
+func (w *world) cutLeader(state simulation.LinkState) {
+	host, source := w.leader().host, w.topics[0].active.name
+	w.net.Set(host, source, state)
+	w.addFault("leader-link", func() { w.net.Set(host, source, simulation.Up) })
+}
+
+// lag keeps the new records of a topic in the memory of the workers for a while. That is no fault: a cutover must wait for them.
+func (w *world) lag(t *topic, duration time.Duration) {
+	standby := t.active.other
+	w.lagEnd = time.Now().Add(duration)
+	standby.cluster.delayWrites(w.nameOn(standby, t), w.lagEnd)
+}
+
+// failRequests lets one type of request fail for longer than the mirror's clients retry it.
+func (w *world) failRequests(s *site, name string) {
+	const duration = 4 * time.Second
+	s.cluster.failRequests(failingRequests[name], time.Now().Add(duration))
+	w.addFault("requests", func() { s.cluster.failRequests(failingRequests[name], time.Time{}) })
+}
+
+var failingRequests = map[string]kmsg.Key{
+	"Fetch": kmsg.Fetch, "ListOffsets": kmsg.ListOffsets, "ListGroups": kmsg.ListGroups, "OffsetFetch": kmsg.OffsetFetch,
+	"OffsetCommit": kmsg.OffsetCommit, "WriteTxnMarkers": kmsg.WriteTxnMarkers,
 }
 
 // freeze holds all bytes from and to a process. Its timers still run, unlike those of a process that has got SIGSTOP.
@@ -145,10 +173,10 @@ const settleTime = 25 * time.Second
 
 // settle lets time pass, after which the status must be up to date.
 func (w *world) settle() status {
-	time.Sleep(settleTime)
+	time.Sleep(max(0, time.Until(w.lagEnd)) + settleTime)
 	w.checkProgress()
 	if w.settled = len(w.faults) == 0; w.settled {
-		w.refreshReadiness()
+		w.checkReadiness()
 	}
 	w.observe()
 	status := w.status()
@@ -156,6 +184,8 @@ func (w *world) settle() status {
 	w.checkGaps(status)
 	w.aclsSynced = w.aclsSynced || w.settled
 	for _, t := range w.topics {
+		route := status.routes[t.route]
+		t.ready = w.settled && t.replicated() && route != nil && route.failover == ready
 		for _, g := range t.groups {
 			g.known = g.known || g.started && w.settled
 		}

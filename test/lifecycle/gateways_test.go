@@ -62,10 +62,10 @@ type forwardedWrite struct {
 	at      time.Time
 }
 
-// trigger closes a channel just before a gateway receives a matching directive.
+// trigger closes a channel just before a gateway receives a matching directive, or when a process logs a matching line.
 type trigger struct {
-	directive *regexp.Regexp
-	reached   chan struct{}
+	start   *regexp.Regexp
+	reached chan struct{}
 }
 
 // addGateway starts another gateway.
@@ -178,11 +178,15 @@ func watchRequests(c *simulation.Conn, lose *atomic.Bool, sent func(kmsg.Key)) {
 	}
 }
 
+func (tap *wiretap) checkTrigger(text []byte) {
+	if t := tap.trigger.Load(); t != nil && t.start.Match(text) && tap.trigger.CompareAndSwap(t, nil) {
+		close(t.reached)
+	}
+}
+
 func (tap *wiretap) watchDirectives(c *simulation.Conn) {
 	c.Peer().BeforeWrite = func(b []byte) bool {
-		if t := tap.trigger.Load(); t != nil && t.directive.Match(b) && tap.trigger.CompareAndSwap(t, nil) {
-			close(t.reached)
-		}
+		tap.checkTrigger(b)
 		if phase := string(anyPhase.Find(b)); phase != "" && tap.phase.Swap(phase) != phase {
 			tap.clients.Load().burst()
 		}

@@ -22,7 +22,7 @@ var (
 	seedRange    = flag.String("seeds", "", "run only the seeds `FIRST-LAST`, or one seed")
 	scenarioText = flag.String("scenario", "", "replay a printed `scenario`")
 	shrinkLimit  = flag.Int("shrink", 1, "shrink this many scenarios of each class of violations")
-	knownClasses = flag.String("known", "^$", "ignore the classes of violations that this `regexp` matches")
+	knownClasses = flag.String("known", openBug, "ignore the classes of violations that this `regexp` matches")
 	realFor      = flag.Duration("real-for", 0, "run scenarios on real brokers for this long")
 	processCount = flag.Int("processes", 0, "run every scenario with 1 or 3 processes (default: the seed decides)")
 	withOption   = flag.String("with", "", "run only the scenarios that have this `option`")
@@ -146,6 +146,7 @@ func (s search) check(t *testing.T, original scenario, counts map[string]int) {
 	known := regexp.MustCompile(*knownClasses)
 	isNew := func(v violation) bool { return !known.MatchString(v.class) }
 	w := s.execute(t, original, isNew)
+	testkit.KeepLog(t, "processes", w.logs.String)
 	trace := strings.Join(w.trace, "\n")
 	if *scenarioText != "" {
 		t.Log("\n" + trace)

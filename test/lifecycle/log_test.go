@@ -23,10 +23,11 @@ const (
 
 // partitionLog is a partition of an embedded cluster.
 type partitionLog struct {
-	batches     []kmsg.RecordBatch
-	start, end  int64
-	epochStarts []int64 // the first offset of each leader epoch
-	offline     bool
+	batches      []kmsg.RecordBatch
+	start, end   int64
+	epochStarts  []int64 // the first offset of each leader epoch
+	offline      bool
+	delayedUntil time.Time // see cluster.delayWrites
 
 	// These are derived from the batches, so they follow a truncation. A broker keeps the state of a producer whose
 	// batches were deleted, so the log keeps the batches below its start offset.

@@ -286,6 +286,20 @@ func (w *world) checkNoOverride(t *topic) {
 	}
 }
 
+// checkRebuilt checks that a rebuild has announced the deletion of a topic that had records.
+func (w *world) checkRebuilt(t *topic, c *cutover) {
+	before, selected := c.before[t]
+	if !selected || c.changed {
+		return
+	}
+
+	standby := t.active.other
+	hadRecords := slices.ContainsFunc(before[standby].partitions, func(p *partition) bool { return len(p.entries) > 0 })
+	if hadRecords && before[standby].id != t.on[standby].id && !c.warnsOf("topic_rebuilt", t) {
+		w.violate(10, "deletion-unannounced", t, "the rebuild does not say that it deletes the topic on %s", standby.name)
+	}
+}
+
 // checkAddedPartitions checks that a cutover that reverses the direction says so if the new standby is going to grow.
 func (w *world) checkAddedPartitions(t *topic, c *cutover) {
 	before, selected := c.before[t]

@@ -82,6 +82,7 @@ type topic struct {
 	offline    map[*site]bool
 	groups     map[string]*group
 
+	ready           bool // the route was ready when it last settled, and only routine actions have followed
 	removed, paused bool // by the operator
 	stopped         bool // a repeated rebuild has failed, and has said that the topic may not be mirrored until the next one
 	recopied        bool // the operator has asked for records to be copied again

@@ -60,7 +60,10 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	expected, source, mirrored := w.mustSucceed(kind, s), s.topic.active, s.topic.phase == mirroring
 	w.accepted = nil
 	w.withoutExport = kind == rebuild && w.has("no-export")
-	if result = w.attempt(kind, s, nil, synced); slices.Contains(result.codes, topicNotMoved) && w.alignPartitions() {
+	check := w.expectBlockers(kind, s)
+	result = w.attempt(kind, s, nil, synced)
+	check(result)
+	if slices.Contains(result.codes, topicNotMoved) && w.alignPartitions() {
 		expected = expected && !result.disturbed
 		result = w.attempt(kind, s, nil, synced)
 	}
@@ -90,12 +93,33 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	free := slices.ContainsFunc(w.selected(s), func(t *topic) bool { return t.on[source].exists() && !t.offline[source.other] })
 	otherFaults := slices.ContainsFunc(w.faults, func(f string) bool { return f != "offline" && f != "outage-"+source.name })
 	switch {
-	case result.hung && mirrored && free && !otherFaults && !s.topic.had("replaced"):
+	case result.hung && mirrored && kind != rebuild && free && !otherFaults && !s.topic.had("replaced"):
 		w.violate(5, "hangs/"+kind+"/"+strings.Join(slices.Compact(slices.Sorted(slices.Values(w.faults))), "+"), s.topic, "%s", result.output)
 	case expected && !result.done && len(result.acceptable) == 0 && !result.disturbed:
 		w.violate(5, "refused/"+kind+"/"+strings.Join(result.codes, "+"), s.topic, "%s", result.output)
 	}
 	return result
+}
+
+// expectBlockers returns a check of the first attempt at a cutover of ready topics. A promote has no blocker, and a failover
+// is refused while a process reaches the source.
+func (w *world) expectBlockers(kind string, s selection) func(cutoverResult) {
+	topics := slices.DeleteFunc(w.selected(s), func(t *topic) bool { return !t.on[t.active].exists() })
+	known := len(topics) > 0 && w.clients == nil && w.transaction == nil &&
+		!slices.ContainsFunc(topics, func(t *topic) bool { return !t.ready })
+	splitsApplication := w.has("processor") && !s.whole
+	owesPromote := (kind == promote || kind == reverse) && len(w.faults) == 0 && !splitsApplication
+	reachesSource := len(w.faults) == 0 || w.onlyFaults("leader-link") && len(w.faults) < len(w.processes)
+
+	return func(result cutoverResult) {
+		switch {
+		case !known || result.disturbed:
+		case owesPromote && !result.done:
+			w.violate(5, "ready-but-refused/"+kind+"/"+strings.Join(result.codes, "+"), s.topic, "%s", result.output)
+		case kind == failover && reachesSource && result.done:
+			w.violate(1, "failover-despite-source", s.topic, "applications can still write to the source: %s", result.output)
+		}
+	}
 }
 
 // rebuildAccepting runs a rebuild without an export, and accepts one code, whatever the other blockers are.
@@ -169,7 +193,7 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	}
 
 	before := map[*topic]replicas{} // a rebuild deletes the exported records
-	w.pending = pendingCutover{s, synced, w.postponed != nil, time.Now(), before}
+	w.pending = pendingCutover{selection: s, synced: synced, disturbed: w.postponed != nil, started: time.Now(), before: before}
 	for _, t := range w.selected(s) {
 		before[t] = maps.Clone(t.on)
 	}
@@ -182,7 +206,7 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	case deletionPhase:
 		w.deletion.Store(&reached)
 	default:
-		w.tap.trigger.Store(&trigger{directiveOf(w.phase), reached})
+		w.tap.trigger.Store(&trigger{startOf(w.phase), reached})
 	}
 	go func() {
 		defer close(finished)
@@ -193,11 +217,8 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	case <-finished: // the step waits for a command that reaches the phase
 		w.pending.disturbed = w.pending.disturbed && w.phase == ""
 	}
-	if st := w.postponed; w.pending.disturbed {
-		time.Sleep(w.delay)
-		w.postponed, w.delay, w.phase, w.racing = nil, 0, "", true
-		w.race(kind, st)
-		w.racing = false
+	if w.pending.disturbed {
+		w.interrupt(kind)
 	}
 	<-finished
 	if w.logf("%s", result.output); !result.done {
@@ -224,6 +245,34 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 	return result
 }
 
+// quietPeriod is how long a promote watches the source before it counts the producers as stopped.
+const quietPeriod = 2 * time.Second
+
+// interrupt performs the postponed step after its delay.
+func (w *world) interrupt(kind string) {
+	st := w.postponed
+	planned := kind == promote || kind == reverse
+	// After the drain, a promote reads the source's groups and logs once more.
+	beforeLastRead := w.phase == "" && w.delay < quietPeriod || w.phase == "after-drain" && w.delay < latency
+	time.Sleep(w.delay)
+	w.postponed = nil
+	w.delay = 0
+	w.phase = ""
+
+	began := time.Now()
+	w.racing = true
+	w.race(kind, st)
+	w.racing = false
+
+	w.pending.changed = !planned || !slices.Contains(harmless, st[0])
+	inTime := planned && w.clients == nil && beforeLastRead && time.Since(began) == 0
+	if inTime && (st[0] == "produce" || st[0] == "consume") { // the promote must treat the step like an earlier one
+		w.pending.disturbed = false
+		w.pending.changed = false
+		w.pending.started = began.Add(time.Nanosecond)
+	}
+}
+
 // race performs a step within a cutover. The reads show whether a rebuild has deleted a topic before the step, within the
 // raceWindow, or later.
 func (w *world) race(kind string, st step) {
@@ -243,6 +292,7 @@ type pendingCutover struct {
 
 	synced    bool // the mirror had the time to sync the ACLs
 	disturbed bool // a step has happened within the command
+	changed   bool // that step may have changed the clusters, or what the mirror can know about them
 	started   time.Time
 	before    map[*topic]replicas // the selected topics, when the command started
 }
@@ -302,6 +352,7 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 	case c.kind == undo && t.phase != mirroring:
 		w.checkUndo(t, c)
 	case c.kind == rebuild:
+		w.checkRebuilt(t, c)
 		t.phase, t.route, t.paused, t.removed = mirroring, opposite(c.route), false, false
 		for _, p := range t.on[t.active].partitions {
 			for _, e := range p.entries {
@@ -456,6 +507,8 @@ const (
 	acceptGaps  = "gaps accept"
 	alignConfig = "align config"
 	createTopic = "create topic"
+	forceSync   = "groups sync --force"
+	createACL   = "create ACL"
 )
 
 // follow carries out a remedy. If a failback is refused, the operator follows the remedies of its blockers.
@@ -480,6 +533,11 @@ func (w *world) follow(r remedy, nested bool) {
 			if w.create(t, t.active); t.removed {
 				w.addTopic(t)
 			}
+		case forceSync:
+			w.forceGroupSync(t)
+		case createACL:
+			w.grant(t, t.active, principals[0], "read")
+			w.read(true)
 		case retire:
 			w.giveUp(t, r.route)
 		case acceptGaps:

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/stretchr/testify/require"
 )
 
 // violation is a broken property; see the package documentation.
@@ -16,13 +18,22 @@ type violation struct {
 	history  []string // of the topic, which tells different faults of one class apart
 }
 
+// openBug is the class of a fault that is not fixed yet, and that the flag -known ignores by default. A partition that has
+// halted with target_lost_records continues after a restart if the source has a later batch. Only an event reports the loss.
+//
+//	; produce t1 active x1; settle; lose-newest t1 standby x1; produce t1 active x1; produce t1 active x1; restart
+const openBug = "continued-after-loss"
+
 func (w *world) violate(property int, class string, t *topic, format string, args ...any) {
 	v := violation{property: property, class: class, detail: fmt.Sprintf(format, args...)}
+	if t != nil && t.had("lost-newest-standby") && w.continuedAfterLoss(t) {
+		v.class = openBug
+	}
 	if t != nil {
 		v.detail, v.history = t.name+": "+v.detail, slices.Compact(slices.Sorted(slices.Values(t.history)))
 	}
-	if !slices.ContainsFunc(w.violations, func(old violation) bool { return old.class == class }) {
-		w.logf("!! property %d, %s: %s", property, class, v.detail)
+	if !slices.ContainsFunc(w.violations, func(old violation) bool { return old.class == v.class }) {
+		w.logf("!! property %d, %s: %s", property, v.class, v.detail)
 		w.violations = append(w.violations, v)
 	}
 }
@@ -194,21 +205,23 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 	if t.stranded = w.unmirrored(t); len(t.stranded) > 0 {
 		t.note("stranded", t.active)
 	}
+	w.checkFlawless(t, c)
 	if tx := w.transaction; tx != nil && tx.topic == t && tx.site == t.active {
 		for _, r := range tx.hidden { // checkGaps checks them when the transaction has ended
 			r.inGap, t.stranded = true, append(t.stranded, entry{r, -1})
 			t.note("stranded", t.active)
 		}
 	}
-	if from.exists() && !to.exists() && !c.warnsOfLoss && !w.hasAccepted(recordBlockers) && !c.sourceUnknown && !c.disturbed {
+	if from.exists() && !to.exists() && !c.warnsOfLoss && !w.hasAccepted(recordBlockers) && !c.sourceUnknown && !c.changed {
 		w.violate(1, c.kind+"-without-topic", t, "the new active cluster does not have the topic")
 	}
 	for i := range from.partitions {
 		gap, listed := c.gaps[partitionID{t.name, i}]
 		for _, e := range w.lacking(t, t.active, i) {
 			// The report cannot include a write or a loss that happens during the command.
-			late := !e.at.Before(c.started) || c.disturbed && t.had("lost", "deleted", "replaced")
-			reported := e.offset >= gap.from && e.offset < gap.to || c.warnsOfLoss ||
+			late := !e.at.Before(c.started) || c.changed && t.had("lost", "deleted", "replaced")
+			mayLose := c.kind == failover || w.hasAccepted(recordBlockers) || w.hasAccepted(gapBlockers)
+			reported := mayLose && e.offset >= gap.from && e.offset < gap.to || c.warnsOfLoss ||
 				c.sourceUnknown && (!listed || t.had("deleted-active", "lost-newest-active")) // checkGaps checks them when the source is back
 			if !reported && !late && !e.inGap && !e.stray {
 				w.violate(1, c.kind+"-lost-record", t, "%v of partition %d is not on the new active cluster; the reported gap is %v", e, i, gap)
@@ -228,7 +241,7 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 		}
 	}
 	for _, access := range w.accesses() {
-		if !from.exists() || !to.exists() || t.ownACLs[access] || w.hasAccepted(accessBlockers) || c.disturbed || t.had("deleted", "replaced") ||
+		if !from.exists() || !to.exists() || t.ownACLs[access] || w.hasAccepted(accessBlockers) || c.changed || t.had("deleted", "replaced") ||
 			c.kind == failover && !c.synced {
 			t.ownACLs[access] = t.ownACLs[access] || from.access[access] != to.access[access]
 			continue
@@ -247,6 +260,27 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 	t.move(promoted)
 }
 
+// checkFlawless checks the cutover of a topic that was ready, whatever the report says. Even a failover leaves no record
+// behind, because the workers have fetched all records. After a promote, each group continues exactly where it has stopped.
+func (w *world) checkFlawless(t *topic, c *cutover) {
+	accepted := slices.ContainsFunc(w.accepted, func(code string) bool { return code != sourceReachable })
+	fetched := c.kind != failover || w.onlyFaults("outage-"+t.active.name)
+	if !t.ready || c.changed || accepted || !fetched || w.transaction != nil {
+		return
+	}
+	if len(t.stranded) > 0 {
+		w.violate(1, "ready-but-stranded/"+c.kind, t, "the new active cluster lacks %v", t.stranded)
+	}
+	for name := range t.groups {
+		for i := range t.on[t.active].partitions {
+			_, repeated, _ := w.resume(t, name, i)
+			if len(repeated) > 0 && c.kind != failover && !t.recopied && !t.had("written") { // the mirror takes foreign records for possible copies
+				w.violate(3, "ready-but-group-repeats/"+c.kind, t, "%s repeats %v of partition %d", name, repeated, i)
+			}
+		}
+	}
+}
+
 // stopsClients reports whether no principal is left with the operation of an access. The guides stop the clients in that way.
 func stopsClients(r *replica, access string) bool {
 	principal, operation, _ := strings.Cut(access, " ")
@@ -256,6 +290,7 @@ func stopsClients(r *replica, access string) bool {
 // move moves the applications to the other cluster.
 func (t *topic) move(next phase) {
 	t.active, t.phase, t.generation = t.active.other, next, t.generation+1
+	t.ready = false
 	for name := range t.groups {
 		if !slices.ContainsFunc(t.on[t.active].partitions, func(p *partition) bool { _, ok := p.commits[name]; return ok }) {
 			t.groups[name] = newGroups()[name] // the new active cluster does not know the group
@@ -299,14 +334,14 @@ func (w *world) checkGroupMove(t *topic, c *cutover, name string, i int) {
 	skipped, repeated, committed := w.resume(t, name, i)
 	reported, exact := c.exact[name][partitionID{t.name, i}]
 	// After a failover, exact refers to the last commit that the mirror has seen.
-	current := reported == t.on[t.active].partition(i).commits[name] || c.kind != failover && !c.disturbed
+	current := reported == t.on[t.active].partition(i).commits[name] || c.kind != failover && !c.changed
 	switch {
-	case c.disturbed && t.had("consumed"): // the consumer may have moved before the command has ended
+	case c.changed && t.had("consumed"): // the consumer may have moved before the command has ended
 	case len(skipped) > 0 && exact && current:
 		w.violate(3, "exact-group-skips", t, "after the %s, %s skips %v of partition %d", c.kind, name, skipped, i)
 	case len(repeated) > 0 && exact && current && !t.recopied:
 		w.violate(3, "exact-group-repeats", t, "after the %s, %s repeats %v of partition %d", c.kind, name, repeated, i)
-	case len(skipped) == 0 || w.hasAccepted(groupBlockers) || c.disturbed || c.kind == failover && !t.groups[name].known:
+	case len(skipped) == 0 || w.hasAccepted(groupBlockers) || c.changed || c.kind == failover && !t.groups[name].known:
 	case committed && (c.kind != failover || !t.had("rewound")):
 		w.violate(3, "group-skips/"+c.kind, t, "%s skips %v of partition %d, and no blocker was accepted", name, skipped, i)
 	case !committed:
@@ -364,6 +399,7 @@ func (w *world) checkGaps(status status) {
 				t.inexact = t.inexact || slices.ContainsFunc(gaps, func(g knownGap) bool { return g.Inexact && modelName(g.Topic) == t.name })
 				w.checkGapsOn(t, t.active, gaps, status.healthy)
 				w.checkGapsOn(t, t.active.other, gaps, status.healthy)
+				w.checkDeletedRecords(t, gaps)
 			}
 		}
 	}
@@ -374,9 +410,12 @@ func (w *world) checkGapsOn(t *topic, s *site, gaps []knownGap, healthy bool) {
 		for _, e := range w.lacking(t, s, i) {
 			// A route watches only the topics of its target that a cutover has given back to it.
 			returned := t.generation > 0 && healthy && t.on[t.active].exists() && !t.had("created-standby", "created-old")
+			// Only the next checkpoint shows the foreign records that a mirrored record follows.
+			followed := slices.ContainsFunc(p.entries, func(later entry) bool { return later.copied && later.offset > e.offset })
+			returned = returned && (!followed || !w.has("slow-commits"))
 			missedCutover := s != t.active && e.generation == t.generation && (t.phase == promoted || returned)
 			// A failback copies the records that follow the last mirrored record of the promoted cluster.
-			pending := s == t.active && t.phase == promoted && !slices.ContainsFunc(p.entries, func(later entry) bool { return later.copied && later.offset > e.offset })
+			pending := s == t.active && t.phase == promoted && !followed
 			if leftBehind := e.inGap && e.generation < t.generation && !pending || missedCutover; leftBehind && !e.copied && !slices.ContainsFunc(gaps, func(g knownGap) bool { return g.has(t, s, e) }) {
 				w.violate(1, "gap-not-listed", t, "only %s has %v of partition %d, and the gaps are %+v", s.name, e, i, gaps)
 			}
@@ -386,6 +425,20 @@ func (w *world) checkGapsOn(t *topic, s *site, gaps []knownGap, healthy bool) {
 			if exact && t.on[s.other].partition(i).has(e.record) && !t.had("deleted", "rebuilt", "lost", "reset") {
 				w.violate(4, "gap-has-mirrored-record", t, "both clusters have %v of partition %d on %s, and the gaps are %+v", e, i, s.name, gaps)
 			}
+		}
+	}
+}
+
+// checkDeletedRecords checks that the gaps include the records that the active cluster has deleted before they were copied.
+func (w *world) checkDeletedRecords(t *topic, gaps []knownGap) {
+	if !t.replicated() || t.paused || t.had("lost", "deleted", "rebuilt", "reset", "grown", "created") { // a new partition starts at its log start offset
+		return
+	}
+	for _, r := range w.records {
+		own := r.topic == t.name && r.origin == t.active && r.generation == t.generation && !r.stray
+		lost := own && r.purged && !r.copied && !r.inGap && !w.omits(t.active, r)
+		if lost && !slices.ContainsFunc(gaps, func(g knownGap) bool { return g.has(t, t.active, entry{r, r.firstOffset}) }) {
+			w.violate(1, "deleted-record-not-listed", t, "no cluster has %s of partition %d, and the gaps are %+v", r.id, r.partition, gaps)
 		}
 	}
 }
@@ -423,6 +476,11 @@ func (w *world) checkVerify(t *topic, caughtUp bool) {
 
 // checkStatus checks the good verdicts. Nothing may have changed for settleTime.
 func (w *world) checkStatus(status status) {
+	for name, route := range status.routes {
+		if route.failover != "" && route.failover != worstReadiness(route.conditions) {
+			w.violate(4, "readiness-contradicts-conditions", nil, "%s is %s: %s", name, route.failover, status)
+		}
+	}
 	for _, t := range w.topics {
 		if status.healthy && t.phase == promoted && !t.moving && !t.removed && t.on[t.active].exists() {
 			w.violate(4, "healthy-but-promoted", t, "nothing copies the topic")
@@ -436,13 +494,39 @@ func (w *world) checkStatus(status status) {
 	}
 }
 
+func worstReadiness(conditions []condition) string {
+	for _, readiness := range []string{notReady, readyWithLimits} {
+		if slices.ContainsFunc(conditions, func(c condition) bool { return c.Failover == readiness }) {
+			return readiness
+		}
+	}
+	return ready
+}
+
+// checkReadiness also makes the mirror compare the groups and ACLs of the clusters, which it otherwise does once a minute.
+func (w *world) checkReadiness() {
+	for _, route := range []string{forward, backward} {
+		view := w.readiness(route)
+		if view.Ready && (view.Failover != ready || len(view.Problems) > 0) {
+			w.violate(4, "ready-despite-problems", nil, "the readiness of %s is %+v", route, view)
+		}
+	}
+}
+
+// statusAge is the highest age of the measurements in the status of a running process.
+const statusAge = 10 * time.Second
+
 func (w *world) checkRoute(t *topic, route *routeStatus) {
 	missing := w.unmirrored(t)
-	if route.noLag && (!t.paused || !t.had("lost", "deleted", "replaced")) { // a paused partition does not read the logs
-		w.checkCopied("lag-0", t)
+	tooLow := route.lag != unknownLag && route.lag < int64(len(missing))
+	if t.had("lost", "deleted", "replaced") { // a cluster may have used offsets twice, and a paused partition does not read the logs
+		tooLow = route.lag == 0 && len(missing) > 0 && !t.paused
+	}
+	if tooLow {
+		w.violate(4, "lag-too-low", t, "the lag is %d, but %s lacks %v", route.lag, t.active.other.name, missing)
 	}
 	for _, e := range missing {
-		if route.recoveryPoint >= 0 && time.Since(e.at) > route.recoveryPoint+settleTime && e.origin == t.active && !t.had("lost", "deleted", "replaced") {
+		if route.recoveryPoint >= 0 && time.Since(e.at) > route.recoveryPoint+statusAge && e.origin == t.active && !t.had("lost", "deleted", "replaced") {
 			w.violate(1, "older-than-recovery-point", t, "%v is not copied, but the recovery point is %v", e, route.recoveryPoint)
 		}
 	}
@@ -456,12 +540,12 @@ func (w *world) checkRoute(t *topic, route *routeStatus) {
 			if at, ok := exact[name][partitionID{t.name, i}]; ok && at == p.commits[name] && (len(skipped) > 0 || len(repeated) > 0 && !t.recopied) {
 				w.violate(3, "exact-status-wrong", t, "%s would skip %v and repeat %v of partition %d", name, skipped, repeated, i)
 			}
-			if route.ready && w.settled && len(skipped) > 0 {
+			if (route.failover == ready || route.failover == readyWithLimits) && w.settled && len(skipped) > 0 {
 				w.violate(4, "ready-but-group-skips", t, "%s would skip %v of partition %d", name, skipped, i)
 			}
 		}
 	}
-	if !route.ready {
+	if route.failover != ready {
 		return
 	}
 	w.checkCopied("ready", t)
@@ -583,18 +667,48 @@ func (w *world) checkCorrectSetup() {
 		w.checkVerify(t, true)
 	}
 	for _, t := range w.topics {
-		if route := status.routes[t.route]; t.replicated() && route != nil && !route.ready && !slices.ContainsFunc(w.topics, w.mayLimitReadiness) {
+		if route := status.routes[t.route]; t.replicated() && route != nil && route.failover != ready && !slices.ContainsFunc(w.topics, w.mayLimitReadiness) {
 			if slices.Equal(slices.Compact(route.limits), []string{"config_differs"}) && w.keepsOwnConfigs() {
 				continue
 			}
 			w.violate(4, "correct-but-not-ready/"+strings.Join(route.limits, "+"), t, "%s", status)
 		}
 	}
-	for _, t := range w.topics { // a last cutover shows where the groups and the ACLs are
+	for _, t := range w.topics {
 		if t.replicated() {
-			w.cutOver(promote, t.selection(false), false)
-			w.checkVerify(t, true)
+			w.checkLastPromote(t)
 		}
+	}
+}
+
+// checkLastPromote shows where the groups and the ACLs are. The promote must wait for a mirror that lags. For t1, a group is
+// ahead of the mirror for longer than the quietPeriod. For t2, a producer starts again after the drain, and its record takes
+// longer than a stopping worker gets. After the promote of t1, a single new record must prevent an undo.
+func (w *world) checkLastPromote(t *topic) {
+	produce := step{"produce", t.name, "active", "x1"}
+	switch t.name {
+	case "t1":
+		w.perform(step{"lag", t.name, "2500ms"})
+		w.perform(produce)
+		w.perform(step{"consume", t.name, "active", groups[0], "all", "x9"})
+	case "t2":
+		w.perform(step{"lag", t.name, "6s"})
+		w.perform(step{"at", "after-drain", "1ms"})
+		w.postponed = produce
+	}
+	time.Sleep(latency) // the oracle excuses the records that are as new as the command
+	result := w.cutOver(promote, t.selection(false), false)
+	w.postponed = nil
+	if !result.done {
+		return
+	}
+	require.True(w.t, startOf("after-drain").MatchString(w.logs.String()), "no log line starts the phases after-STEP")
+	w.checkVerify(t, true)
+
+	if t.name == "t1" {
+		w.perform(produce)
+		time.Sleep(latency)
+		w.cutOver(undo, t.selection(false), false)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/simulation"
@@ -75,6 +76,9 @@ func (r *realCluster) loseNewest(topic string, batches int) {
 func (*realCluster) compact(string) { time.Sleep(2 * time.Second) }
 
 func (*realCluster) replicas(int) int { return 1 }
+
+func (*realCluster) delayWrites(string, time.Time)    {}
+func (*realCluster) failRequests(kmsg.Key, time.Time) {}
 
 // setOffline is impossible with one broker.
 func (*realCluster) setOffline(string, int32, bool) bool { return false }

@@ -10,6 +10,9 @@ import (
 // step is the name of an action and its arguments.
 type step []string
 
+// postpones reports whether the step moves the next one into a cutover.
+func (st step) postpones() bool { return st[0] == "during" || st[0] == "at" }
+
 // scenario is everything that a run needs. Its text is "OPTION...; STEP; STEP...".
 type scenario struct {
 	options []string
@@ -162,7 +165,7 @@ func (g *generator) generateWithGateways() scenario {
 	g.applyProcessCount()
 	g.focus = "t1"
 	faults := strings.Fields(`kill-gateway kill-gateway stop-gateway freeze-gateway add-gateway cut-gateway cut-gateway lose-responses
-		lose-responses kill-leader kill-leader freeze-leader cancel restart produce outage cut`)
+		lose-responses kill-leader kill-leader freeze-leader cancel restart produce outage cut lag`)
 	others := strings.Fields("produce transact consume traffic kill offline replace grow create reload repair wait settle heal")
 	for _, names := range [][]string{faults, faults, others} {
 		g.enabled = append(g.enabled, actionNamed(g.pick(names)))
@@ -216,7 +219,7 @@ func (g *generator) clientSwitch(faults []string) {
 	g.maybe(90, "heal")
 	if kind != "reverse" {
 		g.maybe(50, "settle")
-		g.maybeDuring()
+		g.maybeInterrupt(nil)
 		if g.add(back, topics, "accept"); back == "undo" {
 			g.add("traffic", "on")
 		}
@@ -228,7 +231,7 @@ func (g *generator) withProcessor() {
 	steps := g.steps
 	g.options, g.steps = append(g.options, "processor"), nil
 	for i, st := range steps {
-		interrupts := i > 0 && steps[i-1][0] == "during" || i > 1 && steps[i-2][0] == "during"
+		interrupts := i > 0 && steps[i-1].postpones() || i > 1 && steps[i-2].postpones()
 		if slices.Contains([]string{"outage", "failover", "promote", "reverse", "failback", "settle"}, st[0]) && !interrupts && g.chance(50) {
 			g.add("produce", "t1")
 			lags := g.chance(50)
@@ -252,42 +255,94 @@ func (g *generator) cutover() (topics string, mirrored bool) {
 	g.maybe(50, "settle")
 	g.noise(2)
 	if g.chance(50) {
-		g.maybeDuring()
+		g.maybeLag("4s")
+		g.maybeInterrupt(promoteSteps)
 		if mirrored = g.chance(35); mirrored {
 			g.add("reverse", topics)
 		} else {
 			g.add("promote", topics)
 		}
 	} else {
-		g.maybe(50, "produce", g.focus)
-		g.noise(1)
-		if len(g.steps)%3 == 0 { // the mirror is otherwise too fast to leave a stranded tail
-			g.add("cut", g.focus, "active", "refuse", "all")
-			g.add("produce", g.focus, "active", "x3")
-		}
-		g.maybe(85, "outage", g.focus, "active")
-		g.maybeDuring()
+		g.loseSource()
+		g.maybeInterrupt(promoteSteps)
 		g.add("failover", topics)
 	}
 	g.noise(2)
 	g.maybe(30, "produce", g.focus)
 	g.maybe(90, "heal")
+	if !mirrored {
+		g.maybeDiverge()
+	}
 	g.noise(3)
-	g.maybeDuring()
+	g.maybeInterrupt(failbackSteps)
 	return topics, mirrored
 }
 
-// maybeDuring lets a random action happen within the next cutover.
-func (g *generator) maybeDuring() {
-	if a := g.enabled[g.IntN(len(g.enabled))]; a.canInterrupt() && g.chance(25) {
+// loseSource adds the steps before a failover.
+func (g *generator) loseSource() {
+	if g.has("three-processes") && g.chance(30) { // a false alarm
+		g.add("settle")
+		g.add("cut-leader")
+		return
+	}
+	g.maybe(50, "produce", g.focus)
+	g.noise(1)
+	if g.chance(35) { // the mirror is otherwise too fast to leave a stranded tail
+		g.add("cut", g.focus, "active", "refuse", "all")
+		g.add("produce", g.focus, "active", "x3")
+	} else {
+		g.maybeLag("18s") // the operator needs 15 s to decide
+	}
+	g.maybe(85, "outage", g.focus, "active")
+}
+
+// maybeLag lets a group get ahead of the mirror, which is otherwise caught up when a cutover starts.
+func (g *generator) maybeLag(duration string) {
+	if g.chance(40) {
+		g.add("lag", g.focus, duration)
+		g.add("produce", g.focus)
+		g.add("consume", g.focus)
+	}
+}
+
+// maybeDiverge changes one cluster in a way that the failback must report, while nothing mirrors the topic.
+func (g *generator) maybeDiverge() {
+	switch {
+	case g.chance(15):
+		g.add("produce-wrong", g.focus)
+	case g.chance(15):
+		g.add("produce", g.focus)
+		g.add("purge", g.focus, "active", "x9")
+	}
+}
+
+// The steps of the cutovers after which something can still go wrong. A failover has the steps of a promote.
+var (
+	promoteSteps  = []string{"drain", "drain", "drain", "groups", "stop", "record"}
+	failbackSteps = []string{"prepare", "check", "offsets"}
+)
+
+// maybeInterrupt lets an action happen within the next cutover: at a random time, or between two of its steps.
+func (g *generator) maybeInterrupt(steps []string) {
+	a := g.enabled[g.IntN(len(g.enabled))]
+	switch {
+	case a.canInterrupt() && g.chance(25):
 		g.add("during")
 		g.add(a.name)
+	case len(steps) > 0 && g.chance(40):
+		g.add("at", "after-"+g.pick(steps), "1ms")
+		interruption := strings.Fields(g.pick([]string{"produce TOPIC", "consume TOPIC", "kill-leader restart", "fail TOPIC"}))
+		g.add(interruption[0], strings.Replace(interruption[1], "TOPIC", g.focus, 1))
 	}
 }
 
 func (g *generator) noise(most int) {
 	for range g.IntN(most + 1) {
-		g.add(g.enabled[g.IntN(len(g.enabled))].name)
+		a := g.enabled[g.IntN(len(g.enabled))]
+		g.add(a.name)
+		if a.actor != operator && a.weight < commonWeight { // the mirror may not have noticed the change yet
+			g.maybe(30, "wait")
+		}
 	}
 }
 

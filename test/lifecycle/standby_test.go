@@ -424,7 +424,7 @@ func (g *generator) shortfallSteps(names []string) {
 
 // rebuildSteps adds a rebuild, often with a fault in it.
 func (g *generator) rebuildSteps(topics string) {
-	if last := len(g.steps) - 2; g.steps[last][0] == "during" && g.chance(70) { // it would take the place of the faults below
+	if last := len(g.steps) - 2; g.steps[last].postpones() && g.chance(70) { // it would take the place of the faults below
 		g.steps = g.steps[:last]
 	}
 	g.maybe(15, "replace", g.focus)

@@ -4,9 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"io"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -68,13 +66,15 @@ type world struct {
 
 	faults      []string // the kinds of the faults since the last heal
 	repairs     []func() // end those faults
+	lagEnd      time.Time
 	transaction *transaction
 	delay       time.Duration // set by the action `during`
-	phase       string        // set by the action `at`; the delay starts when the first gateway is about to enter the phase
+	phase       string        // set by the action `at`; the delay starts with the phase
 	postponed   step          // runs within the next cutover, after the delay
 	violations  []violation
 	last        func(violation) bool
 	trace       []string
+	logs        processLogs
 }
 
 // run executes a scenario. It stops after a violation that leaves the model in doubt, or one for which last is true.
@@ -83,6 +83,7 @@ func run(t *testing.T, s scenario, startCluster func(*testing.T, *simulation.Net
 	w := &world{scenario: s, t: t, dir: t.TempDir(), start: time.Now(), net: simulation.NewNetwork(), startCluster: startCluster}
 	defer w.close()
 	w.last = last
+	w.logs.tap = &w.tap
 	w.open()
 	for i, st := range s.steps {
 		if w.delay > 0 && w.postponed == nil && actionNamed(st[0]).canInterrupt() {
@@ -102,7 +103,9 @@ func run(t *testing.T, s scenario, startCluster func(*testing.T, *simulation.Net
 }
 
 func (w *world) over() bool {
-	return slices.ContainsFunc(w.violations, func(v violation) bool { return v.property == 2 || v.property == 7 || w.last(v) })
+	return slices.ContainsFunc(w.violations, func(v violation) bool {
+		return v.property == 2 || v.property == 7 || v.class == openBug || w.last(v)
+	})
 }
 
 // stepPause is enough for the mirror to copy a record, but not to sync a group.
@@ -111,9 +114,14 @@ const stepPause = 300 * time.Millisecond
 func (w *world) perform(st step) {
 	w.logf("== %s", strings.Join(st, " "))
 	a := actionNamed(st[0])
+	if !slices.Contains(routine, a.name) && (!w.racing || !slices.Contains(harmless, a.name)) {
+		for _, t := range w.topics {
+			t.ready = false
+		}
+	}
 	if a.do(w, arguments{w, st[1:]}); a.actor != operator {
 		w.settled = false
-		w.aclsSynced = w.aclsSynced && slices.Contains([]string{"produce", "consume", "transact", "outage"}, a.name)
+		w.aclsSynced = w.aclsSynced && slices.Contains([]string{"produce", "consume", "transact", "lag", "outage"}, a.name)
 		if !w.clientPathWorks() {
 			w.disturbClients()
 		}
@@ -178,7 +186,7 @@ func (w *world) close() {
 		w.clients.stop()
 	}
 	for _, p := range w.processes {
-		w.kill(p, false)
+		p.Terminate() // a killed process would retry its requests for 30 s
 	}
 	if w.stopSecond != nil {
 		w.stopSecond()
@@ -209,13 +217,33 @@ func (w *world) host(name string) simulation.Host {
 
 // startProcess starts a long-running command. The run ends only after the command has exited.
 func (w *world) startProcess(host simulation.Host, args ...string) *simulation.Process {
-	logs, level := io.Discard, "off"
-	if *showLogs {
-		logs, level = os.Stdout, "info"
-	}
-	started := host.Start(logs, append(args, "--log-level", level)...)
+	started := host.Start(&w.logs, args...)
 	w.running.Go(func() { started.Wait() })
 	return started
+}
+
+// processLogs collects the logs of all processes. A line can start the phase of the action `at`.
+type processLogs struct {
+	tap *wiretap
+
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (l *processLogs) Write(line []byte) (int, error) {
+	l.tap.checkTrigger(line)
+	if *showLogs {
+		fmt.Print(string(line))
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(line)
+}
+
+func (l *processLogs) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.String()
 }
 
 // deletionPhase is the phase of the action `at` that starts with the first DeleteTopics request of a rebuild.
