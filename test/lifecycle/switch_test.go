@@ -15,6 +15,8 @@ type switchModel struct {
 	checked    time.Time // the latest call of checkGateways
 	gaps       []reportedGap
 	lastBypass time.Time // the latest write of an application that uses no gateway
+	// failedOver is the time of the latest switch in which the member has not left its group.
+	failedOver time.Time
 	released   time.Time // when a fault that can hold the requests of the running clients last ended
 	memberSeen bool      // the running instances of the gateways have forwarded heartbeats since the latest switch
 	// mayWait is true if a gateway may need the API to continue, because it has started or has taken part in a cutover.
@@ -33,6 +35,8 @@ const (
 	progressTimeout = 2 * time.Minute
 	// longestPause is the time within which an undisturbed record is acknowledged, also by a real broker on a busy machine.
 	longestPause = 8 * time.Second
+	// memberExpiry covers the session timeout of a member, followed by a round of group sync.
+	memberExpiry = 55 * time.Second
 	// releaseTime is the time within which the requests that a fault has held reach their broker.
 	releaseTime = 2 * time.Second
 )
@@ -113,6 +117,7 @@ func (w *world) checkSwitch(t *topic, c *cutover) {
 	planned := c.kind != failover && !w.hasAbandonedGateway()
 	if !planned {
 		w.mayRepeat[memberClient] = unsettled
+		w.failedOver = time.Now()
 	}
 	if w.hasAccepted(offsetBlockers) {
 		w.maySkip[assignedClient], w.mayRepeat[assignedClient] = unsettled, unsettled
@@ -366,6 +371,8 @@ func (w *world) checkGatewayList() {
 func (w *world) checkLastSwitch() {
 	t := w.topics[0]
 	time.Sleep(time.Until(w.lastBypass.Add(time.Minute))) // a write that bypasses the gateways is a blocker for that long
+	// Until the member's old session has expired, the group has members on the standby, which is a blocker too.
+	time.Sleep(time.Until(w.failedOver.Add(memberExpiry)))
 	if w.checkGatewayList(); t.replicated() {
 		result := w.cutOver(reverse, t.selection(true), true)
 		blockers := slices.DeleteFunc(slices.Concat(w.accepted, result.codes), func(code string) bool {
