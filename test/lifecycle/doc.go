@@ -30,7 +30,9 @@
 //     factor, its partitions and its own configs, a cutover announces the partitions that it adds, and no setting that the
 //     route has for b appears on a.
 //
-// Both clusters are read after every step. The status may be some seconds old, so it is checked in the step `settle`.
+// Both clusters are read after every step. The status may be some seconds old, so it is checked in the step `settle`. If a
+// route was ready then, and applications have only used it normally since, no report excuses a flaw: a promote has no blocker,
+// leaves no record behind, and moves each group exactly, even if the mirror lags or the leader is killed.
 //
 // # Scenarios
 //
@@ -41,7 +43,8 @@
 // Each topic has an active cluster, which its applications use, and a standby. A step names a cluster by its role for a
 // topic. A careful operator gives up when a command is refused; with `accept`, the operator accepts the blockers. The step
 // `reverse` is `promote --reverse`, and `rebuild` is `failback --rebuild`. The step `during 2s`
-// postpones the next fault or application step until 2 s after the start of the next cutover command.
+// postpones the next fault or application step until 2 s after the start of the next cutover command, and
+// `at after-drain 1ms` until that step of the cutover has finished. The step `lag` delays the mirror's writes.
 //
 // Every third seed has the option `gateway`. Idempotent and transactional producers, a group member and a manually assigned
 // consumer then run through up to three processes of `causeway gateway`, with a load balancer in front. These running clients
@@ -73,10 +76,12 @@
 //
 // # Search, replay and shrink
 //
+// Without flags, the test runs the scenarios that once failed (testdata/regressions.txt) and the first seeds.
+//
 //	go test ./test/lifecycle -timeout 1h -seeds 1-1000                   # search, and shrink the first scenario of each class
 //	go test ./test/lifecycle -seeds 1-1000 -shrink 0 -known 'no-way-out' # skip classes, and print scenarios in full
 //	go test ./test/lifecycle -seeds 1-200 -with same-offsets             # only the scenarios with an option
-//	go test ./test/lifecycle -regressions -seeds 1                       # also the scenarios that once failed
+//	go test ./test/lifecycle -run 'Lifecycle/seed-7$'                    # one subtest; also regressions.txt:LINE
 //	go test ./test/lifecycle -v -scenario '...'                          # replay; -log adds the logs of the processes
 //	go test ./test/lifecycle -timeout 1h -run Real -real-for 30m         # real brokers; also takes -seeds and -scenario
 //
@@ -91,9 +96,9 @@
 // its simulated clock, so timeouts take no time.
 //
 // A killed process is cut off and then stopped. A frozen process is cut off by links that deliver its bytes later, but its
-// timers still run. Each cluster has one broker, so on real brokers the step `offline` does nothing, and every topic has one
-// replica. An embedded cluster only reports a higher replication factor. The step `consume` commits offsets without joining
-// the group. The running clients use neither TLS nor SASL, and commit no offsets in transactions.
+// timers still run. Each cluster has one broker, and every topic has one replica. An embedded cluster only reports a higher
+// replication factor. On real brokers, the steps `offline`, `lag` and `fail` do nothing. The step `consume` commits offsets
+// without joining the group. The running clients use neither TLS nor SASL, and commit no offsets in transactions.
 //
 // # Files
 //
