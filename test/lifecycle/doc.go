@@ -76,7 +76,8 @@
 //
 // # Search, replay and shrink
 //
-// Without flags, the test runs the scenarios that once failed (testdata/regressions.txt) and the first seeds.
+// Without flags, the test runs the scenarios that once failed (testdata/regressions.txt) and the first seeds. It ignores
+// one class of violations; see openBug.
 //
 //	go test ./test/lifecycle -timeout 1h -seeds 1-1000                   # search, and shrink the first scenario of each class
 //	go test ./test/lifecycle -seeds 1-1000 -shrink 0 -known 'no-way-out' # skip classes, and print scenarios in full

@@ -54,7 +54,7 @@ func (w *world) lag(t *topic, duration time.Duration) {
 	standby.cluster.delayWrites(w.nameOn(standby, t), w.lagEnd)
 }
 
-// failRequests lets one type of request fail for longer than the mirror's clients retry it.
+// failRequests lets one type of the mirror's requests fail for a few seconds.
 func (w *world) failRequests(s *site, name string) {
 	const duration = 4 * time.Second
 	s.cluster.failRequests(failingRequests[name], time.Now().Add(duration))

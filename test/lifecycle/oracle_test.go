@@ -264,17 +264,22 @@ func (w *world) checkCutover(t *topic, c *cutover) {
 // behind, because the workers have fetched all records. After a promote, each group continues exactly where it has stopped.
 func (w *world) checkFlawless(t *topic, c *cutover) {
 	accepted := slices.ContainsFunc(w.accepted, func(code string) bool { return code != sourceReachable })
-	fetched := c.kind != failover || w.onlyFaults("outage-"+t.active.name)
+	_, simulated := t.active.cluster.(*embedded) // a real broker may need longer than the stepPause for a fetch
+	fetched := c.kind != failover || simulated && w.onlyFaults("outage-"+t.active.name)
 	if !t.ready || c.changed || accepted || !fetched || w.transaction != nil {
 		return
 	}
 	if len(t.stranded) > 0 {
 		w.violate(1, "ready-but-stranded/"+c.kind, t, "the new active cluster lacks %v", t.stranded)
 	}
+
+	// The mirror treats the records of another producer on the standby as possible copies.
+	if c.kind == failover || t.recopied || t.had("written") {
+		return
+	}
 	for name := range t.groups {
 		for i := range t.on[t.active].partitions {
-			_, repeated, _ := w.resume(t, name, i)
-			if len(repeated) > 0 && c.kind != failover && !t.recopied && !t.had("written") { // the mirror takes foreign records for possible copies
+			if _, repeated, _ := w.resume(t, name, i); len(repeated) > 0 {
 				w.violate(3, "ready-but-group-repeats/"+c.kind, t, "%s repeats %v of partition %d", name, repeated, i)
 			}
 		}
@@ -431,7 +436,8 @@ func (w *world) checkGapsOn(t *topic, s *site, gaps []knownGap, healthy bool) {
 
 // checkDeletedRecords checks that the gaps include the records that the active cluster has deleted before they were copied.
 func (w *world) checkDeletedRecords(t *topic, gaps []knownGap) {
-	if !t.replicated() || t.paused || t.had("lost", "deleted", "rebuilt", "reset", "grown", "created") { // a new partition starts at its log start offset
+	startedAgain := t.had("lost", "deleted", "rebuilt", "reset", "grown", "created") // at the log start offset
+	if !t.replicated() || t.paused || startedAgain {
 		return
 	}
 	for _, r := range w.records {

@@ -326,7 +326,8 @@ func (w *world) checkMessages(before time.Time) {
 		if m.acknowledged && !stored[m] {
 			w.violate(8, "message-lost", t, "%v, sent at %.3f, is acknowledged, but is not in %v on %s", m, sent, m.partitionID, t.active.name)
 		}
-		if stored[m] && slices.ContainsFunc(m.transaction, func(other *message) bool { return !stored[other] && !other.stranded && !other.exposed }) {
+		missing := func(other *message) bool { return !stored[other] && !other.stranded && !other.exposed }
+		if stored[m] && slices.ContainsFunc(m.transaction, missing) {
 			w.violate(8, "transaction-split", t, "%s has only a part of %v", t.active.name, m.transaction)
 		}
 		if !w.steadySince.IsZero() && m.sent.After(w.steadySince) && (m.ended.Sub(m.sent) > longestPause || !m.acknowledged && !m.aborted) {
