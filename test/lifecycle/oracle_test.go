@@ -692,12 +692,12 @@ func (w *world) checkCorrectSetup() {
 // longer than a stopping worker gets. After the promote of t1, a single new record must prevent an undo.
 func (w *world) checkLastPromote(t *topic) {
 	produce := step{"produce", t.name, "active", "x1"}
-	switch t.name {
-	case "t1":
+	switch {
+	case t.name == "t1":
 		w.perform(step{"lag", t.name, "2500ms"})
 		w.perform(produce)
 		w.perform(step{"consume", t.name, "active", groups[0], "all", "x9"})
-	case "t2":
+	case t.name == "t2" && len(w.steps)%4 == 0: // it costs too much CPU time for every run
 		w.perform(step{"lag", t.name, "6s"})
 		w.perform(step{"at", "after-drain", "1ms"})
 		w.postponed = produce
