@@ -32,7 +32,7 @@ var (
 func TestMain(m *testing.M) { simulation.Main(m) }
 
 // defaultSeeds is the number of seeds that fit into `make test`, beside the regressions.
-const defaultSeeds = 66
+const defaultSeeds = 81
 
 // clientSwitches lets the race detector, which uses short mode, see a planned switch and a failover of running clients.
 const clientSwitches = "gateway state second-gateway round-robin transactions same-offsets two-partitions; " +

@@ -255,9 +255,7 @@ func (w *world) interrupt(kind string) {
 	// After the drain, a promote reads the source's groups and logs once more.
 	beforeLastRead := w.phase == "" && w.delay < quietPeriod || w.phase == "after-drain" && w.delay < latency
 	time.Sleep(w.delay)
-	w.postponed = nil
-	w.delay = 0
-	w.phase = ""
+	w.clearPostponed()
 
 	began := time.Now()
 	w.racing = true

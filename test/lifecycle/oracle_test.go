@@ -335,9 +335,23 @@ func (w *world) checkUndo(t *topic, c *cutover) {
 	}
 }
 
+// unreadAndDeleted returns the records that a group could still read on the active cluster, and that the standby has purged.
+func (w *world) unreadAndDeleted(t *topic, name string, i int) []entry {
+	from := t.on[t.active].partition(i)
+	position, committed := from.commits[name]
+	return slices.DeleteFunc(slices.Clone(from.entries), func(e entry) bool {
+		unread := committed && e.offset >= position && t.groups[name].unread[e.record]
+		deleted := e.copied && e.purged && !t.on[t.active.other].partition(i).has(e.record)
+		return !unread || !deleted
+	})
+}
+
 func (w *world) checkGroupMove(t *topic, c *cutover, name string, i int) {
 	skipped, repeated, committed := w.resume(t, name, i)
 	reported, exact := c.exact[name][partitionID{t.name, i}]
+	if deleted := w.unreadAndDeleted(t, name, i); len(deleted) > 0 && c.kind != failover && !c.changed && len(w.accepted) == 0 {
+		w.violate(3, "group-skips-deleted/"+c.kind, t, "%s has not read %v of partition %d, which the standby has deleted", name, deleted, i)
+	}
 	// After a failover, exact refers to the last commit that the mirror has seen.
 	current := reported == t.on[t.active].partition(i).commits[name] || c.kind != failover && !c.changed
 	switch {
@@ -528,7 +542,7 @@ func (w *world) checkRoute(t *topic, route *routeStatus) {
 	if t.had("lost", "deleted", "replaced") { // a cluster may have used offsets twice, and a paused partition does not read the logs
 		tooLow = route.lag == 0 && len(missing) > 0 && !t.paused
 	}
-	if tooLow {
+	if tooLow || route.lag < unknownLag {
 		w.violate(4, "lag-too-low", t, "the lag is %d, but %s lacks %v", route.lag, t.active.other.name, missing)
 	}
 	for _, e := range missing {
@@ -682,39 +696,40 @@ func (w *world) checkCorrectSetup() {
 	}
 	for _, t := range w.topics {
 		if t.replicated() {
-			w.checkLastPromote(t)
+			w.checkLastCutover(t)
 		}
 	}
 }
 
-// checkLastPromote shows where the groups and the ACLs are. The promote must wait for a mirror that lags. For t1, a group is
-// ahead of the mirror for longer than the quietPeriod. For t2, a producer starts again after the drain, and its record takes
-// longer than a stopping worker gets. After the promote of t1, a single new record must prevent an undo.
-func (w *world) checkLastPromote(t *topic) {
-	produce := step{"produce", t.name, "active", "x1"}
-	switch {
-	case t.name == "t1":
-		w.perform(step{"lag", t.name, "2500ms"})
-		w.perform(produce)
-		w.perform(step{"consume", t.name, "active", groups[0], "all", "x9"})
-	case t.name == "t2" && len(w.steps)%4 == 0: // it costs too much CPU time for every run
-		w.perform(step{"lag", t.name, "6s"})
-		w.perform(step{"at", "after-drain", "1ms"})
-		w.postponed = produce
-	}
-	time.Sleep(latency) // the oracle excuses the records that are as new as the command
-	result := w.cutOver(promote, t.selection(false), false)
-	w.postponed = nil
-	if !result.done {
-		return
-	}
-	require.True(w.t, startOf("after-drain").MatchString(w.logs.String()), "no log line starts the phases after-STEP")
-	w.checkVerify(t, true)
+// lastCutovers has the cutovers that end a run, by topic. Each is hard in another way, and a run takes one for each topic.
+// A stopping worker gets 3 s, so only a lag of 6 s shows that a cutover has not waited for a record.
+var lastCutovers = map[string][]string{
+	// The source rules out a failover, a group is ahead of the mirror after the quietPeriod, and one record rules out an undo.
+	"t1": {"failover t1 careful; lag t1 2500ms; produce t1 active x1; consume t1 active g1 all x9; promote t1 careful; " +
+		"produce t1 active x1; undo t1 careful"},
+	"t2": {
+		"lag t2 6s; at after-drain 1ms; produce t2 active x1; promote t2 careful",
+		"during 1s; produce t2 active x1; promote t2 careful",
+		"grow t2 active; produce t2 active x1; promote t2 careful",
+		"rewind t2 g1; rewind t2 g2; promote t2 careful",
+		"lag t2 6s; produce t2 active x1; failover t2 accept",
+	},
+	"t3": {"promote t3 careful"},
+}
 
-	if t.name == "t1" {
-		w.perform(produce)
-		time.Sleep(latency)
-		w.cutOver(undo, t.selection(false), false)
+// checkLastCutover shows where the groups and the ACLs are.
+func (w *world) checkLastCutover(t *topic) {
+	choices := lastCutovers[t.name]
+	last, err := parseScenario(";" + choices[len(w.steps)%len(choices)])
+	require.NoError(w.t, err)
+	for _, st := range last.steps {
+		w.performOrPostpone(st, 10*latency) // the workers fetch a record within that time
+	}
+	w.clearPostponed()
+
+	if t.phase == promoted {
+		w.checkVerify(t, true)
+		require.True(w.t, startOf("after-drain").MatchString(w.logs.String()), "no log line starts the phases after-STEP")
 	}
 }
 

@@ -86,18 +86,13 @@ func run(t *testing.T, s scenario, startCluster func(*testing.T, *simulation.Net
 	w.logs.tap = &w.tap
 	w.open()
 	for i, st := range s.steps {
-		if w.delay > 0 && w.postponed == nil && actionNamed(st[0]).canInterrupt() {
-			w.postponed = st
-			continue
-		}
-		w.perform(st)
-		time.Sleep(stepPause)
-		if w.observe(); w.over() {
+		w.performOrPostpone(st, stepPause)
+		if w.over() {
 			w.steps = s.steps[:i+1]
 			return w
 		}
 	}
-	w.postponed = nil
+	w.clearPostponed()
 	w.checkRecovery()
 	return w
 }
@@ -110,6 +105,22 @@ func (w *world) over() bool {
 
 // stepPause is enough for the mirror to copy a record, but not to sync a group.
 const stepPause = 300 * time.Millisecond
+
+func (w *world) performOrPostpone(st step, pause time.Duration) {
+	if w.delay > 0 && w.postponed == nil && actionNamed(st[0]).canInterrupt() {
+		w.postponed = st
+		return
+	}
+	w.perform(st)
+	time.Sleep(pause)
+	w.observe()
+}
+
+func (w *world) clearPostponed() {
+	w.postponed = nil
+	w.delay = 0
+	w.phase = ""
+}
 
 func (w *world) perform(st step) {
 	w.logf("== %s", strings.Join(st, " "))
