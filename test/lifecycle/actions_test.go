@@ -33,7 +33,7 @@ type action struct {
 // After routine actions, a route that was ready still owes a flawless cutover. A promote must also be flawless if a
 // harmless fault interrupts it, because such a fault changes no record, offset or ACL.
 var (
-	routine  = strings.Fields("produce consume transact lag outage cut-leader wait verify during at promote reverse failover")
+	routine  = strings.Fields("produce consume transact lag outage cut-leader wait verify during at promote reverse failover undo")
 	harmless = strings.Fields("kill kill-leader restart fail")
 )
 
