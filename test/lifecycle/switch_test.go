@@ -15,6 +15,9 @@ type switchModel struct {
 	checked    time.Time // the latest call of checkGateways
 	gaps       []reportedGap
 	lastBypass time.Time // the latest write of an application that uses no gateway
+	// failedOver is the time of the latest switch in which the member has not left its group.
+	failedOver time.Time
+	released   time.Time // when a fault that can hold the requests of the running clients last ended
 	memberSeen bool      // the running instances of the gateways have forwarded heartbeats since the latest switch
 	// mayWait is true if a gateway may need the API to continue, because it has started or has taken part in a cutover.
 	mayWait bool
@@ -32,6 +35,10 @@ const (
 	progressTimeout = 2 * time.Minute
 	// longestPause is the time within which an undisturbed record is acknowledged, also by a real broker on a busy machine.
 	longestPause = 8 * time.Second
+	// memberExpiry covers the session timeout of a member, followed by a round of group sync.
+	memberExpiry = 55 * time.Second
+	// releaseTime is the time within which the requests that a fault has held reach their broker.
+	releaseTime = 2 * time.Second
 )
 
 func (w *world) openGateways() {
@@ -110,6 +117,7 @@ func (w *world) checkSwitch(t *topic, c *cutover) {
 	planned := c.kind != failover && !w.hasAbandonedGateway()
 	if !planned {
 		w.mayRepeat[memberClient] = unsettled
+		w.failedOver = time.Now()
 	}
 	if w.hasAccepted(offsetBlockers) {
 		w.maySkip[assignedClient], w.mayRepeat[assignedClient] = unsettled, unsettled
@@ -229,6 +237,10 @@ func (w *world) excuseMessages() {
 		if w.hasAbandonedGateway() && (m.ended.IsZero() || !m.ended.Before(w.checked)) {
 			m.stranded, m.unplanned = true, true
 		}
+		// Before KIP-890, the transactions of a producer share one epoch. A broker therefore applies a delayed EndTxn request
+		// to the transaction that is open when it arrives, with or without a gateway.
+		open := m.sent.Before(w.released.Add(releaseTime)) && (m.ended.IsZero() || !m.ended.Before(w.released))
+		m.exposed = m.exposed || open && m.producer == transactionalClient && w.has("old-clients")
 	}
 	w.checked = time.Now()
 }
@@ -238,7 +250,7 @@ func (w *world) checkOrder(t *topic, i int) {
 	for _, m := range t.on[t.active].partitions[i].messages {
 		first, again := seen[m.message]
 		switch seen[m.message] = m.offset; {
-		case m.aborted:
+		case m.aborted && !m.exposed:
 			w.violate(8, "aborted-message-stored", t, "%v is committed at offset %d of partition %d", m, m.offset, i)
 		case m.unplanned || m.stranded || t.recopied:
 		case again:
@@ -307,14 +319,15 @@ func (w *world) checkMessages(before time.Time) {
 	t := w.topics[0]
 	stored := storedOn(t.active, w.clients.topics...)
 	for _, m := range w.clients.messages {
-		if m.ended.IsZero() || !m.ended.Before(before) || m.stranded {
+		if m.ended.IsZero() || !m.ended.Before(before) || m.stranded || m.exposed {
 			continue
 		}
 		sent := m.sent.Sub(w.start).Seconds()
 		if m.acknowledged && !stored[m] {
 			w.violate(8, "message-lost", t, "%v, sent at %.3f, is acknowledged, but is not in %v on %s", m, sent, m.partitionID, t.active.name)
 		}
-		if stored[m] && slices.ContainsFunc(m.transaction, func(other *message) bool { return !stored[other] && !other.stranded }) {
+		missing := func(other *message) bool { return !stored[other] && !other.stranded && !other.exposed }
+		if stored[m] && slices.ContainsFunc(m.transaction, missing) {
 			w.violate(8, "transaction-split", t, "%s has only a part of %v", t.active.name, m.transaction)
 		}
 		if !w.steadySince.IsZero() && m.sent.After(w.steadySince) && (m.ended.Sub(m.sent) > longestPause || !m.acknowledged && !m.aborted) {
@@ -359,6 +372,8 @@ func (w *world) checkGatewayList() {
 func (w *world) checkLastSwitch() {
 	t := w.topics[0]
 	time.Sleep(time.Until(w.lastBypass.Add(time.Minute))) // a write that bypasses the gateways is a blocker for that long
+	// Until the member's old session has expired, the group has members on the standby, which is a blocker too.
+	time.Sleep(time.Until(w.failedOver.Add(memberExpiry)))
 	if w.checkGatewayList(); t.replicated() {
 		result := w.cutOver(reverse, t.selection(true), true)
 		blockers := slices.DeleteFunc(slices.Concat(w.accepted, result.codes), func(code string) bool {
