@@ -73,7 +73,7 @@ test-long: kafka-if-possible ## run the tests of all tiers at full length
 	$(if $(filter ./...,$(PKG)),$(MAKE) lifecycle lifecycle-real)
 
 lifecycle: ## run the lifecycle test on embedded clusters, with LIFECYCLE_SEEDS (1-1000)
-	$(GO) test -run '^TestLifecycle$$' -count=1 -timeout 24h ./test/lifecycle -regressions -seeds $(or $(LIFECYCLE_SEEDS),1-1000)
+	$(GO) test -run '^TestLifecycle$$' -count=1 -timeout 24h ./test/lifecycle -seeds $(or $(LIFECYCLE_SEEDS),1-1000)
 
 lifecycle-real: kafka-if-possible ## run the lifecycle test on real brokers for LIFECYCLE_FOR (15m), first with one process and then with three
 	for n in 1 3; do $(GO) test -run OnRealBrokers -count=1 -timeout 24h ./test/lifecycle -processes $$n -real-for $(or $(LIFECYCLE_FOR),15m) || exit 1; done
