@@ -16,14 +16,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/clientswitch"
-
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"

@@ -61,7 +61,6 @@ func (tr *Transcript) Add(input, output string) {
 	tr.add(strings.ReplaceAll(tr.normalize(input), "\n", `\n`), output)
 }
 
-
 // Replay takes the inputs and the comments from the file, so a test needs no table of its own. To add a case, write a line
 // with its input, and run the test with -update.
 func (tr *Transcript) Replay(run func(input string) (output string)) {
