@@ -13,7 +13,7 @@ import (
 )
 
 // stopTimeout is how long a process may take to exit after SIGTERM before it is killed.
-const stopTimeout = 60 * time.Second
+const stopTimeout = 2 * time.Minute
 
 // Process is a child process, usually a Java server. It can be stopped and restarted with the same arguments and
 // directory.
@@ -87,7 +87,7 @@ func (p *Process) Kill() error {
 	return err
 }
 
-// Stop sends SIGTERM and waits for the process to exit. After one minute, it kills the process and returns an error.
+// Stop sends SIGTERM and waits for the process to exit. After two minutes, it kills the process and returns an error.
 func (p *Process) Stop() error {
 	if err := p.Resume(); err != nil {
 		return err

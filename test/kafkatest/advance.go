@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // AdvanceLog makes an empty partition start at the given offset, as if retention had deleted that many records. It appends
@@ -119,7 +121,7 @@ func (c *Cluster) SetTopicConfig(t testing.TB, topic, key, value string) {
 	t.Helper()
 	altered, err := kadm.NewClient(c.Client(t)).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: key, Value: &value}}, topic)
 	require.NoError(t, errorOf(err, func() error { return altered[0].Err }))
-	require.Eventually(t, func() bool { return c.TopicConfig(t, topic, key) == value }, time.Minute, 20*time.Millisecond)
+	testkit.AwaitTrue(t, func() bool { return c.TopicConfig(t, topic, key) == value })
 }
 
 // TopicConfig returns the value of a topic config, or "" if it cannot be read.

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -270,10 +271,17 @@ func (c *Cluster) retriableStartFailure() bool {
 // Client returns a franz-go client that connects directly to the brokers. It is closed when the test ends.
 func (c *Cluster) Client(t testing.TB, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.Bootstrap()...)}, opts...)...)
+	cl, err := newClient(c.Bootstrap(), opts...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(cl.Close)
 	return cl
+}
+
+// newClient returns a client that notices a new topic or leader quickly. By default, franz-go caches metadata for 5 s,
+// including the error for an unknown topic, so each wait for a topic would take that long.
+func newClient(bootstrap []string, opts ...kgo.Opt) (*kgo.Client, error) {
+	defaults := []kgo.Opt{kgo.SeedBrokers(bootstrap...), kgo.MetadataMinAge(100 * time.Millisecond)}
+	return kgo.NewClient(append(defaults, opts...)...)
 }

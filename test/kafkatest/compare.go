@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // Diff is the result of Compare. The copy is exact if every field except Records is zero.
@@ -35,6 +37,15 @@ func Compare(t testing.TB, src, dst []string, topic, toTopic string) Diff {
 		t.Fatalf("compare topic %s: %v", topic, err)
 	}
 	return d
+}
+
+// RequireCopy requires that toTopic on the target has each record of the topic once and in order. It also requires a
+// minimum number of records, so that an empty topic cannot pass.
+func (c *Cluster) RequireCopy(t testing.TB, target *Cluster, topic, toTopic string, least int64) {
+	t.Helper()
+	d := Compare(t, c.Bootstrap(), target.Bootstrap(), topic, toTopic)
+	require.True(t, d.Equal(), "topic %s: %s", topic, d)
+	require.GreaterOrEqual(t, d.Records, least, "topic %s has fewer records than expected", topic)
 }
 
 // Comparison holds the arguments of CompareTopics.

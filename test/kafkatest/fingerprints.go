@@ -55,7 +55,7 @@ func Records(t testing.TB, bootstrap []string, topic string) [][]*kgo.Record {
 
 // visit calls fn for each committed record up to the current last stable offsets, and returns the number of partitions.
 func visit(ctx context.Context, bootstrap []string, topic string, fn func(*kgo.Record)) (partitions int, err error) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...), kgo.AlwaysRetryEOF(), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+	cl, err := newClient(bootstrap, kgo.AlwaysRetryEOF(), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(200*time.Millisecond))
 	if err != nil {
 		return 0, fmt.Errorf("create consumer: %w", err)
@@ -103,7 +103,7 @@ func hasHeader(r *kgo.Record, key string) bool {
 // stableOffsets returns the number of partitions and the last stable offset of each non-empty partition. It waits for
 // a leader election, because a broker on a busy machine can lose its session at any time.
 func stableOffsets(ctx context.Context, cl *kgo.Client, topic string) (partitions int, ends map[int32]int64, err error) {
-	_ = kafkad.Poll(ctx, time.Minute, func(ctx context.Context) error { // err holds the result of the last attempt
+	_ = kafkad.Poll(ctx, kafkad.ReadyWithin, func(ctx context.Context) error { // err holds the result of the last attempt
 		partitions, ends, err = listStableOffsets(ctx, cl, topic)
 		if errors.Is(err, kerr.LeaderNotAvailable) || errors.Is(err, kerr.NotLeaderForPartition) || errors.Is(err, kerr.OffsetNotAvailable) {
 			return err
@@ -181,7 +181,7 @@ func fingerprint(r *kgo.Record, timestamps bool) uint64 {
 // records count too. It fails the test if the timeout (within) expires.
 func AwaitRecords(t testing.TB, bootstrap []string, topic string, records int64, within time.Duration) {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...))
+	cl, err := newClient(bootstrap)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,14 +3,12 @@ package kafkatest
 import (
 	"context"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -59,6 +57,12 @@ func Load(t testing.TB, bootstrap []string, opts LoadOptions) LoadResult {
 	return res
 }
 
+// Load writes the records with the numbers from first on, with the default options of the function Load.
+func (c *Cluster) Load(t testing.TB, topic string, first, records int) {
+	t.Helper()
+	Load(t, c.Bootstrap(), LoadOptions{Topic: topic, First: first, Records: records})
+}
+
 // Generate is like Load, for use outside a test. If ctx is canceled, it returns an error and the number of records
 // acknowledged so far.
 func Generate(ctx context.Context, bootstrap []string, opts LoadOptions) (LoadResult, error) {
@@ -71,33 +75,9 @@ func Generate(ctx context.Context, bootstrap []string, opts LoadOptions) (LoadRe
 	g := &generator{cl: cl, opts: opts, rng: rand.New(rand.NewPCG(uint64(opts.First), 1))}
 	g.fill()
 	if err = g.run(ctx); err == nil && opts.TxnRecords > 0 {
-		err = g.awaitMarkers(ctx)
+		_, err = AwaitMarkers(ctx, cl, opts.Topic)
 	}
 	return g.res, err
-}
-
-// awaitMarkers waits until no transaction is open. The coordinator responds to EndTxn before it writes the transaction
-// markers, and until then read_committed consumers cannot see the committed records.
-func (g *generator) awaitMarkers(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	admin := kadm.NewClient(g.cl)
-	for {
-		stable, err := admin.ListCommittedOffsets(ctx, g.opts.Topic)
-		if err != nil {
-			return fmt.Errorf("list last stable offsets: %w", err)
-		}
-		ends, err := admin.ListEndOffsets(ctx, g.opts.Topic)
-		if err != nil {
-			return fmt.Errorf("list end offsets: %w", err)
-		}
-		if maps.EqualFunc(stable[g.opts.Topic], ends[g.opts.Topic], func(a, b kadm.ListedOffset) bool { return a.Offset == b.Offset }) {
-			return nil
-		}
-		if err := sleepUntil(ctx, time.Now().Add(10*time.Millisecond)); err != nil {
-			return fmt.Errorf("wait for the markers of transactions: %w", err)
-		}
-	}
 }
 
 func (o LoadOptions) withDefaults() LoadOptions {
@@ -126,7 +106,7 @@ func (o LoadOptions) client(bootstrap []string) (*kgo.Client, error) {
 		return nil, fmt.Errorf("unknown codec %q", o.Codec)
 	}
 	all := []kgo.Opt{
-		kgo.SeedBrokers(bootstrap...), kgo.DefaultProduceTopic(o.Topic), kgo.ProducerBatchCompression(codec),
+		kgo.DefaultProduceTopic(o.Topic), kgo.ProducerBatchCompression(codec),
 		kgo.ProducerBatchMaxBytes(int32(o.BatchBytes)), kgo.ProducerLinger(o.Linger),
 		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.MaxBufferedRecords(50_000),
 		kgo.AlwaysRetryEOF(), kgo.UnknownTopicRetries(-1), // brokers may be killed, and restart with incomplete metadata
@@ -134,7 +114,7 @@ func (o LoadOptions) client(bootstrap []string) (*kgo.Client, error) {
 	if o.TxnRecords > 0 {
 		all = append(all, kgo.TransactionalID(fmt.Sprintf("load-%s-%d", o.Topic, o.First)))
 	}
-	cl, err := kgo.NewClient(all...)
+	cl, err := newClient(bootstrap, all...)
 	if err != nil {
 		return nil, fmt.Errorf("create producer: %w", err)
 	}

@@ -20,12 +20,8 @@ import (
 // Automatic topic creation is disabled on these brokers.
 func (c *Cluster) CreateTopic(t testing.TB, topic string, partitions int, configs map[string]string) {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
-	adm := kadm.NewClient(cl)
+	adm := kadm.NewClient(c.Client(t))
+	defer adm.Close()
 	adm.SetTimeoutMillis(int32(kafkad.ReadyWithin.Milliseconds())) // a shared broker may be creating hundreds of partitions
 	values := map[string]*string{}
 	for k, v := range configs {
@@ -34,7 +30,7 @@ func (c *Cluster) CreateTopic(t testing.TB, topic string, partitions int, config
 	if _, err := adm.CreateTopic(t.Context(), int32(partitions), int16(c.replicas()), values, topic); err != nil {
 		t.Fatalf("create topic %s: %v", topic, err)
 	}
-	err = kafkad.Poll(t.Context(), kafkad.ReadyWithin, func(ctx context.Context) error {
+	err := kafkad.Poll(t.Context(), kafkad.ReadyWithin, func(ctx context.Context) error {
 		topics, err := adm.ListTopics(ctx, topic)
 		if err != nil {
 			return err
@@ -124,13 +120,9 @@ func (c *Cluster) checkTopicID(ctx context.Context, cl *kgo.Client, topic string
 // AwaitInSync waits until every replica of the topic is in sync. Call it before stopping another broker.
 func (c *Cluster) AwaitInSync(t testing.TB, topic string) {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
-	adm := kadm.NewClient(cl)
-	err = kafkad.Poll(t.Context(), kafkad.ReadyWithin, func(ctx context.Context) error {
+	adm := kadm.NewClient(c.Client(t))
+	defer adm.Close()
+	err := kafkad.Poll(t.Context(), kafkad.ReadyWithin, func(ctx context.Context) error {
 		topics, err := adm.ListTopics(ctx, topic)
 		if err != nil {
 			return err
@@ -170,16 +162,12 @@ func checkLeaders(topic kadm.TopicDetail, partitions int) error {
 // works on brokers without topic IDs.
 func (c *Cluster) DeleteTopic(t testing.TB, topic string) {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
-	adm := kadm.NewClient(cl)
+	adm := kadm.NewClient(c.Client(t))
+	defer adm.Close()
 	if _, err := adm.DeleteTopic(t.Context(), topic); err != nil {
 		t.Fatalf("delete topic %s: %v", topic, err)
 	}
-	err = kafkad.Poll(t.Context(), kafkad.ReadyWithin, func(ctx context.Context) error {
+	err := kafkad.Poll(t.Context(), kafkad.ReadyWithin, func(ctx context.Context) error {
 		created, err := adm.ValidateCreateTopics(ctx, 1, 1, nil, topic)
 		return errors.Join(err, created.Error())
 	})

@@ -6,10 +6,43 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/test/kafkad"
 )
+
+// AwaitMarkers waits until a topic has no open transaction, and returns its last stable offsets. The coordinator
+// responds to EndTxn before it writes the transaction markers. Until then, consumers cannot see the committed records.
+func AwaitMarkers(ctx context.Context, client *kgo.Client, topic string) (stable kadm.ListedOffsets, err error) {
+	admin := kadm.NewClient(client)
+	err = kafkad.Poll(ctx, kafkad.ReadyWithin, func(ctx context.Context) error {
+		ends, err := admin.ListEndOffsets(ctx, topic)
+		if err := errors.Join(err, ends.Error()); err != nil {
+			return fmt.Errorf("list the log end offsets of %s: %w", topic, err)
+		}
+		stable, err = admin.ListCommittedOffsets(ctx, topic)
+		if err := errors.Join(err, stable.Error()); err != nil {
+			return fmt.Errorf("list the last stable offsets of %s: %w", topic, err)
+		}
+
+		for partition, end := range ends[topic] {
+			if offset := stable[topic][partition].Offset; offset < end.Offset {
+				return fmt.Errorf("partition %s-%d has an open transaction at offset %d", topic, partition, offset)
+			}
+		}
+		return nil
+	})
+	return stable, err
+}
+
+// AwaitMarkers is like the function AwaitMarkers, and fails the test on an error.
+func (c *Cluster) AwaitMarkers(t testing.TB, topic string) {
+	t.Helper()
+	_, err := AwaitMarkers(t.Context(), c.Client(t), topic)
+	require.NoError(t, err)
+}
 
 // AbortHangingTransactions aborts every transaction that is open in a topic, like `kafka-transactions.sh abort`
 // (KIP-664). It bypasses the coordinator, so call it only after the coordinator has completed the transactions.

@@ -1,6 +1,7 @@
 package testkit
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
@@ -36,6 +37,15 @@ func AwaitTrue(t testing.TB, condition func() bool, msgAndArgs ...any) {
 		return errors.New("the condition is still false after " + Timeout.String())
 	})
 	require.NoError(t, err, msgAndArgs...)
+}
+
+// Sleep waits for a duration, or until ctx is canceled. It is only for the duration of a fault, and to pace a load.
+// Otherwise wait for a condition.
+func Sleep(ctx context.Context, duration time.Duration) {
+	select {
+	case <-time.After(duration):
+	case <-ctx.Done():
+	}
 }
 
 func poll(check func() error) error {

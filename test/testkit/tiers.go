@@ -64,6 +64,14 @@ func checkMark(t *testing.T, mark string) {
 // runs, more seeds and more crashes. Otherwise a test runs the same scenarios with fewer repetitions.
 func Long() bool { return os.Getenv("CAUSEWAY_LONG") == "1" }
 
+// Size returns the argument long in `make test-long`, and the argument usual otherwise.
+func Size[T any](usual, long T) T {
+	if Long() {
+		return long
+	}
+	return usual
+}
+
 // Sequential marks an expensive test that runs on one goroutine, such as the search of a model. The test is skipped under
 // the race detector, which would have nothing to find and makes it about ten times as slow.
 func Sequential(t testing.TB) {
