@@ -2,10 +2,13 @@ package harness
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -51,6 +54,15 @@ func (p *Process) WriteFile(name, text string) string {
 	return path
 }
 
+// Configure writes the file causeway.yaml, and adds the flag --config to the command line if it is missing.
+func (p *Process) Configure(text string) {
+	p.t.Helper()
+	path := p.WriteFile("causeway.yaml", text)
+	if !slices.Contains(p.Args, "--config") {
+		p.Args = append(p.Args, "--config", path)
+	}
+}
+
 // Start starts or restarts the process, with more arguments for this run only. It does not wait until the process is
 // ready.
 func (p *Process) Start(more ...string) {
@@ -89,6 +101,13 @@ func (p *Process) Resume() {
 	require.NoError(p.t, p.child.Resume())
 }
 
+// Signal sends a signal, and does not wait for its effect.
+func (p *Process) Signal(signal syscall.Signal) {
+	p.t.Helper()
+	p.RequireRunning()
+	require.NoError(p.t, syscall.Kill(p.Pid(), signal))
+}
+
 // AwaitExit waits until the process has exited by itself, and returns its exit code.
 func (p *Process) AwaitExit() int {
 	p.t.Helper()
@@ -107,6 +126,22 @@ func (p *Process) RequireRunning() {
 
 // Pid returns the process ID of the last start.
 func (p *Process) Pid() int { return p.child.Pid() }
+
+// PeakMemory returns the peak resident memory since the last start in bytes, without the pages of the program file
+// (VmHWM and RssFile in proc(5)). The Go runtime does not count those pages, and the kernel can reclaim them.
+func (p *Process) PeakMemory() int {
+	p.t.Helper()
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid()))
+	require.NoError(p.t, err)
+	size := func(field string) int {
+		found := regexp.MustCompile(`(?m)^` + field + `:\s+(\d+) kB$`).FindSubmatch(status)
+		require.NotNil(p.t, found, string(status))
+		kilobytes, err := strconv.Atoi(string(found[1]))
+		require.NoError(p.t, err)
+		return kilobytes << 10
+	}
+	return size("VmHWM") - size("RssFile")
+}
 
 // Log returns the output of the process since its last start.
 func (p *Process) Log() string { return p.child.Log()[p.earlier:] }
