@@ -26,9 +26,9 @@ func Config(f *config.File, now time.Time) (connector.Config, error) {
 		return connector.Config{}, err
 	}
 	if shortTimers != "" {
-		cfg.Timers.HaltRetryInterval /= 5
-		cfg.Timers.MissingTopicAfter /= 5
-		cfg.DataLossGracePeriod /= 5
+		cfg.Timers.HaltRetryInterval /= 10
+		cfg.Timers.MissingTopicAfter /= 10
+		cfg.DataLossGracePeriod /= 10
 	}
 	cfg.Streams, cfg.Fetchers, cfg.MemoryBytes = f.Worker.Streams, f.Worker.Fetchers, int64(f.Worker.Memory)
 	cfg.InFlightBytes = inFlight

@@ -1,12 +1,11 @@
 package faults_test
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"sync"
 	"testing"
 	"time"
@@ -22,7 +21,7 @@ import (
 // zstdBatch returns one batch of n records that all have the same value. Every tenth record has the key "drop", the others "keep".
 func zstdBatch(t *testing.T, n int, value []byte) []byte {
 	t.Helper()
-	var payload sliceWriter
+	var payload bytes.Buffer
 	encoder, err := zstd.NewWriter(&payload, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(2<<20), zstd.WithEncoderLevel(zstd.SpeedBetterCompression))
 	require.NoError(t, err)
 	var body []byte
@@ -40,18 +39,11 @@ func zstdBatch(t *testing.T, n int, value []byte) []byte {
 	require.NoError(t, encoder.Close())
 	now := time.Now().UnixMilli()
 	b := (&kmsg.RecordBatch{
-		Length: int32(49 + len(payload)), Magic: 2, Attributes: 4, LastOffsetDelta: int32(n - 1), FirstTimestamp: now, MaxTimestamp: now,
-		ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: int32(n), Records: payload,
+		Length: int32(49 + payload.Len()), Magic: 2, Attributes: 4, LastOffsetDelta: int32(n - 1), FirstTimestamp: now, MaxTimestamp: now,
+		ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: int32(n), Records: payload.Bytes(),
 	}).AppendTo(nil)
 	binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
 	return b
-}
-
-type sliceWriter []byte
-
-func (w *sliceWriter) Write(p []byte) (int, error) {
-	*w = append(*w, p...)
-	return len(p), nil
 }
 
 // produceBatch writes an encoded batch to a cluster of one broker.
@@ -61,7 +53,7 @@ func produceBatch(t *testing.T, k *kafkatest.Cluster, topic string, partition in
 	metadata := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
 	described, err := metadata.RequestWith(t.Context(), client)
 	require.NoError(t, err)
-	req := kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
+	req := kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 120_000, Topics: []kmsg.ProduceRequestTopic{{
 		Topic: topic, TopicID: described.Topics[0].TopicID, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: b}},
 	}}}
 	resp, err := req.RequestWith(t.Context(), client)
@@ -91,37 +83,35 @@ func TestHighlyCompressedBatchesStayWithinTheMemoryLimit(t *testing.T) {
 		k.CreateTopic(t, topic, 1, nil)
 		produceBatch(t, k, topic, 0, b)
 	}
-	config := filepath.Join(t.TempDir(), "causeway.yaml")
-	require.NoError(t, os.WriteFile(config, fmt.Appendf(nil,
-		"route: {topics: {overrides: {%s: %[4]s, %[2]s: %[4]s, %[3]s: %[4]s}}}", filtered, expanding, oversized, "{filter: {key: {matches: keep}}}"), 0o600))
-	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), `bomb\.[a-z]+`,
-		"--rename", "{topic}.copy", "--config", config, "--memory", "256MiB", "--commit-interval", "200ms")...)
-	m.start(t)
+	m := mirrorWithin(t, k, `bomb\.[a-z]+`, "--memory", "256MiB", "--commit-interval", "200ms")
+	m.Configure(fmt.Sprintf("route: {topics: {overrides: {%s: %[4]s, %[2]s: %[4]s, %[3]s: %[4]s}}}",
+		filtered, expanding, oversized, "{filter: {key: {matches: keep}}}"))
+	m.Start()
 	for topic, want := range map[string]int{filtered: 4 * 216, raw: 240, expanding: 90} {
-		m.caughtUp(t, topic)
-		require.EqualValues(t, want, recordsOf(t, k, topic+".copy"), topic)
+		m.API().AwaitCaughtUp(topic)
+		require.EqualValues(t, want, k.RecordCount(t, topic+".copy"), topic)
 	}
-	t.Logf("peak after mirroring: %d MiB", m.peak(t)>>20)
-	require.Less(t, m.peak(t), memory)
+	t.Logf("peak after mirroring: %d MiB", m.PeakMemory()>>20)
+	require.Less(t, m.PeakMemory(), memory)
 
-	require.Eventually(t, func() bool { return m.partitions(t, oversized)[0].State == "halted" }, time.Minute, 50*time.Millisecond)
+	halted := m.API().AwaitState(oversized, 1, "halted")[0]
 	// The error must name the error code, the size and the config key.
 	for _, part := range []string{"MEMORY_LIMIT", "419430", "worker.memory"} {
-		require.Contains(t, m.partitions(t, oversized)[0].Reason, part)
+		require.Contains(t, halted.Reason, part)
 	}
 
-	m.committed(t, raw, 240)
-	address := m.api(t) + "/api/v1/offsets/translate?offset=100&topic=" + raw
+	awaitCheckpoint(m, raw, 240)
+	api := m.API()
 	var wg sync.WaitGroup
 	bodies := make([]string, 3)
 	for i := range bodies {
-		wg.Go(func() { _, bodies[i] = get(t, address) })
+		wg.Go(func() { bodies[i] = api.Get("/api/v1/offsets/translate?offset=100&topic=" + raw).Body })
 	}
 	wg.Wait()
 	for _, body := range bodies {
 		require.Contains(t, body, `"target_offset":100`)
 	}
-	t.Logf("peak after translating: %d MiB", m.peak(t)>>20)
-	require.Less(t, m.peak(t), memory)
-	m.stop(t)
+	t.Logf("peak after translating: %d MiB", m.PeakMemory()>>20)
+	require.Less(t, m.PeakMemory(), memory)
+	m.Stop()
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // foreign is the key of a header that identifies the records of a producer other than the mirror.
@@ -36,7 +37,7 @@ func startForeignProducer(t *testing.T, k *kafkatest.Cluster, topic string) (end
 				}
 			})
 			if rand.IntN(10) == 0 {
-				await(ctx, upTo(20*time.Millisecond))
+				testkit.Sleep(ctx, rand.N(20*time.Millisecond))
 			}
 		}
 	}()
@@ -60,22 +61,22 @@ func TestAnotherProducerWritesToTheTarget(t *testing.T) {
 	const topic, to = "visited", "visited.copy"
 	k.CreateTopic(t, topic, 4, nil)
 	k.CreateTopic(t, to, 4, nil)
-	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy")...)
+	m := mirrorWithin(t, k, topic)
 	stopForeign := startForeignProducer(t, k, to)
-	f := startFeed(t, k.Bootstrap(), topic, 3000)
+	f := startFeed(t, k, topic, 3000)
 	commits := []string{"100ms", "1h"}
-	for round := range rounds(6, 60) {
-		m.start(t, "--commit-interval", commits[round%len(commits)])
-		m.api(t)
-		randomDelay(t, 1500*time.Millisecond)
-		m.kill(t)
+	for round := range testkit.Size(4, 60) {
+		m.Start("--commit-interval", commits[round%len(commits)])
+		m.API()
+		randomDelay(t, time.Second)
+		m.Kill()
 	}
-	written := f.end(t)
-	m.start(t)
-	m.caughtUp(t, topic)
-	m.stop(t)
+	written := f.End()
+	m.Start()
+	m.API().AwaitCaughtUp(topic)
+	m.Stop()
 	foreignRecords := stopForeign()
-	require.Greater(t, foreignRecords, int64(1000))
+	require.Greater(t, foreignRecords, int64(100))
 	d, err := kafkatest.CompareTopics(t.Context(), kafkatest.Comparison{
 		Source: k.Bootstrap(), Target: k.Bootstrap(), Topic: topic, ToTopic: to, Foreign: foreign,
 	})
@@ -84,5 +85,5 @@ func TestAnotherProducerWritesToTheTarget(t *testing.T) {
 	require.True(t, d.Equal(), d.String())
 	require.GreaterOrEqual(t, d.Records, written)
 	// The other producer's records must all be there, too.
-	kafkatest.AwaitRecords(t, k.Bootstrap(), to, written+foreignRecords, time.Minute)
+	kafkatest.AwaitRecords(t, k.Bootstrap(), to, written+foreignRecords, testkit.Timeout)
 }

@@ -5,30 +5,19 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
-
-// recordsOf returns the sum of a topic's log end offsets, or 0 if the topic does not exist.
-func recordsOf(t *testing.T, k *kafkatest.Cluster, topic string) (sum int64) {
-	t.Helper()
-	cl := k.Client(t)
-	defer cl.Close() // close the client now, because tests call this function repeatedly
-	ends, err := kadm.NewClient(cl).ListEndOffsets(t.Context(), topic)
-	require.NoError(t, err)
-	ends.Each(func(o kadm.ListedOffset) { sum += max(o.Offset, 0) })
-	return sum
-}
 
 // appendedWithoutResponse holds back the broker's responses and reports whether the topic still grows. The topic does
 // not grow if the broker had already appended all of the mirror's in-flight batches.
 func appendedWithoutResponse(t *testing.T, k *kafkatest.Cluster, topic string) bool {
 	t.Helper()
 	k.Broker(0).Proxy().HoldResponses()
-	held := recordsOf(t, k, topic)
-	for started := time.Now(); time.Since(started) < 2*time.Second; sleep(t, 20*time.Millisecond) {
-		if recordsOf(t, k, topic) > held {
+	held := k.RecordCount(t, topic)
+	for started := time.Now(); time.Since(started) < time.Second; testkit.Sleep(t.Context(), 20*time.Millisecond) {
+		if k.RecordCount(t, topic) > held {
 			return true
 		}
 	}
@@ -44,31 +33,35 @@ func TestKilledBetweenAppendAndResponse(t *testing.T) {
 	k.CreateTopic(t, topic, 4, nil)
 	k.CreateTopic(t, to, 4, nil)
 	proxy := k.Broker(0).Proxy()
-	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.ProxyBootstrap(), topic, "--rename", "{topic}.copy", "--commit-interval", "100ms")...)
-	m.start(t)
-	m.awaitMirroring(t, k, topic)
-	f := startFeed(t, k.Bootstrap(), topic, 3000)
-	for round := range rounds(4, 30) {
+	m := newMirror(t, "mirror", routeFlags(k.Bootstrap(), k.ProxyBootstrap(), topic, "--rename", "{topic}.copy", "--commit-interval", "100ms")...)
+	m.Start()
+	awaitMirroring(t, m, k, topic)
+	f := startFeed(t, k, topic, 3000)
+	for round := range testkit.Size(4, 30) {
 		randomDelay(t, 300*time.Millisecond)
-		for started := time.Now(); !appendedWithoutResponse(t, k, to); m.caughtUp(t, topic) {
-			require.Less(t, time.Since(started), time.Minute, "no batch was appended while responses were withheld")
+		testkit.AwaitTrue(t, func() bool {
+			if appendedWithoutResponse(t, k, to) {
+				return true
+			}
 			require.NoError(t, proxy.Heal())
-		}
+			m.API().AwaitCaughtUp(topic)
+			return false
+		}, "no batch was appended while responses were withheld")
 		randomDelay(t, 500*time.Millisecond)
 		if round%2 == 0 {
-			m.kill(t)
+			m.Kill()
 			require.NoError(t, proxy.Heal())
-			m.start(t)
+			m.Start()
 		} else {
 			proxy.Cut()
 			require.NoError(t, proxy.Heal())
 		}
-		m.caughtUp(t, topic)
+		m.API().AwaitCaughtUp(topic)
 	}
-	written := f.end(t)
-	m.caughtUp(t, topic)
-	m.stop(t)
-	requireCopy(t, k.Bootstrap(), k.Bootstrap(), topic, to, written)
+	written := f.End()
+	m.API().AwaitCaughtUp(topic)
+	m.Stop()
+	k.RequireCopy(t, k, topic, to, written)
 }
 
 // TestKilledBetweenResponseAndCommit repeatedly kills the mirror after records are acknowledged but before a checkpoint
@@ -80,16 +73,16 @@ func TestKilledBetweenResponseAndCommit(t *testing.T) {
 	const topic, to = "uncommitted", "uncommitted.copy"
 	k.CreateTopic(t, topic, 4, nil)
 	k.CreateTopic(t, to, 4, nil)
-	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy", "--commit-interval", "1h")...)
-	f := startFeed(t, k.Bootstrap(), topic, 3000)
-	for range rounds(4, 30) {
-		m.start(t)
-		kafkatest.AwaitRecords(t, k.Bootstrap(), to, recordsOf(t, k, to)+1000, time.Minute)
-		m.kill(t)
+	m := mirrorWithin(t, k, topic, "--commit-interval", "1h")
+	f := startFeed(t, k, topic, 3000)
+	for range testkit.Size(4, 30) {
+		m.Start()
+		kafkatest.AwaitRecords(t, k.Bootstrap(), to, k.RecordCount(t, to)+1000, testkit.Timeout)
+		m.Kill()
 	}
-	written := f.end(t)
-	m.start(t)
-	m.caughtUp(t, topic)
-	m.stop(t)
-	requireCopy(t, k.Bootstrap(), k.Bootstrap(), topic, to, written)
+	written := f.End()
+	m.Start()
+	m.API().AwaitCaughtUp(topic)
+	m.Stop()
+	k.RequireCopy(t, k, topic, to, written)
 }

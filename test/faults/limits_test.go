@@ -1,14 +1,13 @@
 package faults_test
 
 import (
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -24,28 +23,28 @@ func TestProducerIDsExpireWithinSeconds(t *testing.T) {
 	}})
 	const topic = "expiring"
 	src.CreateTopic(t, topic, 3, nil)
-	m := newMirrorProcess(t, "mirror", routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--commit-interval", "1h")...)
-	m.start(t)
-	m.awaitMirroring(t, src, topic)
+	m := newMirror(t, "mirror", routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--commit-interval", "1h")...)
+	m.Start()
+	awaitMirroring(t, m, src, topic)
 	written := int64(0)
-	for round := range rounds(4, 30) {
+	for round := range testkit.Size(3, 30) {
 		written += kafkatest.Load(t, src.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 500, First: round * 500, Rate: 1000}).Committed
 		if round%2 == 0 {
-			m.kill(t)
+			m.Kill()
 			randomDelay(t, 4*time.Second)
-			m.start(t)
+			m.Start()
 			if round%4 == 0 {
 				// Catching up takes a while here. Because producer IDs expire so quickly, the restarted mirror first
 				// waits until requests from before the restart can no longer be in flight.
-				m.caughtUp(t, topic)
+				m.API().AwaitCaughtUp(topic)
 			}
 		} else {
 			randomDelay(t, 4*time.Second)
 		}
 	}
-	m.caughtUp(t, topic)
-	m.stop(t)
-	requireCopy(t, src.Bootstrap(), dst.Bootstrap(), topic, "", written)
+	m.API().AwaitCaughtUp(topic)
+	m.Stop()
+	src.RequireCopy(t, dst, topic, "", written)
 }
 
 // The target rejects batches over 100 kB. The mirror splits larger batches. A single larger record halts only its own
@@ -56,26 +55,19 @@ func TestRecordTooLargeUntilTheLimitIsRaised(t *testing.T) {
 	const topic = "oversized-record"
 	k.CreateTopic(t, topic, 3, nil)
 	k.CreateTopic(t, topic+".copy", 3, map[string]string{"max.message.bytes": "100000"})
-	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy")...)
-	m.program = programWithShortTimers
-	m.start(t)
-	m.awaitMirroring(t, k, topic)
+	m := mirrorWithin(t, k, topic)
+	m.Args[0] = testkit.ShortTimers
+	m.Start()
+	awaitMirroring(t, m, k, topic)
 	cl := k.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Partition: 1, Value: make([]byte, 500_000)}).FirstErr())
 	written := kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 3000, BatchBytes: 512 << 10, Codec: "none", ValueBytes: 500}).Committed
-	require.Eventually(t, func() bool {
-		_, parts := get(t, m.api(t)+"/api/v1/partitions")
-		return strings.Contains(parts, "MESSAGE_TOO_LARGE") && strings.Count(parts, `"halted"`) == 1
-	}, 30*time.Second, 100*time.Millisecond)
-	limitBatches(t, k, topic+".copy", "2000000")
-	m.caughtUp(t, topic)
-	m.stop(t)
-	requireCopy(t, k.Bootstrap(), k.Bootstrap(), topic, topic+".copy", written)
-}
-
-// limitBatches sets a topic's max.message.bytes.
-func limitBatches(t *testing.T, k *kafkatest.Cluster, topic, limit string) {
-	t.Helper()
-	_, err := kadm.NewClient(k.Client(t)).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "max.message.bytes", Value: &limit}}, topic)
-	require.NoError(t, err)
+	halted := m.API().AwaitEvent("partition_halted", topic)
+	require.EqualValues(t, 1, halted.Partition)
+	require.Contains(t, halted.Reason, "MESSAGE_TOO_LARGE")
+	m.API().AwaitPartitions(topic, 3, func(p harness.Partition) bool { return p.Partition == 1 || p.Acked > 1000 })
+	k.SetTopicConfig(t, topic+".copy", "max.message.bytes", "2000000")
+	m.API().AwaitCaughtUp(topic)
+	m.Stop()
+	k.RequireCopy(t, k, topic, topic+".copy", written)
 }

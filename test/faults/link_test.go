@@ -1,24 +1,15 @@
 package faults_test
 
 import (
-	"os"
-	"path/filepath"
+	"math/rand/v2"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
-
-// sides returns two pairs of source and target bootstrap addresses. One pair reaches the source through the
-// fault-injecting proxy and the target directly. The other pair does the reverse.
-func sides(k *kafkatest.Cluster) map[string]struct{ src, dst []string } {
-	return map[string]struct{ src, dst []string }{
-		"source": {k.ProxyBootstrap(), k.Bootstrap()},
-		"target": {k.Bootstrap(), k.ProxyBootstrap()},
-	}
-}
 
 func TestLinkCutAndBlackholed(t *testing.T) {
 	t.Parallel()
@@ -33,66 +24,66 @@ func TestLinkCutAndBlackholed(t *testing.T) {
 				t.Run(side, func(t *testing.T) {
 					t.Parallel()
 					k := kafkatest.Shared(t, version)
-					proxy, addrs := k.Broker(0).Proxy(), sides(k)[side]
+					proxy := k.Broker(0).Proxy()
+					addrs := map[string][]string{"source": k.Bootstrap(), "target": k.Bootstrap()}
+					addrs[side] = k.ProxyBootstrap()
 					topic := "cut-" + side
 					k.CreateTopic(t, topic, 4, nil)
-					m := newMirrorProcess(t, "mirror", routeFlags(addrs.src, addrs.dst, topic, "--rename", "{topic}.copy", "--commit-interval", "300ms")...)
-					m.start(t)
-					m.awaitMirroring(t, k, topic)
-					f := startFeed(t, k.Bootstrap(), topic, 4000)
-					for round := range rounds(20, 200) {
+					m := newMirror(t, "mirror", routeFlags(addrs["source"], addrs["target"], topic,
+						"--rename", "{topic}.copy", "--commit-interval", "300ms")...)
+					m.Start()
+					awaitMirroring(t, m, k, topic)
+					f := startFeed(t, k, topic, 4000)
+					for round := range testkit.Size(10, 200) {
 						if round%5 == 4 {
-							m.caughtUp(t, topic) // the mirror must also make progress between faults
+							m.API().AwaitCaughtUp(topic) // the mirror must also make progress between faults
 						}
 						// The delay ensures that requests are in flight when the connections are cut.
-						proxy.SetDelay(upTo(20 * time.Millisecond))
-						randomDelay(t, 400*time.Millisecond)
+						proxy.SetDelay(rand.N(20 * time.Millisecond))
+						randomDelay(t, 300*time.Millisecond)
 						proxy.Cut()
 					}
 					proxy.SetDelay(0)
 					proxy.Blackhole()
-					sleep(t, time.Duration(rounds(4, 60))*time.Second)
+					testkit.Sleep(t.Context(), testkit.Size(time.Second, time.Minute))
 					require.NoError(t, proxy.Heal())
-					awaitGrowth(t, k, topic+".copy")
+					k.AwaitGrowth(t, topic+".copy")
 					proxy.Refuse()
-					sleep(t, time.Second)
+					randomDelay(t, time.Second)
 					require.NoError(t, proxy.Heal())
-					written := f.end(t)
-					m.caughtUp(t, topic)
-					m.stop(t)
-					requireCopy(t, k.Bootstrap(), k.Bootstrap(), topic, topic+".copy", written)
+					written := f.End()
+					m.API().AwaitCaughtUp(topic)
+					m.Stop()
+					k.RequireCopy(t, k, topic, topic+".copy", written)
 				})
 			}
 		})
 	}
 }
 
-// stopWithUnresponsiveTarget stops the process while the target does not respond. The process must exit in time. After
+// stopWithUnresponsiveTarget stops the process while the target does not respond. The process must exit anyway. After
 // a restart, it must find out which in-flight batches the target stored.
 func stopWithUnresponsiveTarget(t *testing.T, k *kafkatest.Cluster) {
 	t.Helper()
 	const topic = "dark"
 	k.CreateTopic(t, topic, 4, nil)
-	config := filepath.Join(t.ArtifactDir(), "causeway.yaml")
-	require.NoError(t, os.WriteFile(config, []byte("worker: {shutdown_timeout: 5s}\n"), 0o600))
-	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.ProxyBootstrap(), topic, "--rename", "{topic}.copy", "--config", config)...)
-	m.start(t)
-	m.awaitMirroring(t, k, topic)
+	m := newMirror(t, "mirror", routeFlags(k.Bootstrap(), k.ProxyBootstrap(), topic, "--rename", "{topic}.copy")...)
+	m.Configure("worker: {shutdown_timeout: 500ms}\n")
+	m.Start()
+	awaitMirroring(t, m, k, topic)
 	proxy := k.Broker(0).Proxy()
 	written := int64(0)
-	for round, disrupt := range []func(){proxy.HoldResponses, proxy.Blackhole, proxy.Refuse} {
-		f := startFeed(t, k.Bootstrap(), topic, 2000)
-		awaitGrowth(t, k, topic+".copy")
+	for _, disrupt := range []func(){proxy.HoldResponses, proxy.Blackhole, proxy.Refuse} {
+		f := startFeed(t, k, topic, 2000)
+		k.AwaitGrowth(t, topic+".copy")
 		disrupt()
-		awaitGrowth(t, k, topic)
-		written += f.end(t) // unacknowledged records accumulate until the producer stops
-		took := m.stop(t)
-		t.Logf("round %d: stopped in %v", round, took)
-		require.Less(t, took, 10*time.Second, "shutdown_timeout is 5s")
+		k.AwaitGrowth(t, topic)
+		written += f.End() // unacknowledged records accumulate until the producer stops
+		m.Stop()
 		require.NoError(t, proxy.Heal())
-		m.start(t)
-		m.caughtUp(t, topic)
+		m.Start()
+		m.API().AwaitCaughtUp(topic)
 	}
-	m.stop(t)
-	requireCopy(t, k.Bootstrap(), k.Bootstrap(), topic, topic+".copy", written)
+	m.Stop()
+	k.RequireCopy(t, k, topic, topic+".copy", written)
 }

@@ -1,12 +1,9 @@
 package faults_test
 
 import (
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
@@ -18,24 +15,18 @@ func TestSourceDeletesBeyondTheCheckpoint(t *testing.T) {
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "beheaded"
 	k.CreateTopic(t, topic, 1, nil)
-	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy", "--commit-interval", "1h")...)
-	m.start(t)
-	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 10_000})
-	m.caughtUp(t, topic)
-	m.kill(t)
-	admin := kadm.NewClient(k.Client(t))
-	var before kadm.Offsets
-	before.AddOffset(topic, 0, 5000, -1)
-	_, err := admin.DeleteRecords(t.Context(), before)
-	require.NoError(t, err)
-	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 7000, First: 10_000})
-	m.start(t)
-	m.caughtUp(t, topic)
-	m.stop(t)
-	ends, err := admin.ListEndOffsets(t.Context(), topic+".copy")
-	require.NoError(t, err)
-	end, _ := ends.Lookup(topic+".copy", 0)
-	require.Equal(t, int64(17_000), end.Offset, "the target must have each record once, although the source has only the last 12,000")
+	m := mirrorWithin(t, k, topic, "--commit-interval", "1h")
+	m.Start()
+	k.Load(t, topic, 0, 10_000)
+	m.API().AwaitCaughtUp(topic)
+	m.Kill()
+	k.DeleteRecords(t, topic, 5000)
+	k.Load(t, topic, 10_000, 7000)
+	m.Start()
+	m.API().AwaitCaughtUp(topic)
+	m.Stop()
+	require.EqualValues(t, 17_000, k.RecordCount(t, topic+".copy"),
+		"the target must have each record once, although the source has only the last 12,000")
 }
 
 // The target topic is deleted and recreated while the mirror is idle. The broker returns no error, because a new log
@@ -45,14 +36,12 @@ func TestTargetRecreatedWhileIdle(t *testing.T) {
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "anew"
 	k.CreateTopic(t, topic, 1, nil)
-	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy")...)
-	m.start(t)
-	m.awaitMirroring(t, k, topic)
+	m := mirrorWithin(t, k, topic)
+	m.Start()
+	awaitMirroring(t, m, k, topic)
 	k.RecreateTopic(t, topic+".copy", 1)
-	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 500})
-	require.Eventually(t, func() bool {
-		_, events := get(t, m.api(t)+"/api/v1/events")
-		return strings.Contains(events, "target_changed") && strings.Contains(events, "partition_halted")
-	}, 30*time.Second, 100*time.Millisecond)
-	m.stop(t)
+	k.Load(t, topic, 0, 500)
+	m.API().AwaitEvent("target_changed", topic)
+	m.API().AwaitEvent("partition_halted", topic)
+	m.Stop()
 }

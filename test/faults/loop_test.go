@@ -1,17 +1,17 @@
 package faults_test
 
 import (
-	"context"
-	"regexp"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // TestC18ReplicationLoopIsRejected runs two routes that mirror the same topic name in opposite directions. The second
@@ -27,51 +27,50 @@ func TestC18ReplicationLoopIsRejected(t *testing.T) {
 		}
 	}
 	a.CreateTopic(t, grows, 1, nil)
-	load(t, a, same, 0, 100)
-	load(t, a, pair, 0, 10)
-	load(t, b, pair, 10, 20)
-	load(t, a, grows, 0, 30)
-	startRoute := func(name string, from, to *kafkatest.Cluster, names ...string) *mirrorProcess {
-		m := newMirrorProcess(t, name, routeFlags(from.Bootstrap(), to.Bootstrap(), `ways\.same,ways\.pair,(.*\.)?ways\.grows`,
+	a.Load(t, same, 0, 100)
+	a.Load(t, pair, 0, 10)
+	b.Load(t, pair, 10, 20)
+	a.Load(t, grows, 0, 30)
+	startRoute := func(name string, from, to *kafkatest.Cluster, names ...string) *harness.Process {
+		m := newMirror(t, name, routeFlags(from.Bootstrap(), to.Bootstrap(), `ways\.same,ways\.pair,(.*\.)?ways\.grows`,
 			"--source-name", names[0], "--target-name", names[1])...)
-		m.args = append(m.args, "--config",
-			m.file(t, `route: {topics: {discover_interval: 1s, rename: "{source}.{topic}", mapping: {ways.same: ways.same}}}`))
-		m.start(t)
+		m.Configure(`route: {topics: {discover_interval: 1s, rename: "{source}.{topic}", mapping: {ways.same: ways.same}}}`)
+		m.Start()
 		return m
 	}
 	forward := startRoute("there", a, b, "sjc", "dca")
-	forward.caughtUp(t, same)
-	forward.caughtUp(t, grows)
+	forward.API().AwaitCaughtUp(same)
+	forward.API().AwaitCaughtUp(grows)
 	back := startRoute("back", b, a, "dca", "sjc")
 	for _, topic := range []string{same, "sjc." + grows} {
-		e := back.awaitEvent(t, "loop_refused", topic, 60*time.Second)
+		e := back.API().AwaitEvent("loop_refused", topic)
 		require.Contains(t, e.Reason, "@sjc@dca@1")
 		require.Contains(t, e.Reason, "@dca@sjc@1")
-		for _, p := range back.partitions(t, topic) {
+		for _, p := range back.API().Partitions(topic) {
 			require.Equal(t, "halted", p.State)
 			require.Equal(t, e.Reason, p.Reason)
 		}
-		_, excluded := get(t, back.api(t)+"/api/v1/excluded-topics?filter="+topic)
+		excluded := back.API().Body("/api/v1/excluded-topics?filter=" + topic)
 		require.Contains(t, excluded, "@sjc@dca@1")
 	}
-	back.caughtUp(t, pair)
-	forward.caughtUp(t, pair)
+	back.API().AwaitCaughtUp(pair)
+	forward.API().AwaitCaughtUp(pair)
 
-	load(t, a, same, 100, 50)
-	load(t, b, same, 1000, 7)
-	forward.caughtUp(t, same)
-	back.caughtUp(t, pair) // if there were a replication loop, it would copy records during this wait
-	require.Equal(t, "halted", back.partitions(t, same)[0].State)
-	back.awaitCondition(t, status.ReplicationLoop)
-	_, excluded := get(t, forward.api(t)+"/api/v1/excluded-topics?filter=ways")
+	a.Load(t, same, 100, 50)
+	b.Load(t, same, 1000, 7)
+	forward.API().AwaitCaughtUp(same)
+	back.API().AwaitCaughtUp(pair) // if there were a replication loop, it would copy records during this wait
+	require.Equal(t, "halted", back.API().Partitions(same)[0].State)
+	awaitCondition(t, back, status.ReplicationLoop)
+	excluded := forward.API().Body("/api/v1/excluded-topics?filter=ways")
 	require.NotContains(t, excluded, "@dca@sjc@1", "the first route must keep mirroring")
-	forward.stop(t)
-	back.stop(t)
-	require.EqualValues(t, 150, recordsOf(t, a, same))
-	require.EqualValues(t, 157, recordsOf(t, b, same))
-	require.EqualValues(t, 20, recordsOf(t, a, "dca."+pair))
-	require.EqualValues(t, 10, recordsOf(t, b, "sjc."+pair))
-	require.EqualValues(t, 30, recordsOf(t, b, "sjc."+grows))
+	forward.Stop()
+	back.Stop()
+	require.EqualValues(t, 150, a.RecordCount(t, same))
+	require.EqualValues(t, 157, b.RecordCount(t, same))
+	require.EqualValues(t, 20, a.RecordCount(t, "dca."+pair))
+	require.EqualValues(t, 10, b.RecordCount(t, "sjc."+pair))
+	require.EqualValues(t, 30, b.RecordCount(t, "sjc."+grows))
 }
 
 // TestC18ReplicationLoopDropsReturnedRecords produces to the same topic on both clusters and mirrors it in both
@@ -84,51 +83,52 @@ func TestC18ReplicationLoopDropsReturnedRecords(t *testing.T) {
 	clusters := []*kafkatest.Cluster{a, b}
 	for i, k := range clusters {
 		k.CreateTopic(t, topic, partitions, nil)
-		load(t, k, topic, 900_000_000+i*1_000_000, 1000) // records that exist before mirroring starts
+		k.Load(t, topic, 900_000_000+i*1_000_000, 1000) // records that exist before mirroring starts
 	}
-	startRoute := func(name, from, to string, src, dst *kafkatest.Cluster) *mirrorProcess {
-		m := newMirrorProcess(t, name, routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--source-name", from, "--target-name", to, "--commit-interval", "300ms")...)
-		m.args = append(m.args, "--config", m.file(t, "route: {loops: drop, topics: {discover_interval: 1s}}"))
-		m.start(t)
+	startRoute := func(name, from, to string, src, dst *kafkatest.Cluster) *harness.Process {
+		m := newMirror(t, name, routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--source-name", from, "--target-name", to, "--commit-interval", "300ms")...)
+		m.Configure("route: {loops: drop, topics: {discover_interval: 1s}}")
+		m.Start()
 		return m
 	}
 	forward, back := startRoute("there", "sjc", "dca", a, b), startRoute("back", "dca", "sjc", b, a)
-	write := func(k *kafkatest.Cluster, first int) *feed {
-		return feedSteps(t, k.Bootstrap(), func(step int) kafkatest.LoadOptions {
+	write := func(k *kafkatest.Cluster, first int) *harness.Feed {
+		return harness.StartFeed(t, k, func(step int) kafkatest.LoadOptions {
 			o := stepOptions(topic, step, 1000)
-			if o.First += first; step%3 == 2 {
-				o.TxnRecords = 300
+			o.First += first
+			if step%3 == 2 {
+				o.TxnRecords = 100
 			}
 			return o
 		})
 	}
-	feeds := []*feed{write(a, 0), write(b, fromB)}
-	for range rounds(3, 30) {
+	feeds := []*harness.Feed{write(a, 0), write(b, fromB)}
+	for range testkit.Size(3, 30) {
 		randomDelay(t, 1500*time.Millisecond)
-		forward.kill(t)
-		forward.start(t)
+		forward.Kill()
+		forward.Start()
 	}
 	written := int64(2000)
 	for _, f := range feeds {
-		written += f.end(t)
+		written += f.End()
 	}
 	// Counters reset when the process restarts, and the producers may have been idle since the last kill. Produce more
 	// records, so that the running process counts some records that come back from the other cluster.
 	const last = 100
-	load(t, b, topic, 950_000_000, last)
+	b.Load(t, topic, 950_000_000, last)
 	written += last
 	for range 2 { // each route must read past the records that the other route wrote
-		forward.caughtUp(t, topic)
-		back.caughtUp(t, topic)
+		forward.API().AwaitCaughtUp(topic)
+		back.API().AwaitCaughtUp(topic)
 	}
 	for _, k := range clusters {
 		requireOnce(t, k, topic, int(written))
 	}
-	require.GreaterOrEqual(t, forward.counter(t, "causeway_returned_records_total", topic), float64(last))
-	forward.caughtUp(t, topic) // if there were a replication loop, it would copy records during this wait
-	back.caughtUp(t, topic)
-	forward.stop(t)
-	back.stop(t)
+	require.GreaterOrEqual(t, forward.API().Metric("causeway_returned_records_total{"), float64(last))
+	forward.API().AwaitCaughtUp(topic) // if there were a replication loop, it would copy records during this wait
+	back.API().AwaitCaughtUp(topic)
+	forward.Stop()
+	back.Stop()
 	for _, k := range clusters {
 		requireOnce(t, k, topic, int(written))
 	}
@@ -141,7 +141,7 @@ func requireOnce(t *testing.T, k *kafkatest.Cluster, topic string, written int) 
 	t.Helper()
 	type producerPartition struct{ writer, partition int }
 	seen, last := map[int]int{}, map[producerPartition]int{}
-	for _, r := range committed(t, k, topic) {
+	for _, r := range slices.Concat(kafkatest.Records(t, k.Bootstrap(), topic)...) {
 		number, err := strconv.Atoi(string(r.Value[:12]))
 		require.NoError(t, err)
 		at := producerPartition{number / 1_000_000, int(r.Partition)}
@@ -151,42 +151,4 @@ func requireOnce(t *testing.T, k *kafkatest.Cluster, topic string, written int) 
 		require.Equal(t, 1, seen[number], "record %d", number)
 	}
 	require.Len(t, seen, written)
-}
-
-// committed reads the topic up to its current log end offsets with isolation level read_committed.
-func committed(t *testing.T, k *kafkatest.Cluster, topic string) (all []*kgo.Record) {
-	t.Helper()
-	left := map[int32]int64{}
-	for p, end := range logEndOffsets(t, k, topic) {
-		if end > 0 {
-			left[int32(p)] = end
-		}
-	}
-	cl := k.Client(t, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	for len(left) > 0 {
-		fetched := cl.PollFetches(ctx)
-		require.NoError(t, ctx.Err(), "cannot read %s to the log end offsets %v", topic, left)
-		fetched.EachRecord(func(r *kgo.Record) {
-			if !r.Attrs.IsControl() {
-				all = append(all, r)
-			}
-			if r.Offset+1 >= left[r.Partition] {
-				delete(left, r.Partition)
-			}
-		})
-	}
-	return all
-}
-
-// counter returns the value of a per-topic metric.
-func (m *mirrorProcess) counter(t *testing.T, name, topic string) float64 {
-	t.Helper()
-	_, body := get(t, m.api(t)+"/metrics")
-	found := regexp.MustCompile(`(?m)^` + name + `\{[^}]*topic="` + regexp.QuoteMeta(topic) + `"\} (\S+)$`).FindStringSubmatch(body)
-	require.NotNil(t, found, "metric %s not found for topic %s", name, topic)
-	value, err := strconv.ParseFloat(found[1], 64)
-	require.NoError(t, err)
-	return value
 }

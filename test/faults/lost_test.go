@@ -2,28 +2,26 @@ package faults_test
 
 import (
 	"fmt"
-	"os/exec"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // editCheckpoint changes the stored checkpoint of a one-partition topic while the process is stopped. Moving the
 // checkpoint past the mirrored records simulates a target that has lost the end of its log.
-func (m *mirrorProcess) editCheckpoint(t *testing.T, topic string, change func(*offsets.Checkpoint)) {
+func editCheckpoint(t *testing.T, m *harness.Process, topic string, change func(*offsets.Checkpoint)) {
 	t.Helper()
-	s, err := storetest.OpenDir(m.state())
+	s, err := storetest.OpenDir(stateDir(m))
 	require.NoError(t, err)
 	defer s.Close()
 	key := route.Partition{Topic: topic}
@@ -52,113 +50,103 @@ func transact(t *testing.T, k *kafkatest.Cluster, topic string, numbers []int, c
 		require.NoError(t, cl.ProduceSync(t.Context(), kgo.StringRecord(fmt.Sprintf("%012d", n))).FirstErr())
 	}
 	require.NoError(t, cl.EndTransaction(t.Context(), commit))
+	k.AwaitMarkers(t, topic)
 }
 
-// haltCommand waits until all partitions of a topic have halted with the same command in their reason, and returns it.
-func (m *mirrorProcess) haltCommand(t *testing.T, topic string, partitions int) *exec.Cmd {
+// haltCommand waits until all partitions of a topic have halted with the same command in their reason. It returns the
+// arguments of that command.
+func haltCommand(t *testing.T, m *harness.Process, topic string, partitions int) []string {
 	t.Helper()
 	command := regexp.MustCompile("`causeway (partitions reset [^`]*)`")
-	var args []string
-	require.Eventually(t, func() bool {
-		args = nil
-		for _, p := range m.partitions(t, topic) {
-			if match := command.FindStringSubmatch(p.Reason); p.State == "halted" && match != nil {
-				args = append(args, match[1])
-			}
-		}
-		return len(args) == partitions
-	}, catchUpTimeout, 50*time.Millisecond, "not all partitions of %s have halted with a command in their reason", topic)
-	require.Len(t, slices.Compact(args), 1)
-	return exec.CommandContext(t.Context(), m.program, append(strings.Fields(args[0]), "--yes", "--api", m.api(t))...)
-}
-
-// runHaltCommand runs the command that haltCommand returns.
-func (m *mirrorProcess) runHaltCommand(t *testing.T, topic string, partitions int) {
-	t.Helper()
-	out, err := m.haltCommand(t, topic, partitions).CombinedOutput()
-	require.NoError(t, err, "%s", out)
+	halted := m.API().AwaitPartitions(topic, partitions, func(p harness.Partition) bool {
+		return p.State == "halted" && command.MatchString(p.Reason)
+	})
+	args := command.FindStringSubmatch(halted[0].Reason)[1]
+	for _, p := range halted {
+		require.Equal(t, args, command.FindStringSubmatch(p.Reason)[1])
+	}
+	return append(strings.Fields(args), "--yes")
 }
 
 // With the default policies, a recreated or deleted target topic halts its partitions. The one command in the halt
 // reason copies every partition again exactly once, even if the operator runs it twice.
 func TestOneCommandCopiesARecreatedTargetAgain(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
 	const recreated, deleted, partitions = "again.recreated", "again.deleted", 3
 	topics := []string{recreated, deleted}
-	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), strings.Join(topics, ","), "--rename", "{topic}.copy")...)
-	m.program = programWithShortTimers
+	m := mirrorWithin(t, k, strings.Join(topics, ","))
+	m.Args[0] = testkit.ShortTimers
+	m.Configure(discoverOften) // this is also the interval of the check of idle target topics
 	for _, topic := range topics {
 		k.CreateTopic(t, topic, partitions, nil)
-		load(t, k, topic, 0, 300)
+		k.Load(t, topic, 0, 300)
 	}
-	m.start(t)
+	m.Start()
 	for _, topic := range topics {
-		m.caughtUp(t, topic)
+		m.API().AwaitCaughtUp(topic)
 	}
 	k.RecreateTopic(t, recreated+".copy", partitions)
 	k.DeleteTopic(t, deleted+".copy")
 	for _, topic := range topics {
-		first, second := m.haltCommand(t, topic, partitions), m.haltCommand(t, topic, partitions)
-		load(t, k, topic, 300, 300)
-		for _, command := range []*exec.Cmd{first, second} {
-			out, err := command.CombinedOutput()
-			require.NoError(t, err, "%s", out)
-			m.caughtUp(t, topic)
+		command := haltCommand(t, m, topic, partitions)
+		k.Load(t, topic, 300, 300)
+		for range 2 {
+			m.API().CLI(command...).OK(t)
+			m.API().AwaitCaughtUp(topic)
 		}
-		load(t, k, topic, 600, 300)
-		m.caughtUp(t, topic)
-		requireCopy(t, k.Bootstrap(), k.Bootstrap(), topic, topic+".copy", 900)
+		k.Load(t, topic, 600, 300)
+		m.API().AwaitCaughtUp(topic)
+		k.RequireCopy(t, k, topic, topic+".copy", 900)
 	}
-	require.Empty(t, m.events(t, "duplicates_possible"))
-	m.stop(t)
+	require.Empty(t, m.API().Events("duplicates_possible"))
+	m.Stop()
 }
 
 // If the target has lost the end of its log, the command in the halt reason appends the lost records exactly once. The
 // reset is rejected if the source no longer has the target's last record.
 func TestResetCopiesLostRecordsAgain(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
 	const tail, holed, purged = "lost.tail", "lost.holed", "lost.purged"
 	topics := []string{tail, holed, purged}
-	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), strings.Join(topics, ","), "--rename", "{topic}.copy")...)
-	m.program = programWithShortTimers
+	m := mirrorWithin(t, k, strings.Join(topics, ","))
+	m.Args[0] = testkit.ShortTimers
 	for _, topic := range []string{tail, purged} {
 		k.CreateTopic(t, topic, 1, nil)
-		load(t, k, topic, 0, 100)
+		k.Load(t, topic, 0, 100)
 	}
 	k.CreateTopic(t, holed, 1, nil)
 	transact(t, k, holed, ranges([2]int{0, 50}), kgo.TryCommit)
-	m.start(t)
+	m.Start()
 	for _, topic := range topics {
-		m.caughtUp(t, topic)
+		m.API().AwaitCaughtUp(topic)
 	}
-	m.stop(t)
+	m.Stop()
 	for _, topic := range []string{tail, purged} {
-		load(t, k, topic, 100, 100)
-		m.editCheckpoint(t, topic, ahead(60, 60))
+		k.Load(t, topic, 100, 100)
+		editCheckpoint(t, m, topic, ahead(60, 60))
 	}
 	transact(t, k, holed, ranges([2]int{1000, 1010}), kgo.TryAbort)
 	transact(t, k, holed, ranges([2]int{50, 70}), kgo.TryCommit)
-	m.editCheckpoint(t, holed, ahead(11+21, 20)) // each transaction ends with a transaction marker, which takes one offset
-	var before kadm.Offsets
-	before.AddOffset(purged, 0, 120, -1)
-	_, err := kadm.NewClient(k.Client(t)).DeleteRecords(t.Context(), before)
-	require.NoError(t, err)
+	editCheckpoint(t, m, holed, ahead(11+21, 20)) // each transaction ends with a transaction marker, which takes one offset
+	k.DeleteRecords(t, purged, 120)
 
-	m.start(t)
-	m.runHaltCommand(t, tail, 1)
-	m.runHaltCommand(t, holed, 1)
-	out, err := m.haltCommand(t, purged, 1).CombinedOutput()
-	require.Error(t, err)
-	require.Contains(t, string(out), "--to OFFSET")
-	m.reset(t, purged, "earliest")
-	load(t, k, tail, 200, 10)
+	m.Start()
+	m.API().CLI(haltCommand(t, m, tail, 1)...).OK(t)
+	m.API().CLI(haltCommand(t, m, holed, 1)...).OK(t)
+	rejected := m.API().CLI(haltCommand(t, m, purged, 1)...)
+	require.Error(t, rejected.Err())
+	require.Contains(t, rejected.String(), "--to OFFSET")
+	reset(m, purged, "earliest")
+	k.Load(t, tail, 200, 10)
 	for _, topic := range topics {
-		m.caughtUp(t, topic)
+		m.API().AwaitCaughtUp(topic)
 	}
-	m.stop(t)
-	require.Equal(t, ranges([2]int{0, 210}), numbers(t, k, tail+".copy", 210))
-	require.Equal(t, ranges([2]int{0, 70}), numbers(t, k, holed+".copy", 70))
-	require.Equal(t, ranges([2]int{0, 100}, [2]int{120, 200}), numbers(t, k, purged+".copy", 180))
+	m.Stop()
+	require.Equal(t, ranges([2]int{0, 210}), numbers(t, k, tail+".copy"))
+	require.Equal(t, ranges([2]int{0, 70}), numbers(t, k, holed+".copy"))
+	require.Equal(t, ranges([2]int{0, 100}, [2]int{120, 200}), numbers(t, k, purged+".copy"))
 }

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/require"
-
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // TestThreeOwnersAtOnce runs three processes that each own every partition at the same time.
@@ -17,50 +17,50 @@ func TestThreeOwnersAtOnce(t *testing.T) {
 	topics := []string{"owned-a", "owned-b"}
 	for _, topic := range topics {
 		k.CreateTopic(t, topic, 3, nil)
-		kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 300, First: 900_000_000})
+		k.Load(t, topic, 900_000_000, 300)
 	}
 	flags := routeFlags(k.Bootstrap(), k.Bootstrap(), "owned-a,owned-b", "--rename", "{topic}.copy", "--commit-interval", "500ms", "--streams", "2")
-	first := newMirrorProcess(t, "first", flags...)
-	first.start(t)
+	first := newMirror(t, "first", flags...)
+	first.Start()
 	for _, topic := range topics {
-		first.caughtUp(t, topic)
+		first.API().AwaitCaughtUp(topic)
 	}
-	first.stop(t)
+	first.Stop()
 
-	owners := []*mirrorProcess{newMirrorProcess(t, "one", flags...), newMirrorProcess(t, "two", flags...), newMirrorProcess(t, "three", flags...)}
-	feeds := []*feed{startFeed(t, k.Bootstrap(), topics[0], 2000), startFeed(t, k.Bootstrap(), topics[1], 2000)}
+	owners := []*harness.Process{newMirror(t, "one", flags...), newMirror(t, "two", flags...), newMirror(t, "three", flags...)}
+	feeds := []*harness.Feed{startFeed(t, k, topics[0], 2000), startFeed(t, k, topics[1], 2000)}
 	for _, m := range owners {
-		first.copyTo(t, m)
-		m.start(t)
+		copyState(t, first, m)
+		m.Start()
 	}
-	for range rounds(12, 150) {
-		randomDelay(t, time.Second)
+	for range testkit.Size(8, 150) {
+		randomDelay(t, 500*time.Millisecond)
 		switch m := owners[rand.IntN(len(owners))]; rand.IntN(3) {
 		case 0:
-			m.kill(t)
-			m.start(t)
+			m.Kill()
+			m.Start()
 		case 1:
-			m.kill(t)
+			m.Kill()
 			randomDelay(t, 500*time.Millisecond)
-			m.start(t)
+			m.Start()
 		case 2:
-			m.pause(t)
-			randomDelay(t, 1500*time.Millisecond)
-			m.resume(t)
+			m.Pause()
+			randomDelay(t, time.Second)
+			m.Resume()
 		}
 	}
 	for i, topic := range topics {
-		written := feeds[i].end(t)
+		written := feeds[i].End()
 		for _, m := range owners {
-			m.caughtUp(t, topic)
+			m.API().AwaitCaughtUp(topic)
 		}
-		requireCopy(t, k.Bootstrap(), k.Bootstrap(), topic, topic+".copy", written)
+		k.RequireCopy(t, k, topic, topic+".copy", written)
 	}
 	for _, m := range owners {
-		m.stop(t)
+		m.Stop()
 	}
 	for _, topic := range topics {
-		requireCopy(t, k.Bootstrap(), k.Bootstrap(), topic, topic+".copy", 300)
+		k.RequireCopy(t, k, topic, topic+".copy", 300)
 	}
 }
 
@@ -72,40 +72,33 @@ func TestC10PausedOwnerResumes(t *testing.T) {
 	k.CreateTopic(t, topic, 4, nil)
 	k.CreateTopic(t, to, 4, nil)
 	flags := routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy", "--commit-interval", "1s")
-	before := newMirrorProcess(t, "0", flags...)
-	before.start(t)
-	f := startFeed(t, k.Bootstrap(), topic, 4000)
-	awaitGrowth(t, k, to)
-	for round := range rounds(3, 15) {
-		randomDelay(t, 2*time.Second)
-		before.pause(t)
-		after := newMirrorProcess(t, string(rune('1'+round)), flags...)
-		before.copyTo(t, after)
-		after.start(t)
-		awaitGrowth(t, k, to)
+	before := newMirror(t, "0", flags...)
+	before.Start()
+	f := startFeed(t, k, topic, 4000)
+	k.AwaitGrowth(t, to)
+	for round := range testkit.Size(2, 15) {
 		randomDelay(t, time.Second)
-		before.resume(t)
-		randomDelay(t, 2*time.Second) // both processes are running
-		after.pause(t)
-		awaitGrowth(t, k, to) // the resumed process must still be able to mirror records
-		after.resume(t)
-		randomDelay(t, time.Second)
+		before.Pause()
+		after := newMirror(t, string(rune('1'+round)), flags...)
+		copyState(t, before, after)
+		after.Start()
+		k.AwaitGrowth(t, to)
+		randomDelay(t, 500*time.Millisecond)
+		before.Resume()
+		randomDelay(t, time.Second) // both processes are running
+		after.Pause()
+		k.AwaitGrowth(t, to) // the resumed process must still be able to mirror records
+		after.Resume()
+		randomDelay(t, 500*time.Millisecond)
 		if round%2 == 0 {
-			before.kill(t)
+			before.Kill()
 		} else {
-			before.stop(t)
+			before.Stop()
 		}
 		before = after
 	}
-	written := f.end(t)
-	before.caughtUp(t, topic)
-	before.stop(t)
-	requireCopy(t, k.Bootstrap(), k.Bootstrap(), topic, to, written)
-}
-
-// awaitGrowth waits until a topic receives new records.
-func awaitGrowth(t *testing.T, k *kafkatest.Cluster, topic string) {
-	t.Helper()
-	before := recordsOf(t, k, topic)
-	require.Eventually(t, func() bool { return recordsOf(t, k, topic) > before }, catchUpTimeout, 50*time.Millisecond, "topic %s received no new records", topic)
+	written := f.End()
+	before.API().AwaitCaughtUp(topic)
+	before.Stop()
+	k.RequireCopy(t, k, topic, to, written)
 }

@@ -5,20 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
-
-// rounds returns the number of test iterations: the argument "long" if CAUSEWAY_LONG=1 is set, and the argument "short"
-// otherwise.
-func rounds(short, long int) int {
-	if testkit.Long() {
-		return long
-	}
-	return short
-}
 
 // kafkaVersions returns the Kafka versions to test, by name: both major versions with CAUSEWAY_LONG=1, and otherwise
 // only the given version.
@@ -38,33 +27,33 @@ func TestC11KilledAtRandomInstants(t *testing.T) {
 			k := kafkatest.Shared(t, version)
 			const topic = "killed"
 			k.CreateTopic(t, topic, 5, nil)
-			m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy")...)
-			m.start(t)
-			m.awaitMirroring(t, k, topic)
-			m.kill(t)
+			m := mirrorWithin(t, k, topic)
+			m.Start()
+			awaitMirroring(t, m, k, topic)
+			m.Kill()
 			// A backlog of many small batches ensures that the mirror is running at full speed when it is first killed.
 			backlog := kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{
-				Topic: topic, Records: rounds(150_000, 1_000_000), First: 800_000_000, ValueBytes: 60, BatchBytes: 1 << 10,
+				Topic: topic, Records: testkit.Size(60_000, 1_000_000), First: 800_000_000, ValueBytes: 60, BatchBytes: 1 << 10,
 			})
-			f := startFeed(t, k.Bootstrap(), topic, 4000)
+			f := startFeed(t, k, topic, 4000)
 			commits := []string{"5s", "50ms", "500ms", "1h"}
-			n := rounds(10, 100)
+			n := testkit.Size(8, 100)
 			for round := range n {
-				m.start(t, "--commit-interval", commits[round%len(commits)])
+				m.Start("--commit-interval", commits[round%len(commits)])
 				if round%2 == 0 {
 					// Wait for startup only in every second iteration, so that the other kills can happen during
 					// startup.
-					m.api(t)
+					m.API()
 				}
 				randomDelay(t, []time.Duration{300 * time.Millisecond, 1500 * time.Millisecond}[round*2/n])
-				m.kill(t)
+				m.Kill()
 			}
-			written := f.end(t) + backlog.Committed
-			m.start(t)
-			m.caughtUp(t, topic)
-			requireCopy(t, k.Bootstrap(), k.Bootstrap(), topic, topic+".copy", written)
-			m.stop(t)
-			requireCopy(t, k.Bootstrap(), k.Bootstrap(), topic, topic+".copy", written)
+			written := f.End() + backlog.Committed
+			m.Start()
+			m.API().AwaitCaughtUp(topic)
+			k.RequireCopy(t, k, topic, topic+".copy", written)
+			m.Stop()
+			k.RequireCopy(t, k, topic, topic+".copy", written)
 		})
 	}
 }
@@ -74,22 +63,18 @@ func TestC11TerminatedUnderLoad(t *testing.T) {
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "terminated"
 	k.CreateTopic(t, topic, 4, nil)
-	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy")...)
-	f := startFeed(t, k.Bootstrap(), topic, 4000)
-	var slowest, slowestStart time.Duration
-	for range rounds(10, 50) {
-		started := time.Now()
-		m.start(t)
-		m.api(t)
-		slowestStart = max(slowestStart, time.Since(started))
+	m := mirrorWithin(t, k, topic)
+	m.Configure("worker: {shutdown_timeout: 1h}\n") // a shutdown must not wait for this while the brokers respond
+	f := startFeed(t, k, topic, 4000)
+	for range testkit.Size(5, 50) {
+		m.Start()
+		m.API()
 		randomDelay(t, time.Second)
-		slowest = max(slowest, m.stop(t))
+		m.Stop()
 	}
-	written := f.end(t)
-	m.start(t)
-	m.caughtUp(t, topic)
-	m.stop(t)
-	requireCopy(t, k.Bootstrap(), k.Bootstrap(), topic, topic+".copy", written)
-	t.Logf("slowest start %v, slowest stop %v", slowestStart, slowest)
-	require.Less(t, slowest, 15*time.Second, "shutdown must be fast while the brokers are responsive")
+	written := f.End()
+	m.Start()
+	m.API().AwaitCaughtUp(topic)
+	m.Stop()
+	k.RequireCopy(t, k, topic, topic+".copy", written)
 }

@@ -3,14 +3,12 @@ package faults_test
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
+	"math/rand/v2"
 	"strconv"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -27,20 +25,10 @@ type numberedRecord struct {
 // readAll reads a one-partition topic up to its end.
 func readAll(t *testing.T, k *kafkatest.Cluster, topic string) (all []numberedRecord) {
 	t.Helper()
-	cl := k.Client(t, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	ends, err := kadm.NewClient(cl).ListEndOffsets(t.Context(), topic)
-	require.NoError(t, err)
-	end, _ := ends.Lookup(topic, 0)
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	for next := int64(0); next < end.Offset; {
-		fetches := cl.PollFetches(ctx)
-		require.NoError(t, fetches.Err())
-		fetches.EachRecord(func(r *kgo.Record) {
-			number, err := strconv.Atoi(string(r.Value))
-			require.NoError(t, err)
-			all, next = append(all, numberedRecord{string(r.Key), number}), r.Offset+1
-		})
+	for _, r := range kafkatest.Records(t, k.Bootstrap(), topic)[0] {
+		number, err := strconv.Atoi(string(r.Value))
+		require.NoError(t, err)
+		all = append(all, numberedRecord{string(r.Key), number})
 	}
 	return all
 }
@@ -86,38 +74,36 @@ func TestFilterChangedAfterKill(t *testing.T) {
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
 	const topic, to = "sieved", "sieved.copy"
 	k.CreateTopic(t, topic, 1, nil)
-	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy", "--commit-interval", "1h")...)
+	m := mirrorWithin(t, k, topic, "--commit-interval", "1h")
 	files := []string{}
 	for i, keys := range []string{"[ab]", "[bc]"} {
-		files = append(files, filepath.Join(m.dir, strconv.Itoa(i)+".yaml"))
 		text := fmt.Sprintf("route: {topics: {overrides: {%s: {filter: {key: {matches: %q}}}}}}\n", topic, keys)
-		require.NoError(t, os.WriteFile(files[i], []byte(text), 0o600))
+		files = append(files, m.WriteFile(strconv.Itoa(i)+".yaml", text))
 	}
 	w := newNumberedProducer(t, k, topic, "a", "b", "c")
 	w.mustWrite(t, 600)
-	m.start(t, "--config", files[0])
-	m.caughtUp(t, topic)
-	steps := rounds(5, 30)
+	m.Start("--config", files[0])
+	m.API().AwaitCaughtUp(topic)
+	steps := testkit.Size(3, 30)
 	for step := range steps {
 		stopped, stop := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		go func() { done <- w.write(t.Context(), stopped, 1_000_000) }() // the loop iteration waits for this goroutine
-		sleep(t, 100*time.Millisecond+upTo(400*time.Millisecond))
-		m.kill(t)
-		m.start(t, "--config", files[(step+1)%2])
-		m.api(t)
+		testkit.Sleep(t.Context(), 100*time.Millisecond+rand.N(400*time.Millisecond))
+		m.Kill()
+		m.Start("--config", files[(step+1)%2])
+		m.API()
 		randomDelay(t, time.Second)
 		stop()
 		require.NoError(t, <-done)
 		if step == 0 { // make sure that the second filter forwards at least one record
 			w.mustWrite(t, 3)
-			m.caughtUp(t, topic)
+			m.API().AwaitCaughtUp(topic)
 		}
 	}
-	m.caughtUp(t, topic)
-	_, events := get(t, m.api(t)+"/api/v1/events")
-	require.NotContains(t, events, "duplicates_possible")
-	m.stop(t)
+	m.API().AwaitCaughtUp(topic)
+	require.Empty(t, m.API().Events("duplicates_possible"))
+	m.Stop()
 	copied := readAll(t, k, to)
 	seen := map[int]bool{}
 	for i, r := range copied {
@@ -147,19 +133,18 @@ func TestFilterChangedAfterKill(t *testing.T) {
 // The log cleaner removes most of those records from the source before the restart. The mirror therefore cannot find
 // its position by counting source records: it would skip records that were never mirrored.
 func TestSourceIsCompactedBeforeTheRestart(t *testing.T) {
+	// Each iteration can take a minute, because the mirror waits in case a new source leader is still catching up. Package
+	// mirror tests the same cases without brokers.
+	testkit.LongOnly(t)
 	t.Parallel()
-	// Each iteration can take a minute, because the mirror waits in case a new source leader is still catching up.
-	if !testkit.Long() {
-		t.Skip("long runs only; package mirror tests the same cases without brokers")
-	}
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic, to = "thinned", "thinned.copy"
 	k.CreateTopic(t, topic, 1, map[string]string{
 		"cleanup.policy": "compact", "segment.ms": "200", "min.cleanable.dirty.ratio": "0.01", "delete.retention.ms": "0", "segment.bytes": "1048576",
 	})
 	k.CreateTopic(t, to, 1, map[string]string{"retention.ms": "-1"})
-	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy", "--commit-interval", "1h")...)
-	m.start(t)
+	m := mirrorWithin(t, k, topic, "--commit-interval", "1h")
+	m.Start()
 	w, others, rolling := newNumberedProducer(t, k, topic, "a", "b", "c", "d"), newNumberedProducer(t, k, topic, "e", "f"), newNumberedProducer(t, k, topic, "rolling")
 	copied, count := []numberedRecord{}, func(of *numberedProducer, n int) {
 		of.mustWrite(t, n)
@@ -167,23 +152,22 @@ func TestSourceIsCompactedBeforeTheRestart(t *testing.T) {
 	}
 	for range 5 {
 		count(w, 2000)
-		m.caughtUp(t, topic)
-		m.kill(t)
+		m.API().AwaitCaughtUp(topic)
+		m.Kill()
 		copied = readAll(t, k, to)
 		before := len(readAll(t, k, topic))
-		require.Eventually(t, func() bool {
+		testkit.AwaitTrue(t, func() bool {
 			count(rolling, 1) // roll the segment, because the active segment is never compacted
 			return len(readAll(t, k, topic)) < before/2
-		}, time.Minute, 300*time.Millisecond, "the log cleaner did not compact the topic")
+		}, "the log cleaner did not compact the topic")
 		left := readAll(t, k, topic)
 		count(others, 500)
-		m.start(t)
-		m.caughtUp(t, topic)
+		m.Start()
+		m.API().AwaitCaughtUp(topic)
 		t.Logf("produced %d records, %d remained after compaction", w.next-500, len(left))
 	}
-	_, events := get(t, m.api(t)+"/api/v1/events")
-	require.NotContains(t, events, "range_skipped")
-	m.stop(t)
+	require.Empty(t, m.API().Events("range_skipped"))
+	m.Stop()
 	all, seen, last := readAll(t, k, to), map[int]int{}, -1
 	require.Equal(t, copied, all[:len(copied)], "the records mirrored before the kill must be unchanged")
 	for _, r := range all {
@@ -205,18 +189,18 @@ func TestKilledWithTargetWithoutDescribeProducers(t *testing.T) {
 	dst.Broker(0).Proxy().LimitVersions(map[int16]int16{int16(kmsg.DescribeProducers): -1})
 	const topic = "taciturn"
 	src.CreateTopic(t, topic, 3, nil)
-	m := newMirrorProcess(t, "mirror", routeFlags(src.Bootstrap(), dst.ProxyBootstrap(), topic, "--rename", "{topic}.copy")...)
-	m.start(t)
-	m.awaitMirroring(t, src, topic)
-	f := startFeed(t, src.Bootstrap(), topic, 3000)
-	for round := range rounds(5, 50) {
+	m := newMirror(t, "mirror", routeFlags(src.Bootstrap(), dst.ProxyBootstrap(), topic, "--rename", "{topic}.copy")...)
+	m.Start()
+	awaitMirroring(t, m, src, topic)
+	f := startFeed(t, src, topic, 3000)
+	for round := range testkit.Size(4, 50) {
 		randomDelay(t, time.Second)
-		m.kill(t)
-		m.start(t, "--commit-interval", []string{"1h", "300ms"}[round%2])
-		m.api(t)
+		m.Kill()
+		m.Start("--commit-interval", []string{"1h", "300ms"}[round%2])
+		m.API()
 	}
-	written := f.end(t)
-	m.caughtUp(t, topic)
-	m.stop(t)
-	requireCopy(t, src.Bootstrap(), dst.Bootstrap(), topic, topic+".copy", written)
+	written := f.End()
+	m.API().AwaitCaughtUp(topic)
+	m.Stop()
+	src.RequireCopy(t, dst, topic, topic+".copy", written)
 }

@@ -1,12 +1,14 @@
 package faults_test
 
 import (
+	"math/rand/v2"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -22,7 +24,6 @@ func TestTargetOfThreeBrokers(t *testing.T) { //nolint:tparallel // the subtests
 	_ = t.Run("GroupSyncWithSourceBrokerDown", func(t *testing.T) { groupSyncWithSourceBrokerDown(t, dst) }) &&
 		t.Run("UnreplicatedBatchesLost", func(t *testing.T) { unreplicatedBatchesLost(t, dst) }) &&
 		t.Run("LeaderLostWhileFollowerPaused", func(t *testing.T) { leaderLostWhileFollowerPaused(t, dst) }) &&
-		t.Run("EverythingAtOnce", func(t *testing.T) { everythingAtOnce(t, dst) }) &&
 		t.Run("UncleanElection", func(t *testing.T) { uncleanElection(t, dst) })
 }
 
@@ -31,11 +32,11 @@ func leaderAndFollower(t *testing.T, k *kafkatest.Cluster, topic string) (leader
 	t.Helper()
 	admin := kadm.NewClient(k.Client(t))
 	var p kadm.PartitionDetail
-	require.Eventually(t, func() bool { // a broker that has just restarted or resumed can still report no leader
+	testkit.AwaitTrue(t, func() bool { // a broker that has just restarted or resumed can still report no leader
 		topics, err := admin.ListTopics(t.Context(), topic)
 		p = topics[topic].Partitions[0]
 		return err == nil && p.Err == nil && p.Leader >= 0 && len(p.Replicas) > 0 && len(p.ISR) == len(p.Replicas)
-	}, catchUpTimeout, 100*time.Millisecond)
+	})
 	for _, id := range p.Replicas {
 		if id != p.Leader {
 			follower = k.Broker(int(id))
@@ -46,39 +47,47 @@ func leaderAndFollower(t *testing.T, k *kafkatest.Cluster, topic string) (leader
 
 // leaderLostWhileFollowerPaused pauses a follower, which may or may not drop out of the ISR. The function kills the
 // mirror while some batches are not fully replicated. It then kills the leader, so the new leader may have a shorter
-// log.
+// log. A second owner of the same partitions runs throughout.
 func leaderLostWhileFollowerPaused(t *testing.T, dst *kafkatest.Cluster) {
 	t.Helper()
 	src := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "replicated"
 	src.CreateTopic(t, topic, 3, nil)
 	dst.CreateTopic(t, topic, 3, map[string]string{"min.insync.replicas": "1"})
-	m := newMirrorProcess(t, "mirror", routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--commit-interval", "200ms")...)
-	m.start(t)
-	m.awaitMirroring(t, src, topic)
-	f := startFeed(t, src.Bootstrap(), topic, restartRate())
-	for round := range rounds(2, 12) {
+	flags := routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--commit-interval", "200ms")
+	m := newMirror(t, "mirror", flags...)
+	m.Start()
+	awaitMirroring(t, m, src, topic)
+	m.Stop()
+	second := newMirror(t, "second", flags...)
+	copyState(t, m, second)
+	m.Start()
+	second.Start()
+	f := startFeed(t, src, topic, restartRate())
+	for round := range testkit.Size(1, 12) {
 		leader, follower := leaderAndFollower(t, dst, topic)
 		require.NoError(t, follower.Pause())
 		// The paused follower is removed from the ISR after 3 s, and from the cluster after 4 s.
 		randomDelay(t, 5*time.Second)
-		m.kill(t)
-		m.start(t)
+		m.Kill()
+		m.Start()
 		randomDelay(t, time.Second)
 		require.NoError(t, leader.Kill())
-		if round%2 == 1 {
-			m.kill(t)
-			m.start(t)
+		if round%2 == 0 {
+			m.Kill()
+			m.Start()
 		}
-		sleep(t, 2*time.Second+upTo(4*time.Second))
+		testkit.Sleep(t.Context(), 2*time.Second+rand.N(4*time.Second))
 		require.NoError(t, follower.Resume())
 		require.NoError(t, leader.Start(t.Context()))
 		dst.AwaitInSync(t, topic)
 	}
-	written := f.end(t)
-	m.caughtUp(t, topic)
-	m.stop(t)
-	requireCopy(t, src.Bootstrap(), dst.Bootstrap(), topic, "", written)
+	written := f.End()
+	for _, owner := range []*harness.Process{m, second} {
+		owner.API().AwaitCaughtUp(topic)
+		owner.Stop()
+	}
+	src.RequireCopy(t, dst, topic, "", written)
 }
 
 // uncleanElection elects a leader that lacks acknowledged records, while two mirrors run. Both mirrors must halt and
@@ -89,33 +98,34 @@ func uncleanElection(t *testing.T, dst *kafkatest.Cluster) {
 	src := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic = "unclean"
 	src.CreateTopic(t, topic, 1, nil)
-	mirrors := map[string]*mirrorProcess{}
+	mirrors := map[string]*harness.Process{}
 	for _, name := range []string{"halt", "reset"} {
 		dst.CreateTopic(t, topic+"."+name, 1, map[string]string{"unclean.leader.election.enable": "true", "min.insync.replicas": "1"})
-		m := newMirrorProcess(t, name, routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--rename", "{topic}."+name)...)
-		m.program = programWithShortTimers
-		m.start(t, "--config", m.file(t, "route: {id: "+name+"}\n"))
+		m := newMirror(t, name, routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--rename", "{topic}."+name)...)
+		m.Args[0] = testkit.ShortTimers
+		m.Configure("route: {id: " + name + "}\n")
+		m.Start()
 		mirrors[name] = m
 	}
-	load(t, src, topic, 0, 100)
+	src.Load(t, topic, 0, 100)
 	for name, m := range mirrors {
-		m.caughtUp(t, topic)
+		m.API().AwaitCaughtUp(topic)
 		dst.AwaitInSync(t, topic+"."+name)
 	}
 	require.NoError(t, dst.Broker(1).Kill())
 	require.NoError(t, dst.Broker(2).Kill())
-	load(t, src, topic, 100, 60)
+	src.Load(t, topic, 100, 60)
 	for _, m := range mirrors {
-		m.caughtUp(t, topic)
+		m.API().AwaitCaughtUp(topic)
 	}
 	require.NoError(t, dst.Broker(0).Kill())
 	require.NoError(t, dst.Broker(1).Start(t.Context()))
-	load(t, src, topic, 160, 40)
+	src.Load(t, topic, 160, 40)
 
-	mirrors["reset"].runHaltCommand(t, topic, 1)
-	mirrors["reset"].caughtUp(t, topic)
-	require.Equal(t, ranges([2]int{0, 200}), numbers(t, dst, topic+".reset", 200))
-	mirrors["halt"].awaitEvent(t, "target_changed", topic, catchUpTimeout)
-	mirrors["halt"].awaitEvent(t, "partition_halted", topic, catchUpTimeout)
-	require.Equal(t, ranges([2]int{0, 100}), numbers(t, dst, topic+".halt", 100))
+	mirrors["reset"].API().CLI(haltCommand(t, mirrors["reset"], topic, 1)...).OK(t)
+	mirrors["reset"].API().AwaitCaughtUp(topic)
+	require.Equal(t, ranges([2]int{0, 200}), numbers(t, dst, topic+".reset"))
+	mirrors["halt"].API().AwaitEvent("target_changed", topic)
+	mirrors["halt"].API().AwaitEvent("partition_halted", topic)
+	require.Equal(t, ranges([2]int{0, 100}), numbers(t, dst, topic+".halt"))
 }

@@ -38,10 +38,10 @@ func TestOldRecordsSurviveTheTargetsRetentionCheck(t *testing.T) {
 	produceOld(src, compacted)
 	produceOld(src, forever)
 
-	m := newMirrorProcess(t, "mirror", routeFlags(src.Bootstrap(), dst.Bootstrap(), compacted+","+forever)...)
-	m.start(t)
-	m.caughtUp(t, compacted)
-	m.caughtUp(t, forever)
+	m := newMirror(t, "mirror", routeFlags(src.Bootstrap(), dst.Bootstrap(), compacted+","+forever)...)
+	m.Start()
+	m.API().AwaitCaughtUp(compacted)
+	m.API().AwaitCaughtUp(forever)
 
 	// Wait until the broker has applied retention to the two mirrored topics. To detect that, fill a third topic twice
 	// and wait each time until the broker's default retention empties it. After the second time, at least one retention
@@ -50,28 +50,22 @@ func TestOldRecordsSurviveTheTargetsRetentionCheck(t *testing.T) {
 	admin := kadm.NewClient(dst.Client(t))
 	for round := int64(1); round <= 2; round++ {
 		produceOld(dst, control)
-		require.Eventually(t, func() bool {
+		testkit.AwaitTrue(t, func() bool {
 			starts, err := admin.ListStartOffsets(t.Context(), control)
 			start, _ := starts.Lookup(control, 0)
 			return err == nil && start.Offset == round*records
-		}, time.Minute, 50*time.Millisecond, "the retention check did not empty the control topic")
+		}, "the retention check did not empty the control topic")
 	}
-	requireCopy(t, src.Bootstrap(), dst.Bootstrap(), compacted, compacted, records)
-	requireCopy(t, src.Bootstrap(), dst.Bootstrap(), forever, forever, records)
+	src.RequireCopy(t, dst, compacted, compacted, records)
+	src.RequireCopy(t, dst, forever, forever, records)
 
 	t.Run("retention from a broker default in hours is copied", func(t *testing.T) {
 		t.Parallel()
 		const topic = "kept-by-default"
 		dst.CreateTopic(t, topic, 1, nil)
-		back := newMirrorProcess(t, "back", routeFlags(dst.Bootstrap(), src.Bootstrap(), topic)...)
-		back.start(t)
-		back.caughtUp(t, topic)
-		described, err := kadm.NewClient(src.Client(t)).DescribeTopicConfigs(t.Context(), topic)
-		require.NoError(t, err)
-		configs := map[string]string{}
-		for _, c := range described[0].Configs {
-			configs[c.Key] = c.MaybeValue()
-		}
-		require.Equal(t, "864000000", configs["retention.ms"])
+		back := newMirror(t, "back", routeFlags(dst.Bootstrap(), src.Bootstrap(), topic)...)
+		back.Start()
+		back.API().AwaitCaughtUp(topic)
+		require.Equal(t, "864000000", src.TopicConfig(t, topic, "retention.ms"))
 	})
 }

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -99,9 +99,7 @@ func (g *securedCluster) switchBrokerCert(t *testing.T, name string) {
 	require.NoError(t, err)
 	require.NoError(t, changed[0].Err, changed[0].ErrMessage)
 	// The broker applies the change after its response. A connection that is opened before keeps the old certificate.
-	for deadline := time.Now().Add(30 * time.Second); bytes.Equal(before, g.servedCert(t)); sleep(t, 20*time.Millisecond) {
-		require.True(t, time.Now().Before(deadline), "the broker still presents its old certificate")
-	}
+	testkit.AwaitTrue(t, func() bool { return !bytes.Equal(before, g.servedCert(t)) }, "the certificate has not changed")
 	g.Broker(0).Proxy().Cut()
 }
 
@@ -165,22 +163,24 @@ func (g *securedCluster) config(t *testing.T, topics string) string {
 func TestMutualTLSAndACLChanges(t *testing.T) { //nolint:tparallel // its subtests share one mirror
 	testkit.Integration(t)
 	t.Parallel()
-	kafkatest.Require(t)
 	g := newSecuredCluster(t)
-	topics := []string{"orders", "payments", "clicks"}
-	feeds := map[string]*feed{}
-	for _, topic := range topics {
-		g.CreateTopic(t, topic, 2, nil)
-		feeds[topic] = feedSteps(t, g.Bootstrap(), func(step int) kafkatest.LoadOptions {
-			return kafkatest.LoadOptions{Topic: topic, First: step * 200, Records: 200, Rate: 100}
-		})
-	}
 	g.replace(t, g.path("ca"), g.old.File)
 	g.issueClientCerts(t, g.old, time.Hour)
-	m := newMirrorProcess(t, "mirror", "--config", g.config(t, strings.Join(topics, ", ")), "--commit-interval", "300ms")
-	m.start(t)
+	t.Run("AtLeastOnceWithoutRead", func(t *testing.T) { atLeastOnceWithoutRead(t, g) })
+
+	topics := []string{"orders", "payments", "clicks"}
+	feeds := map[string]*harness.Feed{}
 	for _, topic := range topics {
-		m.caughtUp(t, topic)
+		g.CreateTopic(t, topic, 2, nil)
+		feeds[topic] = harness.StartFeed(t, g.Cluster, func(step int) kafkatest.LoadOptions {
+			return kafkatest.LoadOptions{Topic: topic, First: step * 50, Records: 50, Rate: 100, Linger: 50 * time.Millisecond}
+		})
+	}
+	m := newMirror(t, "mirror", "--config", g.config(t, strings.Join(topics, ", ")), "--commit-interval", "300ms")
+	m.Args[0] = testkit.ShortTimers
+	m.Start()
+	for _, topic := range topics {
+		m.API().AwaitCaughtUp(topic)
 	}
 
 	t.Run("C20 read-only source ACLs suffice and target topics are usable", func(t *testing.T) {
@@ -198,63 +198,66 @@ func TestMutualTLSAndACLChanges(t *testing.T) { //nolint:tparallel // its subtes
 		// reconnect requires that a record that is produced after all connections were closed reaches the target.
 		reconnect := func() {
 			g.Broker(0).Proxy().Cut()
-			produced := recordsOf(t, g.Cluster, "orders")
-			require.Eventually(t, func() bool { return recordsOf(t, g.Cluster, "copy.orders") > produced }, catchUpTimeout, 50*time.Millisecond)
+			produced := g.RecordCount(t, "orders")
+			testkit.AwaitTrue(t, func() bool { return g.RecordCount(t, "copy.orders") > produced })
 		}
-		end := g.issueClientCerts(t, g.old, 8*time.Second)
+		end := g.issueClientCerts(t, g.old, 4*time.Second)
 		g.Broker(0).Proxy().Cut()
-		m.awaitCertificates(t, end)
+		awaitCertificates(t, m, end)
 		fresh := g.issueClientCerts(t, g.next, time.Hour)
 		reconnect()
-		m.awaitCertificates(t, fresh)
+		awaitCertificates(t, m, fresh)
 		g.replace(t, g.path("ca"), g.old.File, g.next.File)
 		g.switchBrokerCert(t, "next")
 		reconnect()
 		g.replace(t, g.path("ca"), g.next.File)
-		sleep(t, time.Until(end))
+		testkit.Sleep(t.Context(), time.Until(end))
 		reconnect()
 	})
 	t.Run("C8 C28 ACLs are revoked and granted again", func(t *testing.T) {
 		g.deny(t, writer, "copy.payments", kadm.OpWrite)
 		g.deny(t, reader, "orders", kadm.OpRead)
-		m.awaitCondition(t, status.ACLMissing, "orders-0", "orders-1", "payments-0", "payments-1")
-		_, body := get(t, m.api(t)+"/api/v1/partitions?limit=100")
-		require.Len(t, regexp.MustCompile(`"reason":"[^"]*TOPIC_AUTHORIZATION_FAILED`).FindAllString(body, -1), 4)
-		awaitGrowth(t, g.Cluster, "copy.clicks")
+		awaitCondition(t, m, status.ACLMissing, "orders-0", "orders-1", "payments-0", "payments-1")
+		awaitReason(m, "orders", "TOPIC_AUTHORIZATION_FAILED")
+		awaitReason(m, "payments", "TOPIC_AUTHORIZATION_FAILED")
+		g.AwaitGrowth(t, "copy.clicks")
 		require.Regexp(t, deniedWrite(writer), g.Broker(0).Log(), "the broker does not log denied writes, so the check of the source principal proves nothing")
 		g.grant(t, writer, "copy.payments", kadm.OpWrite)
 		g.grant(t, reader, "orders", kadm.OpRead)
-		m.awaitHealthy(t, 15*time.Second)
+		m.API().AwaitReady()
 	})
 	t.Run("killed without READ permission on the target topic", func(t *testing.T) {
 		g.deny(t, writer, "copy.clicks", kadm.OpRead)
-		m.kill(t)
-		m.start(t)
-		m.awaitCondition(t, status.ACLMissing, "clicks-0", "clicks-1")
-		_, body := get(t, m.api(t)+"/api/v1/partitions?limit=100")
-		require.Len(t, regexp.MustCompile(`"reason":"[^"]*READ`).FindAllString(body, -1), 2)
-		awaitGrowth(t, g.Cluster, "copy.orders")
+		m.Kill()
+		m.Start()
+		awaitCondition(t, m, status.ACLMissing, "clicks-0", "clicks-1")
+		awaitReason(m, "clicks", "READ")
+		g.AwaitGrowth(t, "copy.orders")
 		g.grant(t, writer, "copy.clicks", kadm.OpRead)
-		m.awaitHealthy(t, 15*time.Second)
-		_, body = get(t, m.api(t)+"/api/v1/events")
-		require.NotContains(t, body, "duplicates_possible")
+		m.API().AwaitReady()
+		require.Empty(t, m.API().Events("duplicates_possible"))
 	})
 	t.Run("C28 target with a certificate of an unknown authority", func(t *testing.T) {
 		g.switchBrokerCert(t, "stranger")
-		require.Contains(t, m.awaitCondition(t, status.TargetUnreachable).Message, "certificate")
+		require.Contains(t, awaitCondition(t, m, status.TargetUnreachable).Message, "certificate")
 		g.switchBrokerCert(t, "next")
-		m.awaitHealthy(t, 30*time.Second)
+		m.API().AwaitReady()
 	})
 	written := map[string]int64{}
 	for topic, f := range feeds {
-		written[topic] = f.end(t)
-		m.caughtUp(t, topic)
+		written[topic] = f.End()
+		m.API().AwaitCaughtUp(topic)
 	}
-	m.stop(t)
+	m.Stop()
 	require.NotRegexp(t, deniedWrite(reader), g.Broker(0).Log())
 	for topic, n := range written {
-		requireCopy(t, g.Bootstrap(), g.Bootstrap(), topic, "copy."+topic, n)
+		g.RequireCopy(t, g.Cluster, topic, "copy."+topic, n)
 	}
+}
+
+// awaitReason waits until the reasons of both partitions of a topic contain a text.
+func awaitReason(m *harness.Process, topic, text string) {
+	m.API().AwaitPartitions(topic, 2, func(p harness.Partition) bool { return strings.Contains(p.Reason, text) })
 }
 
 // deniedWrite matches the broker's log line for a write or other modifying operation that an ACL denied.
@@ -263,17 +266,12 @@ func deniedWrite(name string) *regexp.Regexp {
 }
 
 // awaitCertificates waits until the mirror's metrics report the given expiry time for both client certificates.
-func (m *mirrorProcess) awaitCertificates(t *testing.T, end time.Time) {
+func awaitCertificates(t *testing.T, m *harness.Process, end time.Time) {
 	t.Helper()
 	for _, name := range []string{reader, writer} {
-		require.Eventually(t, func() bool {
-			_, body := get(t, m.api(t)+"/metrics")
-			found := regexp.MustCompile(`causeway_certificate_expiry_seconds\{cluster="` + name + `"[^}]*\} ([0-9.e+-]+)`).FindStringSubmatch(body)
-			if found == nil {
-				return false
-			}
-			seconds, err := strconv.ParseFloat(found[1], 64)
-			return err == nil && math.Abs(time.Until(end).Seconds()-seconds) < 2
-		}, 5*time.Second, 50*time.Millisecond, "%s: the reported certificate expiry is not %v", name, end)
+		testkit.AwaitTrue(t, func() bool {
+			seconds := m.API().Metric(`causeway_certificate_expiry_seconds{cluster="` + name + `"`)
+			return math.Abs(time.Until(end).Seconds()-seconds) < 2
+		}, "%s: the reported certificate expiry is not %v", name, end)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -15,7 +16,7 @@ import (
 // spillingMirror is a mirror that spills to disk while its target is down. The test deletes the source records, so that
 // the spill files hold the only copy.
 type spillingMirror struct {
-	*mirrorProcess
+	*harness.Process
 
 	topic, to string
 }
@@ -23,22 +24,16 @@ type spillingMirror struct {
 func newSpillingMirror(t *testing.T, src, dst *kafkatest.Cluster, topic string, id int) *spillingMirror {
 	t.Helper()
 	s := &spillingMirror{topic: topic, to: topic + ".copy"}
-	s.mirrorProcess = newMirrorProcess(t, topic, routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--rename", "{topic}.copy", "--commit-interval", "300ms",
-		"--spill-max", "8GiB")...)
+	s.Process = newMirror(t, topic, routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--rename", "{topic}.copy", "--commit-interval", "300ms",
+		"--spill-max", "8GiB", "--memory", "64MiB")...)
 	// Disable retention on the target topic, which would otherwise inherit the source's short retention.
-	s.args = append(s.args, "--config", s.file(t, fmt.Sprintf("route: {id: %d, sync: {configs: {overrides: {retention.ms: -1}}}}\n", id)))
+	s.Configure(fmt.Sprintf("route: {id: %d, sync: {configs: {overrides: {retention.ms: -1}}}}\n", id))
 	var configs map[string]string
 	if testkit.Long() {
 		configs = map[string]string{"retention.ms": "30000", "segment.ms": "2000"}
 	}
 	src.CreateTopic(t, topic, 2, configs)
 	return s
-}
-
-// start starts the process with a lower memory limit than the other tests use.
-func (s *spillingMirror) start(t *testing.T) {
-	t.Helper()
-	s.mirrorProcess.start(t, "--memory", "64MiB")
 }
 
 // purge waits until the mirror has fetched all source records and then deletes them. With CAUSEWAY_LONG=1 it does
@@ -51,15 +46,9 @@ func (s *spillingMirror) purge(t *testing.T, src *kafkatest.Cluster) {
 	admin := kadm.NewClient(src.Client(t))
 	ends, err := admin.ListEndOffsets(t.Context(), s.topic)
 	require.NoError(t, err)
-	require.Eventually(t, func() bool {
-		partitions, read := s.partitions(t, s.topic), 0
-		for i, p := range partitions {
-			if end, _ := ends.Lookup(s.topic, int32(i)); p.Position >= end.Offset && p.SpilledBytes > 0 {
-				read++
-			}
-		}
-		return read == 2
-	}, catchUpTimeout, 50*time.Millisecond, "%s: the mirror did not fetch and spill all source records", s.topic)
+	s.API().AwaitPartitions(s.topic, 2, func(p harness.Partition) bool {
+		return p.Position >= ends[s.topic][p.Partition].Offset && p.SpilledBytes > 0
+	})
 	_, err = admin.DeleteRecords(t.Context(), ends.Offsets())
 	require.NoError(t, err)
 }
@@ -70,7 +59,7 @@ func (s *spillingMirror) awaitEmpty(t *testing.T, src *kafkatest.Cluster) {
 	admin := kadm.NewClient(src.Client(t))
 	ends, err := admin.ListEndOffsets(t.Context(), s.topic)
 	require.NoError(t, err)
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		starts, err := admin.ListStartOffsets(t.Context(), s.topic)
 		empty := 0
 		ends.Each(func(end kadm.ListedOffset) {
@@ -79,7 +68,7 @@ func (s *spillingMirror) awaitEmpty(t *testing.T, src *kafkatest.Cluster) {
 			}
 		})
 		return err == nil && empty == 2
-	}, catchUpTimeout, 200*time.Millisecond)
+	})
 }
 
 // TestTargetOutageLongerThanSourceRetention keeps the target down until the source has deleted its records. One mirror
@@ -107,42 +96,38 @@ func TestTargetOutageLongerThanSourceRetention(t *testing.T) {
 	}
 	write(1000)
 	for _, m := range mirrors {
-		m.start(t)
-		m.caughtUp(t, m.topic)
+		m.Start()
+		m.API().AwaitCaughtUp(m.topic)
 	}
 	require.NoError(t, dst.Broker(0).Kill())
-	down, steps, rate := time.Now(), rounds(16, 180), rounds(6000, 10_000) // more data than fits into the mirrors' memory
+	down := time.Now()
+	steps := testkit.Size(4, 180)
+	rate := testkit.Size(24_000, 10_000) // more data than fits into the mirrors' memory
 	for step := range steps {
 		write(rate)
 		if step == steps/2 {
 			for _, m := range mirrors {
 				m.purge(t, src)
 			}
-			mirrors[1].kill(t)
-			mirrors[1].start(t)
+			mirrors[1].Kill()
+			mirrors[1].Start()
 		}
 		if testkit.Long() { // produce one group of records per second, while retention deletes old records
-			sleep(t, time.Until(down.Add(time.Duration(step+1)*time.Second)))
+			testkit.Sleep(t.Context(), time.Until(down.Add(time.Duration(step+1)*time.Second)))
 		}
-	}
-	if testkit.Long() {
-		require.Less(t, time.Since(down).Seconds(), float64(steps)/0.9, "the machine was too slow to produce at the required rate")
 	}
 	for _, m := range mirrors {
 		m.purge(t, src)
 		m.awaitEmpty(t, src)
 	}
 	require.NoError(t, dst.Broker(0).Start(t.Context()))
-	back := time.Now()
 	for _, m := range mirrors {
-		m.caughtUp(t, m.topic)
-		t.Logf("%s: delivered %d MB of spilled records %v after the target restarted", m.topic, written*valueBytes/1e6, time.Since(back).Round(time.Millisecond))
-		_, events := get(t, m.api(t)+"/api/v1/events")
-		require.NotContains(t, events, "range_skipped")
-		require.NotContains(t, events, "duplicates_possible")
-		t.Logf("%s: peak memory %d MiB", m.topic, m.peak(t)>>20)
-		require.Less(t, m.peak(t), 64<<20, "%s exceeded its memory limit of 64 MiB", m.topic)
-		m.stop(t)
+		m.API().AwaitCaughtUp(m.topic)
+		require.Empty(t, m.API().Events("range_skipped"))
+		require.Empty(t, m.API().Events("duplicates_possible"))
+		t.Logf("%s: peak memory %d MiB", m.topic, m.PeakMemory()>>20)
+		require.Less(t, m.PeakMemory(), 64<<20, "%s exceeded its memory limit of 64 MiB", m.topic)
+		m.Stop()
 		d, err := kafkatest.CompareTopics(t.Context(), kafkatest.Comparison{
 			Source: src.Bootstrap(), Target: dst.Bootstrap(), Topic: reference, ToTopic: m.to, IgnoreTimestamps: true,
 		})

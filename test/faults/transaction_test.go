@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -18,31 +18,21 @@ func TestOpenTransactionIsMirroredAfterKillAndCommit(t *testing.T) {
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
 	const topic, to = "open", "open.copy"
 	k.CreateTopic(t, topic, 1, nil)
-	m := newMirrorProcess(t, "mirror", routeFlags(k.Bootstrap(), k.Bootstrap(), topic, "--rename", "{topic}.copy")...)
-	m.start(t)
-	m.awaitMirroring(t, k, topic)
+	m := mirrorWithin(t, k, topic)
+	m.Start()
+	awaitMirroring(t, m, k, topic)
 	cl := k.Client(t, kgo.TransactionalID("slow"), kgo.TransactionTimeout(5*time.Minute))
 	require.NoError(t, cl.BeginTransaction())
 	require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: []byte("000000000001 first")}).FirstErr())
-	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 500, First: 100})
-	onlyHeldBackRecordsRemain := func() bool {
-		p := m.partitions(t, topic)
-		return len(p) == 1 && p[0].LagRecords == 0 && p[0].HeldBack == 501
-	}
-	require.Eventually(t, onlyHeldBackRecordsRemain, catchUpTimeout, 50*time.Millisecond)
-	m.kill(t)
-	m.start(t)
-	require.Eventually(t, onlyHeldBackRecordsRemain, catchUpTimeout, 50*time.Millisecond)
+	k.Load(t, topic, 100, 500)
+	onlyHeldBack := func(p harness.Partition) bool { return p.LagRecords == 0 && p.HeldBackRecords == 501 }
+	m.API().AwaitPartitions(topic, 1, onlyHeldBack)
+	m.Kill()
+	m.Start()
+	m.API().AwaitPartitions(topic, 1, onlyHeldBack)
 	require.NoError(t, cl.EndTransaction(t.Context(), kgo.TryCommit))
-	admin := kadm.NewClient(k.Client(t))
-	require.Eventually(t, func() bool { // the broker writes the transaction marker after the EndTxn response
-		stable, err := admin.ListCommittedOffsets(t.Context(), topic)
-		end, errEnd := admin.ListEndOffsets(t.Context(), topic)
-		s, _ := stable.Lookup(topic, 0)
-		e, _ := end.Lookup(topic, 0)
-		return err == nil && errEnd == nil && s.Offset == e.Offset && e.Offset > 701
-	}, time.Minute, 50*time.Millisecond)
-	m.caughtUp(t, topic)
-	m.stop(t)
-	requireCopy(t, k.Bootstrap(), k.Bootstrap(), topic, to, 701)
+	k.AwaitMarkers(t, topic)
+	m.API().AwaitCaughtUp(topic)
+	m.Stop()
+	k.RequireCopy(t, k, topic, to, 701)
 }

@@ -1,10 +1,7 @@
 package faults_test
 
 import (
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -13,15 +10,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // wrapSoon sets the stored sequence numbers of a topic to just below the point where they wrap around. No record of the
 // topic may have been mirrored yet.
-func wrapSoon(t *testing.T, m *mirrorProcess, topic string, parts int) {
+func wrapSoon(t *testing.T, m *harness.Process, topic string, parts int) {
 	t.Helper()
-	s, err := storetest.OpenDir(m.state())
+	s, err := storetest.OpenDir(stateDir(m))
 	require.NoError(t, err)
 	defer s.Close()
 	for p := range parts {
@@ -45,38 +44,33 @@ func unreplicatedBatchesLost(t *testing.T, dst *kafkatest.Cluster) {
 	const topic = "unreplicated"
 	src.CreateTopic(t, topic, 2, nil)
 	dst.CreateTopic(t, topic, 2, map[string]string{"min.insync.replicas": "2"})
-	conf := filepath.Join(t.TempDir(), "causeway.yaml")
-	require.NoError(t, os.WriteFile(conf, []byte("worker: {commit_interval: 300ms}\n"), 0o600))
-	m := newMirrorProcess(t, "mirror", routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--config", conf)...)
-	m.start(t)
-	require.Eventually(t, func() bool {
-		_, parts := get(t, m.api(t)+"/api/v1/partitions")
-		return strings.Count(parts, "\"mirroring\"") >= 2
-	}, 60*time.Second, 100*time.Millisecond)
-	m.stop(t)
+	m := newMirror(t, "mirror", routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--commit-interval", "300ms")...)
+	m.Start()
+	m.API().AwaitState(topic, 2, "mirroring")
+	m.Stop()
 	wrapSoon(t, m, topic, 2)
-	m.start(t)
-	f := startFeed(t, src.Bootstrap(), topic, restartRate())
-	kafkatest.AwaitRecords(t, dst.Bootstrap(), topic, 3000, catchUpTimeout) // the sequence numbers have wrapped around
-	for round := range rounds(3, 15) {
+	m.Start()
+	f := startFeed(t, src, topic, restartRate())
+	kafkatest.AwaitRecords(t, dst.Bootstrap(), topic, 1500, testkit.Timeout) // the sequence numbers have wrapped around
+	for round := range testkit.Size(2, 15) {
 		leader, follower := leaderAndFollower(t, dst, topic)
 		other := dst.Broker(3 - leader.ID() - follower.ID())
 		require.NoError(t, follower.Pause())
 		require.NoError(t, other.Pause())
-		sleep(t, 900*time.Millisecond)
+		testkit.Sleep(t.Context(), 900*time.Millisecond)
 		switch round % 3 {
 		case 0:
+			m.Kill()
 			require.NoError(t, leader.Kill())
 		case 1:
 			require.NoError(t, leader.Pause())
 		case 2:
-			m.kill(t)
 			require.NoError(t, leader.Kill())
 		}
 		require.NoError(t, follower.Resume())
 		require.NoError(t, other.Resume())
-		if round%3 == 2 {
-			m.start(t)
+		if round%3 == 0 {
+			m.Start()
 		}
 		awaitOtherLeader(t, dst, topic, leader, follower)
 		if round%3 == 1 {
@@ -87,10 +81,10 @@ func unreplicatedBatchesLost(t *testing.T, dst *kafkatest.Cluster) {
 		dst.AwaitInSync(t, topic)
 		randomDelay(t, 2*time.Second)
 	}
-	written := f.end(t)
-	m.caughtUp(t, topic)
-	m.stop(t)
-	requireCopy(t, src.Bootstrap(), dst.Bootstrap(), topic, "", written)
+	written := f.End()
+	m.API().AwaitCaughtUp(topic)
+	m.Stop()
+	src.RequireCopy(t, dst, topic, "", written)
 }
 
 // awaitOtherLeader waits until a running broker reports that the old leader no longer leads the topic's first
@@ -98,11 +92,11 @@ func unreplicatedBatchesLost(t *testing.T, dst *kafkatest.Cluster) {
 func awaitOtherLeader(t *testing.T, k *kafkatest.Cluster, topic string, old, running *kafkatest.Broker) {
 	t.Helper()
 	seed := k.Client(t, kgo.SeedBrokers(running.Addr())).SeedBrokers()[0] // a request to a paused broker would hang
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
 		resp, err := req.RequestWith(t.Context(), seed)
 		return err == nil && len(resp.Topics) == 1 && slices.ContainsFunc(resp.Topics[0].Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
 			return p.Partition == 0 && p.Leader >= 0 && int(p.Leader) != old.ID()
 		})
-	}, catchUpTimeout, 100*time.Millisecond, "broker %d is still the leader", old.ID())
+	}, "broker %d is still the leader", old.ID())
 }

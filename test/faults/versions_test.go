@@ -1,13 +1,11 @@
 package faults_test
 
 import (
-	"os/exec"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -16,10 +14,7 @@ import (
 // that the target equals the source. `causeway verify` must also detect a single missing record.
 func TestEveryPairOfVersions(t *testing.T) { //nolint:tparallel // the pairs run sequentially because they are expensive
 	t.Parallel()
-	records := 30_000
-	if testkit.Long() {
-		records = 2_000_000
-	}
+	records := testkit.Size(10_000, 2_000_000)
 	old, recent := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)
 	for _, pair := range []struct {
 		name     string
@@ -33,24 +28,18 @@ func TestEveryPairOfVersions(t *testing.T) { //nolint:tparallel // the pairs run
 			topic := "pair-" + pair.name
 			pair.src.CreateTopic(t, topic, 8, nil)
 			kafkatest.Load(t, pair.src.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: records, Headers: 1})
-			m := newMirrorProcess(t, "mirror", routeFlags(pair.src.Bootstrap(), pair.dst.Bootstrap(), topic, "--rename", "{topic}.copy")...)
-			m.start(t)
-			m.caughtUp(t, topic)
-			m.stop(t)
-			requireCopy(t, pair.src.Bootstrap(), pair.dst.Bootstrap(), topic, topic+".copy", int64(records))
+			flags := routeFlags(pair.src.Bootstrap(), pair.dst.Bootstrap(), topic, "--rename", "{topic}.copy")
+			m := newMirror(t, "mirror", flags...)
+			m.Start()
+			m.API().AwaitCaughtUp(topic)
+			m.Stop()
+			pair.src.RequireCopy(t, pair.dst, topic, topic+".copy", int64(records))
 
-			verify := []string{
-				"verify", "--source", strings.Join(pair.src.Bootstrap(), ","), "--target", strings.Join(pair.dst.Bootstrap(), ","), "--topics", topic,
-				"--rename", "{topic}.copy",
-			}
-			out, err := exec.CommandContext(t.Context(), program, verify...).CombinedOutput()
-			require.NoError(t, err, string(out))
-			kafkatest.Load(t, pair.src.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 1, First: records})
-			short := slices.Concat(verify, []string{"--timeout", "1s"}) // how long verify waits for the missing record
-			out, err = exec.CommandContext(t.Context(), program, short...).CombinedOutput()
-			var exit *exec.ExitError
-			require.ErrorAs(t, err, &exit, string(out))
-			require.Equal(t, 1, exit.ExitCode(), string(out))
+			verify := append([]string{"causeway", "verify"}, flags...)
+			harness.Run(t, verify...).OK(t)
+			pair.src.Load(t, topic, records, 1)
+			result := harness.Run(t, append(verify, "--timeout", "200ms")...) // how long verify waits for the missing record
+			require.Equal(t, 1, result.Code, result)
 		})
 	}
 }

@@ -43,6 +43,12 @@ type Event struct {
 	Reason      string `json:"reason"`
 }
 
+// Body repeats a GET request until it succeeds, and returns the body.
+func (a API) Body(path string) string {
+	a.t.Helper()
+	return a.Await(http.MethodGet, path, "").Body
+}
+
 // Read repeats a GET request until it succeeds, and parses its JSON body.
 func (a API) Read(path string, into any) {
 	a.t.Helper()

@@ -18,9 +18,9 @@ import (
 // has built.
 const ProgramsVariable = "CAUSEWAY_PROGRAMS"
 
-// ShortTimers names a build of causeway whose timers are a fifth of the usual ones. It retries a halted partition after
-// 2 s. It treats a missing source topic as deleted after 6 s, and reports records missing from the target as lost after
-// 12 s.
+// ShortTimers names a build of causeway whose timers are a tenth of the usual ones. It retries a halted partition after
+// 1 s. It treats a missing source topic as deleted after 3 s, and reports records missing from the target as lost after
+// 6 s.
 const ShortTimers = "short-timers"
 
 // Build writes the named program to the given path. The name is causeway, causeway-worker (or worker), or ShortTimers.
