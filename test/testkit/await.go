@@ -1,6 +1,7 @@
 package testkit
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
@@ -47,6 +48,15 @@ func Receive[T any](t testing.TB, from <-chan T, msgAndArgs ...any) (value T) {
 		require.FailNow(t, "nothing was received within "+Timeout.String(), msgAndArgs...)
 	}
 	return value
+}
+
+// Sleep waits for a duration, or until ctx is canceled. It is only for the duration of a fault, and to pace a load.
+// Otherwise wait for a condition.
+func Sleep(ctx context.Context, duration time.Duration) {
+	select {
+	case <-time.After(duration):
+	case <-ctx.Done():
+	}
 }
 
 func poll(check func() error) error {
