@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -22,6 +24,8 @@ type Command struct {
 	Dir   string   // the working directory; the default is the directory of the test's package
 	Env   []string // additional environment variables, as NAME=value
 	Stdin string
+	// Timeout replaces testkit.Timeout for a command that needs minutes even on an idle machine.
+	Timeout time.Duration
 }
 
 // Result is the outcome of a command.
@@ -31,11 +35,11 @@ type Result struct {
 	Stdout, Stderr string
 }
 
-// Run runs the command. It fails the test if the program cannot be started, or does not exit within testkit.Timeout.
+// Run runs the command. It fails the test if the program cannot be started, or does not exit within its timeout.
 func (c Command) Run(t testing.TB) Result {
 	t.Helper()
 	program := resolve(t, c.Line[0])
-	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
+	ctx, cancel := context.WithTimeout(t.Context(), cmp.Or(c.Timeout, testkit.Timeout))
 	defer cancel()
 
 	var stdout, stderr strings.Builder
@@ -59,6 +63,16 @@ func (c Command) Run(t testing.TB) Result {
 func Run(t testing.TB, line ...string) Result {
 	t.Helper()
 	return Command{Line: line}.Run(t)
+}
+
+// Needs skips the test unless the programs are installed.
+func Needs(t testing.TB, programs ...string) {
+	t.Helper()
+	for _, program := range programs {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Skipf("needs %s: %v", program, err)
+		}
+	}
 }
 
 // Err returns an error with the command's output, or nil if the exit code is 0.

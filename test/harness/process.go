@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -81,6 +82,14 @@ func (p *Process) Stop() {
 	require.Zero(p.t, p.child.ExitCode(), "exit code of %s after SIGTERM", p.Name)
 }
 
+// StopAtEnd requires that the process has exited with code 0 when the test ends. It stops a process that is still running.
+func (p *Process) StopAtEnd() {
+	p.t.Cleanup(func() {
+		require.NoError(p.t, p.child.Stop())
+		require.Zero(p.t, p.child.ExitCode(), "exit code of %s", p.Name)
+	})
+}
+
 // Kill sends SIGKILL, and waits until the process has exited.
 func (p *Process) Kill() {
 	p.t.Helper()
@@ -145,6 +154,12 @@ func (p *Process) PeakMemory() int {
 
 // Log returns the output of the process since its last start.
 func (p *Process) Log() string { return p.child.Log()[p.earlier:] }
+
+// AwaitLog waits until Log contains the text.
+func (p *Process) AwaitLog(text string) {
+	p.t.Helper()
+	testkit.AwaitTrue(p.t, func() bool { return strings.Contains(p.Log(), text) }, "%s has not logged %q", p.Name, text)
+}
 
 // API waits until the process has logged the address of its API, and returns a client for it. A process that listens on
 // port 0 has another address after each start.
