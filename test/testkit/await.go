@@ -39,6 +39,17 @@ func AwaitTrue(t testing.TB, condition func() bool, msgAndArgs ...any) {
 	require.NoError(t, err, msgAndArgs...)
 }
 
+// Receive returns the next value of a channel. It fails the test after Timeout.
+func Receive[T any](t testing.TB, from <-chan T, msgAndArgs ...any) (value T) {
+	t.Helper()
+	select {
+	case value = <-from:
+	case <-time.After(Timeout):
+		require.FailNow(t, "nothing was received within "+Timeout.String(), msgAndArgs...)
+	}
+	return value
+}
+
 // Sleep waits for a duration, or until ctx is canceled. It is only for the duration of a fault, and to pace a load.
 // Otherwise wait for a condition.
 func Sleep(ctx context.Context, duration time.Duration) {
