@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // When the disk of the state directory is full, the process must exit with a clear error. After space is freed and the
@@ -23,7 +24,7 @@ func TestStateDiskFull(t *testing.T) {
 	m := mirrorWithin(t, k, topic, "--commit-interval", "20ms")
 	require.NoError(t, os.MkdirAll(stateDir(m), 0o700))
 	if err := syscall.Mount("tmpfs", stateDir(m), "tmpfs", 0, "size=1m"); errors.Is(err, syscall.EPERM) {
-		t.Skip("a small file system can only be mounted by root")
+		t.Skip(testkit.NeedsPrivileges + "a small file system can only be mounted by root")
 	} else {
 		require.NoError(t, err)
 	}

@@ -3,7 +3,6 @@ package faults_test
 import (
 	"encoding/binary"
 	"fmt"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -97,14 +96,9 @@ func TestC31LagMatchesBrokerOffsets(t *testing.T) {
 	const rate, backlog, valueBytes = 100, 20_000, 200 // a backlog takes longer to copy than testkit.Timeout
 	k.CreateTopic(t, topic, 1, nil)
 	m := mirrorWithin(t, k, topic)
+	m.Configure(fmt.Sprintf("route: {limits: {records_per_second: %d}}\n", rate))
 	m.Start()
 	api := m.API()
-	limit := func(records int) {
-		body := fmt.Sprintf(`{"records_per_second":%d}`, records)
-		api.Require(http.StatusAccepted, http.MethodPut, "/api/v1/topics/"+topic+"/limits", body)
-	}
-	limit(rate)
-	api.AwaitCaughtUp(topic)
 
 	for round := range testkit.Size(2, 10) {
 		kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{
@@ -124,7 +118,10 @@ func TestC31LagMatchesBrokerOffsets(t *testing.T) {
 			return lag <= end-copiedBefore && lag >= end-k.RecordCount(t, to) && api.Metric("causeway_lag_seconds{") > 0
 		}, "the metrics do not show the lag")
 	}
-	limit(0)
+	m.Stop()
+	m.Configure("route: {}\n")
+	m.Start()
+	api = m.API()
 	api.AwaitCaughtUp(topic)
 
 	// Records in an open transaction cannot be read yet, so they do not count as lag.

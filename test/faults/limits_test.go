@@ -13,9 +13,9 @@ import (
 )
 
 // The target expires producer IDs after two seconds. The mirror is idle or down for longer than that, and does not
-// commit its progress.
+// commit its progress. Each restart waits for late writes. Packages mirror and connector test the expiry in every run.
 func TestProducerIDsExpireWithinSeconds(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	src := kafkatest.Shared(t, kafkatest.Kafka3)
 	dst := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Heap: "256m", Config: map[string]string{
@@ -27,7 +27,7 @@ func TestProducerIDsExpireWithinSeconds(t *testing.T) {
 	m.Start()
 	awaitMirroring(t, m, src, topic)
 	written := int64(0)
-	for round := range testkit.Size(3, 30) {
+	for round := range 30 {
 		written += kafkatest.Load(t, src.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 500, First: round * 500, Rate: 1000}).Committed
 		if round%2 == 0 {
 			m.Kill()

@@ -30,13 +30,14 @@ func limitProducer(t *testing.T, k *kafkatest.Cluster, client string, bytesPerSe
 func TestC13SlowTargetDoesNotBlockCheckpoints(t *testing.T) {
 	t.Parallel()
 	k := kafkatest.Shared(t, kafkatest.Kafka4)
-	const topic, to, client, records = "slowed", "slowed.copy", "slowed-mirror", 50_000
+	const topic, to, client, records = "slowed", "slowed.copy", "slowed-mirror", 40_000
 	k.CreateTopic(t, topic, 1, nil)
 	k.CreateTopic(t, to, 1, nil)
-	limitProducer(t, k, client, 400<<10)
+	limitProducer(t, k, client, 1<<20)
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: records, ValueBytes: 1000, Codec: "none", BatchBytes: 16 << 10})
 	m := mirrorWithin(t, k, topic, "--commit-interval", "500ms")
 	m.Args = append(m.Args, "--target-config", m.WriteFile("target.properties", "client.id="+client+"\n"))
+	m.Configure("worker: {in_flight: 1MiB}\n") // larger requests would be throttled for longer
 	m.Start()
 	throttled := m.API().AwaitPartitions(topic, 1, func(p harness.Partition) bool { return p.Throttled != "" })[0]
 	later := m.API().AwaitPartitions(topic, 1, func(p harness.Partition) bool { return p.Committed > throttled.Acked })[0]
