@@ -2,6 +2,7 @@ package chaos_test
 
 import (
 	"context"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"strconv"
@@ -11,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -32,13 +32,9 @@ func feedRate() int {
 }
 
 // settings reads CHAOS_SEED and CHAOS_FOR. Without CHAOS_SEED, the default short run uses smokeSeed and all other runs
-// use a random seed. It skips the test if CHAOS_BACKEND selects another backend.
-func settings(t *testing.T, backend string) (seed uint64, duration time.Duration) {
+// use a random seed.
+func settings(t *testing.T) (seed uint64, duration time.Duration) {
 	t.Helper()
-	if selected := os.Getenv("CHAOS_BACKEND"); selected != "" && selected != backend {
-		require.Contains(t, []string{"zookeeper", "kafka"}, selected, "CHAOS_BACKEND")
-		t.Skip("CHAOS_BACKEND is", selected)
-	}
 	seed, duration = smokeSeed, 12*time.Second
 	if !smokeRun() {
 		seed = rand.Uint64()
@@ -58,34 +54,41 @@ func settings(t *testing.T, backend string) (seed uint64, duration time.Duration
 	return seed, duration
 }
 
-// TestChaos applies the fault schedule of a seed to a cluster. Every record must be mirrored once and in order, unless
-// an event reports it as skipped.
+// system is a running deployment of Causeway with its clusters and producers.
+type system interface {
+	// subjects returns the components that can have faults.
+	subjects() []subject
+	// inject injects a fault, and returns after the fault has been reverted.
+	inject(ctx context.Context, a action) error
+	// finish requires that the system recovers by itself, and checks the target topics.
+	finish(t *testing.T)
+}
+
+// TestChaos applies the fault schedule of a seed to a system on each backend, or only on CHAOS_BACKEND. Every record must
+// be mirrored once and in order, unless an event reports it as skipped.
 func TestChaos(t *testing.T) {
 	testkit.Integration(t)
-	seed, duration := settings(t, "zookeeper")
-	t.Logf("CHAOS_SEED=%d CHAOS_FOR=%v", seed, duration)
-	versions := []string{kafkatest.Kafka4}
-	if duration > time.Minute {
-		versions = []string{kafkatest.Kafka3, kafkatest.Kafka4}
+	seed, duration := settings(t)
+	backends := map[string]func(*testing.T, time.Duration) system{"zookeeper": newEnvironment, "kafka": newDeployment}
+	if selected := os.Getenv("CHAOS_BACKEND"); selected != "" {
+		require.Contains(t, backends, selected, "CHAOS_BACKEND")
+		maps.DeleteFunc(backends, func(name string, _ func(*testing.T, time.Duration) system) bool { return name != selected })
 	}
-	s := newEnvironment(t, versions...)
-	subjects := allSubjects(len(versions), len(s.workers), len(s.disks))
-	runFaults(t, seed, duration, subjects, s.inject)
-	s.heal(t)
-	s.verify(t)
-	if preservesOffsets() {
-		s.verifyOffsets(t)
-	}
-	for _, a := range s.actors() {
-		require.NoError(t, a.alive())
-		require.NoError(t, a.Stop())
-		require.Equal(t, 0, a.ExitCode(), a.id)
+
+	for name, start := range backends {
+		t.Run(name, func(t *testing.T) {
+			t.Logf("CHAOS_BACKEND=%s CHAOS_SEED=%d CHAOS_FOR=%v", name, seed, duration)
+			s := start(t, duration)
+			runFaults(t, seed, duration, s)
+			s.finish(t)
+		})
 	}
 }
 
 // runFaults injects the faults of a seed, and returns when all of them have been reverted.
-func runFaults(t *testing.T, seed uint64, duration time.Duration, subjects []subject, inject func(context.Context, action) error) {
+func runFaults(t *testing.T, seed uint64, duration time.Duration, s system) {
 	t.Helper()
+	subjects := s.subjects()
 	if duration <= time.Minute {
 		for i := range subjects {
 			subjects[i].rest /= 3
@@ -96,14 +99,18 @@ func runFaults(t *testing.T, seed uint64, duration time.Duration, subjects []sub
 		t.Log(a)
 	}
 	t.Log("logs are in", t.ArtifactDir())
-	err := play(t, schedule, max(duration, recoveryTimeout), inject)
+	err := play(t, schedule, max(duration, testkit.Timeout), s.inject)
 	t.Log("all faults are over")
 	require.NoError(t, err)
+	require.False(t, t.Failed(), "a check has failed during the faults")
 }
 
 // play injects each fault at its scheduled time. If the same component still has an earlier fault, the new fault is
 // delayed. No fault starts after the given deadline. Without the deadline, delayed broker faults would continue long
 // after all other faults on a slow machine.
+//
+// If a process has exited unexpectedly, the harness fails the test and ends only the goroutine of that subject. The
+// other subjects then stop before their next fault.
 func play(t *testing.T, schedule []action, until time.Duration, inject func(context.Context, action) error) error {
 	t.Helper()
 	sequences := map[string][]action{}
@@ -115,9 +122,9 @@ func play(t *testing.T, schedule []action, until time.Duration, inject func(cont
 	for _, sequence := range sequences {
 		all.Go(func() error {
 			for i, a := range sequence {
-				await(ctx, a.at-time.Since(started))
-				if err := ctx.Err(); err != nil {
-					return err // another goroutine failed first, and Wait returns its error
+				testkit.Sleep(ctx, a.at-time.Since(started))
+				if ctx.Err() != nil || t.Failed() {
+					return nil // another goroutine has failed first
 				}
 				if time.Since(started) > until {
 					t.Logf("%s: out of time; skipping %d of %d actions", a.subject, len(sequence)-i, len(sequence))
@@ -132,24 +139,4 @@ func play(t *testing.T, schedule []action, until time.Duration, inject func(cont
 		})
 	}
 	return all.Wait()
-}
-
-// heal waits until the cluster has recovered, stops the background producers and waits until all records are mirrored.
-func (s *environment) heal(t *testing.T) {
-	t.Helper()
-	for _, c := range s.clusters {
-		require.NoError(t, inSync(t.Context(), c))
-	}
-	started := time.Now()
-	require.NoError(t, s.caughtUp(t.Context()))
-	t.Logf("caught up %v after the last fault", time.Since(started))
-	await(t.Context(), time.Second) // let the producers write new records to every partition
-	for _, f := range s.feeds {
-		require.NoError(t, f.end())
-	}
-	require.NoError(t, s.caughtUp(t.Context()))
-	for _, a := range s.actors() {
-		require.NoError(t, a.alive())
-		a.sample()
-	}
 }

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // disk is a small tmpfs that holds a worker's spill directory.
@@ -23,7 +25,7 @@ func newDisk(t *testing.T, dir string) *disk {
 	require.NoError(t, os.MkdirAll(dir, 0o700))
 	err := syscall.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%d", diskBytes))
 	if errors.Is(err, syscall.EPERM) {
-		t.Log("!!! mounting requires root: THIS RUN DOES NOT TEST FULL DISKS !!!")
+		t.Run("full disk", func(t *testing.T) { t.Skip(testkit.NeedsPrivileges + "only root can mount a file system") })
 		return nil
 	}
 	require.NoError(t, err)
@@ -37,7 +39,7 @@ func (d *disk) inject(ctx context.Context, a action) error {
 	if err := os.WriteFile(filler, make([]byte, 2*diskBytes), 0o600); !errors.Is(err, syscall.ENOSPC) {
 		return fmt.Errorf("fill a disk: %w", err)
 	}
-	await(ctx, a.duration)
+	testkit.Sleep(ctx, a.duration)
 	if err := os.Remove(filler); err != nil {
 		return fmt.Errorf("free disk space: %w", err)
 	}

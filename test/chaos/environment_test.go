@@ -1,10 +1,7 @@
 package chaos_test
 
 import (
-	"context"
-	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"path/filepath"
 	"strings"
@@ -13,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -22,9 +18,6 @@ const (
 	partitions = 4               // per topic
 	memory     = 128             // memory limit of a worker in MiB
 	group      = "chaos"         // Helix cluster name and offsets group
-
-	recoveryTimeout = 2 * time.Minute  // time allowed from the last fault until the target has all records
-	responseTimeout = 10 * time.Second // time allowed for an API response, in addition to any wait that was requested
 )
 
 // Each topic covers a different scenario.
@@ -35,8 +28,8 @@ const (
 	recreatedTopic = "sessions" // deleted and recreated
 )
 
-// environment is the system under test: brokers, ZooKeeper, controllers, workers, and producers that write
-// continuously.
+// environment is the system on the ZooKeeper backend: brokers, ZooKeeper, controllers, workers, and producers that
+// write continuously.
 type environment struct {
 	clusters    []*kafkatest.Cluster // source and target, or a single cluster that is both
 	zookeeper   *kafkatest.ZooKeeper
@@ -52,9 +45,13 @@ func (s *environment) actors() []*actor {
 	return append(append([]*actor{}, s.controllers...), s.workers...)
 }
 
-// newEnvironment starts all components and returns when records are being mirrored.
-func newEnvironment(t *testing.T, versions ...string) *environment {
+// newEnvironment starts all components and returns when records are being mirrored. A short run has one cluster.
+func newEnvironment(t *testing.T, duration time.Duration) system {
 	t.Helper()
+	versions := []string{kafkatest.Kafka4}
+	if duration > time.Minute {
+		versions = []string{kafkatest.Kafka3, kafkatest.Kafka4}
+	}
 	s := &environment{zookeeper: kafkatest.StartZooKeeper(t), feeds: map[string]*feed{}}
 	for _, version := range versions {
 		s.clusters = append(s.clusters, kafkatest.Start(t, kafkatest.Options{
@@ -63,7 +60,7 @@ func newEnvironment(t *testing.T, versions ...string) *environment {
 	}
 	for i := range 2 {
 		id := fmt.Sprintf("controller-%d", i+1)
-		s.controllers = append(s.controllers, newActor(t, "controller", id, s.zookeeper.Addr(), func(zookeeper, listen string) string {
+		s.controllers = append(s.controllers, newActor(t, "causeway-controller", id, s.zookeeper.Addr(), func(zookeeper, listen string) string {
 			return s.file(id, zookeeper, listen)
 		}))
 	}
@@ -73,14 +70,14 @@ func newEnvironment(t *testing.T, versions ...string) *environment {
 		if d := newDisk(t, dir); d != nil {
 			s.disks = append(s.disks, d)
 		}
-		s.workers = append(s.workers, newActor(t, "worker", id, s.zookeeper.Addr(), func(zookeeper, listen string) string {
+		s.workers = append(s.workers, newActor(t, "causeway-worker", id, s.zookeeper.Addr(), func(zookeeper, listen string) string {
 			return s.file(id, zookeeper, listen) + fmt.Sprintf(`worker:
   {id: %s, memory: %dMiB, commit_interval: 1s, spill: {dir: %q, max_bytes: 64MiB, overflow_timeout: 500ms}}
 `, id, memory, dir)
 		}))
 	}
 	for _, a := range s.actors() {
-		require.NoError(t, a.Start())
+		a.Start()
 	}
 	topics := []string{plain, transactional, purged, recreatedTopic}
 	if preservesOffsets() {
@@ -96,11 +93,9 @@ func newEnvironment(t *testing.T, versions ...string) *environment {
 		s.feeds[topic].start(t.Context())
 		t.Cleanup(func() { _ = s.feeds[topic].end() }) // the producer has already stopped, unless the test failed
 		body := fmt.Sprintf(`{"topic":%q,"numPartitions":%d}`, topic, partitions)
-		require.NoError(t, kafkad.Poll(t.Context(), time.Minute, func(ctx context.Context) error {
-			return callAPI(ctx, http.MethodPost, s.controllers[0].base+"/topics", body, nil)
-		}))
+		s.controllers[0].api.Await(http.MethodPost, "/topics", body)
 	}
-	require.NoError(t, s.caughtUp(t.Context()))
+	s.awaitCaughtUp()
 	return s
 }
 
@@ -118,60 +113,41 @@ server: {listen: %q}
 		preservesOffsets(), zookeeper, group, session, group, id, listen)
 }
 
-// caughtUp waits until all records currently in the source have been mirrored and committed.
-func (s *environment) caughtUp(ctx context.Context) error {
-	deadline := time.Now().Add(recoveryTimeout)
+// awaitCaughtUp waits until all records currently in the source have been mirrored and committed.
+func (s *environment) awaitCaughtUp() {
 	for topic := range s.feeds {
-		if err := awaitNoLag(ctx, s.controllers[0], "topic="+topic, deadline); err != nil {
-			var all json.RawMessage
-			_ = callAPI(ctx, http.MethodGet, s.controllers[0].base+"/api/v1/partitions?limit=1000", "", &all) // best effort, only for the error message
-			return fmt.Errorf("topic %s has not caught up: %w\n%s", topic, err, all)
-		}
+		s.controllers[0].awaitNoLag("topic=" + topic)
 	}
-	return nil
 }
 
-// awaitNoLag waits until a process reports no lag for the route and topic in query. Each request may use all the
-// remaining time, because a new request waits for newer log end offsets. While the producers are running, short requests
-// would all fail if the brokers need longer for a record than one request waits.
-func awaitNoLag(ctx context.Context, of *actor, query string, deadline time.Time) error {
-	return kafkad.Poll(ctx, time.Until(deadline)+responseTimeout, func(ctx context.Context) error {
-		left := max(time.Until(deadline), responseTimeout)
-		return sendRequest(ctx, http.MethodGet, fmt.Sprintf("%s/api/v1/wait?lag=0&timeout=%s&%s", of.base, left, query), "", nil)
-	})
+func (s *environment) subjects() []subject {
+	return allSubjects(len(s.clusters), len(s.workers), len(s.disks))
 }
 
-// callAPI is sendRequest with the time limit responseTimeout.
-func callAPI(ctx context.Context, method, address, body string, into any) error {
-	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
-	defer cancel()
-	return sendRequest(ctx, method, address, body, into)
-}
+func (s *environment) finish(t *testing.T) {
+	t.Helper()
+	for _, c := range s.clusters {
+		require.NoError(t, inSync(t.Context(), c))
+	}
+	s.awaitCaughtUp()
+	for topic := range s.feeds {
+		s.source().AwaitGrowth(t, topic) // the recovered system must also copy new records
+	}
+	for _, f := range s.feeds {
+		require.NoError(t, f.end())
+	}
+	s.awaitCaughtUp()
+	online := fmt.Sprintf(`"numOnlineTopicPartitions":%d`, len(s.feeds)*partitions)
+	s.controllers[1].api.AwaitBody("/validation", http.StatusOK, online)
+	for _, a := range s.actors() {
+		a.sample()
+	}
 
-// sendRequest sends a request and decodes the JSON response into the argument "into", if that is not nil. Any status
-// other than 2xx is an error.
-func sendRequest(ctx context.Context, method, address, body string, into any) error {
-	req, err := http.NewRequestWithContext(ctx, method, address, strings.NewReader(body))
-	if err != nil {
-		return fmt.Errorf("create request: %w", err)
+	s.verify(t)
+	if preservesOffsets() {
+		s.verifyOffsets(t)
 	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return fmt.Errorf("send request: %w", err)
+	for _, a := range s.actors() {
+		a.Stop()
 	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	if err != nil {
-		return fmt.Errorf("read response: %w", err)
-	}
-	if resp.StatusCode/100 != 2 {
-		return fmt.Errorf("%s %s: %d %s", method, address, resp.StatusCode, text)
-	}
-	if into == nil {
-		return nil
-	}
-	if err := json.Unmarshal(text, into); err != nil {
-		return fmt.Errorf("parse response from %s: %w", address, err)
-	}
-	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // Kinds of faults.
@@ -24,6 +24,7 @@ const (
 	refused       = "refused"        // new connections are refused
 	blackholed    = "blackholed"     // traffic is blocked in both directions
 	responsesHeld = "responses held" // only responses are blocked
+	responsesLost = "responses lost" // responses are blocked, and then the connections are cut
 	cut           = "cut"
 	delayed       = "delayed"
 	moved         = "moved"
@@ -78,6 +79,7 @@ func linkFaults() []kind {
 		{refused, 0, 4 * time.Second},
 		{blackholed, 0, 4 * time.Second},
 		{responsesHeld, 0, 4 * time.Second},
+		{responsesLost, 0, 2 * time.Second},
 		{delayed, time.Second, 10 * time.Second},
 		{cutOff, time.Second, 6 * time.Second},
 	}
@@ -112,46 +114,23 @@ func (s *environment) inject(ctx context.Context, a action) error {
 
 // injectProcessFault injects a fault into a Causeway process.
 func injectProcessFault(ctx context.Context, of *actor, a action) error {
-	if err := of.alive(); err != nil {
-		return err
-	}
 	of.sample()
 	switch a.kind {
 	case killed:
-		if err := of.Kill(); err != nil {
-			return err
-		}
-		await(ctx, a.duration)
-		return of.Start()
+		of.Kill()
+		testkit.Sleep(ctx, a.duration)
+		of.Start()
 	case terminated:
-		if err := terminate(ctx, of); err != nil {
-			return err
-		}
-		await(ctx, a.duration)
-		return of.Start()
+		of.api.Body("/healthz") // a process that has just started does not handle signals yet
+		of.Stop()
+		testkit.Sleep(ctx, a.duration)
+		of.Start()
 	case paused:
-		if err := of.Pause(); err != nil {
-			return err
-		}
-		await(ctx, a.duration)
-		return of.Resume()
+		of.Pause()
+		testkit.Sleep(ctx, a.duration)
+		of.Resume()
 	default:
 		return injectLinkFault(ctx, of.link, a)
-	}
-}
-
-// terminate sends SIGTERM to a process and checks its exit code.
-func terminate(ctx context.Context, of *actor) error {
-	// A process that has just started does not handle signals yet.
-	serves := func(ctx context.Context) error { return callAPI(ctx, http.MethodGet, of.base+"/healthz", "", nil) }
-	if err := kafkad.Poll(ctx, recoveryTimeout, serves); err != nil {
-		return err
-	}
-	if err := of.Stop(); err != nil {
-		return err
-	}
-	if code := of.ExitCode(); code != 0 {
-		return fmt.Errorf("%s: exit code %d after SIGTERM", of.id, code)
 	}
 	return nil
 }
@@ -170,7 +149,7 @@ func injectServerFault(ctx context.Context, of restartable, a action) error {
 	if err := end(); err != nil {
 		return err
 	}
-	await(ctx, a.duration)
+	testkit.Sleep(ctx, a.duration)
 	if a.kind == paused {
 		return of.Resume()
 	}
@@ -195,7 +174,7 @@ func injectClusterLinkFault(ctx context.Context, of []*kafkatest.Broker, a actio
 	for _, b := range of {
 		b.Proxy().Refuse()
 	}
-	await(ctx, a.duration)
+	testkit.Sleep(ctx, a.duration)
 	var errs []error
 	for _, b := range of {
 		errs = append(errs, b.Proxy().Heal())
@@ -217,7 +196,10 @@ func injectLinkFault(ctx context.Context, of *kafkatest.Proxy, a action) error {
 	default:
 		of.HoldResponses()
 	}
-	await(ctx, a.duration)
+	testkit.Sleep(ctx, a.duration)
+	if a.kind == responsesLost {
+		of.Cut()
+	}
 	of.SetDelay(0)
 	return of.Heal()
 }
@@ -229,7 +211,7 @@ func admin(ctx context.Context, of *kafkatest.Cluster, f func(context.Context, *
 		return err
 	}
 	defer cl.Close()
-	return kafkad.Poll(ctx, recoveryTimeout, func(ctx context.Context) error {
+	return kafkad.Poll(ctx, testkit.Timeout, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
 		return f(ctx, kadm.NewClient(cl))
@@ -257,7 +239,7 @@ func inSync(ctx context.Context, of *kafkatest.Cluster) error {
 		for _, topic := range topics {
 			for _, p := range topic.Partitions {
 				out := len(p.Replicas) - len(p.ISR)
-				if p.Leader < 0 || out > 1 || out == 1 && time.Since(started) < recoveryTimeout/4 {
+				if p.Leader < 0 || out > 1 || out == 1 && time.Since(started) < testkit.Timeout/4 {
 					return fmt.Errorf("%s-%d: leader %d, ISR %v, replicas %v", p.Topic, p.Partition, p.Leader, p.ISR, p.Replicas)
 				}
 			}
@@ -313,7 +295,7 @@ func (s *environment) recreateTopic(ctx context.Context) error {
 	}
 	defer cl.Close()
 	// Recreation succeeds only when all brokers are up, so retry while other faults continue.
-	err = s.source().RecreateTopicWithRetry(ctx, cl, recreatedTopic, partitions, 5*recoveryTimeout)
+	err = s.source().RecreateTopicWithRetry(ctx, cl, recreatedTopic, partitions, 5*testkit.Timeout)
 	f.mu.Lock()
 	f.incarnation++
 	f.mu.Unlock()

@@ -13,7 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // entry is a record that the source has acknowledged.
@@ -124,14 +125,14 @@ func (f *feed) run(ctx context.Context) error {
 		if err := f.produceStep(whole, cl, n); err != nil {
 			return err
 		}
-		await(ctx, stepInterval-time.Since(started))
+		testkit.Sleep(ctx, stepInterval-time.Since(started))
 	}
 	return flush(whole, cl)
 }
 
 // flush waits until all records are acknowledged. It times out if the cluster no longer accepts writes.
 func flush(ctx context.Context, cl *kgo.Client) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*recoveryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*testkit.Timeout)
 	defer cancel()
 	if err := cl.Flush(ctx); err != nil {
 		return fmt.Errorf("%d records are not acknowledged: %w", cl.BufferedProduceRecords(), err)
@@ -155,39 +156,27 @@ func (f *feed) produceStep(ctx context.Context, cl *kgo.Client, n int) error {
 	f.write(ctx, cl)
 	commit := n%4 != 3
 	err := errors.Join(cl.Flush(ctx), cl.EndTransaction(ctx, kgo.TransactionEndTry(commit)))
-	stored := err == nil && commit && f.awaitMarkers(ctx, cl) == nil
+	var stable kadm.ListedOffsets
+	if err == nil && commit {
+		// A successful commit does not prove that consumers will see the records. A restarted broker can omit the markers
+		// (see kafkatest.Cluster.AbortHangingTransactions), and the records then commit or abort with the next transaction.
+		// So only the records below the last stable offset count as stored.
+		ctx, cancel := context.WithTimeout(ctx, markerTimeout)
+		defer cancel()
+		stable, _ = kafkatest.AwaitMarkers(ctx, cl, f.topic)
+	}
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if stored {
-		for p, offsets := range f.open {
-			f.storedAt[p] = append(f.storedAt[p], slices.Repeat([]time.Time{time.Now()}, len(offsets))...)
+	for p, offsets := range f.open {
+		for _, offset := range offsets {
+			if offset < stable[f.topic][int32(p)].Offset {
+				f.storedAt[p] = append(f.storedAt[p], time.Now())
+			}
 		}
 	}
 	f.open = [partitions][]int64{}
 	return err
-}
-
-// awaitMarkers waits until consumers can read the transaction that was just committed. A successful commit does not
-// prove that they will: a restarted broker can omit the markers (see kafkatest.Cluster.AbortHangingTransactions), and
-// the records then commit or abort with the next transaction. After an error, the records do not count as stored.
-func (f *feed) awaitMarkers(ctx context.Context, cl *kgo.Client) error {
-	f.mu.Lock()
-	written := f.open
-	f.mu.Unlock()
-
-	return kafkad.Poll(ctx, markerTimeout, func(ctx context.Context) error {
-		stable, err := kadm.NewClient(cl).ListCommittedOffsets(ctx, f.topic)
-		if err != nil {
-			return err
-		}
-		for p, offsets := range written {
-			if len(offsets) > 0 && stable[f.topic][int32(p)].Offset <= slices.Max(offsets) {
-				return fmt.Errorf("partition %d has no marker yet", p)
-			}
-		}
-		return nil
-	})
 }
 
 // write produces one group of records asynchronously.
@@ -225,14 +214,4 @@ func (f *feed) number() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.next
-}
-
-// await waits for d or until ctx is canceled.
-func await(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }

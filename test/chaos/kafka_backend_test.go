@@ -2,7 +2,6 @@ package chaos_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"strconv"
@@ -13,10 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -44,30 +41,20 @@ func (r chaosRoute) name() string { return clusterName(r.source) + "-to-" + clus
 // state directory, so each restart replaces a process with a new one. Every cluster is a target, so every cluster holds
 // state.
 type deployment struct {
+	brokers   [3]int // the number of brokers of each cluster
 	clusters  [3]*kafkatest.Cluster
 	outages   [3]atomic.Pointer[time.Time] // since when all brokers of a cluster are stopped, or nil
 	processes []*actor
+	judge     *judge
 	feeds     map[string]*feed // by topic
 	faults    sync.RWMutex     // held for reading during a fault of one process, and for writing during a fault of all
 }
 
-// TestChaosOnKafka kills, pauses and replaces the processes and the brokers of a deployment on the Kafka backend. Every
-// good verdict must be true, all routes must recover by themselves, and every record of every route must be mirrored
-// once and in order.
-func TestChaosOnKafka(t *testing.T) {
-	testkit.Integration(t)
-	seed, duration := settings(t, "kafka")
-	require.False(t, preservesOffsets(), "CHAOS_OFFSETS needs CHAOS_BACKEND=zookeeper")
-	t.Logf("CHAOS_BACKEND=kafka CHAOS_SEED=%d CHAOS_FOR=%v", seed, duration)
-	// A cluster of one broker is lost as a whole. It keeps its acknowledged records, because SIGKILL does not affect the
-	// page cache. With three brokers, the leader of the state topic and the group coordinator move to another broker.
-	brokers := [3]int{1, 1, 1}
-	if duration > time.Minute {
-		brokers[1] = 3
-	}
-	d := newDeployment(t, brokers)
-	judge := d.startJudge(t)
-	runFaults(t, seed, duration, deploymentSubjects(brokers), d.inject)
+func (d *deployment) subjects() []subject { return deploymentSubjects(d.brokers) }
+
+// finish also requires that every good verdict was true.
+func (d *deployment) finish(t *testing.T) {
+	t.Helper()
 	d.awaitHealthy(t) // before the next step, because a restart would hide a process that is stuck
 	// Even the shortest run includes the loss of all processes.
 	require.NoError(t, d.inject(t.Context(), action{subject: allProcesses, kind: killed}))
@@ -75,13 +62,15 @@ func TestChaosOnKafka(t *testing.T) {
 	for _, f := range d.feeds {
 		require.NoError(t, f.end())
 	}
-	d.awaitCaughtUp(t)
-	judge.finish(t)
+	for _, r := range chaosRoutes() {
+		d.processes[0].awaitNoLag("route=" + r.name() + "&topic=" + r.topic)
+	}
+	d.judge.finish(t)
 	for _, p := range d.processes {
-		require.NoError(t, terminate(t.Context(), p))
+		p.Stop()
 		files, err := os.ReadDir(p.Dir)
 		require.NoError(t, err)
-		require.Len(t, files, 2, "%s may have only its configuration and its log", p.id)
+		require.Len(t, files, 2, "%s may have only its configuration and its log", p.Name)
 	}
 	for _, r := range chaosRoutes() {
 		diff := kafkatest.Compare(t, d.clusters[r.source].Bootstrap(), d.clusters[r.target].Bootstrap(), r.topic, r.topic+".copy")
@@ -114,9 +103,16 @@ func deploymentSubjects(brokers [3]int) []subject {
 }
 
 // newDeployment starts all components and returns when all routes are mirroring.
-func newDeployment(t *testing.T, brokers [3]int) *deployment {
+func newDeployment(t *testing.T, duration time.Duration) system {
 	t.Helper()
-	d := &deployment{feeds: map[string]*feed{}}
+	require.False(t, preservesOffsets(), "CHAOS_OFFSETS needs CHAOS_BACKEND=zookeeper")
+	// A cluster of one broker is lost as a whole. It keeps its acknowledged records, because SIGKILL does not affect the
+	// page cache. With three brokers, the leader of the state topic and the group coordinator move to another broker.
+	brokers := [3]int{1, 1, 1}
+	if duration > time.Minute {
+		brokers[1] = 3
+	}
+	d := &deployment{brokers: brokers, feeds: map[string]*feed{}}
 	for i := range d.clusters {
 		d.clusters[i] = kafkatest.Start(t, kafkatest.Options{
 			Version: kafkatest.Kafka4, Brokers: brokers[i], Proxy: true, Heap: "256m",
@@ -138,18 +134,13 @@ func newDeployment(t *testing.T, brokers [3]int) *deployment {
 	}
 	for i := range 3 {
 		p := newProcess(t, fmt.Sprint("process-", i), d.file, "causeway", "run")
-		require.NoError(t, p.Start())
+		p.Start()
 		d.processes = append(d.processes, p)
 	}
 	for _, r := range chaosRoutes() {
-		require.NoError(t, admin(t.Context(), d.clusters[r.target], func(ctx context.Context, adm *kadm.Client) error {
-			ends, err := adm.ListEndOffsets(ctx, r.topic+".copy")
-			if end, _ := ends.Lookup(r.topic+".copy", 0); err == nil && end.Offset <= 0 {
-				err = errors.New("the target has no records")
-			}
-			return err
-		}), r.name())
+		d.clusters[r.target].AwaitGrowth(t, r.topic+".copy")
 	}
+	d.judge = d.startJudge(t)
 	return d
 }
 
@@ -176,31 +167,22 @@ server: {listen: %q}
 func (d *deployment) awaitHealthy(t *testing.T) {
 	t.Helper()
 	started := time.Now()
-	require.NoError(t, kafkad.Poll(t.Context(), recoveryTimeout, func(ctx context.Context) error {
+	testkit.Await(t, func() error {
 		for _, p := range d.processes {
-			require.NoError(t, p.alive())
+			p.RequireRunning()
 			for _, r := range chaosRoutes() {
-				v, err := readVerdict(ctx, p, r)
+				v, err := readVerdict(p, r)
 				if err != nil {
 					return err
 				}
 				if !v.Route.Healthy || v.Workers != len(d.processes) {
-					return fmt.Errorf("%s reports for route %s: %+v", p.id, r.name(), v)
+					return fmt.Errorf("%s reports for route %s: %+v", p.Name, r.name(), v)
 				}
 			}
 		}
 		return nil
-	}))
+	})
 	t.Logf("all routes are healthy %v after the last fault", time.Since(started))
-}
-
-// awaitCaughtUp waits until every route reports that it has mirrored the records that are in its source now.
-func (d *deployment) awaitCaughtUp(t *testing.T) {
-	t.Helper()
-	for _, r := range chaosRoutes() {
-		query := "route=" + r.name() + "&topic=" + r.topic
-		require.NoError(t, awaitNoLag(t.Context(), d.processes[0], query, time.Now().Add(recoveryTimeout)), r.name())
-	}
 }
 
 // inject injects a fault and returns after the fault has been reverted.

@@ -3,7 +3,6 @@ package chaos_test
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"os"
 	"slices"
 	"testing"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // refunds is a second transactional topic, with larger batches. It exists only if offsets are preserved.
@@ -52,9 +52,9 @@ func (s *environment) verifyOffsets(t *testing.T) {
 			Items []reportedOffsets `json:"items"`
 		}
 		var records, different, inRanges int
-		err := kafkad.Poll(t.Context(), eventTimeout, func(ctx context.Context) (wrong error) {
+		err := kafkad.Poll(t.Context(), testkit.Timeout, func(context.Context) (wrong error) {
 			list.Items, records, different, inRanges = nil, 0, 0, 0
-			require.NoError(t, callAPI(context.WithoutCancel(ctx), http.MethodGet, s.controllers[0].base+"/api/v1/partitions?topic="+topic, "", &list))
+			s.controllers[0].api.Read("/api/v1/partitions?topic="+topic, &list)
 			require.Len(t, list.Items, partitions)
 			for _, p := range list.Items {
 				for _, r := range copied[p.Partition] {

@@ -4,28 +4,23 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
-	"slices"
-	"strconv"
-	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // actor is a Causeway process with a fixed port.
 type actor struct {
-	*kafkatest.Program
+	*harness.Process
 
-	id   string
-	base string           // base URL of the API
+	api  harness.API
 	link *kafkatest.Proxy // the process's own proxy to ZooKeeper; nil on the Kafka backend
-
-	mu   sync.Mutex
-	peak int // guarded by mu; peak resident memory in bytes, across restarts
+	peak int              // peak resident memory in bytes, across restarts
 }
 
 // newActor prepares a worker or controller on the ZooKeeper backend. The function "file" builds the process's
@@ -40,50 +35,27 @@ func newActor(t *testing.T, program, id, zookeeper string, file func(zookeeper, 
 	return a
 }
 
-// newProcess prepares a program with its arguments. The process is killed when the test ends.
-func newProcess(t *testing.T, id string, file func(listen string) string, program string, args ...string) *actor {
+// newProcess prepares a process. With the flag -artifacts, its directory and its log outlive the test.
+func newProcess(t *testing.T, id string, file func(listen string) string, line ...string) *actor {
 	t.Helper()
-	ports, err := kafkad.FreePorts(1)
-	require.NoError(t, err)
 	dir := filepath.Join(t.ArtifactDir(), id)
 	require.NoError(t, os.MkdirAll(dir, 0o750))
-	path := filepath.Join(dir, "causeway.yaml")
-	listen := kafkad.Loopback(ports[0])
-	require.NoError(t, os.WriteFile(path, []byte(file(listen)), 0o600))
-	a := &actor{
-		Program: kafkatest.NewProgram(id, dir, slices.Concat([]string{filepath.Join(programs, program)}, args, []string{"--config", path})...),
-		id:      id, base: "http://" + listen,
-	}
-	t.Cleanup(func() {
-		require.NoError(t, a.Kill())
-		if t.Failed() {
-			t.Log(a.Tail())
-		}
-	})
+	listen := harness.FreeAddress(t)
+	a := &actor{Process: harness.NewProcess(t, id, line...), api: harness.NewAPI(t, listen)}
+	a.Dir = dir
+	a.Configure(file(listen))
 	return a
 }
 
-// alive returns an error if the process has exited.
-func (a *actor) alive() error {
-	if a.Running() {
-		return nil
-	}
-	return fmt.Errorf("%s exited unexpectedly with code %d", a.id, a.ExitCode())
+// sample requires that the process is running, and records its peak memory.
+func (a *actor) sample() {
+	a.RequireRunning()
+	a.peak = max(a.peak, a.PeakMemory())
 }
 
-var highWater = regexp.MustCompile(`(?m)^VmHWM:\s+(\d+) kB$`)
-
-// sample records the peak resident memory of the running process (VmHWM in proc(5)). It does nothing if the process is
-// exiting.
-func (a *actor) sample() {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", a.Pid()))
-	if err != nil {
-		return
-	}
-	if found := highWater.FindSubmatch(status); found != nil {
-		kilobytes, _ := strconv.Atoi(string(found[1])) // the pattern matches only digits
-		a.mu.Lock()
-		a.peak = max(a.peak, kilobytes<<10)
-		a.mu.Unlock()
-	}
+// awaitNoLag waits until the process reports no lag for the route and topic in query. One request waits for almost all
+// of testkit.Timeout, because a new request would wait for newer log end offsets. While the producers are running, short
+// requests would all fail if the brokers need longer for a record than one request waits.
+func (a *actor) awaitNoLag(query string) {
+	a.api.Body(fmt.Sprintf("/api/v1/wait?lag=0&timeout=%s&%s", testkit.Timeout-10*time.Second, query))
 }

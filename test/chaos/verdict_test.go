@@ -3,15 +3,15 @@ package chaos_test
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 const (
@@ -34,8 +34,8 @@ type verdict struct {
 	} `json:"route"`
 }
 
-func readVerdict(ctx context.Context, of *actor, r chaosRoute) (v verdict, err error) {
-	err = callAPI(ctx, http.MethodGet, of.base+"/api/v1/status?route="+r.name(), "", &v)
+func readVerdict(of *actor, r chaosRoute) (v verdict, err error) {
+	err = of.api.Get("/api/v1/status?route=" + r.name()).Decode(&v)
 	return v, err
 }
 
@@ -65,7 +65,7 @@ func (d *deployment) startJudge(t *testing.T) *judge {
 		for _, r := range chaosRoutes() {
 			for _, check := range []func(context.Context, *actor, chaosRoute){j.checkStatus, j.checkWait} {
 				all.Go(func() {
-					for ; ctx.Err() == nil; await(ctx, judgeInterval) {
+					for ; ctx.Err() == nil; testkit.Sleep(ctx, judgeInterval) {
 						check(ctx, p, r)
 					}
 				})
@@ -83,10 +83,11 @@ func (j *judge) finish(t *testing.T) {
 	t.Helper()
 	j.stop()
 	for _, r := range chaosRoutes() {
-		j.checkStatus(t.Context(), j.processes[0], r)
-		j.checkWait(t.Context(), j.processes[0], r)
-		require.NotZero(t, j.checked[r.name()+" wait"], r.name())
-		require.NotZero(t, j.checked[r.name()+" status"], r.name())
+		testkit.AwaitTrue(t, func() bool {
+			j.checkStatus(t.Context(), j.processes[0], r)
+			j.checkWait(t.Context(), j.processes[0], r)
+			return j.checked[r.name()+" wait"] > 0 && j.checked[r.name()+" status"] > 0
+		}, "route %s has had no good verdict", r.name())
 	}
 	t.Log("judged verdicts:", j.checked)
 }
@@ -100,18 +101,18 @@ func (j *judge) count(kind string) {
 // checkWait requires that a successful wait covers every record that was stored before the request.
 func (j *judge) checkWait(ctx context.Context, p *actor, r chaosRoute) {
 	asked := time.Now()
-	if callAPI(ctx, http.MethodGet, p.base+"/api/v1/wait?lag=0&timeout=3s&route="+r.name(), "", nil) == nil {
-		j.checkRecords(ctx, r, asked, "wait", p.id+" has responded to a wait with success")
+	if p.api.Get("/api/v1/wait?lag=0&timeout=3s&route="+r.name()).Err() == nil {
+		j.checkRecords(ctx, r, asked, "wait", p.Name+" has responded to a wait with success")
 	}
 }
 
 func (j *judge) checkStatus(ctx context.Context, p *actor, r chaosRoute) {
 	asked := time.Now()
-	v, err := readVerdict(ctx, p, r)
+	v, err := readVerdict(p, r)
 	if err != nil {
 		return
 	}
-	claim := fmt.Sprintf("%s has reported %+v", p.id, v.Route)
+	claim := fmt.Sprintf("%s has reported %+v", p.Name, v.Route)
 	usable := v.Route.Failover == "ready" || v.Route.FailoverPossible
 	for cluster, contradicted := range map[int]bool{r.source: v.Route.Healthy || v.Route.CaughtUp, r.target: v.Route.Healthy || v.Route.CaughtUp || usable} {
 		if since := j.outages[cluster].Load(); since != nil && asked.Sub(*since) > noticedWithin {

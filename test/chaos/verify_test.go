@@ -2,7 +2,6 @@ package chaos_test
 
 import (
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -14,18 +13,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
-
-// apiEvent is an event in an API response.
-type apiEvent struct {
-	ID          int64  `json:"id"`
-	Type        string `json:"type"`
-	Topic       string `json:"topic"`
-	Partition   *int32 `json:"partition"`
-	FirstOffset int64  `json:"first_offset"`
-	LastOffset  int64  `json:"last_offset"`
-}
 
 // verify checks the target topics and the workers' memory use. Call it after the producers have stopped and the workers
 // have caught up.
@@ -42,15 +33,15 @@ func (s *environment) verify(t *testing.T) {
 		}
 	}
 	report := s.reportedEvents(t)
+	deadline := time.Now().Add(testkit.Timeout) // the events of the workers take a few seconds to reach a controller
 	for _, topic := range []string{plain, purged, recreatedTopic} {
 		copied := s.read(t, topic+".copy")
 		records := 0
-		deadline := time.Now().Add(eventTimeout)
 		for p := range int32(partitions) {
 			records += len(copied[p])
 			problems := func() []string { return report.check(topic, p, s.feeds[topic].ledger[p], copied[p]) }
 			for len(problems()) > 0 && time.Now().Before(deadline) {
-				await(t.Context(), time.Second)
+				testkit.Sleep(t.Context(), time.Second)
 				report = s.reportedEvents(t)
 			}
 			for _, problem := range problems() {
@@ -61,41 +52,29 @@ func (s *environment) verify(t *testing.T) {
 	}
 	t.Logf("events: %d skipped ranges, %d spills, %d full disks", len(report.skipped), report.spilled, report.full)
 	for _, a := range s.actors() {
-		t.Logf("%s: peak memory %d MiB", a.id, a.peak>>20)
+		t.Logf("%s: peak memory %d MiB", a.Name, a.peak>>20)
 	}
 	for _, w := range s.workers {
 		if w.peak > memory<<20 {
-			t.Errorf("%s exceeded its memory limit: %d MiB", w.id, w.peak>>20)
+			t.Errorf("%s exceeded its memory limit: %d MiB", w.Name, w.peak>>20)
 		}
 	}
 }
-
-// eventTimeout is how long a worker's event may take to reach a controller, which polls every few seconds.
-const eventTimeout = 20 * time.Second
 
 // reportedEvents collects the events that the workers reported. It reads events about skipped offsets from the
 // controller's API, as an operator would. It reads all other events from the logs.
 func (s *environment) reportedEvents(t *testing.T) eventReport {
 	t.Helper()
-	var list struct {
-		Items []apiEvent `json:"items"`
-	}
-	require.NoError(t, callAPI(t.Context(), http.MethodGet, s.controllers[0].base+"/api/v1/events?limit=10000", "", &list))
 	report := s.logged(t)
-	for _, e := range list.Items {
-		if e.Type == "range_skipped" {
-			report.skipped = append(report.skipped, e)
-		}
-	}
-	report.skipped = latest(report.skipped)
+	report.skipped = latest(s.controllers[0].api.Events("range_skipped"))
 	return report
 }
 
 // eventReport holds the events that the mirror reported.
 type eventReport struct {
-	skipped   []apiEvent // of type range_skipped
-	uncertain []apiEvent // of type duplicates_possible
-	recreated []apiEvent // of type topic_recreated
+	skipped   []harness.Event // of type range_skipped
+	uncertain []harness.Event // of type duplicates_possible
+	recreated []harness.Event // of type topic_recreated
 
 	spilled, full int // number of spill_started and disk_full events
 }
@@ -157,29 +136,29 @@ func (d *eventReport) check(topic string, p int32, given []entry, copied []int) 
 // event covers the record's offset, or the first offset after the skipped range. A worker reports the latter when it
 // starts a new producer epoch and finds records that the previous worker wrote (docs/adr/013).
 func (d *eventReport) mayBeWritten(topic string, p int32, offset int64) bool {
-	return covers(d.uncertain, topic, p, offset) || slices.ContainsFunc(d.skipped, func(gap apiEvent) bool {
-		return covers([]apiEvent{gap}, topic, p, offset) && covers(d.uncertain, topic, p, gap.LastOffset+1)
+	return covers(d.uncertain, topic, p, offset) || slices.ContainsFunc(d.skipped, func(gap harness.Event) bool {
+		return covers([]harness.Event{gap}, topic, p, offset) && covers(d.uncertain, topic, p, gap.LastOffset+1)
 	})
 }
 
 // latest keeps only the newest event for each range of skipped offsets. Events with the same last offset describe the
 // same range. A newer event reports a smaller range if some of the records turn out to be on the target.
-func latest(all []apiEvent) []apiEvent {
-	return slices.DeleteFunc(slices.Clone(all), func(e apiEvent) bool {
-		return slices.ContainsFunc(all, func(later apiEvent) bool {
-			return later.ID > e.ID && later.LastOffset == e.LastOffset && e.Partition != nil && about([]apiEvent{later}, e.Topic, *e.Partition)
+func latest(all []harness.Event) []harness.Event {
+	return slices.DeleteFunc(slices.Clone(all), func(e harness.Event) bool {
+		return slices.ContainsFunc(all, func(later harness.Event) bool {
+			return later.ID > e.ID && later.LastOffset == e.LastOffset && about([]harness.Event{later}, e.Topic, e.Partition)
 		})
 	})
 }
 
-func about(all []apiEvent, topic string, p int32) bool {
-	return slices.ContainsFunc(all, func(e apiEvent) bool { return e.Topic == topic && e.Partition != nil && *e.Partition == p })
+func about(all []harness.Event, topic string, p int32) bool {
+	return slices.ContainsFunc(all, func(e harness.Event) bool { return e.Topic == topic && e.Partition == p })
 }
 
 // covers reports whether any of the events includes the offset.
-func covers(all []apiEvent, topic string, p int32, offset int64) bool {
-	return slices.ContainsFunc(all, func(e apiEvent) bool {
-		return about([]apiEvent{e}, topic, p) && e.FirstOffset <= offset && offset <= e.LastOffset
+func covers(all []harness.Event, topic string, p int32, offset int64) bool {
+	return slices.ContainsFunc(all, func(e harness.Event) bool {
+		return about([]harness.Event{e}, topic, p) && e.FirstOffset <= offset && offset <= e.LastOffset
 	})
 }
 
@@ -211,8 +190,7 @@ func (s *environment) logged(t *testing.T) (d eventReport) {
 				n, _ := strconv.ParseInt(found[i], 10, 64) // an absent offset becomes 0
 				return n
 			}
-			p := int32(number(3))
-			e := apiEvent{Type: found[1], Topic: found[2], Partition: &p, FirstOffset: number(4), LastOffset: number(5)}
+			e := harness.Event{Type: found[1], Topic: found[2], Partition: int32(number(3)), FirstOffset: number(4), LastOffset: number(5)}
 			switch e.Type {
 			case "topic_recreated":
 				d.recreated = append(d.recreated, e)
@@ -242,9 +220,8 @@ func (s *environment) read(t *testing.T, topic string) map[int32][]int {
 // TestVerificationDetectsEachError tests the check function with each way in which the target can be wrong. The source
 // is one partition with three records; in some cases its topic is recreated and gets three more.
 func TestVerificationDetectsEachError(t *testing.T) {
-	zero := int32(0)
-	of := func(first, last int64) []apiEvent {
-		return []apiEvent{{Topic: purged, Partition: &zero, FirstOffset: first, LastOffset: last}}
+	of := func(first, last int64) []harness.Event {
+		return []harness.Event{{Topic: purged, FirstOffset: first, LastOffset: last}}
 	}
 	one := []entry{{0, 10, 0}, {1, 11, 0}, {2, 12, 0}}
 	two := append(slices.Clone(one), entry{0, 20, 1}, entry{1, 21, 1}, entry{2, 22, 1})
