@@ -1,9 +1,9 @@
 package cluster_test
 
 import (
-	"strings"
 	"testing"
 
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -14,32 +14,32 @@ func TestPausedWorkerDoesNotReorderWithAtLeastOnceDelivery(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	const partitions = 2
-	l, topic := newLab(t), kafkatest.Name(t, "orders")
+	l := newLab(t)
+	l.sessionTimeout = shortSession
+	l.lead(t)
+	topic := kafkatest.Name(t, "orders")
 	l.kafka.CreateTopic(t, topic, partitions, nil)
-	start := func(id string) *worker {
-		w := newWorker(t, id, strings.Replace(workerConfig(l, id, l.servers), "route:\n", "route:\n  delivery: at-least-once\n", 1))
-		w.start(t)
-		w.ready(t)
+	start := func(id string) *harness.Process {
+		w := l.newWorker(t, id, routeKey("delivery: at-least-once")...)
+		w.Start()
+		w.API().AwaitReady()
 		return w
 	}
-	load := func(first int) {
-		kafkatest.Load(t, l.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: topic, First: first, Records: 1000})
-	}
 	former, next := start("w1"), start("w2")
-	load(0)
+	l.kafka.Load(t, topic, 0, 1000)
 	l.assign(t, topic, partitions, "w1")
-	former.caughtUp(t, topic, partitions)
-	former.pause(t)
-	load(1000) // the response to the pending fetch waits in the socket of the paused worker
+	awaitShare(former, topic, partitions)
+	former.Pause()
+	l.kafka.Load(t, topic, 1000, 1000) // the response to the pending fetch waits in the socket of the paused worker
 	l.awaitGone(t, "w1")
 	l.assign(t, topic, partitions, "w2")
-	load(2000)
-	next.caughtUp(t, topic, partitions)
-	former.resume(t)
-	former.ready(t)
-	former.stop(t)
-	load(3000)
-	next.caughtUp(t, topic, partitions)
-	next.stop(t)
+	l.kafka.Load(t, topic, 2000, 1000)
+	awaitShare(next, topic, partitions)
+	former.Resume()
+	former.API().AwaitReady()
+	former.Stop()
+	l.kafka.Load(t, topic, 3000, 1000)
+	awaitShare(next, topic, partitions)
+	next.Stop()
 	t.Log("repeated records:", kafkatest.Replays(t, l.kafka.Bootstrap(), l.kafka.Bootstrap(), topic, topic+".copy"))
 }

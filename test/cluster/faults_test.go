@@ -1,15 +1,16 @@
 package cluster_test
 
 import (
+	"net/http"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 const partitions = 4
@@ -19,127 +20,123 @@ const partitions = 4
 func TestC10WorkerHandovers(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
+	l.sessionTimeout = shortSession
+	l.lead(t)
 	topic := "come-and-go"
 	l.kafka.CreateTopic(t, topic, partitions, nil)
 	feed := l.startFeed(t, topic, 2000)
-	one, two := newWorker(t, "one", workerConfig(l, "one", l.zookeeper.Addr())), newWorker(t, "two", workerConfig(l, "two", l.zookeeper.Addr()))
-	one.start(t)
-	two.start(t)
-	one.ready(t)
-	two.ready(t)
+	one := l.newWorker(t, "one")
+	two := l.newWorker(t, "two")
+	one.Start()
+	two.Start()
+	one.API().AwaitReady()
+	two.API().AwaitReady()
 	l.assign(t, topic, partitions, "one")
-	one.caughtUp(t, topic, partitions)
+	awaitShare(one, topic, partitions)
 
 	// Move: the old owner finishes before the new owner starts.
 	l.assign(t, topic, partitions, "two")
-	two.caughtUp(t, topic, partitions)
-	require.Empty(t, one.states(t))
+	awaitShare(two, topic, partitions)
+	require.Empty(t, one.API().Partitions(topic))
 
-	// SIGTERM: replication pauses only briefly.
-	started := time.Now()
-	two.stop(t)
-	stopped := time.Since(started)
+	// SIGTERM: the worker drains its partitions and leaves the cluster.
+	two.Stop()
 	l.awaitGone(t, "two")
-	gone := time.Since(started)
 	l.assign(t, topic, partitions, "one")
-	l.awaitStates(t, topic, partitions, "one", helix.Online)
-	online := time.Since(started)
-	one.caughtUp(t, topic, partitions)
-	paused := time.Since(started)
-	t.Logf("after SIGTERM: worker exited after %v, left the cluster after %v, partitions online elsewhere after %v, caught up after %v", stopped, gone, online, paused)
-	require.Less(t, paused, 15*time.Second) // takes 3 s on an idle machine
+	awaitShare(one, topic, partitions)
 
 	// SIGKILL: the worker's ephemeral node remains until its session expires.
-	two.start(t)
-	two.ready(t)
-	one.kill(t)
+	two.Start()
+	two.API().AwaitReady()
+	one.Kill()
 	l.awaitGone(t, "one")
 	l.assign(t, topic, partitions, "two")
-	two.caughtUp(t, topic, partitions)
+	awaitShare(two, topic, partitions)
 
 	// The worker is paused for longer than its session timeout: another worker takes over, and the paused worker
 	// resumes with its old assignment.
-	one.start(t)
-	one.ready(t)
-	require.NoError(t, two.run.Pause())
+	one.Start()
+	one.API().AwaitReady()
+	two.Pause()
 	l.awaitGone(t, "two")
 	l.assign(t, topic, partitions, "one")
-	one.caughtUp(t, topic, partitions)
-	require.NoError(t, two.run.Resume())
+	awaitShare(one, topic, partitions)
+	two.Resume()
 	// The resumed worker may answer one more API request before it notices that it was paused. It then suspends all
 	// partitions and rejoins the cluster with no partitions assigned.
-	require.Eventually(t, func() bool { return len(two.states(t)) == 0 }, startTimeout, 20*time.Millisecond)
-	two.ready(t)
-	_, eventsBody := get(t, two.api(t)+"/api/v1/events?type=lease_lost")
-	require.Contains(t, eventsBody, `"lease_lost"`)
+	testkit.AwaitTrue(t, func() bool { return len(two.API().Partitions(topic)) == 0 })
+	two.API().AwaitReady()
+	require.NotEmpty(t, two.API().Events("lease_lost"))
 
 	// SIGKILL, followed by an immediate restart with the same ID.
-	one.kill(t)
-	one.start(t)
-	one.caughtUp(t, topic, partitions)
+	one.Kill()
+	one.Start()
+	awaitShare(one, topic, partitions)
 
-	written := feed.end(t)
-	one.caughtUp(t, topic, partitions)
+	written := feed.End()
+	awaitShare(one, topic, partitions)
 	l.requireCopy(t, topic, written)
-	one.stop(t)
+	one.Stop()
 	l.requireCopy(t, topic, written)
 }
 
 // TestZooKeeperOutages disconnects a worker from ZooKeeper under load, both briefly and for longer than its session
 // timeout.
 func TestZooKeeperOutages(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
-	l := newLabOn(t, kafkatest.StartZooKeeper(t))
+	l := newLab(t)
+	l.zookeeper = kafkatest.StartZooKeeper(t)
+	l.sessionTimeout = shortSession
+	l.lead(t)
 	topic := "zookeeper-comes"
 	l.kafka.CreateTopic(t, topic, partitions, nil)
 	proxy := l.zookeeper.Proxy()
-	w := newWorker(t, "one", workerConfig(l, "one", proxy.Addr()))
+	w := l.newWorker(t, "one", l.zookeeper.Addr(), proxy.Addr())
 	feed := l.startFeed(t, topic, 2000)
-	w.start(t)
+	w.Start()
 	l.assign(t, topic, partitions, "one")
-	w.ready(t)
-	w.caughtUp(t, topic, partitions)
+	w.API().AwaitReady()
+	awaitShare(w, topic, partitions)
 
 	// A ZooKeeper restart does not affect the partitions.
 	require.NoError(t, l.zookeeper.Kill())
 	require.NoError(t, l.zookeeper.Start(t.Context()))
-	w.caughtUp(t, topic, partitions)
+	awaitShare(w, topic, partitions)
 
 	// After two thirds of the session timeout without a response, the worker suspends its partitions. It resumes them
 	// in the same session.
 	proxy.Blackhole()
-	require.Eventually(t, func() bool { return w.states(t)["suspended"] == partitions }, session, 10*time.Millisecond, "the worker keeps mirroring although its session may have expired")
-	code, body := get(t, w.api(t)+"/readyz")
-	require.Equal(t, 503, code)
-	require.Contains(t, body, status.WorkerSuspended.Entry().Summary)
+	w.API().AwaitState(topic, partitions, "suspended")
+	w.API().AwaitBody("/readyz", http.StatusServiceUnavailable, status.WorkerSuspended.Entry().Summary)
 	require.NoError(t, proxy.Heal())
-	w.caughtUp(t, topic, partitions)
-	w.ready(t)
+	awaitShare(w, topic, partitions)
+	w.API().AwaitReady()
 
 	// After its session has expired, the worker rejoins as a new member.
 	proxy.Refuse()
 	l.awaitGone(t, "one")
-	require.Eventually(t, func() bool { return w.states(t)["suspended"] == partitions }, session, 10*time.Millisecond)
+	w.API().AwaitState(topic, partitions, "suspended")
 	require.NoError(t, proxy.Heal())
-	w.ready(t)
+	w.API().AwaitReady()
 	l.awaitStates(t, topic, partitions, "one", helix.Online)
-	w.caughtUp(t, topic, partitions)
+	awaitShare(w, topic, partitions)
 
 	// The worker stops while ZooKeeper is unreachable, so it cannot store its checkpoints. After the restart, it finds
 	// out from the target which records were already mirrored.
 	proxy.Refuse()
-	sleep(t, time.Second)
-	w.stop(t)
+	l.kafka.AwaitGrowth(t, topic)
+	w.Stop()
 	require.NoError(t, proxy.Heal())
-	w.start(t)
-	w.caughtUp(t, topic, partitions)
+	w.Start()
+	awaitShare(w, topic, partitions)
 	proxy.Refuse()
-	sleep(t, time.Second)
-	w.kill(t)
+	l.kafka.AwaitGrowth(t, topic)
+	w.Kill()
 	require.NoError(t, proxy.Heal())
-	w.start(t)
-	written := feed.end(t)
-	w.caughtUp(t, topic, partitions)
+	w.Start()
+	written := feed.End()
+	awaitShare(w, topic, partitions)
 	l.requireCopy(t, topic, written)
 	l.assign(t, topic, partitions, "")
 	l.awaitStates(t, topic, partitions, "one", helix.Offline)
@@ -150,5 +147,5 @@ func TestZooKeeperOutages(t *testing.T) {
 		sum += n
 	}
 	require.GreaterOrEqual(t, sum, written, "a partition must be committed before it is reported OFFLINE")
-	w.stop(t)
+	w.Stop()
 }

@@ -3,18 +3,15 @@ package cluster_test
 import (
 	"fmt"
 	"net/http"
-	"path/filepath"
-	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -26,7 +23,7 @@ type isolation struct {
 	kafka   *kafkatest.Cluster
 	links   map[string]*kafkatest.Proxy // by route name, and "state"
 	topic   string
-	base    string
+	api     harness.API
 	written int
 }
 
@@ -56,19 +53,14 @@ clusters:
 	for _, name := range append([]string{"denied"}, routes...) {
 		fmt.Fprintf(&file, "  - {name: %s, source: source, target: %[1]s, topics: {include: [%s], rename: \"{topic}.%[1]s\"}}\n", name, s.topic)
 	}
-	w := newWorker(t, "causeway", file.String())
-	w.run = kafkatest.NewProgram(w.id, w.dir, append([]string{filepath.Join(programs, "causeway"), "run"}, w.args...)...)
-	require.NoError(t, w.run.Start())
-	s.base = w.api(t)
+	p := harness.NewProcess(t, "causeway", "causeway", "run")
+	p.Configure(file.String())
+	p.Start()
+	s.api = p.API()
 	s.write(t, 0)
 	for _, name := range routes {
 		s.awaitCopy(t, name)
-		awaitNoError(t, func() error { // an idle partition may not have started yet
-			if code, body := get(t, s.base+"/api/v1/wait?lag=0&timeout=10s&route="+name); code != http.StatusOK {
-				return fmt.Errorf("route %s has not caught up: %s", name, body)
-			}
-			return nil
-		})
+		s.api.Body("/api/v1/wait?lag=0&timeout=10s&route=" + name) // an idle partition may not have started yet
 	}
 	return s
 }
@@ -84,51 +76,24 @@ func (s *isolation) write(t *testing.T, megabytes int) {
 // awaitCopy waits until the route's target topic has as many records as the source.
 func (s *isolation) awaitCopy(t *testing.T, route string) {
 	t.Helper()
-	admin := kadm.NewClient(s.kafka.Client(t))
-	awaitNoError(t, func() error {
-		ends, err := admin.ListEndOffsets(t.Context(), s.topic+"."+route)
-		copied := 0
-		ends.Each(func(end kadm.ListedOffset) { copied += int(max(end.Offset, 0)) })
-		if err == nil && copied < s.written {
-			return fmt.Errorf("route %s has copied %d of %d records", route, copied, s.written)
-		}
-		return err
-	})
+	kafkatest.AwaitRecords(t, s.kafka.Bootstrap(), s.topic+"."+route, int64(s.written), testkit.Timeout)
 }
 
 func (s *isolation) requireCopy(t *testing.T, route string) {
 	t.Helper()
 	s.awaitCopy(t, route)
-	d := kafkatest.Compare(t, s.kafka.Bootstrap(), s.kafka.Bootstrap(), s.topic, s.topic+"."+route)
-	require.True(t, d.Equal(), "route %s: %s", route, d)
+	s.kafka.RequireCopy(t, s.kafka, s.topic, s.topic+"."+route, int64(s.written))
 }
 
-// await waits until the response of a GET request contains a text.
-func (s *isolation) await(t *testing.T, path, text string) {
-	t.Helper()
-	awaitNoError(t, func() error {
-		if _, body := get(t, s.base+path); !strings.Contains(body, text) {
-			return fmt.Errorf("%s has no %s: %s", path, text, body)
-		}
-		return nil
-	})
-}
-
-func (s *isolation) spilled(t *testing.T, route string) float64 {
-	t.Helper()
-	_, body := get(t, s.base+"/metrics")
-	found := regexp.MustCompile(`(?m)^causeway_spill_bytes\{route="` + route + `"\} (.+)$`).FindStringSubmatch(body)
-	require.NotNil(t, found)
-	bytes, err := strconv.ParseFloat(found[1], 64)
-	require.NoError(t, err)
-	return bytes
+func (s *isolation) spilled(route string) float64 {
+	return s.api.Metric(`causeway_spill_bytes{route="` + route + `"}`)
 }
 
 // awaitSpill waits until the route's spill files have a fraction of the limit. A healthy route may briefly spill too.
 func (s *isolation) awaitSpill(t *testing.T, route string, fraction float64) {
 	t.Helper()
-	awaitNoError(t, func() error {
-		if bytes := s.spilled(t, route); bytes < fraction*isolationSpillBytes {
+	testkit.Await(t, func() error {
+		if bytes := s.spilled(route); bytes < fraction*isolationSpillBytes {
 			return fmt.Errorf("route %s has spilled only %.0f bytes", route, bytes)
 		}
 		return nil
@@ -143,16 +108,16 @@ func TestDeadTargetFullSpillAndWrongPasswordLeaveOtherRoutesRunning(t *testing.T
 	s.write(t, 70) // more than the memory limit and the spill limit
 	s.awaitCopy(t, "healthy")
 	s.awaitCopy(t, "later")
-	s.await(t, "/api/v1/events?route=dead", string(events.DiskFull))
-	s.await(t, "/api/v1/routes/denied", "SASL")
+	s.api.AwaitBody("/api/v1/events?route=dead", http.StatusOK, string(events.DiskFull))
+	s.api.AwaitBody("/api/v1/routes/denied", http.StatusOK, "SASL")
 	s.awaitSpill(t, "dead", 0.6) // one route can use most of the limit
 
 	s.links["later"].Refuse()
 	s.write(t, 25)
 	s.requireCopy(t, "healthy")
-	s.await(t, "/api/v1/events?route=later", string(events.DiskFull))
+	s.api.AwaitBody("/api/v1/events?route=later", http.StatusOK, string(events.DiskFull))
 	s.awaitSpill(t, "later", 0.05) // the second outage still finds space
-	require.LessOrEqual(t, s.spilled(t, "dead")+s.spilled(t, "later"), float64(isolationSpillBytes))
+	require.LessOrEqual(t, s.spilled("dead")+s.spilled("later"), float64(isolationSpillBytes))
 
 	for _, route := range []string{"dead", "later"} {
 		s.links[route].Cut()
@@ -167,9 +132,10 @@ func TestOtherRoutesContinueWhileTheCoordinatingClusterIsDown(t *testing.T) {
 	t.Parallel()
 	s := startIsolation(t, "healthy", "dead")
 	s.links["state"].Refuse()
-	s.links["dead"].Refuse()                                     // the coordinating cluster is usually also a target
-	s.await(t, "/api/v1/status?route=healthy", `"partial":true`) // the session has expired
-	s.await(t, "/api/v1/status?route=healthy", string(status.StateUnavailable))
+	// The coordinating cluster is usually also a target.
+	s.links["dead"].Refuse()
+	s.api.AwaitBody("/api/v1/status?route=healthy", http.StatusOK, `"partial":true`) // the session has expired
+	s.api.AwaitBody("/api/v1/status?route=healthy", http.StatusOK, string(status.StateUnavailable))
 	s.write(t, 5)
 	s.requireCopy(t, "healthy")
 

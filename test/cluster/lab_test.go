@@ -12,45 +12,40 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-// session is the workers' ZooKeeper session timeout. It is short to keep the expiry tests fast.
-const session = 4 * time.Second
+// shortSession is the session timeout of the tests that wait for a session to expire. Their outcome must not change if
+// a session also expires because the machine stalls.
+const shortSession = 3 * time.Second
 
 // lab is a test environment for workers, with Kafka brokers and ZooKeeper. It can also run an in-process Helix
 // controller, which applies the assignments that the test makes.
 type lab struct {
-	kafka     *kafkatest.Cluster
-	zookeeper *kafkatest.ZooKeeper // nil for an ensemble of several servers
-	servers   string               // ZooKeeper connection string
-	cluster   string               // Helix cluster name, also used as the offsets group
-	session   *helix.Session
-	admin     *helix.Admin
+	kafka          *kafkatest.Cluster
+	zookeeper      *kafkatest.ZooKeeper
+	cluster        string        // Helix cluster name, also used as the offsets group
+	sessionTimeout time.Duration // of the workers and controllers that are prepared from now on
+
+	session *helix.Session
+	admin   *helix.Admin
 }
 
 func newLab(t *testing.T) *lab {
 	t.Helper()
-	return newLabOn(t, kafkatest.SharedZooKeeper(t))
-}
-
-// newLabOn is like newLab but uses the given ZooKeeper.
-func newLabOn(t *testing.T, zookeeper *kafkatest.ZooKeeper) *lab {
-	t.Helper()
-	l := &lab{
-		kafka: kafkatest.Shared(t, kafkatest.Kafka3), zookeeper: zookeeper,
-		cluster: strings.ToLower(strings.ReplaceAll(t.Name(), "/", "-")),
+	return &lab{
+		kafka: kafkatest.Shared(t, kafkatest.Kafka3), zookeeper: kafkatest.SharedZooKeeper(t),
+		cluster: kafkatest.Name(t, "cluster"), sessionTimeout: time.Minute,
 	}
-	l.servers = l.zookeeper.Addr()
-	l.lead(t)
-	return l
 }
 
 // connect opens the test's own ZooKeeper session.
 func (l *lab) connect(t *testing.T) (cfg helix.Config, log hclog.Logger) {
 	t.Helper()
 	cfg = helix.Config{ZooKeeper: l.zookeeper.Addr(), Cluster: helix.Cluster(l.cluster), SessionTimeout: time.Minute}
-	log = hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: testLog{t}})
+	log = hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: t.Output()})
 	var err error
 	l.session, err = helix.Open(t.Context(), cfg, log)
 	require.NoError(t, err)
@@ -95,13 +90,6 @@ func (l *lab) brokers() string {
 	return strings.Join(l.kafka.Bootstrap(), ", ")
 }
 
-type testLog struct{ t *testing.T }
-
-func (l testLog) Write(text []byte) (int, error) {
-	l.t.Logf("%s", text)
-	return len(text), nil
-}
-
 // assign assigns all partitions of a topic to a worker. An empty id unassigns them.
 func (l *lab) assign(t *testing.T, topic string, partitions int, id string) {
 	t.Helper()
@@ -131,13 +119,20 @@ func (l *lab) live(t *testing.T, id string) bool {
 
 func (l *lab) awaitGone(t *testing.T, id string) {
 	t.Helper()
-	require.Eventually(t, func() bool { return !l.live(t, id) }, 20*time.Second, 5*time.Millisecond, "%s is still a live instance", id)
+	testkit.AwaitTrue(t, func() bool { return !l.live(t, id) }, "%s is still a live instance", id)
+}
+
+// crash kills a worker and deletes its live instance, so that the test need not wait for the session to expire.
+func (l *lab) crash(t *testing.T, worker *harness.Process) {
+	t.Helper()
+	worker.Kill()
+	require.NoError(t, l.session.Delete(t.Context(), "/"+l.cluster+"/LIVEINSTANCES/"+worker.Name, helix.AnyVersion))
 }
 
 // awaitStates waits until a worker reports the given state for all partitions of a topic.
 func (l *lab) awaitStates(t *testing.T, topic string, partitions int, id string, state helix.State) {
 	t.Helper()
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		states, err := l.admin.CurrentStates(t.Context(), id, topic)
 		if err != nil {
 			return false
@@ -149,7 +144,7 @@ func (l *lab) awaitStates(t *testing.T, topic string, partitions int, id string,
 			}
 		}
 		return n == partitions
-	}, 30*time.Second, 10*time.Millisecond, "topic %s: expected %d partitions in state %s on %s", topic, partitions, state, id)
+	}, "topic %s: expected %d partitions in state %s on %s", topic, partitions, state, id)
 }
 
 // stored returns a partition's offset from its uReplicator-style ZooKeeper node, or "" if the node does not exist.
@@ -170,49 +165,17 @@ func (l *lab) offsetPath(topic string, partition int) string {
 // records.
 func (l *lab) requireCopy(t *testing.T, topic string, least int64) {
 	t.Helper()
-	d := kafkatest.Compare(t, l.kafka.Bootstrap(), l.kafka.Bootstrap(), topic, topic+".copy")
-	t.Log(topic, d.String())
-	require.True(t, d.Equal(), d.String())
-	require.GreaterOrEqual(t, d.Records, least)
+	l.kafka.RequireCopy(t, l.kafka, topic, topic+".copy", least)
 }
 
-// feed produces to a topic in the background until its end method is called.
-type feed struct {
-	stop    context.CancelFunc
-	ended   chan struct{}
-	written int64 // valid after the ended channel is closed
-	err     error // valid after the ended channel is closed
-}
-
-func (l *lab) startFeed(t *testing.T, topic string, rate int) *feed {
+// startFeed produces the given number of records per second.
+func (l *lab) startFeed(t *testing.T, topic string, rate int) *harness.Feed {
 	t.Helper()
-	stopping, stop := context.WithCancel(t.Context())
-	f := &feed{stop: stop, ended: make(chan struct{})}
-	// Always finish the current group of records, so that the record count is exact.
-	ctx := context.WithoutCancel(t.Context())
-	go func() { // the end method and the test cleanup wait for this goroutine
-		defer close(f.ended)
-		for step := 0; stopping.Err() == nil && f.err == nil; step++ {
-			var res kafkatest.LoadResult
-			res, f.err = kafkatest.Generate(ctx, l.kafka.Bootstrap(), kafkatest.LoadOptions{
-				Topic: topic, First: step * rate, Records: rate, Rate: rate, BatchBytes: []int{2 << 10, 64 << 10}[step%2],
-				Linger: 20 * time.Millisecond, // one batch per record would overload the brokers
-			})
-			f.written += res.Committed
+	records := rate / 2
+	return harness.StartFeed(t, l.kafka, func(step int) kafkatest.LoadOptions {
+		return kafkatest.LoadOptions{
+			Topic: topic, First: step * records, Records: records, Rate: rate, BatchBytes: []int{2 << 10, 64 << 10}[step%2],
+			Linger: 20 * time.Millisecond, // one batch per record would overload the brokers
 		}
-	}()
-	t.Cleanup(func() {
-		stop()
-		<-f.ended
 	})
-	return f
-}
-
-// end stops producing after the current group of records, and returns the number of records written.
-func (f *feed) end(t *testing.T) int64 {
-	t.Helper()
-	f.stop()
-	<-f.ended
-	require.NoError(t, f.err)
-	return f.written
 }

@@ -1,7 +1,6 @@
 package cluster_test
 
 import (
-	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -29,7 +28,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/auth"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
-	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -106,7 +104,8 @@ func newLoginLab(t *testing.T) *loginLab {
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(l.keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), 0o600))
 	const listener, oauth = "listener.name.secure.", "org.apache.kafka.common.security.oauthbearer."
-	l.lab = &lab{cluster: "logins", kafka: kafkatest.Start(t, kafkatest.Options{
+	l.lab = newLab(t)
+	l.kafka = kafkatest.Start(t, kafkatest.Options{
 		Secure: true, Heap: "384m",
 		JavaOptions: []string{
 			"-Djava.security.krb5.conf=" + l.kdc.ConfigFile, "-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=" + l.issuer.URL + "/keys",
@@ -125,11 +124,11 @@ func newLoginLab(t *testing.T) *loginLab {
 			"sasl.oauthbearer.expected.issuer":                          "issuer",
 			"sasl.oauthbearer.expected.audience":                        "kafka",
 		},
-	})}
+	})
 	return l
 }
 
-func (l *loginLab) config(sasl cluster.SASL) cluster.Config {
+func (l *loginLab) clientConfig(sasl cluster.SASL) cluster.Config {
 	secure := l.kafka.Secure()
 	return cluster.Config{Name: "secure", Bootstrap: secure.Bootstrap, TLS: cluster.TLS{CAFile: secure.CAFile}, SASL: sasl}
 }
@@ -155,12 +154,12 @@ func connectBoth(t *testing.T, cfg cluster.Config) []error {
 // a client's timeout or the lifetime of a SASL session.
 func eventuallyBoth(t *testing.T, cfg cluster.Config, wanted func(error) bool) {
 	t.Helper()
-	require.NoError(t, kafkad.Poll(t.Context(), startTimeout, func(context.Context) error {
+	testkit.Await(t, func() error {
 		if errs := connectBoth(t, cfg); !wanted(errs[0]) || !wanted(errs[1]) {
 			return fmt.Errorf("unexpected results of the data path and the admin client: %v", errs)
 		}
 		return nil
-	}))
+	})
 }
 
 func succeeds(err error) bool { return err == nil }
@@ -172,8 +171,9 @@ func failsWith(problem auth.Problem) func(error) bool {
 	}
 }
 
-func TestLogins(t *testing.T) {
+func TestLogins(t *testing.T) { //nolint:tparallel // the subtests share the KDC
 	testkit.Integration(t)
+	t.Parallel()
 	l := newLoginLab(t)
 	t.Run("failures", l.testFailures)
 	t.Run("assertion in properties", l.testAssertionProperties)
@@ -204,18 +204,18 @@ func (l *loginLab) testFailures(t *testing.T) {
 		{wrongService, auth.UnknownService},
 		{oauth, auth.Denied},
 	} {
-		eventuallyBoth(t, l.config(row.sasl), failsWith(row.want))
+		eventuallyBoth(t, l.clientConfig(row.sasl), failsWith(row.want))
 	}
 
 	// The issuer puts the scope into the audience, so the broker rejects this token.
 	oauth.ClientID, oauth.Scope = "mirror", "another-service"
-	eventuallyBoth(t, l.config(oauth), func(err error) bool { return strings.Contains(fmt.Sprint(err), "SASL_AUTHENTICATION_FAILED") })
+	eventuallyBoth(t, l.clientConfig(oauth), func(err error) bool { return strings.Contains(fmt.Sprint(err), "SASL_AUTHENTICATION_FAILED") })
 
-	w := newWorker(t, "check", l.secured(workerConfig(l.lab, "check", kafkatest.SharedZooKeeper(t).Addr()), deleted))
-	require.Eventually(t, func() bool {
-		code, out := causeway(t, w, "check")
-		return code != 0 && strings.Contains(out, "KDC_ERR_C_PRINCIPAL_UNKNOWN")
-	}, startTimeout, poll)
+	w := l.newWorker(t, "check", l.secured(deleted)...)
+	testkit.AwaitTrue(t, func() bool {
+		result := causeway(t, w, "check")
+		return result.Code != 0 && strings.Contains(result.String(), "KDC_ERR_C_PRINCIPAL_UNKNOWN")
+	})
 }
 
 func (l *loginLab) testAssertionProperties(t *testing.T) {
@@ -237,58 +237,47 @@ func (l *loginLab) testAssertionProperties(t *testing.T) {
 	eventuallyBoth(t, cfg, succeeds)
 }
 
-// secured changes a configuration file, so that the source uses Kerberos and the target uses a client assertion.
-func (l *loginLab) secured(file string, source cluster.SASL) string {
+// secured returns the changes to the configuration for Kerberos on the source and a client assertion on the target.
+func (l *loginLab) secured(source cluster.SASL) []string {
 	secure := l.kafka.Secure()
 	listener := fmt.Sprintf("bootstrap: [%s], tls: {ca_file: %s}, sasl: ", secure.Bootstrap[0], secure.CAFile)
 	plain := "bootstrap: [" + l.brokers() + "]"
-	return strings.NewReplacer(
-		"src, "+plain, fmt.Sprintf("src, %s{mechanism: GSSAPI, principal: %s, keytab_file: %s, krb5_config_file: %s}",
+	return []string{
+		"src, " + plain, fmt.Sprintf("src, %s{mechanism: GSSAPI, principal: %s, keytab_file: %s, krb5_config_file: %s}",
 			listener, source.Principal, source.KeytabFile, source.Krb5ConfigFile),
-		"dst, "+plain, fmt.Sprintf("dst, %s{mechanism: OAUTHBEARER, token_endpoint: %s/token, client_id: mirror, scope: kafka, assertion: {key_file: %s}}",
+		"dst, " + plain, fmt.Sprintf("dst, %s{mechanism: OAUTHBEARER, token_endpoint: %s/token, client_id: mirror, scope: kafka, assertion: {key_file: %s}}",
 			listener, l.issuer.URL, l.keyFile),
-		"session_timeout: "+session.String(), "session_timeout: 20s",
-	).Replace(file)
+	}
 }
 
 // A controller and a worker mirror exactly once while their tickets, tokens and SASL sessions expire several times.
 func (l *loginLab) testMirror(t *testing.T) {
 	const principal, topic = "mirror@" + kafkatest.Realm, "orders"
 	source := l.kerberos(principal, l.kdc.Add(t, principal, "+requires_preauth", "-maxlife", briefLifetime.String()))
-	zookeeper := kafkatest.SharedZooKeeper(t).Addr()
-	b, w := newController(t, l.lab, "controller", zookeeper), newWorker(t, "worker", workerConfig(l.lab, "worker", zookeeper))
-	for _, file := range []string{b.args[1], w.args[1]} {
-		text, err := os.ReadFile(file)
-		require.NoError(t, err)
-		require.NoError(t, os.WriteFile(file, []byte(l.secured(string(text), source)), 0o600))
-	}
+	b := l.newController(t, "controller", l.secured(source)...)
+	w := l.newWorker(t, "worker", l.secured(source)...)
 	l.kafka.CreateTopic(t, topic, 2, nil)
-	b.start(t)
-	w.start(t)
+	b.Start()
+	w.Start()
 	f := l.startFeed(t, topic, 200)
-	b.post(t, "/topics", fmt.Sprintf(`{"topic": %q, "numPartitions": 2}`, topic), http.StatusOK)
+	addTopic(b, topic)
 
 	// Each of the two processes has one ticket and one token at a time, so these numbers include the renewed ones.
 	tokens := l.issuer.issued.Load()
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		return l.kdc.Issued(principal, brokerPrincipal) >= 5 && l.issuer.issued.Load() >= tokens+5
-	}, startTimeout, poll)
-	written := f.end(t)
-	require.Eventually(t, func() bool {
-		d, err := kafkatest.CompareTopics(t.Context(), kafkatest.Comparison{
-			Source: l.kafka.Bootstrap(), Target: l.kafka.Bootstrap(), Topic: topic, ToTopic: topic + ".copy",
-		})
-		return err == nil && d.Lost == 0
-	}, startTimeout, 200*time.Millisecond)
+	})
+	written := f.End()
+	kafkatest.AwaitRecords(t, l.kafka.Bootstrap(), topic+".copy", written, testkit.Timeout)
 	l.requireCopy(t, topic, written)
-	require.NotContains(t, w.run.Log()+b.run.Log(), "eyJ", "a log contains a token or an assertion")
+	require.NotContains(t, w.Log()+b.Log(), "eyJ", "a log contains a token or an assertion")
 }
 
 // The clients of a route share one ticket, and need no KDC while it is valid. The principal is in another realm than the
 // broker.
 func (l *loginLab) testKDCOutage(t *testing.T) {
 	const principal = "guest@" + kafkatest.TrustedRealm
-	cfg := l.config(l.kerberos(principal, l.kdc.Add(t, principal)))
+	cfg := l.clientConfig(l.kerberos(principal, l.kdc.Add(t, principal)))
 	route := cfg.WithRole(cluster.RoleSource)
 	eventuallyBoth(t, route, succeeds)
 

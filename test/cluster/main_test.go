@@ -4,12 +4,6 @@ import (
 	"testing"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-// programs is the directory of the binaries under test. TestMain builds them once.
-var programs string
-
-func TestMain(m *testing.M) {
-	kafkatest.Main(testkit.Built{M: m, Programs: []string{"worker", "controller", "causeway"}, Use: func(dir string) { programs = dir }})
-}
+func TestMain(m *testing.M) { kafkatest.Main(m) }

@@ -2,7 +2,6 @@ package cluster_test
 
 import (
 	"net/http"
-	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -10,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -18,15 +18,11 @@ import (
 func TestCompactedTopicIsPaddedByWorkersThatAreKilled(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
-	l := &lab{kafka: kafkatest.Shared(t, kafkatest.Kafka3), zookeeper: kafkatest.SharedZooKeeper(t), cluster: strings.ToLower(t.Name())}
-	preserving := func(file string) string {
-		return strings.Replace(file, "route:\n", "route:\n  preserve_offsets: true\n", 1)
-	}
-	b := newController(t, l, "boss", l.zookeeper.Addr())
-	file, err := os.ReadFile(b.args[1])
-	require.NoError(t, err)
-	require.NoError(t, os.WriteFile(b.args[1], []byte(preserving(string(file))), 0o600))
-	b.start(t)
+	l := newLab(t)
+	l.connect(t)
+	preserving := routeKey("preserve_offsets: true")
+	b := l.newController(t, "boss", preserving...)
+	b.Start()
 	topic := kafkatest.Name(t, "t")
 	copied := topic + ".copy"
 	l.kafka.CreateTopic(t, topic, 2, map[string]string{"retention.ms": "7200000"})
@@ -41,40 +37,34 @@ func TestCompactedTopicIsPaddedByWorkersThatAreKilled(t *testing.T) {
 	l.kafka.SetTopicConfig(t, topic, "cleanup.policy", "compact")
 	// With such small batches, the padding cannot finish before the kill.
 	l.kafka.CreateTopic(t, copied, 2, map[string]string{"cleanup.policy": "compact", "retention.ms": "9000000", "max.message.bytes": "150"})
-	var workers []*worker
+	var workers []*harness.Process
 	for _, id := range []string{"one", "two", "three", "four"} {
-		workers = append(workers, newWorker(t, id, preserving(workerConfig(l, id, l.zookeeper.Addr()))))
+		workers = append(workers, l.newWorker(t, id, preserving...))
 	}
 	for _, w := range workers[:2] {
-		w.start(t)
-		w.ready(t)
+		w.Start()
+		w.API().AwaitReady()
 	}
-	b.post(t, "/api/v1/topics", `{"topic":"`+topic+`"}`, http.StatusCreated)
-	await := func(path string, condition func(body string) bool) {
-		t.Helper()
-		require.Eventually(t, func() bool {
-			_, body := get(t, b.base+path)
-			return condition(body)
-		}, catchUpTimeout, poll, path)
-	}
-	await("/api/v1/partitions", func(body string) bool {
+	addTopic(b, topic)
+	testkit.AwaitTrue(t, func() bool {
+		body := b.API().Body("/api/v1/partitions")
 		return strings.Count(body, `"reached":`) == 2 && !strings.Contains(body, `"reached":0`)
 	})
 	require.Equal(t, "compact,delete", l.kafka.TopicConfig(t, copied, "cleanup.policy"))
 	require.Equal(t, "-1", l.kafka.TopicConfig(t, copied, "retention.ms"))
-	workers[0].kill(t)
-	workers[1].kill(t)
+	l.crash(t, workers[0])
+	l.crash(t, workers[1])
 
 	l.kafka.SetTopicConfig(t, copied, "max.message.bytes", "1048588")
-	workers[2].start(t)
-	workers[3].start(t)
-	await("/api/v1/status", func(body string) bool { return strings.Contains(body, `"offsets":{"identical":2}`) })
-	b.caughtUp(t, topic)
+	workers[2].Start()
+	workers[3].Start()
+	b.API().AwaitBody("/api/v1/status", http.StatusOK, `"offsets":{"identical":2}`)
+	b.API().AwaitCaughtUp(topic)
 	kafkatest.RequireSameOffsets(t, l.kafka.Bootstrap(), l.kafka.Bootstrap(), topic, copied)
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		return l.kafka.TopicConfig(t, copied, "cleanup.policy") == "compact" && l.kafka.TopicConfig(t, copied, "retention.ms") == "9000000"
-	}, catchUpTimeout, poll)
-	workers[2].stop(t)
-	workers[3].stop(t)
-	b.stop(t)
+	})
+	workers[2].Stop()
+	workers[3].Stop()
+	b.Stop()
 }

@@ -2,7 +2,6 @@ package cluster_test
 
 import (
 	"net/http"
-	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -11,93 +10,80 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/kafkad"
-	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/harness"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // reload replaces the configuration file of a process, sends SIGHUP and waits for an event.
-func (w *worker) reload(t *testing.T, file string, outcome events.Type) {
+func reload(t *testing.T, w *harness.Process, file string, outcome events.Type) {
 	t.Helper()
-	before := strings.Count(w.log(), string(outcome))
-	require.NoError(t, os.WriteFile(w.args[1], []byte(file), 0o600))
-	require.NoError(t, syscall.Kill(w.run.Pid(), syscall.SIGHUP))
-	require.Eventually(t, func() bool { return strings.Count(w.log(), string(outcome)) > before }, startTimeout, poll, "%s: no %s", w.id, outcome)
+	before := strings.Count(w.Log(), string(outcome))
+	w.Configure(file)
+	w.Signal(syscall.SIGHUP)
+	testkit.AwaitTrue(t, func() bool { return strings.Count(w.Log(), string(outcome)) > before }, "%s: no %s", w.Name, outcome)
 }
 
 func TestDeselectedTopicsStopAndResumeAfterReloads(t *testing.T) {
 	t.Parallel()
-	l := &lab{kafka: kafkatest.Shared(t, kafkatest.Kafka3), zookeeper: kafkatest.SharedZooKeeper(t), cluster: "reload"}
-	ports, err := kafkad.FreePorts(1)
-	require.NoError(t, err)
-	address := kafkad.Loopback(ports[0])
-	workerFile := func(topics string) string {
-		return strings.NewReplacer("topics: {", "topics: {"+topics+", ", "commit_interval: 2s", "commit_interval: 100ms").
-			Replace(workerConfig(l, "one", l.zookeeper.Addr()))
-	}
-	controllerFile := func(topics string) string {
-		return strings.ReplaceAll(workerFile(topics), "127.0.0.1:0", address) + "controller: {id: boss}\n"
+	l := newLab(t)
+	b := l.newController(t, "boss")
+	w := l.newWorker(t, "one")
+	file := func(p *harness.Process, topics string) string {
+		return l.config(t, p.Name, "topics: {", "topics: {"+topics+", ", "commit_interval: 2s", "commit_interval: 100ms")
 	}
 	const both, kept, dropped, manual = "include: [reload-kept, reload-dropped]", "reload-kept", "reload-dropped", "reload-manual"
-	b, w := &controllerProcess{worker: newWorker(t, "boss", controllerFile(both)), base: "http://" + address}, newWorker(t, "one", workerFile(both))
+	b.Configure(file(b, both))
+	w.Configure(file(w, both))
 	load := func(first int) {
 		for _, topic := range []string{kept, dropped, manual} {
-			kafkatest.Load(t, l.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: topic, First: first, Records: 10})
+			l.kafka.Load(t, topic, first, 10)
 		}
 	}
-	awaitPartitions := func(n int) {
-		require.Eventually(t, func() bool {
-			states := w.states(t)
-			return len(states) == 1 && states["mirroring"] == n
-		}, startTimeout, poll)
-	}
-	b.start(t)
-	w.start(t)
+	b.Start()
+	w.Start()
 	for _, topic := range []string{kept, dropped, manual} {
 		l.kafka.CreateTopic(t, topic, 1, nil)
 	}
 	load(0)
-	w.ready(t)
-	b.post(t, "/api/v1/topics", `{"topic":"`+manual+`"}`, http.StatusCreated)
-	b.caughtUp(t, "")
+	w.API().AwaitReady()
+	addTopic(b, manual)
+	b.API().AwaitCaughtUp("")
 
 	// The next leader controller must learn from ZooKeeper which topics were discovered automatically and which were
 	// added manually.
-	b.stop(t)
-	require.NoError(t, os.WriteFile(b.args[1], []byte(controllerFile("include: [reload-kept]")), 0o600))
-	b.start(t)
-	awaitPartitions(2)
+	b.Stop()
+	b.Configure(file(b, "include: [reload-kept]"))
+	b.Start()
+	w.API().AwaitState("", 2, "mirroring")
 	load(10)
-	b.caughtUp(t, "")
-	require.EqualValues(t, 10, total(t, l.kafka, dropped+".copy"))
-	_, topics := get(t, b.base+"/api/v1/topics")
+	b.API().AwaitCaughtUp("")
+	require.EqualValues(t, 10, l.kafka.RecordCount(t, dropped+".copy"))
+	topics := b.API().Body("/api/v1/topics")
 	require.Regexp(t, kept+`\.copy","origin":"discovered".*`+manual+`\.copy","origin":"manual"`, topics)
 
-	for p, file := range map[*worker]func(string) string{w: workerFile, b.worker: controllerFile} {
-		p.reload(t, file("include: ['(']"), events.ConfigReloadFailed)
-		p.reload(t, file(both+", mapping: {reload-kept: elsewhere}"), events.ConfigReloadFailed)
+	for _, p := range []*harness.Process{w, b} {
+		reload(t, p, file(p, "include: ['(']"), events.ConfigReloadFailed)
+		reload(t, p, file(p, both+", mapping: {reload-kept: elsewhere}"), events.ConfigReloadFailed)
 	}
-	awaitPartitions(2)
+	w.API().AwaitState("", 2, "mirroring")
 
 	const next = both + ", exclude: [reload-manual]"
-	w.reload(t, workerFile(next), events.ConfigReloaded)
-	b.reload(t, controllerFile(next), events.TopicDeselected)
-	b.caughtUp(t, "")
+	reload(t, w, file(w, next), events.ConfigReloaded)
+	reload(t, b, file(b, next), events.TopicDeselected)
+	b.API().AwaitCaughtUp("")
 	l.requireCopy(t, dropped, 20)
-	awaitPartitions(2)
-	_, excluded := get(t, b.base+"/api/v1/excluded-topics?filter="+manual)
+	w.API().AwaitState("", 2, "mirroring")
+	excluded := b.API().Body("/api/v1/excluded-topics?filter=" + manual)
 	require.Contains(t, excluded, "exclude pattern")
 
 	// A leader with a new filter stops the running partition, until the worker has that filter too.
 	const filtered = next + ", overrides: {reload-kept: {filter: {key: {matches: '^public-'}}}}"
-	b.stop(t)
-	require.NoError(t, os.WriteFile(b.args[1], []byte(controllerFile(filtered)), 0o600))
-	b.start(t)
-	require.Eventually(t, func() bool {
-		_, partitions := get(t, w.api(t)+"/api/v1/partitions")
-		return strings.Contains(partitions, string(status.FingerprintMismatch))
-	}, startTimeout, poll)
+	b.Stop()
+	b.Configure(file(b, filtered))
+	b.Start()
+	w.API().AwaitBody("/api/v1/partitions", http.StatusOK, string(status.FingerprintMismatch))
 	load(20)
-	w.reload(t, workerFile(filtered), events.ConfigReloaded)
-	b.caughtUp(t, "")
-	require.EqualValues(t, 20, total(t, l.kafka, kept+".copy"))
+	reload(t, w, file(w, filtered), events.ConfigReloaded)
+	b.API().AwaitCaughtUp("")
+	require.EqualValues(t, 20, l.kafka.RecordCount(t, kept+".copy"))
 }

@@ -6,22 +6,24 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // addStandby starts a second controller and waits until it knows the leader.
-func (c *linkedCluster) addStandby(t *testing.T) *controllerProcess {
+func (c *linkedCluster) addStandby(t *testing.T) *harness.Process {
 	t.Helper()
-	standby := newController(t, c.lab, "standby", c.zookeeper.Addr())
-	standby.start(t)
-	require.Eventually(t, func() bool { return statusOf(t, standby.base).Leader == c.leader.id }, startTimeout, 20*time.Millisecond)
+	standby := c.newController(t, "standby")
+	standby.Start()
+	testkit.AwaitTrue(t, func() bool { return statusOf(standby).Leader == c.leader.Name })
 	return standby
 }
 
@@ -30,11 +32,12 @@ func TestStandbyServesTheWholeAPI(t *testing.T) {
 	c := newLinkedCluster(t)
 	standby := c.addStandby(t)
 	client := &http.Client{
-		Timeout: startTimeout, Transport: &http.Transport{DisableKeepAlives: true},
+		Timeout: testkit.Timeout, Transport: &http.Transport{DisableKeepAlives: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
+	base := standby.API().URL
 
-	leaders := statusOf(t, standby.base)
+	leaders := statusOf(standby)
 	require.Equal(t, map[status.State]int{status.StateMirroring: 2}, leaders.Route.Partitions)
 	require.Equal(t, 2, leaders.Workers)
 	for path, want := range map[string]string{
@@ -44,12 +47,10 @@ func TestStandbyServesTheWholeAPI(t *testing.T) {
 		"/api/v1/wait":                       `"lag_records":0`,
 		"/topics":                            c.topic,
 	} {
-		code, body := get(t, standby.base+path)
-		require.Equal(t, http.StatusOK, code, "%s: %s", path, body)
-		require.Contains(t, body, want, path)
+		require.Contains(t, standby.API().Require(http.StatusOK, http.MethodGet, path, ""), want, path)
 	}
 
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, standby.base+"/api/v1/events?type=worker_lost", http.NoBody)
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, base+"/api/v1/events?type=worker_lost", http.NoBody)
 	require.NoError(t, err)
 	request.Header.Set("Accept", "text/event-stream")
 	stream, err := client.Do(request)
@@ -57,23 +58,25 @@ func TestStandbyServesTheWholeAPI(t *testing.T) {
 	defer stream.Body.Close()
 	require.Equal(t, "text/event-stream", stream.Header.Get("Content-Type"))
 
-	write, err := client.Post(standby.base+"/api/v1/topics/"+c.topic+"/partitions/1/move", "application/json", strings.NewReader(`{"worker":"w_1"}`))
+	write, err := client.Post(base+"/api/v1/topics/"+c.topic+"/partitions/1/move", "application/json", strings.NewReader(`{"worker":"w_1"}`))
 	require.NoError(t, err)
 	require.NoError(t, write.Body.Close())
 	require.Equal(t, http.StatusAccepted, write.StatusCode)
-	require.Equal(t, map[int]string{0: "w_1", 1: "w_1"}, standby.owners(t, c.topic))
+	require.Equal(t, map[int]string{0: "w_1", 1: "w_1"}, owners(standby, c.topic))
 
-	c.workers[1].stop(t)
+	c.workers[1].Stop()
 	lines := bufio.NewScanner(stream.Body)
 	for lines.Text() != "event: worker_lost" {
 		require.True(t, lines.Scan(), "the stream ended: %v", lines.Err())
 	}
 
-	c.leader.kill(t) // the killed leader's ZooKeeper session remains until it expires
-	own := statusOf(t, standby.base).Route
+	c.leader.Kill() // the killed leader's ZooKeeper session remains until it expires
+	own := statusOf(standby).Route
 	require.True(t, own.Partial, "%+v", own)
 	require.False(t, own.Healthy)
-	require.Eventually(t, func() bool { return statusOf(t, standby.base).Leader == standby.id }, startTimeout, 50*time.Millisecond)
+	c.connect(t)
+	require.NoError(t, c.session.Delete(t.Context(), "/"+c.cluster+"/CONTROLLER/LEADER", helix.AnyVersion)) // as at the expiry
+	testkit.AwaitTrue(t, func() bool { return statusOf(standby).Leader == standby.Name })
 }
 
 func TestAnyControllerTranslatesAllPartitions(t *testing.T) {
@@ -85,13 +88,13 @@ func TestAnyControllerTranslatesAllPartitions(t *testing.T) {
 		committed.AddOffset(c.topic, p, 7, -1)
 	}
 	require.NoError(t, kadm.NewClient(c.kafka.Client(t)).CommitAllOffsets(t.Context(), group, committed))
-	translate := func(base string, args ...string) (code int, found []api.Translation) {
-		code, out := runCLI(t, base, append([]string{"offsets", "translate", "-o", "json"}, args...)...)
-		require.NoError(t, json.NewDecoder(strings.NewReader(out)).Decode(&found), out)
-		return code, found
+	translate := func(base harness.API, args ...string) (code int, found []api.Translation) {
+		result := base.CLI(append([]string{"offsets", "translate", "-o", "json"}, args...)...)
+		require.NoError(t, json.Unmarshal([]byte(result.Stdout), &found), result)
+		return result.Code, found
 	}
 
-	for _, base := range []string{c.leader.base, standby.base} {
+	for _, base := range []harness.API{c.leader.API(), standby.API()} {
 		code, found := translate(base, "--group", group)
 		require.Zero(t, code)
 		require.Len(t, found, 2)
@@ -104,14 +107,14 @@ func TestAnyControllerTranslatesAllPartitions(t *testing.T) {
 		require.EqualValues(t, 9, found[0].TargetOffset)
 	}
 
-	_, body := get(t, c.workers[0].api(t)+"/api/v1/offsets/translate?group="+group)
+	body := c.workers[0].API().Body("/api/v1/offsets/translate?group=" + group)
 	require.Contains(t, body, `"partial":true`)
-	code, found := translate(c.workers[0].api(t), "--group", group)
+	code, found := translate(c.workers[0].API(), "--group", group)
 	require.Equal(t, 1, code)
 	require.Len(t, found, 1)
 
 	c.links["target"][1].Refuse()
-	code, found = translate(standby.base, "--group", group)
+	code, found = translate(standby.API(), "--group", group)
 	require.Equal(t, 1, code)
 	require.Len(t, found, 2)
 	require.EqualValues(t, 7, found[0].TargetOffset)

@@ -3,8 +3,6 @@ package cluster_test
 import (
 	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -12,7 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // TestZooKeeperIsAwaitedAtTheStart checks that a worker waits for an unreachable ZooKeeper, reports the address in
@@ -20,26 +20,23 @@ import (
 func TestZooKeeperIsAwaitedAtTheStart(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
+	l.lead(t)
 	topic := "started-first"
 	l.kafka.CreateTopic(t, topic, 1, nil)
-	kafkatest.Load(t, l.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 100})
+	l.kafka.Load(t, topic, 0, 100)
 	l.assign(t, topic, 1, "one")
-	proxy := l.link(t)
+	proxy := l.zookeeper.Proxy()
 	proxy.Refuse()
-	w := newWorker(t, "one", workerConfig(l, "one", proxy.Addr()))
-	w.start(t)
-	code, body := get(t, w.api(t)+"/readyz")
-	require.Equal(t, http.StatusServiceUnavailable, code)
-	require.Contains(t, body, proxy.Addr())
-	code, _ = get(t, w.api(t)+"/healthz")
-	require.Equal(t, http.StatusOK, code, "the worker must be healthy while it waits")
-	w.stop(t)
-	w.start(t)
-	w.api(t)
+	w := l.newWorker(t, "one", l.zookeeper.Addr(), proxy.Addr())
+	w.Start()
+	w.API().AwaitBody("/readyz", http.StatusServiceUnavailable, proxy.Addr())
+	w.API().Require(http.StatusOK, http.MethodGet, "/healthz", "")
+	w.Stop()
+	w.Start()
+	w.API()
 	require.NoError(t, proxy.Heal())
-	w.ready(t)
-	require.Eventually(t, func() bool { return w.states(t)["mirroring"] == 1 }, startTimeout, 20*time.Millisecond)
-	w.caughtUp(t, topic, 1)
+	w.API().AwaitReady()
+	awaitShare(w, topic, 1)
 	l.requireCopy(t, topic, 100)
 }
 
@@ -49,96 +46,94 @@ func TestZooKeeperIsAwaitedAtTheStart(t *testing.T) {
 func TestWorkerWaitsForMissingChroot(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
-	w := newWorker(t, "one", workerConfig(l, "one", l.servers+"/not-there"))
-	w.start(t)
-	require.Eventually(t, func() bool {
-		code, body := get(t, w.api(t)+"/readyz")
-		return code == http.StatusServiceUnavailable && strings.Contains(body, "/not-there")
-	}, startTimeout, poll)
+	l.lead(t)
+	chroot := []string{l.zookeeper.Addr(), l.zookeeper.Addr() + "/not-there"}
+	w := l.newWorker(t, "one", chroot...)
+	w.Start()
+	w.API().AwaitBody("/readyz", http.StatusServiceUnavailable, "/not-there")
 	found, _, err := l.session.Exists(t.Context(), "/not-there", nil)
 	require.NoError(t, err)
 	require.False(t, found, "the worker created the chroot")
-	b := newController(t, l, "boss", l.servers+"/not-there")
-	b.start(t)
-	w.ready(t)
-	require.Regexp(t, `\[WARN\].*path=/not-there`, b.run.Log())
-	w.stop(t)
-	b.stop(t)
+	b := l.newController(t, "boss", chroot...)
+	b.Start()
+	w.API().AwaitReady()
+	require.Regexp(t, `\[WARN\].*path=/not-there`, b.Log())
+	w.Stop()
+	b.Stop()
 }
 
 // TestMistypedOffsetsChrootMirrorsNothing is a regression test. A typo in offsets.zookeeper used to hide the
 // checkpoints, so all records were mirrored again.
 func TestMistypedOffsetsChrootMirrorsNothing(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	l := newLab(t)
+	l.lead(t)
 	topic := "slip"
 	l.kafka.CreateTopic(t, topic, 1, nil)
-	kafkatest.Load(t, l.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 100})
+	l.kafka.Load(t, topic, 0, 100)
 	l.assign(t, topic, 1, "one")
-	w := newWorker(t, "one", strings.Replace(workerConfig(l, "one", l.servers), "offsets: {", `offsets: {zookeeper: "`+l.servers+`/slip", `, 1))
-	w.start(t)
-	require.Eventually(t, func() bool {
-		code, body := get(t, w.api(t)+"/readyz")
-		return code == http.StatusServiceUnavailable && strings.Contains(body, "/slip")
-	}, startTimeout, poll, "the worker must not be ready, or a rollout would continue")
+	w := l.newWorker(t, "one", "offsets: {", `offsets: {zookeeper: "`+l.zookeeper.Addr()+`/slip", `)
+	w.Start()
+	w.API().AwaitBody("/readyz", http.StatusServiceUnavailable, "/slip") // otherwise a rollout would continue
 	// Poll a fixed number of times, because the test expects that nothing happens: the worker must not start the
 	// partition.
 	for range 10 {
 		states, err := l.admin.CurrentStates(t.Context(), "one", topic)
 		require.True(t, err != nil || len(states) == 0, "%v: no partition may start without the checkpoint store", states)
-		sleep(t, 100*time.Millisecond)
+		testkit.Sleep(t.Context(), 100*time.Millisecond)
 	}
 	require.NoError(t, l.session.CreateAll(t.Context(), "/slip", nil))
 	l.awaitStates(t, topic, 1, "one", helix.Online)
-	w.ready(t)
-	w.caughtUp(t, topic, 1)
+	w.API().AwaitReady()
+	awaitShare(w, topic, 1)
 	l.requireCopy(t, topic, 100)
-	w.stop(t)
+	w.Stop()
 }
 
 // TestDuplicateWorkerIDIsRejected starts a second worker with an ID that is already in use. The second worker must wait
 // for one session timeout, because the ID could be left over from before a restart. It must then exit with an error.
 // The first worker must not be affected.
 func TestDuplicateWorkerIDIsRejected(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	l := newLab(t)
+	l.lead(t)
 	topic := "one-name"
 	l.kafka.CreateTopic(t, topic, 1, nil)
 	l.assign(t, topic, 1, "one")
-	first, second := newWorker(t, "one", workerConfig(l, "one", l.zookeeper.Addr())), newWorker(t, "double", workerConfig(l, "one", l.zookeeper.Addr()))
-	first.start(t)
-	first.ready(t)
+	first := l.newWorker(t, "one")
+	l.sessionTimeout = shortSession
+	second := l.newWorker(t, "one")
+	first.Start()
+	first.API().AwaitReady()
 	started := time.Now()
-	second.start(t)
-	require.Eventually(t, func() bool { return !second.run.Running() }, startTimeout, 20*time.Millisecond, "two workers are running with the same ID")
-	require.GreaterOrEqual(t, time.Since(started), session, "the worker must wait for a previous session to expire")
-	require.Equal(t, 1, second.run.ExitCode())
-	kafkatest.Load(t, l.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 100})
-	first.ready(t)
-	first.caughtUp(t, topic, 1)
+	second.Start()
+	require.Equal(t, 1, second.AwaitExit())
+	require.GreaterOrEqual(t, time.Since(started), shortSession, "the worker must wait for a previous session to expire")
+	l.kafka.Load(t, topic, 0, 100)
+	first.API().AwaitReady()
+	awaitShare(first, topic, 1)
 	l.requireCopy(t, topic, 100)
-	first.stop(t)
+	first.Stop()
 }
 
-// writeLegacyConfig writes the configuration files of a uReplicator worker and adds the flags that refer to them.
-func writeLegacyConfig(t *testing.T, l *lab, w *worker, mapping string) {
+// newLegacyWorker prepares a worker with the flags and the configuration files of uReplicator. reset is the value of
+// auto.offset.reset.
+func (l *lab) newLegacyWorker(t *testing.T, id, mapping, reset string) *harness.Process {
 	t.Helper()
+	w := harness.NewProcess(t, id, "causeway-worker", "-worker_port", "0", "-topic_partition_count_observer", "true")
 	brokers := strings.Join(l.kafka.Bootstrap(), ",")
-	for name, text := range map[string]string{
-		"helix":    fmt.Sprintf("zkServer=%s\ninstanceId=%s\nhelixClusterName=%s\n", l.zookeeper.Addr(), w.id, l.cluster),
-		"consumer": fmt.Sprintf("bootstrap.servers=%s\nzookeeper.connect=%s\ngroup.id=%s\nauto.offset.reset=latest\n", brokers, l.zookeeper.Addr(), l.cluster),
-		"producer": fmt.Sprintf("bootstrap.servers=%s\noffset.commit.interval.ms=500\n", brokers),
-		"mapping":  mapping,
+	for flag, text := range map[string]string{
+		"helix_config": fmt.Sprintf("zkServer=%s\ninstanceId=%s\nhelixClusterName=%s\n", l.zookeeper.Addr(), w.Name, l.cluster),
+		"consumer_config": fmt.Sprintf("bootstrap.servers=%s\nzookeeper.connect=%s\ngroup.id=%s\nauto.offset.reset=%s\n",
+			brokers, l.zookeeper.Addr(), l.cluster, reset),
+		"producer_config": fmt.Sprintf("bootstrap.servers=%s\noffset.commit.interval.ms=500\n", brokers),
+		"topic_mappings":  mapping,
 	} {
-		path := filepath.Join(w.dir, name+".properties")
-		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
-		option := name + "_config"
-		if name == "mapping" {
-			option = "topic_mappings"
-		}
-		w.args = append(w.args, "-"+option, path)
+		w.Args = append(w.Args, "-"+flag, w.WriteFile(flag+".properties", text))
 	}
-	w.args = append(w.args, "-worker_port", "0", "-topic_partition_count_observer", "true")
+	return w
 }
 
 // TestWorkerResumesFromUReplicatorOffsets starts a worker with uReplicator's flags and committed offsets. The worker
@@ -147,24 +142,23 @@ func writeLegacyConfig(t *testing.T, l *lab, w *worker, mapping string) {
 func TestWorkerResumesFromUReplicatorOffsets(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
+	l.lead(t)
 	topic := "taken-over"
 	l.kafka.CreateTopic(t, topic, 1, nil)
-	kafkatest.Load(t, l.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 300})
+	l.kafka.Load(t, topic, 0, 300)
 	require.NoError(t, l.session.CreateAll(t.Context(), l.offsetPath(topic, 0), []byte("120")))
 	l.assign(t, topic, 1, "old")
-	w := prepareWorker(t, "old")
-	writeLegacyConfig(t, l, w, topic+" "+topic+".copy\n")
-	w.start(t)
+	w := l.newLegacyWorker(t, "old", topic+" "+topic+".copy\n", "latest")
+	w.Start()
 	l.awaitStates(t, topic, 1, "old", helix.Online)
-	require.Eventually(t, func() bool { return l.stored(t, topic, 0) == "300" }, startTimeout, 20*time.Millisecond)
-	kafkatest.AwaitRecords(t, l.kafka.Bootstrap(), topic+".copy", 180, startTimeout)
+	testkit.AwaitTrue(t, func() bool { return l.stored(t, topic, 0) == "300" })
+	kafkatest.AwaitRecords(t, l.kafka.Bootstrap(), topic+".copy", 180, testkit.Timeout)
 
 	require.NoError(t, l.session.Put(t.Context(), l.offsetPath(topic, 0), []byte("250")))
-	kafkatest.Load(t, l.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: topic, First: 300, Records: 10})
+	l.kafka.Load(t, topic, 300, 10)
 	// The target gets the 10 new records, and then offsets 250 to 309 again.
-	kafkatest.AwaitRecords(t, l.kafka.Bootstrap(), topic+".copy", 180+10+60, startTimeout)
-	require.Eventually(t, func() bool { return l.stored(t, topic, 0) == "310" }, startTimeout, 20*time.Millisecond)
-	require.Contains(t, w.log(), "checkpoint_overridden")
-	require.NoError(t, w.run.Stop())
-	require.Equal(t, 0, w.run.ExitCode())
+	kafkatest.AwaitRecords(t, l.kafka.Bootstrap(), topic+".copy", 180+10+60, testkit.Timeout)
+	testkit.AwaitTrue(t, func() bool { return l.stored(t, topic, 0) == "310" })
+	require.Contains(t, w.Log(), "checkpoint_overridden")
+	w.Stop()
 }

@@ -1,22 +1,15 @@
 package cluster_test
 
 import (
-	"context"
 	"encoding/json"
 	"net/http"
-	"os"
-	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -64,35 +57,16 @@ func (l *lab) writeRecord(t *testing.T, path string, record map[string]any) {
 	require.NoError(t, l.session.CreateAll(t.Context(), path, text))
 }
 
-// values reads the given number of records from a topic and returns their values by partition, in order.
-func values(t *testing.T, kafka *kafkatest.Cluster, topic string, records int) map[int32][]string {
+// values returns the values of a topic by partition, in order.
+func values(t *testing.T, kafka *kafkatest.Cluster, topic string) map[int][]string {
 	t.Helper()
-	all := map[int32][]string{}
-	if records == 0 {
-		return all
-	}
-	cl := kafka.Client(t, kgo.ConsumeTopics(topic))
-	ctx, cancel := context.WithTimeout(t.Context(), catchUpTimeout)
-	defer cancel()
-	for n := 0; n < records; {
-		fetches := cl.PollFetches(ctx)
-		require.NoError(t, ctx.Err(), "%s has %d records, not %d", topic, n, records)
-		fetches.EachRecord(func(r *kgo.Record) {
-			all[r.Partition] = append(all[r.Partition], string(r.Value))
-			n++
-		})
+	all := map[int][]string{}
+	for p, records := range kafkatest.Records(t, kafka.Bootstrap(), topic) {
+		for _, r := range records {
+			all[p] = append(all[p], string(r.Value))
+		}
 	}
 	return all
-}
-
-// total counts a topic's records.
-func total(t *testing.T, kafka *kafkatest.Cluster, topic string) (sum int64) {
-	t.Helper()
-	ends, err := kadm.NewClient(kafka.Client(t)).ListEndOffsets(t.Context(), topic)
-	require.NoError(t, err)
-	require.NoError(t, ends.Error())
-	ends.Each(func(o kadm.ListedOffset) { sum += o.Offset })
-	return sum
 }
 
 // TestUReplicatorStateIsTakenOver starts a controller and three workers with uReplicator's flags, on ZooKeeper state in
@@ -102,8 +76,8 @@ func TestUReplicatorStateIsTakenOver(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	kafka := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3}) // not shared, because discovery would find other tests' topics
-	zookeeper := kafka.ZooKeeper()
-	l := &lab{kafka: kafka, zookeeper: zookeeper, servers: zookeeper.Addr(), cluster: "taken"}
+	l := &lab{kafka: kafka, zookeeper: kafka.ZooKeeper(), cluster: "taken"}
+	servers := l.zookeeper.Addr()
 	l.setUp(t)
 	left := map[string][]int{"orders": {150, 120}, "refunds": {20, 30}, "idle": {50}}
 	const records = 400 // per topic
@@ -123,77 +97,57 @@ func TestUReplicatorStateIsTakenOver(t *testing.T) {
 	l.writeWorkerConfig(t, "w_2")
 	l.writeWorkerConfig(t, "w_3", "blacklisted")
 
-	ports, err := kafkad.FreePorts(1)
-	require.NoError(t, err)
-	b := &controllerProcess{worker: prepareWorker(t, "ctl"), base: "http://" + kafkad.Loopback(ports[0])}
-	b.args = []string{
-		"-helixClusterName", "taken", "-zookeeper", l.servers, "-port", strconv.Itoa(ports[0]), "-instanceId", "ctl", "-env", "dc1.taken",
-		"-srcKafkaZkPath", l.servers, "-destKafkaZkPath", l.servers, "-groupId", l.cluster, "-enableAutoWhitelist", "true",
+	_, port, _ := strings.Cut(harness.FreeAddress(t), ":")
+	b := harness.Start(t, "ctl", "causeway-controller",
+		"-helixClusterName", "taken", "-zookeeper", servers, "-port", port, "-instanceId", "ctl", "-env", "dc1.taken",
+		"-srcKafkaZkPath", servers, "-destKafkaZkPath", servers, "-groupId", l.cluster, "-enableAutoWhitelist", "true",
 		"-patternToExcludeTopics", `copy\..*`, "-initWaitTimeInSeconds", "2", "-refreshTimeInSeconds", "2", "-autoRebalanceDelayInSeconds", "8",
-		"-offsetRefreshIntervalInSec", "1", "-localBackupFilePath", filepath.Join(b.dir, "backup"),
-	}
-	b.start(t)
+		"-offsetRefreshIntervalInSec", "1", "-localBackupFilePath", "backup",
+	)
 	var mapping strings.Builder
 	for _, topic := range []string{"orders", "refunds", "idle", "gone", "found"} {
 		mapping.WriteString(topic + " copy." + topic + "\n")
 	}
-	var workers []*worker
+	var workers []*harness.Process
 	for _, id := range []string{"w_1", "w_2", "w_3"} {
-		w := prepareWorker(t, id)
-		writeLegacyConfig(t, l, w, mapping.String())
-		file := filepath.Join(w.dir, "consumer.properties")
-		text, err := os.ReadFile(file)
-		require.NoError(t, err)
 		// Start from the earliest offset by default, so that a lost committed offset shows up as duplicates.
-		require.NoError(t, os.WriteFile(file, []byte(strings.Replace(string(text), "=latest", "=earliest", 1)), 0o600))
-		w.start(t)
+		w := l.newLegacyWorker(t, id, mapping.String(), "earliest")
+		w.Start()
 		workers = append(workers, w)
 	}
-	awaitResponse := func(path string, want ...string) {
-		t.Helper()
-		for deadline := time.Now().Add(startTimeout); ; sleep(t, 10*poll) {
-			code, body := get(t, b.base+path)
-			if code == http.StatusOK && !slices.ContainsFunc(want, func(text string) bool { return !strings.Contains(body, text) }) {
-				return
-			}
-			require.True(t, time.Now().Before(deadline), "GET %s: %d %s", path, code, body)
-		}
-	}
-	awaitResponse("/topics", "[found, idle, orders, refunds]")
-	awaitResponse("/blacklist", `{"blacklist":[{"partition":1,"topic":"refunds"}]}`)
-	awaitResponse("/instances", `"blacklisted":["w_3"]`)
+	b.API().AwaitBody("/topics", http.StatusOK, "[found, idle, orders, refunds]")
+	b.API().AwaitBody("/blacklist", http.StatusOK, `{"blacklist":[{"partition":1,"topic":"refunds"}]}`)
+	b.API().AwaitBody("/instances", http.StatusOK, `"blacklisted":["w_3"]`)
 	for _, topic := range []string{"orders", "idle", "found"} {
-		b.caughtUp(t, topic)
+		b.API().AwaitCaughtUp(topic)
 	}
 	copied := func(topic string, from []int) {
 		t.Helper()
-		source := values(t, kafka, topic, records)
+		source := values(t, kafka, topic)
 		n := 0
 		for p, offset := range from {
-			source[int32(p)] = source[int32(p)][offset:]
-			n += len(source[int32(p)])
+			source[p] = source[p][offset:]
+			n += len(source[p])
 		}
-		kafkatest.AwaitRecords(t, kafka.Bootstrap(), "copy."+topic, int64(n), catchUpTimeout)
-		require.EqualValues(t, n, total(t, kafka, "copy."+topic), topic)
-		require.Equal(t, source, values(t, kafka, "copy."+topic, n), topic)
+		kafkatest.AwaitRecords(t, kafka.Bootstrap(), "copy."+topic, int64(n), testkit.Timeout)
+		require.Equal(t, source, values(t, kafka, "copy."+topic), topic)
 	}
 	copied("orders", left["orders"])
 	copied("idle", left["idle"])
 	copied("found", []int{0})
-	kafkatest.AwaitRecords(t, kafka.Bootstrap(), "copy.refunds", records/2-20, catchUpTimeout)
+	kafkatest.AwaitRecords(t, kafka.Bootstrap(), "copy.refunds", records/2-20, testkit.Timeout)
 	require.Equal(t, "30", l.stored(t, "refunds", 1), "blacklisted")
-	_, owned := get(t, b.base+"/topics/orders")
+	owned := b.API().Body("/topics/orders")
 	require.Contains(t, owned, `"0":{"w_1":"ONLINE"}`, "existing assignments must not change")
 	require.Contains(t, owned, `"1":{"w_2":"ONLINE"}`)
-	_, owned = get(t, b.base+"/instances")
+	owned = b.API().Body("/instances")
 	require.NotContains(t, owned, `"w_3":[`)
 
-	b.post(t, "/blacklist?topic=refunds&partition=1&opt=whitelist", "", http.StatusOK)
+	b.API().Await(http.MethodPost, "/blacklist?topic=refunds&partition=1&opt=whitelist", "")
 	copied("refunds", left["refunds"])
-	require.Zero(t, total(t, kafka, "copy.gone"), "a blacklisted topic was discovered again")
+	require.Zero(t, kafka.RecordCount(t, "copy.gone"), "a blacklisted topic was discovered again")
 	for _, w := range workers {
-		require.NoError(t, w.run.Stop())
-		require.Equal(t, 0, w.run.ExitCode())
+		w.Stop()
 	}
-	b.worker.stop(t)
+	b.Stop()
 }

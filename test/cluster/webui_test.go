@@ -1,13 +1,11 @@
 package cluster_test
 
 import (
-	"os"
-	"os/exec"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -17,19 +15,12 @@ func TestWebUIControlsCluster(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	chromium := testkit.Browser(t)
-	l, b, workers := startCluster(t, 2)
+	l := newLab(t)
+	b, workers := l.startCluster(t, 2)
 	d := &smallCluster{lab: l, controller: b, topic: "steered"}
 	press := func(view string, args ...string) {
-		act := exec.CommandContext(t.Context(), "node", append([]string{"../ui/act.mjs", b.base + "/ui/#/" + view}, args...)...)
-		act.Env = append(os.Environ(), "CHROMIUM="+chromium)
-		out, err := act.CombinedOutput()
-		require.NoError(t, err, string(out))
-	}
-	awaitSecondWorker := func(state string) {
-		require.Eventually(t, func() bool {
-			states, _ := partitionStates(t, workers[1].api(t), d.topic)
-			return slices.Equal(states, []string{state, state})
-		}, catchUpTimeout, poll, state)
+		line := append([]string{"node", "../ui/act.mjs", b.API().URL + "/ui/#/" + view}, args...)
+		harness.Command{Line: line, Env: []string{"CHROMIUM=" + chromium}}.Run(t).OK(t)
 	}
 	l.kafka.CreateTopic(t, d.topic, 2, nil)
 	l.kafka.CreateTopic(t, d.topic+".copy", 2, nil)
@@ -39,17 +30,17 @@ func TestWebUIControlsCluster(t *testing.T) {
 	d.awaitCopied(t, 100)
 
 	press("workers", "Drain w_1")
-	awaitSecondWorker("mirroring")
+	workers[1].API().AwaitState(d.topic, 2, "mirroring")
 
 	press("topics/steered", "Pause steered")
-	awaitSecondWorker("paused")
+	workers[1].API().AwaitState(d.topic, 2, "paused")
 	d.load(t, 100, 100)
 
 	press("topics/steered", "Resume steered")
 	d.awaitCopied(t, 200)
 	l.requireCopy(t, d.topic, 200)
 
-	ends := l.ends(t, d.topic)
+	ends := l.kafka.EndOffsets(t, d.topic)
 	require.Equal(t, []int64{100, 100}, ends)
 	press("topics/steered", "Reset steered-0", "To", "earliest")
 	d.awaitCopied(t, 300)

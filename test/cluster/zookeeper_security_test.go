@@ -4,9 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -16,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -36,14 +34,15 @@ func newSecuredLab(t *testing.T) *securedLab {
 	z := kafkatest.StartTLSZooKeeper(t)
 	cert, key := z.Authority.Files(t, "causeway")
 	l := &securedLab{
-		lab: &lab{kafka: kafkatest.Shared(t, kafkatest.Kafka3), cluster: "mirror"}, secureAddr: z.SecureAddr,
+		lab: newLab(t), secureAddr: z.SecureAddr,
 		tls: fmt.Sprintf("tls: {ca_file: %s, cert_file: %s, key_file: %s}", z.Authority.File, cert, key),
 	}
+	l.cluster = "mirror"
 	connect := func() *zk.Conn {
 		conn, _, err := zk.Connect([]string{z.Addr()}, time.Minute, zk.WithLogger(hclog.NewNullLogger().StandardLogger(nil)))
 		require.NoError(t, err)
 		t.Cleanup(conn.Close)
-		require.Eventually(t, func() bool { return conn.State() == zk.StateHasSession }, startTimeout, poll)
+		testkit.AwaitTrue(t, func() bool { return conn.State() == zk.StateHasSession })
 		return conn
 	}
 	l.owner, l.anonymous = connect(), connect()
@@ -68,30 +67,29 @@ func (l *securedLab) auth(password string) string {
 	return fmt.Sprintf("auth: {username: causeway, password: %s}, %s", password, l.tls)
 }
 
-// start starts a controller and a worker. The argument security is added to the coordination section of their
-// configuration.
-func (l *securedLab) start(t *testing.T, id, chroot, security string) (*controllerProcess, *worker) {
+// secured returns the changes to the configuration for the secure port. The argument security is added to the
+// coordination section.
+func (l *securedLab) secured(chroot, security string) []string {
+	return []string{l.zookeeper.Addr(), l.secureAddr + chroot, "coordination: {", "coordination: {" + security + ", "}
+}
+
+// start starts a controller and a worker.
+func (l *securedLab) start(t *testing.T, id, chroot, security string) (*harness.Process, *harness.Process) {
 	t.Helper()
-	address := l.secureAddr + chroot
-	b, w := newController(t, l.lab, id+"-controller", address), newWorker(t, id+"-worker", workerConfig(l.lab, id+"-worker", address))
-	for _, file := range []string{b.args[1], w.args[1]} {
-		text, err := os.ReadFile(file)
-		require.NoError(t, err)
-		secured := strings.Replace(string(text), "session_timeout: "+session.String(), "session_timeout: 20s, "+security, 1)
-		require.NoError(t, os.WriteFile(file, []byte(secured), 0o600))
-	}
-	b.start(t)
-	w.start(t)
+	b := l.newController(t, id+"-controller", l.secured(chroot, security)...)
+	w := l.newWorker(t, id+"-worker", l.secured(chroot, security)...)
+	b.Start()
+	w.Start()
 	return b, w
 }
 
 // mirror adds a new topic and waits until it is copied.
-func (l *securedLab) mirror(t *testing.T, b *controllerProcess, topic string) {
+func (l *securedLab) mirror(t *testing.T, b *harness.Process, topic string) {
 	t.Helper()
 	l.kafka.CreateTopic(t, topic, 1, nil)
-	kafkatest.Load(t, l.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 100})
-	b.post(t, "/topics", fmt.Sprintf(`{"topic": %q, "numPartitions": 1}`, topic), http.StatusOK)
-	b.caughtUp(t, topic)
+	l.kafka.Load(t, topic, 0, 100)
+	addTopic(b, topic)
+	b.API().AwaitCaughtUp(topic)
 }
 
 // requireClosed fails the test if any znode in the tree has an ACL other than the owner-only ACL. It returns the paths
@@ -113,29 +111,22 @@ func (l *securedLab) requireClosed(t *testing.T, node string) []string {
 }
 
 // causeway runs the CLI with a worker's configuration file.
-func causeway(t *testing.T, w *worker, args ...string) (exitCode int, output string) {
+func causeway(t *testing.T, w *harness.Process, args ...string) harness.Result {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), filepath.Join(programs, "causeway"), append(args, w.args...)...)
-	out, _ := cmd.CombinedOutput() // The exit code is returned.
-	t.Logf("causeway %s:\n%s", args, out)
-	require.NotContains(t, string(out), zooKeeperPassword)
-	return cmd.ProcessState.ExitCode(), string(out)
+	result := harness.Run(t, slices.Concat([]string{"causeway"}, args, w.Args[1:])...)
+	require.NotContains(t, result.String(), zooKeeperPassword)
+	return result
 }
 
 // requireReason waits until a process is not ready, and until both its readiness response and its log contain all of
 // the given strings.
-func requireReason(t *testing.T, w *worker, parts ...string) {
+func requireReason(t *testing.T, w *harness.Process, parts ...string) {
 	t.Helper()
-	api := w.api(t)
-	var body string
-	require.Eventually(t, func() bool {
-		var code int
-		code, body = get(t, api+"/readyz")
-		missing := func(part string) bool { return !strings.Contains(body, part) || !strings.Contains(w.log(), part) }
-		return code == http.StatusServiceUnavailable && !slices.ContainsFunc(parts, missing)
-	}, startTimeout, 50*time.Millisecond, w.id)
-	t.Log(w.id, body)
-	require.NotContains(t, w.log(), zooKeeperPassword)
+	w.API().AwaitBody("/readyz", http.StatusServiceUnavailable, parts...)
+	for _, part := range parts {
+		testkit.AwaitTrue(t, func() bool { return strings.Contains(w.Log(), part) }, "the log of %s lacks %s", w.Name, part)
+	}
+	require.NotContains(t, w.Log(), zooKeeperPassword)
 }
 
 func TestSecuredZooKeeper(t *testing.T) {
@@ -160,12 +151,10 @@ func TestSecuredZooKeeper(t *testing.T) {
 			_, err = l.anonymous.Create(node+"1", nil, 0, zk.WorldACL(zk.PermAll))
 			require.ErrorIs(t, err, zk.ErrNoAuth, node)
 		}
-		code, output := causeway(t, w, "check")
-		require.Zero(t, code)
+		output := causeway(t, w, "check").OK(t)
 		require.NotRegexp(t, `(warning|error) +coordination`, output)
-		code, _ = causeway(t, w, "config", "show")
-		require.Zero(t, code)
-		require.NotContains(t, w.log()+b.log(), zooKeeperPassword)
+		causeway(t, w, "config", "show").OK(t)
+		require.NotContains(t, w.Log()+b.Log(), zooKeeperPassword)
 
 		for id, tc := range map[string]struct {
 			security string
@@ -177,25 +166,22 @@ func TestSecuredZooKeeper(t *testing.T) {
 		} {
 			b, w := l.start(t, id, chroot, tc.security)
 			requireReason(t, w, tc.reason...)
-			requireReason(t, b.worker, tc.reason...)
-			code, output := causeway(t, w, "check")
-			require.Equal(t, 1, code, id)
-			require.Regexp(t, `error +coordination.*`+tc.reason[len(tc.reason)-1], output, id)
-			b.kill(t)
-			w.kill(t)
+			requireReason(t, b, tc.reason...)
+			result := causeway(t, w, "check")
+			require.Equal(t, 1, result.Code, id)
+			require.Regexp(t, `error +coordination.*`+tc.reason[len(tc.reason)-1], result.Stdout, id)
+			b.Kill()
+			w.Kill()
 		}
 
 		// This worker can join the cluster but cannot read the checkpoints. It must stop instead of copying the topic
 		// again.
-		w.stop(t)
-		file, err := os.ReadFile(w.args[1])
-		require.NoError(t, err)
-		wrong := strings.Replace(string(file), "offsets: {", "offsets: {auth: {username: causeway, password: x}, ", 1)
-		require.NoError(t, os.WriteFile(w.args[1], []byte(wrong), 0o600))
-		w.start(t)
-		require.Eventually(t, func() bool { return !w.run.Running() }, startTimeout, poll)
-		require.NotZero(t, w.run.ExitCode())
-		require.Contains(t, w.log(), "offsets.auth")
+		w.Stop()
+		wrong := []string{"offsets: {", "offsets: {auth: {username: causeway, password: x}, "}
+		w.Configure(l.config(t, w.Name, append(wrong, l.secured(chroot, l.auth(zooKeeperPassword))...)...))
+		w.Start()
+		require.NotZero(t, w.AwaitExit())
+		require.Contains(t, w.Log(), "offsets.auth")
 		l.requireCopy(t, topic, 100)
 	})
 
@@ -204,23 +190,22 @@ func TestSecuredZooKeeper(t *testing.T) {
 		const chroot, topic = "/tenants/open", "open-zookeeper"
 		b, w := l.start(t, "before", chroot, l.tls)
 		l.mirror(t, b, topic)
-		_, output := causeway(t, w, "check")
+		output := causeway(t, w, "check").Stdout
 		require.Regexp(t, `warning +coordination.auth`, output)
-		w.stop(t)
-		b.stop(t)
+		w.Stop()
+		b.Stop()
 
 		b, w = l.start(t, "after", chroot, l.auth(zooKeeperPassword))
 		const hint = "causeway zookeeper secure"
-		require.Eventually(t, func() bool { return strings.Contains(w.log(), hint) && strings.Contains(b.log(), hint) }, startTimeout, poll)
-		_, output = causeway(t, w, "check")
+		testkit.AwaitTrue(t, func() bool { return strings.Contains(w.Log(), hint) && strings.Contains(b.Log(), hint) })
+		output = causeway(t, w, "check").Stdout
 		require.Regexp(t, `warning +coordination.auth.*`+hint, output)
-		code, _ := causeway(t, w, "zookeeper", "secure")
-		require.Zero(t, code)
+		causeway(t, w, "zookeeper", "secure").OK(t)
 		require.Contains(t, l.requireClosed(t, chroot), chroot+l.offsetPath(topic, 0))
-		_, output = causeway(t, w, "check")
+		output = causeway(t, w, "check").Stdout
 		require.NotRegexp(t, `(warning|error) +coordination`, output)
-		kafkatest.Load(t, l.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: topic, First: 100, Records: 100})
-		b.caughtUp(t, topic)
+		l.kafka.Load(t, topic, 100, 100)
+		b.API().AwaitCaughtUp(topic)
 		l.requireCopy(t, topic, 200)
 	})
 }
