@@ -3,13 +3,9 @@ package failover
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
-	"path/filepath"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -21,8 +17,8 @@ import (
 	plans "github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/javaclient"
-	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -69,14 +65,14 @@ func (app *tenant) work(on *kafkatest.Cluster) {
 	t, config := app.t, app.javaConfig(on)
 	app.sent++
 	admin, value := kadm.NewClient(app.client(on)), fmt.Sprint("app-", app.sent)
-	await(t, func() error { _, err := admin.CreateTopic(t.Context(), 1, -1, nil, value); return err })
-	await(t, func() error {
+	testkit.Await(t, func() error { _, err := admin.CreateTopic(t.Context(), 1, -1, nil, value); return err })
+	testkit.Await(t, func() error {
 		_, _, err := app.client(on, kgo.TransactionalID("app-probe")).ProducerID(t.Context())
 		return err
 	})
 	producer := topicconfig.With(config, map[string]string{"transactional.id": "app-producer"})
 	app.java.Produce(t, on.Secure().Bootstrap, producer, javaclient.Transaction{Records: []javaclient.Record{{Topic: tenantTopic, Key: value, Value: value}}})
-	app.awaitMarkers(t, on)
+	on.AwaitMarkers(t, app.transactional)
 	config["auto.offset.reset"] = "earliest"
 	read := app.java.Consume(t, on.Secure().Bootstrap, javaclient.Group{ID: "app-group", Topics: []string{tenantTopic}, Config: config})
 	require.NotEmpty(t, read)
@@ -86,7 +82,7 @@ func (app *tenant) work(on *kafkatest.Cluster) {
 // requireStandby waits until the application may only read on a cluster.
 func (app *tenant) requireStandby(on *kafkatest.Cluster) {
 	t := app.t
-	await(t, func() error {
+	testkit.Await(t, func() error {
 		cl := app.client(on, kgo.TransactionalID("app-probe"))
 		defer cl.Close()
 		_, readErr := kadm.NewClient(cl).ListEndOffsets(t.Context(), tenantTopic)
@@ -103,7 +99,7 @@ func (app *tenant) requireStandby(on *kafkatest.Cluster) {
 
 func (app *tenant) awaitConfigs(on *kafkatest.Cluster, want map[string]string) {
 	admin := kadm.NewClient(on.Client(app.t))
-	await(app.t, func() error {
+	testkit.Await(app.t, func() error {
 		described, err := admin.DescribeTopicConfigs(app.t.Context(), tenantTopic)
 		if err != nil || described[0].Err != nil {
 			return fmt.Errorf("describe the configs: %v: %w", described, err)
@@ -117,29 +113,10 @@ func (app *tenant) awaitConfigs(on *kafkatest.Cluster, want map[string]string) {
 	})
 }
 
-func (app *tenant) move(args ...string) plans.Plan {
-	report, stderr, err := app.command(app.t, args...)
-	require.NoError(app.t, err, stderr)
-	return report
-}
-
-// awaitReadiness waits until the mirror has copied everything, and a failover has exactly the given limits.
-func (app *tenant) awaitReadiness(want ...status.Code) {
-	app.members[0].change(app.t, http.MethodGet, "/api/v1/wait?timeout=5s")
-	await(app.t, func() error {
-		var r plans.Readiness
-		body, err := app.members[0].request(app.t, http.MethodGet, "/api/v1/readiness")
-		var codes []status.Code
-		if err = errors.Join(err, json.Unmarshal(body, &r)); err == nil {
-			for i := range r.Problems {
-				codes = append(codes, r.Problems[i].Code)
-			}
-		}
-		if err == nil && !slices.Equal(codes, want) {
-			err = fmt.Errorf("the route is %s: %+v", r.Failover, r.Problems)
-		}
-		return err
-	})
+// awaitStandby waits until the mirror has copied everything, and a failover has exactly the given problems.
+func (app *tenant) awaitStandby(want ...status.Code) {
+	app.members[0].API().AwaitCaughtUp("")
+	app.awaitReadiness(app.t, want...)
 }
 
 func warning(report *plans.Plan, code status.Code) string {
@@ -172,45 +149,47 @@ func TestApplicationWithPrefixedACLsKeepsItsPermissionsAndItsConfigs(t *testing.
 	}
 	app.work(a)
 
-	ports, err := kafkad.FreePorts(1)
-	require.NoError(t, err)
-	m := &mirror{name: "mirror", dir: t.TempDir(), address: kafkad.Loopback(ports[0]), commitInterval: "200ms", route: fmt.Sprintf(`route:
+	m := harness.NewProcess(t, "mirror", "causeway", "run", "--state", "state", "--listen", "127.0.0.1:0")
+	m.Configure(fmt.Sprintf(`route:
   source: {name: a, bootstrap: [%q]}
   target: {name: b, bootstrap: [%q]}
   topics: {include: ["app-.*"], discover_interval: 1s}
   sync: {groups: {include: ["app-.*"], interval: 1s}, acls: {enabled: true}}
-`, a.Bootstrap()[0], b.Bootstrap()[0])}
-	m.worker, app.members = m.program(t, "causeway", "run", "--state", filepath.Join(m.dir, "state")), []*mirror{m}
-	m.start(t)
-	app.awaitReadiness(status.ConfigDiffers) // for app-audit
+worker: {memory: 128MiB, commit_interval: 200ms}
+controller: {lag_interval: 500ms}
+`, a.Bootstrap()[0], b.Bootstrap()[0]))
+	m.Start()
+	app.members = []*harness.Process{m}
+	app.awaitStandby(status.ConfigDiffers) // for app-audit
 	app.requireStandby(b)
 	app.awaitConfigs(b, unlimited)
-	partial := app.move("promote", "--dry-run", "--topics", tenantTopic+",app-audit,app-1")
+	partial := app.command(t, "promote", "--dry-run", "--topics", tenantTopic+",app-audit,app-1")
 	require.Contains(t, warning(&partial, status.PrefixNotReleased), "can discover")
 
-	planned, report := app.move("promote", "--dry-run"), app.move("promote")
+	planned := app.command(t, "promote", "--dry-run")
+	report := app.command(t, "promote")
 	require.Equal(t, planned.Changes, report.Changes)
 	require.Empty(t, warning(&report, status.PrefixNotReleased))
 	require.Contains(t, warning(&report, status.ConfigDiffers), "min.insync.replicas=3 on target topic app-audit")
 	app.awaitConfigs(b, configs)
-	app.move("cutovers", "undo")
+	app.command(t, "cutovers", "undo")
 	app.awaitConfigs(b, unlimited)
 	app.requireStandby(b)
-	app.awaitReadiness(status.ConfigDiffers)
-	app.move("promote")
+	app.awaitStandby(status.ConfigDiffers)
+	app.command(t, "promote")
 	app.work(b)
 
-	app.move("failback")
+	app.command(t, "failback")
 	app.awaitConfigs(a, unlimited)
-	app.awaitReadiness()
-	app.move("promote", "--reverse")
+	app.awaitStandby()
+	app.command(t, "promote", "--reverse")
 	app.awaitConfigs(a, configs)
 	app.awaitConfigs(b, unlimited)
 	app.requireStandby(b)
 
-	app.awaitReadiness(status.ConfigDiffers)
+	app.awaitStandby(status.ConfigDiffers)
 	require.NoError(t, a.Broker(0).Kill())
-	report = app.move("failover")
+	report = app.command(t, "failover")
 	require.Contains(t, warning(&report, status.ConfigDiffers), "min.insync.replicas=3 on target topic app-audit")
 	app.awaitConfigs(b, configs)
 	app.work(b)

@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"maps"
@@ -15,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -55,19 +57,21 @@ func (s *scenario) startMirrorMaker(t *testing.T, name, maxLag string) {
 	p, err := kafkatest.MirrorMaker(kafkatest.Kafka3, t.TempDir(), properties)
 	require.NoError(t, err)
 	require.NoError(t, p.Start())
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(p.Tail())
-		}
-		require.NoError(t, p.Kill())
-	})
+	testkit.KeepLog(t, name, p.Log)
+	t.Cleanup(func() { require.NoError(t, p.Kill()) })
+}
+
+// awaitSlowly is testkit.Await with a longer limit, because MirrorMaker 2 needs minutes.
+func awaitSlowly(t *testing.T, check func() error) {
+	t.Helper()
+	require.NoError(t, kafkad.Poll(t.Context(), 10*time.Minute, func(context.Context) error { return check() }))
 }
 
 // awaitCopy waits until the target has as many records as the source.
 func awaitCopy(t *testing.T, admin *kadm.Client, name string, want values) {
 	t.Helper()
 	for topic := range want {
-		awaitFor(t, 10*time.Minute, func() error {
+		awaitSlowly(t, func() error {
 			ends, err := admin.ListEndOffsets(t.Context(), name+"."+topic)
 			copied := 0
 			ends.Each(func(o kadm.ListedOffset) { copied += int(o.Offset) })
@@ -99,9 +103,7 @@ func comparedGroups() []comparedGroup {
 
 // TestRecordsReadAgain fails only if Causeway is not exact. The results of MirrorMaker 2 are recorded.
 func TestRecordsReadAgain(t *testing.T) {
-	if !testkit.Long() {
-		t.Skip("set CAUSEWAY_LONG=1 to compare with MirrorMaker 2")
-	}
+	testkit.LongOnly(t)
 	kafkatest.RequireMirrorMaker(t, kafkatest.Kafka3)
 	s := newScenario(t, kafkatest.Start(t, kafkatest.Options{}), kafkatest.Start(t, kafkatest.Options{}))
 	s.produceCompacted(t, comparedRecords)
@@ -110,7 +112,7 @@ func TestRecordsReadAgain(t *testing.T) {
 	groups := comparedGroups()
 	m := s.syncingMirror(t, "causeway", false, "5s")
 	m.commitInterval = "5s"
-	m.start(t)
+	m.start()
 	s.startMirrorMaker(t, "default", "100")
 	s.startMirrorMaker(t, "tuned", "0")
 	want, admin := s.all(t), kadm.NewClient(s.target.Client(t))
@@ -162,7 +164,7 @@ func awaitSettled(t *testing.T, s *scenario, admin *kadm.Client, tools []compare
 	t.Helper()
 	var last []any
 	changed := time.Now()
-	awaitFor(t, 10*time.Minute, func() error {
+	awaitSlowly(t, func() error {
 		var current []any
 		for _, tool := range tools {
 			for _, g := range groups {

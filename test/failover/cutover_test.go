@@ -7,21 +7,18 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	plans "github.com/causeway-mirror/causeway/controller/failover"
-	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/javaclient"
-	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -32,8 +29,8 @@ type trip struct {
 	java                        *javaclient.Client
 	dense, transactional, group string
 
-	members   []*mirror // the commands go to the first one
-	next      int       // the number of the next record in each partition
+	members   []*harness.Process // the commands go to the first one
+	next      int                // the number of the next record in each partition
 	committed []javaclient.Record
 	processed []javaclient.Record
 }
@@ -56,10 +53,7 @@ func (tr *trip) topics() []string { return []string{tr.dense, tr.transactional} 
 // sections of the configuration.
 func (tr *trip) startMember(t *testing.T, more string, args ...string) {
 	t.Helper()
-	ports, err := kafkad.FreePorts(1)
-	require.NoError(t, err)
-	m := &mirror{name: fmt.Sprint("member-", len(tr.members)), dir: t.TempDir(), address: kafkad.Loopback(ports[0])}
-	m.worker = m.program(t, args[0], args[1:]...)
+	m := harness.NewProcess(t, fmt.Sprint("member-", len(tr.members)), args...)
 	text := fmt.Sprintf(`route:
   source: {name: a, bootstrap: [%q]}
   target: {name: b, bootstrap: [%q]}
@@ -67,34 +61,26 @@ func (tr *trip) startMember(t *testing.T, more string, args ...string) {
   sync: {groups: {include: [%s], interval: 1s}}
 worker: {id: %[5]s, memory: 128MiB, commit_interval: 200ms}
 controller: {id: %[5]s, lag_interval: 500ms, rebalance: {settle_time: 1s}}
-server: {listen: %[6]q}
-%[7]s
-`, tr.a.Bootstrap()[0], tr.b.Bootstrap()[0], strings.Join(tr.topics(), ","), tr.group, m.name, m.address, more)
-	require.NoError(t, os.WriteFile(filepath.Join(m.worker.Dir, "causeway.yaml"), []byte(text), 0o600))
-	require.NoError(t, m.worker.Start())
+server: {listen: "127.0.0.1:0"}
+%[6]s
+`, tr.a.Bootstrap()[0], tr.b.Bootstrap()[0], strings.Join(tr.topics(), ","), tr.group, m.Name, more)
+	m.Configure(text)
+	m.Start()
 	tr.members = append(tr.members, m)
 }
 
-// command runs a cutover command, and returns its report and its standard error.
-func (tr *trip) command(t *testing.T, args ...string) (report plans.Plan, stderr string, err error) {
+// command runs a cutover command that must succeed, and returns its report.
+func (tr *trip) command(t *testing.T, args ...string) (report plans.Plan) {
 	t.Helper()
-	var messages bytes.Buffer
-	cmd := exec.CommandContext(t.Context(), filepath.Join(programs, "causeway"), append(args, "--yes", "--api", tr.members[0].address, "-o", "json")...)
-	cmd.Stderr = &messages
-	start := time.Now()
-	out, err := cmd.Output()
-	t.Logf("%v took %s: %s", args, time.Since(start), &messages)
-	if len(out) > 0 {
-		require.NoError(t, json.Unmarshal(out, &report))
-	}
-	return report, messages.String(), err
+	out := tr.members[0].API().CLI(append(args, "--yes", "-o", "json")...).OK(t)
+	require.NoError(t, json.Unmarshal([]byte(out), &report))
+	return report
 }
 
-// cutover runs a cutover command that must succeed.
+// cutover runs a cutover command that must complete for all partitions.
 func (tr *trip) cutover(t *testing.T, args ...string) plans.Plan {
 	t.Helper()
-	report, stderr, err := tr.command(t, args...)
-	require.NoError(t, err, stderr)
+	report := tr.command(t, args...)
 	require.Equal(t, plans.Done, report.State)
 	require.Len(t, report.Partitions, 2*partitions)
 	return report
@@ -103,17 +89,15 @@ func (tr *trip) cutover(t *testing.T, args ...string) plans.Plan {
 // requireRefused runs a cutover command that must fail for the given reason.
 func (tr *trip) requireRefused(t *testing.T, code status.Code, args ...string) {
 	t.Helper()
-	_, stderr, err := tr.command(t, args...)
-	exit, ok := errors.AsType[*exec.ExitError](err)
-	require.True(t, ok && exit.ExitCode() == 1, "%v: %v", args, err)
-	require.Contains(t, stderr, string(code))
+	result := tr.members[0].API().CLI(append(args, "--yes", "-o", "json")...)
+	require.Equal(t, 1, result.Code, result)
+	require.Contains(t, result.Stderr, string(code))
 }
 
 // awaitMirror waits until the route has copied everything.
-func (tr *trip) awaitMirror(t *testing.T) {
-	t.Helper()
+func (tr *trip) awaitMirror() {
 	for _, topic := range tr.topics() {
-		tr.members[0].change(t, http.MethodGet, "/api/v1/wait?timeout=5s&topic="+topic)
+		tr.members[0].API().AwaitCaughtUp(topic)
 	}
 }
 
@@ -133,24 +117,7 @@ func (tr *trip) produce(t *testing.T, on *kafkatest.Cluster) {
 	tr.java.Produce(t, on.Bootstrap(), config, javaclient.Transaction{Records: dense})
 	config["transactional.id"], config["retry.backoff.ms"] = tr.transactional, "5"
 	tr.java.Produce(t, on.Bootstrap(), config, all...)
-	tr.awaitMarkers(t, on)
-}
-
-// awaitMarkers waits until no transaction is open. The coordinator writes the last markers after it has responded.
-func (tr *trip) awaitMarkers(t *testing.T, on *kafkatest.Cluster) {
-	t.Helper()
-	admin := kadm.NewClient(on.Client(t))
-	await(t, func() error {
-		stable, err := admin.ListCommittedOffsets(t.Context(), tr.transactional)
-		ends, endErr := admin.ListEndOffsets(t.Context(), tr.transactional)
-		errs := []error{err, endErr, stable.Error(), ends.Error()}
-		ends.Each(func(end kadm.ListedOffset) {
-			if o := stable[end.Topic][end.Partition]; o.Offset != end.Offset {
-				errs = append(errs, fmt.Errorf("partition %d has an open transaction at offset %d", end.Partition, o.Offset))
-			}
-		})
-		return errors.Join(errs...)
-	})
+	on.AwaitMarkers(t, tr.transactional)
 }
 
 // consume lets the group process the given number of records in each partition, or all records. After its first run,
@@ -175,13 +142,30 @@ func (tr *trip) stored(t *testing.T, on *kafkatest.Cluster) (all []javaclient.Re
 	return all
 }
 
+// awaitReadiness waits until a failover has exactly the given problems.
+func (tr *trip) awaitReadiness(t *testing.T, want ...status.Code) {
+	t.Helper()
+	testkit.Await(t, func() error {
+		var readiness plans.Readiness
+		tr.members[0].API().Read("/api/v1/readiness", &readiness)
+		var codes []status.Code
+		for _, problem := range readiness.Problems {
+			codes = append(codes, problem.Code)
+		}
+		if !slices.Equal(codes, want) || len(want) == 0 && !readiness.Ready {
+			return fmt.Errorf("the route is %s: %+v", readiness.Failover, readiness.Problems)
+		}
+		return nil
+	})
+}
+
 // roundTrip promotes from A to B, writes on B, fails back, and promotes from B to A. At each cutover, the group is at a
 // different place in each partition: before the previous cutover, at a marker, inside a batch, or at the end.
 func (tr *trip) roundTrip(t *testing.T) {
 	t.Helper()
 	tr.produce(t, tr.a)
 	tr.consume(t, tr.a, 0, 7, txnRecords, 2*txnRecords)
-	tr.awaitMirror(t)
+	tr.awaitMirror()
 	report := tr.cutover(t, "promote")
 	require.Equal(t, plans.Totals{Topics: 2, Partitions: 2 * partitions, Groups: 1, ExactGroups: 1}, report.Totals)
 	require.Equal(t, report.ID, tr.cutover(t, "promote").ID, "a second promote must do nothing")
@@ -190,14 +174,8 @@ func (tr *trip) roundTrip(t *testing.T) {
 	report = tr.cutover(t, "failback")
 	require.Zero(t, report.Totals.Missing)
 	tr.consume(t, tr.b, 3, 2*txnRecords+7, 2*txnRecords, 2*txnRecords)
-	await(t, func() error { // the default configs of the two Kafka versions differ, which must not count as a problem
-		var r plans.Readiness
-		body, err := tr.members[0].request(t, http.MethodGet, "/api/v1/readiness")
-		if err = errors.Join(err, json.Unmarshal(body, &r)); err == nil && !r.Ready {
-			err = fmt.Errorf("the reverse direction is %s: %+v", r.Failover, r.Problems)
-		}
-		return err
-	})
+	// The default configs of the two Kafka versions differ, which must not count as a problem.
+	tr.awaitReadiness(t)
 	report = tr.cutover(t, "promote", "--reverse")
 	require.Equal(t, plans.Totals{Topics: 2, Partitions: 2 * partitions, Groups: 1, ExactGroups: 1}, report.Totals)
 
@@ -210,7 +188,7 @@ func (tr *trip) roundTrip(t *testing.T) {
 func (tr *trip) requireEveryRecordOnce(t *testing.T) {
 	t.Helper()
 	tr.consume(t, tr.a)
-	tr.awaitMirror(t)
+	tr.awaitMirror()
 	want := processed(tr.committed)
 	for what, got := range map[string][]javaclient.Record{"processed by the group": tr.processed, "on A": tr.stored(t, tr.a), "on B": tr.stored(t, tr.b)} {
 		t.Log("comparing the records", what)
@@ -231,15 +209,12 @@ func TestJavaGroupProcessesEveryRecordOnceOverTwoRoundTrips(t *testing.T) {
 }
 
 func TestJavaGroupProcessesEveryRecordOnceOverARoundTripWithZooKeeper(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t) // the cutover tests on in-memory clusters make this trip too
 	t.Parallel()
-	if !testkit.Long() {
-		t.Skip("runs only with CAUSEWAY_LONG=1; test/cutover makes this trip with in-memory clusters")
-	}
 	tr := newTrip(t, kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4))
 	cluster := fmt.Sprintf("coordination: {zookeeper: %q, cluster: %[2]s}\noffsets: {group: %[2]s}", kafkatest.SharedZooKeeper(t).Addr(), kafkatest.Name(t, "mirror"))
-	tr.startMember(t, cluster, "controller")
-	tr.startMember(t, cluster, "worker")
+	tr.startMember(t, cluster, "causeway-controller")
+	tr.startMember(t, cluster, "causeway-worker")
 	tr.roundTrip(t)
 	tr.requireEveryRecordOnce(t)
 }
@@ -260,7 +235,7 @@ func (tr *trip) killUnderLoad(t *testing.T) {
 	awaitGrowth := func() {
 		before, err := admin.ListEndOffsets(t.Context(), tr.topics()...)
 		require.NoError(t, errors.Join(err, before.Error()))
-		await(t, func() error {
+		testkit.Await(t, func() error {
 			now, err := admin.ListCommittedOffsets(t.Context(), tr.topics()...)
 			before.Each(func(o kadm.ListedOffset) {
 				if now[o.Topic][o.Partition].Offset < o.Offset+100 {
@@ -273,12 +248,12 @@ func (tr *trip) killUnderLoad(t *testing.T) {
 	awaitGrowth()
 	tr.consume(t, tr.a) // the group commits near the end of the log, and can be ahead of the mirror
 	awaitGrowth()
-	process := tr.members[0].worker
-	require.NoError(t, process.Pause())
+	process := tr.members[0]
+	process.Pause()
 	awaitGrowth()
 	awaitGrowth() // the socket of the suspended mirror may hold a response with the first records
 	require.NoError(t, tr.a.Broker(0).Kill())
-	require.NoError(t, process.Resume())
+	process.Resume()
 	for _, loader := range loaders {
 		require.NoError(t, loader.Kill())
 	}
@@ -291,9 +266,9 @@ func TestJavaGroupSkipsNothingAfterTheSourceIsKilledUnderLoad(t *testing.T) {
 	tr.startMember(t, "", "causeway", "run", "--name", kafkatest.Name(t, "mirror"))
 	tr.produce(t, tr.a)
 	tr.consume(t, tr.a, 0, 7, txnRecords, 2*txnRecords)
-	tr.awaitMirror(t)
+	tr.awaitMirror()
 	onB := kadm.NewClient(tr.b.Client(t))
-	await(t, func() error {
+	testkit.Await(t, func() error {
 		offsets, err := committed(t, onB, tr.group)
 		if len(offsets[tr.dense])+len(offsets[tr.transactional]) != 2*partitions {
 			return fmt.Errorf("the group has the offsets %v on B: %w", offsets, err)
@@ -314,17 +289,10 @@ func TestJavaGroupSkipsNothingAfterTheSourceIsKilledUnderLoad(t *testing.T) {
 	// kill. If the broker has omitted its markers, the test aborts it as an operator would.
 	tr.java.Produce(t, tr.a.Bootstrap(), map[string]string{"transactional.id": tr.transactional})
 	tr.a.AbortHangingTransactions(t, tr.transactional)
-	tr.awaitMarkers(t, tr.a)
+	tr.a.AwaitMarkers(t, tr.transactional)
 	stranded := without(tr.stored(t, tr.a), tr.stored(t, tr.b))
 	require.NotEmpty(t, stranded)
-	await(t, func() error {
-		body, err := tr.members[0].request(t, http.MethodGet, "/api/v1/events?type=source_written_after_cutover")
-		var list api.List[json.RawMessage]
-		if err = errors.Join(err, json.Unmarshal(body, &list)); err == nil && len(list.Items) == 0 {
-			err = errors.New("no event reports the records after the cutover")
-		}
-		return err
-	})
+	tr.members[0].API().AwaitBody("/api/v1/events", http.StatusOK, `"type":"source_written_after_cutover"`)
 	file := filepath.Join(t.TempDir(), "stranded.jsonl")
 	report := tr.cutover(t, "failback", "--export-stranded", file)
 	require.Equal(t, stranded, exported(t, file))

@@ -3,8 +3,6 @@ package failover
 import (
 	"encoding/json"
 	"fmt"
-	"os/exec"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -28,22 +26,20 @@ func TestFailoverFencesAFrozenWorker(t *testing.T) {
 	t.Parallel()
 	w := newWatched(t, true, "")
 	w.produce(t, time.Now())
-	w.start(t)
-	w.awaitCopied(t, 2)
-	require.NoError(t, w.worker.Pause())
+	w.start()
+	w.awaitCopied(2)
+	w.worker.Pause()
 	w.produce(t, time.Now())
 
 	var plan plans.Plan
-	out, err := exec.CommandContext(t.Context(), filepath.Join(programs, "causeway"),
-		"failover", "--accept", string(status.SourceReachable), "--yes", "--api", w.address, "-o", "json").Output()
-	require.NoError(t, err, "%s", out)
-	require.NoError(t, json.Unmarshal(out, &plan))
+	out := w.api().CLI("failover", "--accept", string(status.SourceReachable), "--yes", "-o", "json").OK(t)
+	require.NoError(t, json.Unmarshal([]byte(out), &plan))
 	for _, warning := range plan.Warnings {
 		require.NotEqual(t, status.FenceUnavailable, warning.Code)
 	}
 	p := route.Partition{Topic: plan.Partitions[0].TargetTopic}
 	require.NoError(t, w.target.Client(t).ProduceSync(t.Context(), &kgo.Record{Topic: p.Topic, Value: []byte("new")}).FirstErr())
-	require.NoError(t, w.worker.Resume())
+	w.worker.Resume()
 
 	client, err := wire.NewClient(cluster.Config{Name: "target", Bootstrap: w.target.Bootstrap()}, hclog.NewNullLogger())
 	require.NoError(t, err)
@@ -55,7 +51,7 @@ func TestFailoverFencesAFrozenWorker(t *testing.T) {
 		require.ErrorIs(t, client.Write(t.Context(), log.Leader(), p, b), kerr.InvalidProducerEpoch)
 		return false, nil
 	}))
-	require.NoError(t, w.worker.Stop())
+	w.worker.Stop()
 	var stored []string
 	for _, r := range kafkatest.Records(t, w.target.Bootstrap(), p.Topic)[0] {
 		stored = append(stored, fmt.Sprint(r.Offset, " ", string(r.Value)))

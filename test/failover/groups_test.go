@@ -3,8 +3,8 @@ package failover
 import (
 	"errors"
 	"fmt"
-	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -17,7 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/javaclient"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -34,14 +34,16 @@ func (s *scenario) syncingMirror(t *testing.T, name string, clustered bool, inte
 // awaitCheckpoints waits until the stored checkpoints of the mirror are at the end of the source's logs.
 func (s *scenario) awaitCheckpoints(t *testing.T, m *mirror) {
 	t.Helper()
-	s.awaitEnds(t, m, func(p status.Partition) int64 { return int64(p.Committed) })
+	s.awaitEnds(t, m, func(p harness.Partition) int64 { return p.Committed })
 }
 
-func (s *scenario) awaitEnds(t *testing.T, m *mirror, offset func(status.Partition) int64) {
+func (s *scenario) awaitEnds(t *testing.T, m *mirror, offset func(harness.Partition) int64) {
 	t.Helper()
 	ends, err := kadm.NewClient(s.source.Client(t)).ListEndOffsets(t.Context(), s.topics()...)
 	require.NoError(t, errors.Join(err, ends.Error()))
-	m.awaitPartitions(t, len(s.topics())*partitions, func(p status.Partition) bool { return offset(p) == ends[p.Topic][p.Partition].Offset })
+	m.api().AwaitPartitions("", len(s.topics())*partitions, func(p harness.Partition) bool {
+		return offset(p) == ends[p.Topic][p.Partition].Offset
+	})
 }
 
 func TestJavaGroupContinuesWithTheNextRecordAfterTheSourceIsKilled(t *testing.T) {
@@ -61,24 +63,24 @@ func TestJavaGroupContinuesWithTheNextRecordAfterTheSourceIsKilled(t *testing.T)
 		m.commitInterval = "1h"
 	}
 	for _, m := range mirrors {
-		m.start(t)
+		m.start()
 	}
 	for _, m := range killed {
-		s.awaitEnds(t, m, func(p status.Partition) int64 { return int64(p.Acked) })
-		m.kill(t)
+		s.awaitEnds(t, m, func(p harness.Partition) int64 { return p.Acked })
+		m.kill()
 		m.commitInterval = "200ms"
 	}
 	s.produce(t, 200, 400)
 	for _, m := range killed {
-		m.start(t)
+		m.start()
 	}
 	s.requireCheckOfProgressGroup(t, mirrors[0])
 	for _, m := range mirrors {
 		s.awaitCheckpoints(t, m)
 	}
 	s.awaitProgressGroup(t, kafkatest.Name(t, "plain")+"-progress")
-	killed[0].kill(t) // the next process has only the stored offset map
-	killed[0].start(t)
+	killed[0].kill() // the next process has only the stored offset map
+	killed[0].start()
 
 	// In the transactional topic, the group stops inside a transaction, at a marker that an aborted transaction follows,
 	// at a marker that a committed transaction follows, and in the records that were written after the kill.
@@ -97,7 +99,7 @@ func TestJavaGroupContinuesWithTheNextRecordAfterTheSourceIsKilled(t *testing.T)
 	s.requireRealGroupIsProtected(t, kafkatest.Name(t, "plain")+"-part")
 	admin := kadm.NewClient(target.Client(t))
 	eachGroup(func(m *mirror, group string, _ []int) { // the first offsets that reach the target must already be exact
-		await(t, func() error { _, err := s.syncedOffsets(t, admin, m.name, group); return err })
+		testkit.Await(t, func() error { _, err := s.syncedOffsets(t, admin, m.name, group); return err })
 	})
 	require.NoError(t, s.source.Broker(0).Kill())
 
@@ -136,27 +138,23 @@ func (s *scenario) requireCheckOfProgressGroup(t *testing.T, m *mirror) {
 	_, err := admin.CreateACLs(t.Context(), kadm.NewACLs().Groups("denied").ResourcePatternType(kadm.ACLPatternLiteral).
 		Allow("User:ANONYMOUS").AllowHosts("*").Operations(kadm.OpDescribe))
 	require.NoError(t, err)
-	check := func(group string) ([]byte, error) {
-		return exec.CommandContext(t.Context(), filepath.Join(programs, "causeway"), "check", "--state", "state", "--config", filepath.Join(m.worker.Dir, "causeway.yaml"),
-			"--progress-group", group).CombinedOutput()
+	check := func(group string) harness.Result {
+		config := filepath.Join(m.worker.Dir, "causeway.yaml")
+		return harness.Run(t, "causeway", "check", "--state", "state", "--config", config, "--progress-group", group)
 	}
-	out, err := check("allowed")
-	require.NoError(t, err, "%s", out)
+	check("allowed").OK(t)
 	offsets, _ := committed(t, admin, "allowed") // some brokers return an error for an unknown group
 	require.Empty(t, offsets, "the check has committed an offset")
-	await(t, func() error { // the broker applies a new ACL asynchronously
-		if out, err = check("denied"); err == nil {
-			return fmt.Errorf("the check has passed: %s", out)
-		}
-		return nil
+	testkit.AwaitTrue(t, func() bool { // the broker applies a new ACL asynchronously
+		result := check("denied")
+		return result.Code != 0 && strings.Contains(result.String(), "GROUP_AUTHORIZATION_FAILED")
 	})
-	require.Contains(t, string(out), "GROUP_AUTHORIZATION_FAILED")
 }
 
 func (s *scenario) awaitProgressGroup(t *testing.T, group string) {
 	t.Helper()
 	onSource := kadm.NewClient(s.source.Client(t))
-	await(t, func() error {
+	testkit.Await(t, func() error {
 		offsets, err := committed(t, onSource, group)
 		if len(offsets) != len(s.topics()) {
 			return fmt.Errorf("the progress group has the offsets %v: %w", offsets, err)

@@ -1,7 +1,6 @@
 package failover
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"reflect"
@@ -13,8 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // watched is a mirror of one partition on the shared broker, with a proxy in front of each side.
@@ -43,16 +43,15 @@ func (w *watched) produce(t *testing.T, timestamp time.Time) {
 	require.NoError(t, w.producer.EndTransaction(t.Context(), kgo.TryCommit))
 }
 
-func (w *watched) awaitCopied(t *testing.T, end int64) {
-	t.Helper()
-	w.awaitPartitions(t, 1, func(p status.Partition) bool { return int64(p.Committed) == end && p.RecoveryPointSeconds == 0 })
+func (w *watched) awaitCopied(end int64) {
+	w.api().AwaitPartitions("", 1, func(p harness.Partition) bool { return p.Committed == end && p.RecoveryPointSeconds == 0 })
 }
 
 // awaitAge waits for a recovery point of at least the given age. It requires that the value is not much higher than the
 // time since the given start.
 func (w *watched) awaitAge(t *testing.T, least time.Duration, start time.Time) {
 	t.Helper()
-	p := w.awaitPartitions(t, 1, func(p status.Partition) bool { return p.RecoveryPointSeconds >= least.Seconds() })[0]
+	p := w.api().AwaitPartitions("", 1, func(p harness.Partition) bool { return p.RecoveryPointSeconds >= least.Seconds() })[0]
 	require.Less(t, p.RecoveryPointSeconds, (time.Since(start) + 10*time.Minute).Seconds())
 }
 
@@ -61,27 +60,23 @@ func TestRecoveryPointWithAStateDirectory(t *testing.T) {
 	w := newWatched(t, false, "")
 	w.spill = "max_bytes: 64MiB, memory_capacity: 0, overflow_timeout: 100ms"
 	w.produce(t, time.Now())
-	w.start(t)
-	w.awaitCopied(t, 2)
+	w.start()
+	w.awaitCopied(2)
 
 	t.Log("the process starts with a backlog that it does not fetch, because the topic is paused")
-	w.change(t, http.MethodPost, "/api/v1/topics/"+w.topic+"/pause")
-	w.awaitPartitions(t, 1, func(p status.Partition) bool { return p.State == status.StatePaused && p.RecoveryPointSeconds == 0 })
-	w.kill(t)
+	w.api().Await(http.MethodPost, "/api/v1/topics/"+w.topic+"/pause", "")
+	w.api().AwaitPartitions("", 1, func(p harness.Partition) bool { return p.State == "paused" && p.RecoveryPointSeconds == 0 })
+	w.kill()
 	hourAgo := time.Now().Add(-time.Hour)
 	w.produce(t, hourAgo)
-	w.start(t)
+	w.start()
 	w.awaitAge(t, time.Hour, hourAgo)
 	var reported api.Status
-	body, err := w.request(t, http.MethodGet, "/api/v1/status")
-	require.NoError(t, err)
-	require.NoError(t, json.Unmarshal(body, &reported))
+	w.api().Read("/api/v1/status", &reported)
 	require.GreaterOrEqual(t, reported.Route.RecoveryPointSeconds, 3600.0)
-	body, err = w.request(t, http.MethodGet, "/metrics")
-	require.NoError(t, err)
-	require.Regexp(t, `causeway_recovery_point_seconds\{partition="0",.*\} [34]\d\d\d`, string(body))
-	w.change(t, http.MethodPost, "/api/v1/topics/"+w.topic+"/resume")
-	w.awaitCopied(t, 4)
+	require.Regexp(t, `causeway_recovery_point_seconds\{partition="0",.*\} [34]\d\d\d`, w.api().Body("/metrics"))
+	w.api().Await(http.MethodPost, "/api/v1/topics/"+w.topic+"/resume", "")
+	w.awaitCopied(4)
 
 	t.Log("a record with a very old timestamp arrives while the target is unreachable")
 	w.target.Broker(0).Proxy().Refuse()
@@ -89,7 +84,7 @@ func TestRecoveryPointWithAStateDirectory(t *testing.T) {
 	w.awaitAge(t, time.Second, time.Now())
 	t.Log("the backlog is spilled")
 	end := int64(6)
-	w.awaitPartitions(t, 1, func(p status.Partition) bool {
+	w.api().AwaitPartitions("", 1, func(p harness.Partition) bool {
 		if p.SpilledBytes == 0 {
 			w.produce(t, time.Now())
 			end += 2
@@ -98,7 +93,7 @@ func TestRecoveryPointWithAStateDirectory(t *testing.T) {
 	})
 	w.awaitAge(t, 2*time.Second, time.Now())
 	require.NoError(t, w.target.Broker(0).Proxy().Heal())
-	w.awaitCopied(t, end)
+	w.awaitCopied(end)
 
 	t.Log("the source of an idle partition becomes unreachable")
 	w.source.Broker(0).Proxy().Refuse()
@@ -110,11 +105,11 @@ func TestRecoveryPointAndProgressGroupOfADeadWorker(t *testing.T) {
 	group := kafkatest.Name(t, "progress")
 	w := newWatched(t, true, "progress_group: "+group)
 	w.produce(t, time.Now())
-	w.start(t)
-	w.awaitCopied(t, 2)
+	w.start()
+	w.awaitCopied(2)
 	admin := kadm.NewClient(w.source.Client(t))
 	awaitProgress := func(want map[string]map[int32]int64) {
-		await(t, func() error {
+		testkit.Await(t, func() error {
 			if got, err := committed(t, admin, group); err != nil || !reflect.DeepEqual(got, want) {
 				return fmt.Errorf("progress group has offsets %v: %w", got, err)
 			}
@@ -123,11 +118,11 @@ func TestRecoveryPointAndProgressGroupOfADeadWorker(t *testing.T) {
 	}
 	awaitProgress(map[string]map[int32]int64{w.topic: {0: 2}})
 
-	require.NoError(t, w.worker.Kill())
+	w.worker.Kill()
 	w.produce(t, time.Now())
 	w.awaitAge(t, 2*time.Second, time.Now())
 	awaitProgress(map[string]map[int32]int64{w.topic: {0: 2}})
 
-	w.change(t, http.MethodDelete, "/api/v1/topics/"+w.topic)
+	w.api().Await(http.MethodDelete, "/api/v1/topics/"+w.topic, "")
 	awaitProgress(map[string]map[int32]int64{})
 }

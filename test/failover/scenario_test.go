@@ -13,6 +13,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/test/javaclient"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 const (
@@ -72,16 +73,7 @@ func (s *scenario) produce(t *testing.T, from, to int) {
 	}
 	config["transactional.id"], config["retry.backoff.ms"] = "producer", "5"
 	s.java.Produce(t, s.source.Bootstrap(), config, all...)
-	admin := kadm.NewClient(s.source.Client(t))
-	await(t, func() error { // the coordinator writes the last markers after it has responded
-		stable, err := admin.ListCommittedOffsets(t.Context(), s.transactional)
-		for p := range int32(partitions) {
-			if o, _ := stable.Lookup(s.transactional, p); err == nil && o.Offset != int64(to+to/txnRecords) {
-				err = fmt.Errorf("the last stable offset of partition %d is %d", p, o.Offset)
-			}
-		}
-		return err
-	})
+	s.source.AwaitMarkers(t, s.transactional)
 }
 
 // produceCompacted writes count records to each partition of the compacted topic. Every third record has the same key,
@@ -99,7 +91,7 @@ func (s *scenario) produceCompacted(t *testing.T, count int) {
 	s.java.Produce(t, s.source.Bootstrap(), producerConfig(), javaclient.Transaction{Records: records})
 	// These records are more than segment.ms newer. They start a new segment, so that the first one can be cleaned.
 	s.java.Produce(t, s.source.Bootstrap(), producerConfig(), javaclient.Transaction{Records: numbered(s.compacted, count, count+1)})
-	await(t, func() error {
+	testkit.Await(t, func() error {
 		if left := len(slices.Concat(kafkatest.Records(t, s.source.Bootstrap(), s.compacted)...)); left != len(keys)+partitions {
 			return fmt.Errorf("the compacted topic still has %d records", left)
 		}
