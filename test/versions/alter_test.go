@@ -3,7 +3,6 @@ package versions_test
 import (
 	"maps"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
@@ -27,7 +26,7 @@ func TestAlteringAConfigKeepsTheOtherOverrides(t *testing.T) {
 		require.NoError(t, admin.SetTopicConfig(t.Context(), topic, "retention.ms", "-1"))
 
 		judge := kadm.NewClient(r.kafka.Client(t))
-		r.poll(20*time.Millisecond, func() (bool, any) {
+		r.poll(func() (bool, any) {
 			described, err := judge.DescribeTopicConfigs(t.Context(), topic)
 			require.NoError(t, err)
 			overrides := map[string]string{}

@@ -3,7 +3,6 @@ package versions_test
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -13,12 +12,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // A topic in message format 1 cannot store producer IDs.
 func TestTargetWithAnOldMessageFormatNeedsAtLeastOnceDelivery(t *testing.T) {
-	testkit.Integration(t)
 	t.Parallel()
 	onVersions(t, []string{kafkatest.Kafka1}, func(r *rig) {
 		r.source, r.target = r.source+"-old", r.source+"-old-copy"
@@ -37,12 +34,10 @@ func TestTargetWithAnOldMessageFormatNeedsAtLeastOnceDelivery(t *testing.T) {
 }
 
 func TestAtLeastOnceDeliveryAppliesTheErrorPolicies(t *testing.T) {
-	testkit.Integration(t)
 	t.Parallel()
 	onVersions(t, []string{kafkatest.Kafka2}, func(r *rig) {
 		t := r.t
 		r.cfg.AtLeastOnce, r.cfg.On.Oversized = true, mirror.DeadLetter
-		r.deadline = 2 * time.Minute
 		r.produce(0, 10)
 		r.start()
 		r.awaitCopied(10)

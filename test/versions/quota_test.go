@@ -21,7 +21,7 @@ import (
 // Kafka 1.1.1 delays a response to enforce a quota, here for many seconds. Kafka 2.4.1
 // responds at once and expects the client to wait (KIP-219).
 func TestQuotaIsReportedAsThrottlingAndNotAsAnOutage(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	for side, limit := range map[string]struct {
 		quota      string
@@ -34,14 +34,15 @@ func TestQuotaIsReportedAsThrottlingAndNotAsAnOutage(t *testing.T) {
 			t.Parallel()
 			onVersions(t, []string{kafkatest.Kafka1, kafkatest.Kafka2}, func(r *rig) {
 				t := r.t
-				r.clientID, r.cfg.ShutdownTimeout, r.deadline = r.source, time.Second, 2*time.Minute
+				r.clientID = r.source
+				r.cfg.ShutdownTimeout = time.Second
 				r.setQuota(limit.quota, 50_000)
 				// The mirror cannot copy these records within the deadline, so the partition keeps lagging.
 				kafkatest.Load(t, r.kafka.Bootstrap(), kafkatest.LoadOptions{
 					Topic: r.source, Records: 10_000, ValueBytes: 1000, Codec: "none", BatchBytes: limit.batchBytes, Linger: time.Second,
 				})
 				r.start()
-				r.poll(pollTick, func() (bool, any) {
+				r.poll(func() (bool, any) {
 					s := r.shown()
 					require.False(t, status.Has(r.connector.BrokerConditions(), status.SourceBrokerUnreachable))
 					throttled := r.counter("causeway_throttle_seconds_total", side) > 0
@@ -57,7 +58,7 @@ func TestQuotaIsReportedAsThrottlingAndNotAsAnOutage(t *testing.T) {
 // The state topic shares a quota for the user with the data path, which uses all of it. The test has its own broker,
 // because the quota applies to every client.
 func TestStateWritesSucceedWhileTheDataPathIsThrottled(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	r := newRig(t, kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka4}))
 	kafkatest.Load(t, r.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: r.source, Records: 30_000, ValueBytes: 1000, Codec: "none"})
@@ -71,7 +72,7 @@ func TestStateWritesSucceedWhileTheDataPathIsThrottled(t *testing.T) {
 	state, err = statelog.Open(t.Context(), cfg, hclog.NewNullLogger())
 	require.NoError(t, err)
 	defer state.Close()
-	r.poll(pollTick, func() (bool, any) { err := kvtest.Increment(t.Context(), state, "n"); return err == nil, err })
+	r.poll(func() (bool, any) { err := kvtest.Increment(t.Context(), state, "n"); return err == nil, err })
 
 	altered, err := kadm.NewClient(r.kafka.Client(t)).AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
 		Entity: kadm.ClientQuotaEntity{{Type: "user"}},
@@ -79,10 +80,10 @@ func TestStateWritesSucceedWhileTheDataPathIsThrottled(t *testing.T) {
 	}})
 	require.NoError(t, err)
 	require.NoError(t, altered[0].Err)
-	r.cfg.ShutdownTimeout, r.deadline = time.Second, 2*time.Minute
+	r.cfg.ShutdownTimeout = time.Second
 	r.start()
 	var longest time.Duration
-	r.poll(pollTick, func() (bool, any) {
+	r.poll(func() (bool, any) {
 		started := time.Now()
 		require.NoError(t, kvtest.Increment(t.Context(), state, "n"))
 		require.NoError(t, state.Problem())

@@ -11,7 +11,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/connector"
@@ -26,11 +25,7 @@ import (
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/storetest"
-)
-
-const (
-	deadline = 30 * time.Second
-	pollTick = 20 * time.Millisecond
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // rig mirrors a topic with one partition to a second topic on the same broker.
@@ -40,13 +35,22 @@ type rig struct {
 	source, target string
 	state          string
 	cfg            connector.Config
-	clientID       string        // empty for the default
-	deadline       time.Duration // of poll
+	clientID       string // empty for the default
 
 	connector *connector.Connector
 	events    *events.Log
 	metrics   *prometheus.Registry
 	stop      func()
+}
+
+// broker returns the shared broker of a Kafka release. Old releases do not change, and each needs two more JVMs. So
+// Kafka 1 represents them, and the tests on the others run only in `make test-long`.
+func broker(t *testing.T, version string) *kafkatest.Cluster {
+	t.Helper()
+	if version == kafkatest.Kafka0 || version == kafkatest.Kafka2 {
+		testkit.LongOnly(t)
+	}
+	return kafkatest.Shared(t, version)
 }
 
 // onVersions runs a test in parallel on each Kafka release, with an empty source and target topic.
@@ -55,7 +59,7 @@ func onVersions(t *testing.T, versions []string, test func(r *rig)) {
 	for _, version := range versions {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
-			test(newRig(t, kafkatest.Shared(t, version)))
+			test(newRig(t, broker(t, version)))
 		})
 	}
 }
@@ -67,7 +71,7 @@ func newRig(t *testing.T, kafka *kafkatest.Cluster) *rig {
 	require.NoError(t, err)
 	r := &rig{
 		t: t, kafka: kafka, source: topic, target: topic + "-copy", state: t.TempDir(),
-		cfg: cfg, deadline: deadline,
+		cfg: cfg,
 	}
 	r.cfg.CommitInterval, r.cfg.LoopInterval = 100*time.Millisecond, 200*time.Millisecond
 	r.cfg.DataLossGracePeriod = time.Second
@@ -148,16 +152,6 @@ func (r *rig) recreate(topic string) {
 	r.kafka.CreateTopic(r.t, topic, 1, nil)
 }
 
-// deleteRecords moves the log start offset of a topic, as retention does.
-func (r *rig) deleteRecords(topic string, before int64) {
-	r.t.Helper()
-	var at kadm.Offsets
-	at.AddOffset(topic, 0, before, -1)
-	deleted, err := kadm.NewClient(r.kafka.Client(r.t)).DeleteRecords(r.t.Context(), at)
-	require.NoError(r.t, err)
-	require.NoError(r.t, deleted.Error())
-}
-
 // shown returns the partition as the API would show it.
 func (r *rig) shown() status.Partition {
 	report := status.Report{Partitions: r.connector.Partitions()}
@@ -165,23 +159,21 @@ func (r *rig) shown() status.Partition {
 	return report.Partitions[0]
 }
 
-// poll calls check until it reports true. At the deadline, the test fails with the last value that check observed.
-func (r *rig) poll(interval time.Duration, check func() (done bool, observed any)) {
+// poll calls check until it reports true. Otherwise the test fails with the last value that check observed.
+func (r *rig) poll(check func() (done bool, observed any)) {
 	r.t.Helper()
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
-	for end := time.Now().Add(r.deadline); ; <-tick.C {
+	testkit.Await(r.t, func() error {
 		done, observed := check()
-		if done {
-			return
+		if !done {
+			return fmt.Errorf("last observed: %+v", observed)
 		}
-		require.True(r.t, time.Now().Before(end), "timed out; last observed: %+v", observed)
-	}
+		return nil
+	})
 }
 
 func (r *rig) awaitState(state status.State) {
 	r.t.Helper()
-	r.poll(pollTick, func() (bool, any) {
+	r.poll(func() (bool, any) {
 		s := r.shown()
 		return s.State == state, s
 	})
@@ -190,7 +182,7 @@ func (r *rig) awaitState(state status.State) {
 // awaitCopied waits until the partition is mirroring and has committed the source offset.
 func (r *rig) awaitCopied(offset route.Offset) {
 	r.t.Helper()
-	r.poll(pollTick, func() (bool, any) {
+	r.poll(func() (bool, any) {
 		s := r.shown()
 		return s.State == status.StateMirroring && s.Committed == offset && s.LagRecords == 0, s
 	})
@@ -208,13 +200,13 @@ func (r *rig) count(kind events.Type) (n int) {
 
 func (r *rig) awaitEvent(kind events.Type) {
 	r.t.Helper()
-	require.Eventually(r.t, func() bool { return r.count(kind) > 0 }, deadline, pollTick, "no %s event", kind)
+	testkit.AwaitTrue(r.t, func() bool { return r.count(kind) > 0 }, "no %s event", kind)
 }
 
 // awaitTarget waits until the target topic holds exactly these values, in order.
 func (r *rig) awaitTarget(want []string) {
 	r.t.Helper()
-	r.poll(10*pollTick, func() (bool, any) {
+	r.poll(func() (bool, any) {
 		got := r.read(r.target)
 		return slices.Equal(want, got), got
 	})
@@ -222,21 +214,9 @@ func (r *rig) awaitTarget(want []string) {
 
 // read returns the values that a topic holds now.
 func (r *rig) read(topic string) (all []string) {
-	t := r.t
-	t.Helper()
-	ctx, cancel := context.WithTimeout(r.t.Context(), deadline)
-	defer cancel()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(r.kafka.Bootstrap()...), kgo.FetchMaxWait(100*time.Millisecond),
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}}))
-	require.NoError(t, err)
-	defer cl.Close()
-	starts, err := kadm.NewClient(cl).ListStartOffsets(ctx, topic)
-	require.NoError(t, err)
-	ends, err := kadm.NewClient(cl).ListEndOffsets(ctx, topic)
-	require.NoError(t, err)
-	for next := starts[topic][0].Offset; next < ends[topic][0].Offset; {
-		cl.PollFetches(ctx).EachRecord(func(rec *kgo.Record) { all, next = append(all, string(rec.Value)), rec.Offset+1 })
-		require.NoError(t, ctx.Err())
+	r.t.Helper()
+	for _, record := range kafkatest.Records(r.t, r.kafka.Bootstrap(), topic)[0] {
+		all = append(all, string(record.Value))
 	}
 	return all
 }

@@ -90,7 +90,7 @@ func TestSourceRetentionIsNotARecreation(t *testing.T) {
 		r.awaitCopied(50)
 		for _, before := range []int64{15, 50} { // delete the first batch, and then all batches
 			r.stop()
-			r.deleteRecords(r.source, before)
+			r.kafka.DeleteRecords(r.t, r.source, before)
 			r.start()
 			r.awaitCopied(50)
 			require.Empty(r.t, r.events.Since(0))
@@ -116,7 +116,7 @@ func TestSourceCompactionIsNotARecreation(t *testing.T) {
 		r.produce(0, 3)   // replaces records of the first batch
 		r.produce(17, 3)  // replaces records of the last batch
 		r.produce(100, 1) // rolls the segment that holds the replacing records
-		r.poll(10*pollTick, func() (bool, any) {
+		r.poll(func() (bool, any) {
 			got := r.read(r.source)
 			return len(got) == 21, got
 		})

@@ -21,7 +21,7 @@ func withAndWithoutTopicIDs() []string { return append(withoutTopicIDs(), kafkat
 // copyAgain waits for a halt that names the reset to the target's last record, and applies that reset.
 func (r *rig) copyAgain() {
 	r.t.Helper()
-	r.poll(pollTick, func() (bool, any) {
+	r.poll(func() (bool, any) {
 		s := r.shown()
 		return s.State == status.StateHalted && strings.Contains(s.Reason, route.CopyAgainHint(route.DefaultName, r.source)), s
 	})
@@ -101,14 +101,14 @@ func TestForgottenProducerIDDoesNotStallThePartition(t *testing.T) {
 		r.produce(0, 10)
 		r.start()
 		r.awaitCopied(10)
-		r.deleteRecords(r.target, 10)
+		r.kafka.DeleteRecords(r.t, r.target, 10)
 		r.produce(10, 10)
 		r.awaitTarget(values(10, 10))
 
 		r.awaitCopied(20)
 		require.Empty(r.t, r.events.Since(0))
 		r.stop()
-		r.deleteRecords(r.target, 20)
+		r.kafka.DeleteRecords(r.t, r.target, 20)
 		r.produce(20, 10)
 		r.start()
 		r.awaitTarget(values(20, 10))

@@ -30,10 +30,10 @@ func TestTranslateRejectsChangedLogs(t *testing.T) {
 		"target-deleted":   {func(r *rig) { r.kafka.DeleteTopic(r.t, r.target) }, false},
 		"target-recreated": {func(r *rig) { r.recreate(r.target) }, false},
 		"target-refilled":  {func(r *rig) { refill(r, r.target) }, false},
-		"target-emptied":   {func(r *rig) { r.deleteRecords(r.target, copied) }, false},
+		"target-emptied":   {func(r *rig) { r.kafka.DeleteRecords(r.t, r.target, copied) }, false},
 		"source-recreated": {func(r *rig) { r.recreate(r.source) }, false},
 		"source-refilled":  {func(r *rig) { refill(r, r.source) }, false},
-		"source-emptied":   {func(r *rig) { r.deleteRecords(r.source, copied) }, true},
+		"source-emptied":   {func(r *rig) { r.kafka.DeleteRecords(r.t, r.source, copied) }, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
