@@ -8,9 +8,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func TestJDKPrefersJavaHome(t *testing.T) {
@@ -48,7 +49,7 @@ func TestStopAndKillEndTheProcessGroup(t *testing.T) {
 	require.False(t, p.Running())
 	require.NoError(t, p.Stop(), "Stop is idempotent")
 	require.NoError(t, p.Kill(), "Kill is idempotent")
-	require.NoError(t, Poll(t.Context(), 20*time.Second, func(context.Context) error {
+	require.NoError(t, Poll(t.Context(), testkit.Timeout, func(context.Context) error {
 		if !errors.Is(syscall.Kill(-p.Pid(), 0), syscall.ESRCH) {
 			return errors.New("child processes are still running")
 		}
@@ -62,9 +63,7 @@ func TestStopAndKillEndTheProcessGroup(t *testing.T) {
 func TestUntilReportsEarlyExit(t *testing.T) {
 	t.Parallel()
 	p := shell(t, "echo Address already in use; exit 3")
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	err := p.Until(ctx, func(context.Context) error { return errors.New("not yet") })
+	err := p.Until(t.Context(), func(context.Context) error { return errors.New("not yet") })
 	require.ErrorContains(t, err, "shell exited before it was ready")
 	require.ErrorContains(t, err, "Address already in use")
 	require.True(t, p.FailedTransiently())

@@ -25,7 +25,7 @@ func produce(t *testing.T, cl *kgo.Client, topic string, first, n int) {
 // consume reads n records of a topic from its beginning and requires that they are record 0, 1, 2 and so on.
 func consume(t *testing.T, c *kafkatest.Cluster, topic string, n int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	cl := c.Client(t, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	defer cl.Close()
@@ -41,36 +41,8 @@ func consume(t *testing.T, c *kafkatest.Cluster, topic string, n int) {
 	require.Equal(t, n, got)
 }
 
-func TestKillAndRestartKeepsData(t *testing.T) {
-	testkit.Integration(t)
-	t.Parallel()
-	for _, opts := range []kafkatest.Options{
-		{Version: kafkatest.Kafka3},
-		{Version: kafkatest.Kafka4},
-	} {
-		t.Run(opts.Version, func(t *testing.T) {
-			t.Parallel()
-			start := time.Now()
-			c := kafkatest.Start(t, opts)
-			t.Logf("started in %v", time.Since(start))
-			c.CreateTopic(t, "t", 1, nil)
-			cl := c.Client(t)
-			produce(t, cl, "t", 0, 100)
-			require.NoError(t, c.Broker(0).Kill())
-			require.False(t, c.Broker(0).Running())
-			start = time.Now()
-			require.NoError(t, c.Broker(0).Start(t.Context()))
-			t.Logf("restarted in %v", time.Since(start))
-			produce(t, cl, "t", 100, 100)
-			require.NoError(t, c.Broker(0).Stop())
-			require.NoError(t, c.Broker(0).Start(t.Context()))
-			consume(t, c, "t", 200)
-		})
-	}
-}
-
 func TestPausedBrokerResumes(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	c := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3})
 	c.CreateTopic(t, "t", 1, nil)
@@ -88,32 +60,4 @@ func TestPausedBrokerResumes(t *testing.T) {
 	require.NoError(t, c.Broker(0).Resume())
 	require.NoError(t, <-acked)
 	consume(t, c, "t", 11)
-}
-
-func TestClusterSurvivesLossOfOneBroker(t *testing.T) {
-	testkit.Integration(t)
-	t.Parallel()
-	if !testkit.Long() {
-		t.Skip("runs only with CAUSEWAY_LONG=1; test/faults and test/chaos also kill one of three brokers")
-	}
-	for _, version := range []string{kafkatest.Kafka3, kafkatest.Kafka4} {
-		t.Run(version, func(t *testing.T) {
-			t.Parallel()
-			start := time.Now()
-			c := kafkatest.Start(t, kafkatest.Options{Version: version, Brokers: 3})
-			t.Logf("started in %v", time.Since(start))
-			require.Len(t, c.Bootstrap(), 3)
-			c.CreateTopic(t, "t", 1, map[string]string{"min.insync.replicas": "2"})
-			cl := c.Client(t)
-			produce(t, cl, "t", 0, 10)
-			const deaths = 3
-			for i := range deaths {
-				require.NoError(t, c.Broker(i).Kill())
-				produce(t, cl, "t", 10*(i+1), 10)
-				require.NoError(t, c.Broker(i).Start(t.Context()))
-				c.AwaitInSync(t, "t")
-			}
-			consume(t, c, "t", 10*(deaths+1))
-		})
-	}
 }

@@ -3,7 +3,6 @@ package kafkatest_test
 import (
 	"context"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -16,7 +15,7 @@ import (
 func copyTopic(t *testing.T, clusters [2]*kafkatest.Cluster, topic string, n int, skip func(*kgo.Record) bool) {
 	t.Helper()
 	from, to := clusters[0], clusters[1]
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	in := from.Client(t, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	defer in.Close()
@@ -65,7 +64,7 @@ func TestCompareOnGeneratedTopics(t *testing.T) {
 			require.Equal(t, tc.want.Records, res.Committed)
 			require.Equal(t, int64(tc.load.Records), res.Committed+res.Aborted)
 			copyTopic(t, [2]*kafkatest.Cluster{src, dst}, tc.load.Topic, int(res.Committed), tc.skip)
-			kafkatest.AwaitRecords(t, dst.Bootstrap(), tc.load.Topic, res.Committed-tc.want.Lost, time.Minute)
+			kafkatest.AwaitRecords(t, dst.Bootstrap(), tc.load.Topic, res.Committed-tc.want.Lost, testkit.Timeout)
 			got := kafkatest.Compare(t, src.Bootstrap(), dst.Bootstrap(), tc.load.Topic, "")
 			require.Equal(t, tc.want.Lost == 0, got.Equal(), got)
 			got.First = ""

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // echo returns a proxy in front of an echo server.
@@ -70,50 +71,49 @@ func TestProxyDelaysWithoutLimitingThroughput(t *testing.T) {
 	c := dial(t, p)
 	p.SetDelay(200 * time.Millisecond)
 	start := time.Now()
-	require.NoError(t, ping(c, time.Minute))
+	require.NoError(t, ping(c, testkit.Timeout))
 	require.GreaterOrEqual(t, time.Since(start), 400*time.Millisecond)
 
-	// Echoing 32 MiB must take only a few round trips, so the data in flight cannot be limited to 64 KiB.
+	// With one chunk of 64 KiB in flight, each direction would need 512 delays for 32 MiB, which exceeds the deadline.
+	p.SetDelay(300 * time.Millisecond)
 	sent := bytes.Repeat([]byte("0123456789abcdef"), 2<<20)
-	start = time.Now()
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		_, _ = c.Write(sent)
 		_ = c.(*net.TCPConn).CloseWrite()
 	})
-	require.NoError(t, c.SetReadDeadline(time.Now().Add(time.Minute)))
+	require.NoError(t, c.SetReadDeadline(time.Now().Add(testkit.Timeout)))
 	got, err := io.ReadAll(c)
 	wg.Wait()
 	require.NoError(t, err)
 	require.True(t, bytes.Equal(sent, got), "%d of %d bytes", len(got), len(sent))
-	require.Less(t, time.Since(start), 20*time.Second)
 }
 
 func TestProxyCutResetsConnectionsAndServesNewOnes(t *testing.T) {
 	t.Parallel()
 	p := echo(t)
 	c := dial(t, p)
-	require.NoError(t, ping(c, time.Minute))
+	require.NoError(t, ping(c, testkit.Timeout))
 	p.Cut()
-	require.Error(t, ping(c, time.Minute))
-	require.NoError(t, ping(dial(t, p), time.Minute))
+	require.Error(t, ping(c, testkit.Timeout))
+	require.NoError(t, ping(dial(t, p), testkit.Timeout))
 }
 
 func TestProxyBlackholeHoldsBytesUntilHealed(t *testing.T) {
 	t.Parallel()
 	p := echo(t)
 	c := dial(t, p)
-	require.NoError(t, ping(c, time.Minute))
+	require.NoError(t, ping(c, testkit.Timeout))
 	p.Blackhole()
 	var timeout net.Error
 	require.ErrorAs(t, ping(c, 300*time.Millisecond), &timeout)
 	require.True(t, timeout.Timeout())
 	require.ErrorAs(t, ping(dial(t, p), 300*time.Millisecond), &timeout, "a new connection")
 	require.NoError(t, p.Heal())
-	require.NoError(t, c.SetReadDeadline(time.Now().Add(time.Minute)))
+	require.NoError(t, c.SetReadDeadline(time.Now().Add(testkit.Timeout)))
 	_, err := io.ReadFull(c, make([]byte, 1)) // the echo that was held back
 	require.NoError(t, err)
-	require.NoError(t, ping(c, time.Minute))
+	require.NoError(t, ping(c, testkit.Timeout))
 }
 
 func TestProxyBlocksOnlyResponses(t *testing.T) {
@@ -130,8 +130,8 @@ func TestProxyBlocksOnlyResponses(t *testing.T) {
 	defer func() { _ = s.Close() }()
 
 	p.HoldResponses()
-	require.NoError(t, c.SetDeadline(time.Now().Add(time.Minute)))
-	require.NoError(t, s.SetDeadline(time.Now().Add(time.Minute)))
+	require.NoError(t, c.SetDeadline(time.Now().Add(testkit.Timeout)))
+	require.NoError(t, s.SetDeadline(time.Now().Add(testkit.Timeout)))
 	_, err = c.Write([]byte("ask"))
 	require.NoError(t, err)
 	got := make([]byte, 3)
@@ -145,7 +145,7 @@ func TestProxyBlocksOnlyResponses(t *testing.T) {
 	_, err = c.Read(got)
 	require.ErrorAs(t, err, &timeout, "responses must be blocked")
 	require.NoError(t, p.Heal())
-	require.NoError(t, c.SetReadDeadline(time.Now().Add(time.Minute)))
+	require.NoError(t, c.SetReadDeadline(time.Now().Add(testkit.Timeout)))
 	got = make([]byte, 6)
 	_, err = io.ReadFull(c, got)
 	require.NoError(t, err)
@@ -156,13 +156,13 @@ func TestProxyRefusesUntilHealed(t *testing.T) {
 	t.Parallel()
 	p := echo(t)
 	c := dial(t, p)
-	require.NoError(t, ping(c, time.Minute))
+	require.NoError(t, ping(c, testkit.Timeout))
 	p.Refuse()
-	require.Error(t, ping(c, time.Minute))
+	require.Error(t, ping(c, testkit.Timeout))
 	_, err := net.Dial("tcp", p.Addr())
 	require.Error(t, err)
 	require.NoError(t, p.Heal())
-	require.NoError(t, ping(dial(t, p), time.Minute))
+	require.NoError(t, ping(dial(t, p), testkit.Timeout))
 }
 
 func TestClientsKeepUsingTheProxy(t *testing.T) {
@@ -180,10 +180,10 @@ func TestClientsKeepUsingTheProxy(t *testing.T) {
 			require.NoError(t, err)
 			require.Len(t, md.Brokers, 1)
 			require.Equal(t, proxy.Addr(), fmt.Sprintf("%s:%d", md.Brokers[0].Host, md.Brokers[0].Port))
-			require.Eventually(t, func() bool {
+			testkit.AwaitTrue(t, func() bool {
 				found := kadm.NewClient(cl).FindGroupCoordinators(t.Context(), topic)[topic]
 				return found.Err == nil && fmt.Sprintf("%s:%d", found.Host, found.Port) == proxy.Addr()
-			}, time.Minute, 100*time.Millisecond, "the coordinator's address is not the proxy's")
+			}, "the coordinator's address is not the proxy's")
 
 			produce(t, cl, topic, 0, 10)
 			proxy.SetDelay(100 * time.Millisecond)

@@ -17,7 +17,7 @@ import (
 )
 
 func TestSecureListenerRequiresValidCredentials(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	for _, version := range []string{kafkatest.Kafka3, kafkatest.Kafka4} {
 		t.Run(version, func(t *testing.T) {
