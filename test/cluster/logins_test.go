@@ -106,7 +106,7 @@ func newLoginLab(t *testing.T) *loginLab {
 	const listener, oauth = "listener.name.secure.", "org.apache.kafka.common.security.oauthbearer."
 	l.lab = newLab(t)
 	l.kafka = kafkatest.Start(t, kafkatest.Options{
-		Secure: true, Heap: "384m",
+		Secure: true, NeverKilled: true, Heap: "384m",
 		JavaOptions: []string{
 			"-Djava.security.krb5.conf=" + l.kdc.ConfigFile, "-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=" + l.issuer.URL + "/keys",
 		},

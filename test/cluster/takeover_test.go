@@ -75,7 +75,8 @@ func values(t *testing.T, kafka *kafkatest.Cluster, topic string) map[int][]stri
 func TestUReplicatorStateIsTakenOver(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
-	kafka := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3}) // not shared, because discovery would find other tests' topics
+	// The broker is not shared, because discovery would find other tests' topics.
+	kafka := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, NeverKilled: true})
 	l := &lab{kafka: kafka, zookeeper: kafka.ZooKeeper(), cluster: "taken"}
 	servers := l.zookeeper.Addr()
 	l.setUp(t)

@@ -40,11 +40,15 @@ func (b *Broker) config() map[string]string {
 		protocols = append(protocols, "SECURE:SASL_SSL")
 		maps.Copy(conf, c.secureConfig())
 	}
+	sessionMillis := "4000"
+	if c.opts.NeverKilled {
+		sessionMillis = "60000"
+	}
 	if c.useZooKeeper() {
 		maps.Copy(conf, map[string]string{
 			"broker.id":                       strconv.Itoa(b.id),
 			"zookeeper.connect":               c.zk.Addr(),
-			"zookeeper.session.timeout.ms":    "4000",
+			"zookeeper.session.timeout.ms":    sessionMillis,
 			"zookeeper.connection.timeout.ms": "60000",
 		})
 	} else {
@@ -55,7 +59,8 @@ func (b *Broker) config() map[string]string {
 		} else {
 			conf["process.roles"] = "broker"
 		}
-		conf["broker.session.timeout.ms"], conf["broker.heartbeat.interval.ms"] = "4000", "500"
+		conf["broker.session.timeout.ms"] = sessionMillis
+		conf["broker.heartbeat.interval.ms"] = "500"
 	}
 	conf["listeners"] = strings.Join(listeners, ",")
 	conf["advertised.listeners"] = strings.Join(advertised, ",")
