@@ -119,8 +119,8 @@ func TestPartitionIsResetByItsWorker(t *testing.T) {
 func TestLimitsAndPausesSurviveRestarts(t *testing.T) {
 	t.Parallel()
 	d := newSmallCluster(t, "limits-hold")
-	const records = 5000 // at the limit, they take longer than testkit.Timeout
-	d.request(http.MethodPut, "/limits", `{"records_per_second":10}`)
+	const records = 1400 // at the limit, they take longer than testkit.Timeout
+	d.request(http.MethodPut, "/limits", `{"records_per_second":5}`)
 	d.request(http.MethodPost, "/partitions/1/pause", "")
 	d.request(http.MethodPost, "/pause", "")
 	d.controller.API().AwaitState(d.topic, 2, "paused")

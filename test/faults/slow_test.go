@@ -34,7 +34,7 @@ func TestC13SlowTargetDoesNotBlockCheckpoints(t *testing.T) {
 	k.CreateTopic(t, topic, 1, nil)
 	k.CreateTopic(t, to, 1, nil)
 	limitProducer(t, k, client, 1<<20)
-	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: records, ValueBytes: 1000, Codec: "none", BatchBytes: 16 << 10})
+	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: records, ValueBytes: 1000, Codec: "none", BatchBytes: 256 << 10})
 	m := mirrorWithin(t, k, topic, "--commit-interval", "500ms")
 	m.Args = append(m.Args, "--target-config", m.WriteFile("target.properties", "client.id="+client+"\n"))
 	m.Configure("worker: {in_flight: 1MiB}\n") // larger requests would be throttled for longer
