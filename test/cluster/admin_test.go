@@ -117,6 +117,7 @@ func TestPartitionIsResetByItsWorker(t *testing.T) {
 // TestLimitsAndPausesSurviveRestarts checks that a rate limit and a pause stay in effect after the worker is killed,
 // until they are removed.
 func TestLimitsAndPausesSurviveRestarts(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	d := newSmallCluster(t, "limits-hold")
 	const records = 1400 // at the limit, they take longer than testkit.Timeout
