@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -32,6 +33,9 @@ type Options struct {
 	// Proxy puts a Proxy in front of each broker. Clients that bootstrap from ProxyBootstrap reach every broker through
 	// its proxy. Clients that use Bootstrap, and the brokers themselves, connect directly.
 	Proxy bool
+	// NeverKilled gives the brokers long sessions, which survive a stall of a busy machine. By default, sessions last 4 s,
+	// because a killed broker can be replaced as a leader, or restarted, only after its session has expired.
+	NeverKilled bool
 	// Secure adds a listener with TLS and SASL to each broker; see Cluster.Secure.
 	Secure bool
 	// SecureIP is the IP address of that listener. Default: 127.0.0.1.
@@ -270,10 +274,17 @@ func (c *Cluster) retriableStartFailure() bool {
 // Client returns a franz-go client that connects directly to the brokers. It is closed when the test ends.
 func (c *Cluster) Client(t testing.TB, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.Bootstrap()...)}, opts...)...)
+	cl, err := newClient(c.Bootstrap(), opts...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(cl.Close)
 	return cl
+}
+
+// newClient returns a client that notices a new topic or leader quickly. By default, franz-go caches metadata for 5 s,
+// including the error for an unknown topic, so each wait for a topic would take that long.
+func newClient(bootstrap []string, opts ...kgo.Opt) (*kgo.Client, error) {
+	defaults := []kgo.Opt{kgo.SeedBrokers(bootstrap...), kgo.MetadataMinAge(100 * time.Millisecond)}
+	return kgo.NewClient(append(defaults, opts...)...)
 }

@@ -1,7 +1,6 @@
-package faults_test
+package versions_test
 
 import (
-	"os/exec"
 	"strconv"
 	"strings"
 	"testing"
@@ -11,13 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // TestVerifyAcceptsCopiesOfOldFormatsAndCleanedLogs mirrors from Kafka 1.1.1, which can still store message formats 0 and 1, to Kafka 4.
 func TestVerifyAcceptsCopiesOfOldFormatsAndCleanedLogs(t *testing.T) {
-	testkit.Integration(t)
 	t.Parallel()
 	source := kafkatest.Shared(t, kafkatest.Kafka1)
 	target := kafkatest.Shared(t, kafkatest.Kafka4)
@@ -60,34 +59,32 @@ func TestVerifyAcceptsCopiesOfOldFormatsAndCleanedLogs(t *testing.T) {
 		alter(mixed, map[string]string{format: version})
 		write(mixed)
 	}
-	flags := routeFlags(source.Bootstrap(), target.Bootstrap(), `verified\..*`)
-	m := newMirrorProcess(t, "mirror", flags...)
-	m.start(t)
+	flags := []string{"--source", source.Bootstrap()[0], "--target", target.Bootstrap()[0], "--topics", `verified\..*`}
+	m := harness.NewProcess(t, "mirror", "causeway", "run", "--state", "state", "--listen", "127.0.0.1:0")
+	m.Start(flags...)
 	for topic := range topics {
-		m.caughtUp(t, topic)
+		m.API().AwaitCaughtUp(topic)
 	}
 
 	// Enable compaction on the source topic only after it has been mirrored. New records roll the segment, so that the
 	// log cleaner can remove the first record.
 	alter(table, map[string]string{format: "0.10.2", "cleanup.policy": "compact", "segment.ms": "100", "min.cleanable.dirty.ratio": "0.001"})
 	producer := source.Client(t, kgo.DisableIdempotentWrite())
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		require.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: table, Key: []byte("roll"), Value: []byte("v")}).FirstErr())
 		consumer := source.Client(t, kgo.ConsumeTopics(table))
 		defer consumer.Close()
 		first := consumer.PollRecords(t.Context(), 1).Records()
 		return len(first) > 0 && first[0].Offset > 0
-	}, time.Minute, 200*time.Millisecond)
-	m.caughtUp(t, table)
-	m.stop(t)
+	})
+	m.API().AwaitCaughtUp(table)
+	m.Stop()
 
-	verify := exec.CommandContext(t.Context(), program, append([]string{"verify", "--timeout", "1s"}, flags...)...)
-	out, err := verify.CombinedOutput()
-	require.NoError(t, err, string(out))
+	verify := append([]string{"causeway", "verify", "--timeout", "1s"}, flags...)
+	harness.Run(t, verify...).OK(t)
 
 	require.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: table, Key: []byte("3"), Value: []byte("not copied")}).FirstErr())
-	verify = exec.CommandContext(t.Context(), program, verify.Args[1:]...)
-	out, _ = verify.CombinedOutput()
-	require.Equal(t, 1, verify.ProcessState.ExitCode(), string(out))
-	require.Contains(t, string(out), "not copied")
+	result := harness.Run(t, verify...)
+	require.Equal(t, 1, result.Code, result)
+	require.Contains(t, result.String(), "not copied")
 }
