@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -58,7 +59,8 @@ func (r Response) Decode(into any) error {
 // Send sends one request. The path may have a query.
 func (a API) Send(method, path, body string) Response {
 	response := Response{Request: method + " " + a.URL + path}
-	req, err := http.NewRequestWithContext(a.t.Context(), method, a.URL+path, strings.NewReader(body))
+	ctx := context.WithoutCancel(a.t.Context()) // also for cleanup functions
+	req, err := http.NewRequestWithContext(ctx, method, a.URL+path, strings.NewReader(body))
 	if err != nil {
 		response.Body = err.Error()
 		return response

@@ -39,7 +39,8 @@ type Result struct {
 func (c Command) Run(t testing.TB) Result {
 	t.Helper()
 	program := resolve(t, c.Line[0])
-	ctx, cancel := context.WithTimeout(t.Context(), cmp.Or(c.Timeout, testkit.Timeout))
+	// The command must also run in a cleanup function, when the test's context is already canceled.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), cmp.Or(c.Timeout, testkit.Timeout))
 	defer cancel()
 
 	var stdout, stderr strings.Builder
