@@ -165,7 +165,7 @@ func (p *Process) AwaitLog(text string) {
 // port 0 has another address after each start.
 func (p *Process) API() API {
 	p.t.Helper()
-	logged := regexp.MustCompile(`(?:api=|UI at )(https?://\S+:[0-9]+)`)
+	logged := regexp.MustCompile(`(?:api=|UI at |API and UI +)(https?://\S+:[0-9]+)`)
 	var found []string
 	testkit.Await(p.t, func() error {
 		found = logged.FindStringSubmatch(p.Log())
