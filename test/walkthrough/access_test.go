@@ -4,19 +4,16 @@ import "testing"
 
 // TestAPIAccessGuide runs the commands in docs/guides/api-access.md with the tokens that the guide configures.
 func TestAPIAccessGuide(t *testing.T) {
-	listen := freeAddress(t)
-	t.Setenv("CAUSEWAY_API", "http://"+listen)
+	t.Parallel()
 	s := newSite(t, "guides/api-access.md")
 	for _, name := range []string{"deployment", "on-call", "dashboard"} {
-		s.files[name+".token"] = name + "-s3cret"
+		s.WriteFile(name+".token", name+"-s3cret")
 	}
-	s.write(t, ".")
-	s.start(t, "mirror", command{words: []string{
-		"causeway", "run", "--config", "causeway.yaml", "--listen", listen,
-		"--source", inMemory(t, "a", "orders"), "--target", inMemory(t, "b"), "--topics", "orders",
-	}})
-	s.runToCompletion(t, command{words: []string{"causeway", "wait", "--token-file", "dashboard.token"}})
-	commands := s.tagged(t, "roles", 1)[0]
-	s.do(t, commands[:2])
-	s.requireOutput(t, commands[2], "on-call ran POST /api/v1/topics/orders/pause")
+	s.Replace("kafka-a:9092", inMemory(t, "a", "orders"), "kafka-b:9092", inMemory(t, "b"))
+	s.start("mirror", command("causeway run --config causeway.yaml --listen 127.0.0.1:8080").
+		With("--source kafka-a:9092 --target kafka-b:9092 --topics orders"))
+	s.Run(command("causeway wait --token-file dashboard.token"))
+	commands := s.Block("roles")
+	s.Run(commands[:2]...)
+	s.requireOutput(commands[2], "on-call ran POST /api/v1/topics/orders/pause")
 }

@@ -2,6 +2,8 @@ package walkthrough_test
 
 import (
 	"errors"
+	"fmt"
+	"net/http"
 	"testing"
 	"time"
 
@@ -9,46 +11,44 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
-	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // TestClusterGuide follows docs/guides/zookeeper.md with one controller and two workers. The second worker starts after the
 // inspection commands. Then the test runs the cluster commands in docs/reference/commands.md.
 func TestClusterGuide(t *testing.T) {
+	t.Parallel()
 	kafka := kafkatest.Shared(t, kafkatest.Kafka3)
-	ports, err := kafkad.FreePorts(3)
-	require.NoError(t, err)
 	s := newSite(t, "guides/zookeeper.md",
 		"zk1:2181", kafka.ZooKeeper().Addr(), "kafka-a:9092", kafka.Bootstrap()[0], "kafka-b:9092", kafka.Bootstrap()[0],
-		"controller-1:8080", kafkad.Loopback(ports[0]),
 	)
-	s.useToken(t)
+	s.Replace("controller-1:8080", s.address)
+	s.useToken()
 	kafka.CreateTopic(t, "clicks", 2, nil)
 	kafka.CreateTopic(t, "shipments", 2, nil)
 	kafka.CreateTopic(t, "audit", 3, nil)
 	written := kafkatest.Load(t, kafka.Bootstrap(), kafkatest.LoadOptions{Topic: "clicks", Records: 300}).Committed
 
-	blocks := s.tagged(t, "start", 2)
-	listen := func(port int) []string { return []string{`":8080"`, `"` + kafkad.Loopback(port) + `"`} }
-	s.start(t, "controller-1", blocks[0][0], listen(ports[0])...)
-	s.start(t, "mirror-1", blocks[1][0], append(listen(ports[1]), "memory: 512MiB", "memory: 128MiB, id: mirror-1")...)
-	for _, b := range s.tagged(t, "look", 1) {
-		s.do(t, b)
+	blocks := s.Blocks("start", 2)
+	startWorker := func(id string) {
+		s.start(id, blocks[1][0], ":8080", harness.FreeAddress(t), "memory: 512MiB", "memory: 128MiB, id: "+id)
 	}
-	s.start(t, "mirror-2", blocks[1][0], append(listen(ports[2]), "memory: 512MiB", "memory: 128MiB, id: mirror-2")...)
-	for _, b := range s.tagged(t, "change", 2) {
-		s.do(t, b)
+	s.start("controller-1", blocks[0][0], ":8080", s.address)
+	startWorker("mirror-1")
+	s.step("look")
+	startWorker("mirror-2")
+	for _, block := range s.Blocks("change", 2) {
+		s.Run(block...)
 	}
 	callOtherEndpoints(t, s)
-	require.Empty(t, s.blocks, "commands that no test runs")
+	require.Empty(t, s.Unused(), "commands that no test runs")
 	runChangeExamples(t, s)
 	awaitCommands(t, kafka.ZooKeeper().Addr(), "sjc1-dca1")
 	written += kafkatest.Load(t, kafka.Bootstrap(), kafkatest.LoadOptions{Topic: "clicks", First: int(written), Records: 100}).Committed
-	kafkatest.AwaitRecords(t, kafka.Bootstrap(), "sjc1.clicks", written, waitTimeout)
-	d := kafkatest.Compare(t, kafka.Bootstrap(), kafka.Bootstrap(), "clicks", "sjc1.clicks")
-	require.True(t, d.Equal(), d.String())
-	require.Equal(t, written, d.Records)
+	kafkatest.AwaitRecords(t, kafka.Bootstrap(), "sjc1.clicks", written, testkit.Timeout)
+	kafka.RequireCopy(t, kafka, "clicks", "sjc1.clicks", written)
 }
 
 // callOtherEndpoints sends the requests that the guide does not show, including invalid ones. It undoes its changes.
@@ -76,8 +76,11 @@ func callOtherEndpoints(t *testing.T, s *site) {
 		{"POST", "topics/clicks/partitions/0/move", `{"worker":""}`, 202, ""},
 		{"GET", "backup", "", 200, `{"v":1,`},
 	} {
-		words := []string{"curl", "-H", `"$AUTH"`, "-X", c.method, "-d", c.body, "http://controller-1:8080/api/v1/" + c.path}
-		s.call(t, command{words: words, status: c.status, body: c.response})
+		line := fmt.Sprintf(`curl -H "$AUTH" 'http://controller-1:8080/api/v1/%s'`, c.path)
+		if c.method != http.MethodGet {
+			line += fmt.Sprintf(" -X %s -d '%s'", c.method, c.body)
+		}
+		s.Run(harness.Step{Line: line, Output: fmt.Sprintf("%d %s", c.status, c.response)})
 	}
 }
 
@@ -89,8 +92,8 @@ func awaitCommands(t *testing.T, zookeeper, cluster string) {
 	zkSession, err := helix.Open(t.Context(), helix.Config{ZooKeeper: zookeeper, Cluster: helix.Cluster(cluster), SessionTimeout: time.Minute}, hclog.NewNullLogger())
 	require.NoError(t, err)
 	defer zkSession.Close()
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		waiting, err := zkSession.Children(t.Context(), "/"+cluster+"/PROPERTYSTORE/causeway/commands", nil)
 		return err == nil && len(waiting) == 0 || errors.Is(err, helix.ErrNotFound)
-	}, waitTimeout, 50*time.Millisecond, "admin commands are still pending")
+	}, "admin commands are still pending")
 }

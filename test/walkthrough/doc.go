@@ -17,7 +17,6 @@
 // No test runs examples that need Docker or systemd (docs/guides/deploy.md), or third-party tools (Kafka's tools
 // in docs/guides/two-way.md and in the migration guides).
 //
-// A test finds its code blocks by the tag in the fence ("```sh test=TAG"), so headings may change. Only host names and
-// ports are replaced. After an API call, a line that starts with # gives the expected status and the start of the
-// response body. After any other command, it gives the start of the expected output.
+// A test finds its code blocks by the tag in the fence, so headings may change (see harness.Document). Only host names,
+// ports, paths and the names of topics and groups are replaced.
 package walkthrough

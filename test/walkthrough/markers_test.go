@@ -2,10 +2,7 @@ package walkthrough_test
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"net/http"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -15,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/javaclient"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -25,58 +22,46 @@ import (
 // preservingSite runs commands with a route that preserves offsets.
 type preservingSite struct {
 	*site
-
-	address string
 }
 
 // newPreservingSite writes the configuration. target and topics are the keys of route.target and route.topics.
 func newPreservingSite(t *testing.T, source *kafkatest.Cluster, target, topics string) *preservingSite {
 	t.Helper()
-	s := &preservingSite{site: newSite(t, "guides/preserve-offsets.md"), address: freeAddress(t)}
-	s.files = map[string]string{"route.yaml": fmt.Sprintf(`route:
+	s := &preservingSite{newSite(t, "guides/preserve-offsets.md")}
+	s.WriteFile("route.yaml", fmt.Sprintf(`route:
   source: {name: %s, bootstrap: [%q]}
   target: {%s}
   topics: {%s}
   preserve_offsets: true
 server: {listen: %q}
-`, kafkatest.Name(t, "a"), source.Bootstrap()[0], target, topics, s.address)}
-	s.write(t, ".")
+`, kafkatest.Name(t, "a"), source.Bootstrap()[0], target, topics, s.address))
 	return s
 }
 
 func (s *preservingSite) startMirror(t *testing.T) {
 	t.Helper()
-	s.start(t, "mirror", command{words: strings.Fields("causeway run --config route.yaml --state state")})
+	s.start("mirror", command("causeway run --config route.yaml --state state"))
 }
 
 // run requires an exit code of a command, and returns its output.
-func (s *preservingSite) run(t *testing.T, code int, args ...string) string {
+func (s *preservingSite) run(t *testing.T, code int, arguments string) string {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), s.binary(t, "causeway"), append(args, "--config", "route.yaml")...)
-	cmd.Dir = s.dir
-	out, _ := cmd.CombinedOutput() // the exit code is checked
-	require.Equal(t, code, cmd.ProcessState.ExitCode(), "%s", out)
-	return string(out)
+	result := s.Try("causeway " + arguments + " --config route.yaml")
+	require.Equal(t, code, result.Code, "%s", result)
+	return result.Stdout + result.Stderr
 }
 
 // awaitOffsets waits until the topics are copied, and the status has these numbers of partitions.
-func (s *preservingSite) awaitOffsets(t *testing.T, identical, different int) status.Route {
+func (s *preservingSite) awaitOffsets(t *testing.T, identical, different int) *status.Route {
 	t.Helper()
-	for deadline := time.Now().Add(2 * waitTimeout); ; <-time.After(pollInterval) {
-		code, _ := fetch(t, http.MethodGet, s.address+"/api/v1/wait?timeout=5s", "")
-		_, text := fetch(t, http.MethodGet, s.address+"/api/v1/status", "")
-		var body api.Status
-		_ = json.Unmarshal([]byte(text), &body) // the process may still be starting
-		if counts := body.Route.Offsets; code == http.StatusOK && counts["identical"] == identical && counts["different"] == different {
-			return body.Route
-		}
-		require.True(t, time.Now().Before(deadline), text)
-	}
+	s.api.AwaitCaughtUp("")
+	return s.awaitRoute(func(r *status.Route) bool {
+		return r.Offsets["identical"] == identical && r.Offsets["different"] == different
+	})
 }
 
 // The long tier repeats the test with three replicas on a Kafka 3 target and on a Kafka 4 target.
 func TestConsumersReadTheSameOffsets(t *testing.T) { //nolint:tparallel // two mirrors at once would form a loop between the clusters
-	testkit.Integration(t)
 	t.Parallel()
 	open := kafkatest.Shared
 	if testkit.Long() {
@@ -123,9 +108,9 @@ func compareConsumers(t *testing.T, source, target *kafkatest.Cluster) {
 	}
 	write("old", time.Now().Add(-time.Minute), topics...)
 	write("roll", time.Now(), compacted) // starts a new segment
-	require.Eventually(t, func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		return len(slices.Concat(kafkatest.Records(t, source.Bootstrap(), compacted)...)) == (21+35)*partitions
-	}, waitTimeout, pollInterval, "the log cleaner must leave one of the 15 records with the same key")
+	}, "the log cleaner must leave one of the 15 records with the same key")
 
 	s := newPreservingSite(t, source, fmt.Sprintf("bootstrap: [%q]", target.Bootstrap()[0]),
 		fmt.Sprintf("include: [%s], replication_factor: %d, overrides: {%s: {filter: {key: {matches: ^keep}}}}",
@@ -133,10 +118,10 @@ func compareConsumers(t *testing.T, source, target *kafkatest.Cluster) {
 	s.startMirror(t)
 	s.awaitOffsets(t, len(topics)*partitions, 0)
 	write("new", time.Now(), topics...)
-	kafkatest.AwaitRecords(t, source.Bootstrap(), transactional, 2*(35+7)*partitions, waitTimeout) // the last marker
+	kafkatest.AwaitRecords(t, source.Bootstrap(), transactional, 2*(35+7)*partitions, testkit.Timeout) // the last marker
 	s.awaitOffsets(t, len(topics)*partitions, 0)
 	for _, topic := range topics {
-		require.Equal(t, records(t, source, topic), records(t, target, topic), "the log end offsets of %s", topic)
+		require.Equal(t, source.RecordCount(t, topic), target.RecordCount(t, topic), "the log end offsets of %s", topic)
 	}
 
 	for level, sourceOnly := range map[string]int{"read_committed": 30 * partitions, "read_uncommitted": 60 * partitions} {
@@ -152,7 +137,7 @@ func compareConsumers(t *testing.T, source, target *kafkatest.Cluster) {
 		require.Len(t, original, len(copied)+sourceOnly)
 		require.ElementsMatch(t, slices.DeleteFunc(original, func(r javaclient.Record) bool { return r.Key == "drop" }), copied, level)
 	}
-	require.Contains(t, s.run(t, 0, "verify", "--preserve-offsets"), "equal, with identical offsets")
+	require.Contains(t, s.run(t, 0, "verify --preserve-offsets"), "equal, with identical offsets")
 }
 
 // consume reads topics to their ends with franz-go.
@@ -160,7 +145,7 @@ func consume(t *testing.T, from *kafkatest.Cluster, level string, topics []strin
 	t.Helper()
 	levels := map[string]kgo.IsolationLevel{"read_committed": kgo.ReadCommitted(), "read_uncommitted": kgo.ReadUncommitted()}
 	cl := from.Client(t, kgo.ConsumeTopics(topics...), kgo.FetchIsolationLevel(levels[level]), kgo.KeepControlRecords()) // a log can end with a marker
-	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	ends, err := kadm.NewClient(cl).ListEndOffsets(ctx, topics...)
 	require.NoError(t, err)
@@ -180,17 +165,18 @@ func consume(t *testing.T, from *kafkatest.Cluster, level string, topics []strin
 }
 
 func TestOffsetsWithoutTheClusterACL(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t) // needs its own broker
 	t.Parallel()
 	source := kafkatest.Shared(t, kafkatest.Kafka3)
 	target := kafkatest.Start(t, kafkatest.Options{Secure: true, Heap: "256m", Config: map[string]string{
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
+		"broker.session.timeout.ms": "60000", // for a busy machine
 	}})
 	login, admin := target.Secure(), kadm.NewClient(target.Client(t))
-	grant := func(b *kadm.ACLBuilder) {
-		(&syncSite{t: t}).grant(admin, b.Allow("User:"+login.User).ResourcePatternType(kadm.ACLPatternLiteral))
+	allow := func(b *kadm.ACLBuilder) {
+		grant(t, admin, b.Allow("User:"+login.User).ResourcePatternType(kadm.ACLPatternLiteral))
 	}
-	grant(kadm.NewACLs().Topics("*").Groups("*").Operations(kadm.OpAll))
+	allow(kadm.NewACLs().Topics("*").Groups("*").Operations(kadm.OpAll))
 	plain, transactional := kafkatest.Name(t, "plain"), kafkatest.Name(t, "txn")
 	for topic, txnRecords := range map[string]int{plain: 0, transactional: 10} {
 		source.CreateTopic(t, topic, 1, nil)
@@ -199,7 +185,7 @@ func TestOffsetsWithoutTheClusterACL(t *testing.T) {
 	}
 	s := newPreservingSite(t, source, fmt.Sprintf("bootstrap: [%q], tls: {ca_file: %q}, sasl: {mechanism: PLAIN, username: %q, password: %q}",
 		login.Bootstrap[0], login.CAFile, login.User, login.Password), fmt.Sprintf("include: [%s, %s]", plain, transactional))
-	check := func() string { return s.run(t, 0, "check", "--state", "state", "--listen", freeAddress(t)) }
+	check := func() string { return s.run(t, 0, "check --state state --listen "+harness.FreeAddress(t)) }
 	require.Regexp(t, `warning .*no markers`, check())
 
 	s.startMirror(t)
@@ -210,9 +196,9 @@ func TestOffsetsWithoutTheClusterACL(t *testing.T) {
 	require.Contains(t, differ.Message, "ClusterAction")
 	kafkatest.RequireSameOffsets(t, source.Bootstrap(), target.Bootstrap(), plain, plain)
 	require.Equal(t, kafkatest.Diff{Records: 40}, kafkatest.Compare(t, source.Bootstrap(), target.Bootstrap(), transactional, ""))
-	require.Contains(t, s.run(t, 1, "verify", "--preserve-offsets"), "source offset 1011 has target offset 1010")
-	s.run(t, 0, "verify", "--preserve-offsets=false")
+	require.Contains(t, s.run(t, 1, "verify --preserve-offsets"), "source offset 1011 has target offset 1010")
+	s.run(t, 0, "verify --preserve-offsets=false")
 
-	grant(kadm.NewACLs().Clusters().Operations(kadm.OpAlter))
+	allow(kadm.NewACLs().Clusters().Operations(kadm.OpAlter))
 	require.Contains(t, check(), "needs 15 markers")
 }

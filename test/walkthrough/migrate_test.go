@@ -10,15 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/helix/peers"
-	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 	"github.com/causeway-mirror/causeway/test/transcript"
 )
-
-// session is the ZooKeeper session timeout of the processes that stand in for uReplicator. It is short so that their
-// sessions expire quickly.
-const session = 6 * time.Second
 
 // writeLegacyOffsets writes the offsets that uReplicator had committed before the migration.
 func writeLegacyOffsets(t *testing.T, zookeeper, topic string, offsets ...int) {
@@ -35,15 +32,14 @@ func writeLegacyOffsets(t *testing.T, zookeeper, topic string, offsets ...int) {
 // Helix 0.6.8, replaces the workers one by one, and then replaces the controller. Only the records after uReplicator's
 // committed offsets may be mirrored, each exactly once.
 func TestUReplicatorIsReplaced(t *testing.T) {
+	t.Parallel()
 	peers.Require(t)
 	kafka := kafkatest.Shared(t, kafkatest.Kafka3)
 	zookeeper := kafka.ZooKeeper().Addr()
-	ports, err := kafkad.FreePorts(3)
-	require.NoError(t, err)
-	first, second, controller := strconv.Itoa(ports[0]), strconv.Itoa(ports[1]), strconv.Itoa(ports[2])
+	first, second, controller := harness.FreeAddress(t), harness.FreeAddress(t), harness.FreeAddress(t)
 	s := newSite(t, "guides/migrate-from-ureplicator.md",
 		"zk1:2181", zookeeper, "kafka-a:9092", kafka.Bootstrap()[0], "kafka-b:9092", kafka.Bootstrap()[0],
-		"mirror-1:8090", kafkad.Loopback(ports[0]), "mirror-2:8090", kafkad.Loopback(ports[1]), "controller-1:9000", kafkad.Loopback(ports[2]),
+		"mirror-1:8090", first, "mirror-2:8090", second, "controller-1:9000", controller,
 	)
 	kafka.CreateTopic(t, "orders", 2, nil)
 	kafka.CreateTopic(t, "payments", 2, nil)
@@ -53,7 +49,7 @@ func TestUReplicatorIsReplaced(t *testing.T) {
 	const committed = 150 + 120
 
 	// The initial state: a controller and two workers of Helix 0.6.8.
-	java := peers.Start(t, peers.Helix06, zookeeper, session)
+	java := peers.Start(t, peers.Helix06, zookeeper, time.Minute)
 	admin := java.Admin(t, "mirrors")
 	admin.AddCluster(map[string]string{"allowParticipantAutoJoin": "true"})
 	leader := java.Controller(t, "mirrors", "old_1")
@@ -64,10 +60,10 @@ func TestUReplicatorIsReplaced(t *testing.T) {
 	admin.AddResource("refunds", peers.Record{Simple: map[string]string{"REPLICAS": "1"}, Replicas: off})
 	settled := func() {
 		t.Helper()
-		require.Eventually(t, func() bool {
+		testkit.AwaitTrue(t, func() bool {
 			view := admin.ExternalView("orders").Replicas
 			return view["0"]["mirror_1"] == "ONLINE" && view["1"]["mirror_2"] == "ONLINE" && len(view["0"]) == 1 && len(view["1"]) == 1
-		}, waitTimeout, pollInterval)
+		})
 	}
 	settled()
 	more := func() {
@@ -75,36 +71,36 @@ func TestUReplicatorIsReplaced(t *testing.T) {
 		written += kafkatest.Load(t, kafka.Bootstrap(), kafkatest.LoadOptions{Topic: "orders", First: int(written), Records: 100, Keys: -1}).Committed
 	}
 
-	blocks := s.tagged(t, "one-worker", 2)
+	blocks := s.Blocks("one-worker", 2)
 	old[0].Stop()
-	s.start(t, "mirror_1", blocks[0][0], "-worker_port\x008090", "-worker_port\x00"+first)
-	s.do(t, blocks[1])
+	s.start("mirror_1", blocks[0][0], "-worker_port 8090", "-worker_port "+portOf(first))
+	s.Run(blocks[1]...)
 	settled()
 	more()
 
-	ready := s.tagged(t, "other-workers", 1)
+	ready := s.Blocks("other-workers", 1)
 	old[1].Stop()
-	s.start(t, "mirror_2", blocks[0][0], "-worker_port\x008090", "-worker_port\x00"+second, "instanceId=mirror_1", "instanceId=mirror_2")
-	s.do(t, ready[0])
+	s.start("mirror_2", blocks[0][0], "-worker_port 8090", "-worker_port "+portOf(second), "instanceId=mirror_1", "instanceId=mirror_2")
+	s.Run(ready[0]...)
 	settled()
 	more()
 
-	blocks = s.tagged(t, "controllers", 3)
-	s.start(t, "controller_1", blocks[0][0], "-port\x009000", "-port\x00"+controller)
-	s.do(t, blocks[1])
+	blocks = s.Blocks("controllers", 3)
+	s.start("controller_1", blocks[0][0], "-port 9000", "-port "+portOf(controller))
+	s.Run(blocks[1]...)
 	leader.Stop()
-	s.do(t, blocks[2])
+	s.Run(blocks[2]...)
 	more()
 
-	s.do(t, s.tagged(t, "automation", 1)[0])
-	require.Empty(t, s.blocks, "commands that no test runs")
+	s.step("automation")
+	require.Empty(t, s.Unused(), "commands that no test runs")
 	more()
-	kafkatest.AwaitRecords(t, kafka.Bootstrap(), "sjc1.orders", written-committed, waitTimeout)
-	require.Eventually(t, func() bool {
-		_, body := fetch(t, "GET", kafkad.Loopback(ports[2])+"/validation", "")
+	kafkatest.AwaitRecords(t, kafka.Bootstrap(), "sjc1.orders", written-committed, testkit.Timeout)
+	testkit.AwaitTrue(t, func() bool {
+		body := harness.NewAPI(t, controller).Get("/validation").Body
 		return strings.Contains(body, `"numOnlineTopicPartitions":4`) && strings.Contains(body, `"numErrorTopicPartitions":0`)
-	}, waitTimeout, pollInterval)
-	require.Equal(t, written-committed, records(t, kafka, "sjc1.orders"), "the target must have each record after uReplicator's committed offsets exactly once")
+	})
+	require.Equal(t, written-committed, kafka.RecordCount(t, "sjc1.orders"), "the target must have each record after uReplicator's committed offsets exactly once")
 }
 
 // TestDifferencesAreDocumented checks that the reference page lists every allowed difference from uReplicator's
@@ -113,7 +109,7 @@ func TestDifferencesAreDocumented(t *testing.T) {
 	allowed, err := transcript.Differences("../transcript/testdata/differences.tsv")
 	require.NoError(t, err)
 	require.NotEmpty(t, allowed)
-	_, section, found := strings.Cut(documentText(t, "reference/ureplicator.md"), "<!-- test=differences -->")
+	_, section, found := strings.Cut(openDocument(t, "reference/ureplicator.md").Text, "<!-- test=differences -->")
 	require.True(t, found)
 	section, _, _ = strings.Cut(section, "\n## ")
 	for _, d := range allowed {

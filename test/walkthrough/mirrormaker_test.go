@@ -2,11 +2,10 @@ package walkthrough_test
 
 import (
 	"fmt"
-	"net/http"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -15,12 +14,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // startMirrorMaker starts the real MirrorMaker 2 with a properties file, and adds the settings for a single broker.
-func startMirrorMaker(t *testing.T, path string) *kafkatest.Program {
+func startMirrorMaker(t *testing.T, path string) *harness.Process {
 	t.Helper()
 	properties, err := cluster.LoadProperties(path)
 	require.NoError(t, err)
@@ -34,15 +34,12 @@ func startMirrorMaker(t *testing.T, path string) *kafkatest.Program {
 	properties["emit.heartbeats.enabled"], properties["offset.storage.partitions"] = "false", "1"
 	// A task must commit its offsets when it stops, even on a busy machine. Otherwise MirrorMaker 2 writes duplicates.
 	properties["task.shutdown.graceful.timeout.ms"], properties["dca1.offset.flush.timeout.ms"] = "60000", "60000"
-	mm2, err := kafkatest.MirrorMaker(kafkatest.Kafka3, t.TempDir(), properties)
+
+	mm2 := harness.NewProcess(t, "MirrorMaker 2")
+	prepared, err := kafkatest.MirrorMaker(kafkatest.Kafka3, mm2.Dir, properties)
 	require.NoError(t, err)
-	require.NoError(t, mm2.Start())
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(mm2.Tail())
-		}
-		require.NoError(t, mm2.Kill())
-	})
+	mm2.Args = prepared.Args
+	mm2.Start()
 	return mm2
 }
 
@@ -66,11 +63,11 @@ func uncommitted(t *testing.T, kafka *kafkatest.Cluster, topic string, n int) ma
 // written during the switch. The last record that MirrorMaker 2 copies from payments.txn is aborted. The records of
 // payments.eu are all equal, so that partition needs the documented reset.
 func TestMirrorMakerIsReplaced(t *testing.T) {
-	testkit.Integration(t)
 	t.Parallel()
 	kafkatest.RequireMirrorMaker(t, kafkatest.Kafka3)
-	source, target, listen := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4), freeAddress(t)
-	s := newSite(t, "guides/migrate-from-mirrormaker2.md", "kafka-a:9092", source.Bootstrap()[0], "kafka-b:9092", target.Bootstrap()[0], "mirror-1:8080", listen)
+	source, target := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)
+	s := newSite(t, "guides/migrate-from-mirrormaker2.md", "kafka-a:9092", source.Bootstrap()[0], "kafka-b:9092", target.Bootstrap()[0])
+	s.Replace("mirror-1:8080", s.address)
 	for topic, partitions := range map[string]int{"bills": 2, "payments.txn": 2, "payments.eu": 1, "payments.replica": 1, "payments.x-internal": 1} {
 		source.CreateTopic(t, topic, partitions, nil)
 	}
@@ -81,54 +78,44 @@ func TestMirrorMakerIsReplaced(t *testing.T) {
 		}
 	}
 	transactions := kafkatest.LoadOptions{Topic: "payments.txn", Records: 100, TxnRecords: 10, AbortEvery: 2}
-	mm2 := startMirrorMaker(t, filepath.Join(s.write(t, "."), "mm2.properties"))
+	mm2 := startMirrorMaker(t, filepath.Join(s.Dir, "mm2.properties"))
 	writeEqual(30)
 	kafkatest.Load(t, source.Bootstrap(), transactions)
 
-	words := s.tagged(t, "import", 1)[0][0].words
-	importer := exec.CommandContext(t.Context(), s.binary(t, words[0]), words[1:len(words)-2]...) // without the redirection
-	importer.Dir = s.dir
-	imported, err := importer.Output()
-	require.NoError(t, err)
-	s.files[words[len(words)-1]] = string(imported)
-	s.write(t, ".")
+	s.step("import")
+	s.WriteFile("causeway.yaml", s.ReadFile("causeway.yaml")) // for the processes
 
-	kafkatest.AwaitRecords(t, target.Bootstrap(), "sjc1.payments.eu", 30, 3*waitTimeout)
-	kafkatest.AwaitRecords(t, target.Bootstrap(), "sjc1.payments.txn", 100, waitTimeout)
-	s.do(t, s.tagged(t, "check", 1)[0])
+	kafkatest.AwaitRecords(t, target.Bootstrap(), "sjc1.payments.eu", 30, testkit.Timeout)
+	kafkatest.AwaitRecords(t, target.Bootstrap(), "sjc1.payments.txn", 100, testkit.Timeout)
+	s.step("check")
 	loaded := make(chan error, 1)
 	go func() {
 		_, err := kafkatest.Generate(t.Context(), source.Bootstrap(), kafkatest.LoadOptions{Topic: "bills", Records: 6000, Rate: 2000, Headers: 1})
 		loaded <- err
 	}()
-	kafkatest.AwaitRecords(t, target.Bootstrap(), "sjc1.bills", 500, waitTimeout)
-	require.NoError(t, mm2.Stop())
+	kafkatest.AwaitRecords(t, target.Bootstrap(), "sjc1.bills", 500, testkit.Timeout)
+	mm2.Signal(syscall.SIGTERM)
+	mm2.AwaitExit()
 	require.Equal(t, map[int32]int64{0: 29}, kafkatest.MirrorMakerOffsets(t, target.Bootstrap(), "mm2-offsets.sjc1.internal")["payments.eu"])
 	copied := mirroredTopics(t, target)
 	writeEqual(20)
 	transactions.First = 100
 	kafkatest.Load(t, source.Bootstrap(), transactions)
 
-	s.start(t, "mirror-1", s.tagged(t, "start", 1)[0][0])
+	s.start("mirror-1", s.Block("start")[0])
 	require.NoError(t, <-loaded)
-	kafkatest.Load(t, source.Bootstrap(), kafkatest.LoadOptions{Topic: "bills", First: 6000, Records: 100})
-	require.Eventually(t, func() bool {
-		_, body := fetch(t, http.MethodGet, listen+"/api/v1/partitions?topic=payments.eu", "")
-		return strings.Contains(body, `"state":"halted"`)
-	}, waitTimeout, pollInterval)
-	s.do(t, s.tagged(t, "reset", 1)[0])
+	source.Load(t, "bills", 6000, 100)
+	s.awaitAPI("/api/v1/partitions?topic=payments.eu", `"state":"halted"`)
+	s.step("reset")
 	// Without this wait, the final check could pass with a status from before the gap.
-	require.Eventually(t, func() bool {
-		_, body := fetch(t, http.MethodGet, listen+"/api/v1/status", "")
-		return strings.Contains(body, `"code":"known_gaps"`)
-	}, waitTimeout, pollInterval)
-	s.do(t, s.tagged(t, "accept", 1)[0])
-	s.do(t, s.tagged(t, "verify", 1)[0])
-	awaitReady(t, listen)
-	require.Empty(t, s.blocks, "commands that no test runs")
+	s.awaitAPI("/api/v1/status", `"code":"known_gaps"`)
+	s.step("accept")
+	s.step("verify")
+	s.awaitReady()
+	require.Empty(t, s.Unused(), "commands that no test runs")
 
 	for topic, n := range map[string]int{"bills": 6100, "payments.txn": 200, "payments.eu": 50} {
-		require.EqualValues(t, n, records(t, target, "sjc1."+topic), topic)
+		require.EqualValues(t, n, target.RecordCount(t, "sjc1."+topic), topic)
 		require.Equal(t, uncommitted(t, source, topic, n), uncommitted(t, target, "sjc1."+topic, n), topic)
 	}
 	require.Equal(t, copied, mirroredTopics(t, target), "Causeway must select the same topics as MirrorMaker 2")
@@ -145,20 +132,16 @@ func mirroredTopics(t *testing.T, target *kafkatest.Cluster) []string {
 // With the defaults of MirrorMaker 2, the imported file enables ACL sync although no broker has an authorizer. It also
 // has patterns that match nothing. The target topic exists already, with the same default configs as the source topic.
 func TestImportedDefaultsAreHealthyAndReady(t *testing.T) {
-	testkit.Integration(t)
 	t.Parallel()
-	source, target, listen := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4), freeAddress(t)
+	source, target := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)
 	topic := kafkatest.Name(t, "orders")
 	source.CreateTopic(t, topic, 1, nil)
 	target.CreateTopic(t, "a."+topic, 1, nil)
 	s := newSite(t, "guides/migrate-from-mirrormaker2.md")
-	s.files["mm2.properties"] = fmt.Sprintf("clusters=a,b\na.bootstrap.servers=%s\nb.bootstrap.servers=%s\na->b.enabled=true\n"+
-		"topics=%s.*\ngroups=%[3]s.*\nsync.group.offsets.enabled=true\n", source.Bootstrap()[0], target.Bootstrap()[0], topic)
-	imported, err := exec.CommandContext(t.Context(), s.binary(t, "causeway"), "config", "import", "--mirrormaker2",
-		filepath.Join(s.write(t, "."), "mm2.properties")).Output()
-	require.NoError(t, err)
-	s.files["causeway.yaml"] = string(imported)
-	run := s.start(t, "mirror", command{words: []string{"causeway", "run", "--config", "causeway.yaml", "--listen", listen, "--name", topic}})
-	awaitReady(t, listen)
+	s.WriteFile("mm2.properties", fmt.Sprintf("clusters=a,b\na.bootstrap.servers=%s\nb.bootstrap.servers=%s\na->b.enabled=true\n"+
+		"topics=%s.*\ngroups=%[3]s.*\nsync.group.offsets.enabled=true\n", source.Bootstrap()[0], target.Bootstrap()[0], topic))
+	s.WriteFile("causeway.yaml", s.Run(command("causeway config import --mirrormaker2 mm2.properties")))
+	run := s.start("mirror", command("causeway run --config causeway.yaml --listen 127.0.0.1:8080 --name "+topic))
+	s.awaitReady()
 	require.NotContains(t, run.Log(), "[WARN]")
 }

@@ -7,14 +7,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
 // TestRestrictedTargetGuide runs the commands of docs/guides/restricted-targets.md.
 func TestRestrictedTargetGuide(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts the program")
-	}
+	t.Parallel()
 	newCluster := func(opts ...kfake.Opt) []string {
 		k, err := kfake.NewCluster(append(opts, kfake.NumBrokers(1))...)
 		require.NoError(t, err)
@@ -23,8 +22,9 @@ func TestRestrictedTargetGuide(t *testing.T) {
 	}
 	source, target := newCluster(kfake.ClusterID("a"), kfake.SeedTopics(2, "orders")), newCluster(kfake.ClusterID("b"))
 	kafkatest.Load(t, source, kafkatest.LoadOptions{Topic: "orders", Records: 100})
-	s := newSite(t, "guides/restricted-targets.md", "127.0.0.1:8081", freeAddress(t))
-	out := s.paste(t, "guides/restricted-targets.md", "restricted-target", source[0], target[0])
+	s := newSite(t, "guides/restricted-targets.md", "127.0.0.1:8081", harness.FreeAddress(t))
+	s.Env = append(s.Env, "SOURCE="+source[0], "TARGET="+target[0])
+	out := s.paste("restricted-target")
 	require.Contains(t, out, string(events.DeliveryDegraded))
 	require.Regexp(t, `delivery\s+at-least-once`, out)
 	require.Empty(t, kafkatest.Replays(t, source, target, "orders", "orders"))

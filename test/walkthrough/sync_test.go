@@ -4,10 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
-	"os/exec"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -19,7 +16,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -28,36 +24,31 @@ import (
 type syncSite struct {
 	*site
 
-	t              *testing.T
 	source, target *kadm.Client
-	api            string
 }
 
 // TestConfigsAndACLsFollowTheSource follows docs/guides/acl-sync.md. It then changes configs and ACLs on the source, kills the
 // mirror in between, and counts the requests that change the target.
 func TestConfigsAndACLsFollowTheSource(t *testing.T) {
-	testkit.Integration(t)
+	t.Parallel()
 	source, target := startWithAuthorizers(t)
 	writes := target.Broker(0).Proxy().CountRequests(kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs, kmsg.CreateACLs, kmsg.DeleteACLs)
-	ports, err := kafkad.FreePorts(1)
-	require.NoError(t, err)
 	s := &syncSite{
-		t: t, source: kadm.NewClient(source.Client(t)), target: kadm.NewClient(target.Client(t)), api: "http://" + kafkad.Loopback(ports[0]),
+		source: kadm.NewClient(source.Client(t)), target: kadm.NewClient(target.Client(t)),
 		site: newSite(t, "guides/acl-sync.md", "kafka-a:9092", source.Bootstrap()[0], "kafka-b:9092", target.ProxyBootstrap()[0],
-			"127.0.0.1:8080", kafkad.Loopback(ports[0]), "discover_interval: 30s", "discover_interval: 300ms"),
+			"discover_interval: 30s", "discover_interval: 300ms"),
 	}
 	source.CreateTopic(t, "orders", 2, map[string]string{"retention.ms": "3600000"})
-	u1 := s.grant(s.source, kadm.NewACLs().Topics("orders").Allow("User:u1").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral))
-	s.grant(s.source, kadm.NewACLs().Topics("ord").Groups("g").Allow("User:u2").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternPrefixed))
-	s.grant(s.source, kadm.NewACLs().Topics("orders").Deny("User:u3").Operations(kadm.OpWrite).ResourcePatternType(kadm.ACLPatternLiteral))
-	s.grant(s.source, kadm.NewACLs().Topics("orders").Allow("User:u4").Operations(kadm.OpAll).ResourcePatternType(kadm.ACLPatternLiteral))
-	s.grant(s.target, kadm.NewACLs().Topics("sjc1.orders").Allow("User:u9").Operations(kadm.OpWrite).ResourcePatternType(kadm.ACLPatternLiteral))
+	u1 := grant(t, s.source, kadm.NewACLs().Topics("orders").Allow("User:u1").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral))
+	grant(t, s.source, kadm.NewACLs().Topics("ord").Groups("g").Allow("User:u2").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternPrefixed))
+	grant(t, s.source, kadm.NewACLs().Topics("orders").Deny("User:u3").Operations(kadm.OpWrite).ResourcePatternType(kadm.ACLPatternLiteral))
+	grant(t, s.source, kadm.NewACLs().Topics("orders").Allow("User:u4").Operations(kadm.OpAll).ResourcePatternType(kadm.ACLPatternLiteral))
+	grant(t, s.target, kadm.NewACLs().Topics("sjc1.orders").Allow("User:u9").Operations(kadm.OpWrite).ResourcePatternType(kadm.ACLPatternLiteral))
 
-	s.write(t, ".")
-	s.do(t, s.tagged(t, "preview", 1)[0])
+	s.step("preview")
 	planned := s.plannedOffline()
 	require.Zero(t, writes.Load(), "a dry run changes nothing")
-	mirror := s.start(t, "mirror", s.tagged(t, "start", 1)[0][0])
+	mirror := s.start("mirror", s.Block("start")[0])
 	kept := []string{
 		"ALLOW User:u2 READ PREFIXED sjc1.ord", "ALLOW User:u2 READ PREFIXED g", "DENY User:u3 WRITE LITERAL sjc1.orders",
 		"ALLOW User:u4 READ LITERAL sjc1.orders", "ALLOW User:u4 DESCRIBE_CONFIGS LITERAL sjc1.orders", "ALLOW User:u9 WRITE LITERAL sjc1.orders",
@@ -65,14 +56,14 @@ func TestConfigsAndACLsFollowTheSource(t *testing.T) {
 	s.awaitACLs(append(kept, "ALLOW User:u1 READ LITERAL sjc1.orders")...)
 	s.awaitRounds(2)
 	require.Subset(t, s.reasons(events.ACLSynced), planned, "the dry run prints the same plan")
-	s.do(t, s.tagged(t, "result", 1)[0])
-	require.Empty(t, s.blocks, "commands that no test runs")
+	s.step("result")
+	require.Empty(t, s.Unused(), "commands that no test runs")
 
-	require.NoError(t, mirror.Kill()) // the next process must still know which topics and ACLs the route created
-	_, err = s.source.DeleteACLs(t.Context(), u1)
+	mirror.Kill() // the next process must still know which topics and ACLs the route created
+	_, err := s.source.DeleteACLs(t.Context(), u1)
 	require.NoError(t, err)
 	s.alter(s.target, "sjc1.orders", kadm.AlterConfig{Name: "min.insync.replicas", Value: new("2")})
-	require.NoError(t, mirror.Start())
+	mirror.Start()
 	s.awaitACLs(kept...)
 	s.awaitRounds(2)
 
@@ -106,6 +97,7 @@ func startWithAuthorizers(t *testing.T) (source, target *kafkatest.Cluster) {
 			c := side.cluster
 			*c, err = kafkatest.Open(t.Context(), kafkatest.Options{Version: side.version, Proxy: true, Heap: "256m", Config: map[string]string{
 				"authorizer.class.name": side.authorizer, "super.users": "User:ANONYMOUS",
+				"zookeeper.session.timeout.ms": "60000", "broker.session.timeout.ms": "60000", // for a busy machine
 			}})
 			if err == nil {
 				t.Cleanup(func() { require.NoError(t, (*c).Close()) })
@@ -118,19 +110,19 @@ func startWithAuthorizers(t *testing.T) (source, target *kafkatest.Cluster) {
 }
 
 // grant creates ACLs for all hosts, and waits until the broker lists them.
-func (s *syncSite) grant(on *kadm.Client, b *kadm.ACLBuilder) *kadm.ACLBuilder {
-	s.t.Helper()
-	want := len(s.listACLs(on))
-	created, err := on.CreateACLs(s.t.Context(), b)
-	require.NoError(s.t, err)
-	require.Eventually(s.t, func() bool { return len(s.listACLs(on)) == want+len(created) }, waitTimeout, 10*time.Millisecond)
+func grant(t *testing.T, on *kadm.Client, b *kadm.ACLBuilder) *kadm.ACLBuilder {
+	t.Helper()
+	want := len(listACLs(t.Context(), on))
+	created, err := on.CreateACLs(t.Context(), b)
+	require.NoError(t, err)
+	testkit.AwaitTrue(t, func() bool { return len(listACLs(t.Context(), on)) == want+len(created) })
 	return b.AllowHosts("*") // a filter needs the hosts
 }
 
 // listACLs returns the sorted ACLs of a cluster, without the mirror's marker.
-func (s *syncSite) listACLs(on *kadm.Client) (all []string) {
+func listACLs(ctx context.Context, on *kadm.Client) (all []string) {
 	filter := kadm.NewACLs().AnyResource().ResourcePatternType(kadm.ACLPatternAny).Allow().AllowHosts().Deny().DenyHosts().Operations()
-	results, err := on.DescribeACLs(s.t.Context(), filter)
+	results, err := on.DescribeACLs(ctx, filter)
 	if err != nil {
 		return []string{err.Error()}
 	}
@@ -148,12 +140,12 @@ func (s *syncSite) listACLs(on *kadm.Client) (all []string) {
 func (s *syncSite) awaitACLs(want ...string) {
 	s.t.Helper()
 	want = slices.Sorted(slices.Values(want))
-	require.NoError(s.t, kafkad.Poll(s.t.Context(), waitTimeout, func(context.Context) error {
-		if got := s.listACLs(s.target); !slices.Equal(got, want) {
+	testkit.Await(s.t, func() error {
+		if got := listACLs(s.t.Context(), s.target); !slices.Equal(got, want) {
 			return fmt.Errorf("the target has the ACLs %q instead of %q", got, want)
 		}
 		return nil
-	}))
+	})
 }
 
 func (s *syncSite) alter(on *kadm.Client, topic string, configs ...kadm.AlterConfig) {
@@ -165,10 +157,10 @@ func (s *syncSite) alter(on *kadm.Client, topic string, configs ...kadm.AlterCon
 
 func (s *syncSite) awaitConfig(key, value string) {
 	s.t.Helper()
-	require.Eventually(s.t, func() bool {
+	testkit.AwaitTrue(s.t, func() bool {
 		described, err := s.target.DescribeTopicConfigs(s.t.Context(), "sjc1.orders")
 		return err == nil && slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool { return c.Key == key && c.MaybeValue() == value })
-	}, waitTimeout, 50*time.Millisecond, "%s=%s", key, value)
+	}, "%s=%s", key, value)
 }
 
 // awaitRounds waits until n more rounds have ended.
@@ -176,19 +168,18 @@ func (s *syncSite) awaitRounds(n int) {
 	s.t.Helper()
 	for range n {
 		since := time.Now()
-		require.Eventually(s.t, func() bool {
+		testkit.AwaitTrue(s.t, func() bool {
 			var plan api.SyncPlan
-			_, body := fetch(s.t, http.MethodGet, s.api+"/api/v1/sync/plan", "")
-			return json.Unmarshal([]byte(body), &plan) == nil && plan.ACLs.LastSync != nil && plan.ACLs.LastSync.After(since)
-		}, waitTimeout, 100*time.Millisecond)
+			err := s.api.Get("/api/v1/sync/plan").Decode(&plan)
+			return err == nil && plan.ACLs.LastSync != nil && plan.ACLs.LastSync.After(since)
+		})
 	}
 }
 
 func (s *syncSite) reasons(kind events.Type) (all []string) {
 	s.t.Helper()
 	var listed api.List[events.Event]
-	_, body := fetch(s.t, http.MethodGet, s.api+"/api/v1/events?type="+string(kind), "")
-	require.NoError(s.t, json.Unmarshal([]byte(body), &listed))
+	require.NoError(s.t, s.api.Get("/api/v1/events?type="+string(kind)).Decode(&listed))
 	for i := range listed.Items {
 		all = append(all, listed.Items[i].Reason)
 	}
@@ -198,12 +189,9 @@ func (s *syncSite) reasons(kind events.Type) (all []string) {
 // plannedOffline returns the pending changes of a dry run.
 func (s *syncSite) plannedOffline() (all []string) {
 	s.t.Helper()
-	run := exec.CommandContext(s.t.Context(), s.binary(s.t, "causeway"), strings.Fields("sync plan --offline --config causeway.yaml -o json")...)
-	run.Dir = s.dir
-	out, err := run.Output()
-	require.NoError(s.t, err)
+	out := s.Run(command("causeway sync plan --offline --config causeway.yaml -o json"))
 	var plan metasync.Plan
-	require.NoError(s.t, json.Unmarshal(out, &plan))
+	require.NoError(s.t, json.Unmarshal([]byte(out), &plan))
 	for i := range plan.Changes {
 		if c := &plan.Changes[i]; c.Status == metasync.Pending {
 			all = append(all, c.String())
