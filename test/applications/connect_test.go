@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // rewindOffsets returns the body of PATCH /connectors/NAME/offsets that the failover's report gives for a connector.
@@ -30,7 +32,7 @@ func (s *site) startWorker(t *testing.T, on cluster) *application {
 	t.Helper()
 	const converter = "org.apache.kafka.connect.storage.StringConverter"
 	worker := startApplication(t, "connect", map[string]string{
-		"bootstrap.servers": on.address, "group.id": s.connectGroup(), "listeners": "http://" + s.connect,
+		"bootstrap.servers": on.address, "group.id": s.connectGroup(), "listeners": s.connect.URL,
 		"exactly.once.source.support": "enabled", "consumer.isolation.level": "read_committed",
 		"key.converter": converter, "value.converter": converter, "plugin.discovery": "service_load",
 		"offset.flush.interval.ms": "500", "scheduled.rebalance.max.delay.ms": "0",
@@ -38,21 +40,23 @@ func (s *site) startWorker(t *testing.T, on cluster) *application {
 		"offset.storage.topic": s.name + "-offsets", "offset.storage.replication.factor": "1", "offset.storage.partitions": "2",
 		"status.storage.topic": s.name + "-status", "status.storage.replication.factor": "1", "status.storage.partitions": "2",
 	})
-	await(t, "the Connect worker to start", func() bool {
-		code, _ := fetch(t.Context(), http.MethodGet, s.connect+"/health", "")
-		return code == http.StatusOK
-	})
+	s.connect.Await(http.MethodGet, "/health", "")
 	return worker
 }
 
-// callConnect sends a request to a Connect worker. It retries while the worker rebalances.
-func callConnect(t *testing.T, method, address, body string) (code int, text string) {
+// connectStep runs the only command of a code block for a connector. It retries while the worker rebalances.
+func (s *site) connectStep(t *testing.T, tag, connector string) {
 	t.Helper()
-	await(t, "the end of the rebalance", func() bool {
-		code, text = fetch(t.Context(), method, address, body)
-		return code != http.StatusConflict && (code != http.StatusInternalServerError || !strings.Contains(text, "rebalance"))
-	})
-	return code, text
+	block := s.guide.Block(tag)
+	require.Len(t, block, 1)
+	step := block[0].Replace("etl-source", connector)
+	var out string
+	testkit.AwaitTrue(t, func() bool {
+		out = s.guide.Try(step.Line).OK(t)
+		rebalancing := strings.HasPrefix(out, "409 ") || strings.HasPrefix(out, "500 ") && strings.Contains(out, "rebalance")
+		return !rebalancing
+	}, "the rebalance has not ended")
+	require.True(t, strings.HasPrefix(out, step.Output), "%s printed %s", step.Line, out)
 }
 
 // createConnector creates a file connector. kind is Source or Sink.
@@ -61,8 +65,7 @@ func (s *site) createConnector(t *testing.T, name, kind string, config map[strin
 	config["connector.class"] = "org.apache.kafka.connect.file.FileStream" + kind + "Connector"
 	body, err := json.Marshal(config)
 	require.NoError(t, err)
-	code, text := callConnect(t, http.MethodPut, s.connect+"/connectors/"+name+"/config", string(body))
-	require.Contains(t, []int{http.StatusCreated, http.StatusOK}, code, text)
+	s.connect.Await(http.MethodPut, "/connectors/"+name+"/config", string(body))
 }
 
 // fileSource is a source connector that copies a file of numbered lines to a topic.
@@ -73,8 +76,8 @@ type fileSource struct {
 
 func (s *site) newFileSource(t *testing.T, topic string) *fileSource {
 	t.Helper()
-	f := &fileSource{connector: s.name + "-" + topic + "-file", topic: s.name + "-" + topic, file: filepath.Join(s.dir, topic+".txt")}
-	s.writeFile(t, topic+".txt", "")
+	f := &fileSource{connector: s.name + "-" + topic + "-file", topic: s.name + "-" + topic, file: filepath.Join(s.guide.Dir, topic+".txt")}
+	s.guide.WriteFile(topic+".txt", "")
 	s.sjc1.CreateTopic(t, f.topic, 1, nil)
 	return f
 }
@@ -89,7 +92,7 @@ func (f *fileSource) copyLines(t *testing.T, on cluster, n int) {
 	require.NoError(t, err)
 	require.NoError(t, file.Close())
 	f.lines += n
-	await(t, "the last line in "+f.topic, func() bool { return slices.Contains(on.values(t, f.topic), lines[n-1]) })
+	testkit.AwaitTrue(t, func() bool { return slices.Contains(on.Values(f.topic), lines[n-1]) }, "waiting for the last line in %s", f.topic)
 }
 
 // TestConnectMissesNoLineAfterFailoverWithLaggingData has two source connectors. The topic orders starts to lag after its
@@ -98,9 +101,9 @@ func TestConnectMissesNoLineAfterFailoverWithLaggingData(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	orders, audit := s.newFileSource(t, "orders"), s.newFileSource(t, "audit")
-	sources, sinkFile := []*fileSource{audit, orders}, filepath.Join(s.dir, "sink.txt")
+	sources, sinkFile := []*fileSource{audit, orders}, filepath.Join(s.guide.Dir, "sink.txt")
 	worker := s.startWorker(t, s.sjc1)
-	s.startMirror(t, "connect-start")
+	s.startMirror("connect-start")
 	for _, f := range sources {
 		s.createConnector(t, f.connector, "Source", map[string]string{"file": f.file, "topic": f.topic})
 	}
@@ -113,33 +116,33 @@ func TestConnectMissesNoLineAfterFailoverWithLaggingData(t *testing.T) {
 		f.copyLines(t, s.sjc1, 100)
 	}
 	s.awaitMirrored(t, s.name+"-configs", s.name+"-offsets", s.name+"-status")
-	s.step(t, "readiness")
+	s.step("readiness")
 	s.link.Refuse()
 	worker.stop(t)
-	s.step(t, "failover")
-	require.Equal(t, numbers(0, 100), s.dca1.values(t, orders.topic))
-	require.Empty(t, s.dca1.values(t, audit.topic))
+	s.step("failover")
+	require.Equal(t, numbers(0, 100), s.dca1.Values(orders.topic))
+	require.Empty(t, s.dca1.Values(audit.topic))
 
-	documented, offsets := s.name+"-source", map[string]string{}
+	offsets := map[string]string{}
 	for _, f := range sources {
 		offsets[f.connector] = s.rewindOffsets(t, f.connector)
-		s.step(t, "connect-stop", documented, f.connector)
+		s.connectStep(t, "connect-stop", f.connector)
 	}
 	worker = s.startWorker(t, s.dca1)
 	for _, f := range sources {
-		s.step(t, "connect-stopped", documented, f.connector)
-		s.writeFile(t, "offsets.json", offsets[f.connector])
-		s.step(t, "connect-rewind", documented, f.connector)
-		s.step(t, "connect-resume", documented, f.connector)
+		s.connectStep(t, "connect-stopped", f.connector)
+		s.guide.WriteFile("offsets.json", offsets[f.connector])
+		s.connectStep(t, "connect-rewind", f.connector)
+		s.connectStep(t, "connect-resume", f.connector)
 	}
 	for _, f := range sources {
 		f.copyLines(t, s.dca1, 50)
-		require.Empty(t, missing(numbers(0, f.lines), s.dca1.values(t, f.topic)), "lines that %s lacks", f.topic)
+		require.Empty(t, missing(numbers(0, f.lines), s.dca1.Values(f.topic)), "lines that %s lacks", f.topic)
 	}
-	await(t, "the sink connector to commit all records", func() bool {
-		records := s.dca1.records(t, orders.topic)
+	testkit.AwaitTrue(t, func() bool {
+		records := s.dca1.Records(orders.topic)
 		return s.dca1.committed(t, "connect-"+s.name+"-sink", orders.topic).At > records[len(records)-1].Offset
-	})
+	}, "waiting for the sink connector to commit all records")
 	worker.stop(t)
 	sunk, err := os.ReadFile(sinkFile)
 	require.NoError(t, err)

@@ -7,6 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // newConsumerSite mirrors one topic and one group. The route of the guide's Streams example selects both.
@@ -18,36 +20,27 @@ func newConsumerSite(t *testing.T) (s *site, topic string) {
 	return s, topic
 }
 
-func (c cluster) produceNumbers(t *testing.T, topic string, first, end int) {
-	t.Helper()
+func (c cluster) produceNumbers(topic string, first, end int) {
 	var records []*kgo.Record
 	for _, n := range numbers(first, end) {
 		records = append(records, &kgo.Record{Topic: topic, Key: []byte(n), Value: []byte(n)})
 	}
-	c.produce(t, records...)
-}
-
-// deleteRecords deletes the start of a partition that is not mirrored yet, so that the offsets of its copy differ.
-func (c cluster) deleteRecords(t *testing.T, topic string, before int64) {
-	t.Helper()
-	deleted, err := c.admin.DeleteRecords(t.Context(), kadm.Offsets{topic: {0: {Topic: topic, At: before}}})
-	require.NoError(t, err)
-	require.NoError(t, deleted.Error())
+	c.Send(records...)
 }
 
 // awaitSynced waits until the group has the offset on dca1.
 func (s *site) awaitSynced(t *testing.T, topic string, offset int64) {
 	t.Helper()
-	await(t, "the offset to be synced", func() bool {
-		s.syncGroup(t)
+	testkit.AwaitTrue(t, func() bool {
+		s.syncGroup()
 		return s.dca1.committed(t, s.name, topic).At == offset
-	})
+	}, "waiting for the offset to be synced")
 }
 
 func TestParallelConsumerContinuesAfterPromote(t *testing.T) {
 	t.Parallel()
 	s, topic := newConsumerSite(t)
-	s.startMirror(t, "streams-start")
+	s.startMirror("streams-start")
 	consume := func(on cluster, end int64) []string {
 		app := startApplication(t, "parallel-consumer", map[string]string{
 			"bootstrap.servers": on.address, "group.id": s.name, "enable.auto.commit": "false", "auto.offset.reset": "earliest",
@@ -56,19 +49,19 @@ func TestParallelConsumerContinuesAfterPromote(t *testing.T) {
 		app.stop(t)
 		return strings.Fields(app.result(t))
 	}
-	s.sjc1.produceNumbers(t, topic, 0, 100)
+	s.sjc1.produceNumbers(topic, 0, 100)
 	require.ElementsMatch(t, numbers(0, 100), consume(s.sjc1, 100))
-	s.sjc1.produceNumbers(t, topic, 100, 150)
-	s.step(t, "promote")
+	s.sjc1.produceNumbers(topic, 100, 150)
+	s.step("promote")
 	require.ElementsMatch(t, numbers(100, 150), consume(s.dca1, 150))
 }
 
 func TestConsumerSeesNoForeignMetadataBeforeCutover(t *testing.T) {
 	t.Parallel()
 	s, topic := newConsumerSite(t)
-	s.sjc1.produceNumbers(t, topic, 0, 100)
-	s.sjc1.deleteRecords(t, topic, 10)
-	s.startMirror(t, "streams-start")
+	s.sjc1.produceNumbers(topic, 0, 100)
+	s.sjc1.DeleteRecords(t, topic, 10) // so that the offsets of the copy differ
+	s.startMirror("streams-start")
 	s.awaitMirrored(t)
 	for i, metadata := range []string{"", "completed: 52, 54"} {
 		offset := int64(40 + 10*i)
@@ -76,7 +69,7 @@ func TestConsumerSeesNoForeignMetadataBeforeCutover(t *testing.T) {
 		s.awaitSynced(t, topic, offset-10)
 		require.Empty(t, s.dca1.committed(t, s.name, topic).Metadata, "the metadata on the source is %q", metadata)
 	}
-	s.step(t, "readiness")
+	s.step("readiness")
 	s.finding(t, "readiness.json", "offset_metadata_dropped", s.name)
 }
 
@@ -85,10 +78,10 @@ func TestCommitIsSyncedAfterItsOutputs(t *testing.T) {
 	s, input := newConsumerSite(t)
 	output := s.name + "-output"
 	s.sjc1.CreateTopic(t, output, 1, nil)
-	s.sjc1.produceNumbers(t, input, 0, 100)
-	s.startMirror(t, "outputs-start")
+	s.sjc1.produceNumbers(input, 0, 100)
+	s.startMirror("outputs-start")
 	process := func(first, end int) {
-		s.sjc1.produceNumbers(t, output, first, end)
+		s.sjc1.produceNumbers(output, first, end)
 		s.sjc1.commit(t, s.name, kadm.Offset{Topic: input, At: int64(end)})
 	}
 	process(0, 40)
@@ -97,27 +90,27 @@ func TestCommitIsSyncedAfterItsOutputs(t *testing.T) {
 	s.pause(t, output)
 	process(40, 100)
 	s.awaitMirrored(t, input)
-	s.syncGroup(t)
+	s.syncGroup()
 	require.EqualValues(t, 40, s.dca1.committed(t, s.name, input).At)
 
-	s.run(t, "causeway", "topics", "resume", output)
+	s.api.CLI("topics", "resume", output).OK(t)
 	s.awaitSynced(t, input, 100)
-	require.Equal(t, numbers(0, 100), s.dca1.values(t, output))
+	require.Equal(t, numbers(0, 100), s.dca1.Values(output))
 }
 
 func TestStoredOffsetIsTranslatedAfterFailover(t *testing.T) {
 	t.Parallel()
 	s, topic := newConsumerSite(t)
-	s.sjc1.produceNumbers(t, topic, 0, 2000)
-	s.sjc1.deleteRecords(t, topic, 1000)
-	s.startMirror(t, "streams-start")
+	s.sjc1.produceNumbers(topic, 0, 2000)
+	s.sjc1.DeleteRecords(t, topic, 1000) // so that the offsets of the copy differ
+	s.startMirror("streams-start")
 	s.awaitMirrored(t)
 	s.link.Refuse()
-	s.step(t, "failover")
+	s.step("failover")
 	var translated []struct {
 		TargetOffset int `json:"target_offset"`
 	}
-	decode(t, s.step(t, "translate"), &translated)
+	decode(t, s.step("translate"), &translated)
 	require.Len(t, translated, 1)
-	require.Equal(t, numbers(1500, 2000), s.dca1.values(t, topic)[translated[0].TargetOffset:])
+	require.Equal(t, numbers(1500, 2000), s.dca1.Values(topic)[translated[0].TargetOffset:])
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -41,9 +42,8 @@ type environment struct {
 	once       sync.Once
 	err        error
 	dir        string
-	causeway   string // path of the program
 	sjc1, dca1 *kafkatest.Cluster
-	jvm        *kafkatest.Program
+	jvm        *kafkad.Process
 	jvmAddress string
 	names      atomic.Int64 // makes names unique, also with -count
 }
@@ -52,15 +52,15 @@ type environment struct {
 func (e *environment) use(t *testing.T) {
 	t.Helper()
 	kafkatest.Require(t)
-	if err := kafkatest.MissingJars(libsName(kafkatest.Kafka4)); err != nil && os.Getenv("CAUSEWAY_REQUIRE_KAFKA") != "1" {
+	if err := kafkatest.MissingJars(libsName(kafkatest.Kafka4)); err != nil {
 		t.Skipf("no application libraries: %v", err)
 	}
 	e.once.Do(func() { e.err = e.start(t.Context()) })
 	require.NoError(t, e.err)
-	await(t, "the JVM of the applications to listen", func() bool {
-		require.True(t, e.jvm.Running(), e.jvm.Tail())
-		status, _ := fetch(t.Context(), "GET", e.jvmAddress, "")
-		return status != 0
+	testkit.KeepLog(t, e.jvm.Name, e.jvm.Log)
+	testkit.AwaitTrue(t, func() bool {
+		require.True(t, e.jvm.Running(), "the JVM of the applications has exited")
+		return harness.NewAPI(t, e.jvmAddress).Get("/").Status != 0
 	})
 }
 
@@ -68,7 +68,6 @@ func (e *environment) start(ctx context.Context) (err error) {
 	if e.dir, err = os.MkdirTemp("", "causeway-applications-"); err != nil {
 		return err
 	}
-	e.causeway = filepath.Join(e.dir, "causeway")
 	options := kafkatest.Options{Config: map[string]string{
 		"broker.session.timeout.ms":                "60000", // the broker must not lose its session on a busy machine
 		"group.streams.initial.rebalance.delay.ms": "0",
@@ -78,12 +77,11 @@ func (e *environment) start(ctx context.Context) (err error) {
 	}}
 	var (
 		wg   sync.WaitGroup
-		errs [4]error
+		errs [3]error
 	)
 	wg.Go(func() { e.sjc1, errs[0] = kafkatest.Open(ctx, options) })
 	wg.Go(func() { e.dca1, errs[1] = kafkatest.Open(ctx, options) })
-	wg.Go(func() { errs[2] = testkit.Build(ctx, "causeway", e.causeway) })
-	errs[3] = e.startJVM()
+	errs[2] = e.startJVM()
 	wg.Wait()
 	return errors.Join(errs[:]...)
 }
@@ -101,8 +99,9 @@ func (e *environment) startJVM() error {
 	if err != nil {
 		return err
 	}
-	e.jvm, e.jvmAddress = kafkatest.NewProgram("applications", e.dir, args...), kafkad.Loopback(ports[0])
-	return e.jvm.Start()
+	e.jvm = &kafkad.Process{Name: "applications", Dir: e.dir, Args: args}
+	e.jvmAddress = kafkad.Loopback(ports[0])
+	return e.jvm.Launch()
 }
 
 // javaCommand returns the command line of a Java program that logs to dir. main is a class or a source file.

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // streamsApp is a Streams application of Applications.java that moves between the clusters of a site.
@@ -39,7 +40,7 @@ func newStreamsApp(t *testing.T, kind, protocol string, partitions int) *streams
 // start deletes the state directory as the guide says, and starts an instance.
 func (s *streamsApp) start(t *testing.T, on cluster) {
 	t.Helper()
-	s.step(t, "streams-clean")
+	s.step("streams-clean")
 	require.NoDirExists(t, s.stateDir()+"/"+s.name)
 	s.startWith(t, on, s.stateDir())
 }
@@ -103,23 +104,23 @@ func ids(records []*kgo.Record) (all []string) {
 func (s *countApp) process(t *testing.T, on cluster) {
 	t.Helper()
 	batch := s.batch()
-	on.produce(t, batch...)
+	on.Send(batch...)
 	s.awaitOutput(t, on, batch)
 }
 
 func (s *countApp) awaitOutput(t *testing.T, on cluster, batch []*kgo.Record) {
 	t.Helper()
-	s.await(t, "the output of a batch", func() bool { return len(missing(ids(batch), ids(on.records(t, s.output)))) == 0 })
+	s.await(t, "the output of a batch", func() bool { return len(missing(ids(batch), ids(on.Records(s.output)))) == 0 })
 }
 
 // counts returns the number of input records of each word, and the counts that the application has written for it.
 func (s *countApp) counts(t *testing.T, on cluster) (input map[string]int, output map[string][]string) {
 	t.Helper()
 	input, output = map[string]int{}, map[string][]string{}
-	for _, word := range on.values(t, s.input) {
+	for _, word := range on.Values(s.input) {
 		input[word]++
 	}
-	for _, r := range on.records(t, s.output) {
+	for _, r := range on.Records(s.output) {
 		output[string(r.Key)] = append(output[string(r.Key)], string(r.Value))
 	}
 	require.Len(t, input, countWords)
@@ -151,12 +152,12 @@ func (s *countApp) excess(t *testing.T, on cluster) (all []int) {
 // log end offsets.
 func (s *countApp) purged(t *testing.T, on cluster) func() bool {
 	t.Helper()
-	ends, err := on.admin.ListEndOffsets(t.Context(), s.repartition)
+	ends, err := on.Admin.ListEndOffsets(t.Context(), s.repartition)
 	require.NoError(t, err)
 	require.NoError(t, ends.Error())
 	require.Len(t, ends[s.repartition], countPartitions)
 	return func() bool {
-		starts, err := on.admin.ListStartOffsets(t.Context(), s.repartition)
+		starts, err := on.Admin.ListStartOffsets(t.Context(), s.repartition)
 		require.NoError(t, err)
 		done := true
 		ends.Each(func(end kadm.ListedOffset) {
@@ -171,10 +172,10 @@ func (s *countApp) purged(t *testing.T, on cluster) func() bool {
 func (s *countApp) processUntilPurged(t *testing.T, active, watched cluster) {
 	t.Helper()
 	done := s.purged(t, watched)
-	await(t, "the purge of the repartition topic", func() bool {
+	testkit.AwaitTrue(t, func() bool {
 		s.process(t, active)
 		return done()
-	})
+	}, "waiting for the purge of the repartition topic")
 }
 
 // load produces input until the returned function is called.
@@ -183,10 +184,10 @@ func (s *countApp) load(t *testing.T, on cluster) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		ticker := time.NewTicker(pollInterval)
+		ticker := time.NewTicker(200 * time.Millisecond)
 		defer ticker.Stop()
 		for ; ctx.Err() == nil; <-ticker.C {
-			on.client.ProduceSync(ctx, s.batch()...) // the judge reads the input topic, so a failed record does not matter
+			on.Site.Client.ProduceSync(ctx, s.batch()...) // the judge reads the input topic, so a failed record does not matter
 		}
 	})
 	stop = func() {
@@ -202,21 +203,21 @@ func (s *countApp) load(t *testing.T, on cluster) (stop func()) {
 func TestStreamsCountIsExactAfterPromoteAndBack(t *testing.T) {
 	t.Parallel()
 	s, second := newCountApp(t, "streams"), t.TempDir()
-	s.startMirror(t, "streams-preserve")
+	s.startMirror("streams-preserve")
 	s.start(t, s.sjc1)
 	s.process(t, s.sjc1)
 	s.awaitMirrored(t)
 	s.pause(t, s.repartition) // Streams purges records before the mirror has read them
 	s.processUntilPurged(t, s.sjc1, s.sjc1)
-	s.run(t, "causeway", "topics", "resume", s.repartition)
+	s.api.CLI("topics", "resume", s.repartition).OK(t)
 	s.stop(t)
 	// The group moves with a lag. The first words occur only once, so that no later update hides a skipped one.
 	lag := slices.Concat(s.batch(), s.batch(), s.batch())
 	for i, r := range lag[countWords:] {
 		r.Partition, r.Value = 0, lag[countWords-1-i%(countWords/2)].Value
 	}
-	s.sjc1.produce(t, lag...)
-	require.NotContains(t, s.step(t, "promote"), "state director")
+	s.sjc1.Send(lag...)
+	require.NotContains(t, s.step("promote"), "state director")
 
 	s.startWith(t, s.dca1, second)
 	s.awaitOutput(t, s.dca1, lag)
@@ -226,19 +227,19 @@ func TestStreamsCountIsExactAfterPromoteAndBack(t *testing.T) {
 	s.processUntilPurged(t, s.dca1, s.dca1)
 	s.stop(t)
 	s.requireExact(t, s.dca1)
-	s.dca1.produce(t, s.batch()...)
-	s.step(t, "failback")
-	require.NotContains(t, s.step(t, "promote-back"), "state director")
-	kafkatest.RequireSameOffsets(t, s.dca1.Bootstrap(), s.sjc1.Bootstrap(), s.changelog, s.changelog)
+	s.dca1.Send(s.batch()...)
+	s.step("failback")
+	require.NotContains(t, s.step("promote-back"), "state director")
+	kafkatest.RequireSameOffsets(t, s.dca1.Site.Bootstrap, s.sjc1.Site.Bootstrap, s.changelog, s.changelog)
 
 	s.startWith(t, s.sjc1, second)
 	s.process(t, s.sjc1)
 	s.requireExact(t, s.sjc1)
-	require.Len(t, s.sjc1.records(t, s.input), int(s.written.Load()))
+	require.Len(t, s.sjc1.Records(s.input), int(s.written.Load()))
 	s.requireNoErrorEvents(t)
-	s.syncGroup(t)
+	s.syncGroup()
 	var described struct{ Outputs []string }
-	require.NoError(t, json.Unmarshal([]byte(s.run(t, "causeway", "groups", "describe", s.name, "-o", "json")), &described))
+	require.NoError(t, json.Unmarshal([]byte(s.api.CLI("groups", "describe", s.name, "-o", "json").OK(t)), &described))
 	require.ElementsMatch(t, []string{s.changelog, s.repartition, s.output}, described.Outputs, "the mirror's producer ID is not the application's")
 
 	s.processUntilPurged(t, s.sjc1, s.dca1) // the standby's copy
@@ -250,13 +251,13 @@ func TestStreamsEmitsEachWindowOnceAfterPromoteAndBack(t *testing.T) {
 	t.Parallel()
 	const size, recordsPerWindow = 10 * time.Second, 3
 	s := newStreamsApp(t, "window", "classic", 1)
-	s.startMirror(t, "streams-start")
+	s.startMirror("streams-start")
 	next := time.Now().Add(-time.Hour).Truncate(size)
 	var results []string // of all windows that have records; the last window is still open
 	produce := func(on cluster, windows int) {
 		for range windows {
 			for range recordsPerWindow {
-				on.produce(t, &kgo.Record{Topic: s.input, Key: []byte("key"), Value: []byte("value"), Timestamp: next})
+				on.Send(&kgo.Record{Topic: s.input, Key: []byte("key"), Value: []byte("value"), Timestamp: next})
 			}
 			results, next = append(results, fmt.Sprintf("%d=%d", next.UnixMilli(), recordsPerWindow)), next.Add(size)
 		}
@@ -266,7 +267,7 @@ func TestStreamsEmitsEachWindowOnceAfterPromoteAndBack(t *testing.T) {
 		produce(on, 5)
 		closed := results[:len(results)-1]
 		emitted := func() (all []string) {
-			for _, r := range on.records(t, s.output) {
+			for _, r := range on.Records(s.output) {
 				all = append(all, fmt.Sprintf("%s=%s", r.Key, r.Value))
 			}
 			return all
@@ -278,11 +279,11 @@ func TestStreamsEmitsEachWindowOnceAfterPromoteAndBack(t *testing.T) {
 	}
 
 	run(s.sjc1)
-	require.Contains(t, s.step(t, "promote"), "state director")
+	require.Contains(t, s.step("promote"), "state director")
 	s.finding(t, "promote.json", "streams_state_invalid", s.name)
 	run(s.dca1)
-	s.step(t, "failback")
-	s.step(t, "promote-back")
+	s.step("failback")
+	s.step("promote-back")
 	run(s.sjc1)
 	s.requireNoErrorEvents(t)
 }
@@ -290,14 +291,14 @@ func TestStreamsEmitsEachWindowOnceAfterPromoteAndBack(t *testing.T) {
 // failOver lets one topic lag while the application runs, fails over, and lets the application catch up on dca1.
 func (s *countApp) failOver(t *testing.T, lagging string) {
 	t.Helper()
-	s.startMirror(t, "streams-start")
+	s.startMirror("streams-start")
 	s.start(t, s.sjc1)
 	s.process(t, s.sjc1)
 	s.awaitMirrored(t)
-	await(t, "the first commit to be synced", func() bool {
-		s.syncGroup(t)
+	testkit.AwaitTrue(t, func() bool {
+		s.syncGroup()
 		return s.dca1.committed(t, s.name, s.input).At == countWords
-	})
+	}, "waiting for the first commit to be synced")
 
 	s.pause(t, lagging)
 	stopLoad := s.load(t, s.sjc1)
@@ -305,19 +306,19 @@ func (s *countApp) failOver(t *testing.T, lagging string) {
 	s.awaitMirrored(t, slices.DeleteFunc([]string{s.input, s.repartition, s.changelog, s.output}, func(topic string) bool {
 		return topic == lagging
 	})...)
-	s.syncGroup(t)
-	s.step(t, "readiness")
+	s.syncGroup()
+	s.step("readiness")
 	s.link.Refuse()
 	stopLoad()
 	s.stop(t)
-	s.step(t, "failover")
-	require.Less(t, len(s.dca1.records(t, lagging)), len(s.dca1.records(t, s.input)), "the topic did not lag")
+	s.step("failover")
+	require.Less(t, len(s.dca1.Records(lagging)), len(s.dca1.Records(s.input)), "the topic did not lag")
 
 	s.start(t, s.dca1)
 	s.process(t, s.dca1)
 	s.stop(t)
 	require.GreaterOrEqual(t, slices.Min(s.excess(t, s.dca1)), 0, "a count is too low")
-	require.Empty(t, missing(ids(s.dca1.records(t, s.input)), ids(s.dca1.records(t, s.output))), "input records without output")
+	require.Empty(t, missing(ids(s.dca1.Records(s.input)), ids(s.dca1.Records(s.output))), "input records without output")
 	s.finding(t, "readiness.json", "stateful_application", s.name)
 	s.finding(t, "failover.json", "streams_state_invalid", s.name)
 }
@@ -330,6 +331,7 @@ func TestStreamsLosesNothingAfterFailoverWithLaggingChangelog(t *testing.T) {
 }
 
 func TestStreamsLosesNothingAfterFailoverWithLaggingOutput(t *testing.T) {
+	testkit.LongOnly(t) // TestCommitIsSyncedAfterItsOutputs checks the rule on which it depends
 	t.Parallel()
 	s := newCountApp(t, "classic")
 	s.failOver(t, s.output)
@@ -339,11 +341,11 @@ func TestStreamsLosesNothingAfterFailoverWithLaggingOutput(t *testing.T) {
 // rebuild follows the section "Rebuild the state exactly".
 func (s *countApp) rebuild(t *testing.T) {
 	t.Helper()
-	s.step(t, "streams-reset")
-	await(t, "the broker to delete the internal topics", func() bool {
-		topics, err := s.dca1.admin.ListTopics(t.Context())
+	s.step("streams-reset")
+	testkit.AwaitTrue(t, func() bool {
+		topics, err := s.dca1.Admin.ListTopics(t.Context())
 		return err == nil && !topics.Has(s.repartition) && !topics.Has(s.changelog)
-	})
+	}, "waiting for the broker to delete the internal topics")
 	s.start(t, s.dca1)
 	s.process(t, s.dca1)
 	require.Equal(t, make([]int, countWords), s.excess(t, s.dca1))
