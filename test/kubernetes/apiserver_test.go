@@ -5,7 +5,6 @@ package kubernetes_test
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -46,7 +45,7 @@ func (r release) awaitUpgradedPods() {
 	const components = `{.items[*].metadata.labels.app\.kubernetes\.io/component}`
 	want := r.get("deployments,statefulsets", components)
 	require.NotEmpty(r.t, want)
-	eventually(r.t, func() error {
+	testkit.Await(r.t, func() error {
 		got := r.get("pods --selector=upgraded=yes", components)
 		if slices.ContainsFunc(want, func(component string) bool { return !slices.Contains(got, component) }) {
 			return fmt.Errorf("of %v, only %v have an upgraded pod", want, got)
@@ -64,15 +63,14 @@ func (r release) requireUnsafeUpgradesAreRejected() {
 		"config.coordination.name=other": "from kafka/dca1/run-mirror to kafka/dca1/other",
 		"mode=standalone":                "delete configmap mirror-causeway-state",
 	} {
-		_, err := r.tryHelm("upgrade", "--no-hooks", "--set="+setting)
-		require.Error(r.t, err, setting)
-		_, output, _ := strings.Cut(err.Error(), "\n") // the first line repeats the command
-		require.Contains(r.t, output, want)
+		result := r.tryHelm("upgrade", "--no-hooks", "--set="+setting)
+		require.Error(r.t, result.Err(), setting)
+		require.Contains(r.t, result.Stderr, want)
 	}
 	require.Equal(r.t, before, r.get("deployments", generation))
 
 	// Argo CD renders without access to Kubernetes, so the API server must reject the change.
-	_, err := try(r.t.Context(), r.render("state.yaml", "--set=config.coordination.name=other"), r.line("kubectl", "apply", "--filename=-")...)
+	err := try(r.t, r.render("state.yaml", "--set=config.coordination.name=other"), r.line("kubectl", "apply", "--filename=-")...).Err()
 	require.ErrorContains(r.t, err, "field is immutable")
 
 	r.kubectl("delete", "configmap", "mirror-causeway-state")

@@ -3,7 +3,6 @@
 package kubernetes_test
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -51,7 +51,7 @@ current-context: test
 		"--service-account-issuer=https://test", "--service-account-key-file="+certificate, "--service-account-signing-key-file="+key)
 	eventuallyRuns(t, "kubectl", "get", "--raw=/readyz")
 	run(t, "kubectl", "create", "--filename=testdata/cluster.yaml")
-	run(t, "kubectl", "wait", "--for=condition=Established", "--timeout="+waitTimeout.String(), "--all", "customresourcedefinitions")
+	run(t, "kubectl", "wait", "--for=condition=Established", "--timeout="+slowTimeout.String(), "--all", "customresourcedefinitions")
 	start(t, "kube-controller-manager", "--kubeconfig="+kubeconfig, "--leader-elect=false", "--secure-port=0",
 		"--service-account-private-key-file="+key, "--flex-volume-plugin-dir="+filepath.Join(dir, "flex"))
 	return kubeconfig
@@ -81,11 +81,7 @@ spec: {hard: {requests.cpu: "32", requests.memory: 32Gi, limits.memory: 32Gi}}
 `, namespace))
 	r.await("resourcequota/quota", "{.status.hard.limits\\.memory}", "32Gi") // the quota has no effect before that
 	r.await("serviceaccount/default", "{.metadata.name}", "default")
-	t.Cleanup(func() {
-		if t.Failed() {
-			r.logState()
-		}
-	})
+	testkit.KeepLog(t, "namespace "+namespace, r.state)
 	return r
 }
 
@@ -101,8 +97,7 @@ func (r release) kubectl(args ...string) string {
 
 func (r release) create(manifests string, args ...string) {
 	r.t.Helper()
-	_, err := try(r.t.Context(), manifests, r.line("kubectl", append([]string{"create", "--filename=-"}, args...)...)...)
-	require.NoError(r.t, err)
+	try(r.t, manifests, r.line("kubectl", append([]string{"create", "--filename=-"}, args...)...)...).OK(r.t)
 }
 
 // get returns the words of a JSONPath template. objects is a kind or KIND/NAME, optionally followed by flags.
@@ -121,7 +116,7 @@ func (r release) decode(objects, path string, into any) {
 // await waits until get returns the wanted words.
 func (r release) await(objects, path string, want ...string) {
 	r.t.Helper()
-	eventually(r.t, func() error {
+	testkit.Await(r.t, func() error {
 		if got := r.get(objects, path); !slices.Equal(got, want) {
 			return fmt.Errorf("%s of %s is %q, not %q", path, objects, got, want)
 		}
@@ -130,15 +125,13 @@ func (r release) await(objects, path string, want ...string) {
 }
 
 // tryHelm runs helm install, upgrade or template with the release's values.
-func (r release) tryHelm(verb string, args ...string) (string, error) {
-	return try(r.t.Context(), "", r.line("helm", append([]string{verb, "mirror", chart, "--values=" + r.values}, args...)...)...)
+func (r release) tryHelm(verb string, args ...string) harness.Result {
+	return try(r.t, "", r.line("helm", append([]string{verb, "mirror", chart, "--values=" + r.values}, args...)...)...)
 }
 
 func (r release) helm(verb string, args ...string) string {
 	r.t.Helper()
-	out, err := r.tryHelm(verb, args...)
-	require.NoError(r.t, err)
-	return out
+	return r.tryHelm(verb, args...).OK(r.t)
 }
 
 // render returns the manifests of one template, as Argo CD would get them.
@@ -147,13 +140,14 @@ func (r release) render(template string, args ...string) string {
 	return r.helm("template", append(args, "--show-only=templates/"+template)...)
 }
 
-// logState prints the pods, their logs and the warnings of the namespace.
-func (r release) logState() {
+// state returns the pods, their logs and the warnings of the namespace.
+func (r release) state() string {
+	var text strings.Builder
 	for _, args := range []string{
+		"logs --selector=app.kubernetes.io/instance=mirror --prefix --tail=200 --ignore-errors",
 		"get pods --output=wide", "get events --field-selector=type=Warning,reason!=MissingClusterDNS",
-		"logs --selector=app.kubernetes.io/instance=mirror --prefix --tail=40 --ignore-errors",
 	} {
-		out, err := try(context.WithoutCancel(r.t.Context()), "", r.line("kubectl", strings.Fields(args)...)...)
-		r.t.Log(out, err)
+		fmt.Fprintln(&text, try(r.t, "", r.line("kubectl", strings.Fields(args)...)...))
 	}
+	return text.String()
 }

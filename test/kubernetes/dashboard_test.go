@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 const prometheusAddress = "127.0.0.1:9090"
@@ -89,7 +91,7 @@ func (r release) dashboard() (d dashboard) {
 // await evaluates all panels until each panel in want, by title, shows only the wanted value.
 func (d dashboard) await(t *testing.T, want map[string]string) {
 	t.Helper()
-	eventually(t, func() error {
+	testkit.Await(t, func() error {
 		shown := map[string][]string{}
 		for _, panel := range d.Panels {
 			for _, target := range panel.Targets {

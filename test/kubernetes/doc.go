@@ -7,7 +7,7 @@
 //
 // `make kubernetes` installs Kubernetes, etcd and Helm into CAUSEWAY_KUBERNETES_HOME. The long tests also need root,
 // and Debian's buildah, containerd, crun, containernetworking-plugins and prometheus. If a tool or a privilege is
-// missing, the test is skipped with a warning. Set CAUSEWAY_REQUIRE_KUBERNETES=1 to make it fail instead.
+// missing, the test is skipped.
 //
 // This command runs the long tests, and prints the duration of each step and the longest pause of a partition:
 //

@@ -3,13 +3,13 @@
 package kubernetes_test
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -22,9 +22,7 @@ const (
 // onNode runs the body of a long test with Kubernetes and one node.
 func onNode(t *testing.T, body func()) {
 	t.Helper()
-	if !testkit.Long() {
-		t.Skip("runs only in make test-long")
-	}
+	testkit.LongOnly(t)
 	needsNode(t)
 	kafkatest.Require(t)
 	run(t, "go", "-C", root, "mod", "download") // the image is built without a network
@@ -37,9 +35,9 @@ func onNode(t *testing.T, body func()) {
 // needsNode skips the test unless this machine can run pods.
 func needsNode(t *testing.T) {
 	t.Helper()
-	needs(t, "kubelet", "kube-scheduler", "containerd", "ctr", "crun", "buildah", "make", "prometheus", "curl", "openssl", "/usr/lib/cni/bridge")
+	harness.Needs(t, "kubelet", "kube-scheduler", "containerd", "ctr", "crun", "buildah", "make", "prometheus", "curl", "openssl", "/usr/lib/cni/bridge")
 	if os.Geteuid() != 0 {
-		skipOnError(t, errors.New("kubelet must run as root"))
+		t.Skip(testkit.NeedsPrivileges + "kubelet must run as root")
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -40,8 +41,8 @@ func TestTutorialOnRealPods(t *testing.T) {
 		app.consume(source, 250)
 		r := newRelease(t, "kafka", "")
 		run(t, "ctr", "--namespace=k8s.io", "images", "tag", "docker.io/library/causeway:"+imageTag, "registry.example.com/causeway:0.1.0")
-		page := openTutorial(t, strings.NewReplacer(
-			"sjc1-kafka-bootstrap:9093", source.Secure().Bootstrap[0], "dca1-kafka-bootstrap:9093", target.Secure().Bootstrap[0]))
+		page := openTutorial(t,
+			"sjc1-kafka-bootstrap:9093", source.Secure().Bootstrap[0], "dca1-kafka-bootstrap:9093", target.Secure().Bootstrap[0])
 
 		page.step("secrets")
 		r.reconcileStrimzi("sjc1", source)
@@ -55,7 +56,7 @@ func TestTutorialOnRealPods(t *testing.T) {
 		r.awaitBusyWorkers("mirror-causeway-controller-0", 2)
 
 		panels := r.dashboard()
-		require.Contains(t, page.text, "**"+panels.Title+"**")
+		require.Contains(t, page.Text, "**"+panels.Title+"**")
 		protected := map[string]string{healthPanel: "1", readinessPanel: "1", lagPanel: "0"}
 		page.step("pause")
 		app.produce(source, 120)
@@ -75,7 +76,7 @@ func TestTutorialOnRealPods(t *testing.T) {
 		const stranded = 12
 		kafkatest.Load(t, source.Bootstrap(), kafkatest.LoadOptions{Topic: "orders", First: firstStranded, Records: stranded})
 		page.step("failback")
-		require.Equal(t, strconv.Itoa(stranded), run(t, "grep", "--count", "orders", filepath.Join(page.dir, "stranded.jsonl")))
+		require.Equal(t, strconv.Itoa(stranded), run(t, "grep", "--count", "orders", filepath.Join(page.Dir, "stranded.jsonl")))
 		app.produce(target, 60)
 		page.step("return")
 		app.produce(source, 60)
@@ -88,52 +89,41 @@ func TestTutorialOnRealPods(t *testing.T) {
 		diff := kafkatest.Compare(t, source.Bootstrap(), target.Bootstrap(), "orders", "")
 		require.Equal(t, kafkatest.Diff{Records: int64(app.produced + stranded), Lost: stranded, First: diff.First}, diff)
 		page.step("uninstall")
-		require.Empty(t, page.blocks, "every tagged block must run")
+		require.Empty(t, page.remaining(), "every tagged block must run")
 	})
 }
 
-var (
-	taggedBlock    = regexp.MustCompile("(?s)```sh test=(\\S+)\n(.*?)```")
-	expectedOutput = regexp.MustCompile(`(?m)^# (.*)$`)
-)
+var expectedOutput = regexp.MustCompile(`(?m)^# (.*)$`)
 
 // tutorial runs the code blocks of docs/tutorials/kubernetes.md in their order.
 type tutorial struct {
-	t      *testing.T
-	text   string
-	dir    string     // the reader's working directory
-	blocks [][]string // the matches of taggedBlock that have not run yet
-	began  time.Time
+	*harness.Document
+
+	t     *testing.T
+	began time.Time
 }
 
 // openTutorial creates a directory with the page's files, the chart and the programs.
-func openTutorial(t *testing.T, addresses *strings.Replacer) *tutorial {
+func openTutorial(t *testing.T, replacements ...string) *tutorial {
 	t.Helper()
-	text, err := os.ReadFile(root + "/docs/tutorials/kubernetes.md")
+	p := &tutorial{Document: harness.OpenDocument(t, "docs/tutorials/kubernetes.md", replacements...), t: t, began: time.Now()}
+	p.WriteFile("exports", "")
+	charts, err := filepath.Abs(filepath.Join(root, "charts"))
 	require.NoError(t, err)
-	p := &tutorial{t: t, text: addresses.Replace(string(text)), dir: t.TempDir(), began: time.Now()}
-	p.blocks = taggedBlock.FindAllStringSubmatch(p.text, -1)
-	files, _ := testkit.CodeBlocks(t, p.text)
-	for name, content := range files {
-		write(t, p.dir, name, content)
-	}
-	write(t, p.dir, "exports", "")
-	for _, name := range []string{"bin", "charts"} {
-		path, err := filepath.Abs(filepath.Join(root, name))
-		require.NoError(t, err)
-		require.NoError(t, os.Symlink(path, filepath.Join(p.dir, name)))
-	}
+	require.NoError(t, os.Symlink(charts, filepath.Join(p.Dir, "charts")))
 	return p
+}
+
+// remaining returns the tags of the blocks that have not run yet.
+func (p *tutorial) remaining() []string {
+	return slices.DeleteFunc(p.Unused(), func(tag string) bool { return tag == "" })
 }
 
 // next returns the commands of the next block, which must have the given tag.
 func (p *tutorial) next(tag string) string {
 	p.t.Helper()
-	require.NotEmpty(p.t, p.blocks, tag)
-	block := p.blocks[0]
-	p.blocks = p.blocks[1:]
-	require.Equal(p.t, tag, block[1])
-	return block[2]
+	require.Zero(p.t, slices.Index(p.remaining(), tag), "%s must be the first of %v", tag, p.remaining())
+	return strings.Join(p.Scripts(tag), "")
 }
 
 // step runs the next block in a shell that has the exported variables of the earlier blocks. Every command must succeed,
@@ -141,7 +131,7 @@ func (p *tutorial) next(tag string) string {
 func (p *tutorial) step(tag string) {
 	p.t.Helper()
 	commands, began := p.next(tag), time.Now()
-	out := run(p.t, "env", "--chdir="+p.dir, "sh", "-ec", "exec 2>&1; . ./exports\n"+commands+"export -p >exports")
+	out := p.Try("exec 2>&1; . ./exports\n" + commands + "export -p >exports").OK(p.t)
 	p.t.Logf("step %s took %s (%s since the first step):\n%s",
 		tag, time.Since(began).Round(100*time.Millisecond), time.Since(p.began).Round(time.Second), out)
 	for _, comment := range expectedOutput.FindAllStringSubmatch(commands, -1) {
@@ -168,7 +158,7 @@ func (a *application) produce(c *kafkatest.Cluster, records int) {
 // consume joins the group, reads and commits a number of records, and leaves the group.
 func (a *application) consume(c *kafkatest.Cluster, records int) {
 	a.t.Helper()
-	ctx, cancel := context.WithTimeout(a.t.Context(), waitTimeout)
+	ctx, cancel := context.WithTimeout(a.t.Context(), testkit.Timeout)
 	defer cancel()
 	// The commits have no metadata, like those of the Java consumer. franz-go would add its member ID.
 	ctx = kgo.PreCommitFnContext(ctx, func(request *kmsg.OffsetCommitRequest) error {
