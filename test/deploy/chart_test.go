@@ -3,11 +3,9 @@ package deploy_test
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"net/http"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -17,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -80,32 +78,19 @@ func (c renderedChart) localHost(t *testing.T, l *lab, pod string, more ...strin
 	return h
 }
 
-// run runs a command to completion, requires exit code 0 and returns the output.
-func (h host) run(t *testing.T, line []string) string {
-	t.Helper()
-	words := h.command(t, line)
-	out, err := exec.CommandContext(t.Context(), words[0], words[1:]...).CombinedOutput()
-	require.NoError(t, err, string(out))
-	return string(out)
-}
-
 // fail runs a command that must fail, and returns the output.
 func (h host) fail(t *testing.T, line []string) string {
 	t.Helper()
-	words := h.command(t, line)
-	out, err := exec.CommandContext(t.Context(), words[0], words[1:]...).CombinedOutput()
-	require.Error(t, err, string(out))
-	return string(out)
+	result := h.run(t, line)
+	require.Error(t, result.Err())
+	return result.Stdout + result.Stderr
 }
 
 // startPod starts a command, and waits until the chart's readiness probe succeeds.
 func (h host) startPod(t *testing.T, name string, line []string) {
 	t.Helper()
 	start(t, name, h.command(t, line)...)
-	eventually(t, name+" is ready", func() bool {
-		status, _ := get(t, h.environ["CAUSEWAY_API"]+"/startupz")
-		return status == http.StatusOK
-	})
+	h.api.Await(http.MethodGet, "/startupz", "")
 }
 
 // The test runs the commands of the chart's pods in each mode: first the `helm test` check,
@@ -113,24 +98,24 @@ func (h host) startPod(t *testing.T, name string, line []string) {
 func TestChartCommandsMirrorRecords(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
-	cluster, together := newRenderedChart(t, "cluster"), newLab(t, "charted")
+	cluster, together := newRenderedChart(t, "cluster"), newLab(t, "together")
 	require.ElementsMatch(t, []string{"check", "controller", "worker"}, slices.Collect(maps.Keys(cluster.commands)))
-	output := cluster.localHost(t, together, "check-0").run(t, cluster.commands["check"])
+	output := cluster.localHost(t, together, "check-0").run(t, cluster.commands["check"]).OK(t)
 	require.Len(t, regexp.MustCompile(`(?m)^warning `).FindAllString(output, -1), 2, output)
 	require.Equal(t, 2, strings.Count(output, "warning  coordination.auth "), "these values leave ZooKeeper open")
 	for _, name := range []string{"controller", "worker"} { // the controller must be ready without a worker
 		cluster.localHost(t, together, name+"-0").startPod(t, name, cluster.commands[name])
 	}
 
-	single, alone := newRenderedChart(t, "standalone"), newLab(t, "charted-alone")
+	single, alone := newRenderedChart(t, "standalone"), newLab(t, "alone")
 	require.ElementsMatch(t, []string{"check", "standalone"}, slices.Collect(maps.Keys(single.commands)))
 	only := []string{"/var/lib/causeway/", t.TempDir() + "/"}
-	require.NotRegexp(t, `(?m)^(warning|error) `, single.localHost(t, alone, "check-0", only...).run(t, single.commands["check"]))
+	require.NotRegexp(t, `(?m)^(warning|error) `, single.localHost(t, alone, "check-0", only...).run(t, single.commands["check"]).OK(t))
 	single.localHost(t, alone, "standalone-0", only...).startPod(t, "standalone", single.commands["standalone"])
 
 	for _, values := range []string{"run", "routes"} {
-		deployment, onKafka := newRenderedChart(t, values), newLab(t, "charted-"+values)
-		deployment.localHost(t, onKafka, "check-0").run(t, deployment.commands["check"])
+		deployment, onKafka := newRenderedChart(t, values), newLab(t, values)
+		deployment.localHost(t, onKafka, "check-0").run(t, deployment.commands["check"]).OK(t)
 		deployment.localHost(t, onKafka, "run-0").startPod(t, values, deployment.commands["run"])
 		onKafka.requireMirrored(t)
 	}
@@ -142,7 +127,7 @@ func TestChartCommandsMirrorRecords(t *testing.T) {
 func TestChartPodsUseTheirZoneAndNamedTokens(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
-	c, l, tokens := newRenderedChart(t, "platform"), newLab(t, "charted-platform"), t.TempDir()
+	c, l, tokens := newRenderedChart(t, "platform"), newLab(t, "platform"), t.TempDir()
 	operator, viewer := write(t, tokens, "on-call", "operator-token"), write(t, tokens, "prometheus", "viewer-token")
 	pod := func(name, zone string) host {
 		h := c.localHost(t, l, name, "/etc/causeway/auth/named", tokens)
@@ -152,7 +137,7 @@ func TestChartPodsUseTheirZoneAndNamedTokens(t *testing.T) {
 	for name, line := range c.commands {
 		require.Contains(t, pod(name, "").fail(t, line), "client_rack: environment variable POD_ZONE is empty")
 	}
-	pod("check", "zone-a").run(t, c.commands["check"])
+	pod("check", "zone-a").run(t, c.commands["check"]).OK(t)
 	controller := pod("controller-0", "zone-a")
 	controller.startPod(t, "controller", c.commands["controller"])
 	pod("worker-0", "zone-b").startPod(t, "worker", c.commands["worker"])
@@ -161,28 +146,31 @@ func TestChartPodsUseTheirZoneAndNamedTokens(t *testing.T) {
 		return []string{installed + "causeway", "topics", "pause", l.topic, "--token-file", token}
 	}
 	require.Contains(t, controller.fail(t, pauseTopic(viewer)), "viewer")
-	controller.run(t, pauseTopic(operator))
+	controller.run(t, pauseTopic(operator)).OK(t)
+}
+
+// startGateway starts the command of the gateway pod, in front of clusters with one broker. The replacements apply to its
+// configuration.
+func (c renderedChart) startGateway(t *testing.T, h host, replacements ...string) *harness.Process {
+	t.Helper()
+	_, port, _ := strings.Cut(harness.FreeAddress(t), ":")
+	text := strings.NewReplacer(append(replacements, ":8080", instance(h.api), "9100-9105", port+"-"+port)...).Replace(c.gateway)
+	h.files = []string{"/etc/causeway/gateway.yaml", write(t, t.TempDir(), "gateway.yaml", text)}
+	return start(t, "gateway", h.command(t, c.commands["gateway"])...)
 }
 
 // The test runs the command of the gateway pod, and produces and consumes through the gateway.
 func TestChartGatewayProxiesClients(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
-	const topic = "charted-gateway"
+	topic := kafkatest.Name(t, "orders")
 	c, kafka := newRenderedChart(t, "gateway"), kafkatest.Shared(t, kafkatest.Kafka4)
 	require.Len(t, c.commands, 1)
-	require.Len(t, kafka.Bootstrap(), 1, "the port range has one port, because consecutive free ports cannot be guaranteed")
 	kafka.CreateTopic(t, topic, 4, nil)
-	binary(t, "causeway") // build first, or the ports might be taken during the build
-	ports, err := kafkad.FreePorts(3)
-	require.NoError(t, err)
-	front, metricsAddress := kafkad.Loopback(ports[0]), kafkad.Loopback(ports[1])
-	text := strings.NewReplacer("kafka-b:9092", kafka.Bootstrap()[0], "gate.example.com", "127.0.0.1", ":9092", front, ":8080", metricsAddress,
-		"9100-9105", fmt.Sprintf("%d-%d", ports[2], ports[2])).Replace(c.gateway)
-	h := host{files: []string{"/etc/causeway/gateway.yaml", write(t, t.TempDir(), "gateway.yaml", text)}}
-	start(t, "gateway", h.command(t, c.commands["gateway"])...)
-	eventually(t, "the probes pass", func() bool { status, _ := get(t, "http://"+metricsAddress+"/readyz"); return status == http.StatusOK })
-	_, body := get(t, "http://"+metricsAddress+"/metrics")
+	front, h := harness.FreeAddress(t), newHost(t)
+	c.startGateway(t, h, "kafka-b:9092", kafka.Bootstrap()[0], "gate.example.com", "127.0.0.1", ":9092", front)
+	h.api.AwaitReady()
+	body := h.api.Get("/metrics").Body
 	require.Contains(t, body, "causeway_gateway_brokers{", "CausewayAbsent would fire for an idle gateway")
 	require.NotContains(t, body, "causeway_build_info", "the gateway would suppress CausewayAbsent for the mirror")
 
@@ -190,7 +178,7 @@ func TestChartGatewayProxiesClients(t *testing.T) {
 	d := kafkatest.Compare(t, kafka.Bootstrap(), []string{front}, topic, topic)
 	require.True(t, d.Equal(), d.String())
 	require.Equal(t, written, d.Records)
-	_, body = get(t, "http://"+metricsAddress+"/metrics")
+	body = h.api.Get("/metrics").Body
 	require.Contains(t, body, `request="Produce"`)
 	require.Contains(t, body, `request="Fetch"`)
 }
@@ -199,42 +187,35 @@ func TestChartGatewayProxiesClients(t *testing.T) {
 func TestChartGatewayRestartsWithoutTheMirror(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
-	c, l := newRenderedChart(t, "switch"), newLab(t, "charted-switch")
+	c, l := newRenderedChart(t, "switch"), newLab(t, "switch")
 	mirror, volume := c.localHost(t, l, "run-0"), t.TempDir()
-	binary(t, "causeway")
-	ports, err := kafkad.FreePorts(3)
-	require.NoError(t, err)
-	startGateway := func(api string) *kafkatest.Program {
-		text := strings.NewReplacer("kafka-a:9092", l.source.Bootstrap()[0], "kafka-b:9092", l.target.Bootstrap()[0],
-			"http://mirror-causeway-api.mirrors.svc:8080", api, ":9092", kafkad.Loopback(ports[0]), ":8080", kafkad.Loopback(ports[1]),
-			"9100-9105", fmt.Sprintf("%d-%[1]d", ports[2]), "/var/lib/causeway", volume,
-			"/etc/causeway/auth/token", write(t, t.TempDir(), "token", "s3cret")).Replace(c.gateway)
-		h := host{files: []string{"/etc/causeway/gateway.yaml", write(t, t.TempDir(), "gateway.yaml", text)}}
-		return start(t, "gateway", h.command(t, c.commands["gateway"])...)
+	front, gateway := harness.FreeAddress(t), newHost(t)
+	startGateway := func(api string) *harness.Process {
+		return c.startGateway(t, gateway, "kafka-a:9092", l.source.Bootstrap()[0], "kafka-b:9092", l.target.Bootstrap()[0],
+			"http://mirror-causeway-api.mirrors.svc:8080", api, ":9092", front, "/var/lib/causeway", volume,
+			"/etc/causeway/auth/token", write(t, t.TempDir(), "token", "s3cret"))
 	}
-	probe := func(path string, want int) {
-		eventually(t, path, func() bool { status, _ := get(t, "http://"+kafkad.Loopback(ports[1])+path); return status == want })
-	}
-	first := startGateway(mirror.environ["CAUSEWAY_API"])
-	probe("/healthz", http.StatusOK)
-	probe("/readyz", http.StatusServiceUnavailable)
+
+	first := startGateway(mirror.api.URL)
+	gateway.api.AwaitBody("/healthz", http.StatusOK)
+	gateway.api.AwaitBody("/readyz", http.StatusServiceUnavailable)
 	mirror.startPod(t, "run", c.commands["run"])
-	probe("/readyz", http.StatusOK)
-	require.NoError(t, first.Stop())
+	gateway.api.AwaitReady()
+	first.Stop()
 	startGateway("http://127.0.0.1:1")
-	probe("/readyz", http.StatusOK)
+	gateway.api.AwaitReady()
 }
 
 // All pods share one configuration file, which names a spill directory. Only the worker pods have that directory.
 func TestChartOnlyWorkersNeedTheSpillVolume(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
-	c, l, volume := newRenderedChart(t, "spill"), newLab(t, "charted-spill"), t.TempDir()
+	c, l, volume := newRenderedChart(t, "spill"), newLab(t, "spill"), t.TempDir()
 	pod := func(name, dir string) host {
 		return c.localHost(t, l, name+"-0", "/var/lib/causeway", dir)
 	}
 	absent := filepath.Join(t.TempDir(), "absent")
-	pod("check", absent).run(t, c.commands["check"])
+	pod("check", absent).run(t, c.commands["check"]).OK(t)
 	require.NoDirExists(t, absent)
 	for name, dir := range map[string]string{"controller": "/dev/null", "worker": volume} {
 		start(t, name, pod(name, dir).command(t, c.commands[name])...)
@@ -247,18 +228,12 @@ func TestChartOnlyWorkersNeedTheSpillVolume(t *testing.T) {
 func TestChartPodServesTheWebUIDuringAnOutage(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
-	c, l := newRenderedChart(t, "standalone"), newLab(t, "charted-unready")
+	c, l := newRenderedChart(t, "standalone"), newLab(t, "unready")
 	h := c.localHost(t, l, "standalone-0", "kafka-b:9092", "127.0.0.1:1", "/var/lib/causeway", t.TempDir())
 	start(t, "standalone", h.command(t, c.commands["standalone"])...)
-	api := h.environ["CAUSEWAY_API"]
-	eventually(t, "/readyz reports the unreachable target", func() bool {
-		status, body := get(t, api+"/readyz")
-		return status == http.StatusServiceUnavailable && strings.Contains(body, "127.0.0.1:1")
-	})
+	h.api.AwaitBody("/readyz", http.StatusServiceUnavailable, "127.0.0.1:1")
 	for _, path := range []string{"/healthz", "/ui/", "/api/v1/status"} {
-		status, _ := get(t, api+path)
-		require.Equal(t, http.StatusOK, status, path)
+		h.api.Require(http.StatusOK, http.MethodGet, path, "")
 	}
-	status, _ := get(t, api+"/startupz")
-	require.Equal(t, http.StatusServiceUnavailable, status)
+	h.api.Require(http.StatusServiceUnavailable, http.MethodGet, "/startupz", "")
 }

@@ -1,8 +1,6 @@
 package deploy_test
 
 import (
-	"net/http"
-	"os/exec"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -13,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -73,7 +72,7 @@ func TestComposeMirrorsItsTraffic(t *testing.T) {
 		s := services[name]
 		tokenPath := s.Environment["CAUSEWAY_TOKEN_FILE"]
 		token := write(t, t.TempDir(), "token", s.file(t, tokenPath))
-		h := l.localHost(t, local.Replace(s.file(t, "/etc/causeway/causeway.yaml"))+"coordination: {name: composed}\n", tokenPath, token)
+		h := l.localHost(t, local.Replace(s.file(t, "/etc/causeway/causeway.yaml"))+"coordination: {name: "+l.topic+"}\n", tokenPath, token)
 		h.environ["CAUSEWAY_TOKEN_FILE"] = token
 		h.startPod(t, name, slices.Concat(dockerfile(t)["ENTRYPOINT"][0], s.Command))
 		mirrors[name] = h
@@ -84,18 +83,15 @@ func TestComposeMirrorsItsTraffic(t *testing.T) {
 	l.written += 20
 	l.requireMirrored(t)
 	for _, h := range mirrors {
-		eventually(t, "the route is healthy", func() bool {
-			status, _ := get(t, h.environ["CAUSEWAY_API"]+"/readyz")
-			return status == http.StatusOK
-		})
+		h.api.AwaitReady()
 	}
 	commands := regexp.MustCompile(`docker compose exec (\S+) (.*)`).FindAllStringSubmatch(read(t, "docs/guides/deploy.md"), -1)
 	require.NotEmpty(t, commands)
 	for _, m := range commands {
-		mirrors[m[1]].run(t, strings.Fields(installed+local.Replace(m[2])))
+		mirrors[m[1]].run(t, strings.Fields(installed+local.Replace(m[2]))).OK(t)
 	}
 	for _, h := range mirrors { // the leader and the other process accept a change
-		h.run(t, []string{installed + "causeway", "topics", "pause", l.topic})
+		h.run(t, []string{installed + "causeway", "topics", "pause", l.topic}).OK(t)
 	}
 }
 
@@ -110,7 +106,6 @@ func runKafkaTool(t *testing.T, line []string) {
 	require.NoError(t, err)
 	java, err := kafkatest.JDK("java")
 	require.NoError(t, err)
-	args := append([]string{"-Xmx128m", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(libs, "*"), classes[line[0]]}, line[1:]...)
-	out, err := exec.CommandContext(t.Context(), java, args...).CombinedOutput()
-	require.NoError(t, err, string(out))
+	jvm := []string{java, "-Xmx128m", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(libs, "*"), classes[line[0]]}
+	harness.Run(t, append(jvm, line[1:]...)...).OK(t)
 }

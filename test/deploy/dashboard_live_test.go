@@ -1,38 +1,59 @@
 package deploy_test
 
 import (
-	"encoding/json"
 	"fmt"
-	"maps"
+	"math"
 	"net/http"
 	"net/url"
-	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/causeway-mirror/causeway/internal/cli/demo"
-	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/harness"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // liveDashboard evaluates the dashboard's queries in a Prometheus server.
 type liveDashboard struct {
-	prometheus string
+	prometheus harness.API
 	panels     []dashboardPanel
 }
+
+// startPrometheus starts a Prometheus that scrapes the processes, and loads the alert rules as they are shipped.
+func startPrometheus(t *testing.T, targets ...harness.API) liveDashboard {
+	t.Helper()
+	var addresses []string
+	for _, api := range targets {
+		addresses = append(addresses, instance(api))
+	}
+	address := harness.FreeAddress(t)
+	p := harness.NewProcess(t, "prometheus", "prometheus", "--log.level=warn", "--web.listen-address="+address)
+	p.WriteFile("alerts.yaml", read(t, "deploy/prometheus/alerts.yaml"))
+	// The interval is also the limit for a scrape. The next scrape makes up for one that fails.
+	p.WriteFile("prometheus.yml", `
+global: {scrape_interval: 3s, evaluation_interval: 1s}
+rule_files: [alerts.yaml]
+scrape_configs: [{job_name: causeway, static_configs: [{targets: [`+strings.Join(addresses, ", ")+`]}]}]
+`)
+	p.Start("--config.file=prometheus.yml", "--storage.tsdb.path=data")
+	api := harness.NewAPI(t, address)
+	api.Await(http.MethodGet, "/-/ready", "")
+	return liveDashboard{prometheus: api, panels: dashboardPanels(t)}
+}
+
+// instance returns the value of the label instance for a process.
+func instance(api harness.API) string { return strings.TrimPrefix(api.URL, "http://") }
 
 // query returns the values of an expression, by their label `by`. The variable $route is set to the given pattern.
 func (d liveDashboard) query(t *testing.T, expr, route, by string) map[string]float64 {
 	t.Helper()
 	expr = withVariables(expr, route)
-	status, body := get(t, d.prometheus+"/api/v1/query?query="+url.QueryEscape(expr))
-	require.Equal(t, http.StatusOK, status, "%s: %s", expr, body)
 	var response struct {
 		Data struct {
 			Result []struct {
@@ -41,7 +62,7 @@ func (d liveDashboard) query(t *testing.T, expr, route, by string) map[string]fl
 			}
 		}
 	}
-	require.NoError(t, json.Unmarshal([]byte(body), &response))
+	require.NoError(t, d.prometheus.Get("/api/v1/query?query="+url.QueryEscape(expr)).Decode(&response))
 	values := map[string]float64{}
 	for _, r := range response.Data.Result {
 		text := fmt.Sprint(r.Value[1])
@@ -60,12 +81,10 @@ func (d liveDashboard) await(t *testing.T, title, route, by string, want map[str
 		if p.Title != title || len(p.Targets) == 0 {
 			continue
 		}
-		deadline := time.Now().Add(2 * waitTimeout)
-		got := d.query(t, p.Targets[0].Expr, route, by)
-		for ; !maps.Equal(want, got) && time.Now().Before(deadline); got = d.query(t, p.Targets[0].Expr, route, by) {
-			require.NoError(t, pause(t.Context()))
-		}
-		require.Equal(t, want, got, title)
+		testkit.Await(t, func() error {
+			got := d.query(t, p.Targets[0].Expr, route, by)
+			return equal("the panel "+title, fmt.Sprint(got), fmt.Sprint(want))
+		})
 		return
 	}
 	require.Fail(t, "no such panel", title)
@@ -87,8 +106,8 @@ func (d liveDashboard) emptyPanels(t *testing.T, route string) (titles []string)
 }
 
 // startTwoProcesses starts a deployment with the routes a-b and b-a, and a Prometheus that scrapes it. The cluster c is
-// down. The function returns a function that runs a command against the first process.
-func startTwoProcesses(t *testing.T) (liveDashboard, func(line string)) {
+// down. The function also returns the API of the first process.
+func startTwoProcesses(t *testing.T) (liveDashboard, harness.API) {
 	t.Helper()
 	clusters := make([]string, 2)
 	for i, topics := range [][]kfake.Opt{
@@ -100,11 +119,13 @@ func startTwoProcesses(t *testing.T) (liveDashboard, func(line string)) {
 		t.Cleanup(c.Close)
 		clusters[i] = c.ListenAddrs()[0]
 	}
-	feed(t, clusters[:1])
-	ports, err := kafkad.FreePorts(3)
-	require.NoError(t, err)
-	for i := range 2 {
-		start(t, "run"+strconv.Itoa(i), binary(t, "causeway"), "run", "--listen", kafkad.Loopback(ports[i]), "--config", write(t, t.TempDir(), "causeway.yaml", `
+	var feed sync.WaitGroup
+	feed.Go(func() { // ends with an error when the test ends
+		_, _ = kafkatest.Generate(t.Context(), clusters[:1], kafkatest.LoadOptions{Topic: "orders", Records: math.MaxInt32, Rate: 100})
+	})
+	t.Cleanup(feed.Wait)
+
+	config := write(t, t.TempDir(), "causeway.yaml", `
 clusters: {a: {bootstrap: ["`+clusters[0]+`"]}, b: {bootstrap: ["`+clusters[1]+`"]}, c: {bootstrap: ["127.0.0.1:1"]}}
 runtime_routes: {allow: [{source: a, target: b}, {source: c, target: a}]}
 routes:
@@ -112,25 +133,14 @@ routes:
   - {name: b-a, source: b, target: a, topics: {include: [replies]}}
 coordination: {backend: kafka}
 worker: {shutdown_timeout: 2s}
-`))
-		eventually(t, "the process has joined", func() bool { // so that the first process leads
-			status, _ := get(t, "http://"+kafkad.Loopback(ports[i])+"/startupz")
-			return status == http.StatusOK
-		})
+`)
+	var processes []harness.API
+	for _, name := range []string{"first", "second"} {
+		api := start(t, name, "causeway", "run", "--listen", "127.0.0.1:0", "--config", config).API()
+		api.Await(http.MethodGet, "/startupz", "") // so that the first process leads
+		processes = append(processes, api)
 	}
-	dir := t.TempDir()
-	start(t, "prometheus", "prometheus", "--storage.tsdb.path="+filepath.Join(dir, "data"), "--web.listen-address="+kafkad.Loopback(ports[2]),
-		"--config.file="+write(t, dir, "prometheus.yml", `
-global: {scrape_interval: 1s, scrape_timeout: 1s}
-scrape_configs: [{job_name: causeway, static_configs: [{targets: ["`+kafkad.Loopback(ports[0])+`", "`+kafkad.Loopback(ports[1])+`"]}]}]
-`))
-	d := liveDashboard{prometheus: "http://" + kafkad.Loopback(ports[2])}
-	eventually(t, "Prometheus is ready", func() bool { status, _ := get(t, d.prometheus+"/-/ready"); return status == http.StatusOK })
-	d.panels = dashboardPanels(t)
-	return d, func(line string) {
-		out, err := exec.CommandContext(t.Context(), binary(t, "causeway"), append(strings.Fields(line), "--api", kafkad.Loopback(ports[0]))...).CombinedOutput()
-		require.NoError(t, err, "%s: %s", line, out)
-	}
+	return startPrometheus(t, processes...), processes[0]
 }
 
 // A real Prometheus scrapes two processes of `causeway run`. While all routes are healthy, no panel may be unknown. The
@@ -138,27 +148,29 @@ scrape_configs: [{job_name: causeway, static_configs: [{targets: ["`+kafkad.Loop
 func TestDashboardInPrometheus(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
-	needs(t, "prometheus")
-	d, causeway := startTwoProcesses(t)
-	eventually(t, "both processes have joined", func() bool {
+	harness.Needs(t, "prometheus")
+	d, api := startTwoProcesses(t)
+	testkit.AwaitTrue(t, func() bool {
 		return d.query(t, "max by (route) (causeway_workers)", "", "route")["a-b"] == 2
-	})
+	}, "a process has not joined")
 	for _, title := range []string{"Verdict", "Failover readiness"} {
 		d.await(t, title, ".*", "route", map[string]float64{"a-b": 1, "b-a": 1})
 		d.await(t, title, "not-scraped", "route", map[string]float64{})
 	}
 	d.await(t, "Recovery point", "b-a", "route", map[string]float64{"b-a": 0})
 	for _, route := range []string{".*", "a-b"} {
-		empty := d.emptyPanels(t, route)
-		for deadline := time.Now().Add(waitTimeout); len(empty) > 0 && time.Now().Before(deadline); empty = d.emptyPanels(t, route) {
-			require.NoError(t, pause(t.Context())) // a rate needs two scrapes
-		}
-		require.Empty(t, empty, "use noneReported in test/cmd/dashboard; route %s", route)
+		testkit.Await(t, func() error { // a rate needs two scrapes
+			if empty := d.emptyPanels(t, route); len(empty) > 0 {
+				return fmt.Errorf("the panels %q are empty for route %s; use noneReported in test/cmd/dashboard", empty, route)
+			}
+			return nil
+		})
 	}
 	for where, expr := range expressions(t) { // also the annotations and the variables
-		eventually(t, where, func() bool { return len(d.query(t, expr, ".*", "")) > 0 || !strings.HasPrefix(where, "variable") })
+		testkit.AwaitTrue(t, func() bool { return len(d.query(t, expr, ".*", "")) > 0 || !strings.HasPrefix(where, "variable") }, where)
 	}
 
+	causeway := func(line string) { api.CLI(strings.Fields(line)...).OK(t) }
 	causeway("routes pause b-a")
 	causeway("routes add c-a --source c --target a --topics audit")
 	// The target topic would have a name of more than 249 characters.

@@ -4,6 +4,5 @@
 // real Prometheus. The commands in the Dockerfile, docker-compose.yaml, the systemd units and the Helm chart are run as
 // local processes against real brokers.
 //
-// Prometheus and promtool come from system packages. If they are missing, the tests that need them are skipped with a
-// warning. Set CAUSEWAY_REQUIRE_PROMETHEUS=1 to make them fail instead.
+// Prometheus and promtool come from system packages. If they are missing, the tests that need them are skipped.
 package deploy

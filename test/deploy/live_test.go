@@ -1,56 +1,27 @@
 package deploy_test
 
 import (
-	"bufio"
-	"context"
-	"io"
 	"maps"
 	"net/http"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
-
-// get sends a GET request. It returns status 0 if the request fails, for example because the server is not listening
-// yet.
-func get(t *testing.T, address string) (status int, body string) {
-	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, address, http.NoBody)
-	require.NoError(t, err)
-	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	resp, err := client.Do(req)
-	if err != nil {
-		return 0, err.Error()
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	if err != nil {
-		return 0, err.Error()
-	}
-	return resp.StatusCode, string(text)
-}
 
 // series maps the metric names that a process serves to their label sets.
 type series map[string][]map[string]string
 
-// scrape reads a process's metrics, and checks their types. It also runs promtool on them if it is installed.
-func scrape(t *testing.T, address string) series {
+// scrape reads a process's metrics, and checks their types. It also runs promtool on them.
+func scrape(t *testing.T, api harness.API) series {
 	t.Helper()
-	status, body := get(t, address+"/metrics")
-	require.Equal(t, http.StatusOK, status, body)
-	if _, err := exec.LookPath("promtool"); err == nil {
-		promtool(t, body, "check", "metrics")
-	}
+	body := api.Require(http.StatusOK, http.MethodGet, "/metrics", "")
+	promtool(t, body, "check", "metrics")
 	declared := metrics(t)
 	for _, m := range regexp.MustCompile(`(?m)^# TYPE (causeway_\w+) (\w+)$`).FindAllStringSubmatch(body, -1) {
 		require.Equal(t, m[2], declared[m[1]].kind, "the documented type of %s", m[1])
@@ -104,30 +75,21 @@ func (s series) has(name string) bool { return len(s[name]) > 0 || len(s[name+"_
 func TestProgramsServeDocumentedMetrics(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
-	needs(t, "promtool")
 	listed := metrics(t)
-	ports, err := kafkad.FreePorts(3)
-	require.NoError(t, err)
-	config := func(port int) string {
-		return write(t, t.TempDir(), "causeway.yaml", `
+	config := write(t, t.TempDir(), "causeway.yaml", `
 route: {source: {name: a, bootstrap: ["127.0.0.1:1"]}, target: {name: b, bootstrap: ["127.0.0.1:2"]}, topics: {include: [x]}}
 worker: {shutdown_timeout: 1s}
 coordination: {zookeeper: "127.0.0.1:3"}
-server: {listen: "`+kafkad.Loopback(port)+`"}
+server: {listen: "127.0.0.1:0"}
 `)
-	}
-	start(t, "demo", binary(t, "causeway"), "demo", "--listen", kafkad.Loopback(ports[0]))
-	start(t, "worker", binary(t, "causeway-worker"), "--config", config(ports[1]))
-	start(t, "controller", binary(t, "causeway-controller"), "--config", config(ports[2]))
+	demo := start(t, "demo", "causeway", "demo", "--listen", "127.0.0.1:0").API()
+	worker := start(t, "worker", "causeway-worker", "--config", config).API()
+	controller := start(t, "controller", "causeway-controller", "--config", config).API()
+	testkit.AwaitTrue(t, func() bool { return demo.Metric("causeway_replication_latency_seconds_count") > 0 })
 
 	served := series{}
-	for i, port := range ports {
-		address := "http://" + kafkad.Loopback(port)
-		eventually(t, address+" serves", func() bool {
-			status, body := get(t, address+"/metrics")
-			return status == http.StatusOK && (i > 0 || regexp.MustCompile(`causeway_replication_latency_seconds_count\S* [1-9]`).MatchString(body))
-		})
-		found := scrape(t, address)
+	for _, api := range []harness.API{demo, worker, controller} {
+		found := scrape(t, api)
 		found.requireListed(t, listed)
 		for name, all := range found {
 			served[name] = append(served[name], all...)
@@ -160,58 +122,20 @@ server: {listen: "`+kafkad.Loopback(port)+`"}
 	}
 }
 
-// feed produces a few hundred records per second until the test ends.
-func feed(t *testing.T, bootstrap []string) {
-	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...), kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
-	require.NoError(t, err)
-	ctx, stop := context.WithCancel(t.Context())
-	var feeding sync.WaitGroup
-	feeding.Go(func() {
-		for pause(ctx) == nil {
-			for range 40 {
-				client.Produce(ctx, &kgo.Record{Value: []byte("an order")}, nil)
-			}
-		}
-	})
-	t.Cleanup(func() {
-		stop()
-		feeding.Wait()
-		client.Close()
-	})
-}
-
 // runRunbook runs the runbook's commands against one mirror: those in sh blocks, and the list commands in the text.
-func runRunbook(t *testing.T, api string) {
+func runRunbook(t *testing.T, api harness.API, topic string) {
 	t.Helper()
-	program := binary(t, "causeway")
-	executed := 0
-	inShell := false
-	text := read(t, "docs/reference/runbook.md")
-	for _, m := range regexp.MustCompile("`(causeway (?:partitions|topics|workers|routes) list[^`]*)`").FindAllStringSubmatch(text, -1) {
-		text += "```sh\n" + m[1] + "\n```\n"
+	runbook := harness.OpenDocument(t, "docs/reference/runbook.md", "http://127.0.0.1:8080", api.URL, "orders", topic)
+	runbook.Env = []string{"CAUSEWAY_API=" + api.URL}
+	lines := slices.Collect(strings.Lines(strings.Join(runbook.Scripts(""), "")))
+	for _, m := range regexp.MustCompile("`(causeway (?:partitions|topics|workers|routes) list[^`]*)`").FindAllStringSubmatch(runbook.Text, -1) {
+		lines = append(lines, m[1])
 	}
-	lines := bufio.NewScanner(strings.NewReader(text))
-	for lines.Scan() {
-		line := lines.Text()
-		if strings.HasPrefix(line, "```") {
-			inShell = line == "```sh"
-			continue
-		}
-		words := strings.Fields(line)
-		switch {
-		case !inShell || words[0] == "export":
-		case words[0] == "curl":
-			status, body := get(t, strings.Replace(strings.Trim(words[1], "'"), "http://127.0.0.1:8080", api, 1))
-			require.Contains(t, []int{http.StatusOK, http.StatusServiceUnavailable}, status, "%s: %s", line, body)
-		default:
-			require.Equal(t, "causeway", words[0], line)
-			run := exec.CommandContext(t.Context(), program, words[1:]...)
-			run.Env = append(run.Environ(), "CAUSEWAY_API="+api)
-			out, err := run.CombinedOutput()
-			require.NoError(t, err, "%s: %s", line, out)
-			executed++
+	require.Greater(t, len(lines), 15)
+	for _, line := range lines {
+		out := runbook.Try(line).OK(t)
+		if strings.HasPrefix(line, "curl ") {
+			require.Regexp(t, `^(200|503) `, out, line)
 		}
 	}
-	require.Greater(t, executed, 12)
 }

@@ -4,16 +4,16 @@ import (
 	"encoding/json"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -25,6 +25,20 @@ const installed = "/usr/local/bin/"
 type host struct {
 	files   []string          // pairs for strings.NewReplacer: the deployed path or address, then the local one
 	environ map[string]string // the process's environment
+	api     harness.API       // of the process
+}
+
+// newHost returns a host with a free address for the API of its process.
+func newHost(t *testing.T) host {
+	t.Helper()
+	api := harness.NewAPI(t, harness.FreeAddress(t))
+	return host{environ: map[string]string{"CAUSEWAY_API": api.URL}, api: api}
+}
+
+// run runs a command to its end.
+func (h host) run(t *testing.T, line []string) harness.Result {
+	t.Helper()
+	return harness.Run(t, h.command(t, line)...)
 }
 
 // command returns the local equivalent of a command line.
@@ -36,7 +50,7 @@ func (h host) command(t *testing.T, line []string) []string {
 	for name, value := range h.environ {
 		args = append(args, name+"="+value)
 	}
-	args = append(args, binary(t, name))
+	args = append(args, testkit.Program(t, name))
 	for _, arg := range line[1:] {
 		args = append(args, strings.NewReplacer(h.files...).Replace(arg))
 	}
@@ -66,16 +80,11 @@ func TestImageStartsADemo(t *testing.T) {
 	image := dockerfile(t)
 	require.Equal(t, [][]string{{"65532:65532"}}, image["USER"], "runAsNonRoot in Kubernetes requires a numeric, non-root user")
 	require.Contains(t, image["COPY"], []string{"--from=programs", "/causeway*", installed}, "the image must have every program")
-	ports, err := kafkad.FreePorts(1)
-	require.NoError(t, err)
-	api := "http://" + kafkad.Loopback(ports[0])
-	h := host{files: []string{":8080", kafkad.Loopback(ports[0])}, environ: map[string]string{"CAUSEWAY_API": api}}
+	h := newHost(t)
+	h.files = []string{":8080", instance(h.api)}
 	start(t, "image", h.command(t, append(image["ENTRYPOINT"][0], image["CMD"][0]...))...)
-	check := h.command(t, image["HEALTHCHECK"][0])
-	eventually(t, "the health check passes", func() bool {
-		return exec.CommandContext(t.Context(), check[0], check[1:]...).Run() == nil
-	})
-	eventually(t, "the demo is ready", func() bool { status, _ := get(t, api+"/readyz"); return status == http.StatusOK })
+	testkit.Await(t, func() error { return h.run(t, image["HEALTHCHECK"][0]).Err() })
+	h.api.AwaitReady()
 }
 
 // programs returns the names of the programs that `make build` builds.
@@ -95,13 +104,10 @@ func programs(t *testing.T) []string {
 // .dockerignore is an allow list. It must include every file that the programs compile or embed.
 func TestDockerignoreIncludesAllSources(t *testing.T) {
 	t.Parallel()
-	list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f",
+	list := harness.Run(t, "go", "-C", inRoot("."), "list", "-deps", "-f",
 		"{{$dir := .ImportPath}}{{range .GoFiles}}{{$dir}}/{{.}} {{end}}{{range .EmbedFiles}}{{$dir}}/{{.}} {{end}}", "./cmd/...")
-	list.Dir = inRoot(".")
-	out, err := list.Output()
-	require.NoError(t, err)
 	allowed := strings.Split(read(t, ".dockerignore"), "\n")
-	for name := range strings.FieldsSeq(string(out)) {
+	for name := range strings.FieldsSeq(list.OK(t)) {
 		if file, ours := strings.CutPrefix(name, "github.com/causeway-mirror/causeway/"); ours {
 			dir, _, _ := strings.Cut(file, "/")
 			require.True(t, slices.Contains(allowed, "!"+dir) || slices.Contains(allowed, "!"+file), file)
@@ -120,25 +126,21 @@ func unit(t *testing.T, name string) []string {
 	return strings.Fields(m[0][1])
 }
 
-// The test checks the units with systemd-analyze, if it is installed.
+// The test checks the units with systemd-analyze.
 func TestUnitsAreValidAndHardened(t *testing.T) {
 	t.Parallel()
 	units, err := filepath.Glob(inRoot("deploy/systemd/*.service"))
 	require.NoError(t, err)
 	// The manager has no configuration file. It replaces the Java command in a site's existing start script.
 	require.Len(t, units, len(slices.DeleteFunc(programs(t), func(name string) bool { return name == "causeway-manager" })))
-	if _, err := exec.LookPath("systemd-analyze"); err != nil {
-		t.Skip(err)
-	}
+	harness.Needs(t, "systemd-analyze")
 	for _, path := range units {
 		text, err := os.ReadFile(path)
 		require.NoError(t, err)
 		here := write(t, t.TempDir(), filepath.Base(path), regexp.MustCompile(installed+`\S+`).ReplaceAllString(string(text), "/bin/true"))
-		out, err := exec.CommandContext(t.Context(), "systemd-analyze", "verify", "--man=no", here).CombinedOutput()
-		require.NoError(t, err, string(out))
-		require.Empty(t, string(out))
-		out, err = exec.CommandContext(t.Context(), "systemd-analyze", "security", "--offline=true", "--threshold=20", here).CombinedOutput()
-		require.NoError(t, err, string(out))
+		verified := harness.Run(t, "systemd-analyze", "verify", "--man=no", here)
+		require.Empty(t, verified.OK(t)+verified.Stderr)
+		harness.Run(t, "systemd-analyze", "security", "--offline=true", "--threshold=20", here).OK(t)
 	}
 }
 
@@ -149,8 +151,9 @@ type lab struct {
 	written        int64
 }
 
-func newLab(t *testing.T, topic string) *lab {
+func newLab(t *testing.T, name string) *lab {
 	t.Helper()
+	topic := kafkatest.Name(t, name)
 	l := &lab{source: kafkatest.Shared(t, kafkatest.Kafka3), target: kafkatest.Shared(t, kafkatest.Kafka4), topic: topic}
 	l.source.CreateTopic(t, topic, 4, nil)
 	l.written = kafkatest.Load(t, l.source.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 200}).Committed
@@ -161,24 +164,19 @@ func newLab(t *testing.T, topic string) *lab {
 // command line to that file.
 func (l *lab) localHost(t *testing.T, text string, more ...string) host {
 	t.Helper()
-	ports, err := kafkad.FreePorts(1)
-	require.NoError(t, err)
+	h := newHost(t)
 	dir := t.TempDir()
 	text = strings.NewReplacer(append(more, "/etc/causeway/token", write(t, dir, "token", "s3cret"), "source:9092", l.source.Bootstrap()[0], "target:9092", l.target.Bootstrap()[0],
-		"zookeeper:2181", l.source.ZooKeeper().Addr(), `":8080"`, `"`+kafkad.Loopback(ports[0])+`"`)...).Replace(text)
-	return host{
-		files:   []string{"/etc/causeway/causeway.yaml", write(t, dir, "causeway.yaml", text), "/var/lib/causeway", filepath.Join(dir, "state")},
-		environ: map[string]string{"CAUSEWAY_API": "http://" + kafkad.Loopback(ports[0])},
-	}
+		"zookeeper:2181", l.source.ZooKeeper().Addr(), `":8080"`, strconv.Quote(instance(h.api)))...).Replace(text)
+	h.files = []string{"/etc/causeway/causeway.yaml", write(t, dir, "causeway.yaml", text), "/var/lib/causeway", filepath.Join(dir, "state")}
+	return h
 }
 
 // requireMirrored waits until the target has every record exactly once and in order.
 func (l *lab) requireMirrored(t *testing.T) {
 	t.Helper()
-	kafkatest.AwaitRecords(t, l.target.Bootstrap(), l.topic, l.written, waitTimeout)
-	d := kafkatest.Compare(t, l.source.Bootstrap(), l.target.Bootstrap(), l.topic, l.topic)
-	require.True(t, d.Equal(), d.String())
-	require.Equal(t, l.written, d.Records)
+	kafkatest.AwaitRecords(t, l.target.Bootstrap(), l.topic, l.written, testkit.Timeout)
+	l.source.RequireCopy(t, l.target, l.topic, l.topic, l.written)
 }
 
 const zooKeeperConfig = `
@@ -187,7 +185,7 @@ route:
   target: {name: target, bootstrap: ["target:9092"]}
   topics: {include: [orders], discover_interval: 5s}
 worker: {id: "${ID}"}
-coordination: {zookeeper: "zookeeper:2181", cluster: laptop, session_timeout: 10s}
+coordination: {zookeeper: "zookeeper:2181", cluster: laptop, session_timeout: 60s}
 controller: {id: controller, lag_interval: 1s, validate_interval: 1s} # the defaults would delay the metrics by a minute
 server: {listen: ":8080"}
 `
@@ -198,20 +196,18 @@ func TestUnitsOnZooKeeperMatchTheMetricsAndTheRunbook(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	l := newLab(t, "orders")
-	addresses := map[string]string{}
+	apis := map[string]harness.API{}
 	for name, role := range map[string]string{"controller": "controller", "worker-1": "worker", "worker-2": "worker"} {
-		h := l.localHost(t, zooKeeperConfig)
-		h.environ["ID"], addresses[name] = name, h.environ["CAUSEWAY_API"]
+		h := l.localHost(t, zooKeeperConfig, "orders", l.topic, "laptop", l.topic)
+		h.environ["ID"] = name
+		apis[name] = h.api
 		start(t, name, h.command(t, unit(t, "causeway-"+role+".service"))...)
 	}
 	l.requireMirrored(t)
-	leader := addresses["controller"]
-	eventually(t, "lag and states are known", func() bool {
-		_, body := get(t, leader+"/metrics")
-		return strings.Contains(body, `causeway_controller_lag_records{partition="3"`) && strings.Contains(body, `causeway_controller_partitions{`)
-	})
+	leader := apis["controller"]
+	leader.AwaitBody("/metrics", http.StatusOK, `causeway_controller_lag_records{partition="3"`, `causeway_controller_partitions{`)
 	listed := metrics(t)
-	scrape(t, addresses["worker-1"]).requireListed(t, listed)
+	scrape(t, apis["worker-1"]).requireListed(t, listed)
 	found := scrape(t, leader)
 	found.requireListed(t, listed)
 	for name := range listed {
@@ -219,21 +215,20 @@ func TestUnitsOnZooKeeperMatchTheMetricsAndTheRunbook(t *testing.T) {
 			require.True(t, found.has(name), name)
 		}
 	}
-	eventually(t, "the workers have reported", func() bool { code, _ := get(t, leader+"/readyz"); return code == http.StatusOK })
-	runRunbook(t, leader)
+	leader.AwaitReady()
+	runRunbook(t, leader, l.topic)
 }
 
 // The test runs the commands of the systemd units: a single process, and a controller with a worker.
 func TestUnitsMirrorRecords(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
-	documented := regexp.MustCompile("(?s)```yaml causeway.yaml\n(.*?)```").FindAllStringSubmatch(read(t, "docs/guides/deploy.md"), -1)
-	require.Len(t, documented, 1)
+	documented := harness.OpenDocument(t, "docs/guides/deploy.md").Files["causeway.yaml"]
 	alone := newLab(t, "alone")
-	start(t, "mirror", alone.localHost(t, documented[0][1], "orders", "alone", "sjc1-dca1", "alone").command(t, unit(t, "causeway.service"))...)
+	start(t, "mirror", alone.localHost(t, documented, "orders", alone.topic, "sjc1-dca1", alone.topic).command(t, unit(t, "causeway.service"))...)
 	together := newLab(t, "together")
 	for _, name := range []string{"causeway-controller.service", "causeway-worker.service"} {
-		start(t, name, together.localHost(t, documented[0][1], "orders", "together", "sjc1-dca1", "together").command(t, unit(t, name))...)
+		start(t, name, together.localHost(t, documented, "orders", together.topic, "sjc1-dca1", together.topic).command(t, unit(t, name))...)
 	}
 	alone.requireMirrored(t)
 	together.requireMirrored(t)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 const runbookURL = "https://github.com/causeway-mirror/causeway/blob/main/docs/reference/runbook.md#"
@@ -44,6 +45,7 @@ func alerts(t *testing.T) []rule {
 }
 
 func TestRulesPassTheirTests(t *testing.T) {
+	testkit.Integration(t) // promtool evaluates hours of samples
 	t.Parallel()
 	promtool(t, "", "check", "rules", inRoot("deploy/prometheus/alerts.yaml"))
 	promtool(t, "", "test", "rules", inRoot("deploy/prometheus/alerts_test.yaml"))

@@ -7,10 +7,8 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/harness"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // verdicts holds the code that is the headline of each route of a deployment. The empty code means healthy and ready.
@@ -48,34 +48,15 @@ func (d *mirrorDeployment) consumers(t *testing.T, want verdicts) (all []consume
 	t.Helper()
 	for _, p := range d.processes {
 		all = append(all,
-			consumer{p.Name + ": GET /api/v1/status", func() error { return p.checkStatus(t, want) }},
-			consumer{p.Name + ": GET /api/v1/routes", func() error { return p.checkRoutes(t, want) }},
-			consumer{p.Name + ": GET /readyz", func() error { return p.checkReadyz(t, want) }},
-			consumer{p.Name + ": causeway status", func() error { return p.checkStatusCommand(t, want) }},
-			consumer{p.Name + ": causeway wait", func() error { return p.checkWaitCommand(t, want) }},
+			consumer{p.Name + ": GET /api/v1/status", func() error { return p.checkStatus(want) }},
+			consumer{p.Name + ": GET /api/v1/routes", func() error { return p.checkRoutes(want) }},
+			consumer{p.Name + ": GET /readyz", func() error { return p.checkReadyz(want) }},
+			consumer{p.Name + ": causeway status", func() error { return p.checkStatusCommand(want) }},
+			consumer{p.Name + ": causeway wait", func() error { return p.checkWaitCommand(want) }},
 			consumer{p.Name + ": metrics", func() error { return d.checkMetrics(t, p, want) }},
 		)
 	}
 	return append(all, consumer{"alerts", func() error { return d.checkAlerts(t, want) }})
-}
-
-// await polls a check until it passes. A check that ends after the deadline fails.
-func await(t *testing.T, deadline time.Time, what string, check func() error) {
-	t.Helper()
-	last := errors.New("the first check ended too late")
-	for {
-		err := check()
-		if err != nil {
-			last = err
-		}
-		require.False(t, time.Now().After(deadline), "%s: not in time: %v", what, last)
-		if err == nil {
-			return
-		}
-		for range 3 { // many deployments poll at the same time
-			require.NoError(t, pause(t.Context()))
-		}
-	}
 }
 
 func (d *mirrorDeployment) expect(first status.Code) verdicts {
@@ -86,50 +67,37 @@ func (d *mirrorDeployment) expect(first status.Code) verdicts {
 	return want
 }
 
-// awaitFault requires that each consumer shows the fault in time, and that all consumers then show it at once.
-func (d *mirrorDeployment) awaitFault(t *testing.T, began time.Time, first status.Code) {
+// awaitVerdict waits until all consumers of each deployment show at once that its first route has the given code, and that
+// its other route is healthy.
+func (in *incident) awaitVerdict(t *testing.T, first status.Code) {
 	t.Helper()
-	all := d.consumers(t, d.expect(first))
-	for i, c := range all {
-		await(t, began.Add(faultWithin), c.name, func() error {
-			d.requireStarted(t)
-			return c.check()
-		})
-		if i == 0 || i == len(all)-1 {
-			t.Logf("%s: %s after %v", c.name, first, time.Since(began).Round(100*time.Millisecond))
-		}
-	}
-	for _, c := range all {
-		require.NoError(t, c.check(), "%s no longer shows the fault", c.name)
-	}
-}
-
-// awaitHealthy waits until all consumers show at once that all routes are healthy. The first route has the given code.
-func (d *mirrorDeployment) awaitHealthy(t *testing.T, first status.Code) {
-	t.Helper()
-	want := d.expect(first)
-	all := d.consumers(t, want)
-	slices.Reverse(all) // Prometheus is the last to agree, and is cheaper to poll than the commands
-	await(t, time.Now().Add(healthyWithin), "healthy", func() error {
-		for _, c := range all {
-			if err := c.check(); err != nil {
-				return errors.Join(fmt.Errorf("%s: %w", c.name, err), d.processes[0].checkRoutes(t, want))
+	for _, d := range in.deployments {
+		want := d.expect(first)
+		all := d.consumers(t, want)
+		slices.Reverse(all) // Prometheus is the last to agree, and is cheaper to poll than the commands
+		testkit.Await(t, func() error {
+			d.requireStarted()
+			for _, c := range all {
+				if err := c.check(); err != nil {
+					return errors.Join(fmt.Errorf("%s: %w", c.name, err), d.processes[0].checkRoutes(want))
+				}
 			}
-		}
-		return nil
-	})
-	d.requireStarted(t)
+			return nil
+		})
+	}
 }
 
-// spreadPartitions gives each process a partition of each route, and waits until Prometheus is ready. The partitions are
-// pinned, because the leader only balances the total of all routes.
+// spreadPartitions gives each process a partition of each route. The partitions are pinned,
+// because the leader only balances the total of all routes.
 func (d *mirrorDeployment) spreadPartitions(t *testing.T) {
 	t.Helper()
-	eventually(t, "Prometheus is ready", func() bool { code, _ := get(t, d.prometheus.prometheus+"/-/ready"); return code == http.StatusOK })
+	for _, p := range d.processes {
+		p.api.Await(http.MethodGet, "/startupz", "")
+	}
 	for _, name := range d.routes {
-		await(t, time.Now().Add(healthyWithin), "owners of route "+name, func() error {
+		testkit.Await(t, func() error {
 			var list partitionList
-			if err := d.processes[0].read(t, "/api/v1/partitions?route="+name, &list); err != nil {
+			if err := d.processes[0].api.Get("/api/v1/partitions?route=" + name).Decode(&list); err != nil {
 				return err
 			}
 			owners := map[string]bool{}
@@ -138,8 +106,8 @@ func (d *mirrorDeployment) spreadPartitions(t *testing.T) {
 					owners[p.Worker] = true
 				}
 				if len(d.processes) > 1 { // this fails until the worker has joined
-					n := strconv.Itoa(int(p.Partition))
-					d.processes[0].command(t, "partitions", "move", "--route", name, "--topic", p.Topic, "--partition", n, "--worker", "mirror-"+n)
+					path := fmt.Sprintf("/api/v1/topics/%s/partitions/%d/move?route=%s", p.Topic, p.Partition, name)
+					d.processes[0].api.Send(http.MethodPost, path, fmt.Sprintf(`{"worker":"mirror-%d"}`, p.Partition))
 				}
 			}
 			return equal(fmt.Sprintf("the number of owners of %+v", list.Items), len(owners), len(d.processes))
@@ -148,11 +116,9 @@ func (d *mirrorDeployment) spreadPartitions(t *testing.T) {
 }
 
 // requireStarted checks the readiness probe of pods. If it failed during an outage, no node could be drained.
-func (d *mirrorDeployment) requireStarted(t *testing.T) {
-	t.Helper()
+func (d *mirrorDeployment) requireStarted() {
 	for _, p := range d.processes {
-		code, body := get(t, p.api+"/startupz")
-		require.Equal(t, http.StatusOK, code, "%s: /startupz: %s", p.Name, body)
+		p.api.Require(http.StatusOK, http.MethodGet, "/startupz", "")
 	}
 }
 
@@ -192,17 +158,6 @@ type partitionList struct {
 	Items   []status.Partition `json:"items"`
 }
 
-// read decodes the response to a GET request, which must have the status 200.
-func (p *mirrorProcess) read(t *testing.T, path string, into any) error {
-	t.Helper()
-	require.True(t, p.Running(), "%s has exited", p.Name)
-	code, body := get(t, p.api+path)
-	if code != http.StatusOK {
-		return fmt.Errorf("%s returns %d: %s", path, code, body)
-	}
-	return json.Unmarshal([]byte(body), into)
-}
-
 // checkVerdict requires that code is the headline of a route: the cause of a fault, and not one of its consequences.
 func checkVerdict(r *status.Route, name string, code status.Code) error {
 	var headline status.Code
@@ -226,11 +181,10 @@ func (l *routeList) check(want verdicts) error {
 	return err
 }
 
-func (p *mirrorProcess) checkStatus(t *testing.T, want verdicts) error {
-	t.Helper()
+func (p *mirrorProcess) checkStatus(want verdicts) error {
 	for name, code := range want {
 		var s routeStatus
-		if err := p.read(t, "/api/v1/status?route="+name, &s); err != nil {
+		if err := p.api.Get("/api/v1/status?route=" + name).Decode(&s); err != nil {
 			return err
 		}
 		if err := checkVerdict(&s.Route, name, code); err != nil {
@@ -240,24 +194,22 @@ func (p *mirrorProcess) checkStatus(t *testing.T, want verdicts) error {
 	return nil
 }
 
-func (p *mirrorProcess) checkRoutes(t *testing.T, want verdicts) error {
-	t.Helper()
+func (p *mirrorProcess) checkRoutes(want verdicts) error {
 	var list routeList
-	if err := p.read(t, "/api/v1/routes", &list); err != nil {
+	if err := p.api.Get("/api/v1/routes").Decode(&list); err != nil {
 		return err
 	}
 	return list.check(want)
 }
 
 // checkReadyz requests the verdict on all routes, and on each route.
-func (p *mirrorProcess) checkReadyz(t *testing.T, want verdicts) error {
-	t.Helper()
+func (p *mirrorProcess) checkReadyz(want verdicts) error {
 	check := func(path string, want verdicts) error {
-		code, body := get(t, p.api+path)
+		got := p.api.Get(path)
 		if want.healthy() {
-			return equal(path+" with "+body, code, http.StatusOK)
+			return equal(path+" with "+got.Body, got.Status, http.StatusOK)
 		}
-		return errors.Join(equal(path+" with "+body, code, http.StatusServiceUnavailable), checkSummaries(body, want))
+		return errors.Join(equal(path+" with "+got.Body, got.Status, http.StatusServiceUnavailable), checkSummaries(got.Body, want))
 	}
 	err := check("/readyz", want)
 	for name, code := range want {
@@ -283,31 +235,29 @@ func exitCode(want verdicts) int {
 	return 1
 }
 
-func (p *mirrorProcess) checkStatusCommand(t *testing.T, want verdicts) error {
-	t.Helper()
-	exit, stdout, stderr := p.command(t, "status", "-o", "json")
+func (p *mirrorProcess) checkStatusCommand(want verdicts) error {
+	result := p.api.CLI("status", "-o", "json")
 	var list routeList
-	if err := json.Unmarshal([]byte(stdout), &list); err != nil {
-		return fmt.Errorf("%w: %s%s", err, stdout, stderr)
+	if err := json.Unmarshal([]byte(result.Stdout), &list); err != nil {
+		return fmt.Errorf("%w: %s", err, result)
 	}
-	return errors.Join(equal("the exit code with "+stderr, exit, exitCode(want)), list.check(want))
+	return errors.Join(equal("the exit code of "+result.String(), result.Code, exitCode(want)), list.check(want))
 }
 
-func (p *mirrorProcess) checkWaitCommand(t *testing.T, want verdicts) error {
-	t.Helper()
+func (p *mirrorProcess) checkWaitCommand(want verdicts) error {
 	timeout := "1s" // a fault may make the command wait until its timeout
 	if want.healthy() {
 		timeout = "10s"
 	}
-	exit, stdout, stderr := p.command(t, "wait", "--timeout", timeout)
-	return errors.Join(equal("the exit code with "+stdout+stderr, exit, exitCode(want)), checkSummaries(stdout+stderr, want))
+	result := p.api.CLI("wait", "--timeout", timeout)
+	return errors.Join(equal("the exit code of "+result.String(), result.Code, exitCode(want)), checkSummaries(result.Stdout+result.Stderr, want))
 }
 
 // checkMetrics checks the series that Prometheus has scraped from a process.
 func (d *mirrorDeployment) checkMetrics(t *testing.T, p *mirrorProcess, want verdicts) (err error) {
 	t.Helper()
 	for name, code := range want {
-		labels := fmt.Sprintf("route=%q, instance=%q", name, strings.TrimPrefix(p.api, "http://"))
+		labels := fmt.Sprintf("route=%q, instance=%q", name, instance(p.api))
 		verdict := map[string]float64{"causeway_route_healthy": gauge(isHealthy(code))}
 		if readiness(code) != "" {
 			verdict["causeway_route_failover_ready"] = gauge(readiness(code) == status.Ready)
@@ -349,10 +299,9 @@ func (d *mirrorDeployment) checkAlerts(t *testing.T, want verdicts) (err error) 
 }
 
 // checkFailoverPossible requires that the first route reports the outage of its source, and that a failover would succeed.
-func (d *mirrorDeployment) checkFailoverPossible(t *testing.T) error {
-	t.Helper()
+func (d *mirrorDeployment) checkFailoverPossible() error {
 	var s routeStatus
-	if err := d.processes[0].read(t, "/api/v1/status?route="+d.routes[0], &s); err != nil {
+	if err := d.processes[0].api.Get("/api/v1/status?route=" + d.routes[0]).Decode(&s); err != nil {
 		return err
 	}
 	return errors.Join(checkVerdict(&s.Route, d.routes[0], status.SourceUnreachable), equal("failover_possible", s.Route.FailoverPossible, true))
@@ -364,27 +313,27 @@ func requirePartialView(t *testing.T, d *mirrorDeployment) {
 	query := "?" + url.Values{"route": d.routes[:1]}.Encode()
 	for _, p := range d.processes {
 		var partitions partitionList
-		require.NoError(t, p.read(t, "/api/v1/partitions"+query, &partitions))
+		require.NoError(t, p.api.Get("/api/v1/partitions"+query).Decode(&partitions))
 		require.True(t, partitions.Partial)
 		require.Len(t, partitions.Items, topicPartitions/len(d.processes))
 		var events struct {
 			Partial bool              `json:"partial"`
 			Items   []json.RawMessage `json:"items"`
 		}
-		require.NoError(t, p.read(t, "/api/v1/events"+query, &events))
+		require.NoError(t, p.api.Get("/api/v1/events"+query).Decode(&events))
 		require.True(t, events.Partial)
 		require.NotEmpty(t, events.Items)
 		p.requirePartialBundle(t, d.routes[0])
 
 		requireGrowth(t, p.Name+": the recovery point in the status", func() float64 {
 			var s routeStatus
-			require.NoError(t, p.read(t, "/api/v1/status"+query, &s))
+			require.NoError(t, p.api.Get("/api/v1/status"+query).Decode(&s))
 			require.True(t, s.Route.Partial)
 			require.False(t, s.Route.FailoverPossible)
 			return s.Route.RecoveryPointSeconds
 		})
 		requireGrowth(t, p.Name+": causeway_recovery_point_seconds", func() float64 {
-			labels := fmt.Sprintf("{route=%q, instance=%q}", d.routes[0], strings.TrimPrefix(p.api, "http://"))
+			labels := fmt.Sprintf("{route=%q, instance=%q}", d.routes[0], instance(p.api))
 			return d.prometheus.query(t, "max(causeway_recovery_point_seconds"+labels+")", "", "")[""]
 		})
 	}
@@ -392,24 +341,23 @@ func requirePartialView(t *testing.T, d *mirrorDeployment) {
 
 func requireGrowth(t *testing.T, what string, value func() float64) {
 	t.Helper()
-	first := value()
-	require.Positive(t, first, what)
-	eventually(t, what+" grows", func() bool { return value() > first })
+	var first float64
+	testkit.AwaitTrue(t, func() bool {
+		first = value() // a metric is 0 after a scrape has timed out
+		return first > 0
+	}, "%s is not positive", what)
+	testkit.AwaitTrue(t, func() bool { return value() > first }, "%s does not grow", what)
 }
 
 func (p *mirrorProcess) requirePartialBundle(t *testing.T, name string) {
 	t.Helper()
 	bundle := filepath.Join(t.TempDir(), "bundle.tar.gz")
-	exit, _, stderr := p.command(t, "support-bundle", "--file", bundle)
-	require.Equal(t, 1, exit, "the bundle is incomplete: %s", stderr)
-	names, err := exec.CommandContext(t.Context(), "tar", "-tzf", bundle).Output()
-	require.NoError(t, err)
+	result := p.api.CLI("support-bundle", "--file", bundle)
+	require.Equal(t, 1, result.Code, "the bundle is incomplete: %s", result)
+	all := strings.Fields(harness.Run(t, "tar", "-tzf", bundle).OK(t))
 	for _, file := range []string{"status.json", "partitions.json", "events.json"} {
-		all := strings.Fields(string(names))
 		at := slices.IndexFunc(all, func(path string) bool { return strings.HasSuffix(path, "route-"+name+"/"+file) })
 		require.GreaterOrEqual(t, at, 0, "the bundle has %s, but no %s", all, file)
-		text, err := exec.CommandContext(t.Context(), "tar", "-xzOf", bundle, all[at]).Output()
-		require.NoError(t, err)
-		require.Regexp(t, `"partial": *true`, string(text), file)
+		require.Regexp(t, `"partial": *true`, harness.Run(t, "tar", "-xzOf", bundle, all[at]).OK(t), file)
 	}
 }

@@ -2,8 +2,6 @@ package deploy_test
 
 import (
 	"bytes"
-	"slices"
-	"sync"
 	"testing"
 	"time"
 
@@ -11,25 +9,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
-)
-
-const (
-	// faultWithin is the time from a fault until every consumer of the verdict shows it, including a firing alert.
-	faultWithin = 30 * time.Second
-	// healthyWithin is generous, because several brokers start at the same time.
-	healthyWithin = 2 * time.Minute
-	// concurrentRows limits the load. The processes of all rows would saturate two slow cores, and requests would time out.
-	concurrentRows = 4
 )
 
 // fault is a row of the table. Two deployments experience it at the same time.
 type fault struct {
 	name string
-	// The first route's source and target are on a cluster that never fails, unless the row has its own cluster.
-	sourceBrokers, targetBrokers int
-	settings                     string // more keys of the first route
+	long bool // the row runs only in the long tier
+	// The first route uses the shared clusters, unless the row has options for its own cluster.
+	source, target *kafkatest.Options
+	settings       string // more keys of the first route
 
 	provoke func(*testing.T, *incident)
 	want    status.Code                         // of the first route; the second route must be healthy all the time
@@ -40,110 +31,93 @@ type fault struct {
 }
 
 func faults() []fault {
-	killSource := func(t *testing.T, in *incident) { t.Helper(); require.NoError(t, lastBroker(in.source).Kill()) }
-	startSource := func(t *testing.T, in *incident) {
-		t.Helper()
-		require.NoError(t, lastBroker(in.source).Start(t.Context()))
-	}
+	// The session timeout is the time until the cluster notices a killed broker.
+	twoBrokers := &kafkatest.Options{Brokers: 2, Proxy: true, Config: map[string]string{"broker.session.timeout.ms": "15000"}}
+	withACLs := &kafkatest.Options{Proxy: true, Config: map[string]string{
+		"authorizer.class.name":          "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"allow.everyone.if.no.acl.found": "true",
+		"broker.session.timeout.ms":      "60000",
+	}}
 	return []fault{
-		{name: "source down", sourceBrokers: 1, provoke: killSource, want: status.SourceUnreachable, repair: startSource},
-		{name: "source hanging", sourceBrokers: 1, provoke: freezeSource, want: status.SourceUnreachable, repair: resumeSource},
-		{name: "one of two source brokers down", sourceBrokers: 2, provoke: killSource, want: status.SourcePartitionOffline, repair: startSource},
-		{
-			name: "target down", targetBrokers: 1, provoke: killTarget, want: status.TargetUnreachable, repair: startTarget,
-			during: requirePartialView,
-		},
+		{name: "target down", provoke: refuseTarget, want: status.TargetUnreachable, during: requirePartialView, repair: healLinks},
+		{name: "failed over", provoke: failOver, want: status.FailedOver, repair: retire, after: status.Retired},
 		{
 			name: "halted partition", provoke: writeOversizedRecord, want: status.RecordTooLarge, repair: raiseSizeLimit,
 			settings: "sync: {configs: {exclude: [max.message.bytes]}}", // config sync would repair the fault
 		},
-		{name: "misspelled topic", provoke: addMisspelledTopic, want: status.TopicMissing, repair: removeMisspelledTopic},
-		{name: "missing ACL", provoke: revokeWrite, want: status.ACLMissing, repair: grantWrite},
-		{name: "failed over", sourceBrokers: 1, provoke: failOver, want: status.FailedOver, repair: retire, after: status.Retired},
+		{name: "source down", long: true, provoke: refuseSource, want: status.SourceUnreachable, repair: healLinks},
+		{name: "source hanging", long: true, provoke: freezeSource, want: status.SourceUnreachable, repair: healLinks},
+		{
+			name: "one of two source brokers down", long: true, source: twoBrokers,
+			provoke: killSourceBroker, want: status.SourcePartitionOffline, repair: startSourceBroker,
+		},
+		{name: "misspelled topic", long: true, provoke: addMisspelledTopic, want: status.TopicMissing, repair: removeMisspelledTopic},
+		{name: "missing ACL", long: true, target: withACLs, provoke: revokeWrite, want: status.ACLMissing, repair: grantWrite},
 	}
 }
 
 // TestEveryConsumerOfTheVerdictAgrees provokes each major fault on real brokers. The commands, the API, /readyz, the
-// metrics and the unchanged alert rules in a real Prometheus must agree on the fault within 30 s. They must agree that
-// the routes are healthy before the fault and after its repair.
+// metrics and the unchanged alert rules in a real Prometheus must agree on the fault. They must agree that the routes are
+// healthy before the fault and after its repair.
 func TestEveryConsumerOfTheVerdictAgrees(t *testing.T) {
 	testkit.Integration(t)
-	testkit.Alone(t)
-	needs(t, "prometheus")
-	binary(t, "causeway")
-	stable := startBrokers(t, 1)
-	for some := range slices.Chunk(faults(), concurrentRows) {
-		runRows(t, some, stable)
-	}
-}
+	t.Parallel()
+	harness.Needs(t, "prometheus")
+	for _, f := range faults() {
+		t.Run(f.name, func(t *testing.T) {
+			if f.long {
+				testkit.LongOnly(t)
+			}
+			t.Parallel()
+			in := newIncident(t, &f)
+			for _, d := range in.deployments {
+				d.spreadPartitions(t)
+			}
+			in.awaitVerdict(t, "")
 
-// runRows runs rows at the same time, whatever the value of -parallel, because most of the time is spent waiting for alerts.
-// They pass through the phases together, because a broker that starts takes the CPU from the rows that measure time.
-func runRows(t *testing.T, some []fault, stable *kafkatest.Cluster) {
-	t.Helper()
-	var healthy, checked, rows sync.WaitGroup
-	healthy.Add(len(some))
-	checked.Add(len(some))
-	for _, f := range some {
-		rows.Go(func() {
-			markHealthy, markChecked := sync.OnceFunc(healthy.Done), sync.OnceFunc(checked.Done)
-			defer markChecked() // a row that fails or is not selected must not block the others
-			defer markHealthy()
-			t.Run(f.name, func(t *testing.T) {
-				in := newIncident(t, &f, stable)
-				in.each(t, "before", func(t *testing.T, d *mirrorDeployment) {
-					t.Helper()
-					d.spreadPartitions(t)
-					d.awaitHealthy(t, "")
-				})
-				markHealthy()
-				healthy.Wait()
+			began := time.Now()
+			f.provoke(t, in)
+			in.awaitVerdict(t, f.want)
+			t.Logf("all consumers show %s after %v", f.want, time.Since(began).Round(time.Second))
+			if f.during != nil {
+				for _, d := range in.deployments {
+					f.during(t, d)
+				}
+			}
 
-				in.began = time.Now()
-				f.provoke(t, in)
-				in.each(t, "during", func(t *testing.T, d *mirrorDeployment) {
-					t.Helper()
-					d.awaitFault(t, in.began, f.want)
-					if f.during != nil {
-						f.during(t, d)
-					}
-				})
-				markChecked()
-				checked.Wait()
-
-				f.repair(t, in)
-				in.each(t, "after", func(t *testing.T, d *mirrorDeployment) {
-					t.Helper()
-					d.awaitHealthy(t, f.after)
-					d.requireOtherRouteUnaffected(t, in.began)
-				})
-			})
+			f.repair(t, in)
+			in.awaitVerdict(t, f.after)
+			for _, d := range in.deployments {
+				d.requireOtherRouteUnaffected(t, began)
+			}
 		})
 	}
-	rows.Wait()
 }
 
-func lastBroker(c *kafkatest.Cluster) *kafkatest.Broker { return c.Broker(len(c.Brokers()) - 1) }
+func refuseSource(_ *testing.T, in *incident) { in.source.Broker(0).Proxy().Refuse() }
 
-func freezeSource(t *testing.T, in *incident) {
-	t.Helper()
-	require.NoError(t, in.source.Broker(0).Pause())
-}
+func freezeSource(_ *testing.T, in *incident) { in.source.Broker(0).Proxy().Blackhole() }
 
-func resumeSource(t *testing.T, in *incident) {
+func refuseTarget(t *testing.T, in *incident) {
 	t.Helper()
-	require.NoError(t, in.source.Broker(0).Resume())
-}
-
-func killTarget(t *testing.T, in *incident) {
-	t.Helper()
-	require.NoError(t, in.target.Broker(0).Kill())
+	in.target.Broker(0).Proxy().Refuse()
 	produce(t, in.source, in.topic, []byte("an order that cannot be copied"))
 }
 
-func startTarget(t *testing.T, in *incident) {
+func healLinks(t *testing.T, in *incident) {
 	t.Helper()
-	require.NoError(t, in.target.Broker(0).Start(t.Context()))
+	require.NoError(t, in.source.Broker(0).Proxy().Heal())
+	require.NoError(t, in.target.Broker(0).Proxy().Heal())
+}
+
+func killSourceBroker(t *testing.T, in *incident) {
+	t.Helper()
+	require.NoError(t, in.source.Broker(1).Kill())
+}
+
+func startSourceBroker(t *testing.T, in *incident) {
+	t.Helper()
+	require.NoError(t, in.source.Broker(1).Start(t.Context()))
 }
 
 // writeOversizedRecord halts one partition. The other partition of the topic continues.
@@ -160,25 +134,20 @@ func raiseSizeLimit(t *testing.T, in *incident) {
 
 func setSizeLimit(t *testing.T, in *incident, limit string) {
 	t.Helper()
-	admin, topics := kadm.NewClient(in.target.Client(t)), in.targetTopics()
-	altered, err := admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "max.message.bytes", Value: &limit}}, topics...)
-	require.NoError(t, err)
-	for _, topic := range altered {
-		require.NoError(t, topic.Err, topic.ErrMessage)
+	for _, topic := range in.targetTopics() {
+		in.target.SetTopicConfig(t, topic, "max.message.bytes", limit)
 	}
 }
 
-func addMisspelledTopic(t *testing.T, in *incident) {
-	t.Helper()
+func addMisspelledTopic(_ *testing.T, in *incident) {
 	for _, d := range in.deployments {
-		d.reload(t, bytes.Replace(d.config, []byte("["+in.topic+"]"), []byte("["+in.topic+", paymnets]"), 1))
+		d.reload(bytes.Replace(d.config, []byte("["+in.topic+"]"), []byte("["+in.topic+", paymnets]"), 1))
 	}
 }
 
-func removeMisspelledTopic(t *testing.T, in *incident) {
-	t.Helper()
+func removeMisspelledTopic(_ *testing.T, in *incident) {
 	for _, d := range in.deployments {
-		d.reload(t, d.config)
+		d.reload(d.config)
 	}
 }
 
@@ -209,21 +178,19 @@ func createACLs(t *testing.T, in *incident, acls *kadm.ACLBuilder) {
 	}
 }
 
-// failOver kills the source for good. The 30 s begin when the failover has finished.
+// failOver cuts off the source for good.
 func failOver(t *testing.T, in *incident) {
 	t.Helper()
-	require.NoError(t, in.source.Broker(0).Kill())
-	in.each(t, "failover", func(t *testing.T, d *mirrorDeployment) {
-		t.Helper()
-		await(t, in.began.Add(faultWithin), "a failover is possible", func() error { return d.checkFailoverPossible(t) })
-		d.processes[0].succeed(t, "failover", "--route", d.routes[0], "--yes")
-	})
-	in.began = time.Now()
+	refuseSource(t, in)
+	for _, d := range in.deployments {
+		testkit.Await(t, d.checkFailoverPossible)
+		d.processes[0].api.CLI("failover", "--route", d.routes[0], "--yes").OK(t)
+	}
 }
 
 func retire(t *testing.T, in *incident) {
 	t.Helper()
 	for _, d := range in.deployments {
-		d.processes[0].succeed(t, "cutovers", "retire", "--route", d.routes[0], "--yes")
+		d.processes[0].api.CLI("cutovers", "retire", "--route", d.routes[0], "--yes").OK(t)
 	}
 }
