@@ -4,7 +4,6 @@ import (
 	"context"
 	"os"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -18,7 +17,7 @@ func TestMain(m *testing.M) { kafkatest.Main(m) }
 func smokeEnv(t *testing.T) *testEnv {
 	t.Helper()
 	k := kafkatest.Shared(t, kafkatest.Kafka3)
-	l := &testEnv{opts: options{pairs: 1, quick: true, limit: time.Minute}, stdout: t.Output(), dir: t.TempDir()}
+	l := &testEnv{opts: options{pairs: 1, quick: true, limit: testkit.Timeout}, stdout: t.Output(), dir: t.TempDir()}
 	for _, place := range []**kafkaCluster{&l.source, &l.target} {
 		s, err := newKafkaCluster(k)
 		require.NoError(t, err)
@@ -44,11 +43,10 @@ func (l *testEnv) requireNoTopics(ctx context.Context, t *testing.T, prefix stri
 
 // This test runs one benchmark case with minimal load and without MirrorMaker, to check that the program still works.
 func TestBenchCaseOnRealBroker(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t)
 	t.Parallel()
 	l := smokeEnv(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
+	ctx := t.Context()
 	require.NoError(t, l.build(ctx, "cmd/causeway", "test/bench/floor"))
 	s, err := l.runCase(ctx, benchCase{
 		name: "smoke", job: l.job("smoke", 2, "lz4", 20_000), batch: 4 << 10, pairs: 1, target: l.target,
@@ -76,14 +74,10 @@ func TestBenchCaseOnRealBroker(t *testing.T) {
 // This test runs the cluster benchmark with few partitions and short ZooKeeper sessions. It ignores timings and checks
 // that no record is lost or duplicated.
 func TestClusterOnRealBroker(t *testing.T) {
-	testkit.Integration(t)
+	testkit.LongOnly(t) // test/cluster checks the same faults
 	t.Parallel()
-	if !testkit.Long() {
-		t.Skip("runs only with CAUSEWAY_LONG=1; test/cluster checks the same faults")
-	}
 	l := smokeEnv(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
-	defer cancel()
+	ctx := t.Context()
 	rep, err := l.cluster(ctx)
 	require.NoError(t, err)
 	t.Log("\n" + rep.String())

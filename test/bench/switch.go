@@ -6,7 +6,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os/exec"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -15,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	st "github.com/causeway-mirror/causeway/test/switchtest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 const (
@@ -45,13 +48,27 @@ func (l *testEnv) openSwitchRoute(ctx context.Context, name string, partitions i
 	return r, err
 }
 
+// run runs a command against the mirror's API, and returns its standard output, also after an error.
+func (r *switchRoute) run(ctx context.Context, args ...string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, testkit.Timeout)
+	defer cancel()
+	var stderr strings.Builder
+	cmd := exec.CommandContext(ctx, r.Program, append(args, "--api", r.API)...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		err = fmt.Errorf("causeway %s: %w\n%s%.6000s", strings.Join(args, " "), err, &stderr, out)
+	}
+	return out, err
+}
+
 // promoteRoute waits for the mirror to catch up, moves the clients, and logs the time of each step.
 func (l *testEnv) promoteRoute(ctx context.Context, r *switchRoute, flags ...string) error {
-	if _, err := r.Run(ctx, "wait"); err != nil {
+	if _, err := r.run(ctx, "wait"); err != nil {
 		return err
 	}
 	var plan failover.Plan
-	out, err := r.Run(ctx, append([]string{"promote", "--yes", "-o", "json"}, flags...)...)
+	out, err := r.run(ctx, append([]string{"promote", "--yes", "-o", "json"}, flags...)...)
 	if err = errors.Join(err, json.Unmarshal(out, &plan)); err != nil {
 		return err
 	}
@@ -185,8 +202,8 @@ func (l *testEnv) compareGateways(ctx context.Context, when string) (costs [2]ga
 	following, errFollowing := r.StartGateway(ctx, r.upstreams...)
 	if when == "after" {
 		active, err = l.target, l.promoteRoute(ctx, r)
-	} else if _, err = r.Run(ctx, "wait"); err == nil {
-		_, err = r.Run(ctx, "topics", "pause", topic)
+	} else if _, err = r.run(ctx, "wait"); err == nil {
+		_, err = r.run(ctx, "topics", "pause", topic)
 	}
 	other, errPlain := plain.StartGateway(ctx, "--upstream", active.Bootstrap()[0])
 	if err = errors.Join(err, errFollowing, errPlain); err == nil {

@@ -1,19 +1,14 @@
 package gateway_test
 
 import (
-	"bufio"
 	"context"
 	"fmt"
-	"io"
-	"net/http"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/IBM/sarama"
 	"github.com/stretchr/testify/require"
@@ -21,11 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
-
-// clientTimeout limits the total run time of one client. One consumer runs while four producers run and a broker restarts.
-const clientTimeout = 4 * time.Minute
 
 // produceRetries makes the producers retry for about a minute. By default, each of them gives up after three or four
 // attempts, which can be before a busy broker has created a new partition or has become its leader.
@@ -33,72 +27,47 @@ const produceRetries = 600
 
 // gatewayProcess is a running gateway.
 type gatewayProcess struct {
-	at, metrics string // host:port
-	run         *kafkatest.Program
+	at      string // host:port
+	metrics harness.API
 }
 
 // startGateway starts `causeway gateway` in front of a cluster, with only the first broker as its upstream address.
 func startGateway(t *testing.T, c *kafkatest.Cluster) *gatewayProcess {
 	t.Helper()
-	g := &gatewayProcess{run: kafkatest.NewProgram("gateway", t.TempDir(), program, "gateway", "--upstream", c.Bootstrap()[0], "--listen", "127.0.0.1:0",
-		"--advertise", "127.0.0.1", "--metrics", "127.0.0.1:0")}
-	require.NoError(t, g.run.Start())
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(g.run.Log())
-		}
-		require.NoError(t, g.run.Kill())
-	})
-	startupLog := regexp.MustCompile(`(?s)proxying \S+ on (\S+), advertised as .*metrics at http://(\S+)/metrics`)
-	require.Eventually(t, func() bool {
-		m := startupLog.FindStringSubmatch(g.run.Log())
-		if m != nil {
-			g.at, g.metrics = m[1], m[2]
-		}
-		return m != nil
-	}, clientTimeout, 10*time.Millisecond)
+	at, metrics := harness.FreeAddress(t), harness.FreeAddress(t)
+	harness.Start(t, "gateway", "causeway", "gateway", "--upstream", c.Bootstrap()[0], "--listen", at,
+		"--advertise", "127.0.0.1", "--metrics", metrics).StopAtEnd()
+	g := &gatewayProcess{at: at, metrics: harness.NewAPI(t, metrics)}
+	g.metrics.AwaitReady()
 	return g
 }
 
-// metric returns the value of a gateway metric, or 0 if it is absent. name includes the labels.
-func (g *gatewayProcess) metric(t *testing.T, name string) float64 {
+// requireRequests requires that the gateway has forwarded requests of these kinds.
+func (g *gatewayProcess) requireRequests(t *testing.T, kinds ...string) {
 	t.Helper()
-	resp, err := http.Get("http://" + g.metrics + "/metrics")
-	require.NoError(t, err)
-	defer resp.Body.Close()
-	lines := bufio.NewScanner(resp.Body)
-	for lines.Scan() {
-		if value, ok := strings.CutPrefix(lines.Text(), name+" "); ok {
-			v, err := strconv.ParseFloat(value, 64)
-			require.NoError(t, err)
-			return v
-		}
+	for _, kind := range kinds {
+		require.Positive(t, g.metrics.Metric(fmt.Sprintf("causeway_gateway_requests_total{request=%q", kind)), kind)
 	}
-	require.NoError(t, lines.Err())
-	return 0
 }
 
-// java runs a Kafka command-line tool to completion and returns its standard output.
-func java(t *testing.T, version string, stdin io.Reader, class string, args ...string) (string, error) {
+// tool returns the command line of a Kafka command-line tool that connects to the gateway.
+func (g *gatewayProcess) tool(t *testing.T, version, class string, args ...string) []string {
 	t.Helper()
-	program, err := kafkatest.JDK("java")
-	if err != nil {
-		return "", err
-	}
+	java, err := kafkatest.JDK("java")
+	require.NoError(t, err)
 	libs, err := kafkatest.Libs(version)
-	if err != nil {
-		return "", err
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), clientTimeout)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, program, append([]string{"-Xmx128m", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(libs, "*"), class}, args...)...)
-	var stderr strings.Builder
-	cmd.Stdin, cmd.Stderr = stdin, &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		err = fmt.Errorf("%s: %w\n%s\n%.2000s", class, err, &stderr, out)
-	}
-	return string(out), err
+	require.NoError(t, err)
+	jvm := []string{java, "-Xmx128m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", filepath.Join(libs, "*")}
+	return slices.Concat(jvm, []string{class, "--bootstrap-server", g.at}, args)
+}
+
+// requireRecords requires that a console consumer has printed the wanted records, and exits.
+func requireRecords(t *testing.T, consumer *harness.Process, want []string) {
+	t.Helper()
+	require.Zero(t, consumer.AwaitExit())
+	got := regexp.MustCompile(`(?m)^record \d+$`).FindAllString(consumer.Log(), -1)
+	slices.Sort(got)
+	require.Equal(t, want, slices.Compact(got), consumer.Name)
 }
 
 const (
@@ -128,7 +97,7 @@ func viaKgo(t *testing.T, at, topic string, lines []string) {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(at), kgo.UnknownTopicRetries(produceRetries))
 	require.NoError(t, err)
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), clientTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	var records []*kgo.Record
 	for _, line := range lines {
@@ -158,156 +127,109 @@ func viaSarama(t *testing.T, at, topic string, lines []string) {
 	reader, err := consumer.ConsumePartition(topic, messages[0].Partition, messages[0].Offset)
 	require.NoError(t, err)
 	defer reader.Close()
-	select {
-	case m := <-reader.Messages():
-		require.Equal(t, lines[0], string(m.Value))
-	case <-time.After(clientTimeout):
-		require.Fail(t, "timed out waiting for a record")
-	}
+	require.Equal(t, lines[0], string(testkit.Receive(t, reader.Messages()).Value))
 }
 
-// TestClientsWorkThroughTheGateway runs clients through a gateway to Kafka 3 and to Kafka 4, and restarts a broker in
-// each cluster during the test.
 func TestClientsWorkThroughTheGateway(t *testing.T) {
-	clusters, gateways := map[string]*kafkatest.Cluster{}, map[string]*gatewayProcess{}
+	t.Parallel()
+	clients(t, kafkatest.Shared(t, kafkatest.Kafka4), func(string) {})
+}
+
+func TestClientsContinueAfterABrokerRestart(t *testing.T) {
+	testkit.LongOnly(t)
 	for version, brokers := range map[string]int{kafkatest.Kafka3: 1, kafkatest.Kafka4: 3} {
-		clusters[version] = kafkatest.Start(t, kafkatest.Options{Version: version, Brokers: brokers, Config: map[string]string{
-			// Kafka's defaults. No broker is killed, and a busy one must not lose its session.
-			"zookeeper.session.timeout.ms": "18000", "broker.session.timeout.ms": "9000",
-		}})
-		gateways[version] = startGateway(t, clusters[version])
-		t.Run("clients of "+version, func(t *testing.T) { clients(t, clusters[version], gateways[version]) })
-	}
-	t.Run("the mirror", func(t *testing.T) {
-		src, dst := kafkatest.Kafka3, kafkatest.Kafka4
-		mirrors(t, clusters[src], clusters[dst], gateways[src], gateways[dst])
-	})
-	for _, g := range gateways {
-		require.NoError(t, g.run.Stop())
-		require.Equal(t, 0, g.run.ExitCode())
+		t.Run(version, func(t *testing.T) {
+			c := kafkatest.Start(t, kafkatest.Options{Version: version, Brokers: brokers, Config: map[string]string{
+				// Kafka's defaults. No broker is killed, and a busy one must not lose its session.
+				"zookeeper.session.timeout.ms": "18000", "broker.session.timeout.ms": "9000",
+			}})
+			clients(t, c, func(topic string) {
+				require.NoError(t, c.Broker(brokers-1).Stop())
+				require.NoError(t, c.Broker(brokers-1).Start(t.Context()))
+				// sarama's producer is not idempotent here, and the consumers would count its duplicates.
+				c.AwaitInSync(t, topic)
+				c.AwaitInSync(t, "__consumer_offsets")
+			})
+		})
 	}
 }
 
-// clients runs Kafka's tools, a Java consumer group, franz-go and sarama through the gateway.
-func clients(t *testing.T, c *kafkatest.Cluster, g *gatewayProcess) {
+// clients runs Kafka's tools, a Java consumer group, franz-go and sarama through a gateway. It calls disturb after half of
+// the records.
+func clients(t *testing.T, c *kafkatest.Cluster, disturb func(topic string)) {
 	t.Helper()
 	const each = 500
-	version, brokers := c.Version(), len(c.Brokers())
-	_, err := java(t, version, nil, topicTool, "--bootstrap-server", g.at, "--create", "--topic", "words", "--partitions", "6",
-		"--replication-factor", strconv.Itoa(brokers))
-	require.NoError(t, err)
-	type output struct {
-		text string
-		err  error
+	g, version, brokers := startGateway(t, c), c.Version(), len(c.Brokers())
+	topic, group := kafkatest.Name(t, "words"), kafkatest.Name(t, "readers")
+	run := func(stdin, class string, args ...string) []string {
+		return strings.Fields(harness.Command{Line: g.tool(t, version, class, args...), Stdin: stdin}.Run(t).OK(t))
 	}
-	read := make(chan output, 1)
-	go func() {
-		text, err := java(t, version, nil, consumerTool, "--bootstrap-server", g.at, "--topic", "words", "--group", "readers", "--from-beginning",
-			"--max-messages", strconv.Itoa(4*each), "--timeout-ms", strconv.Itoa(int(clientTimeout/time.Millisecond)))
-		read <- output{text, err}
-	}()
-	typed := strings.NewReader(strings.Join(numbers(0, each), "\n") + "\n")
-	_, err = java(t, version, typed, producerTool(version), "--bootstrap-server", g.at, "--topic", "words",
-		"--message-send-max-retries", strconv.Itoa(produceRetries), "--request-timeout-ms", "30000")
-	require.NoError(t, err)
-	viaKgo(t, g.at, "words", numbers(each, 2*each))
-	require.NoError(t, c.Broker(brokers-1).Stop())
-	require.NoError(t, c.Broker(brokers-1).Start(t.Context()))
-	// sarama's producer is not idempotent here, and the consumers would count its duplicates.
-	c.AwaitInSync(t, "words")
-	c.AwaitInSync(t, "__consumer_offsets")
-	viaKgo(t, g.at, "words", numbers(2*each, 3*each))
-	viaSarama(t, g.at, "words", numbers(3*each, 4*each))
-	got := <-read
-	require.NoError(t, got.err)
-	lines := strings.Split(strings.TrimSpace(got.text), "\n")
-	slices.Sort(lines)
-	require.Equal(t, numbers(0, 4*each), slices.Compact(lines))
 
-	topics, err := java(t, version, nil, topicTool, "--bootstrap-server", g.at, "--list")
-	require.NoError(t, err)
-	require.Contains(t, strings.Split(topics, "\n"), "words")
-	groups, err := java(t, version, nil, groupTool, "--bootstrap-server", g.at, "--list")
-	require.NoError(t, err)
-	require.Contains(t, strings.Split(groups, "\n"), "readers")
+	run("", topicTool, "--create", "--topic", topic, "--partitions", "6", "--replication-factor", strconv.Itoa(brokers))
+	consumer := harness.Start(t, "consumer", g.tool(t, version, consumerTool,
+		"--topic", topic, "--group", group, "--from-beginning", "--max-messages", strconv.Itoa(4*each))...)
+	run(strings.Join(numbers(0, each), "\n")+"\n", producerTool(version),
+		"--topic", topic, "--message-send-max-retries", strconv.Itoa(produceRetries), "--request-timeout-ms", "30000")
+	viaKgo(t, g.at, topic, numbers(each, 2*each))
+	disturb(topic)
+	viaKgo(t, g.at, topic, numbers(2*each, 3*each))
+	viaSarama(t, g.at, topic, numbers(3*each, 4*each))
+	requireRecords(t, consumer, numbers(0, 4*each))
 
+	require.Contains(t, run("", topicTool, "--list"), topic)
+	require.Contains(t, run("", groupTool, "--list"), group)
 	if version == kafkatest.Kafka4 {
-		newGroups(t, g, numbers(0, 4*each))
+		newGroups(t, g, topic, numbers(0, 4*each))
 	}
-	require.InDelta(t, brokers, g.metric(t, `causeway_gateway_brokers{route="gateway"}`), 0)
-	require.Zero(t, g.metric(t, `causeway_gateway_requests_refused_total{route="gateway"}`))
-	for _, kind := range []string{"Produce", "Fetch", "JoinGroup", "OffsetCommit", "FindCoordinator", "ListGroups", "CreateTopics"} {
-		require.Positive(t, g.metric(t, fmt.Sprintf(`causeway_gateway_requests_total{request=%q,route="gateway"}`, kind)), kind)
-	}
+	require.InDelta(t, brokers, g.metrics.Metric("causeway_gateway_brokers{"), 0)
+	require.Zero(t, g.metrics.Metric("causeway_gateway_requests_refused_total"))
+	g.requireRequests(t, "Produce", "Fetch", "JoinGroup", "OffsetCommit", "FindCoordinator", "ListGroups", "CreateTopics")
 }
 
 // newGroups consumes the topic with the group types that are new in Kafka 4: a consumer group with broker-side
 // assignment (KIP-848) and a share group (KIP-932). Share group responses carry broker addresses in their own fields.
-func newGroups(t *testing.T, g *gatewayProcess, want []string) {
+func newGroups(t *testing.T, g *gatewayProcess, topic string, want []string) {
 	t.Helper()
+	sharers := kafkatest.Name(t, "sharers")
 	cl, err := kgo.NewClient(kgo.SeedBrokers(g.at))
 	require.NoError(t, err)
 	defer cl.Close()
 	earliest := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 	earliest.Name, earliest.Value = "share.auto.offset.reset", new("earliest")
 	group := kmsg.NewIncrementalAlterConfigsRequestResource()
-	group.ResourceType, group.ResourceName, group.Configs = kmsg.ConfigResourceTypeGroupConfig, "sharers",
+	group.ResourceType, group.ResourceName, group.Configs = kmsg.ConfigResourceTypeGroupConfig, sharers,
 		[]kmsg.IncrementalAlterConfigsRequestResourceConfig{earliest}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Resources = append(req.Resources, group)
 	resp, err := req.RequestWith(t.Context(), cl)
 	require.NoError(t, err)
 	require.NoError(t, kerr.ErrorForCode(resp.Resources[0].ErrorCode))
-	for class, args := range map[string][]string{
-		consumerTool: {"--group", "assigned", "--from-beginning", "--command-property", "group.protocol=consumer"},
-		shareTool:    {"--group", "sharers"},
-	} {
-		args = append(args, "--bootstrap-server", g.at, "--topic", "words", "--max-messages", strconv.Itoa(len(want)),
-			"--timeout-ms", strconv.Itoa(int(clientTimeout/time.Millisecond)))
-		text, err := java(t, kafkatest.Kafka4, nil, class, args...)
-		require.NoError(t, err)
-		lines := strings.Split(strings.TrimSpace(text), "\n")
-		slices.Sort(lines)
-		require.Equal(t, want, slices.Compact(lines), class)
+
+	consume := func(name, class string, args ...string) *harness.Process {
+		args = append(args, "--topic", topic, "--max-messages", strconv.Itoa(len(want)))
+		return harness.Start(t, name, g.tool(t, kafkatest.Kafka4, class, args...)...)
 	}
-	for _, kind := range []string{"ConsumerGroupHeartbeat", "ShareGroupHeartbeat", "ShareFetch"} {
-		require.Positive(t, g.metric(t, fmt.Sprintf(`causeway_gateway_requests_total{request=%q,route="gateway"}`, kind)), kind)
-	}
+	assigned := consume("KIP-848 consumer", consumerTool,
+		"--group", kafkatest.Name(t, "assigned"), "--from-beginning", "--command-property", "group.protocol=consumer")
+	shared := consume("share consumer", shareTool, "--group", sharers)
+	requireRecords(t, assigned, want)
+	requireRecords(t, shared, want)
+	g.requireRequests(t, "ConsumerGroupHeartbeat", "ShareGroupHeartbeat", "ShareFetch")
 }
 
-// mirrors runs a mirror that reaches both its source and its target through gateways.
-func mirrors(t *testing.T, src, dst *kafkatest.Cluster, from, to *gatewayProcess) {
-	t.Helper()
+func TestMirrorReachesBothClustersThroughGateways(t *testing.T) {
+	t.Parallel()
 	const records, size = 20000, 500
-	src.CreateTopic(t, "mirrored", 4, nil)
-	kafkatest.Load(t, src.Bootstrap(), kafkatest.LoadOptions{Topic: "mirrored", Records: records, ValueBytes: size, Codec: "none"})
-	bytes := func(g *gatewayProcess, direction string) float64 {
-		return g.metric(t, fmt.Sprintf(`causeway_gateway_bytes_total{direction=%q,route="gateway"}`, direction))
-	}
-	read, written := bytes(from, "out"), bytes(to, "in")
-	mirror := kafkatest.NewProgram("mirror", t.TempDir(), program, "run", "--source", from.at, "--target", to.at, "--topics", "mirrored",
-		"--state", t.TempDir(), "--listen", "127.0.0.1:0", "--memory", "128MiB")
-	require.NoError(t, mirror.Start())
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(mirror.Log())
-		}
-		require.NoError(t, mirror.Kill())
-	})
-	require.Eventually(t, func() bool { return bytes(to, "in")-written > records*size && copied(t, src, dst) }, clientTimeout, 500*time.Millisecond)
-	require.Greater(t, bytes(from, "out")-read, float64(records*size))
-	require.NoError(t, mirror.Stop())
-	require.Equal(t, 0, mirror.ExitCode())
-}
+	source, target := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)
+	from, to, topic := startGateway(t, source), startGateway(t, target), kafkatest.Name(t, "orders")
+	source.CreateTopic(t, topic, 4, nil)
+	kafkatest.Load(t, source.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: records, ValueBytes: size, Codec: "none"})
 
-// copied reports whether the target has all records. Extra or out-of-order records fail the test.
-func copied(t *testing.T, src, dst *kafkatest.Cluster) bool {
-	t.Helper()
-	d, err := kafkatest.CompareTopics(t.Context(), kafkatest.Comparison{Source: src.Bootstrap(), Target: dst.Bootstrap(), Topic: "mirrored"})
-	if err != nil {
-		return false // the topic does not exist yet
-	}
-	require.Zero(t, d.Extra, d.String())
-	require.Zero(t, d.Disordered, d.String())
-	return d.Equal()
+	mirror := harness.Start(t, "mirror", "causeway", "run", "--source", from.at, "--target", to.at, "--topics", topic,
+		"--state", "state", "--listen", "127.0.0.1:0", "--memory", "128MiB")
+	mirror.API().AwaitCaughtUp(topic)
+	mirror.Stop()
+	source.RequireCopy(t, target, topic, topic, records)
+	require.Greater(t, from.metrics.Metric(`causeway_gateway_bytes_total{direction="out"`), float64(records*size))
+	require.Greater(t, to.metrics.Metric(`causeway_gateway_bytes_total{direction="in"`), float64(records*size))
 }

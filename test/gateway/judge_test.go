@@ -1,7 +1,6 @@
 package gateway_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	st "github.com/causeway-mirror/causeway/test/switchtest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // storedRecords holds the committed records of both topics.
@@ -27,8 +27,8 @@ func (s *site) read(c *cluster) storedRecords {
 	s.t.Helper()
 	ends, err := c.admin.ListEndOffsets(s.t.Context(), paymentsTopic)
 	require.NoError(s.t, errors.Join(err, ends.Error()))
-	s.await("the open transactions to end", func(ctx context.Context) error {
-		stable, err := c.admin.ListCommittedOffsets(ctx, paymentsTopic)
+	testkit.Await(s.t, func() error {
+		stable, err := c.admin.ListCommittedOffsets(s.t.Context(), paymentsTopic)
 		for p, end := range ends[paymentsTopic] {
 			if at := stable[paymentsTopic][p].Offset; at < end.Offset {
 				err = errors.Join(err, fmt.Errorf("partition %d has the last stable offset %d", p, at))

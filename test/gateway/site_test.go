@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	st "github.com/causeway-mirror/causeway/test/switchtest"
@@ -60,17 +61,12 @@ func newSite(t *testing.T) *site {
 	t.Helper()
 	kafkatest.Require(t)
 	dir := t.ArtifactDir()
-	s := &site{t: t, Deployment: st.Deployment{Program: program, Dir: dir}, apps: st.Applications{Dir: dir}}
+	s := &site{t: t, Deployment: st.Deployment{Program: testkit.Program(t, "causeway"), Dir: dir}, apps: st.Applications{Dir: dir}}
 	s.startClusters()
 	t.Cleanup(func() {
 		s.apps.Close()
 		require.NoError(t, s.Close())
-		if t.Log(s.summary()); t.Failed() && s.Mirror != nil {
-			t.Log(s.Mirror.Tail())
-			for _, g := range s.Gateways {
-				t.Log(g.Tail())
-			}
-		}
+		t.Log(s.summary())
 	})
 	for _, topic := range []string{eventsTopic, paymentsTopic} {
 		s.active.CreateTopic(t, topic, partitions, nil)
@@ -79,7 +75,7 @@ func newSite(t *testing.T) *site {
 	for _, find := range []func(context.Context, ...string) kadm.FindCoordinatorResponses{
 		s.active.admin.FindGroupCoordinators, s.active.admin.FindTxnCoordinators,
 	} {
-		s.await("a coordinator of the source", func(ctx context.Context) error { return find(ctx, "any").Error() })
+		testkit.Await(s.t, func() error { return find(s.t.Context(), "any").Error() })
 	}
 	// The applications get higher producer IDs than the standby will have issued after the first switch.
 	for _, b := range s.active.Brokers() {
@@ -90,6 +86,7 @@ func newSite(t *testing.T) *site {
 	source, target := strings.Join(s.active.Bootstrap(), ","), s.standby.Bootstrap()[0]
 	require.NoError(t, s.StartMirror(t.Context(), "--source", strings.Join(s.active.ProxyBootstrap(), ","), "--target", target,
 		"--topics", eventsTopic+","+paymentsTopic+",.*-streams-.*", "--groups", ".*"))
+	testkit.KeepLog(t, s.Mirror.Name, s.Mirror.Log)
 	var err error
 	s.bootstrap, err = s.StartBalanced(t.Context(), "--upstream", source, "--target-upstream", target)
 	require.NoError(t, err)
@@ -116,12 +113,12 @@ func (s *site) startClusters() {
 	for i := range clusters {
 		if c := &clusters[i]; errs[i] == nil {
 			s.t.Cleanup(func() {
-				for _, b := range c.Brokers() {
-					_ = os.WriteFile(filepath.Join(s.Dir, fmt.Sprintf("cluster-%d-%s.log", i, b.Name)), []byte(b.Log()), 0o600)
-				}
 				require.NoError(s.t, c.Close())
 			})
-			c.client = c.Client(s.t, kgo.MetadataMinAge(100*time.Millisecond))
+			for _, b := range c.Brokers() {
+				testkit.KeepLog(s.t, fmt.Sprintf("cluster-%d-%s", i, b.Name), b.Log)
+			}
+			c.client = c.Client(s.t)
 			c.admin = kadm.NewClient(c.client)
 		}
 	}
@@ -149,7 +146,11 @@ func (s *site) startSecureGateway() (bootstrap, caFile string) {
 func (s *site) newClient(library, kind, suffix string) *st.Client {
 	c := &st.Client{
 		Name: library + "-" + kind + suffix, Library: library, Kind: kind, Bootstrap: s.bootstrap,
-		Topics: []string{eventsTopic, paymentsTopic}, Partitions: partitions, Rate: 2, FetchWait: 1500 * time.Millisecond,
+		Topics: []string{eventsTopic, paymentsTopic}, Partitions: partitions, Rate: 6, FetchWait: 500 * time.Millisecond,
+	}
+	if testkit.Long() { // all clients together would saturate a small machine
+		c.Rate = 2
+		c.FetchWait = 1500 * time.Millisecond
 	}
 	switch kind {
 	case st.Idempotent, st.Streams:
@@ -165,6 +166,9 @@ func (s *site) newClient(library, kind, suffix string) *st.Client {
 // startApplications starts two franz-go producers and the clients that match the pattern, and waits until all of them work.
 func (s *site) startApplications(pattern string) {
 	secure, caFile := s.startSecureGateway()
+	for _, g := range s.Gateways {
+		testkit.KeepLog(s.t, g.Name, g.Log)
+	}
 	all := []*st.Client{s.newClient(st.Java4, st.Manual, "-lagging")}
 	for library, more := range map[string][]string{
 		st.Java3: {st.Streams}, st.Java4: {st.Streams, st.KIP848}, st.Librdkafka: {st.KIP848}, st.Franz: {st.KIP848}, st.Sarama: nil,
@@ -213,11 +217,6 @@ func named(clients []*st.Client, pattern string) []*st.Client {
 	return slices.DeleteFunc(slices.Clone(clients), func(c *st.Client) bool { return !re.MatchString(c.Name) })
 }
 
-func (s *site) await(what string, probe func(context.Context) error) {
-	s.t.Helper()
-	require.NoError(s.t, kafkad.Poll(s.t.Context(), st.Timeout, probe), "waiting for %s", what)
-}
-
 func (s *site) awaitProgress() {
 	s.t.Helper()
 	require.NoError(s.t, s.apps.AwaitProgress(s.t.Context(), s.running))
@@ -242,10 +241,16 @@ func (s *site) awaitStableGroups() {
 	}))
 }
 
+// cli runs a command against the mirror's API. Its limit is above the timeout of a cutover.
+func (s *site) cli(args ...string) harness.Result {
+	line := append([]string{"causeway"}, args...)
+	return harness.Command{Line: line, Env: []string{"CAUSEWAY_API=" + s.API}, Timeout: 2 * testkit.Timeout}.Run(s.t)
+}
+
 // command runs a command and decodes its output, which a failed cutover also has.
 func (s *site) command(into any, args ...string) error {
-	out, err := s.Run(s.t.Context(), append(args, "-o", "json")...)
-	return errors.Join(err, json.Unmarshal(out, into))
+	result := s.cli(append(args, "-o", "json")...)
+	return errors.Join(result.Err(), json.Unmarshal([]byte(result.Stdout), into))
 }
 
 // raiseLeaderEpochs moves the leadership of each partition at least twice.
@@ -256,10 +261,10 @@ func (s *site) raiseLeaderEpochs(topic string) {
 		for p := range int32(partitions) {
 			assignments.Assign(topic, p, []int32{(p + round) % 3, (p + round + 1) % 3, (p + round + 2) % 3})
 		}
-		s.await("a leader election", func(ctx context.Context) error {
-			_, errAssign := admin.AlterPartitionAssignments(ctx, assignments)
-			_, errElect := admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, nil)
-			topics, err := admin.ListTopics(ctx, topic)
+		testkit.Await(s.t, func() error {
+			_, errAssign := admin.AlterPartitionAssignments(s.t.Context(), assignments)
+			_, errElect := admin.ElectLeaders(s.t.Context(), kadm.ElectPreferredReplica, nil)
+			topics, err := admin.ListTopics(s.t.Context(), topic)
 			for p := range int32(partitions) {
 				if topics[topic].Partitions[p].Leader != (p+round)%3 {
 					return errors.Join(errAssign, errElect, err, fmt.Errorf("partition %d has its old leader", p))
@@ -272,8 +277,8 @@ func (s *site) raiseLeaderEpochs(topic string) {
 
 // takeProducerID uses up the next producer ID of a broker of the active cluster.
 func (s *site) takeProducerID(broker int) (id int64) {
-	s.await("a producer ID", func(ctx context.Context) error {
-		resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, s.active.client.Broker(broker))
+	testkit.Await(s.t, func() error {
+		resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(s.t.Context(), s.active.client.Broker(broker))
 		if err != nil {
 			return err
 		}

@@ -2,7 +2,6 @@ package gateway_test
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -15,6 +14,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
+	"github.com/causeway-mirror/causeway/test/harness"
+	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	st "github.com/causeway-mirror/causeway/test/switchtest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -70,12 +71,12 @@ func TestRunningClientsMove(t *testing.T) {
 func (s *site) awaitReady() {
 	s.t.Helper()
 	var report failover.Plan
-	s.await("a dry run without blockers", func(ctx context.Context) error {
-		_, err := s.Run(ctx, "wait", "--timeout", "30s")
+	testkit.Await(s.t, func() error {
+		err := s.cli("wait", "--timeout", "30s").Err()
 		if err = errors.Join(err, s.command(&report, "promote", "--reverse", "--dry-run")); len(report.Blockers) > 0 {
 			err = fmt.Errorf("blockers: %+v", report.Blockers)
 			s.t.Logf("%.600v", err)
-			<-time.After(2 * time.Second) // a dry run costs too much for the usual poll interval
+			testkit.Sleep(s.t.Context(), 2*time.Second) // a dry run costs too much for the usual poll interval
 		}
 		return err
 	})
@@ -97,10 +98,10 @@ func (s *site) requireUnusedStandby() {
 			require.Greater(s.t, partition.LeaderEpoch, standby[name].Partitions[p].LeaderEpoch)
 		}
 	}
-	s.await("the coordinators of the standby", func(ctx context.Context) error {
-		transactions, errTransactions := s.standby.admin.ListTransactions(ctx, nil, nil)
+	testkit.Await(s.t, func() error {
+		transactions, errTransactions := s.standby.admin.ListTransactions(s.t.Context(), nil, nil)
 		require.Empty(s.t, transactions)
-		groups, errGroups := s.standby.admin.ListGroups(ctx)
+		groups, errGroups := s.standby.admin.ListGroups(s.t.Context())
 		for _, c := range s.running {
 			require.Empty(s.t, groups[c.Name].ProtocolType, "group sync only commits offsets")
 		}
@@ -128,9 +129,7 @@ func (s *site) thereAndBack() {
 	s.promote("switch with lost responses")
 	var duplicates float64
 	for _, g := range s.Gateways {
-		n, err := g.Metric(s.t.Context(), "causeway_gateway_duplicate_batches_total")
-		require.NoError(s.t, err)
-		duplicates += n
+		duplicates += harness.NewAPI(s.t, g.Metrics).Metric("causeway_gateway_duplicate_batches_total")
 	}
 	s.t.Log("retried batches that the gateways have acknowledged:", duplicates)
 	for _, c := range lagging {
@@ -174,13 +173,8 @@ func (s *site) finish(plan *failover.Plan) {
 func (s *site) awaitMetric(name string, want int, gateways ...*st.Gateway) {
 	s.t.Helper()
 	for _, g := range gateways {
-		s.await(name, func(ctx context.Context) error {
-			got, err := g.Metric(ctx, name)
-			if err == nil && int(got) != want {
-				err = fmt.Errorf("%s has the value %v instead of %d", g.Name, got, want)
-			}
-			return err
-		})
+		metrics := harness.NewAPI(s.t, g.Metrics)
+		testkit.AwaitTrue(s.t, func() bool { return int(metrics.Metric(name)) == want }, "%s of %s is not %d", name, g.Name, want)
 	}
 }
 
@@ -224,22 +218,21 @@ func (s *site) promoteWithFault() {
 		generation          = s.generation
 		plan                failover.Plan
 	)
-	restart := func(p *kafkatest.Program) func() {
-		return func() { require.NoError(s.t, errors.Join(p.Kill(), p.Start())) }
+	restart := func(p *kafkad.Process) func() {
+		return func() { require.NoError(s.t, errors.Join(p.Kill(), p.Launch())) }
 	}
 	faults := []struct {
 		name   string
 		inject func()
 		stays  bool
 	}{
-		{"kill of the gateway with state", restart(stateful.Program), false},
+		{"kill of the gateway with state", restart(stateful.Process), false},
 		{"kill of the leader", restart(s.Mirror), false},
-		{"kill of the gateway without state", restart(stateless.Program), false},
+		{"kill of the gateway without state", restart(stateless.Process), false},
 		{"timeout", func() { require.NoError(s.t, stateless.Pause()) }, true},
 		{"cancel", func() {
 			require.NoError(s.t, stateless.Pause()) // the switch cannot finish first
-			_, err := s.Run(s.t.Context(), "cutovers", "cancel", plan.ID)
-			require.NoError(s.t, err)
+			s.cli("cutovers", "cancel", plan.ID).OK(s.t)
 		}, true},
 	}
 	// The two lists have different lengths, so each kill meets each step.
@@ -250,7 +243,7 @@ func (s *site) promoteWithFault() {
 		exited <- s.command(&failover.Plan{}, "promote", "--reverse", "--yes", "--timeout", "2m")
 	}()
 	awaitPlan := func(what string, reached func() bool) {
-		s.await(what, func(context.Context) error {
+		testkit.Await(s.t, func() error {
 			var plans []failover.Plan
 			err := s.command(&plans, "cutovers", "list")
 			for _, plan = range plans {
@@ -258,7 +251,7 @@ func (s *site) promoteWithFault() {
 					return nil
 				}
 			}
-			return errors.Join(err, fmt.Errorf("the cutovers are %+v", plans))
+			return errors.Join(err, fmt.Errorf("waiting for %s; the cutovers are %+v", what, plans))
 		})
 	}
 	awaitPlan("the cutover to start", func() bool { return true })

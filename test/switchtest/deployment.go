@@ -4,41 +4,38 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"sync/atomic"
 
 	"github.com/causeway-mirror/causeway/test/kafkad"
-	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
 // brokerPorts is the size of a gateway's port range: the maximum number of brokers in a test cluster.
 const brokerPorts = 3
 
 // Deployment is one `causeway run` process with its gateways. The caller sets the first two fields, and must call Close.
+// It uses kafkad.Process instead of package harness, because test/bench is not a test.
 type Deployment struct {
 	Program string // the path of causeway
 	Dir     string // gets a directory for each process
 
-	Mirror   *kafkatest.Program
+	Mirror   *kafkad.Process
+	API      string // the URL of the mirror
 	Gateways []*Gateway
 	Balancer Balancer
 
-	api          string
 	stopBalancer context.CancelFunc
 }
 
 // Gateway is a gateway process.
 type Gateway struct {
-	*kafkatest.Program
+	*kafkad.Process
 
 	Bootstrap string
-	metrics   string
+	Metrics   string // the URL of the metrics and probes
 }
 
 // StartMirror starts a mirror that preserves offsets. The flags name its clusters, topics and groups.
@@ -47,21 +44,17 @@ func (d *Deployment) StartMirror(ctx context.Context, flags ...string) error {
 	if err != nil {
 		return err
 	}
-	d.api = "http://" + kafkad.Loopback(ports[0])
-	d.Mirror, err = d.start(ctx, "mirror", d.api+"/readyz", append([]string{"run", "--preserve-offsets", "--listen", kafkad.Loopback(ports[0])}, flags...))
+	d.API = "http://" + kafkad.Loopback(ports[0])
+	d.Mirror, err = d.start(ctx, "mirror", d.API+"/readyz", append([]string{"run", "--preserve-offsets", "--listen", kafkad.Loopback(ports[0])}, flags...))
 	return err
 }
 
-func (d *Deployment) start(ctx context.Context, name, readyURL string, args []string) (*kafkatest.Program, error) {
-	p := kafkatest.NewProgram(name, filepath.Join(d.Dir, name), append([]string{d.Program}, args...)...)
-	if err := errors.Join(os.MkdirAll(p.Dir, 0o750), p.Start()); err != nil {
+func (d *Deployment) start(ctx context.Context, name, readyURL string, args []string) (*kafkad.Process, error) {
+	p := &kafkad.Process{Name: name, Dir: filepath.Join(d.Dir, name), Args: append([]string{d.Program}, args...)}
+	if err := errors.Join(os.MkdirAll(p.Dir, 0o750), p.Launch()); err != nil {
 		return p, err
 	}
-	notReady := p.Until(ctx, func(ctx context.Context) error {
-		_, err := get(ctx, readyURL)
-		return err
-	})
-	return p, notReady
+	return p, p.Until(ctx, func(ctx context.Context) error { return probe(ctx, readyURL) })
 }
 
 // StartGateway starts a gateway that clients reach directly. The flags name its upstream clusters. The gateway follows the
@@ -79,15 +72,15 @@ func (d *Deployment) startGateway(ctx context.Context, host string, firstPort in
 	if err != nil {
 		return nil, err
 	}
-	g := &Gateway{Bootstrap: host + ":" + strconv.Itoa(ports[0]), metrics: "http://" + kafkad.Loopback(ports[1])}
+	g := &Gateway{Bootstrap: host + ":" + strconv.Itoa(ports[0]), Metrics: "http://" + kafkad.Loopback(ports[1])}
 	ready, args := "/healthz", append([]string{
 		"gateway", "--listen", g.Bootstrap, "--advertise", "127.0.0.1", "--metrics", kafkad.Loopback(ports[1]),
 		"--port-range", fmt.Sprintf("%d-%d", firstPort, firstPort+brokerPorts-1),
 	}, flags...)
 	if d.Mirror != nil {
-		ready, args = "/readyz", append(args, "--api", d.api)
+		ready, args = "/readyz", append(args, "--api", d.API)
 	}
-	g.Program, err = d.start(ctx, fmt.Sprint("gateway-", len(d.Gateways)), g.metrics+ready, args)
+	g.Process, err = d.start(ctx, fmt.Sprint("gateway-", len(d.Gateways)), g.Metrics+ready, args)
 	d.Gateways = append(d.Gateways, g)
 	return g, err
 }
@@ -119,20 +112,6 @@ func (d *Deployment) StartBalanced(ctx context.Context, flags ...string) (string
 	return kafkad.Loopback(bootstrap), err
 }
 
-// Run runs a command against the mirror's API, and returns its standard output, also after an error.
-func (d *Deployment) Run(ctx context.Context, args ...string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
-	defer cancel()
-	var stderr strings.Builder
-	cmd := exec.CommandContext(ctx, d.Program, args...)
-	cmd.Env, cmd.Stderr = append(os.Environ(), "CAUSEWAY_API="+d.api), &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		err = fmt.Errorf("causeway %s: %w\n%s%.6000s", strings.Join(args, " "), err, &stderr, out)
-	}
-	return out, err
-}
-
 // Close kills all processes.
 func (d *Deployment) Close() (err error) {
 	for _, g := range d.Gateways {
@@ -148,32 +127,20 @@ func (d *Deployment) Close() (err error) {
 	return err
 }
 
-// Metric returns the sum of the series whose name and labels start with the prefix.
-func (g *Gateway) Metric(ctx context.Context, prefix string) (sum float64, err error) {
-	text, err := get(ctx, g.metrics+"/metrics")
-	for line := range strings.Lines(text) {
-		if strings.HasPrefix(line, prefix) {
-			value, errValue := strconv.ParseFloat(strings.TrimSpace(line[strings.LastIndexByte(line, ' '):]), 64)
-			sum, err = sum+value, errors.Join(err, errValue)
-		}
-	}
-	return sum, err
-}
-
-func get(ctx context.Context, url string) (string, error) {
+// probe returns an error unless a GET request has the status 200.
+func probe(ctx context.Context, url string) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 	if err != nil {
-		return "", err
+		return err
 	}
 	req.Close = true
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return "", err
+		return err
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
 	if resp.StatusCode != http.StatusOK {
-		return "", fmt.Errorf("GET %s: %s: %s", url, resp.Status, body)
+		return fmt.Errorf("GET %s: %s", url, resp.Status)
 	}
-	return string(body), err
+	return nil
 }

@@ -8,10 +8,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
-)
 
-// Timeout limits each wait and each command. It allows for a machine that is busy with other tests.
-const Timeout = 150 * time.Second
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
 
 // Series identifies the records of one producer in one partition. A producer writes to only one topic.
 type Series struct {
@@ -86,7 +85,7 @@ func (h History) LongestPause(from, to time.Time, partitions int) (longest time.
 
 // Await polls until check has succeeded once for each of the clients. It returns early if any client has failed.
 func (a *Applications) Await(ctx context.Context, clients []*Client, check func(*Client) error) error {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Timeout)
 	defer cancel()
 	for pending := slices.Clone(clients); ; <-time.After(250 * time.Millisecond) {
 		var errs error
