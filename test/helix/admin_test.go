@@ -21,7 +21,7 @@ func (l *testEnv) config(addr string, session time.Duration) helix.Config {
 // open opens a Go session on the test cluster and closes it when the test ends.
 func (l *testEnv) open() *helix.Session {
 	l.Helper()
-	s, err := helix.Open(l.Context(), l.config(l.addr, 20*time.Second), hclog.NewNullLogger())
+	s, err := helix.Open(l.Context(), l.config(l.addr, session), hclog.NewNullLogger())
 	require.NoError(l, err)
 	l.Cleanup(s.Close)
 	return s
@@ -37,13 +37,10 @@ func (l *testEnv) goAdmin() *operator {
 // eachRelease runs a test against each Helix release, with a cluster that does not exist yet.
 func eachRelease(t *testing.T, test func(l *testEnv)) {
 	t.Helper()
-	t.Parallel()
-	for _, version := range releases {
-		t.Run(version, func(t *testing.T) {
-			t.Parallel()
-			test(newTestEnv(t, version))
-		})
-	}
+	eachVersion(t, func(t *testing.T, version string) {
+		t.Helper()
+		test(newTestEnv(t, version))
+	})
 }
 
 // Java Helix reads and applies everything that the Go admin client writes (conformance cases HA1, HA3).

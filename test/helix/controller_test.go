@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
@@ -23,7 +22,7 @@ const goController = "our_1" // name of the Go controller
 func (l *testEnv) startGoController() (stop func()) {
 	l.Helper()
 	cfg := helix.DefaultControllerConfig()
-	cfg.Config, cfg.Name = l.config(l.addr, 10*time.Second), goController
+	cfg.Config, cfg.Name = l.config(l.addr, session), goController
 	require.NoError(l, cfg.Validate())
 	c := helix.NewController(cfg, helix.ControllerDeps{Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})
 	ctx, cancel := context.WithCancel(context.WithoutCancel(l.Context()))
@@ -106,7 +105,7 @@ func TestGoControllerBecomesLeader(t *testing.T) {
 // The Java controller dies while a transition is in progress, and the Go controller takes over (conformance case HC2).
 func TestGoControllerTakesOverFromJava(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
-		doomed := peers.Start(l.T, l.version, l.addr, 3*time.Second)
+		doomed := peers.Start(l.T, l.version, l.addr, session)
 		doomed.Controller(l.T, l.cluster, ctrl)
 		l.startGoController()
 		p := l.java.Participant(l.T, l.cluster, a)
@@ -116,6 +115,7 @@ func TestGoControllerTakesOverFromJava(t *testing.T) {
 		l.awaitLeader(ctrl)
 		pending := l.onlyMessage(a)
 		require.NoError(l, doomed.Kill())
+		l.expire("CONTROLLER", "LEADER")
 		l.awaitLeader(goController)
 		l.admin.SetIdealState(topicA, ideal("0:a_1=ONLINE 1:a_1=ONLINE 2:a_1=ONLINE"))
 		l.until(p, "end 2 OFFLINE-ONLINE")
@@ -230,7 +230,7 @@ func TestGoControllerDoesNotResetErrorState(t *testing.T) {
 func TestGoControllerHandlesJavaParticipantCrash(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startGoLeader()
-		doomed := peers.Start(l.T, l.version, l.addr, 3*time.Second)
+		doomed := peers.Start(l.T, l.version, l.addr, session)
 		p := doomed.Participant(l.T, l.cluster, a)
 		p.Hold("1", "OFFLINE", "ONLINE")
 		l.admin.AddResource(topicA, ideal("0:a_1=ONLINE 1:a_1=ONLINE"))
@@ -240,7 +240,7 @@ func TestGoControllerHandlesJavaParticipantCrash(t *testing.T) {
 		l.states(a, "0=ONLINE")
 		pending := l.onlyMessage(a)
 		require.NoError(l, doomed.Kill())
-		wait(l.T, "", func() string { return l.tree.session(a) })
+		l.expire("LIVEINSTANCES", a)
 		l.view("")
 		require.Equal(l, []string{before}, l.tree.children("INSTANCES", a, "CURRENTSTATES"), "the old session's current states must not be removed")
 

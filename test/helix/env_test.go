@@ -1,6 +1,7 @@
 package helix_test
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -8,24 +9,32 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/causeway-mirror/causeway/test/helix/peers"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 const (
-	soon  = 2 * time.Minute // timeout of each wait; generous, because test machines are busy
-	often = 20 * time.Millisecond
-
 	topicA = "topicA"
 	ctrl   = "ctrl_1"
 	a, b   = "a_1", "b_2" // Helix instance names, in the form host_port
 )
 
-// releases are the Helix releases that every test runs against.
-var releases = []string{peers.Helix06, peers.Helix14}
+// eachVersion runs a test against each Helix release in parallel. Only the long tier has the release that uReplicator
+// does not use.
+func eachVersion(t *testing.T, test func(t *testing.T, version string)) {
+	t.Helper()
+	t.Parallel()
+	for _, version := range []string{peers.Helix06, peers.Helix14} {
+		t.Run(version, func(t *testing.T) {
+			if version == peers.Helix14 {
+				testkit.LongOnly(t)
+			}
+			t.Parallel()
+			test(t, version)
+		})
+	}
+}
 
 // testEnv is the Helix cluster for one test and one Helix release.
 type testEnv struct {
@@ -42,15 +51,12 @@ type testEnv struct {
 // withJavaCluster runs a test against each release, in a new cluster created by Java.
 func withJavaCluster(t *testing.T, test func(l *testEnv)) {
 	t.Helper()
-	t.Parallel()
-	for _, version := range releases {
-		t.Run(version, func(t *testing.T) {
-			t.Parallel()
-			l := newTestEnv(t, version)
-			l.admin.AddCluster(map[string]string{"allowParticipantAutoJoin": "true"})
-			test(l)
-		})
-	}
+	eachVersion(t, func(t *testing.T, version string) {
+		t.Helper()
+		l := newTestEnv(t, version)
+		l.admin.AddCluster(map[string]string{"allowParticipantAutoJoin": "true"})
+		test(l)
+	})
 }
 
 // newTestEnv returns an environment whose cluster does not exist yet.
@@ -138,17 +144,12 @@ func size(short, long int) int {
 // wait polls a function until it returns the wanted value. On timeout, it fails the test with the last value.
 func wait[T any](t *testing.T, want T, got func() T, about ...any) {
 	t.Helper()
-	tick := time.NewTicker(often)
-	defer tick.Stop()
-	for deadline := time.Now().Add(soon); ; <-tick.C {
-		last := got()
-		if equal(want, last) {
-			return
+	testkit.Await(t, func() error {
+		if last := got(); !equal(want, last) {
+			return fmt.Errorf("%s: got %+v, want %+v", fmt.Sprint(about...), last, want)
 		}
-		if time.Now().After(deadline) {
-			require.Equal(t, want, last, about...)
-		}
-	}
+		return nil
+	})
 }
 
 // view waits until the external view of topicA, as read by Java, equals want.

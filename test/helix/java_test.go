@@ -6,12 +6,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/test/helix/peers"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // TestReleasesWorkTogether runs every state transition with each combination of Java controller and Java participant
 // releases. It does not use the Go implementation of Helix. If this test passes and others fail, the bug is probably in
 // the Go code.
 func TestReleasesWorkTogether(t *testing.T) {
+	testkit.LongOnly(t)
 	withJavaCluster(t, func(l *testEnv) {
 		require.True(l, l.startJavaController().IsLeader())
 		p := peers.Shared(l.T, peers.Helix06).Participant(l.T, l.cluster, a)

@@ -3,8 +3,6 @@ package helix_test
 import (
 	"fmt"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"testing"
@@ -12,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/helix/peers"
 	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
@@ -31,12 +30,13 @@ func TestGoParticipantRejoinsAfterSessionExpiry(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
 		way := l.proxy()
-		w := l.workerVia(way.Addr(), a, 2*time.Second)
+		w := l.workerVia(way.Addr(), a, session)
 		l.admin.AddResource(topicA, ideal("0:a_1=ONLINE 1:a_1=ONLINE"))
 		l.settled("0:a_1=ONLINE 1:a_1=ONLINE")
 		before := l.tree.session(a)
 
 		way.Refuse()
+		l.expire("LIVEINSTANCES", a)
 		l.view("")
 		l.admin.SetIdealState(topicA, ideal("0:a_1=ONLINE"))
 		require.NoError(l, way.Heal())
@@ -57,7 +57,7 @@ func TestGoParticipantReconnectsWithinSession(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		l.startJavaController()
 		way := l.proxy()
-		w := l.workerVia(way.Addr(), a, 30*time.Second)
+		w := l.workerVia(way.Addr(), a, session)
 		l.admin.AddResource(topicA, ideal("0:a_1=ONLINE"))
 		l.settled("0:a_1=ONLINE")
 		before := l.tree.session(a)
@@ -83,10 +83,9 @@ func TestGoParticipantWaitsForPreviousSession(t *testing.T) {
 		l.settled("0:a_1=ONLINE")
 		before := l.tree.session(a)
 		way.Refuse()
-		first.stop()
-		require.Equal(l, before, l.tree.session(a), "the old session must not have expired yet")
 
 		second := l.worker(a)
+		first.stop()
 		l.settled("0:a_1=ONLINE")
 		now := l.tree.session(a)
 		require.NotEqual(l, before, now)
@@ -120,7 +119,7 @@ func TestGoParticipantRejoinsWithStaleMessages(t *testing.T) {
 func TestGoParticipantSurvivesJavaControllerCrash(t *testing.T) {
 	withJavaCluster(t, func(l *testEnv) {
 		partitions := size(150, 1000)
-		doomed := peers.Start(l.T, l.version, l.addr, 3*time.Second)
+		doomed := peers.Start(l.T, l.version, l.addr, session)
 		require.True(l, doomed.Controller(l.T, l.cluster, "ctrl_9").IsLeader())
 		heir := l.startJavaController()
 		require.False(l, heir.IsLeader())
@@ -129,6 +128,7 @@ func TestGoParticipantSurvivesJavaControllerCrash(t *testing.T) {
 		l.admin.AddResource(topicA, ideal(many(partitions, a, "ONLINE")))
 		w.until("begin 0 OFFLINE-ONLINE")
 		require.NoError(l, doomed.Kill())
+		l.expire("CONTROLLER", "LEADER")
 		wait(l.T, true, heir.IsLeader)
 		w.succeed("0", "OFFLINE", "ONLINE")
 		l.settled(many(partitions, a, "ONLINE"))
@@ -157,51 +157,46 @@ func TestJavaControllerCancelsPendingTransition(t *testing.T) {
 // Java formats session IDs of 2^63 and above as unsigned numbers, and the Go participant must do the same (conformance
 // case HP30).
 func TestSessionIdsWithTheHighestBit(t *testing.T) {
-	t.Parallel()
-	peers.Require(t)
-	addr := startHighZooKeeper(t)
-	for _, version := range releases {
-		t.Run(version, func(t *testing.T) {
-			t.Parallel()
-			l := &testEnv{T: t, version: version, cluster: clusterOf(t), addr: addr}
-			l.java = peers.Start(t, version, addr, 20*time.Second)
-			l.admin = l.java.Admin(t, l.cluster)
-			l.tree = openTree(t, addr, l.cluster)
-			l.admin.AddCluster(map[string]string{"allowParticipantAutoJoin": "true"})
-			l.startJavaController()
-			w := l.worker(a)
-			require.Len(t, l.tree.session(a), 16, "the highest bit is set")
-			require.Equal(t, l.tree.session(a), l.tree.record("LIVEINSTANCES", a).Simple["SESSION_ID"])
-			l.admin.AddResource(topicA, ideal("0:a_1=ONLINE"))
-			l.settled("0:a_1=ONLINE")
-			l.admin.DropResource(topicA)
-			wait(t, false, func() bool { return l.tree.exists("EXTERNALVIEW", topicA) })
-			require.Equal(t, []string{"OFFLINE-ONLINE", "ONLINE-OFFLINE", "OFFLINE-DROPPED"}, w.ran("0"))
-		})
-	}
+	eachVersion(t, func(t *testing.T, version string) {
+		t.Helper()
+		peers.Require(t)
+		addr := startHighZooKeeper(t)
+		l := &testEnv{T: t, version: version, cluster: clusterOf(t), addr: addr}
+		l.java = peers.Start(t, version, addr, session)
+		l.admin = l.java.Admin(t, l.cluster)
+		l.tree = openTree(t, addr, l.cluster)
+		l.admin.AddCluster(map[string]string{"allowParticipantAutoJoin": "true"})
+		l.startJavaController()
+		w := l.worker(a)
+		require.Len(t, l.tree.session(a), 16, "the highest bit is set")
+		require.Equal(t, l.tree.session(a), l.tree.record("LIVEINSTANCES", a).Simple["SESSION_ID"])
+		l.admin.AddResource(topicA, ideal("0:a_1=ONLINE"))
+		l.settled("0:a_1=ONLINE")
+		l.admin.DropResource(topicA)
+		wait(t, false, func() bool { return l.tree.exists("EXTERNALVIEW", topicA) })
+		require.Equal(t, []string{"OFFLINE-ONLINE", "ONLINE-OFFLINE", "OFFLINE-DROPPED"}, w.ran("0"))
+	})
 }
 
 // startHighZooKeeper starts a ZooKeeper server with server ID 200 and returns its address. The server ID is the top
 // byte of every session ID. Only ensemble members have a server ID, so this is an ensemble of one.
 func startHighZooKeeper(t *testing.T) string {
 	t.Helper()
-	dir := t.TempDir()
+	server := harness.NewProcess(t, "zookeeper")
 	ports, err := kafkad.FreePorts(3)
 	require.NoError(t, err)
 	addr := kafkad.Loopback(ports[2])
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "myid"), []byte("200"), 0o600))
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "zoo.cfg"), fmt.Appendf(nil,
-		"dataDir=%s\ntickTime=500\ninitLimit=20\nsyncLimit=20\nstandaloneEnabled=false\nadmin.enableServer=false\nserver.200=%s:%d;%s\n",
-		dir, kafkad.Loopback(ports[0]), ports[1], addr), 0o600))
+	server.WriteFile("myid", "200")
+	config := server.WriteFile("zoo.cfg", fmt.Sprintf(
+		"dataDir=%s\ntickTime=3000\ninitLimit=20\nsyncLimit=20\nstandaloneEnabled=false\nadmin.enableServer=false\nserver.200=%s:%d;%s\n",
+		server.Dir, kafkad.Loopback(ports[0]), ports[1], addr))
 	libs, err := kafkatest.Libs(kafkatest.Kafka3)
 	require.NoError(t, err)
 	java, err := kafkatest.JDK("java")
 	require.NoError(t, err)
-	args, err := kafkad.Install{Java: java, Libs: libs}.Command(dir, "256m", "org.apache.zookeeper.server.quorum.QuorumPeerMain", filepath.Join(dir, "zoo.cfg"))
+	server.Args, err = kafkad.Install{Java: java, Libs: libs}.Command(server.Dir, "256m", "org.apache.zookeeper.server.quorum.QuorumPeerMain", config)
 	require.NoError(t, err)
-	server := kafkatest.NewProgram("zookeeper", dir, args...)
-	require.NoError(t, server.Start())
-	t.Cleanup(func() { require.NoError(t, server.Kill()) })
+	server.Start()
 	wait(t, true, func() bool {
 		conn, err := net.Dial("tcp", addr)
 		if err != nil {

@@ -128,7 +128,7 @@ type worker struct {
 // worker runs a Go participant in the cluster until the test ends.
 func (l *testEnv) worker(instance string) *worker {
 	l.Helper()
-	return l.workerVia(l.addr, instance, 20*time.Second)
+	return l.workerVia(l.addr, instance, session)
 }
 
 // workerVia is like worker, with a custom ZooKeeper address and session timeout.

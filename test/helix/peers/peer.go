@@ -15,17 +15,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
-
-// readyWithin is the timeout for a Java process to connect to the test. It allows for several JVMs starting at once on
-// two cores.
-const readyWithin = time.Minute
 
 // Peer is one Java process that runs Helix. Kill, Stop, Pause, Resume and Log act on that process. It cannot be
 // restarted.
 type Peer struct {
-	*kafkatest.Program
+	*kafkad.Process
 
 	conn net.Conn
 	done chan struct{} // closed when the connection has ended
@@ -66,8 +64,8 @@ func Start(t testing.TB, version, addr string, session time.Duration) *Peer {
 	if err != nil {
 		t.Fatal(err)
 	}
+	testkit.KeepLog(t, p.Name, p.Log)
 	t.Cleanup(func() {
-		p.logIfFailed(t)
 		if err := p.Close(); err != nil {
 			t.Error(err)
 		}
@@ -92,10 +90,10 @@ func open(ctx context.Context, dir, version, addr string, session time.Duration)
 		return nil, err
 	}
 	p := &Peer{
-		Program: kafkatest.NewProgram("helix-"+version, dir, append(args, "Peer", port, addr)...),
+		Process: &kafkad.Process{Name: "helix-" + version, Dir: dir, Args: append(args, "Peer", port, addr)},
 		done:    make(chan struct{}), waiting: map[string]chan response{},
 	}
-	if err := p.Start(); err != nil {
+	if err := p.Launch(); err != nil {
 		return nil, err
 	}
 	if p.conn, err = accept(ctx, listener); err != nil {
@@ -127,7 +125,7 @@ func command(version string, session time.Duration) ([]string, error) {
 }
 
 func accept(ctx context.Context, listener net.Listener) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, readyWithin)
+	ctx, cancel := context.WithTimeout(ctx, testkit.Timeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { _ = listener.Close() })() // Accept does not take a context
 	return listener.Accept()
@@ -208,11 +206,4 @@ func (p *Peer) handleResponse(id, status string, fields []string) {
 	}
 	p.waiting[id] <- a
 	delete(p.waiting, id)
-}
-
-func (p *Peer) logIfFailed(t testing.TB) {
-	t.Helper()
-	if t.Failed() {
-		t.Log(p.Tail())
-	}
 }

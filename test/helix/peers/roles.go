@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // Controller is a Java controller of one cluster.
@@ -110,7 +112,7 @@ func (p *Participant) Transitions() []Transition {
 // already canceled.
 func stop(t testing.TB, p *Peer, verb string, id []string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), readyWithin)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), testkit.Timeout)
 	defer cancel()
 	if _, err := p.Call(ctx, verb, id...); err != nil && p.Running() {
 		t.Error(err)

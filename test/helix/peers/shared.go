@@ -15,7 +15,7 @@ import (
 
 // sharedSession is the ZooKeeper session timeout of the shared Java processes. They are never killed, so the timeout
 // only needs to be long enough for a busy machine.
-const sharedSession = 20 * time.Second
+const sharedSession = time.Minute
 
 // shared holds the processes that all tests of this binary use. It is global so that TestMain can stop them.
 var shared registry //nolint:gochecknoglobals // see above
@@ -35,7 +35,7 @@ func Shared(t testing.TB, version string) *Peer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { p.logIfFailed(t) })
+	testkit.KeepLog(t, p.Name, p.Log)
 	return p
 }
 
