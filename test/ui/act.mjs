@@ -8,7 +8,7 @@ const [address, button, field, value] = process.argv.slice(2);
 const browser = await launch();
 try {
   const page = await browser.newPage();
-  page.setDefaultTimeout(60_000); // generous, for overloaded CI machines
+  page.setDefaultTimeout(120_000); // generous, for overloaded CI machines
   await page.goto(address);
   const partition = button.match(/-(\d+)$/);
   if (partition) await page.getByLabel(`Actions for partition ${partition[1]}`).click();

@@ -7,15 +7,25 @@ import { problem, routeList, topologies } from "./routes.mjs";
 
 const { DEMO, ROUTES, CLUSTER, HEALTHY, UNHEALTHY, STANDBY, LEADERLESS, WORKER, MANY, PRIVATE, PROXY, CAUSEWAY_PICTURES } = process.env;
 const only = new RegExp(process.env.CAUSEWAY_CHECKS ?? ""); // runs only the checks whose names match
-const timeoutMs = 60_000; // generous, for overloaded CI machines
+const timeoutMs = 120_000; // the same as testkit.Timeout
 
 const browser = await launch();
 
 const desktop = { width: 1280, height: 800 };
 const phone = { width: 390, height: 844 };
 
+// The checks of one server run in order, because some change its state. The checks of different servers run at the same
+// time, because most wait for the UI's next refresh.
+const queues = new Map();
+function check(name, site, ...rest) {
+  const server = site === PROXY ? ROUTES : site;
+  const done = Promise.resolve(queues.get(server)).then(() => runCheck(name, site, ...rest));
+  queues.set(server, done);
+  return done;
+}
+
 // Runs one check in a new browser context. The check also fails on a console error or a request to another host.
-async function check(name, site, hash, run, { viewport = desktop, colorScheme = "light" } = {}) {
+async function runCheck(name, site, hash, run, { viewport = desktop, colorScheme = "light" } = {}) {
   if (!only.test(name)) return;
   const context = await browser.newContext({ viewport, colorScheme, reducedMotion: "reduce" });
   const page = await context.newPage();
@@ -47,7 +57,7 @@ const fits = async (page) => {
   assert.ok(pageWidth <= viewportWidth, `the page is ${pageWidth} px wide, but the viewport is only ${viewportWidth} px`);
 };
 
-await check("a live mirror: rates, events, topics", DEMO, "", async (page) => {
+check("a live mirror: rates, events, topics", DEMO, "", async (page) => {
   await see(page, /Healthy: \d+ partitions/);
   await page.waitForFunction(() => /[1-9]\d* \/s/.test(document.querySelector(".stats")?.textContent ?? ""));
   await see(page, "topic_discovered");
@@ -56,7 +66,7 @@ await check("a live mirror: rates, events, topics", DEMO, "", async (page) => {
   await page.locator("tbody tr").first().waitFor();
 });
 
-await check("a live mirror: pause and resume", DEMO, "topics", async (page) => {
+check("a live mirror: pause and resume", DEMO, "topics", async (page) => {
   await page.locator("tbody th a").first().click();
   await page.getByRole("button", { name: /^Pause/ }).click();
   await dialog(page).getByRole("button", { name: "Pause" }).click();
@@ -67,7 +77,7 @@ await check("a live mirror: pause and resume", DEMO, "topics", async (page) => {
   await page.locator(".health.good").waitFor();
 });
 
-await check("a live mirror: a rejected action shows the error", DEMO, "topics", async (page) => {
+check("a live mirror: a rejected action shows the error", DEMO, "topics", async (page) => {
   await page.locator("tbody th a").first().click();
   await page.getByLabel("Actions for partition 0").click();
   await page.getByRole("button", { name: /^Reset .*-0$/ }).click();
@@ -76,7 +86,7 @@ await check("a live mirror: a rejected action shows the error", DEMO, "topics", 
   await see(page, /Rejected \(409\)/);
 });
 
-await check("an incident is one line with its remedy, and its details are collapsed", CLUSTER, "", async (page) => {
+check("an incident is one line with its remedy, and its details are collapsed", CLUSTER, "", async (page) => {
   const banner = page.locator(".health.bad", { hasText: /too large for the target \(topic-0001-2\)\. Raise the limit/ });
   await banner.waitFor();
   assert.ok(await banner.getByText("connection refused").isHidden());
@@ -88,18 +98,18 @@ await check("an incident is one line with its remedy, and its details are collap
   await see(page, "mirror-3");
 });
 
-await check("partitions with the same error show it once", UNHEALTHY, "topics/topic-0003", async (page) => {
+check("partitions with the same error show it once", UNHEALTHY, "topics/topic-0003", async (page) => {
   const errors = page.getByRole("region", { name: "Partitions" }).getByText("connection refused");
   await errors.first().waitFor();
   assert.equal(await errors.count(), 1);
 });
 
-await check("a topic lists its rejected records", UNHEALTHY, "topics/topic-0001", async (page) => {
+check("a topic lists its rejected records", UNHEALTHY, "topics/topic-0001", async (page) => {
   await press(page, "Show dead letters");
   await page.getByRole("row", { name: /954,120.*INVALID_RECORD.*topic-0001.dead-letter-0, offset 3/ }).waitFor();
 });
 
-await check("a write prompts for the token", CLUSTER, "", async (page) => {
+check("a write prompts for the token", CLUSTER, "", async (page) => {
   await press(page, "Retry topic-0001-2");
   await press(page, "Retry");
   await see(page, "This action requires a token with the operator role.");
@@ -113,7 +123,7 @@ await check("a write prompts for the token", CLUSTER, "", async (page) => {
   assert.ok(!(await page.content()).includes("s3cret"));
 });
 
-await check("protected reads prompt for the token", PRIVATE, "topics", async (page) => {
+check("protected reads prompt for the token", PRIVATE, "topics", async (page) => {
   await page.getByLabel("Token").fill("wrong");
   await press(page, "Sign in");
   await see(page, "The server rejected this token.");
@@ -129,7 +139,7 @@ const withToken = async (page) => {
   await dialog(page).locator("button[type=submit]").click();
 };
 
-await check("add, move, reset and remove", CLUSTER, "topics", async (page) => {
+check("add, move, reset and remove", CLUSTER, "topics", async (page) => {
   await press(page, "Add a topic");
   await fill(page, "Topic", "audit");
   await press(page, "Add");
@@ -153,7 +163,7 @@ await check("add, move, reset and remove", CLUSTER, "topics", async (page) => {
   await see(page, "offset reset by an operator: latest");
 });
 
-await check("the sync plan shows why a change is blocked, and can be filtered", CLUSTER, "sync", async (page) => {
+check("the sync plan shows why a change is blocked, and can be filtered", CLUSTER, "sync", async (page) => {
   await page.locator("tbody tr", { hasText: "blocked" }).getByText("POLICY_VIOLATION").waitFor();
   await page.getByLabel("Filter").fill("withheld");
   await page.keyboard.press("Enter");
@@ -161,7 +171,7 @@ await check("the sync plan shows why a change is blocked, and can be filtered", 
   await see(page, "User:shop WRITE");
 });
 
-await check("drain and enable a worker, and list rebalances", CLUSTER, "workers", async (page) => {
+check("drain and enable a worker, and list rebalances", CLUSTER, "workers", async (page) => {
   await press(page, "Drain mirror-2");
   await press(page, "Drain");
   await withToken(page);
@@ -178,7 +188,7 @@ await check("drain and enable a worker, and list rebalances", CLUSTER, "workers"
   await see(page, "reassigning 2 partitions"); // appears without a reload
 });
 
-await check("the URL holds the sort order and the filter", CLUSTER, "topics?filter=paused", async (page) => {
+check("the URL holds the sort order and the filter", CLUSTER, "topics?filter=paused", async (page) => {
   await page.getByRole("link", { name: "topic-0005" }).waitFor();
   assert.equal(await page.locator("tbody tr").count(), 1);
   await page.getByLabel("Filter").fill("");
@@ -190,13 +200,13 @@ await check("the URL holds the sort order and the filter", CLUSTER, "topics?filt
   await page.locator("tbody tr").first().getByRole("link", { name: "topic-0000" }).waitFor();
 });
 
-await check("an unknown lag is not shown as 0", CLUSTER, "topics/topic-0006", async (page) => {
+check("an unknown lag is not shown as 0", CLUSTER, "topics/topic-0006", async (page) => {
   const row = page.locator("tr:has(td[data-label=Lag])").first();
   await row.waitFor();
   assert.deepEqual(await row.locator("td[data-label=Lag], td[data-label='Recovery point']").allTextContents(), ["unknown", "unknown"]);
 });
 
-await check("keyboard navigation", CLUSTER, "", async (page) => {
+check("keyboard navigation", CLUSTER, "", async (page) => {
   await see(page, "Recent events");
   const focused = () => page.evaluate(() => document.activeElement.textContent.trim());
   await page.keyboard.press("Tab");
@@ -213,7 +223,7 @@ await check("keyboard navigation", CLUSTER, "", async (page) => {
   assert.equal(await focused(), "Drain");
 });
 
-await check("a standby serves the whole UI", STANDBY, "topics", async (page) => {
+check("a standby serves the whole UI", STANDBY, "topics", async (page) => {
   await press(page, "Add a topic");
   await fill(page, "Topic", "forwarded");
   await press(page, "Add");
@@ -221,7 +231,7 @@ await check("a standby serves the whole UI", STANDBY, "topics", async (page) => 
   assert.equal(await page.getByRole("link", { name: /leader/ }).count(), 0);
 });
 
-await check("without a leader the UI says that its view is partial", LEADERLESS, "", async (page) => {
+check("without a leader the UI says that its view is partial", LEADERLESS, "", async (page) => {
   await page.locator(".health.bad", { hasText: /Target unreachable/ }).getByText("partial view").first().waitFor();
   await page.locator(".stat", { hasText: /Lag\s*unknown/ }).waitFor();
   await see(page, "workers unknown");
@@ -237,7 +247,7 @@ const changeRoute = (page, change) =>
     await r.fulfill({ json: list });
   });
 
-await check("a source outage shows no lag, and leads to the failover", HEALTHY, "", async (page) => {
+check("a source outage shows no lag, and leads to the failover", HEALTHY, "", async (page) => {
   await see(page, "Healthy");
   const outage = problem("degraded", "source_unreachable", "error", "source unreachable for 26 s");
   await changeRoute(page, { ...outage, unreachable: "source", lag_records: -1, failover: "ready with limits", failover_possible: true });
@@ -251,7 +261,7 @@ await check("a source outage shows no lag, and leads to the failover", HEALTHY, 
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
-await check("a route that has failed over is not green, and can be retired", HEALTHY, "", async (page) => {
+check("a route that has failed over is not green, and can be retired", HEALTHY, "", async (page) => {
   await changeRoute(page, { ...problem("promoted", "failed_over", "warning", "failed over, not replicated"), promoted: true, lag_records: 0, recovery_point_seconds: -1 });
   await page.locator(".health.warn", { hasText: "Failed over, not replicated" }).waitFor();
   await page.locator(".stat", { hasText: /Recovery point\s*none/ }).waitFor();
@@ -261,47 +271,47 @@ await check("a route that has failed over is not green, and can be retired", HEA
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
-await check("a running cutover is in the banner", HEALTHY, "topics", async (page) => {
+check("a running cutover is in the banner", HEALTHY, "topics", async (page) => {
   await changeRoute(page, { conditions: [{ code: "cutover_in_progress", severity: "info", scope: "route", message: "" }] });
   await page.locator(".health").getByRole("link", { name: "A cutover is running" }).waitFor();
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
-await check("the banner shows the verdict, whatever the partitions show", HEALTHY, "", async (page) => {
+check("the banner shows the verdict, whatever the partitions show", HEALTHY, "", async (page) => {
   await page.locator(".health.good").waitFor();
   await changeRoute(page, { healthy: false });
   await page.locator(".health.warn").waitFor();
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
-await check("a report does not show an unknown loss as 0", HEALTHY, "failover?id=1", async (page) => {
+check("a report does not show an unknown loss as 0", HEALTHY, "failover?id=1", async (page) => {
   const totals = { topics: 1, partitions: 3, groups: 0, missing: -1, missing_at_least: 0, unknown_partitions: 3 };
   await page.route(/\/api\/v1\/cutovers\/1/, (r) => r.fulfill({ json: { kind: "failover", state: "done", source: "a", target: "b", topics: ["orders"], steps: [], next: "", totals } }));
   await page.locator(".stat", { hasText: /^Missing on b\s*unknown$/ }).waitFor();
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
-await check("events are in time order, and repetitions are counted", HEALTHY, "events", async (page) => {
+check("events are in time order, and repetitions are counted", HEALTHY, "events", async (page) => {
   const event = (id, age, count) => ({ id, time: new Date(Date.now() - age), type: "type" + id, severity: "info", message: "", count });
   await page.route(/\/api\/v1\/events/, (r) => r.fulfill({ json: { items: [event(2, 9000, 1), event(1, 1000, 12)] } }));
   await page.locator(".event:first-child", { hasText: /type1.*12 times/ }).waitFor();
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
-await check("idle rates are 0", WORKER, "", async (page) => {
+check("idle rates are 0", WORKER, "", async (page) => {
   await changeRoute(page, { records_per_second: 1.2e-24, bytes_per_second: 3e-20, spilled_bytes: 1 });
   await page.locator(".stat", { hasText: "Spilled" }).waitFor();
   assert.match(await page.locator(".stats").textContent(), /Records\s*0 \/s\s*Bytes\s*0 B\/s/);
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
-await check("a worker offers no actions", WORKER, "topics/topic-0000", async (page) => {
+check("a worker offers no actions", WORKER, "topics/topic-0000", async (page) => {
   await page.locator("tbody tr").first().waitFor();
   assert.equal(await page.getByRole("button", { name: /Pause/ }).count(), 0);
   assert.equal(await page.locator("details.menu").count(), 0);
 });
 
-await check("spilled bytes are shown", WORKER, "", async (page) => {
+check("spilled bytes are shown", WORKER, "", async (page) => {
   await page.route(/\/api\/v1\/(routes|partitions)/, async (r) => {
     const response = await r.fetch();
     await r.fulfill({ contentType: "application/json", body: (await response.text()).replaceAll('"spilled_bytes":0', '"spilled_bytes":2500000') });
@@ -312,7 +322,7 @@ await check("spilled bytes are shown", WORKER, "", async (page) => {
   await page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
-await check("list consumer groups, and force one", MANY, "groups", async (page) => {
+check("list consumer groups, and force one", MANY, "groups", async (page) => {
   await see(page, /matches no consumer group/);
   assert.deepEqual(await page.locator("tbody th").allTextContents(), ["fraud-detection", "shipping", "analytics", "billing"]);
   await page.getByRole("link", { name: "shipping" }).click();
@@ -322,11 +332,11 @@ await check("list consumer groups, and force one", MANY, "groups", async (page) 
   await page.locator("tbody .badge.exact").first().waitFor();
 });
 
-await check("the groups view says when group sync is off", DEMO, "groups", async (page) => {
+check("the groups view says when group sync is off", DEMO, "groups", async (page) => {
   await see(page, /Consumer group sync is off/);
 });
 
-await check("an unreachable server is reported", WORKER, "", async (page) => {
+check("an unreachable server is reported", WORKER, "", async (page) => {
   await see(page, "Healthy");
   await page.route("**/api/v1/**", (r) => r.abort());
   await page.locator(".health.bad", { hasText: "Status unknown: cannot reach the server" }).waitFor();
@@ -335,7 +345,7 @@ await check("an unreachable server is reported", WORKER, "", async (page) => {
   await see(page, "Healthy");
 });
 
-await check("routes: add, pause, resume and remove", ROUTES, "", async (page) => {
+check("routes: add, pause, resume and remove", ROUTES, "", async (page) => {
   await see(page, "All 2 routes are healthy.");
   await page.locator(".map .node.unused", { hasText: "fra1" }).waitFor();
   assert.equal(await page.getByRole("button", { name: /^Remove/ }).count(), 0); // both routes are in the file
@@ -361,7 +371,7 @@ await check("routes: add, pause, resume and remove", ROUTES, "", async (page) =>
   await see(page, "All 2 routes are healthy.");
 });
 
-await check("routes: the selector decides which route a view shows and changes", ROUTES, "topics", async (page) => {
+check("routes: the selector decides which route a view shows and changes", ROUTES, "topics", async (page) => {
   await page.getByRole("region", { name: "Select a route" }).getByRole("link", { name: "sjc1-dca1" }).click();
   await page.getByRole("link", { name: "orders" }).waitFor();
   await page.getByRole("combobox", { name: /^Route/ }).selectOption("dca1-sjc1");
@@ -378,7 +388,7 @@ await check("routes: the selector decides which route a view shows and changes",
   await page.locator(".event", { hasText: "/orders/resume" }).getByText("on-call", { exact: true }).waitFor();
 });
 
-await check("roles: sign in and out", ROUTES, "", async (page) => {
+check("roles: sign in and out", ROUTES, "", async (page) => {
   await press(page, "Sign in…");
   await fill(page, "Token", "wrong");
   await press(page, "Sign in");
@@ -390,7 +400,7 @@ await check("roles: sign in and out", ROUTES, "", async (page) => {
   await page.getByRole("button", { name: "Sign in…" }).waitFor();
 });
 
-await check("roles: a viewer whose token a proxy adds can plan a cutover, but cannot start it", PROXY, "failover", async (page) => {
+check("roles: a viewer whose token a proxy adds can plan a cutover, but cannot start it", PROXY, "failover", async (page) => {
   await page.locator(".account", { hasText: "support viewer" }).waitFor();
   await page.getByRole("link", { name: "sjc1-dca1" }).click();
   await press(page, "Show the plan");
@@ -403,7 +413,7 @@ await check("roles: a viewer whose token a proxy adds can plan a cutover, but ca
   assert.equal(await page.getByRole("button", { name: /^Sign/ }).count(), 0);
 });
 
-await check("roles: an expired proxy session does not prompt for a token", PROXY, "", async (page) => {
+check("roles: an expired proxy session does not prompt for a token", PROXY, "", async (page) => {
   for (const response of [{ status: 302, headers: { Location: PROXY + "/login" } }, { status: 401, json: {} }]) {
     await page.route("**/api/v1/**", (r) => r.fulfill(response));
     await page.reload();
@@ -412,7 +422,7 @@ await check("roles: an expired proxy session does not prompt for a token", PROXY
   }
 });
 
-await check("routes: events and workers cover all routes", ROUTES, "events", async (page) => {
+check("routes: events and workers cover all routes", ROUTES, "events", async (page) => {
   for (const route of ["sjc1-dca1", "dca1-sjc1"]) await page.locator(".event", { hasText: route }).first().waitFor();
   await nav(page, "Workers");
   await page.locator("td[data-label=Partitions]", { hasText: "4" }).waitFor();
@@ -421,7 +431,7 @@ await check("routes: events and workers cover all routes", ROUTES, "events", asy
   await page.locator(".stat", { hasText: "Leader" }).getByText(await page.locator("tbody th").textContent()).waitFor();
 });
 
-await check("routes: a failed route links to its runbook entry", ROUTES, "", async (page) => {
+check("routes: a failed route links to its runbook entry", ROUTES, "", async (page) => {
   await press(page, "Add a route");
   await fill(page, "Name", "broken");
   await fill(page, "Topics", "none");
@@ -438,7 +448,7 @@ await check("routes: a failed route links to its runbook entry", ROUTES, "", asy
   await see(page, "All 2 routes are healthy.");
 });
 
-await check("routes: the configuration needs the token", ROUTES, "config", async (page) => {
+check("routes: the configuration needs the token", ROUTES, "config", async (page) => {
   await page.getByRole("link", { name: "dca1-sjc1" }).click();
   await page.getByLabel("Token").fill("s3cret");
   await press(page, "Sign in");
@@ -451,7 +461,7 @@ await check("routes: the configuration needs the token", ROUTES, "config", async
   await fits(page);
 });
 
-await check("a halted partition links to the runbook", UNHEALTHY, "overview", async (page) => {
+check("a halted partition links to the runbook", UNHEALTHY, "overview", async (page) => {
   await page.locator(".incident").getByRole("link", { name: "Runbook" }).click();
   await page.locator("h3:focus", { hasText: "record_too_large" }).waitFor();
   assert.doesNotMatch(await page.locator(".runbook").textContent(), /\*\*|\]\(|\|-|&\w+;/, "Markdown that was not rendered");
@@ -460,12 +470,12 @@ await check("a halted partition links to the runbook", UNHEALTHY, "overview", as
   for (const text of links) assert.ok(existsSync(join("../..", text.match(/\(([^#)]+)/)[1])), text + " is not a file of the repository");
 });
 
-await check("the runbook works without a leader", LEADERLESS, "", async (page) => {
+check("the runbook works without a leader", LEADERLESS, "", async (page) => {
   await page.locator(".incident").getByRole("link", { name: "Runbook" }).click();
   await page.locator("h3:focus", { hasText: "target_unreachable" }).waitFor();
 });
 
-await check("the recovery point chart is filled by its history, and has a gap for unknown and missing samples", WORKER, "topics/topic-0000", async (page) => {
+check("the recovery point chart is filled by its history, and has a gap for unknown and missing samples", WORKER, "topics/topic-0000", async (page) => {
   // Of five minutes, the second has unknown values and the fourth has no samples.
   const sample = (i) => ({ time: new Date(Date.now() - (30 - i) * 10_000), value: i >= 6 && i < 12 ? null : 50 });
   const items = () => [...Array(31).keys()].filter((i) => i < 18 || i >= 24).map(sample);
@@ -492,7 +502,7 @@ async function showTopology(page, pairs) {
 }
 
 for (const [name, pairs] of Object.entries(topologies)) {
-  await check("the map is readable with " + name, UNHEALTHY, "", async (page) => {
+  check("the map is readable with " + name, UNHEALTHY, "", async (page) => {
     await showTopology(page, pairs);
     const drawn = () =>
       page.locator(".map .node, .map .label").evaluateAll((all) =>
@@ -513,14 +523,14 @@ for (const [name, pairs] of Object.entries(topologies)) {
 }
 
 for (const [name, hash] of [["overview", ""], ["topics", "topics"], ["topic", "topics/topic-0001"], ["groups", "groups"], ["group", "groups/shipping"], ["sync", "sync"], ["workers", "workers"], ["events", "events"]]) {
-  await check("on a phone, dark: " + name, CLUSTER, hash, async (page) => {
+  check("on a phone, dark: " + name, CLUSTER, hash, async (page) => {
     await page.locator(".panel").first().waitFor();
     await page.locator("tbody tr, .event").first().waitFor();
     await fits(page);
   }, { viewport: phone, colorScheme: "dark" });
 }
 
-await check("2,000 topics with 20,000 partitions", MANY, "topics", async (page) => {
+check("2,000 topics with 20,000 partitions", MANY, "topics", async (page) => {
   await page.locator("tbody tr").first().waitFor();
   assert.equal(await page.locator("tbody tr").count(), 50);
   await press(page, "Next →");
@@ -529,6 +539,7 @@ await check("2,000 topics with 20,000 partitions", MANY, "topics", async (page) 
   await page.locator("tbody th", { hasText: "topic-1999" }).waitFor();
 });
 
+await Promise.all(queues.values());
 if (CAUSEWAY_PICTURES) await screenshots(CAUSEWAY_PICTURES);
 
 // Takes a screenshot of every view, for `make screenshots`.

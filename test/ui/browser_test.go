@@ -1,20 +1,15 @@
 package ui_test
 
 import (
-	"bufio"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -26,11 +21,9 @@ func TestWebUIInBrowser(t *testing.T) {
 	modified, unhealthy, remote := newFakeCluster(8, 6, true), newFakeCluster(8, 6, true), newFakeCluster(1, 1, false)
 	leaderless := newFakeCluster(1, 2, false)
 	leaderless.partial, leaderless.process = true, []status.Condition{status.TargetUnreachable.OfRoute("connection refused")}
-	program := filepath.Join(t.TempDir(), "causeway")
-	require.NoError(t, testkit.Build(t.Context(), "causeway", program))
-	routes := severalRoutes(t, program)
+	routes := severalRoutes(t)
 	sites := map[string]string{
-		"DEMO":       run(t, t.TempDir(), program, "demo", "--rate", "200"),
+		"DEMO":       start(harness.NewProcess(t, "demo", "causeway", "demo", "--rate", "200")),
 		"ROUTES":     routes,
 		"PROXY":      signOnProxy(t, routes),
 		"CLUSTER":    serve(t, modified, "controller", leader{modified}, access{token: "s3cret"}),
@@ -42,27 +35,17 @@ func TestWebUIInBrowser(t *testing.T) {
 		"PRIVATE":    serve(t, newFakeCluster(2, 3, false), "controller", nil, access{token: "s3cret", protectReads: true}),
 		"MANY":       serve(t, newFakeCluster(2000, 10, false), "controller", nil, access{}),
 	}
-	cmd := exec.CommandContext(t.Context(), "node", "browser.mjs")
-	cmd.Env = append(os.Environ(), "CHROMIUM="+path)
+	browser := harness.Command{Line: []string{"node", "browser.mjs"}, Env: []string{"CHROMIUM=" + path}, Timeout: 5 * testkit.Timeout}
 	for name, url := range sites {
-		cmd.Env = append(cmd.Env, name+"="+url)
+		browser.Env = append(browser.Env, name+"="+url)
 	}
-	cmd.Stderr = os.Stderr
-	out, err := cmd.StdoutPipe()
-	require.NoError(t, err)
-	require.NoError(t, cmd.Start())
-	seen := 0
-	for lines := bufio.NewScanner(out); lines.Scan(); {
-		name, failure, ok := strings.Cut(lines.Text(), "\t")
-		if !ok {
-			t.Log(lines.Text())
-			continue
-		}
-		seen++
+
+	checks := browser.Run(t).OK(t)
+	require.NotEmpty(t, checks)
+	for line := range strings.Lines(checks) {
+		name, failure, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
 		t.Run(name, func(t *testing.T) { require.Empty(t, strings.ReplaceAll(failure, "\\n", "\n")) })
 	}
-	require.NoError(t, cmd.Wait())
-	require.Positive(t, seen)
 }
 
 // BenchmarkTopicsOfALargeCluster measures how fast the topic list loads with 2,000 topics and 20,000 partitions.
@@ -70,13 +53,10 @@ func TestWebUIInBrowser(t *testing.T) {
 func BenchmarkTopicsOfALargeCluster(b *testing.B) {
 	path := testkit.Browser(b)
 	site := serve(b, newFakeCluster(2000, 10, false), "controller", nil, access{})
-	cmd := exec.CommandContext(b.Context(), "node", "paint.mjs")
-	cmd.Env = append(os.Environ(), "CHROMIUM="+path, "SITE="+site, "ROUNDS="+strconv.Itoa(b.N))
-	cmd.Stderr = os.Stderr
-	out, err := cmd.Output()
-	require.NoError(b, err)
+	env := []string{"CHROMIUM=" + path, "SITE=" + site, "ROUNDS=" + strconv.Itoa(b.N)}
+	out := harness.Command{Line: []string{"node", "paint.mjs"}, Env: env}.Run(b).OK(b)
 	var sum [3]float64
-	for line := range strings.Lines(string(out)) {
+	for line := range strings.Lines(out) {
 		var times [3]float64
 		_, err := fmt.Sscan(line, &times[0], &times[1], &times[2])
 		require.NoError(b, err, line)
@@ -89,17 +69,11 @@ func BenchmarkTopicsOfALargeCluster(b *testing.B) {
 	}
 }
 
-// run runs a command of the program causeway in dir until the test ends, and returns its base URL.
-func run(t *testing.T, dir, program string, args ...string) string {
-	t.Helper()
-	ports, err := kafkad.FreePorts(1)
-	require.NoError(t, err)
-	p := exec.CommandContext(t.Context(), program, append(args, "--listen", kafkad.Loopback(ports[0]))...)
-	p.Dir, p.WaitDelay = dir, 30*time.Second
-	p.Cancel = func() error { return p.Process.Signal(os.Interrupt) } // SIGINT lets the demo delete its data directory
-	require.NoError(t, p.Start())
-	t.Cleanup(func() { _ = p.Wait() }) // the exit status does not matter
-	url := "http://" + kafkad.Loopback(ports[0])
-	awaitReady(t, url)
-	return url
+// start runs a mirror until the test ends, and returns its base URL when it is ready.
+func start(p *harness.Process) string {
+	p.Start("--listen", "127.0.0.1:0")
+	p.StopAtEnd() // lets the demo delete its data directory
+	api := p.API()
+	api.AwaitReady()
+	return api.URL
 }

@@ -2,7 +2,6 @@
 // mirror (causeway demo), and against the real API server with a fake cluster that has workers, failing partitions, a
 // token and thousands of topics.
 //
-// If Chromium, Node.js or the npm packages are missing, the tests are skipped with a warning. Set
-// CAUSEWAY_REQUIRE_BROWSER=1 to make them fail instead. Set CAUSEWAY_PICTURES to a directory to also take the
-// screenshots for docs/guides/web.md.
+// If Chromium, Node.js or the npm packages are missing, the tests are skipped. Set CAUSEWAY_PICTURES to a
+// directory to also take the screenshots for docs/guides/web.md.
 package ui

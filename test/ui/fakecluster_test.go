@@ -4,11 +4,9 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -302,21 +300,6 @@ func serve(t testing.TB, c *fakeCluster, role string, lead api.Leadership, acces
 		require.NoError(t, <-done)
 	})
 	return "http://" + listener.Addr().String()
-}
-
-// awaitReady waits until /readyz returns 200.
-func awaitReady(t testing.TB, url string) {
-	t.Helper()
-	client := &http.Client{Timeout: time.Second}
-	defer client.CloseIdleConnections()
-	require.Eventually(t, func() bool {
-		r, err := client.Get(strings.TrimSuffix(url, "/") + "/readyz")
-		if err != nil {
-			return false
-		}
-		defer r.Body.Close()
-		return r.StatusCode == http.StatusOK
-	}, time.Minute, 100*time.Millisecond)
 }
 
 func (c *fakeCluster) LiveWorkers() (ids []string) {

@@ -18,6 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/docs"
 	embedded "github.com/causeway-mirror/causeway/internal/cli/demo"
 	"github.com/causeway-mirror/causeway/test/coordinationtest"
+	"github.com/causeway-mirror/causeway/test/harness"
 )
 
 const viewerToken = "v1ewer"
@@ -39,9 +40,9 @@ func signOnProxy(t *testing.T, site string) string {
 
 // severalRoutes runs a mirror with two routes between three clusters, and returns its base URL. Its operator token is
 // s3cret. A route with the name "broken" fails to start, because its stored record has another rename pattern.
-func severalRoutes(t *testing.T, program string) string {
+func severalRoutes(t *testing.T) string {
 	t.Helper()
-	dir := t.TempDir()
+	mirror := harness.NewProcess(t, "routes", "causeway", "run", "--config", "causeway.yaml")
 	var clusters strings.Builder
 	for name, topic := range map[string]string{"sjc1": "orders", "dca1": "replies", "fra1": "audit"} {
 		c, err := embedded.NewCluster(t.Context(), kfake.NumBrokers(1), kfake.SeedTopics(2, topic))
@@ -56,15 +57,15 @@ runtime_routes: {allow: [{source: fra1, target: dca1}, {source: dca1, target: fr
 offsets: {dir: state}
 server: {auth: {tokens: [{name: on-call, role: operator, token_file: token}, {name: support, role: viewer, token_file: viewer}]}}
 `
-	state := coordinationtest.OpenStore(t, filepath.Join(dir, "state"))
+	state := coordinationtest.OpenStore(t, filepath.Join(mirror.Dir, "state"))
 	require.NoError(t, state.Update(t.Context(), []string{"routes/broken/route"}, func(string, []byte) ([]byte, error) {
 		return []byte(`{"rename":"other.{topic}"}`), nil
 	}))
 	require.NoError(t, state.Close())
 	for name, content := range map[string]string{"causeway.yaml": text, "token": "s3cret", "viewer": viewerToken} {
-		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
+		mirror.WriteFile(name, content)
 	}
-	return run(t, dir, program, "run", "--config", "causeway.yaml")
+	return start(mirror)
 }
 
 func TestEveryRunbookLinkHasAnEntry(t *testing.T) {
