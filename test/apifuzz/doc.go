@@ -3,5 +3,5 @@
 // may be a 5xx, and no write may succeed without the token.
 //
 // The package contains only tests. CAUSEWAY_SCHEMATHESIS must be the path of the schemathesis program, which `make
-// api-fuzz` installs.
+// test-integration` installs.
 package apifuzz
