@@ -125,7 +125,7 @@ func (s *caseRun) awaitCopy(t *testing.T, topic string, least int64) bool {
 		return nil
 	})
 	t.Logf("%s: %d of %d offsets", topic, s.copied(t, topic), least)
-	sleep(t, 3*time.Second) // allow time for unexpected records to arrive
+	testkit.Sleep(t.Context(), 3*time.Second) // allow time for unexpected records to arrive
 	return err == nil
 }
 
@@ -139,23 +139,12 @@ func (s *caseRun) awaitIdle(t *testing.T, topic string) {
 // within waits up to d for a condition and reports whether it became true.
 func within(t *testing.T, d time.Duration, condition func() bool) bool {
 	t.Helper()
-	for end := time.Now().Add(d); !condition(); sleep(t, often) {
+	for end := time.Now().Add(d); !condition(); testkit.Sleep(t.Context(), often) {
 		if time.Now().After(end) {
 			return false
 		}
 	}
 	return true
-}
-
-// sleep waits for d, so that unwanted behavior has time to occur.
-func sleep(t *testing.T, d time.Duration) {
-	t.Helper()
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-t.Context().Done():
-	}
 }
 
 // compare adds the differences between the target and source topics to the test result. It uses little memory, but it

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // tooLarge tests oversized records (case C7 in docs/development/guarantee-tests.md). The topic has a record that fits only when
@@ -42,7 +43,7 @@ func tooLarge(t *testing.T, s *caseRun) {
 		s.Event = s.event(t, "partition_halted", s.topic("t"))
 	} else {
 		within(t, 30*time.Second, func() bool { return s.findLog(tooLargeLine) != "" })
-		sleep(t, 10*time.Second)
+		testkit.Sleep(t.Context(), 10*time.Second)
 		s.Event = s.findLog(`(?i)(?:` + s.topic("t") + `\b.*\boffset\W{1,3}1\b|\boffset\W{1,3}1\b.*` + s.topic("t") + `\b)`)
 		s.note("task state in JMX: %s", s.tasks(t))
 		s.note("the log: %s", s.findLog(tooLargeLine))
@@ -170,11 +171,11 @@ func restarted(t *testing.T, s *caseRun) {
 	require.True(t, s.grows(t, "t", copyTimeout))
 	longest := s.watch(t, "t")
 	for n := range 2 * *rounds {
-		sleep(t, 3*time.Second)
+		testkit.Sleep(t.Context(), 3*time.Second)
 		if n < *rounds {
-			s.stop(t)
+			s.stop()
 		} else {
-			require.NoError(t, s.run.Kill())
+			s.run.Kill()
 		}
 		s.start(t)
 		require.True(t, s.grows(t, "t", copyTimeout), "%s did not resume", s.kind)
@@ -246,7 +247,7 @@ func (s *caseRun) injectFault(t *testing.T, f fault) {
 	flagged := within(t, 30*time.Second, func() bool { return s.unhealthy(t) })
 	took := time.Since(began)
 	logLine := s.findLog(f.reason)
-	sleep(t, time.Until(began.Add(40*time.Second)))
+	testkit.Sleep(t.Context(), time.Until(began.Add(40*time.Second)))
 	f.finish()
 	recovered := within(t, 60*time.Second, func() bool { return !s.unhealthy(t) }) && s.grows(t, "t", 60*time.Second)
 	s.must(flagged, "%s: not shown in the status within 30 s", f.name)
@@ -260,7 +261,7 @@ func (s *caseRun) injectFault(t *testing.T, f fault) {
 	s.must(recovered, "%s: no automatic recovery", f.name)
 	if !recovered {
 		s.note("%s: restarted manually", f.name)
-		_ = s.run.Kill() // it may have exited already
+		s.kill()
 		s.start(t)
 		require.True(t, s.grows(t, "t", copyTimeout))
 	}
@@ -273,7 +274,7 @@ func (s *caseRun) unhealthy(t *testing.T) bool {
 	if s.kind == mirrorMaker {
 		return !s.run.Running() || strings.Contains(s.tasks(t), "failed")
 	}
-	code, _ := s.api(t, "/readyz")
+	code, _ := s.api("/readyz")
 	return code != http.StatusOK
 }
 

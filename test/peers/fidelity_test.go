@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 func sorted(m map[string]string) []string { return slices.Sorted(maps.Keys(m)) }
@@ -94,7 +95,7 @@ func invisibleTail(t *testing.T, s *caseRun) {
 	s.start(t)
 	s.must(s.awaitCopy(t, "committed", 1000), "not all records arrive")
 	s.awaitCopy(t, "aborted", 90)
-	sleep(t, 10*time.Second) // wait for offset commits and for the metrics to stabilize
+	testkit.Sleep(t.Context(), 10*time.Second) // wait for offset commits and for the metrics to stabilize
 	lags := s.lags(t)
 	for _, topic := range []string{"committed", "aborted", "emptied"} {
 		s.equal(t, topic)
@@ -106,7 +107,7 @@ func invisibleTail(t *testing.T, s *caseRun) {
 			s.must(false, "%s: a lag of %v is reported", topic, lag)
 		}
 	}
-	require.NoError(t, s.run.Stop()) // forces an offset commit regardless of the interval
+	s.stop() // forces an offset commit regardless of the interval
 	stable, err := kadm.NewClient(s.source.Client(t)).ListCommittedOffsets(t.Context(), s.topic("committed"), s.topic("aborted"), s.topic("emptied"))
 	require.NoError(t, err)
 	if s.kind == mirrorMaker {
@@ -160,7 +161,7 @@ func (s *caseRun) lags(t *testing.T) map[string]float64 {
 			Lag   json.Number `json:"lag_records"`
 		} `json:"items"`
 	}
-	code, body := s.api(t, "/api/v1/partitions?limit=1000")
+	code, body := s.api("/api/v1/partitions?limit=1000")
 	require.Equal(t, http.StatusOK, code, body)
 	require.NoError(t, json.Unmarshal([]byte(body), &list))
 	for _, p := range list.Items {

@@ -1,16 +1,9 @@
 package peers_test
 
 import (
-	"path/filepath"
 	"testing"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-// program is the path of the causeway binary under test. It is global so that TestMain can pass it to the tests.
-var program string
-
-func TestMain(m *testing.M) {
-	kafkatest.Main(testkit.Built{M: m, Programs: []string{"causeway"}, Use: func(dir string) { program = filepath.Join(dir, "causeway") }})
-}
+func TestMain(m *testing.M) { kafkatest.Main(m) }

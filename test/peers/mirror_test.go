@@ -3,22 +3,18 @@ package peers_test
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
+	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -34,16 +30,14 @@ const version = kafkatest.Kafka4
 // mirror is a restartable process that copies topics without renaming them.
 type mirror struct {
 	kind     string
-	alias    string // source alias, under which MirrorMaker 2 stores its offsets
-	dir      string
+	alias    string            // source alias, under which MirrorMaker 2 stores its offsets
 	settings map[string]string // extra MirrorMaker 2 settings; SOURCE is replaced by the alias
 	ends     [2]endpoint       // source, target
 	topics   []string
 	jmx      string // JMX endpoint of MirrorMaker 2
 
-	run  *kafkatest.Program // most recently started process; nil before the first start
-	seen int                // length of the log before the last start
-	mark int                // position in the process's log at which searches start; reset by each start
+	run  *harness.Process
+	mark int // position in the process's log at which searches start; reset by each start
 }
 
 // endpoint holds the settings for connecting to a cluster.
@@ -56,28 +50,23 @@ type endpoint struct {
 // start starts the process. It does not wait for the process to be ready.
 func (m *mirror) start(t *testing.T) {
 	t.Helper()
-	require.NoError(t, os.MkdirAll(m.dir, 0o750))
-	var err error
 	if m.kind == causeway {
-		m.run = kafkatest.NewProgram(causeway, m.dir, program, "run", "--config", m.file(t), "--state", filepath.Join(m.dir, "state"), "--listen", "127.0.0.1:0")
+		m.run.Args = []string{"causeway", "run", "--config", m.file(), "--state", "state", "--listen", "127.0.0.1:0"}
 	} else {
-		var ports []int
-		ports, err = kafkad.FreePorts(1)
-		require.NoError(t, err)
-		m.jmx = kafkad.Loopback(ports[0])
-		m.run, err = kafkatest.MirrorMaker(version, m.dir, m.properties(), "-Dcom.sun.management.jmxremote.port="+strconv.Itoa(ports[0]),
+		m.jmx = harness.FreeAddress(t)
+		_, port, _ := strings.Cut(m.jmx, ":")
+		prepared, err := kafkatest.MirrorMaker(version, m.run.Dir, m.properties(), "-Dcom.sun.management.jmxremote.port="+port,
 			"-Dcom.sun.management.jmxremote.authenticate=false", "-Dcom.sun.management.jmxremote.ssl=false",
 			"-Dcom.sun.management.jmxremote.host=127.0.0.1", "-Djava.rmi.server.hostname=127.0.0.1")
 		require.NoError(t, err)
+		m.run.Args = prepared.Args
 	}
-	m.seen = len(m.run.Log())
-	m.mark = m.seen
-	require.NoError(t, m.run.Start())
+	m.mark = 0
+	m.run.Start()
 }
 
 // file writes Causeway's configuration file and returns its path. It shortens the topic discovery interval.
-func (m *mirror) file(t *testing.T) string {
-	t.Helper()
+func (m *mirror) file() string {
 	of := func(name string, e endpoint) string {
 		tls := ""
 		if e.ca != "" {
@@ -85,11 +74,9 @@ func (m *mirror) file(t *testing.T) string {
 		}
 		return fmt.Sprintf("{name: %s, bootstrap: [%q]%s}", name, e.bootstrap, tls)
 	}
-	path := filepath.Join(m.dir, "causeway.yaml")
 	text := fmt.Sprintf("route:\n  source: %s\n  target: %s\n  topics: {include: [%s], discover_interval: 5s}\nworker: {memory: 128MiB}\n",
 		of(m.alias, m.ends[0]), of("target", m.ends[1]), strings.Join(m.topics, ", "))
-	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
-	return path
+	return m.run.WriteFile("causeway.yaml", text)
 }
 
 // properties returns MirrorMaker 2's configuration: the defaults, except for naming, a replication factor of 1 and the
@@ -125,11 +112,17 @@ func (m *mirror) properties() map[string]string {
 	return named
 }
 
-// stop stops the process with SIGTERM.
-func (m *mirror) stop(t *testing.T) {
-	t.Helper()
-	require.True(t, m.run.Running(), "%s exited unexpectedly:\n%s", m.kind, m.run.Tail())
-	require.NoError(t, m.run.Stop())
+// stop stops the process with SIGTERM. The exit code is ignored, because a JVM does not exit with 0 after a signal.
+func (m *mirror) stop() {
+	m.run.Signal(syscall.SIGTERM)
+	m.run.AwaitExit()
+}
+
+// kill kills the process, unless a fault has already made it exit.
+func (m *mirror) kill() {
+	if m.run.Running() {
+		m.run.Kill()
+	}
 }
 
 // findLog searches the process's log, from the saved search position, for the first line that matches pattern. It
@@ -158,23 +151,12 @@ func clean(line string) string {
 }
 
 // api returns Causeway's response to a request. The code is 0 if there is no response or the mirror is not Causeway.
-func (m *mirror) api(t *testing.T, path string) (code int, body string) {
-	t.Helper()
-	address := regexp.MustCompile(`http://127\.0\.0\.1:[0-9]+`).FindString(m.run.Log()[m.seen:])
-	if address == "" {
+func (m *mirror) api(path string) (code int, body string) {
+	if m.kind != causeway {
 		return 0, ""
 	}
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, address+path, http.NoBody)
-	require.NoError(t, err)
-	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	resp, err := client.Do(req)
-	if err != nil {
-		return 0, err.Error()
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	require.NoError(t, err)
-	return resp.StatusCode, string(text)
+	response := m.run.API().Get(path)
+	return response.Status, response.Body
 }
 
 // apiEvent is an event from Causeway's API.
@@ -193,7 +175,7 @@ func (m *mirror) event(t *testing.T, kind, topic string) string {
 	var list struct {
 		Items []apiEvent `json:"items"`
 	}
-	if code, body := m.api(t, "/api/v1/events?limit=1000&type="+kind); code != http.StatusOK || json.Unmarshal([]byte(body), &list) != nil {
+	if code, body := m.api("/api/v1/events?limit=1000&type=" + kind); code != http.StatusOK || json.Unmarshal([]byte(body), &list) != nil {
 		return ""
 	}
 	for _, e := range list.Items {
@@ -214,15 +196,14 @@ func (m *mirror) jmxValues(t *testing.T, beans, attribute string) (values map[st
 	require.NoError(t, err)
 	libs, err := kafkatest.Libs(version)
 	require.NoError(t, err)
-	cmd := exec.CommandContext(t.Context(), java, "-Xmx128m", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(libs, "*"), "org.apache.kafka.tools.JmxTool",
+	result := harness.Run(t, java, "-Xmx128m", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(libs, "*"), "org.apache.kafka.tools.JmxTool",
 		"--jmx-url", "service:jmx:rmi:///jndi/rmi://"+m.jmx+"/jmxrmi", "--object-name", beans, "--attributes", attribute, "--one-time", "--report-format", "properties")
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		t.Logf("JMX: %v\n%s", err, out)
+	if result.Err() != nil {
+		t.Log(result)
 		return nil
 	}
 	values = map[string]string{}
-	for line := range strings.Lines(string(out)) {
+	for line := range strings.Lines(result.Stdout) {
 		if name, value, found := strings.Cut(strings.TrimSpace(line), ":"+attribute+"="); found {
 			values[name] = value
 		}

@@ -1,14 +1,13 @@
 package peers_test
 
 import (
-	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -46,9 +45,7 @@ func testCases() []testCase {
 
 // TestPeers runs all test cases with both Causeway and MirrorMaker 2.
 func TestPeers(t *testing.T) {
-	if !testkit.Long() {
-		t.Skip("MirrorMaker 2 takes minutes; set CAUSEWAY_LONG=1 to run this test")
-	}
+	testkit.LongOnly(t) // MirrorMaker 2 takes minutes
 	kafkatest.RequireMirrorMaker(t, version)
 	l := newTestEnv(t)
 	for _, c := range testCases() {
@@ -68,7 +65,7 @@ func (l *testEnv) runCase(t *testing.T, c testCase, kind string, settings map[st
 	alias := strings.ToLower(c.name) + "x" + strconv.Itoa(n)
 	s := &caseRun{
 		testEnv: l,
-		mirror:  &mirror{kind: kind, alias: alias, dir: filepath.Join(t.ArtifactDir(), alias), settings: settings},
+		mirror:  &mirror{kind: kind, alias: alias, run: harness.NewProcess(t, kind), settings: settings},
 		result:  result{Case: c.name, Mirror: kind, Settings: formatSettings(settings)},
 	}
 	if kind == mirrorMaker {
@@ -77,17 +74,8 @@ func (l *testEnv) runCase(t *testing.T, c testCase, kind string, settings map[st
 	}
 	s.ends = [2]endpoint{{bootstrap: l.source.Bootstrap()[0]}, {bootstrap: l.target.Bootstrap()[0]}}
 	s.topics = []string{alias + "-.*"}
-	require.NoError(t, os.MkdirAll(s.dir, 0o750))
-	t.Cleanup(func() {
-		if s.run != nil {
-			require.NoError(t, s.run.Kill())
-		}
-		if t.Failed() && s.run != nil {
-			t.Log(s.run.Tail())
-		}
-	})
 	c.run(t, s)
-	require.NoError(t, s.run.Kill())
+	s.kill()
 	t.Logf("%+v", s.result)
 	if *write {
 		saveResult(t, s.result)

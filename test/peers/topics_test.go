@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // purged copies 100 of 1,000 records, and then deletes the source records before offset 600 while the mirror is stopped
@@ -20,7 +21,7 @@ func purged(t *testing.T, s *caseRun) {
 	s.produce(t, "t", 0, 100)
 	s.start(t)
 	require.True(t, s.awaitCopy(t, "t", 100))
-	s.stop(t)
+	s.stop()
 	s.produce(t, "t", 100, 900)
 	deleted, err := kadm.NewClient(s.source.Client(t)).DeleteRecords(t.Context(), kadm.Offsets{s.topic("t"): {0: {Topic: s.topic("t"), At: 600}}})
 	require.NoError(t, err)
@@ -36,7 +37,7 @@ func purged(t *testing.T, s *caseRun) {
 		s.Event = s.findLog(`(?i)(?:offset|position).*out of range.*` + s.topic("t") + `|` + s.topic("t") + `-0.*out of range`)
 	}
 	s.must(s.Event != "", "the 500 skipped records are not reported")
-	_, partitions := s.api(t, "/api/v1/partitions?limit=1000")
+	_, partitions := s.api("/api/v1/partitions?limit=1000")
 	tasks := ""
 	if s.kind == mirrorMaker {
 		tasks = s.tasks(t)
@@ -58,7 +59,7 @@ func recreated(t *testing.T, s *caseRun) {
 	for topic := range fresh {
 		require.True(t, s.awaitCopy(t, topic, 500))
 	}
-	s.stop(t)
+	s.stop()
 	for topic, n := range fresh {
 		s.source.RecreateTopic(t, s.topic(topic), 1)
 		s.produce(t, topic, 1000, n)
@@ -108,7 +109,7 @@ func grown(t *testing.T, s *caseRun) {
 	target := kadm.NewClient(s.target.Client(t))
 	for n := range 20 { // keyed records; a new client discovers the new partitions
 		s.produce(t, "t", 1000+100*n, 100)
-		sleep(t, often)
+		testkit.Sleep(t.Context(), often)
 	}
 	soon := within(t, 30*time.Second, func() bool {
 		topics, err := target.ListTopics(t.Context(), s.topic("t"))

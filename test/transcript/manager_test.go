@@ -75,8 +75,8 @@ func prepare(t *testing.T, base, method, path string) {
 	require.Contains(t, a.Body, "Successfully")
 }
 
-func TestManagerResponsesMatchUReplicator(t *testing.T) {
-	kafkatest.Require(t)
+func TestManagerResponsesMatchUReplicator(t *testing.T) { //nolint:tparallel // the manager must have stopped before the next part
+	t.Parallel()
 	calls, err := Calls("testdata/manager-calls.jsonl")
 	require.NoError(t, err)
 	allowed, err := Differences("testdata/manager-differences.tsv")
@@ -86,7 +86,7 @@ func TestManagerResponsesMatchUReplicator(t *testing.T) {
 		sections[c.Section] = append(sections[c.Section], c)
 	}
 	f := newFederation(t)
-	t.Run("manager alone", func(t *testing.T) { //nolint:paralleltest // the manager must have stopped before the next part
+	t.Run("manager alone", func(t *testing.T) {
 		base := f.startManager(t)
 		replay(t, base, sections["M0"], allowed)
 		prepare(t, base, http.MethodDelete, "/topics/alpha?src=cluster1&dst=cluster2")

@@ -4,25 +4,18 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
-	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
-
-// stateTimeout is how long a GET may take to return the expected state.
-const stateTimeout = time.Minute
 
 // worker is a Helix participant that completes every state transition immediately.
 type worker struct{}
@@ -47,29 +40,15 @@ func join(t *testing.T, zookeeper, cluster, name string) {
 	})
 }
 
-// start builds and runs a program, and returns its base URL once it responds. The port is passed after portOption.
+// start runs a program, and returns its base URL once it responds. The port is passed after portOption.
 func start(t *testing.T, name, portOption, probe string, args ...string) string {
 	t.Helper()
-	binary := filepath.Join(t.TempDir(), "causeway-"+name)
-	require.NoError(t, testkit.Build(t.Context(), name, binary))
-	ports, err := kafkad.FreePorts(1)
-	require.NoError(t, err)
-	program := kafkatest.NewProgram(name, t.TempDir(), append([]string{binary, portOption, strconv.Itoa(ports[0])}, args...)...)
-	require.NoError(t, program.Start())
-	t.Cleanup(func() {
-		err := program.Stop()
-		if t.Failed() || err != nil || program.ExitCode() != 0 {
-			t.Log(program.Log())
-		}
-		require.NoError(t, err)
-		require.Zero(t, program.ExitCode())
-	})
-	base := fmt.Sprintf("http://127.0.0.1:%d", ports[0])
-	require.Eventually(t, func() bool {
-		a, err := Call{Method: http.MethodGet, Path: probe}.Do(http.DefaultClient, base)
-		return err == nil && a.Status == http.StatusOK
-	}, time.Minute, 100*time.Millisecond, "%s did not respond", name)
-	return base
+	address := harness.FreeAddress(t)
+	_, port, _ := strings.Cut(address, ":")
+	harness.Start(t, name, append([]string{"causeway-" + name, portOption, port}, args...)...).StopAtEnd()
+	api := harness.NewAPI(t, address)
+	api.Await(http.MethodGet, probe, "")
+	return api.URL
 }
 
 // startController starts a controller with the options of uReplicator's start scripts.
@@ -86,18 +65,12 @@ func startController(t *testing.T, zookeeper, cluster string) string {
 // startWorker starts a worker with uReplicator-style configuration files and no rate limit.
 func startWorker(t *testing.T, kafka *kafkatest.Cluster, cluster string) string {
 	t.Helper()
-	dir := t.TempDir()
-	file := func(name string, lines ...string) string {
-		path := filepath.Join(dir, name)
-		require.NoError(t, os.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
-		return path
-	}
 	brokers, zookeeper := "bootstrap.servers="+strings.Join(kafka.Bootstrap(), ","), kafka.ZooKeeper().Addr()
 	return start(t, "worker", "-worker_port", "/healthz",
-		"-helix_config", file("helix.properties", "zkServer="+zookeeper, "instanceId=urepWorker_02", "helixClusterName="+cluster),
-		"-consumer_config", file("consumer.properties", brokers, "zookeeper.connect="+zookeeper, "group.id=urep-lab"),
-		"-producer_config", file("producer.properties", brokers),
-		"-topic_mappings", file("mapping.properties", "alpha=alpha.copy"),
+		"-helix_config", writeProperties(t, "zkServer="+zookeeper, "instanceId=urepWorker_02", "helixClusterName="+cluster),
+		"-consumer_config", writeProperties(t, brokers, "zookeeper.connect="+zookeeper, "group.id=urep-lab"),
+		"-producer_config", writeProperties(t, brokers),
+		"-topic_mappings", writeProperties(t, "alpha=alpha.copy"),
 	)
 }
 
@@ -106,26 +79,25 @@ func startWorker(t *testing.T, kafka *kafkatest.Cluster, cluster string) string 
 func replay(t *testing.T, base string, calls []Call, allowed []*Difference) {
 	t.Helper()
 	for _, c := range calls {
-		deadline := time.Now().Add(stateTimeout)
-		for {
+		testkit.Await(t, func() error {
 			a, err := c.Do(http.DefaultClient, base)
 			require.NoError(t, err, c)
 			differs, err := Compare(c, a, allowed)
 			require.NoError(t, err, c)
 			if differs == "" {
-				break
+				return nil
 			}
-			if c.Method != http.MethodGet || time.Now().After(deadline) {
-				t.Errorf("%s: %s", c, differs)
-				break
+			if c.Method == http.MethodGet {
+				return fmt.Errorf("%s: %s", c, differs)
 			}
-			<-time.After(50 * time.Millisecond)
-		}
+			t.Errorf("%s: %s", c, differs)
+			return nil
+		})
 	}
 }
 
 func TestResponsesMatchUReplicator(t *testing.T) {
-	kafkatest.Require(t)
+	t.Parallel()
 	const cluster = "testMirrorMaker"
 	calls, err := Calls("testdata/calls.jsonl")
 	require.NoError(t, err)
@@ -135,7 +107,9 @@ func TestResponsesMatchUReplicator(t *testing.T) {
 	for _, c := range calls {
 		sections[c.Section] = append(sections[c.Section], c)
 	}
-	kafka := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Brokers: 1})
+	kafka := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Config: map[string]string{
+		"zookeeper.session.timeout.ms": "60000", // for a busy machine
+	}})
 	for topic, partitions := range map[string]int{"alpha": 4, "beta": 2, "gamma": 3, "delta.v1": 8} {
 		kafka.CreateTopic(t, topic, partitions, nil)
 	}

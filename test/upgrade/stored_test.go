@@ -5,22 +5,20 @@ import (
 	"bytes"
 	"flag"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/program"
-	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -56,7 +54,7 @@ func TestStoredStateIsResumed(t *testing.T) {
 
 func startBroker(t *testing.T, snapshot string, config map[string]string) *kafkatest.Cluster {
 	t.Helper()
-	all := map[string]string{"log.retention.ms": "-1", "offsets.retention.minutes": "2000000000"}
+	all := map[string]string{"log.retention.ms": "-1", "offsets.retention.minutes": "2000000000", "zookeeper.session.timeout.ms": "60000"}
 	maps.Copy(all, config)
 	return kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, Snapshot: snapshot, Config: all})
 }
@@ -90,13 +88,9 @@ func eachBackend(t *testing.T, name string, kafka *kafkatest.Cluster, dir string
 // storedDeployment returns a deployment whose names are the same in every run.
 func storedDeployment(t *testing.T, backend string, kafka *kafkatest.Cluster, dir string) *deployment {
 	t.Helper()
-	d := &deployment{
-		kafka: kafka, admin: kadm.NewClient(kafka.Client(t, kgo.MetadataMinAge(poll))), prefix: backend + "-", route: "default",
-		commands: map[string][]string{},
-	}
-	ports, err := kafkad.FreePorts(2)
-	require.NoError(t, err)
-	d.api = "http://" + kafkad.Loopback(ports[0])
+	admin := kadm.NewClient(kafka.Client(t, kgo.MetadataMinAge(100*time.Millisecond)))
+	addresses := []string{harness.FreeAddress(t), harness.FreeAddress(t)}
+	d := &deployment{kafka: kafka, admin: admin, prefix: backend + "-", api: harness.NewAPI(t, addresses[0])}
 	add := func(config string, command ...string) {
 		config += fmt.Sprintf(`
 route:
@@ -104,10 +98,10 @@ route:
   target: {name: dst, bootstrap: [%[1]s]}
   topics: {include: ["%[2]s(live|paused|promoted)"], rename: "{topic}.copy"}
 server: {listen: %[3]q}
-`, kafka.Bootstrap()[0], d.prefix, kafkad.Loopback(ports[len(d.commands)]))
-		work := t.TempDir()
-		require.NoError(t, os.WriteFile(filepath.Join(work, "causeway.yaml"), []byte(config), 0o600))
-		d.commands[work] = append(command, "--config", "causeway.yaml")
+`, kafka.Bootstrap()[0], d.prefix, addresses[len(d.processes)])
+		p := harness.NewProcess(t, command[0], append(command, "--config", "causeway.yaml")...)
+		p.WriteFile("causeway.yaml", config)
+		d.processes = append(d.processes, p)
 	}
 	switch backend {
 	case "file":
@@ -116,8 +110,8 @@ server: {listen: %[3]q}
 		add("", "causeway", "run")
 	default:
 		shared := fmt.Sprintf("coordination: {zookeeper: %q}\n", kafka.ZooKeeper().Addr())
-		add(shared+"controller: {id: c1}", "controller")
-		add(shared+"worker: {id: w1}", "worker")
+		add(shared+"controller: {id: c1}", "causeway-controller")
+		add(shared+"worker: {id: w1}", "causeway-worker")
 	}
 	return d
 }
@@ -132,17 +126,17 @@ func writeState(t *testing.T, d *deployment) {
 		d.kafka.CreateTopic(t, d.name(topic), partitions, map[string]string{"retention.ms": "-1"})
 	}
 	d.produce(t, storedRecords, topics...)
-	d.start(t)
+	d.start()
 	d.awaitCopied(t, live, paused, promoted)
-	d.cli(t, "topics", "pause", d.name(paused))
-	d.post(t, "/api/v1/cutovers", fmt.Sprintf(`{"kind":"promote","topics":[%q]}`, d.name(promoted)))
+	d.awaitState(t, live, "mirroring")
+	d.api.CLI("topics", "pause", d.name(paused)).OK(t)
+	d.api.Await(http.MethodPost, "/api/v1/cutovers", fmt.Sprintf(`{"kind":"promote","topics":[%q]}`, d.name(promoted)))
 	d.awaitState(t, paused, "paused")
 	d.awaitState(t, promoted, "promoted")
-	d.post(t, "/api/v1/routes", fmt.Sprintf(`{"name":"second","source":"src","target":"dst","topics":[%q],"rename":"{topic}.copy"}`, d.name(other)))
+	d.api.Await(http.MethodPost, "/api/v1/routes", fmt.Sprintf(`{"name":"second","source":"src","target":"dst","topics":[%q],"rename":"{topic}.copy"}`, d.name(other)))
 	d.awaitCopied(t, other)
-	for _, p := range d.running {
-		require.NoError(t, p.Stop())
-		require.Zero(t, p.ExitCode(), p.Name)
+	for _, p := range d.processes {
+		p.Stop()
 	}
 }
 
@@ -151,13 +145,13 @@ func resume(t *testing.T, d *deployment) {
 	t.Helper()
 	d.records = storedRecords
 	d.produce(t, 100, live, paused, promoted, other)
-	d.start(t)
+	d.start()
 	d.awaitCopied(t, live, other)
 	d.awaitState(t, paused, "paused")
 	d.awaitState(t, promoted, "promoted")
 	before := []int64{storedRecords / partitions, storedRecords / partitions}
 	require.Equal(t, before, d.copied(t, paused))
-	d.cli(t, "topics", "resume", d.name(paused), "--route", d.route)
+	d.api.CLI("topics", "resume", d.name(paused), "--route", "default").OK(t)
 	d.awaitCopied(t, paused)
 	for _, topic := range []string{live, paused, other} {
 		diff := kafkatest.Compare(t, d.kafka.Bootstrap(), d.kafka.Bootstrap(), d.name(topic), d.name(topic)+".copy")
@@ -165,26 +159,4 @@ func resume(t *testing.T, d *deployment) {
 		require.EqualValues(t, storedRecords+100, diff.Records, topic)
 	}
 	require.Equal(t, before, d.copied(t, promoted), "records that are written to the old source of a promoted topic must not be copied")
-}
-
-// awaitState waits until all partitions of a topic of d.route have the state.
-func (d *deployment) awaitState(t *testing.T, topic, state string) {
-	t.Helper()
-	d.await(t, topic+" to be "+state, func() bool {
-		all := d.partitions(t, topic)
-		return len(all) == partitions && !slices.ContainsFunc(all, func(p partition) bool { return p.State != state })
-	})
-}
-
-func (d *deployment) post(t *testing.T, path, body string) {
-	t.Helper()
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, d.api+path, strings.NewReader(body))
-	require.NoError(t, err)
-	request.Close = true
-	response, err := http.DefaultClient.Do(request)
-	require.NoError(t, err)
-	defer response.Body.Close()
-	text, err := io.ReadAll(response.Body)
-	require.NoError(t, err)
-	require.Less(t, response.StatusCode, http.StatusMultipleChoices, "%s: %s", path, text)
 }
