@@ -53,8 +53,8 @@ func newIncident(t *testing.T, f *fault) *incident {
 	if f.source != nil {
 		in.source = kafkatest.Start(t, *f.source)
 	}
-	if f.target != nil {
-		in.target = kafkatest.Start(t, *f.target)
+	if f.withinSource {
+		in.target = in.source
 	}
 	createTopic(t, in.source, in.topic)
 	createTopic(t, sharedSource, name+"clicks")

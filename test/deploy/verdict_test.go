@@ -18,9 +18,10 @@ import (
 type fault struct {
 	name string
 	long bool // the row runs only in the long tier
-	// The first route uses the shared clusters, unless the row has options for its own cluster.
-	source, target *kafkatest.Options
-	settings       string // more keys of the first route
+	// The first route uses the shared clusters, unless the row has options for its own source.
+	source       *kafkatest.Options
+	withinSource bool   // the first route's target is its source cluster
+	settings     string // more keys of the first route
 
 	provoke func(*testing.T, *incident)
 	want    status.Code                         // of the first route; the second route must be healthy all the time
@@ -52,7 +53,11 @@ func faults() []fault {
 			provoke: killSourceBroker, want: status.SourcePartitionOffline, repair: startSourceBroker,
 		},
 		{name: "misspelled topic", long: true, provoke: addMisspelledTopic, want: status.TopicMissing, repair: removeMisspelledTopic},
-		{name: "missing ACL", long: true, target: withACLs, provoke: revokeWrite, want: status.ACLMissing, repair: grantWrite},
+		{
+			// A route is not ready for a failover if only its target has an authorizer.
+			name: "missing ACL", long: true, source: withACLs, withinSource: true,
+			provoke: revokeWrite, want: status.ACLMissing, repair: grantWrite,
+		},
 	}
 }
 
