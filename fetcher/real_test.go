@@ -20,10 +20,10 @@ func TestRealBrokersWithCompactionAndFaults(t *testing.T) {
 	t.Parallel()
 	for _, version := range []string{kafkatest.Kafka3, kafkatest.Kafka4} {
 		t.Run(version, func(t *testing.T) {
+			t.Parallel()
 			if version == kafkatest.Kafka3 {
 				testkit.LongOnly(t)
 			}
-			t.Parallel()
 			c := kafkatest.Start(t, kafkatest.Options{Version: version, Proxy: true, Config: map[string]string{
 				"log.cleaner.backoff.ms": "100", "log.cleaner.min.cleanable.ratio": "0.01",
 			}})

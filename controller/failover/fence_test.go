@@ -158,10 +158,10 @@ func TestFenceOnRealBrokers(t *testing.T) {
 	t.Parallel()
 	for _, version := range []string{kafkatest.Kafka3, kafkatest.Kafka4} {
 		t.Run(version, func(t *testing.T) {
+			t.Parallel()
 			if version == kafkatest.Kafka3 {
 				testkit.LongOnly(t)
 			}
-			t.Parallel()
 			kc := kafkatest.Start(t, kafkatest.Options{Version: version, Heap: "384m"})
 			kc.CreateTopic(t, "t", 4, map[string]string{"retention.ms": "-1"})
 			checkFence(t, connectLogs(t, kc.Bootstrap()))

@@ -110,7 +110,7 @@ func withServer(ctx context.Context, server http.Handler) context.Context {
 		w := httptest.NewRecorder()
 		w.Header().Set("Connection", "close")
 		server.ServeHTTP(w, request)
-		_ = w.Result().Write(conn) //nolint:bodyclose // the body is a buffer
+		_ = w.Result().Write(conn)
 	}
 	dial := func(context.Context, string, string) (net.Conn, error) {
 		client, conn := net.Pipe()

@@ -123,6 +123,6 @@ func TestKilledUnderLoad(t *testing.T) {
 
 	exits(t, exitOK, "wait --timeout 2m --api", p.API().URL)
 	exits(t, exitOK, "verify --topics .* --source", source.ListenAddrs()[0], "--target", target.ListenAddrs()[0])
-	require.EqualValues(t, g.Sent(), copied())
+	require.Equal(t, g.Sent(), copied())
 	p.Stop()
 }

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kafkad"
 )
 
 // busyRoute measures whether other routes slow down a busy route in the same process.
@@ -38,7 +38,7 @@ func (l *testEnv) busyRoute(ctx context.Context) (rep *report, err error) {
 // amongRoutes returns a benchmark candidate that runs `causeway run --state` with a number of routes. The first route
 // runs the job, the second has a dead target, and the others copy the empty topic quiet.
 func (l *testEnv) amongRoutes(name string, routes int, quiet string) candidate {
-	return candidate{name: name, start: func(r jobRun) (*kafkatest.Program, error) {
+	return candidate{name: name, start: func(r jobRun) (*kafkad.Process, error) {
 		var b strings.Builder
 		fmt.Fprintf(&b, "clusters:\n  src: {bootstrap: [%s]}\n  dst: {bootstrap: [%s]}\n  dead: {bootstrap: [\"127.0.0.1:1\"]}\nroutes:\n",
 			strings.Join(r.from, ", "), strings.Join(r.to, ", "))

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -43,15 +44,15 @@ func (r jobRun) targetTopic() string { return r.name + "." + r.topic }
 type candidate struct {
 	name  string
 	jvm   bool // the mirror needs a longer warm-up, for its just-in-time compiler
-	start func(jobRun) (*kafkatest.Program, error)
+	start func(jobRun) (*kafkad.Process, error)
 	// identical means that every record must have its source offset on the target, which each run checks.
 	identical bool
 }
 
 // launch starts a program in the given directory.
-func launch(name, dir string, args ...string) (*kafkatest.Program, error) {
-	p := kafkatest.NewProgram(name, dir, args...)
-	if err := p.Start(); err != nil {
+func launch(name, dir string, args ...string) (*kafkad.Process, error) {
+	p := &kafkad.Process{Name: name, Dir: dir, Args: args}
+	if err := p.Launch(); err != nil {
 		return nil, err
 	}
 	return p, nil
@@ -60,7 +61,7 @@ func launch(name, dir string, args ...string) (*kafkatest.Program, error) {
 // floor returns a benchmark candidate that runs the minimal baseline mirror (test/bench/floor) with the given extra
 // flags.
 func (l *testEnv) floor(name string, flags ...string) candidate {
-	return candidate{name: name, start: func(r jobRun) (*kafkatest.Program, error) {
+	return candidate{name: name, start: func(r jobRun) (*kafkad.Process, error) {
 		args := []string{
 			l.program("floor"), "-src", strings.Join(r.from, ","), "-dst", strings.Join(r.to, ","), "-topic", r.topic, "-to", r.targetTopic(),
 			"-codec", r.codec, "-linger",
@@ -80,7 +81,7 @@ func (l *testEnv) causeway(name, file string, flags ...string) candidate {
 
 // causewayAt is like causeway, for the binary at the given path.
 func causewayAt(path, name, file string, flags ...string) candidate {
-	return candidate{name: name, start: func(r jobRun) (*kafkatest.Program, error) {
+	return candidate{name: name, start: func(r jobRun) (*kafkad.Process, error) {
 		config := filepath.Join(r.dir, "causeway.yaml")
 		if err := os.WriteFile(config, []byte(strings.ReplaceAll(file, "TOPIC", r.topic)), 0o600); err != nil {
 			return nil, fmt.Errorf("write configuration: %w", err)

@@ -18,6 +18,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -46,7 +47,7 @@ type deployment struct {
 type member struct {
 	id, kind string
 	memory   string // memory limit, for workers
-	program  *kafkatest.Program
+	program  *kafkad.Process
 	base     string // base URL of the API; empty until known
 }
 

@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kafkad"
 )
 
 // gateways holds the gateways in front of the source and target clusters.
@@ -63,7 +63,7 @@ func (l *testEnv) gatewayLatency(ctx context.Context) (rep *report, err error) {
 // addresses of the source and target gateways. An empty address means a direct connection.
 func (l *testEnv) viaGateways(name, from, to string, flags ...string) candidate {
 	mirror := l.causeway(name, "", flags...)
-	return candidate{name: name, start: func(r jobRun) (*kafkatest.Program, error) {
+	return candidate{name: name, start: func(r jobRun) (*kafkad.Process, error) {
 		if from != "" {
 			r.from = []string{from}
 		}

@@ -15,7 +15,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/test/kafkad"
-	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
 const (
@@ -37,7 +36,7 @@ func (l *testEnv) groups(ctx context.Context) (*report, error) {
 	rep := newReport(fmt.Sprintf("%d partitions, lz4, 64 KB batches, %s records of %d bytes. `few` also syncs %d groups at the default interval, and `many` syncs %s. The groups are at the end of the source log, so every round asks for checkpoints and commits every offset. The CPU time includes group sync.",
 		groupPartitions, thousands(float64(records)), valueSize, fewGroups, thousands(float64(l.manyGroups()))))
 	synced := func(name string, groups int) candidate {
-		return candidate{name: name, start: func(r jobRun) (*kafkatest.Program, error) {
+		return candidate{name: name, start: func(r jobRun) (*kafkad.Process, error) {
 			if err := l.commitGroups(ctx, r, groups, r.records/groupPartitions); err != nil {
 				return nil, err
 			}
@@ -87,7 +86,7 @@ func (l *testEnv) groupRounds(ctx context.Context) (rep *report, err error) {
 		return nil, err
 	}
 	m := syncedMirror{api: "http://" + kafkad.Loopback(ports[0]), group: r.name + "-0"}
-	m.Program, err = l.causeway("sync", "", "--groups", r.name+"-.*", "--sync-interval", "1h", "--listen", kafkad.Loopback(ports[0])).start(r)
+	m.Process, err = l.causeway("sync", "", "--groups", r.name+"-.*", "--sync-interval", "1h", "--listen", kafkad.Loopback(ports[0])).start(r)
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +108,7 @@ func (l *testEnv) groupRounds(ctx context.Context) (rep *report, err error) {
 
 // syncedMirror is a running mirror with group sync.
 type syncedMirror struct {
-	*kafkatest.Program
+	*kafkad.Process
 
 	api   string
 	group string // one of the synced groups

@@ -14,7 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kafkad"
 )
 
 const (
@@ -166,7 +166,7 @@ func (l *testEnv) delayed(ctx context.Context, t jobRun, e candidate, load stead
 	if e.jvm && !l.opts.quick {
 		s.warmUp = jvmWarmUp
 	}
-	var mirror *kafkatest.Program
+	var mirror *kafkad.Process
 	if e.start != nil {
 		if err := l.target.createTopic(ctx, t.targetTopic(), t.partitions, 1); err != nil {
 			return noDelays(err)

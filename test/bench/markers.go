@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -40,7 +41,7 @@ func (l *testEnv) gaps(ctx context.Context) (*report, error) {
 	command := func(bootstrap []string, topic string) []string {
 		return []string{l.program("gapprobe"), "-broker", bootstrap[0], "-topic", topic, "-records", strconv.FormatInt(records, 10)}
 	}
-	probe := candidate{name: "probe", identical: true, start: func(r jobRun) (*kafkatest.Program, error) {
+	probe := candidate{name: "probe", identical: true, start: func(r jobRun) (*kafkad.Process, error) {
 		return launch("probe", r.dir, append(command(r.to, r.targetTopic()), "-linger", "1h")...)
 	}}
 	rep := newReport(fmt.Sprintf("One partition, %s small records, one replica. A marker follows every batch of ten records, so the gaps per second are a tenth of the records/s.",

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/kafkad"
 )
 
 const (
@@ -52,7 +52,7 @@ type sample struct {
 
 // processes are the processes whose resource use a run measures.
 type processes struct {
-	mirror         *kafkatest.Program // nil in a baseline without a mirror
+	mirror         *kafkad.Process // nil in a baseline without a mirror
 	source, target *kafkaCluster
 }
 

@@ -7,13 +7,14 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
 // mirrorMaker runs MirrorMaker 2 in dedicated mode, tuned for throughput as vendors recommend. Each benchmark run uses
 // a different source cluster alias. Runs therefore share neither offsets nor target topics.
 func (l *testEnv) mirrorMaker() candidate {
-	return candidate{name: "mm2", jvm: true, start: func(r jobRun) (*kafkatest.Program, error) {
+	return candidate{name: "mm2", jvm: true, start: func(r jobRun) (*kafkad.Process, error) {
 		if l.mm2Jars == "" {
 			return nil, errMissing
 		}

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -60,7 +61,7 @@ func (l *testEnv) measureCausewayPadding(ctx context.Context, r jobRun, offsets 
 	if err := os.Mkdir(r.dir, 0o750); err != nil {
 		return 0, fmt.Errorf("create directory: %w", err)
 	}
-	var mirror *kafkatest.Program
+	var mirror *kafkad.Process
 	rate, err = l.measurePadding(ctx, r.targetTopic(), offsets, func(context.Context) (err error) {
 		mirror, err = l.causeway("causeway", "", "--preserve-offsets").start(r)
 		return err

@@ -106,7 +106,7 @@ func (l *testEnv) cutOverOnce(ctx context.Context, c cutoverCase, name string, t
 		return err
 	}
 	m, link := syncedMirror{api: "http://" + kafkad.Loopback(ports[0])}, l.source.Broker(0).Proxy()
-	m.Program, err = launch("causeway", dir, l.program("causeway"), "run", "--name", name, "--listen", kafkad.Loopback(ports[0]), "--log-level", "warn",
+	m.Process, err = launch("causeway", dir, l.program("causeway"), "run", "--name", name, "--listen", kafkad.Loopback(ports[0]), "--log-level", "warn",
 		"--source", strings.Join(l.source.ProxyBootstrap(), ","), "--target", strings.Join(l.target.Bootstrap(), ","),
 		"--topics", promotePrefix+".*", "--rename", name+".{topic}", "--groups", name+"-.*")
 	if err != nil {
@@ -155,7 +155,7 @@ func (l *testEnv) loseSource(ctx context.Context, c cutoverCase, m syncedMirror,
 	if c.lose(l.source.Broker(0).Proxy()); err != nil || !c.crash {
 		return err
 	}
-	if err = errors.Join(m.Kill(), m.Start()); err != nil {
+	if err = errors.Join(m.Kill(), m.Launch()); err != nil {
 		return err
 	}
 	return until(ctx, l.opts.limit, func() (bool, error) {

@@ -124,7 +124,7 @@ func play(t *testing.T, schedule []action, until time.Duration, inject func(cont
 			for i, a := range sequence {
 				testkit.Sleep(ctx, a.at-time.Since(started))
 				if ctx.Err() != nil || t.Failed() {
-					return nil // another goroutine has failed first
+					return nil //nolint:nilerr // another goroutine has failed first
 				}
 				if time.Since(started) > until {
 					t.Logf("%s: out of time; skipping %d of %d actions", a.subject, len(sequence)-i, len(sequence))

@@ -105,7 +105,7 @@ func TestC9AllPartitionsAdvanceAfterEachKill(t *testing.T) {
 		})
 	}
 	for state, want := range map[string]int{"all": parts, "online": parts, "offline": 0, "error": 0} {
-		series := regexp.MustCompile(fmt.Sprintf(`causeway_controller_partitions\{[^}]*state="%s"\} %d\n`, state, want))
+		series := regexp.MustCompile(fmt.Sprintf(`causeway_controller_partitions\{[^}]*state=%q\} %d\n`, state, want))
 		testkit.AwaitTrue(t, func() bool { return series.MatchString(b.API().Body("/metrics")) }, "no series %s", series)
 	}
 	written := f.End()

@@ -60,10 +60,10 @@ func TestShutdownDuringAnOutageEndsInTime(t *testing.T) {
 	} {
 		for name, fault := range faults {
 			t.Run(backend+"-"+name, func(t *testing.T) {
+				t.Parallel()
 				if name == "refused" {
 					testkit.LongOnly(t)
 				}
-				t.Parallel()
 				d := newManyRoutes(t, backend)
 				d.broker = d.kafka.ProxyBootstrap()[0]
 				d.worker = "commit_interval: 1h, shutdown_timeout: " + timeout.String()

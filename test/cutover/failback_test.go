@@ -77,7 +77,7 @@ func (w *world) createTopics() {
 func sameName(topic string) string { return topic }
 
 func TestRoundTripsWithAStateDirectory(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
+	simulate(t, func(_ *testing.T, w *world) {
 		w.createTopics()
 		roundTrips(w, w.run(), sameName, 3)
 	})
@@ -85,7 +85,7 @@ func TestRoundTripsWithAStateDirectory(t *testing.T) {
 
 func TestRoundTripsWithRenamedTopicsOnTheKafkaBackend(t *testing.T) {
 	testkit.NotShort(t)
-	simulate(t, func(t *testing.T, w *world) {
+	simulate(t, func(_ *testing.T, w *world) {
 		w.createTopics()
 		w.topics, w.extra = `include: [".*"], rename: "{source}.{topic}"`, "coordination: {backend: kafka}"
 		w.run()
@@ -146,7 +146,7 @@ func TestRoundTripOnZooKeeperWithANewLeaderInEachPlan(t *testing.T) {
 }
 
 func TestPartialFailbackListsBothDirections(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
+	simulate(t, func(_ *testing.T, w *world) {
 		w.topics = `include: [".*"], rename: "{source}.{topic}"`
 		written := map[string][]string{}
 		for _, topic := range []string{"first", "second"} {

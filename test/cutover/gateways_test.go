@@ -434,7 +434,7 @@ func TestGatewayGetsNoDirectiveWithoutTheStateOfAPromotion(t *testing.T) {
 }
 
 func TestPromoteFindsClientsOfAnotherRoute(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
+	simulate(t, func(_ *testing.T, w *world) {
 		w.a.create("orders", 1)
 		w.a.create("other", 1)
 		w.useRoutes(map[string]string{"one": "include: [orders]", "two": "include: [other]"})
@@ -518,7 +518,7 @@ func TestMemberThatKeepsItsPartitionsMayRepeat(t *testing.T) {
 }
 
 func TestStandbyWithoutTheGroupProtocolBlocksASwitch(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
+	simulate(t, func(_ *testing.T, w *world) {
 		w.b = w.newSite("b", kfake.MaxVersions(kversion.V3_4_0()))
 		m, g := w.withGateway()
 		g.serves(clientswitch.Client{Members: []clientswitch.Member{{Group: group, ID: "m", Protocol: clientswitch.ProtocolConsumer}}})

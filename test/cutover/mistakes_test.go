@@ -16,7 +16,7 @@ import (
 
 // An operator who reads "done" moves the applications, so the report of an earlier trip must not be the response.
 func TestCutoverInTheWrongDirectionIsNotReportedAsDone(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
+	simulate(t, func(_ *testing.T, w *world) {
 		w.a.create("orders", 1)
 		written := w.a.produce("orders", 2)
 		m := w.run()
@@ -116,7 +116,7 @@ func TestUndoResumesMirroringAfterAFalseAlarm(t *testing.T) {
 }
 
 func TestRoundTripWithAtLeastOnceDelivery(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
+	simulate(t, func(_ *testing.T, w *world) {
 		w.route = "delivery: at-least-once"
 		w.createTopics()
 		roundTrips(w, w.run(), sameName, 2)

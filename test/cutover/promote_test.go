@@ -271,7 +271,7 @@ func TestStatusDuringAnOutageSaysWhetherAFailoverSucceeds(t *testing.T) {
 }
 
 func TestFailoverIsRefusedIfOnlyTheLeaderHasLostTheSource(t *testing.T) {
-	simulate(t, func(t *testing.T, w *world) {
+	simulate(t, func(_ *testing.T, w *world) {
 		w.extra = "coordination: {backend: kafka, session_timeout: 6s}"
 		w.a.create("orders", 2)
 		w.a.produce("orders", 5)

@@ -70,10 +70,10 @@ func TestEveryConsumerOfTheVerdictAgrees(t *testing.T) {
 	harness.Needs(t, "prometheus")
 	for _, f := range faults() {
 		t.Run(f.name, func(t *testing.T) {
+			t.Parallel()
 			if f.long {
 				testkit.LongOnly(t)
 			}
-			t.Parallel()
 			in := newIncident(t, &f)
 			for _, d := range in.deployments {
 				d.spreadPartitions(t)

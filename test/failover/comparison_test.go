@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -54,11 +55,11 @@ func (s *scenario) startMirrorMaker(t *testing.T, name, maxLag string) {
 	for key, value := range settings {
 		properties[strings.ReplaceAll(key, "SOURCE", name)] = strings.ReplaceAll(value, "SOURCE", name)
 	}
-	p, err := kafkatest.MirrorMaker(kafkatest.Kafka3, t.TempDir(), properties)
+	mm2 := harness.NewProcess(t, name)
+	prepared, err := kafkatest.MirrorMaker(kafkatest.Kafka3, mm2.Dir, properties)
 	require.NoError(t, err)
-	require.NoError(t, p.Start())
-	testkit.KeepLog(t, name, p.Log)
-	t.Cleanup(func() { require.NoError(t, p.Kill()) })
+	mm2.Args = prepared.Args
+	mm2.Start()
 }
 
 // awaitSlowly is testkit.Await with a longer limit, because MirrorMaker 2 needs minutes.

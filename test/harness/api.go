@@ -27,6 +27,7 @@ type API struct {
 
 // NewAPI returns a client for a URL, or for HOST:PORT without TLS.
 func NewAPI(t testing.TB, address string) API {
+	t.Helper()
 	if !strings.Contains(address, "://") {
 		address = "http://" + address
 	}

@@ -24,7 +24,7 @@ func StartFeed(t testing.TB, cluster *kafkatest.Cluster, load func(step int) kaf
 	t.Helper()
 	stopping, stop := context.WithCancel(t.Context())
 	f := &Feed{t: t, stop: stop, ended: make(chan struct{})}
-	go func() {
+	go func() { //nolint:contextcheck // see the comment in the loop
 		defer close(f.ended)
 		for step := 0; stopping.Err() == nil && f.err == nil; step++ {
 			// End does not interrupt a step, so that the number of written records is exact.

@@ -27,10 +27,10 @@ func eachVersion(t *testing.T, test func(t *testing.T, version string)) {
 	t.Parallel()
 	for _, version := range []string{peers.Helix06, peers.Helix14} {
 		t.Run(version, func(t *testing.T) {
+			t.Parallel()
 			if version == peers.Helix14 {
 				testkit.LongOnly(t)
 			}
-			t.Parallel()
 			test(t, version)
 		})
 	}

@@ -39,7 +39,7 @@ func RequireMirrorMaker(t testing.TB, version string) {
 // MirrorMaker prepares a single MirrorMaker 2 node in dedicated mode, with a small heap and log level INFO. properties
 // is its configuration and flags are extra JVM options. dir must exist. The directory and the offsets stored on the
 // target cluster remain after the process exits.
-func MirrorMaker(version, dir string, properties map[string]string, flags ...string) (*Program, error) {
+func MirrorMaker(version, dir string, properties map[string]string, flags ...string) (*kafkad.Process, error) {
 	java, err := JDK("java")
 	if err != nil {
 		return nil, fmt.Errorf("find java: %w", err)
@@ -57,7 +57,7 @@ func MirrorMaker(version, dir string, properties map[string]string, flags ...str
 	if err != nil {
 		return nil, err
 	}
-	return NewProgram("mm2", dir, args...), nil
+	return &kafkad.Process{Name: "mm2", Dir: dir, Args: args}, nil
 }
 
 // MirrorMakerOffsets reads MirrorMaker 2's offsets topic. For each topic and partition it returns the source offset of the last

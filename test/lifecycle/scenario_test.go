@@ -307,10 +307,11 @@ func (g *generator) maybeLag(duration string) {
 
 // maybeDiverge changes one cluster in a way that the failback must report, while nothing mirrors the topic.
 func (g *generator) maybeDiverge() {
-	switch {
-	case g.chance(15):
+	if g.chance(15) {
 		g.add("produce-wrong", g.focus)
-	case g.chance(15):
+		return
+	}
+	if g.chance(15) {
 		g.add("produce", g.focus)
 		g.add("purge", g.focus, "active", "x9")
 	}

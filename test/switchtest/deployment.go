@@ -51,10 +51,14 @@ func (d *Deployment) StartMirror(ctx context.Context, flags ...string) error {
 
 func (d *Deployment) start(ctx context.Context, name, readyURL string, args []string) (*kafkad.Process, error) {
 	p := &kafkad.Process{Name: name, Dir: filepath.Join(d.Dir, name), Args: append([]string{d.Program}, args...)}
-	if err := errors.Join(os.MkdirAll(p.Dir, 0o750), p.Launch()); err != nil {
+	if err := os.MkdirAll(p.Dir, 0o750); err != nil {
 		return p, err
 	}
-	return p, p.Until(ctx, func(ctx context.Context) error { return probe(ctx, readyURL) })
+	if err := p.Launch(); err != nil {
+		return p, err
+	}
+	err := p.Until(ctx, func(ctx context.Context) error { return probe(ctx, readyURL) })
+	return p, err
 }
 
 // StartGateway starts a gateway that clients reach directly. The flags name its upstream clusters. The gateway follows the

@@ -2,7 +2,6 @@ package testkit
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -55,7 +54,7 @@ func Program(t testing.TB, name string) string {
 	built.mu.Lock()
 	defer built.mu.Unlock()
 	if built.dir == "" {
-		dir, err := os.MkdirTemp("", "causeway-programs-")
+		dir, err := os.MkdirTemp("", "causeway-programs-") //nolint:usetesting // all tests share the directory
 		require.NoError(t, err)
 		built.dir = dir
 	}
@@ -76,33 +75,4 @@ func (r removePrograms) Run() int {
 	defer built.mu.Unlock()
 	_ = os.RemoveAll(built.dir) // best effort
 	return code
-}
-
-// Built builds programs before a package's tests run and removes them afterwards. In short mode it builds nothing.
-type Built struct {
-	M        Runner
-	Programs []string
-	Use      func(dir string) // receives the directory that contains the programs
-}
-
-// Run returns the tests' exit code, or 1 if the programs cannot be built.
-func (b Built) Run() int {
-	flag.Parse() //nolint:revive // testing.Short needs it before M.Run parses the flags
-	if testing.Short() {
-		return b.M.Run()
-	}
-	dir, err := os.MkdirTemp("", "causeway-programs-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "create a directory for the test binaries:", err)
-		return 1
-	}
-	defer os.RemoveAll(dir) // best effort
-	for _, name := range b.Programs {
-		if err := Build(context.Background(), name, filepath.Join(dir, name)); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			return 1
-		}
-	}
-	b.Use(dir)
-	return b.M.Run()
 }

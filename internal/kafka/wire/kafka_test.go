@@ -20,10 +20,10 @@ func TestRealBrokers(t *testing.T) {
 	t.Parallel()
 	for _, version := range []string{kafkatest.Kafka3, kafkatest.Kafka4} {
 		t.Run(version, func(t *testing.T) {
+			t.Parallel()
 			if version == kafkatest.Kafka3 {
 				testkit.LongOnly(t)
 			}
-			t.Parallel()
 			kc := kafkatest.Start(t, kafkatest.Options{Version: version, Secure: true, Heap: "384m", Config: map[string]string{"connections.max.reauth.ms": "3600000"}})
 			secure := kc.Secure()
 			for name, cl := range map[string]cluster.Config{

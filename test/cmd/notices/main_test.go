@@ -13,9 +13,7 @@ func TestMain(m *testing.M) { testkit.Main(m) }
 
 // A new dependency without a licence file fails here instead of during a release.
 func TestEveryLinkedModuleHasItsLicence(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs go list; skipped with -short")
-	}
+	testkit.NotShort(t)
 	var out strings.Builder
 	require.NoError(t, run(t.Context(), &out, "../../.."))
 	for _, heading := range []string{

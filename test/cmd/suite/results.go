@@ -16,10 +16,10 @@ import (
 // testkit.NeedsPrivileges. A build cannot install these privileges. Every other skipped check fails the build.
 func allowedSkips() []string {
 	return []string{
-		"internal/gateway", // raises the limit of file descriptors
 		"internal/kv/bolt", // mounts a small file system
+		"test/chaos",       // mounts a small file system
 		"test/faults",      // mounts a small file system
-		"test/kubernetes",  // creates namespaces
+		"test/kubernetes",  // creates namespaces, and runs the kubelet as root
 	}
 }
 
