@@ -22,7 +22,7 @@ SUITE    := $(GO) run ./test/cmd/suite
 BENCHED = $(if $(filter ./...,$(PKG)),$$(grep -rl --include='*_test.go' --exclude-dir=node_modules '^func Benchmark' . | xargs -n1 dirname | sort -u),$(PKG))
 
 .DEFAULT_GOAL := help
-.PHONY: help build ui ui-check screenshots demo trial test test-integration test-short test-long chaos lifecycle lifecycle-real kafka kafka-if-possible lint fmt race fuzz api-fuzzer bench bench-kafka bench-readme dashboard chart-lint image image-buildah kubernetes clean
+.PHONY: help build ui ui-check screenshots demo trial test test-integration test-short test-long chaos kafka kafka-if-possible lint fmt race fuzz api-fuzzer bench bench-kafka bench-readme dashboard chart-lint image image-buildah kubernetes clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -70,13 +70,6 @@ test-short: ## run the quick tests: no JVM, little randomness
 
 test-long: kafka-if-possible ## run the tests of all tiers at full length
 	$(SUITE) long $(PKG)
-	$(if $(filter ./...,$(PKG)),$(MAKE) lifecycle lifecycle-real)
-
-lifecycle: ## run the lifecycle test on embedded clusters, with LIFECYCLE_SEEDS (1-1000)
-	$(GO) test -run '^TestLifecycle$$' -count=1 -timeout 24h ./test/lifecycle -seeds $(or $(LIFECYCLE_SEEDS),1-1000)
-
-lifecycle-real: kafka-if-possible ## run the lifecycle test on real brokers for LIFECYCLE_FOR (15m), first with one process and then with three
-	for n in 1 3; do $(GO) test -run OnRealBrokers -count=1 -timeout 24h ./test/lifecycle -processes $$n -real-for $(or $(LIFECYCLE_FOR),15m) || exit 1; done
 
 # The same seed gives the same fault schedule, but the exact timing depends on the machine.
 chaos: kafka-if-possible ## run a cluster under random faults for CHAOS_FOR (10m), with CHAOS_BACKEND (zookeeper or kafka) and optional CHAOS_SEED and CHAOS_OFFSETS=1; logs go to bin/chaos
@@ -121,7 +114,7 @@ $(FUZZER):
 	$(dir $(FUZZER))pip install -q --disable-pip-version-check schemathesis==4.32.5
 
 bench: ## run every benchmark once as a smoke test
-	$(GO) test -vet=off -run '^$$' -bench . -benchtime 1x -timeout 10m $(BENCHED)
+	$(SUITE) bench $(BENCHED)
 
 bench-kafka: kafka ## run the comparison benchmarks on real brokers
 	$(GO) run ./test/bench

@@ -89,7 +89,7 @@ func shiftedRuns(t *testing.T, v variant, seeds uint64) (shifted []uint64) {
 
 // Each run has dozens of kills, pauses, lost responses and elections.
 func TestOffsetsStayIdenticalThroughFaults(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.SkipUnderRace(t)
 	t.Parallel()
 	for name, v := range map[string]variant{"merged batches": {merges: true}, "skipped records": {rejections: true}} {
 		t.Run(name, func(t *testing.T) {
@@ -103,14 +103,14 @@ func TestOffsetsStayIdenticalThroughFaults(t *testing.T) {
 
 // Two or three owners run at all times. The model's clock jumps by seconds, so their waits often end together.
 func TestCompetingOwnersRarelyChangeOffsets(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.SkipUnderRace(t)
 	t.Parallel()
 	seeds := seedCount(60, 1000)
 	require.LessOrEqual(t, len(shiftedRuns(t, variant{aligned: true, soleWriter: true}, seeds)), int(seeds/10))
 }
 
 func TestMarkersNeverCostARecord(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.SkipUnderRace(t)
 	t.Parallel()
 	for name, v := range map[string]variant{
 		"refused, lost and surplus markers": {soleWriter: true, markerFaults: true},

@@ -165,7 +165,7 @@ func (w *world) checkGaps(c offsets.Checkpoint, atEnd bool) {
 
 // If the source deletes records before they are copied, an event must report every missing record.
 func TestTargetHoldsEveryRecordOnceExceptDeletedOnes(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.SkipUnderRace(t)
 	t.Parallel()
 	seeds := seedCount(100, 5000)
 	for seed := range seeds {

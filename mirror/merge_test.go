@@ -196,7 +196,7 @@ func TestPartitionHaltsAtTheRejectedSourceBatch(t *testing.T) {
 }
 
 func TestOwnersThatMergeDifferentlyStoreEveryRecordOnce(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.SkipUnderRace(t)
 	t.Parallel()
 	for name, v := range map[string]variant{
 		"competing owners": {merges: true},

@@ -634,7 +634,7 @@ func seedCount(normal, long uint64) uint64 {
 }
 
 func TestTargetHoldsEveryRecordOnceInOrder(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.SkipUnderRace(t)
 	t.Parallel()
 	seeds := seedCount(150, 20_000)
 	for seed := range seeds {

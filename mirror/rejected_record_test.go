@@ -183,7 +183,7 @@ func TestOversizedBatchIsNotResentByTheRetryTimer(t *testing.T) {
 // Workers in different producer epochs are killed at random points. Exactly the rejected records must be skipped, and
 // no record may be stored twice or out of order.
 func TestTargetHoldsEveryRecordOnceExceptRejectedOnes(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.SkipUnderRace(t)
 	t.Parallel()
 	seeds := seedCount(100, 5000)
 	for seed := range seeds {

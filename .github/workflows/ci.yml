@@ -48,11 +48,13 @@ jobs:
             ~/.cache/go-build
             ~/go/pkg/mod
           key: ${{ matrix.job }}-${{ hashFiles('**/go.sum', 'go.mod', 'test/kafkatest/libs.go', 'test/**/*.xml') }}
-      - name: Allow user namespaces # Ubuntu restricts them, so the Kubernetes tests would be skipped
-        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - run: .ci/run ${{ matrix.job }}
+      - name: Run the checks as root # some tests mount file systems, create namespaces or run a kubelet
+        run: sudo --preserve-env env "PATH=$PATH" .ci/run ${{ matrix.job }}
+      - name: Let the runner read the results and the caches
+        if: always()
+        run: sudo chown -R "$USER" . ~/.cache ~/go
       - name: Keep the durations, and the logs of failed tests
-        if: ${{ !cancelled() }}
+        if: always()
         uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
           name: test-results-${{ matrix.job }}

@@ -141,7 +141,7 @@ func namedTopics(from, n int) []Topic {
 }
 
 func TestHistoryMemoryIsBounded(t *testing.T) { // not parallel: it measures the heap
-	testkit.Sequential(t)
+	testkit.SkipUnderRace(t)
 	heap := func() uint64 {
 		runtime.GC()
 		var m runtime.MemStats

@@ -355,7 +355,7 @@ func requestFor(t *testing.T, o operation, code int) request {
 // The test triggers every response that the OpenAPI document lists, for every process role, and validates the response
 // against the document.
 func TestResponsesMatchOpenAPI(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.SkipUnderRace(t)
 	t.Parallel()
 	d, operations := readDescription(t)
 	for _, o := range operations {

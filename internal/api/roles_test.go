@@ -48,7 +48,7 @@ func actors(s *Server) []string {
 }
 
 func TestEveryOperationNeedsItsDocumentedRoleAndNamesItsActor(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.SkipUnderRace(t)
 	t.Parallel()
 	_, operations := readDescription(t)
 	tokens := withNamedTokens(t)

@@ -89,7 +89,7 @@ func parseCommand(t *testing.T, line string) error {
 
 // A command in a code block must be complete. A command in inline code may omit required arguments and flags.
 func TestDocumentedCommandsParse(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.SkipUnderRace(t)
 	t.Parallel()
 	missing := regexp.MustCompile(`(?m)^((--[^:\n]+|[A-Z]+):|either --.*,) is required\n?`)
 	for _, name := range documents(t) {
@@ -138,7 +138,7 @@ func TestDocumentedConfigurationsAreValid(t *testing.T) {
 
 // Every relative link in a Markdown file must point to an existing file and heading.
 func TestDocumentLinksResolve(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.SkipUnderRace(t)
 	t.Parallel()
 	root := filepath.Join("..", "..")
 	followed := 0

@@ -214,7 +214,7 @@ func (w *world) step(ctx context.Context, random *rand.Rand) {
 
 // Any number of other steps can run before each access to the store, and each access can fail.
 func TestNoInterleavingOfRoutesCopiesARecordTwice(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.SkipUnderRace(t)
 	t.Parallel()
 	seeds := uint64(1500)
 	if testkit.Long() {

@@ -162,7 +162,7 @@ func badness(s *Status) map[string]float64 {
 }
 
 func TestRemovingOrAgeingAFactNeverImprovesTheVerdict(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.SkipUnderRace(t)
 	t.Parallel()
 	worsened := map[string]bool{}
 	seeds := uint64(20_000)
@@ -199,7 +199,7 @@ func TestRemovingOrAgeingAFactNeverImprovesTheVerdict(t *testing.T) {
 }
 
 func TestEvaluateDoesNotChangeItsFacts(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.SkipUnderRace(t)
 	t.Parallel()
 	for seed := range uint64(1000) {
 		f, same := randomFacts(rand.New(rand.NewPCG(seed, 0))), randomFacts(rand.New(rand.NewPCG(seed, 0)))
@@ -210,7 +210,7 @@ func TestEvaluateDoesNotChangeItsFacts(t *testing.T) {
 }
 
 func TestEveryBadVerdictHasAReasonAndARemedy(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.SkipUnderRace(t)
 	t.Parallel()
 	for seed := range uint64(5000) {
 		r := Evaluate(randomFacts(rand.New(rand.NewPCG(seed, 0))), now).Route

@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // dashboardPanel is the part of a Grafana panel or row that decides what it shows.
@@ -78,6 +80,7 @@ func expressions(t *testing.T) map[string]string {
 
 // The test substitutes Grafana's variables, and checks every query with promtool and against the declared metrics.
 func TestDashboardQueriesUseDocumentedMetrics(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	listed, all := metrics(t), expressions(t)
 	inFile := regexp.MustCompile(`"(expr|definition)":`).FindAllString(read(t, "deploy/grafana/causeway.json"), -1)
@@ -133,6 +136,7 @@ func TestDashboardPanelsDoNotOverlap(t *testing.T) {
 
 // These situations need a history of hours, so promtool evaluates the panels on written series.
 func TestDashboardDuringIncidents(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	file := read(t, "test/deploy/testdata/dashboard_test.yaml")
 	for _, p := range dashboardPanels(t) {

@@ -128,6 +128,7 @@ func unit(t *testing.T, name string) []string {
 
 // The test checks the units with systemd-analyze.
 func TestUnitsAreValidAndHardened(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	units, err := filepath.Glob(inRoot("deploy/systemd/*.service"))
 	require.NoError(t, err)

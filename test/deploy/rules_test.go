@@ -53,6 +53,7 @@ func TestRulesPassTheirTests(t *testing.T) {
 
 // The example Prometheus configurations in docs/guides/monitoring.md and deploy/compose must be valid.
 func TestDocumentedScrapeConfigurationIsValid(t *testing.T) {
+	testkit.Integration(t)
 	t.Parallel()
 	block := regexp.MustCompile("(?s)```yaml prometheus.yml\n(.*?)```").FindStringSubmatch(read(t, "docs/guides/monitoring.md"))
 	require.Len(t, block, 2)

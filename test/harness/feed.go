@@ -22,14 +22,15 @@ type Feed struct {
 // step should take less than a second, because End waits for it.
 func StartFeed(t testing.TB, cluster *kafkatest.Cluster, load func(step int) kafkatest.LoadOptions) *Feed {
 	t.Helper()
-	stopping, stop := context.WithCancel(t.Context())
+	ctx := t.Context()
+	stopping, stop := context.WithCancel(ctx)
 	f := &Feed{t: t, stop: stop, ended: make(chan struct{})}
-	go func() { //nolint:contextcheck // see the comment in the loop
+	go func() {
 		defer close(f.ended)
 		for step := 0; stopping.Err() == nil && f.err == nil; step++ {
 			// End does not interrupt a step, so that the number of written records is exact.
 			var result kafkatest.LoadResult
-			result, f.err = kafkatest.Generate(t.Context(), cluster.Bootstrap(), load(step))
+			result, f.err = kafkatest.Generate(ctx, cluster.Bootstrap(), load(step))
 			f.written += result.Committed
 		}
 	}()

@@ -86,7 +86,7 @@
 //	go test ./test/lifecycle -v -scenario '...'                          # replay; -log adds the logs of the processes
 //	go test ./test/lifecycle -timeout 1h -run Real -real-for 30m         # real brokers; also takes -seeds and -scenario
 //
-// `make lifecycle` and `make lifecycle-real` are the long runs. To shard a search, give each machine another range of seeds.
+// `make test-long` runs 1,000 seeds, and 30 minutes on real brokers. To shard a search, give each machine another range of seeds.
 //
 // A seed determines the scenario, but not the order in which goroutines run. A violation that needs a race may therefore
 // need several replays.

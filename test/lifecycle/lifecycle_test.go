@@ -31,9 +31,6 @@ var (
 
 func TestMain(m *testing.M) { simulation.Main(m) }
 
-// defaultSeeds is the number of seeds that fit into `make test`, beside the regressions.
-const defaultSeeds = 81
-
 // clientSwitches lets the race detector, which uses short mode, see a planned switch and a failover of running clients.
 const clientSwitches = "gateway state second-gateway round-robin transactions same-offsets two-partitions; " +
 	"reverse all careful; settle; outage t1 active refuse; failover all accept"
@@ -43,7 +40,8 @@ func TestLifecycle(t *testing.T) {
 	if os.Getenv("GOMAXPROCS") == "" { // a simulation has little parallel work, and a second thread costs 30 % more CPU time
 		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	}
-	scenarios := slices.Concat(readRegressions(t), generateAll(1, defaultSeeds))
+	seeds := testkit.Size[uint64](81, 1000) // `make test` has time for that many, beside the regressions
+	scenarios := slices.Concat(readRegressions(t), generateAll(1, seeds))
 	if testing.Short() {
 		scenarios = append(generateAll(1, 2), parseNamed(t, "client-switches", clientSwitches))
 	}
@@ -59,7 +57,8 @@ func simulate(t *testing.T, s scenario, last func(violation) bool) (w *world) {
 
 func TestLifecycleOnRealBrokers(t *testing.T) {
 	if *realFor == 0 {
-		t.Skip(testkit.OtherTier + "make lifecycle-real")
+		testkit.LongOnly(t)
+		*realFor = 30 * time.Minute
 	}
 	first := uint64(time.Now().Unix())
 	search{execute: runOnRealBrokers, deadline: time.Now().Add(*realFor)}.run(t, generateAll(first, first+10_000))
@@ -146,12 +145,9 @@ func (s search) check(t *testing.T, original scenario, counts map[string]int) {
 	known := regexp.MustCompile(*knownClasses)
 	isNew := func(v violation) bool { return !known.MatchString(v.class) }
 	w := s.execute(t, original, isNew)
-	testkit.KeepLog(t, "processes", w.logs.String)
-	trace := strings.Join(w.trace, "\n")
+	w.keepLogs(t)
 	if *scenarioText != "" {
-		t.Log("\n" + trace)
-	} else {
-		testkit.KeepLog(t, "steps", func() string { return trace })
+		t.Log("\n" + strings.Join(w.trace, "\n"))
 	}
 
 	for _, v := range w.violations {

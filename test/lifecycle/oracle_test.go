@@ -26,7 +26,8 @@ const openBug = "continued-after-loss"
 
 func (w *world) violate(property int, class string, t *topic, format string, args ...any) {
 	v := violation{property: property, class: class, detail: fmt.Sprintf(format, args...)}
-	if t != nil && t.had("lost-newest-standby") && w.continuedAfterLoss(t) {
+	missingRecordExplains := property != 2 && property <= 6 // it explains no duplicate, deletion or fault of a switch
+	if missingRecordExplains && t != nil && t.had("lost-newest-standby") && w.continuedAfterLoss(t) {
 		v.class = openBug
 	}
 	if t != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/test/simulation"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // apps is the host and the client ID of the applications and the oracle.
@@ -81,6 +82,7 @@ type world struct {
 func run(t *testing.T, s scenario, startCluster func(*testing.T, *simulation.Network, *site, string) cluster, last func(violation) bool) *world {
 	t.Helper()
 	w := &world{scenario: s, t: t, dir: t.TempDir(), start: time.Now(), net: simulation.NewNetwork(), startCluster: startCluster}
+	w.keepLogs(t)
 	defer w.close()
 	w.last = last
 	w.logs.tap = &w.tap
@@ -95,6 +97,13 @@ func run(t *testing.T, s scenario, startCluster func(*testing.T, *simulation.Net
 	w.clearPostponed()
 	w.checkRecovery()
 	return w
+}
+
+// keepLogs keeps the steps and the logs of the processes if the given test fails. A violation fails only the outer test.
+func (w *world) keepLogs(t *testing.T) {
+	t.Helper()
+	testkit.KeepLog(t, "processes", w.logs.String)
+	testkit.KeepLog(t, "steps", func() string { return strings.Join(w.trace, "\n") })
 }
 
 func (w *world) over() bool {
@@ -130,7 +139,8 @@ func (w *world) perform(st step) {
 			t.ready = false
 		}
 	}
-	if a.do(w, arguments{w, st[1:]}); a.actor != operator {
+	a.do(w, arguments{w, st[1:]})
+	if a.actor != operator {
 		w.settled = false
 		w.aclsSynced = w.aclsSynced && slices.Contains([]string{"produce", "consume", "transact", "lag", "outage"}, a.name)
 		if !w.clientPathWorks() {
@@ -142,7 +152,8 @@ func (w *world) perform(st step) {
 
 func (w *world) logf(format string, args ...any) {
 	line := fmt.Sprintf("%8.3f ", time.Since(w.start).Seconds()) + fmt.Sprintf(format, args...)
-	if w.trace = append(w.trace, line); *showLogs {
+	w.trace = append(w.trace, line)
+	if *showLogs {
 		fmt.Println(line)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -82,8 +81,7 @@ func rebuildAndRun() (code int, err error) {
 
 	binary := filepath.Join(dir, filepath.Base(os.Args[0]))
 	args := []string{"test", "-c", "-o", binary, "-vet=off", "-tags=simulatedclock", "-ldflags=-checklinkname=0 -s"}
-	race := debug.BuildSetting{Key: "-race", Value: "true"}
-	if build, ok := debug.ReadBuildInfo(); ok && slices.Contains(build.Settings, race) {
+	if testkit.RaceDetector() {
 		args = append(args, "-race")
 	}
 	if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {

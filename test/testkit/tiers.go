@@ -76,11 +76,17 @@ func Size[T any](usual, long T) T {
 	return usual
 }
 
-// Sequential marks an expensive test that runs on one goroutine, such as the search of a model. The test is skipped under
-// the race detector, which would have nothing to find and makes it about ten times as slow.
-func Sequential(t testing.TB) {
+// SkipUnderRace marks an expensive test that runs on one goroutine, such as the search of a model. The race detector
+// would have nothing to find, and makes such a test about ten times as slow.
+func SkipUnderRace(t testing.TB) {
 	t.Helper()
-	if build, ok := debug.ReadBuildInfo(); ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+	if RaceDetector() {
 		t.Skip(OtherTier + "make test")
 	}
+}
+
+// RaceDetector reports whether this binary was built with -race.
+func RaceDetector() bool {
+	build, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }

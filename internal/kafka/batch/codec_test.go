@@ -132,7 +132,7 @@ func TestXerial(t *testing.T) {
 
 // A small batch must not be able to decompress to an unlimited size.
 func TestMaxDecoded(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.SkipUnderRace(t)
 	t.Parallel()
 	const size = 12 << 20
 	bomb := dense(10, None, 1, 0)
@@ -160,7 +160,7 @@ func TestMaxDecoded(t *testing.T) {
 
 // A corrupted payload yields either records or an error, but never a panic.
 func TestDamagedPayload(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.SkipUnderRace(t)
 	t.Parallel()
 	for _, codec := range codecs() {
 		t.Run(codec.String(), func(t *testing.T) {

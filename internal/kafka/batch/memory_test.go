@@ -77,7 +77,7 @@ func lz4Frames(t *testing.T) func([]byte) []byte {
 }
 
 func TestBatchesLargerThanTheBufferAreStreamed(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.SkipUnderRace(t)
 	t.Parallel()
 	d := dense(100, Gzip, 3000, 400)
 	d.records[1500].Value = bytes.Repeat([]byte("large "), 50_000)
@@ -122,7 +122,7 @@ func TestLargeMessageSetsAreStreamed(t *testing.T) {
 
 // The test measures the allocations of the process, so it does not run in parallel.
 func TestHostileBatchesFailWithoutLargeAllocations(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.SkipUnderRace(t)
 	one := dense(0, Gzip, 1, 10)
 	large, headers, distant, long := dense(0, Gzip, 1, 10), dense(0, Gzip, 1, 10), dense(0, Zstd, 20, 10), dense(0, Gzip, 100, 10)
 	large.records[0].Value = make([]byte, tinyMemory)

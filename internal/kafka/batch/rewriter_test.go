@@ -416,7 +416,7 @@ func TestRewriteDoesNotFailOnRecordsThatHardlyCompress(t *testing.T) {
 
 // Base64 has no repeated strings, but standard gzip and zstd still shrink it by 25%. The rewriter must do the same.
 func TestRecordInBase64DoesNotOutgrowItsLimit(t *testing.T) {
-	testkit.Sequential(t)
+	testkit.SkipUnderRace(t)
 	t.Parallel()
 	noise := make([]byte, 900_000)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)

@@ -1,6 +1,6 @@
 // Command suite runs one tier of the tests, or prints the report of a CI run:
 //
-//	suite short|default|integration|race|long|chart [PACKAGE...]
+//	suite short|default|integration|race|long|bench|chart [PACKAGE...]
 //	suite report
 //
 // Every test belongs to exactly one of the tiers default and integration (see plan.go). For those two, suite builds the
@@ -9,7 +9,7 @@
 //
 // A tier stores the output of `go test -json` in bin/test-results/TIER.json. Failed tests keep the logs of their
 // processes in bin/test-results/logs. With CI=true, a test that could not run fails the tier (see allowedSkips). Pass
-// flags to `go test` through GOFLAGS, for example GOFLAGS=-run=TestName.
+// flags to `go test` through GOFLAGS, for example GOFLAGS=-failfast.
 package main
 
 import (
@@ -33,7 +33,7 @@ import (
 )
 
 const (
-	usage = "usage: suite short|default|integration|race|long|chart [PACKAGE...], or suite report"
+	usage = "usage: suite short|default|integration|race|long|bench|chart [PACKAGE...], or suite report"
 
 	// resultsDir is relative to the root of the repository. .ci/run writes to it too.
 	resultsDir = "bin/test-results"

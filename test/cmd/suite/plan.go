@@ -100,39 +100,44 @@ func planTier(ctx context.Context, name string, patterns []string) (tier, error)
 	rank := func(p testPackage) uint { return uint(slices.Index(slowPackages(), p.path)) }
 	slices.SortStableFunc(packages, func(a, b testPackage) int { return cmp.Compare(rank(a), rank(b)) })
 
-	var only job
+	var single job
 	switch name {
 	case "default", "integration":
 		return planShared(packages, name == "integration"), nil
 	case "short":
-		only.packages = pathsOf(packages, func(p testPackage) bool { return !p.base.integration })
-		only.flags = []string{"-short", "-timeout=20m", "-p=4", "-parallel=8"}
+		single.packages = pathsOf(packages, func(p testPackage) bool { return !p.base.integration })
+		single.flags = []string{"-short", "-timeout=20m", "-p=4", "-parallel=8"}
 	case "race":
-		only.packages = pathsOf(packages, needsRaceDetector)
+		single.packages = pathsOf(packages, needsRaceDetector)
 		// In Go 1.26, the timers of a synctest bubble share one context of the race detector, which crashes if two threads
 		// fire timers at the same time. -cpu=1 prevents that. The detector needs no parallel execution to find a race.
-		only.flags = []string{"-race", "-short", "-timeout=30m", "-cpu=1"}
-		only.env = []string{"CGO_ENABLED=1", "GORACE=atexit_sleep_ms=50"}
+		single.flags = []string{"-race", "-short", "-timeout=30m", "-cpu=1"}
+		single.env = []string{"CGO_ENABLED=1", "GORACE=atexit_sleep_ms=50"}
 	case "long":
-		only.packages = pathsOf(packages, func(testPackage) bool { return true })
-		only.flags = []string{"-timeout=2h", "-p=1"}
-		only.env = []string{"CAUSEWAY_LONG=1"}
+		single.packages = pathsOf(packages, func(testPackage) bool { return true })
+		single.flags = []string{"-timeout=3h", "-p=1"}
+		single.env = []string{"CAUSEWAY_LONG=1"}
+	case "bench":
+		single.packages = pathsOf(packages, func(testPackage) bool { return true })
+		single.flags = []string{"-run=^$", "-bench=.", "-benchtime=1x", "-timeout=20m"}
 	case "chart":
-		only.dir = "test/chart"
-		only.packages = []string{"..."}
+		single.dir = "test/chart"
+		single.packages = []string{"..."}
 	default:
 		return tier{}, errors.New(usage)
 	}
-	if len(only.packages) == 0 {
+	if len(single.packages) == 0 {
 		return tier{}, fmt.Errorf("no package in %v has tests of the tier %s", patterns, name)
 	}
-	return tier{together: []job{only}}, nil
+	return tier{together: []job{single}}, nil
 }
 
 // needsRaceDetector leaves out the system tests. Their concurrent code runs in other processes, and linking takes time.
 func needsRaceDetector(p testPackage) bool {
 	// The simulations run whole deployments, with gateways and client switches, in the test's process.
-	inProcess := []string{"test/cutover", "test/lifecycle", "test/simulation", "test/kafkatest", "test/testkit", "test/bench"}
+	inProcess := []string{
+		"test/bench", "test/cutover", "test/kafkatest", "test/lifecycle", "test/operations", "test/simulation", "test/testkit",
+	}
 	return !strings.HasPrefix(p.path, "test/") || slices.Contains(inProcess, p.path)
 }
 

@@ -12,14 +12,17 @@ import (
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-// allowedSkips lists the packages in which a test may be skipped with CI=true, if its message starts with
-// testkit.NeedsPrivileges. A build cannot install these privileges. Every other skipped check fails the build.
+// allowedSkips lists the tests that may be skipped with CI=true, if the message starts with testkit.NeedsPrivileges. An
+// unprivileged container cannot run them. Every other skipped check fails the build.
 func allowedSkips() []string {
 	return []string{
-		"internal/kv/bolt", // mounts a small file system
-		"test/chaos",       // mounts a small file system
-		"test/faults",      // mounts a small file system
-		"test/kubernetes",  // creates namespaces, and runs the kubelet as root
+		// These tests mount a small file system.
+		"internal/kv/bolt TestFullDisk",
+		"internal/kv/bolt TestReadOnlyDisk",
+		"test/chaos TestChaos/zookeeper/full_disk",
+		"test/faults TestStateDiskFull",
+		// All tests of this package create namespaces.
+		"test/kubernetes",
 	}
 }
 
@@ -58,7 +61,8 @@ type skip struct {
 }
 
 func (s skip) allowed() bool {
-	return slices.Contains(allowedSkips(), s.id.pkg) && strings.HasPrefix(s.message, testkit.NeedsPrivileges)
+	listed := slices.Contains(allowedSkips(), s.id.String()) || slices.Contains(allowedSkips(), s.id.pkg)
+	return listed && strings.HasPrefix(s.message, testkit.NeedsPrivileges)
 }
 
 // failure is a failed top-level test with the output of its failed subtests, or a package that failed outside a test.
