@@ -61,6 +61,7 @@ func TestDeletedTopicStopsByPolicy(t *testing.T) {
 	r.lane.Fail(generation, &route.PartitionError{Class: route.SourceChanged, Code: codeNoTopic})
 	require.Equal(t, 2, r.countEvents(events.TopicDeleted))
 	r.lane.Fail(generation, &route.PartitionError{Class: route.SourceChanged, Code: codeOtherTopic})
+	r.lane.retryOnTimer() // it can come before the connector asks
 	require.Equal(t, Recreated, r.lane.PendingEpochBump().Cause, "the topic was recreated")
 	require.Equal(t, status.StateHalted, shown(r.lane).State)
 }

@@ -170,6 +170,9 @@ func (in *fetchSide) reset(c *offsets.Checkpoint) {
 // fail stops fetching until the next retry.
 func (in *fetchSide) fail(err *route.PartitionError) { in.state, in.err = fetchFailed, err }
 
+// topicRecreated reports whether fetching has failed because the source topic has another ID.
+func (in *fetchSide) topicRecreated() bool { return in.err != nil && in.err.Code == codeOtherTopic }
+
 // retry resumes fetching after fail. It reports whether fetching had failed.
 func (in *fetchSide) retry() bool {
 	if in.state != fetchFailed {

@@ -303,7 +303,8 @@ func (l *Lane) retry(byOperator bool) {
 	if l.closingLocked() {
 		return
 	}
-	if l.in.retry() {
+	// The error of a recreated topic must stay until the connector has seen it and replaces the lane.
+	if !l.in.topicRecreated() && l.in.retry() {
 		l.wake.Source()
 	}
 	// A lane that has requested a new producer epoch stays halted until the connector replaces it.
@@ -325,7 +326,7 @@ func (l *Lane) Halted() bool {
 func (l *Lane) PendingEpochBump() EpochBump {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.in.err != nil && l.in.err.Code == codeOtherTopic {
+	if l.in.topicRecreated() {
 		return EpochBump{Cause: Recreated}
 	}
 	return l.pos.bump
