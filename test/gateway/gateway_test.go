@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/test/harness"
+	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -35,8 +36,11 @@ type gatewayProcess struct {
 func startGateway(t *testing.T, c *kafkatest.Cluster) *gatewayProcess {
 	t.Helper()
 	at, metrics := harness.FreeAddress(t), harness.FreeAddress(t)
+	first, err := kafkad.FreeRange(len(c.Brokers())) // other tests may use the ports of the default range
+	require.NoError(t, err)
+	ports := fmt.Sprintf("%d-%d", first, first+len(c.Brokers())-1)
 	harness.Start(t, "gateway", "causeway", "gateway", "--upstream", c.Bootstrap()[0], "--listen", at,
-		"--advertise", "127.0.0.1", "--metrics", metrics).StopAtEnd()
+		"--port-range", ports, "--advertise", "127.0.0.1", "--metrics", metrics).StopAtEnd()
 	g := &gatewayProcess{at: at, metrics: harness.NewAPI(t, metrics)}
 	g.metrics.AwaitReady()
 	return g
