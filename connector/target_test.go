@@ -74,7 +74,7 @@ func TestTargetConfigsChangedWhileRunningAreNoticed(t *testing.T) {
 	testkit.AwaitTrue(t, func() bool { // the drain is asynchronous, so the old lane may copy one more record
 		produce(t, cl, &kgo.Record{Topic: topic, Key: []byte("k"), Value: []byte("v"), Timestamp: time.Now().Add(-time.Hour)})
 		written++
-		kafkatest.AwaitRecords(t, k.Bootstrap(), topic+"-copy", written, testkit.Timeout)
+		kafkatest.AwaitRecords(t, k.Bootstrap(), topic+"-copy", written)
 		source, copied := kafkatest.Records(t, k.Bootstrap(), topic)[0], kafkatest.Records(t, k.Bootstrap(), topic+"-copy")[0]
 		require.Len(t, copied, len(source))
 		last := len(source) - 1

@@ -68,8 +68,7 @@ func (e *environment) start(ctx context.Context) (err error) {
 	if e.dir, err = os.MkdirTemp("", "causeway-applications-"); err != nil {
 		return err
 	}
-	options := kafkatest.Options{Config: map[string]string{
-		"broker.session.timeout.ms":                "60000", // the broker must not lose its session on a busy machine
+	options := kafkatest.Options{LongSessions: true, Config: map[string]string{
 		"group.streams.initial.rebalance.delay.ms": "0",
 		"group.streams.assignment.interval.ms":     "0",
 		"group.streams.heartbeat.interval.ms":      "200",

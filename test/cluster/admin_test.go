@@ -51,7 +51,7 @@ func (d *smallCluster) load(t *testing.T, first, records int) {
 // awaitCopied waits until the target has the given number of records, and fails if it has more.
 func (d *smallCluster) awaitCopied(t *testing.T, records int64) {
 	t.Helper()
-	kafkatest.AwaitRecords(t, d.kafka.Bootstrap(), d.topic+".copy", records, testkit.Timeout)
+	kafkatest.AwaitRecords(t, d.kafka.Bootstrap(), d.topic+".copy", records)
 	d.controller.API().AwaitCaughtUp(d.topic)
 	require.Equal(t, records, d.kafka.RecordCount(t, d.topic+".copy"))
 }

@@ -76,7 +76,7 @@ func (s *isolation) write(t *testing.T, megabytes int) {
 // awaitCopy waits until the route's target topic has as many records as the source.
 func (s *isolation) awaitCopy(t *testing.T, route string) {
 	t.Helper()
-	kafkatest.AwaitRecords(t, s.kafka.Bootstrap(), s.topic+"."+route, int64(s.written), testkit.Timeout)
+	kafkatest.AwaitRecords(t, s.kafka.Bootstrap(), s.topic+"."+route, int64(s.written))
 }
 
 func (s *isolation) requireCopy(t *testing.T, route string) {

@@ -106,7 +106,7 @@ func newLoginLab(t *testing.T) *loginLab {
 	const listener, oauth = "listener.name.secure.", "org.apache.kafka.common.security.oauthbearer."
 	l.lab = newLab(t)
 	l.kafka = kafkatest.Start(t, kafkatest.Options{
-		Secure: true, NeverKilled: true, Heap: "384m",
+		Secure: true, LongSessions: true, Heap: "384m",
 		JavaOptions: []string{
 			"-Djava.security.krb5.conf=" + l.kdc.ConfigFile, "-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=" + l.issuer.URL + "/keys",
 		},
@@ -268,7 +268,7 @@ func (l *loginLab) testMirror(t *testing.T) {
 		return l.kdc.Issued(principal, brokerPrincipal) >= 5 && l.issuer.issued.Load() >= tokens+5
 	})
 	written := f.End()
-	kafkatest.AwaitRecords(t, l.kafka.Bootstrap(), topic+".copy", written, testkit.Timeout)
+	kafkatest.AwaitRecords(t, l.kafka.Bootstrap(), topic+".copy", written)
 	l.requireCopy(t, topic, written)
 	require.NotContains(t, w.Log()+b.Log(), "eyJ", "a log contains a token or an assertion")
 }

@@ -152,12 +152,12 @@ func TestWorkerResumesFromUReplicatorOffsets(t *testing.T) {
 	w.Start()
 	l.awaitStates(t, topic, 1, "old", helix.Online)
 	testkit.AwaitTrue(t, func() bool { return l.stored(t, topic, 0) == "300" })
-	kafkatest.AwaitRecords(t, l.kafka.Bootstrap(), topic+".copy", 180, testkit.Timeout)
+	kafkatest.AwaitRecords(t, l.kafka.Bootstrap(), topic+".copy", 180)
 
 	require.NoError(t, l.session.Put(t.Context(), l.offsetPath(topic, 0), []byte("250")))
 	l.kafka.Load(t, topic, 300, 10)
 	// The target gets the 10 new records, and then offsets 250 to 309 again.
-	kafkatest.AwaitRecords(t, l.kafka.Bootstrap(), topic+".copy", 180+10+60, testkit.Timeout)
+	kafkatest.AwaitRecords(t, l.kafka.Bootstrap(), topic+".copy", 180+10+60)
 	testkit.AwaitTrue(t, func() bool { return l.stored(t, topic, 0) == "310" })
 	require.Contains(t, w.Log(), "checkpoint_overridden")
 	w.Stop()

@@ -76,7 +76,7 @@ func TestUReplicatorStateIsTakenOver(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
 	// The broker is not shared, because discovery would find other tests' topics.
-	kafka := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, NeverKilled: true})
+	kafka := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, LongSessions: true})
 	l := &lab{kafka: kafka, zookeeper: kafka.ZooKeeper(), cluster: "taken"}
 	servers := l.zookeeper.Addr()
 	l.setUp(t)
@@ -130,13 +130,13 @@ func TestUReplicatorStateIsTakenOver(t *testing.T) {
 			source[p] = source[p][offset:]
 			n += len(source[p])
 		}
-		kafkatest.AwaitRecords(t, kafka.Bootstrap(), "copy."+topic, int64(n), testkit.Timeout)
+		kafkatest.AwaitRecords(t, kafka.Bootstrap(), "copy."+topic, int64(n))
 		require.Equal(t, source, values(t, kafka, "copy."+topic), topic)
 	}
 	copied("orders", left["orders"])
 	copied("idle", left["idle"])
 	copied("found", []int{0})
-	kafkatest.AwaitRecords(t, kafka.Bootstrap(), "copy.refunds", records/2-20, testkit.Timeout)
+	kafkatest.AwaitRecords(t, kafka.Bootstrap(), "copy.refunds", records/2-20)
 	require.Equal(t, "30", l.stored(t, "refunds", 1), "blacklisted")
 	owned := b.API().Body("/topics/orders")
 	require.Contains(t, owned, `"0":{"w_1":"ONLINE"}`, "existing assignments must not change")

@@ -175,7 +175,7 @@ func (l *lab) localHost(t *testing.T, text string, more ...string) host {
 // requireMirrored waits until the target has every record exactly once and in order.
 func (l *lab) requireMirrored(t *testing.T) {
 	t.Helper()
-	kafkatest.AwaitRecords(t, l.target.Bootstrap(), l.topic, l.written, testkit.Timeout)
+	kafkatest.AwaitRecords(t, l.target.Bootstrap(), l.topic, l.written)
 	l.source.RequireCopy(t, l.target, l.topic, l.topic, l.written)
 }
 

@@ -34,10 +34,9 @@ type fault struct {
 func faults() []fault {
 	// The session timeout is the time until the cluster notices a killed broker.
 	twoBrokers := &kafkatest.Options{Brokers: 2, Proxy: true, Config: map[string]string{"broker.session.timeout.ms": "15000"}}
-	withACLs := &kafkatest.Options{Proxy: true, Config: map[string]string{
+	withACLs := &kafkatest.Options{Proxy: true, LongSessions: true, Config: map[string]string{
 		"authorizer.class.name":          "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"allow.everyone.if.no.acl.found": "true",
-		"broker.session.timeout.ms":      "60000",
 	}}
 	return []fault{
 		{name: "target down", provoke: refuseTarget, want: status.TargetUnreachable, during: requirePartialView, repair: healLinks},

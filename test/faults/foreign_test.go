@@ -85,5 +85,5 @@ func TestAnotherProducerWritesToTheTarget(t *testing.T) {
 	require.True(t, d.Equal(), d.String())
 	require.GreaterOrEqual(t, d.Records, written)
 	// The other producer's records must all be there, too.
-	kafkatest.AwaitRecords(t, k.Bootstrap(), to, written+foreignRecords, testkit.Timeout)
+	kafkatest.AwaitRecords(t, k.Bootstrap(), to, written+foreignRecords)
 }

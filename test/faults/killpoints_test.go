@@ -77,7 +77,7 @@ func TestKilledBetweenResponseAndCommit(t *testing.T) {
 	f := startFeed(t, k, topic, 3000)
 	for range testkit.Size(4, 30) {
 		m.Start()
-		kafkatest.AwaitRecords(t, k.Bootstrap(), to, k.RecordCount(t, to)+1000, testkit.Timeout)
+		kafkatest.AwaitRecords(t, k.Bootstrap(), to, k.RecordCount(t, to)+1000)
 		m.Kill()
 	}
 	written := f.End()

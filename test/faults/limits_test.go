@@ -18,7 +18,7 @@ func TestProducerIDsExpireWithinSeconds(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
 	src := kafkatest.Shared(t, kafkatest.Kafka3)
-	dst := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, NeverKilled: true, Heap: "256m", Config: map[string]string{
+	dst := kafkatest.Start(t, kafkatest.Options{Version: kafkatest.Kafka3, LongSessions: true, Heap: "256m", Config: map[string]string{
 		"producer.id.expiration.ms": "2000", "producer.id.expiration.check.interval.ms": "500",
 	}})
 	const topic = "expiring"

@@ -21,7 +21,7 @@ func TestOldRecordsSurviveTheTargetsRetentionCheck(t *testing.T) {
 	const records = 1000
 	const compacted, forever, control = "kept-compacted", "kept-forever", "kept-control"
 	src := kafkatest.Shared(t, kafkatest.Kafka3)
-	dst := kafkatest.Start(t, kafkatest.Options{NeverKilled: true, Heap: "256m", Config: map[string]string{
+	dst := kafkatest.Start(t, kafkatest.Options{LongSessions: true, Heap: "256m", Config: map[string]string{
 		"log.retention.hours": "240", "log.retention.check.interval.ms": "200", "log.initial.task.delay.ms": "100",
 		"log.message.timestamp.before.max.ms": "86400000",
 	}})

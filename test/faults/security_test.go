@@ -48,7 +48,7 @@ func newSecuredCluster(t *testing.T) *securedCluster {
 		g.replace(t, g.path(name), g.path("key"), g.path("crt")) // Kafka's PEM key store is a single file
 	}
 	g.replace(t, g.path("trusted"), g.old.File, g.next.File)
-	g.Cluster = kafkatest.Start(t, kafkatest.Options{Proxy: true, NeverKilled: true, Heap: "256m", Config: map[string]string{
+	g.Cluster = kafkatest.Start(t, kafkatest.Options{Proxy: true, LongSessions: true, Heap: "256m", Config: map[string]string{
 		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,PROXIED:SSL,CONTROLLER:PLAINTEXT", "ssl.client.auth": "required",
 		"ssl.keystore.type": "PEM", "ssl.keystore.location": g.path("old"), "ssl.truststore.type": "PEM", "ssl.truststore.location": g.path("trusted"),
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS", "min.insync.replicas": "2",

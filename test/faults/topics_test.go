@@ -114,7 +114,7 @@ func TestC15NewTopicsAndLatest(t *testing.T) {
 	k.CreateTopic(t, fresh, 1, nil)
 	k.Load(t, fresh, 0, 1000)
 	m.API().AwaitEvent("topic_discovered", fresh)
-	kafkatest.AwaitRecords(t, k.Bootstrap(), "copy."+fresh, 1000, testkit.Timeout)
+	kafkatest.AwaitRecords(t, k.Bootstrap(), "copy."+fresh, 1000)
 	k.Load(t, old, 100, 50)
 	m.API().AwaitCaughtUp(old)
 	m.Stop()

@@ -51,7 +51,7 @@ func unreplicatedBatchesLost(t *testing.T, dst *kafkatest.Cluster) {
 	wrapSoon(t, m, topic, 2)
 	m.Start()
 	f := startFeed(t, src, topic, restartRate())
-	kafkatest.AwaitRecords(t, dst.Bootstrap(), topic, 1500, testkit.Timeout) // the sequence numbers have wrapped around
+	kafkatest.AwaitRecords(t, dst.Bootstrap(), topic, 1500) // the sequence numbers have wrapped around
 	for round := range testkit.Size(2, 15) {
 		leader, follower := leaderAndFollower(t, dst, topic)
 		other := dst.Broker(3 - leader.ID() - follower.ID())

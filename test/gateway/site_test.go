@@ -101,12 +101,13 @@ func (s *site) startClusters() {
 	)
 	for i, brokers := range []int{3, 1} {
 		wg.Go(func() {
-			clusters[i].Cluster, errs[i] = kafkatest.Open(s.t.Context(), kafkatest.Options{Brokers: brokers, Proxy: true, Secure: true, Config: map[string]string{
+			options := kafkatest.Options{Brokers: brokers, Proxy: true, Secure: true, LongSessions: true, Config: map[string]string{
 				"group.initial.rebalance.delay.ms": "3000",                                          // Kafka's default
 				"log.cleaner.backoff.ms":           "15000", "broker.heartbeat.interval.ms": "2000", // also the defaults, which need less CPU time
 				// A busy machine must not cause an election.
-				"broker.session.timeout.ms": "60000", "replica.lag.time.max.ms": "60000", "controller.quorum.fetch.timeout.ms": "30000",
-			}})
+				"replica.lag.time.max.ms": "60000", "controller.quorum.fetch.timeout.ms": "30000",
+			}}
+			clusters[i].Cluster, errs[i] = kafkatest.Open(s.t.Context(), options)
 		})
 	}
 	wg.Wait()

@@ -22,17 +22,18 @@ type Process struct {
 	Dir  string   // the working directory, which must exist; contains out.log, server.log and the server's data
 	Args []string // the program and its arguments; see [Install.Command]
 
-	mu     sync.Mutex
-	cmd    *exec.Cmd     // guarded by mu; nil before the first start
-	done   chan struct{} // guarded by mu; closed when cmd has exited
-	paused bool          // guarded by mu
+	mu      sync.Mutex
+	cmd     *exec.Cmd     // guarded by mu; nil before the first start
+	done    chan struct{} // guarded by mu; closed when cmd has exited
+	running bool          // guarded by mu
+	paused  bool          // guarded by mu
 }
 
 // Launch starts or restarts the process. It does not wait until the server is ready.
 func (p *Process) Launch() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.cmd != nil && !closed(p.done) {
+	if p.running {
 		return fmt.Errorf("start %s: already running", p.Name)
 	}
 	out, err := os.OpenFile(filepath.Join(p.Dir, "out.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
@@ -47,9 +48,13 @@ func (p *Process) Launch() error {
 	}
 	done := make(chan struct{})
 	p.cmd, p.done, p.paused = cmd, done, false
+	p.running = true
 	go func() { // exits with the process; Kill and Stop wait for it
 		defer close(done)
 		_ = cmd.Wait() // an error is expected, because the process is usually killed
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.running = false
 	}()
 	return nil
 }
@@ -58,7 +63,7 @@ func (p *Process) Launch() error {
 func (p *Process) Running() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.cmd != nil && !closed(p.done)
+	return p.running
 }
 
 // Pid returns the process ID of the latest start, or 0 before the first start.
@@ -130,7 +135,7 @@ func (p *Process) Resume() error {
 func (p *Process) signal(sig syscall.Signal) (<-chan struct{}, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.cmd == nil || closed(p.done) {
+	if !p.running {
 		return nil, nil
 	}
 	if err := syscall.Kill(-p.cmd.Process.Pid, sig); err != nil && !errors.Is(err, syscall.ESRCH) {
@@ -162,13 +167,4 @@ func (p *Process) Log() string {
 func (p *Process) Tail() string {
 	all := strings.Split(strings.TrimSpace(p.Log()), "\n")
 	return fmt.Sprintf("--- %s, last lines of its log ---\n%s", p.Name, strings.Join(all[max(0, len(all)-tailLines):], "\n"))
-}
-
-func closed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }

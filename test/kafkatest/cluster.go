@@ -33,9 +33,9 @@ type Options struct {
 	// Proxy puts a Proxy in front of each broker. Clients that bootstrap from ProxyBootstrap reach every broker through
 	// its proxy. Clients that use Bootstrap, and the brokers themselves, connect directly.
 	Proxy bool
-	// NeverKilled gives the brokers long sessions, which survive a stall of a busy machine. By default, sessions last 4 s,
+	// LongSessions gives the brokers sessions of 60 s, which survive a stall of a busy machine. The default is 4 s,
 	// because a killed broker can be replaced as a leader, or restarted, only after its session has expired.
-	NeverKilled bool
+	LongSessions bool
 	// Secure adds a listener with TLS and SASL to each broker; see Cluster.Secure.
 	Secure bool
 	// SecureIP is the IP address of that listener. Default: 127.0.0.1.

@@ -64,7 +64,7 @@ func TestCompareOnGeneratedTopics(t *testing.T) {
 			require.Equal(t, tc.want.Records, res.Committed)
 			require.Equal(t, int64(tc.load.Records), res.Committed+res.Aborted)
 			copyTopic(t, [2]*kafkatest.Cluster{src, dst}, tc.load.Topic, int(res.Committed), tc.skip)
-			kafkatest.AwaitRecords(t, dst.Bootstrap(), tc.load.Topic, res.Committed-tc.want.Lost, testkit.Timeout)
+			kafkatest.AwaitRecords(t, dst.Bootstrap(), tc.load.Topic, res.Committed-tc.want.Lost)
 			got := kafkatest.Compare(t, src.Bootstrap(), dst.Bootstrap(), tc.load.Topic, "")
 			require.Equal(t, tc.want.Lost == 0, got.Equal(), got)
 			got.First = ""

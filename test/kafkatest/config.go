@@ -41,7 +41,7 @@ func (b *Broker) config() map[string]string {
 		maps.Copy(conf, c.secureConfig())
 	}
 	sessionMillis := "4000"
-	if c.opts.NeverKilled {
+	if c.opts.LongSessions {
 		sessionMillis = "60000"
 	}
 	if c.useZooKeeper() {

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // idleTimeout is how long a reader waits for a record before it checks whether any records remain.
@@ -178,8 +179,8 @@ func fingerprint(r *kgo.Record, timestamps bool) uint64 {
 }
 
 // AwaitRecords waits until the topic's last stable offsets add up to at least records. Transaction markers and aborted
-// records count too. It fails the test if the timeout (within) expires.
-func AwaitRecords(t testing.TB, bootstrap []string, topic string, records int64, within time.Duration) {
+// records count too.
+func AwaitRecords(t testing.TB, bootstrap []string, topic string, records int64) {
 	t.Helper()
 	cl, err := newClient(bootstrap)
 	if err != nil {
@@ -187,8 +188,8 @@ func AwaitRecords(t testing.TB, bootstrap []string, topic string, records int64,
 	}
 	defer cl.Close()
 	adm := kadm.NewClient(cl)
-	err = kafkad.Poll(t.Context(), within, func(ctx context.Context) error {
-		ends, err := adm.ListCommittedOffsets(ctx, topic)
+	testkit.Await(t, func() error {
+		ends, err := adm.ListCommittedOffsets(t.Context(), topic)
 		if err := errors.Join(err, ends.Error()); err != nil {
 			return err
 		}
@@ -199,7 +200,4 @@ func AwaitRecords(t testing.TB, bootstrap []string, topic string, records int64,
 		}
 		return nil
 	})
-	if err != nil {
-		t.Fatalf("wait for records: %v", err)
-	}
 }

@@ -164,7 +164,7 @@ func (r *registry) start(key string) (server, error) {
 		r.onStop(func() error { return errors.Join(z.close(), os.RemoveAll(root)) })
 		return server{Port: z.port, Dir: z.Dir}, nil
 	}
-	c, err := Open(ctx, Options{Version: key, Heap: "1g", NeverKilled: true, Config: map[string]string{
+	c, err := Open(ctx, Options{Version: key, Heap: "1g", LongSessions: true, Config: map[string]string{
 		// Extra threads keep one test's slow requests from delaying the requests of other tests.
 		"num.network.threads": "4",
 		"num.io.threads":      "8",

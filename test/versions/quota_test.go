@@ -60,7 +60,7 @@ func TestQuotaIsReportedAsThrottlingAndNotAsAnOutage(t *testing.T) {
 func TestStateWritesSucceedWhileTheDataPathIsThrottled(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
-	r := newRig(t, kafkatest.Start(t, kafkatest.Options{NeverKilled: true}))
+	r := newRig(t, kafkatest.Start(t, kafkatest.Options{LongSessions: true}))
 	kafkatest.Load(t, r.kafka.Bootstrap(), kafkatest.LoadOptions{Topic: r.source, Records: 30_000, ValueBytes: 1000, Codec: "none"})
 	cfg := statelog.DefaultConfig()
 	cfg.Cluster, cfg.Topic = cluster.Config{Name: "dst", Bootstrap: r.kafka.Bootstrap()}, "state"

@@ -47,7 +47,7 @@ func TestClusterGuide(t *testing.T) {
 	runChangeExamples(t, s)
 	awaitCommands(t, kafka.ZooKeeper().Addr(), "sjc1-dca1")
 	written += kafkatest.Load(t, kafka.Bootstrap(), kafkatest.LoadOptions{Topic: "clicks", First: int(written), Records: 100}).Committed
-	kafkatest.AwaitRecords(t, kafka.Bootstrap(), "sjc1.clicks", written, testkit.Timeout)
+	kafkatest.AwaitRecords(t, kafka.Bootstrap(), "sjc1.clicks", written)
 	kafka.RequireCopy(t, kafka, "clicks", "sjc1.clicks", written)
 }
 

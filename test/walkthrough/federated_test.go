@@ -107,12 +107,12 @@ func TestFederatedUReplicatorIsReplaced(t *testing.T) {
 	s.start("fctl01", controllerStart)
 	s.step("check")
 	requireMirrored := func(from, to *kafkatest.Cluster, topic string) {
-		kafkatest.AwaitRecords(t, to.Bootstrap(), topic, written[topic], testkit.Timeout)
+		kafkatest.AwaitRecords(t, to.Bootstrap(), topic, written[topic])
 		from.RequireCopy(t, to, topic, "", 1)
 	}
 	requireMirrored(source, target, "alpha")
 	unpaused := int64(len(kafkatest.Records(t, source.Bootstrap(), "beta")[0]))
-	kafkatest.AwaitRecords(t, target.Bootstrap(), "beta", unpaused+copied["beta"][1], testkit.Timeout)
+	kafkatest.AwaitRecords(t, target.Bootstrap(), "beta", unpaused+copied["beta"][1])
 
 	target.CreateTopic(t, "gamma", 3, nil)
 	written["gamma"] = kafkatest.Load(t, target.Bootstrap(), kafkatest.LoadOptions{Topic: "gamma", Records: 300}).Committed

@@ -118,7 +118,7 @@ func compareConsumers(t *testing.T, source, target *kafkatest.Cluster) {
 	s.startMirror(t)
 	s.awaitOffsets(t, len(topics)*partitions, 0)
 	write("new", time.Now(), topics...)
-	kafkatest.AwaitRecords(t, source.Bootstrap(), transactional, 2*(35+7)*partitions, testkit.Timeout) // the last marker
+	kafkatest.AwaitRecords(t, source.Bootstrap(), transactional, 2*(35+7)*partitions) // the last marker
 	s.awaitOffsets(t, len(topics)*partitions, 0)
 	for _, topic := range topics {
 		require.Equal(t, source.RecordCount(t, topic), target.RecordCount(t, topic), "the log end offsets of %s", topic)
@@ -168,9 +168,8 @@ func TestOffsetsWithoutTheClusterACL(t *testing.T) {
 	testkit.LongOnly(t) // needs its own broker
 	t.Parallel()
 	source := kafkatest.Shared(t, kafkatest.Kafka3)
-	target := kafkatest.Start(t, kafkatest.Options{Secure: true, Heap: "256m", Config: map[string]string{
+	target := kafkatest.Start(t, kafkatest.Options{Secure: true, LongSessions: true, Heap: "256m", Config: map[string]string{
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
-		"broker.session.timeout.ms": "60000", // for a busy machine
 	}})
 	login, admin := target.Secure(), kadm.NewClient(target.Client(t))
 	allow := func(b *kadm.ACLBuilder) {

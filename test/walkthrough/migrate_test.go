@@ -95,7 +95,7 @@ func TestUReplicatorIsReplaced(t *testing.T) {
 	s.step("automation")
 	require.Empty(t, s.Unused(), "commands that no test runs")
 	more()
-	kafkatest.AwaitRecords(t, kafka.Bootstrap(), "sjc1.orders", written-committed, testkit.Timeout)
+	kafkatest.AwaitRecords(t, kafka.Bootstrap(), "sjc1.orders", written-committed)
 	testkit.AwaitTrue(t, func() bool {
 		body := harness.NewAPI(t, controller).Get("/validation").Body
 		return strings.Contains(body, `"numOnlineTopicPartitions":4`) && strings.Contains(body, `"numErrorTopicPartitions":0`)

@@ -16,7 +16,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // startMirrorMaker starts the real MirrorMaker 2 with a properties file, and adds the settings for a single broker.
@@ -85,15 +84,15 @@ func TestMirrorMakerIsReplaced(t *testing.T) {
 	s.step("import")
 	s.WriteFile("causeway.yaml", s.ReadFile("causeway.yaml")) // for the processes
 
-	kafkatest.AwaitRecords(t, target.Bootstrap(), "sjc1.payments.eu", 30, testkit.Timeout)
-	kafkatest.AwaitRecords(t, target.Bootstrap(), "sjc1.payments.txn", 100, testkit.Timeout)
+	kafkatest.AwaitRecords(t, target.Bootstrap(), "sjc1.payments.eu", 30)
+	kafkatest.AwaitRecords(t, target.Bootstrap(), "sjc1.payments.txn", 100)
 	s.step("check")
 	loaded := make(chan error, 1)
 	go func() {
 		_, err := kafkatest.Generate(t.Context(), source.Bootstrap(), kafkatest.LoadOptions{Topic: "bills", Records: 6000, Rate: 2000, Headers: 1})
 		loaded <- err
 	}()
-	kafkatest.AwaitRecords(t, target.Bootstrap(), "sjc1.bills", 500, testkit.Timeout)
+	kafkatest.AwaitRecords(t, target.Bootstrap(), "sjc1.bills", 500)
 	mm2.Signal(syscall.SIGTERM)
 	mm2.AwaitExit()
 	require.Equal(t, map[int32]int64{0: 29}, kafkatest.MirrorMakerOffsets(t, target.Bootstrap(), "mm2-offsets.sjc1.internal")["payments.eu"])

@@ -95,10 +95,10 @@ func startWithAuthorizers(t *testing.T) (source, target *kafkatest.Cluster) {
 	} {
 		group.Go(func() (err error) {
 			c := side.cluster
-			*c, err = kafkatest.Open(t.Context(), kafkatest.Options{Version: side.version, Proxy: true, Heap: "256m", Config: map[string]string{
-				"authorizer.class.name": side.authorizer, "super.users": "User:ANONYMOUS",
-				"zookeeper.session.timeout.ms": "60000", "broker.session.timeout.ms": "60000", // for a busy machine
-			}})
+			*c, err = kafkatest.Open(t.Context(), kafkatest.Options{
+				Version: side.version, Proxy: true, LongSessions: true, Heap: "256m",
+				Config: map[string]string{"authorizer.class.name": side.authorizer, "super.users": "User:ANONYMOUS"},
+			})
 			if err == nil {
 				t.Cleanup(func() { require.NoError(t, (*c).Close()) })
 			}

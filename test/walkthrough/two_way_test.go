@@ -9,7 +9,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // TestDisasterRecoveryDrill follows the drill in docs/guides/two-way.md. It mirrors in both directions between a real
@@ -59,8 +58,8 @@ func TestDisasterRecoveryDrill(t *testing.T) {
 	write(home.Bootstrap(), 50)
 	there.Start()
 	s.Run(steps[0][:2]...) // wait and verify
-	kafkatest.AwaitRecords(t, away.ListenAddrs(), "sjc1.invoices", written[home.Bootstrap()[0]], testkit.Timeout)
-	kafkatest.AwaitRecords(t, home.Bootstrap(), "dca1.invoices", written[away.ListenAddrs()[0]], testkit.Timeout)
+	kafkatest.AwaitRecords(t, away.ListenAddrs(), "sjc1.invoices", written[home.Bootstrap()[0]])
+	kafkatest.AwaitRecords(t, home.Bootstrap(), "dca1.invoices", written[away.ListenAddrs()[0]])
 	sjc1.AwaitCommitted("invoicing", "invoices", 0, 100) // the opposite route syncs the group too
 	sjc1.Commit("invoicing", "invoices", 0, 50)          // the clients read the records of the drill again
 	s.Run(steps[2]...)
