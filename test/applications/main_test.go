@@ -58,6 +58,8 @@ func (e *environment) use(t *testing.T) {
 	e.once.Do(func() { e.err = e.start(t.Context()) })
 	require.NoError(t, e.err)
 	testkit.KeepLog(t, e.jvm.Name, e.jvm.Log)
+	testkit.KeepLog(t, "sjc1", e.sjc1.Broker(0).Log)
+	testkit.KeepLog(t, "dca1", e.dca1.Broker(0).Log)
 	testkit.AwaitTrue(t, func() bool {
 		require.True(t, e.jvm.Running(), "the JVM of the applications has exited")
 		return harness.NewAPI(t, e.jvmAddress).Get("/").Status != 0

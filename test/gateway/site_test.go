@@ -65,6 +65,10 @@ func newSite(t *testing.T) *site {
 	s.startClusters()
 	t.Cleanup(func() {
 		s.apps.Close()
+		processes, _ := os.ReadDir(dir) // the mirror, each gateway and each client library have a directory
+		for _, p := range processes {
+			testkit.KeepLog(t, p.Name(), (&kafkad.Process{Dir: filepath.Join(dir, p.Name())}).Log)
+		}
 		require.NoError(t, s.Close())
 		t.Log(s.summary())
 	})
@@ -86,7 +90,6 @@ func newSite(t *testing.T) *site {
 	source, target := strings.Join(s.active.Bootstrap(), ","), s.standby.Bootstrap()[0]
 	require.NoError(t, s.StartMirror(t.Context(), "--source", strings.Join(s.active.ProxyBootstrap(), ","), "--target", target,
 		"--topics", eventsTopic+","+paymentsTopic+",.*-streams-.*", "--groups", ".*"))
-	testkit.KeepLog(t, s.Mirror.Name, s.Mirror.Log)
 	var err error
 	s.bootstrap, err = s.StartBalanced(t.Context(), "--upstream", source, "--target-upstream", target)
 	require.NoError(t, err)
@@ -167,9 +170,6 @@ func (s *site) newClient(library, kind, suffix string) *st.Client {
 // startApplications starts two franz-go producers and the clients that match the pattern, and waits until all of them work.
 func (s *site) startApplications(pattern string) {
 	secure, caFile := s.startSecureGateway()
-	for _, g := range s.Gateways {
-		testkit.KeepLog(s.t, g.Name, g.Log)
-	}
 	all := []*st.Client{s.newClient(st.Java4, st.Manual, "-lagging")}
 	for library, more := range map[string][]string{
 		st.Java3: {st.Streams}, st.Java4: {st.Streams, st.KIP848}, st.Librdkafka: {st.KIP848}, st.Franz: {st.KIP848}, st.Sarama: nil,
