@@ -28,6 +28,7 @@ func newLab(t *testing.T) *lab {
 	if l.fuzzer == "" {
 		t.Skip("CAUSEWAY_SCHEMATHESIS is not set; make test-integration sets it")
 	}
+	harness.Needs(t, l.fuzzer)
 	for _, place := range []**kfake.Cluster{&l.source, &l.target} {
 		c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(3, "orders", "clicks"))
 		require.NoError(t, err)

@@ -2,6 +2,6 @@
 // running processes. Valid requests must get the documented responses, invalid requests must be rejected, no response
 // may be a 5xx, and no write may succeed without the token.
 //
-// The package contains only tests. CAUSEWAY_SCHEMATHESIS must be the path of the schemathesis program, which `make
-// test-integration` installs.
+// The package contains only tests. CAUSEWAY_SCHEMATHESIS must be the path of the schemathesis program. `make
+// api-fuzzer` installs the program, and `make test-integration` sets the variable.
 package apifuzz

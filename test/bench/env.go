@@ -23,8 +23,9 @@ import (
 const (
 	module    = "github.com/causeway-mirror/causeway"
 	valueSize = 1000 // bytes
-	// minFree is the free disk space, in bytes, required before writing data.
-	minFree = 20 << 30
+	// minFree is the free disk space, in bytes, required before writing data. minFreeQuick applies with -quick.
+	minFree      = 20 << 30
+	minFreeQuick = 2 << 30
 	// topicGone is the timeout for topic deletion, and topicReady is the timeout for leader election.
 	topicGone  = time.Minute
 	topicReady = time.Minute
@@ -147,14 +148,18 @@ func (l *testEnv) build(ctx context.Context, paths ...string) error {
 
 func (l *testEnv) program(name string) string { return filepath.Join(l.dir, name) }
 
-// diskFree returns an error if less than minFree bytes of disk space are free.
+// diskFree returns an error if too little disk space is free.
 func (l *testEnv) diskFree() error {
 	var fs syscall.Statfs_t
 	if err := syscall.Statfs(l.dir, &fs); err != nil {
 		return fmt.Errorf("check free disk space: %w", err)
 	}
-	if free := fs.Bavail * uint64(fs.Bsize); free < minFree {
-		return fmt.Errorf("only %d GB are free in %s; %d GB are required", free>>30, l.dir, uint64(minFree)>>30)
+	required := uint64(minFree)
+	if l.opts.quick {
+		required = minFreeQuick
+	}
+	if free := fs.Bavail * uint64(fs.Bsize); free < required {
+		return fmt.Errorf("only %d GB are free in %s; %d GB are required", free>>30, l.dir, required>>30)
 	}
 	return nil
 }

@@ -25,9 +25,6 @@ func smokeEnv(t *testing.T) *testEnv {
 		s.shared = true
 		*place = s
 	}
-	if err := l.diskFree(); err != nil {
-		t.Skip(err)
-	}
 	return l
 }
 

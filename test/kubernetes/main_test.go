@@ -5,6 +5,7 @@ package kubernetes_test
 import (
 	"cmp"
 	"flag"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -63,9 +64,12 @@ func inNamespaces(t *testing.T, body func()) {
 	_, subtests, _ := strings.Cut(flag.Lookup("test.run").Value.String(), "/")
 	cmd := exec.CommandContext(t.Context(), "unshare", append(unshare, self, "-test.run=^"+t.Name()+"$/"+subtests, "-test.v", "-test.parallel=3")...)
 	cmd.Env = append(os.Environ(), insideVariable+"=1", "TMPDIR="+dir)
-	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
+	var output strings.Builder
+	cmd.Stdout = io.MultiWriter(t.Output(), &output)
+	cmd.Stderr = cmd.Stdout
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	require.NoError(t, cmd.Run())
+	require.Zero(t, strings.Count(output.String(), "--- SKIP"), "tests that were skipped inside the namespaces")
 }
 
 // slowTimeout is the limit for a command. Some build an image, or wait for the rollout of several pods.
