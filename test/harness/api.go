@@ -19,8 +19,9 @@ import (
 // API is a client of an HTTP server, usually the REST API of a Causeway process. Each request uses a new connection, so
 // the client still works after a restart of the server.
 type API struct {
-	URL    string      // the scheme, host and port
-	Header http.Header // is sent with each request; the default Content-Type of a change is application/json
+	URL    string       // the scheme, host and port
+	Header http.Header  // is sent with each request; the default Content-Type of a change is application/json
+	Client *http.Client // a test can set its Transport or CheckRedirect
 
 	t testing.TB
 }
@@ -31,13 +32,14 @@ func NewAPI(t testing.TB, address string) API {
 	if !strings.Contains(address, "://") {
 		address = "http://" + address
 	}
-	return API{URL: address, Header: http.Header{}, t: t}
+	return API{URL: address, Header: http.Header{}, Client: &http.Client{Timeout: testkit.Timeout}, t: t}
 }
 
 // Response is the outcome of a request. Without a response, Status is 0 and Body is the text of the error.
 type Response struct {
 	Request string // the method and the URL
 	Status  int
+	Header  http.Header
 	Body    string
 }
 
@@ -68,12 +70,12 @@ func (a API) Send(method, path, body string) Response {
 	}
 	req.Close = true
 	req.Header = a.Header.Clone()
+	req.Host = a.Header.Get("Host") // if empty, the host of the URL is sent
 	if method != http.MethodGet && req.Header.Get("Content-Type") == "" {
 		req.Header.Set("Content-Type", "application/json")
 	}
 
-	client := http.Client{Timeout: testkit.Timeout}
-	resp, err := client.Do(req)
+	resp, err := a.Client.Do(req)
 	if err != nil {
 		response.Body = err.Error()
 		return response
@@ -85,6 +87,7 @@ func (a API) Send(method, path, body string) Response {
 		return response
 	}
 	response.Status = resp.StatusCode
+	response.Header = resp.Header
 	response.Body = string(text)
 	return response
 }
