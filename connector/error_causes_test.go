@@ -76,21 +76,7 @@ func createACLs(t *testing.T, k *kafkatest.Cluster, acls *kadm.ACLBuilder) {
 type observedConnector struct {
 	*connector.Connector
 	events *events.Log
-
-	mu  sync.Mutex
-	log strings.Builder
-}
-
-func (o *observedConnector) Write(line []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.log.Write(line)
-}
-
-func (o *observedConnector) logged() string {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.log.String()
+	log    testkit.Buffer
 }
 
 // requireEvent waits for an event that has the given type and topic, and whose reason contains the given text.
@@ -123,7 +109,7 @@ func startObserved(t *testing.T, source, target cluster.Config, cfg connector.Co
 	hc.Rename = "{topic}-copy"
 	h, err := handler.New(hc, "src", "dst")
 	require.NoError(t, err)
-	log, registry := hclog.New(&hclog.LoggerOptions{Level: hclog.Debug, Output: o}), prometheus.NewRegistry()
+	log, registry := hclog.New(&hclog.LoggerOptions{Level: hclog.Debug, Output: &o.log}), prometheus.NewRegistry()
 	r := route.Route{Source: "src", Target: "dst", ID: "1"}
 	o.events = events.NewLog(r, "w1", 1000, log, registry)
 	o.Connector = connector.New(cfg, connector.Deps{
@@ -133,11 +119,9 @@ func startObserved(t *testing.T, source, target cluster.Config, cfg connector.Co
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- o.Run(ctx) }()
+	testkit.KeepLog(t, "connector", o.log.String)
 	t.Cleanup(func() {
 		cancel()
-		if t.Failed() {
-			t.Log(o.logged())
-		}
 		require.NoError(t, <-done)
 		require.NoError(t, store.Close())
 	})
@@ -183,9 +167,9 @@ func testMissingACLs(t *testing.T, k *kafkatest.Cluster) {
 	}
 	o.requireEvent(t, events.LoopsUnseen, "", "source cluster src denies Describe on group __causeway.*"+principal)
 	o.requireEvent(t, events.LoopsUnseen, "", "target cluster dst denies Read on group __causeway.@src@dst@1"+principal)
-	require.Contains(t, o.logged(), "target cluster dst denies DescribeConfigs on the cluster resource"+principal)
-	require.Contains(t, o.logged(), "target cluster dst denies DescribeConfigs on topic nowrite-copy"+principal)
-	require.NotContains(t, o.logged(), "kafka server:", "the log contains a text of the client library")
+	require.Contains(t, o.log.String(), "target cluster dst denies DescribeConfigs on the cluster resource"+principal)
+	require.Contains(t, o.log.String(), "target cluster dst denies DescribeConfigs on topic nowrite-copy"+principal)
+	require.NotContains(t, o.log.String(), "kafka server:", "the log contains a text of the client library")
 }
 
 func testRequestSizeLimit(t *testing.T, k *kafkatest.Cluster, prefix string, target cluster.Config) {

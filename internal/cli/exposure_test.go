@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -24,15 +25,10 @@ func startUnreachable(t *testing.T, listen string) *running {
 func TestDNSRebindingDoesNotReachTheDefaultAPI(t *testing.T) {
 	t.Parallel()
 	p := startUnreachable(t, "127.0.0.1:0")
+	api := harness.NewAPI(t, p.api(t))
 	statusFor := func(host, method, path string) int {
-		r, err := http.NewRequestWithContext(t.Context(), method, p.api(t)+path, http.NoBody)
-		require.NoError(t, err)
-		r.Host = host
-		r.Close = true
-		response, err := http.DefaultClient.Do(r)
-		require.NoError(t, err)
-		defer response.Body.Close()
-		return response.StatusCode
+		api.Header.Set("Host", host)
+		return api.Send(method, path, "").Status
 	}
 
 	require.Equal(t, http.StatusForbidden, statusFor("evil.example:8080", "POST", "/api/v1/topics/orders/partitions/0/reset"))

@@ -1,7 +1,6 @@
 package ureplicator
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/kfaketest"
@@ -26,42 +26,22 @@ import (
 
 // instance is a controller program that runs in the test process.
 type instance struct {
-	base   string
-	client *http.Client
-	token  string     // sent with every request unless it is empty
-	stop   func() int // returns the exit code
-	log    *lockedBuffer
-}
+	harness.API
 
-// lockedBuffer is an output buffer that the test may read while the program writes to it.
-type lockedBuffer struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-func (b *lockedBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.Write(p)
-}
-
-func (b *lockedBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.String()
+	t    *testing.T
+	stop func() int // returns the exit code
+	log  testkit.Buffer
 }
 
 func launch(t *testing.T, zookeeper, cluster, id string, more ...string) *instance {
 	t.Helper()
 	ports, err := kafkad.FreePorts(1)
 	require.NoError(t, err)
-	p := &instance{base: fmt.Sprintf("http://127.0.0.1:%d", ports[0]), client: http.DefaultClient, log: &lockedBuffer{}}
 	args := append([]string{
 		"-helixClusterName", cluster, "-zookeeper", zookeeper, "-port", strconv.Itoa(ports[0]), "-instanceId", id, "-hostname", "127.0.0.1",
 		"-localBackupFilePath", t.TempDir(), "-autoRebalanceDelayInSeconds", "0",
 	}, more...)
-	p.start(t, id, args)
-	return p
+	return startController(t, id, ports[0], args)
 }
 
 // launchWithFile runs a controller with a configuration file. text returns the file for the port of the API.
@@ -70,56 +50,42 @@ func launchWithFile(t *testing.T, id string, text func(port int) string) *instan
 	ports, err := kafkad.FreePorts(1)
 	require.NoError(t, err)
 	path := newFiles(t).write("causeway.yaml", text(ports[0])+"controller: {id: "+id+"}\n")
-	p := &instance{base: fmt.Sprintf("http://127.0.0.1:%d", ports[0]), client: http.DefaultClient, log: &lockedBuffer{}}
-	p.start(t, id, []string{"--config", path})
-	return p
+	return startController(t, id, ports[0], []string{"--config", path})
 }
 
-// start runs the program until stop is called or the test ends.
-func (p *instance) start(t *testing.T, id string, args []string) {
+// startController runs the program until stop is called or the test ends.
+func startController(t *testing.T, id string, port int, args []string) *instance {
 	t.Helper()
+	p := &instance{API: harness.NewAPI(t, kafkad.Loopback(port)), t: t}
+	p.Client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan int, 1)
-	go func() { done <- RunController(ctx, args, io.Discard, p.log) }() // stop waits for this goroutine
+	go func() { done <- RunController(ctx, args, io.Discard, &p.log) }() // stop waits for this goroutine
 	p.stop = sync.OnceValue(func() int {
 		cancel()
 		return <-done
 	})
 	testkit.KeepLog(t, id, p.log.String)
 	t.Cleanup(func() { p.stop() })
+	return p
 }
 
-// request returns the status and body of an HTTP request. The status is 0 if there is no response.
-func (p *instance) request(method, path, body string) (status int, text string) {
-	req, err := http.NewRequest(method, p.base+path, strings.NewReader(body))
-	if err != nil {
-		return 0, err.Error()
-	}
-	if p.token != "" {
-		req.Header.Set("Authorization", "Bearer "+p.token)
-	}
-	resp, err := p.client.Do(req)
-	if err != nil {
-		return 0, err.Error()
-	}
-	defer resp.Body.Close()
-	all, err := io.ReadAll(resp.Body)
-	if err != nil {
-		return 0, err.Error()
-	}
-	return resp.StatusCode, string(all)
-}
-
-// await repeats a request until the response has the expected status and text.
-func (p *instance) await(t *testing.T, method, path string, status int, contains string) {
-	t.Helper()
-	testkit.Await(t, func() error {
-		got, text := p.request(method, path, "")
-		if got != status || !strings.Contains(text, contains) {
-			return fmt.Errorf("%s %s: %d %s, want %d %s", method, path, got, text, status, contains)
+// await repeats a GET request until the response has the expected status and text.
+func (p *instance) await(path string, status int, text string) {
+	p.t.Helper()
+	testkit.Await(p.t, func() error {
+		if got := p.Get(path); got.Status != status || !strings.Contains(got.Body, text) {
+			return fmt.Errorf("%s: %d %s, want %d %s", got.Request, got.Status, got.Body, status, text)
 		}
 		return nil
 	})
+}
+
+// requireStatus sends one request, and requires the status of its response.
+func (p *instance) requireStatus(status int, method, path, body string) {
+	p.t.Helper()
+	got := p.Send(method, path, body)
+	require.Equal(p.t, status, got.Status, "%s %s: %s", got.Request, body, got.Body)
 }
 
 // newChroot returns a ZooKeeper address with a chroot for this test.
@@ -157,33 +123,29 @@ func TestStandbyForwardsRequestsAndTakesOver(t *testing.T) {
 	t.Parallel()
 	zookeeper := newChroot(t)
 	first := launch(t, zookeeper, "mirrors", "c1")
-	first.await(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
+	first.await("/topics", http.StatusOK, "No topic is added")
 	second := launch(t, zookeeper, "mirrors", "c2")
-	second.await(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
-	second.await(t, http.MethodGet, "/startupz", http.StatusOK, "")
+	second.await("/topics", http.StatusOK, "No topic is added")
+	second.await("/startupz", http.StatusOK, "")
 
 	leave := join(t, zookeeper, "mirrors", "w_1")
-	second.await(t, http.MethodGet, "/instances", http.StatusOK, `"allInstances":["w_1"]`)
-	status, text := second.request(http.MethodPost, "/topics", `{"topic":"orders","numPartitions":4}`)
-	require.Equal(t, http.StatusOK, status, text)
-	status, text = second.request(http.MethodPost, "/topics", `{"topic":"orders","numPartitions":4}`)
-	require.Equal(t, http.StatusNotFound, status, text)
+	second.await("/instances", http.StatusOK, `"allInstances":["w_1"]`)
+	second.requireStatus(http.StatusOK, http.MethodPost, "/topics", `{"topic":"orders","numPartitions":4}`)
+	second.requireStatus(http.StatusNotFound, http.MethodPost, "/topics", `{"topic":"orders","numPartitions":4}`)
 	for _, p := range []*instance{first, second} {
-		p.await(t, http.MethodGet, "/topics/orders", http.StatusOK, `"serverToNumPartitionsMapping":{"w_1":4}`)
+		p.await("/topics/orders", http.StatusOK, `"serverToNumPartitionsMapping":{"w_1":4}`)
 	}
 
 	require.Equal(t, program.OK, first.stop())
-	second.await(t, http.MethodGet, "/topics/orders", http.StatusOK, `"serverToNumPartitionsMapping":{"w_1":4}`)
-	status, text = second.request(http.MethodPost, "/topics", `{"topic":"payments","numPartitions":2}`)
-	require.Equal(t, http.StatusOK, status, text)
+	second.await("/topics/orders", http.StatusOK, `"serverToNumPartitionsMapping":{"w_1":4}`)
+	second.requireStatus(http.StatusOK, http.MethodPost, "/topics", `{"topic":"payments","numPartitions":2}`)
 	join(t, zookeeper, "mirrors", "w_2")
-	second.await(t, http.MethodGet, "/instances", http.StatusOK, `"TOTALWORKLOAD.3:3000"],"w_2":`)
+	second.await("/instances", http.StatusOK, `"TOTALWORKLOAD.3:3000"],"w_2":`)
 	leave()
-	second.await(t, http.MethodGet, "/instances", http.StatusOK, `TOTALWORKLOAD.6:6000`)
-	second.await(t, http.MethodGet, "/validation", http.StatusOK, `"numOnlineTopicPartitions":6`)
-	status, text = second.request(http.MethodDelete, "/topics/orders", "")
-	require.Equal(t, http.StatusOK, status, text)
-	second.await(t, http.MethodGet, "/validation", http.StatusOK, `"ExternalView":{"w_2":2}`)
+	second.await("/instances", http.StatusOK, `TOTALWORKLOAD.6:6000`)
+	second.await("/validation", http.StatusOK, `"numOnlineTopicPartitions":6`)
+	second.requireStatus(http.StatusOK, http.MethodDelete, "/topics/orders", "")
+	second.await("/validation", http.StatusOK, `"ExternalView":{"w_2":2}`)
 	require.Equal(t, program.OK, second.stop())
 }
 
@@ -205,13 +167,12 @@ func TestRequestsReturn503WithoutAReachableLeader(t *testing.T) {
 	require.NoError(t, s.CreateEphemeral(ctx, cfg.Cluster.Root()+"/CONTROLLER/LEADER", text))
 
 	p := launch(t, zookeeper, "mirrors", "c1")
-	p.await(t, http.MethodGet, "/startupz", http.StatusOK, "")
-	p.await(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"code":"partial_view"`)
-	status, body := p.request(http.MethodPost, "/topics", `{"topic":"orders","numPartitions":4}`)
-	require.Equal(t, http.StatusServiceUnavailable, status, body)
-	p.await(t, http.MethodGet, "/nosuch", http.StatusNotFound, `"code":404`)
+	p.await("/startupz", http.StatusOK, "")
+	p.await("/api/v1/status", http.StatusOK, `"code":"partial_view"`)
+	p.requireStatus(http.StatusServiceUnavailable, http.MethodPost, "/topics", `{"topic":"orders","numPartitions":4}`)
+	p.await("/nosuch", http.StatusNotFound, `"code":404`)
 	require.NoError(t, s.Delete(ctx, cfg.Cluster.Root()+"/CONTROLLER/LEADER", helix.AnyVersion))
-	p.await(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
+	p.await("/topics", http.StatusOK, "No topic is added")
 }
 
 func TestLeaderNamesAZooKeeperThatHangs(t *testing.T) {
@@ -226,12 +187,12 @@ coordination: {zookeeper: %s/%s, cluster: mirrors, session_timeout: 3s}
 server: {listen: "127.0.0.1:%d"}
 `, source.ListenAddrs()[0], target.ListenAddrs()[0], proxy.Addr(), kafkatest.Name(t, "root"), port)
 	})
-	p.await(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
+	p.await("/topics", http.StatusOK, "No topic is added")
 	proxy.Blackhole()
-	p.await(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"code":"state_unavailable"`)
-	p.await(t, http.MethodGet, "/readyz", http.StatusServiceUnavailable, "ZooKeeper "+proxy.Addr())
+	p.await("/api/v1/status", http.StatusOK, `"code":"state_unavailable"`)
+	p.await("/readyz", http.StatusServiceUnavailable, "ZooKeeper "+proxy.Addr())
 	require.NoError(t, proxy.Heal())
-	p.await(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
+	p.await("/topics", http.StatusOK, "No topic is added")
 }
 
 func TestZooKeeperThatIsDownIsWaitedFor(t *testing.T) {
@@ -239,32 +200,30 @@ func TestZooKeeperThatIsDownIsWaitedFor(t *testing.T) {
 	proxy := kafkatest.SharedZooKeeper(t).Proxy()
 	proxy.Refuse()
 	p := launch(t, proxy.Addr()+"/"+kafkatest.Name(t, "root"), "mirrors", "c1")
-	p.await(t, http.MethodGet, "/readyz", http.StatusServiceUnavailable, "connection refused")
-	p.await(t, http.MethodGet, "/startupz", http.StatusServiceUnavailable, "connection refused")
-	p.await(t, http.MethodGet, "/healthz", http.StatusOK, "")
-	p.await(t, http.MethodGet, "/topics", http.StatusServiceUnavailable, "")
+	p.await("/readyz", http.StatusServiceUnavailable, "connection refused")
+	p.await("/startupz", http.StatusServiceUnavailable, "connection refused")
+	p.await("/healthz", http.StatusOK, "")
+	p.await("/topics", http.StatusServiceUnavailable, "")
 	require.NoError(t, proxy.Heal())
-	p.await(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added")
-	p.await(t, http.MethodGet, "/startupz", http.StatusOK, "")
-	status, text := p.request(http.MethodPost, "/api/v1/topics", `{"topic":"orders","partitions":4}`)
-	require.Equal(t, http.StatusCreated, status, text)
-	p.await(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"code":"no_worker"`)
-	p.await(t, http.MethodGet, "/readyz", http.StatusServiceUnavailable, "")
+	p.await("/topics", http.StatusOK, "No topic is added")
+	p.await("/startupz", http.StatusOK, "")
+	p.requireStatus(http.StatusCreated, http.MethodPost, "/api/v1/topics", `{"topic":"orders","partitions":4}`)
+	p.await("/api/v1/status", http.StatusOK, `"code":"no_worker"`)
+	p.await("/readyz", http.StatusServiceUnavailable, "")
 }
 
 func TestTheNativeAPIChangesTheClusterThroughAStandby(t *testing.T) {
 	t.Parallel()
 	zookeeper := newChroot(t)
 	first := launch(t, zookeeper, "mirrors", "c1")
-	first.await(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"leader":"c1"`)
+	first.await("/api/v1/status", http.StatusOK, `"leader":"c1"`)
 	second := launch(t, zookeeper, "mirrors", "c2")
-	second.await(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"leader":"c1"`)
+	second.await("/api/v1/status", http.StatusOK, `"leader":"c1"`)
 	join(t, zookeeper, "mirrors", "w_1")
 	join(t, zookeeper, "mirrors", "w_2")
-	first.await(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"workers":2`)
-	second.await(t, http.MethodGet, "/api/v1/workers", http.StatusOK, `"id":"w_2","state":"active"`)
+	first.await("/api/v1/status", http.StatusOK, `"workers":2`)
+	second.await("/api/v1/workers", http.StatusOK, `"id":"w_2","state":"active"`)
 
-	second.client = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	for _, row := range []struct {
 		method, path, body string
 		status             int
@@ -289,25 +248,21 @@ func TestTheNativeAPIChangesTheClusterThroughAStandby(t *testing.T) {
 		{http.MethodPost, "/workers/w_2/drain", ``, http.StatusAccepted},
 		{http.MethodPost, "/workers/nosuch/drain", ``, http.StatusNotFound},
 	} {
-		status, text := second.request(row.method, "/api/v1"+row.path, row.body)
-		require.Equal(t, row.status, status, "%s %s %s: %s", row.method, row.path, row.body, text)
+		second.requireStatus(row.status, row.method, "/api/v1"+row.path, row.body)
 	}
-	first.await(t, http.MethodGet, "/api/v1/workers", http.StatusOK, `{"id":"w_1","state":"active","partitions":6,`)
-	first.await(t, http.MethodGet, "/api/v1/workers", http.StatusOK, `{"id":"w_2","state":"draining","partitions":0,`)
-	second.await(t, http.MethodGet, "/api/v1/partitions?topic=orders&limit=1", http.StatusOK, `"state":"paused"`)
-	first.await(t, http.MethodGet, "/api/v1/topics/orders", http.StatusOK, `"states":{"mirroring":5,"paused":1}`)
-	first.await(t, http.MethodGet, "/api/v1/events?type=worker_joined", http.StatusOK, `worker w_2 joined`)
-	first.await(t, http.MethodGet, "/metrics", http.StatusOK, `causeway_controller_leader{route="default"} 1`)
+	first.await("/api/v1/workers", http.StatusOK, `{"id":"w_1","state":"active","partitions":6,`)
+	first.await("/api/v1/workers", http.StatusOK, `{"id":"w_2","state":"draining","partitions":0,`)
+	second.await("/api/v1/partitions?topic=orders&limit=1", http.StatusOK, `"state":"paused"`)
+	first.await("/api/v1/topics/orders", http.StatusOK, `"states":{"mirroring":5,"paused":1}`)
+	first.await("/api/v1/events?type=worker_joined", http.StatusOK, "w_2")
+	first.await("/metrics", http.StatusOK, `causeway_controller_leader{route="default"} 1`)
 
-	status, saved := second.request(http.MethodGet, "/api/v1/backup", "")
-	require.Equal(t, http.StatusOK, status)
-	status, text := second.request(http.MethodDelete, "/api/v1/topics/orders", "")
-	require.Equal(t, http.StatusNoContent, status, text)
-	status, text = second.request(http.MethodPost, "/api/v1/restore", saved)
-	require.Equal(t, http.StatusAccepted, status, text)
-	first.await(t, http.MethodGet, "/api/v1/topics/orders", http.StatusOK, `"states":{"mirroring":5,"paused":1}`)
-	status, text = second.request(http.MethodPost, "/api/v1/restore", `{"v":7}`)
-	require.Equal(t, http.StatusUnprocessableEntity, status, text)
+	backup := second.Get("/api/v1/backup")
+	require.NoError(t, backup.Err())
+	second.requireStatus(http.StatusNoContent, http.MethodDelete, "/api/v1/topics/orders", "")
+	second.requireStatus(http.StatusAccepted, http.MethodPost, "/api/v1/restore", backup.Body)
+	first.await("/api/v1/topics/orders", http.StatusOK, `"states":{"mirroring":5,"paused":1}`)
+	second.requireStatus(http.StatusUnprocessableEntity, http.MethodPost, "/api/v1/restore", `{"v":7}`)
 
 	require.Equal(t, program.OK, first.stop())
 	require.Equal(t, program.OK, second.stop())

@@ -37,8 +37,8 @@ server: {listen: "127.0.0.1:%d", tls: {cert_file: %s, key_file: %s, ca_file: %s}
 
 	peers := api.NewPeerTransport(ca.File, "")
 	t.Cleanup(peers.CloseIdleConnections)
-	p.base = strings.Replace(p.base, "http:", "https:", 1)
-	p.client = &http.Client{Transport: peers, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	p.URL = strings.Replace(p.URL, "http:", "https:", 1)
+	p.Client.Transport = peers
 	return p
 }
 
@@ -66,27 +66,21 @@ func TestControllersWithTLSAndATokenWorkTogether(t *testing.T) {
 	token := filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(token, []byte("s3cret\n"), 0o600))
 	first := launchSecure(t, zookeeper, "c1", ca, token)
-	first.await(t, http.MethodGet, "/api/v1/status", http.StatusOK, `"leader":"c1"`)
+	first.await("/api/v1/status", http.StatusOK, `"leader":"c1"`)
 	second := launchSecure(t, zookeeper, "c2", ca, token)
-	second.await(t, http.MethodGet, "/topics", http.StatusOK, "No topic is added") // forwarded to the leader
+	second.await("/topics", http.StatusOK, "No topic is added") // forwarded to the leader
 	join(t, zookeeper, "mirrors", "w_1")
-	second.await(t, http.MethodGet, "/api/v1/workers", http.StatusOK, `"id":"w_1","state":"active"`)
+	second.await("/api/v1/workers", http.StatusOK, `"id":"w_1","state":"active"`)
 
 	const body = `{"topic":"orders","numPartitions":2}`
-	code, text := second.request(http.MethodPost, "/topics", body)
-	require.Equal(t, http.StatusUnauthorized, code, text)
-	second.token = "s3cret"
-	code, text = second.request(http.MethodPost, "/topics", body)
-	require.Equal(t, http.StatusOK, code, text)
-	code, text = second.request(http.MethodPost, "/api/v1/rebalance", "")
-	require.Equal(t, http.StatusAccepted, code, text)
-	first.token = "s3cret"
-	code, text = first.request(http.MethodPost, "/api/v1/rebalance", "")
-	require.Equal(t, http.StatusAccepted, code, text)
+	second.requireStatus(http.StatusUnauthorized, http.MethodPost, "/topics", body)
+	second.Header.Set("Authorization", "Bearer s3cret")
+	second.requireStatus(http.StatusOK, http.MethodPost, "/topics", body)
+	second.requireStatus(http.StatusAccepted, http.MethodPost, "/api/v1/rebalance", "")
+	first.Header.Set("Authorization", "Bearer s3cret")
+	first.requireStatus(http.StatusAccepted, http.MethodPost, "/api/v1/rebalance", "")
 
-	code, text = second.request(http.MethodGet, "/api/v1/status", "")
-	require.Equal(t, http.StatusOK, code, text)
-	require.Contains(t, text, `"leader":"c1"`)
+	require.Contains(t, second.Get("/api/v1/status").Body, `"leader":"c1"`)
 
 	pair, err := tls.LoadX509KeyPair(ca.Files(t, "w_1"))
 	require.NoError(t, err)
@@ -106,7 +100,7 @@ func TestControllersWithTLSAndATokenWorkTogether(t *testing.T) {
 	worker.StartTLS()
 	defer worker.Close()
 	publishWorker(t, zookeeper, "w_1", worker.URL)
-	second.await(t, http.MethodGet, "/api/v1/topics/orders", http.StatusOK, `"reason":"reported over TLS"`)
+	second.await("/api/v1/topics/orders", http.StatusOK, `"reason":"reported over TLS"`)
 	require.True(t, challenged.Load())
 	require.False(t, leaked.Load(), "the listener has a trusted certificate but did not prove that it has the token")
 	for _, p := range []*instance{first, second} {

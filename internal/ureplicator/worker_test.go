@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"os"
@@ -22,6 +21,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/options"
+	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -216,30 +216,17 @@ func TestWorkerStartsAndStopsWithoutKafkaOrZooKeeper(t *testing.T) {
 	s := unreachableFile()
 	p, stop := startWorker(t, s)
 	r, _ := p.Routes().Route("default")
-	ask := func(method, path string) (code int, body string) {
-		req, err := http.NewRequestWithContext(t.Context(), method, p.Address()+path, http.NoBody)
-		require.NoError(t, err)
-		req.Close = true
-		resp, err := http.DefaultClient.Do(req)
-		require.NoError(t, err)
-		defer resp.Body.Close()
-		if path == api.ReportPath {
-			require.Equal(t, "none", resp.Header.Get(api.SessionHeader))
-		}
-		text, err := io.ReadAll(resp.Body)
-		require.NoError(t, err)
-		return resp.StatusCode, string(text)
-	}
-	code, body := ask(http.MethodGet, "/readyz")
-	require.Equal(t, http.StatusServiceUnavailable, code)
-	require.Contains(t, body, "zookeeper 127.0.0.1:3")
-	code, body = ask(http.MethodGet, api.ReportPath)
-	require.Equal(t, http.StatusOK, code, body)
-	code, body = ask(http.MethodPut, "/ratelimiter?messagerate=5")
-	require.Equal(t, http.StatusOK, code, body)
-	code, body = ask(http.MethodGet, "/metrics")
-	require.Equal(t, http.StatusOK, code)
-	for line := range strings.Lines(body) {
+	client := harness.NewAPI(t, p.Address())
+	ready := client.Get("/readyz")
+	require.Equal(t, http.StatusServiceUnavailable, ready.Status)
+	require.Contains(t, ready.Body, "zookeeper 127.0.0.1:3")
+	report := client.Get(api.ReportPath)
+	require.NoError(t, report.Err())
+	require.Equal(t, "none", report.Header.Get(api.SessionHeader))
+	require.NoError(t, client.Send(http.MethodPut, "/ratelimiter?messagerate=5", "").Err())
+	metrics := client.Get("/metrics")
+	require.NoError(t, metrics.Err())
+	for line := range strings.Lines(metrics.Body) {
 		if strings.HasPrefix(line, "causeway_") && strings.Contains(line, "helix") {
 			require.Contains(t, line, `route="default"`)
 		}
@@ -261,14 +248,11 @@ func TestWorkerServesTLSAndPublishesAnHTTPSAddress(t *testing.T) {
 	require.True(t, strings.HasPrefix(p.Address(), "https://127.0.0.1:"), p.Address())
 	peers := api.NewPeerTransport(ca.File, "")
 	defer peers.CloseIdleConnections()
+	client := harness.NewAPI(t, p.Address())
+	client.Client.Transport = peers
 	code := func(method, path, token string) int {
-		r, err := http.NewRequestWithContext(t.Context(), method, p.Address()+path, http.NoBody)
-		require.NoError(t, err)
-		r.Header.Set("Authorization", "Bearer "+token)
-		resp, err := peers.RoundTrip(r)
-		require.NoError(t, err)
-		require.NoError(t, resp.Body.Close())
-		return resp.StatusCode
+		client.Header.Set("Authorization", "Bearer "+token)
+		return client.Send(method, path, "").Status
 	}
 	require.Equal(t, http.StatusOK, code(http.MethodGet, "/api/v1/partitions", ""))
 	require.Equal(t, http.StatusUnauthorized, code(http.MethodPut, "/ratelimiter?messagerate=5", "x"))
