@@ -21,7 +21,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/harness"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -31,7 +31,7 @@ const rolloutPartitions = 4
 type rollout struct {
 	t                  *testing.T
 	source, target     *kfake.Cluster
-	onSource, onTarget *harness.Site
+	onSource, onTarget *kafkatest.Site
 	public             map[string][]string     // by topic: the keys that must reach the target
 	ends               map[string]route.Offset // by topic: the log end offset of each source partition
 	sequence           int
@@ -64,8 +64,8 @@ func newRollout(t *testing.T, topics ...string) *rollout {
 	d := &rollout{t: t, public: map[string][]string{}, ends: map[string]route.Offset{}}
 	d.source = embedded(t, "source", rolloutPartitions, topics...)
 	d.target = embedded(t, "target", rolloutPartitions, topics...)
-	d.onSource = harness.NewSite(t, d.source.ListenAddrs())
-	d.onTarget = harness.NewSite(t, d.target.ListenAddrs())
+	d.onSource = kafkatest.NewSite(t, d.source.ListenAddrs())
+	d.onTarget = kafkatest.NewSite(t, d.target.ListenAddrs())
 	return d
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/harness"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -28,7 +28,7 @@ type liveMirror struct {
 
 	t        *testing.T
 	process  *Process
-	onSource *harness.Site
+	onSource *kafkatest.Site
 }
 
 func startLiveMirror(t *testing.T) *liveMirror {
@@ -42,7 +42,7 @@ func startLiveMirror(t *testing.T) *liveMirror {
 	prog.Log = f.Logger("causeway", t.Output())
 	p, err := launch(t, f, prog)
 	require.NoError(t, err)
-	m := &liveMirror{t: t, process: p.Process, onSource: harness.NewSite(t, source.ListenAddrs())}
+	m := &liveMirror{t: t, process: p.Process, onSource: kafkatest.NewSite(t, source.ListenAddrs())}
 	m.Route, _ = p.routes.Route(route.DefaultName)
 	testkit.AwaitTrue(t, func() bool { return m.partition("orders").State == status.StateMirroring })
 	return m

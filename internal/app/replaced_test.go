@@ -18,7 +18,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
-	"github.com/causeway-mirror/causeway/test/harness"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -36,7 +36,7 @@ func replace(t *testing.T, c **kfake.Cluster, id string) {
 // writeOrders writes n records to partition 0 of orders.
 func writeOrders(t *testing.T, c *kfake.Cluster, n int) {
 	t.Helper()
-	harness.NewSite(t, c.ListenAddrs()).Produce("orders", make([]string, n)...)
+	kafkatest.NewSite(t, c.ListenAddrs()).Produce("orders", make([]string, n)...)
 }
 
 func ordersOn(c *kfake.Cluster) int64 { return c.PartitionInfo("orders", 0).HighWatermark }

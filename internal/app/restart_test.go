@@ -10,7 +10,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/test/harness"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -47,7 +47,7 @@ func TestRestartCopiesNoRecordOfADeselectedTopic(t *testing.T) {
 	}
 	runUntilMirroring("orders|secret-.*", len(topics))
 
-	harness.NewSite(t, source.ListenAddrs()).Produce(topics[len(topics)-1], "secret")
+	kafkatest.NewSite(t, source.ListenAddrs()).Produce(topics[len(topics)-1], "secret")
 	var copied atomic.Bool
 	target.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
 		copied.Store(true)

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/cli/demo"
-	"github.com/causeway-mirror/causeway/test/harness"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
 func embedded(t *testing.T, topics ...string) *kfake.Cluster {
@@ -25,7 +25,7 @@ func embedded(t *testing.T, topics ...string) *kfake.Cluster {
 
 func fill(t *testing.T, c *kfake.Cluster, topic string, records ...kgo.Record) {
 	t.Helper()
-	site := harness.NewSite(t, c.ListenAddrs(), kgo.DefaultProduceTopic(topic))
+	site := kafkatest.NewSite(t, c.ListenAddrs(), kgo.DefaultProduceTopic(topic))
 	for _, record := range records {
 		site.Send(&record)
 	}

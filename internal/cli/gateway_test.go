@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/test/harness"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -32,7 +33,7 @@ func TestGatewayServesUntilItIsInterrupted(t *testing.T) {
 			front := regexp.MustCompile(`proxying \S+ on (\S+), advertised as `).FindStringSubmatch(p.out.String())
 			require.NotNil(t, front)
 			if more == nil {
-				harness.NewSite(t, front[1:]).Produce("orders", "one")
+				kafkatest.NewSite(t, front[1:]).Produce("orders", "one")
 				require.Equal(t, 1.0, page.Metric(`causeway_gateway_requests_total{request="Produce",route="gateway"}`))
 			}
 			p.end(t)

@@ -178,14 +178,14 @@ func (a *application) stop(t *testing.T) {
 // cluster is a direct client of one of the shared clusters.
 type cluster struct {
 	*kafkatest.Cluster
-	*harness.Site
+	*kafkatest.Site
 
 	address string
 }
 
 func newCluster(t *testing.T, c *kafkatest.Cluster) cluster {
 	t.Helper()
-	return cluster{Cluster: c, Site: harness.NewSite(t, c.Bootstrap()), address: c.Bootstrap()[0]}
+	return cluster{Cluster: c, Site: kafkatest.NewSite(t, c.Bootstrap()), address: c.Bootstrap()[0]}
 }
 
 // committed returns the group's committed offset in partition 0. The offset is -1 if the group has none, or if its

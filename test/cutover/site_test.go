@@ -18,13 +18,13 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/embedded"
 	"github.com/causeway-mirror/causeway/internal/program"
-	"github.com/causeway-mirror/causeway/test/harness"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/simulation"
 )
 
 // site is a Kafka cluster with the applications of a test. They use only partition 0 of each topic.
 type site struct {
-	*harness.Site
+	*kafkatest.Site
 
 	t       *testing.T
 	name    string
@@ -41,7 +41,7 @@ type site struct {
 func siteAt(t *testing.T, name, address string, options ...kgo.Opt) *site {
 	t.Helper()
 	return &site{
-		Site: harness.NewSite(t, []string{address}, options...),
+		Site: kafkatest.NewSite(t, []string{address}, options...),
 		t:    t, name: name, address: address,
 		groupOf: func(string) string { return group },
 	}

@@ -137,7 +137,7 @@ func produce(t *testing.T, c *kafkatest.Cluster, topic string, value []byte) {
 
 func produceTo(t *testing.T, c *kafkatest.Cluster, topic string, partition int32, value []byte) {
 	t.Helper()
-	harness.NewSite(t, c.Bootstrap(), kgo.UnknownTopicRetries(-1)).Send(&kgo.Record{Topic: topic, Partition: partition, Value: value})
+	kafkatest.NewSite(t, c.Bootstrap(), kgo.UnknownTopicRetries(-1)).Send(&kgo.Record{Topic: topic, Partition: partition, Value: value})
 }
 
 func incompressible(size int) []byte {

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // Feed produces records in the background, until End is called or the test ends.
@@ -41,7 +42,7 @@ func StartFeed(t testing.TB, cluster *kafkatest.Cluster, load func(step int) kaf
 func (f *Feed) End() int64 {
 	f.t.Helper()
 	f.stop()
-	<-f.ended
+	testkit.Receive(f.t, f.ended, "the end of the feed")
 	require.NoError(f.t, f.err)
 	return f.written
 }

@@ -11,7 +11,7 @@
 //
 // The package also provides a topic comparison (Compare), a generator of numbered records (Load) and a TCP proxy
 // (Proxy). They use franz-go and none of Causeway's replication code, so that a bug in that code cannot affect the
-// check.
+// check. A Site produces, reads and commits as the applications of a real or in-memory cluster would.
 //
 // Each process uses one goroutine and each proxied connection uses four. Close waits for them to exit.
 //

@@ -55,9 +55,11 @@ func Records(t testing.TB, bootstrap []string, topic string) [][]*kgo.Record {
 }
 
 // visit calls fn for each committed record up to the current last stable offsets, and returns the number of partitions.
-func visit(ctx context.Context, bootstrap []string, topic string, fn func(*kgo.Record)) (partitions int, err error) {
-	cl, err := newClient(bootstrap, kgo.AlwaysRetryEOF(), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(200*time.Millisecond))
+func visit(ctx context.Context, bootstrap []string, topic string, fn func(*kgo.Record), opts ...kgo.Opt) (int, error) {
+	cl, err := newClient(bootstrap, append([]kgo.Opt{
+		kgo.AlwaysRetryEOF(), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(200 * time.Millisecond),
+	}, opts...)...)
 	if err != nil {
 		return 0, fmt.Errorf("create consumer: %w", err)
 	}
@@ -75,7 +77,7 @@ func visit(ctx context.Context, bootstrap []string, topic string, fn func(*kgo.R
 			return 0, fmt.Errorf("read %s: %w", topic, ctx.Err())
 		}
 		if fetches.NumRecords() == 0 && poll.Err() != nil {
-			if err := dropEmpty(ctx, bootstrap, topic, next, ends); err != nil {
+			if err := dropEmpty(ctx, bootstrap, topic, next, ends, opts...); err != nil {
 				return 0, err
 			}
 		}

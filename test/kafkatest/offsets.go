@@ -2,7 +2,6 @@ package kafkatest
 
 import (
 	"errors"
-	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -13,18 +12,14 @@ import (
 
 // EndOffsets returns the log end offsets of a topic, indexed by partition. It waits until the topic exists and all its
 // partitions have a leader.
-func (c *Cluster) EndOffsets(t testing.TB, topic string) []int64 {
+func (c *Cluster) EndOffsets(t testing.TB, topic string) (ends []int64) {
 	t.Helper()
-	admin := kadm.NewClient(c.Client(t))
-	defer admin.Close() // tests call this method repeatedly
-	var listed kadm.ListedOffsets
-	testkit.Await(t, func() (err error) {
-		listed, err = admin.ListEndOffsets(t.Context(), topic)
-		return errors.Join(err, listed.Error())
-	})
-
-	ends := make([]int64, len(listed[topic]))
-	listed.Each(func(end kadm.ListedOffset) { ends[end.Partition] = end.Offset })
+	site := NewSite(t, c.Bootstrap())
+	defer site.Client.Close() // tests call this method repeatedly
+	testkit.AwaitTrue(t, func() bool {
+		ends = site.EndOffsets(topic)
+		return ends != nil
+	}, "topic %s does not exist", topic)
 	return ends
 }
 
@@ -53,26 +48,14 @@ func (c *Cluster) DeleteRecords(t testing.TB, topic string, before int64) {
 	require.NoError(t, errors.Join(err, deleted.Error()))
 }
 
-// CommitOffset commits an offset of partition 0 for a group. It retries while the coordinator starts or moves.
+// CommitOffset is Site.Commit for partition 0.
 func (c *Cluster) CommitOffset(t testing.TB, group, topic string, offset int64) {
 	t.Helper()
-	admin := kadm.NewClient(c.Client(t))
-	defer admin.Close()
-	var offsets kadm.Offsets
-	offsets.AddOffset(topic, 0, offset, -1)
-	testkit.Await(t, func() error { return admin.CommitAllOffsets(t.Context(), group, offsets) })
+	NewSite(t, c.Bootstrap()).Commit(group, topic, 0, offset)
 }
 
-// AwaitCommittedOffset waits until a group has the given committed offset for partition 0.
+// AwaitCommittedOffset is Site.AwaitCommitted for partition 0.
 func (c *Cluster) AwaitCommittedOffset(t testing.TB, group, topic string, offset int64) {
 	t.Helper()
-	admin := kadm.NewClient(c.Client(t))
-	defer admin.Close()
-	testkit.Await(t, func() error {
-		fetched, err := admin.FetchOffsets(t.Context(), group)
-		if committed, found := fetched.Lookup(topic, 0); found && committed.At == offset {
-			return nil
-		}
-		return errors.Join(fmt.Errorf("group %s is not at offset %d of %s: %v", group, offset, topic, fetched), err)
-	})
+	NewSite(t, c.Bootstrap()).AwaitCommitted(group, topic, 0, offset)
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/embedded"
 	"github.com/causeway-mirror/causeway/internal/program"
-	"github.com/causeway-mirror/causeway/test/harness"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/simulation"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -19,7 +19,7 @@ import (
 // cluster is an embedded cluster with one broker.
 type cluster struct {
 	*kfake.Cluster
-	*harness.Site
+	*kafkatest.Site
 
 	t       *testing.T
 	address string
@@ -38,7 +38,7 @@ func (d *deployment) newCluster(options ...kfake.Opt) *cluster {
 	fake, err := embedded.NewCluster(ctx, append(defaults, options...)...)
 	require.NoError(d.t, err)
 	d.t.Cleanup(fake.Close)
-	return &cluster{Cluster: fake, Site: harness.NewSite(d.t, []string{address}, kgo.Dialer(dial)), t: d.t, address: address}
+	return &cluster{Cluster: fake, Site: kafkatest.NewSite(d.t, []string{address}, kgo.Dialer(dial)), t: d.t, address: address}
 }
 
 // create creates topics with two partitions.

@@ -12,7 +12,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/failover"
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -46,7 +45,7 @@ func (s *twoSites) produce(t *testing.T, on *kafkatest.Cluster, n int) {
 
 func (s *twoSites) committed(t *testing.T, on *kafkatest.Cluster) int64 {
 	t.Helper()
-	return harness.NewSite(t, on.Bootstrap()).Committed(s.group, s.topic, 0)
+	return kafkatest.NewSite(t, on.Bootstrap()).Committed(s.group, s.topic, 0)
 }
 
 // routes returns the label and the direction of each listed route.
@@ -191,7 +190,7 @@ func TestPromotionInBrowser(t *testing.T) {
 	for p := range int32(4) {
 		offsets.AddOffset("orders", p, int64(40+p), -1)
 	}
-	require.NoError(t, harness.NewSite(t, []string{source}).Admin.CommitAllOffsets(t.Context(), "billing", offsets))
+	require.NoError(t, kafkatest.NewSite(t, []string{source}).Admin.CommitAllOffsets(t.Context(), "billing", offsets))
 	s.WriteFile("causeway.yaml", fmt.Sprintf(`route:
   source: {name: sjc1, bootstrap: [%q]}
   target: {name: dca1, bootstrap: [%q]}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/test/harness"
+	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
 // TestConsumerGroupGuide follows docs/guides/consumer-groups.md.
@@ -13,7 +13,7 @@ func TestConsumerGroupGuide(t *testing.T) {
 	t.Parallel()
 	source, target := inMemory(t, "a", "orders"), inMemory(t, "b")
 	s := newSite(t, "guides/consumer-groups.md", "kafka-a:9092", source, "kafka-b:9092", target)
-	sjc1, dca1 := harness.NewSite(t, []string{source}), harness.NewSite(t, []string{target})
+	sjc1, dca1 := kafkatest.NewSite(t, []string{source}), kafkatest.NewSite(t, []string{target})
 	sjc1.Commit("billing", "orders", 0, 20)
 	s.step("check")
 	s.start("mirror", s.Block("start")[0])

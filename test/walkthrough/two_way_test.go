@@ -36,7 +36,7 @@ func TestDisasterRecoveryDrill(t *testing.T) {
 	failover := s.Blocks("fail-over", 2)
 	require.Empty(t, s.Unused(), "commands that no test runs")
 	write(home.Bootstrap(), 300)
-	sjc1, dca1 := harness.NewSite(t, home.Bootstrap()), harness.NewSite(t, away.ListenAddrs())
+	sjc1, dca1 := kafkatest.NewSite(t, home.Bootstrap()), kafkatest.NewSite(t, away.ListenAddrs())
 	requireSynced := func(want int64) {
 		t.Helper()
 		require.Equal(t, want, dca1.Committed("invoicing", "sjc1.invoices", 0))

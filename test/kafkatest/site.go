@@ -1,4 +1,4 @@
-package harness
+package kafkatest
 
 import (
 	"cmp"
@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -108,14 +107,9 @@ func (s *Site) EndOffsets(topic string) []int64 {
 	s.t.Helper()
 	client := s.Connect() // an older client may have cached that the topic does not exist
 	defer client.Close()
-	return s.listOffsets(kadm.NewClient(client).ListEndOffsets, topic)
-}
-
-func (s *Site) listOffsets(list func(context.Context, ...string) (kadm.ListedOffsets, error), topic string) []int64 {
-	s.t.Helper()
 	var offsets []int64
 	testkit.Await(s.t, func() error {
-		listed, err := list(s.t.Context(), topic)
+		listed, err := kadm.NewClient(client).ListEndOffsets(s.t.Context(), topic)
 		err = errors.Join(err, listed.Error())
 		if errors.Is(err, kerr.UnknownTopicOrPartition) {
 			return nil
@@ -133,34 +127,16 @@ func (s *Site) listOffsets(list func(context.Context, ...string) (kadm.ListedOff
 // Records returns the committed records of a topic, one partition after the other. A missing topic has no records.
 func (s *Site) Records(topic string) (records []*kgo.Record) {
 	s.t.Helper()
-	client := s.Connect(kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
-	defer client.Close()
-	admin := kadm.NewClient(client)
-	ends := s.listOffsets(admin.ListCommittedOffsets, topic)
-	starts := s.listOffsets(admin.ListStartOffsets, topic)
-
-	unread := map[int32]kgo.Offset{}
-	for partition := range int32(min(len(starts), len(ends))) {
-		if starts[partition] < ends[partition] {
-			unread[partition] = kgo.NewOffset().At(starts[partition])
-		}
-	}
-	client.AddConsumePartitions(map[string]map[int32]kgo.Offset{topic: maps.Clone(unread)})
-
 	ctx, cancel := context.WithTimeout(s.t.Context(), testkit.Timeout)
 	defer cancel()
-	for len(unread) > 0 {
-		fetches := client.PollFetches(ctx)
-		require.NoError(s.t, fetches.Err(), "read topic %s at %v", topic, s.Bootstrap)
-		for _, r := range fetches.Records() {
-			if !r.Attrs.IsControl() {
-				records = append(records, r)
-			}
-			if r.Offset+1 >= ends[r.Partition] {
-				delete(unread, r.Partition)
-			}
+	testkit.Await(s.t, func() error {
+		records = nil
+		_, err := visit(ctx, s.Bootstrap, topic, func(r *kgo.Record) { records = append(records, r) }, s.options...)
+		if errors.Is(err, kerr.UnknownTopicOrPartition) {
+			return nil
 		}
-	}
+		return err
+	})
 	slices.SortStableFunc(records, func(a, b *kgo.Record) int { return cmp.Compare(a.Partition, b.Partition) })
 	return records
 }
@@ -185,12 +161,12 @@ func (s *Site) AwaitValues(topic string, want []string) {
 	})
 }
 
-// Commit sets the committed offset of a group without members.
+// Commit sets the committed offset of a group without members. It retries while the coordinator starts or moves.
 func (s *Site) Commit(group, topic string, partition int32, offset int64) {
 	s.t.Helper()
 	var offsets kadm.Offsets
 	offsets.AddOffset(topic, partition, offset, -1)
-	require.NoError(s.t, s.Admin.CommitAllOffsets(s.t.Context(), group, offsets))
+	testkit.Await(s.t, func() error { return s.Admin.CommitAllOffsets(s.t.Context(), group, offsets) })
 }
 
 // Committed returns the committed offset of a group, or -1 if it has none.
