@@ -3,5 +3,6 @@
 //
 // Most scenarios run on the clock and the network of package simulation, with embedded clusters. The same helpers also
 // run the real programs in real time (see platform), for the scenarios that need ZooKeeper or real brokers. Those belong
-// to `make test-integration`. It runs one scenario of siteloss_test.go on real brokers, and `make test-long` runs all.
+// to `make test-integration`. On real brokers, it loses one site after a promote and a failback, and does not restore that
+// site. `make test-long` runs all scenarios of siteLosses on real brokers instead.
 package cutover

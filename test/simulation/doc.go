@@ -1,5 +1,6 @@
 // Package simulation runs Causeway inside a test's process, on a network in memory and on a simulated clock. Timeouts then
 // take no time, and the speed of the machine does not change the outcome of a test.
+// To test one package against in-memory clusters, use package kfaketest instead, which needs no build flags.
 //
 // Test runs a function on the simulated clock. A Network connects named hosts, and can hold or refuse the bytes between
 // them. A Host runs commands of `causeway` to their end, or starts them as a Process (see program.Host). The network and

@@ -175,10 +175,12 @@ func (c *Conn) Read(b []byte) (int, error) {
 	c.n.mu.Lock()
 	defer c.n.mu.Unlock()
 	for {
-		switch delivers := c.n.stateLocked(c.host, c.peer.host) == Up; {
+		delivers := c.n.stateLocked(c.host, c.peer.host) == Up
+		resetByPeer := delivers && c.peer.closed && c.peer.resets && c.received.Len() == 0
+		switch {
 		case c.closed:
 			return 0, net.ErrClosed
-		case c.broken || delivers && c.peer.closed && c.peer.resets && c.received.Len() == 0:
+		case c.broken || resetByPeer:
 			return 0, &net.OpError{Op: "read", Net: "tcp", Err: os.NewSyscallError("read", syscall.ECONNRESET)}
 		case !c.deadline.IsZero() && !time.Now().Before(c.deadline):
 			return 0, &net.OpError{Op: "read", Net: "tcp", Err: os.ErrDeadlineExceeded}
@@ -236,7 +238,10 @@ func (c *Conn) Close() error {
 
 // SetLinger with 0 seconds makes Close send a reset, as for a net.TCPConn.
 func (c *Conn) SetLinger(seconds int) error {
-	c.update(func() { c.resets = seconds == 0 || c.closed && c.resets })
+	c.update(func() {
+		resetSent := c.closed && c.resets
+		c.resets = seconds == 0 || resetSent
+	})
 	return nil
 }
 
