@@ -130,18 +130,20 @@ func startObserved(t *testing.T, source, target cluster.Config, cfg connector.Co
 
 func testMissingACLs(t *testing.T, k *kafkatest.Cluster) {
 	t.Helper()
+	source := cluster.Identity{Cluster: "source cluster src", Principal: securePrincipal}.Denial
+	target := cluster.Identity{Cluster: "target cluster dst", Principal: securePrincipal}.Denial
 	cases := []struct {
 		topic, denied string
 		operation     kadm.ACLOperation
 		want          string
 	}{
-		{"noread", "noread", kadm.OpRead, "source cluster src denies Read on topic noread"},
-		{"hidden", "hidden", kadm.OpDescribe, "source cluster src denies Describe on topic hidden"},
-		{"nowrite", "nowrite-copy", kadm.OpWrite, "target cluster dst denies Write on topic nowrite-copy"},
-		{"tohidden", "tohidden-copy", kadm.OpAll, "target cluster dst denies Describe on topic tohidden-copy"},
-		{"nocreate", "nocreate-copy", kadm.OpCreate, "target cluster dst denies Create on topic nocreate-copy"},
-		{"noalter", "noalter-copy", kadm.OpAlter, "target cluster dst denies Alter on topic noalter-copy"},
-		{"letter", "dlq-letter", kadm.OpWrite, "target cluster dst denies Write on topic dlq-letter"},
+		{"noread", "noread", kadm.OpRead, source(cluster.TopicACL("Read", "noread"))},
+		{"hidden", "hidden", kadm.OpDescribe, source(cluster.TopicACL("Describe", "hidden"))},
+		{"nowrite", "nowrite-copy", kadm.OpWrite, target(cluster.TopicACL("Write", "nowrite-copy"))},
+		{"tohidden", "tohidden-copy", kadm.OpAll, target(cluster.TopicACL("Describe", "tohidden-copy"))},
+		{"nocreate", "nocreate-copy", kadm.OpCreate, target(cluster.TopicACL("Create", "nocreate-copy"))},
+		{"noalter", "noalter-copy", kadm.OpAlter, target(cluster.TopicACL("Alter", "noalter-copy"))},
+		{"letter", "dlq-letter", kadm.OpWrite, target(cluster.TopicACL("Write", "dlq-letter"))},
 	}
 	for _, c := range cases {
 		createACLs(t, k, kadm.NewACLs().Topics(c.denied).Deny(securePrincipal).Operations(c.operation))
@@ -161,14 +163,13 @@ func testMissingACLs(t *testing.T, k *kafkatest.Cluster) {
 	for _, c := range cases {
 		o.Add(route.Partition{Topic: c.topic})
 	}
-	const principal = " to principal " + securePrincipal
 	for _, c := range cases {
-		o.requireHalted(t, c.topic, c.want+principal)
+		o.requireHalted(t, c.topic, c.want)
 	}
-	o.requireEvent(t, events.LoopsUnseen, "", "source cluster src denies Describe on group __causeway.*"+principal)
-	o.requireEvent(t, events.LoopsUnseen, "", "target cluster dst denies Read on group __causeway.@src@dst@1"+principal)
-	require.Contains(t, o.log.String(), "target cluster dst denies DescribeConfigs on the cluster resource"+principal)
-	require.Contains(t, o.log.String(), "target cluster dst denies DescribeConfigs on topic nowrite-copy"+principal)
+	o.requireEvent(t, events.LoopsUnseen, "", source(cluster.GroupACL("Describe", "__causeway.*")))
+	o.requireEvent(t, events.LoopsUnseen, "", target(cluster.GroupACL("Read", "__causeway.@src@dst@1")))
+	require.Contains(t, o.log.String(), target(cluster.ACLOnCluster("DescribeConfigs")))
+	require.Contains(t, o.log.String(), target(cluster.TopicACL("DescribeConfigs", "nowrite-copy")))
 	require.NotContains(t, o.log.String(), "kafka server:", "the log contains a text of the client library")
 }
 
@@ -252,7 +253,7 @@ func testWrongListener(t *testing.T, k *kafkatest.Cluster) {
 			var disconnect *cluster.DisconnectError
 			require.ErrorAs(t, err, &disconnect)
 			require.Equal(t, want, disconnect.Cause, err)
-			require.ErrorContains(t, err, "target cluster dst")
+			require.ErrorContains(t, err, cfg.Label())
 			require.ErrorContains(t, err, cfg.Bootstrap[0])
 			require.NotContains(t, fmt.Sprint(err), "EOF")
 		}

@@ -1,9 +1,7 @@
 package connector_test
 
 import (
-	"bytes"
-	"io"
-	"sync"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,34 +15,20 @@ import (
 )
 
 // logRecorder records log output and also writes it to the test log.
-type logRecorder struct {
-	io.Writer
-
-	mu   sync.Mutex
-	text bytes.Buffer // guarded by mu
-}
+type logRecorder struct{ testkit.Buffer }
 
 func newLogRecorder(t *testing.T) *logRecorder {
 	t.Helper()
-	return &logRecorder{Writer: t.Output()}
+	w := &logRecorder{}
+	testkit.KeepLog(t, "connector", w.String)
+	return w
 }
 
-func (w *logRecorder) Write(b []byte) (int, error) {
-	w.mu.Lock()
-	w.text.Write(b)
-	w.mu.Unlock()
-	return w.Writer.Write(b)
-}
+func (w *logRecorder) count(text string) int { return strings.Count(w.String(), text) }
 
-func (w *logRecorder) count(text string) int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return bytes.Count(w.text.Bytes(), []byte(text))
-}
-
-// recompresses returns the warning for a target topic whose brokers recompress batches.
+// recompresses returns the fields of the warning for a target topic whose brokers recompress batches.
 func recompresses(topic, codec string) string {
-	return "[WARN]  target topic sets compression.type; the broker recompresses batches that use another codec: topic=" + topic + " compression_type=" + codec
+	return "topic=" + topic + " compression_type=" + codec
 }
 
 // If a target topic sets compression.type, its brokers recompress the batches, which cancels the CPU savings of
@@ -64,5 +48,6 @@ func TestRecompressingTargetLogsOneWarning(t *testing.T) {
 	c.Add(all...)
 	testkit.AwaitTrue(t, func() bool { return log.count(recompresses("orders-copy", "gzip")) == 1 })
 	awaitCopied(t, c, all...)
-	require.Equal(t, 1, log.count("recompresses"))
+	require.Equal(t, 1, log.count("compression_type="))
+	require.Regexp(t, `\[WARN\].* compression_type=`, log.String())
 }

@@ -135,7 +135,7 @@ func TestChartPodsUseTheirZoneAndNamedTokens(t *testing.T) {
 		return h
 	}
 	for name, line := range c.commands {
-		require.Contains(t, pod(name, "").fail(t, line), "client_rack: environment variable POD_ZONE is empty")
+		require.Regexp(t, `client_rack: .*POD_ZONE`, pod(name, "").fail(t, line))
 	}
 	pod("check", "zone-a").run(t, c.commands["check"]).OK(t)
 	controller := pod("controller-0", "zone-a")

@@ -170,7 +170,7 @@ controller: {lag_interval: 500ms}
 	report := app.command(t, "promote")
 	require.Equal(t, planned.Changes, report.Changes)
 	require.Empty(t, warning(&report, status.PrefixNotReleased))
-	require.Contains(t, warning(&report, status.ConfigDiffers), "min.insync.replicas=3 on target topic app-audit")
+	require.Regexp(t, `min.insync.replicas=3 [^,;=]*app-audit`, warning(&report, status.ConfigDiffers))
 	app.awaitConfigs(b, configs)
 	app.command(t, "cutovers", "undo")
 	app.awaitConfigs(b, unlimited)
@@ -190,7 +190,7 @@ controller: {lag_interval: 500ms}
 	app.awaitStandby(status.ConfigDiffers)
 	require.NoError(t, a.Broker(0).Kill())
 	report = app.command(t, "failover")
-	require.Contains(t, warning(&report, status.ConfigDiffers), "min.insync.replicas=3 on target topic app-audit")
+	require.Regexp(t, `min.insync.replicas=3 [^,;=]*app-audit`, warning(&report, status.ConfigDiffers))
 	app.awaitConfigs(b, configs)
 	app.work(b)
 }

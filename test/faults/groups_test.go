@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
@@ -291,7 +292,7 @@ func groupSyncACLs(t *testing.T, g *securedCluster) {
 		name, principal string
 		op              kadm.ACLOperation
 	}{{"Describe", reader, kadm.OpDescribe}, {"Read", writer, kadm.OpRead}} {
-		denial := fmt.Sprintf("denies %s on group %s to principal %s", missing.name, group, principal(missing.principal))
+		denial := cluster.Identity{Principal: principal(missing.principal)}.Denial(cluster.GroupACL(missing.name, group))
 		require.Contains(t, check(), denial)
 		awaitGroup(t, m, group, "failed", "unauthorized")
 		g.allow(t, kadm.NewACLs().Groups(group).Allow(principal(missing.principal)).Operations(missing.op))
@@ -299,7 +300,8 @@ func groupSyncACLs(t *testing.T, g *securedCluster) {
 	// Source and target are one cluster here, so the group is exact for only one round. The next round finds the offset of the
 	// copy, which is not mirrored.
 	g.AwaitCommittedOffset(t, group, "copy."+topic, 5)
-	require.Contains(t, check(), "denies Read on group "+loops.SyncPrefix+group)
+	markerACL := cluster.GroupACL("Read", loops.SyncPrefix+group).String()
+	require.Contains(t, check(), markerACL)
 	g.allow(t, kadm.NewACLs().Groups(loops.SyncPrefix+group).Allow(principal(writer)).Operations(kadm.OpRead))
-	testkit.AwaitTrue(t, func() bool { return !strings.Contains(check(), "no Read on groups") })
+	testkit.AwaitTrue(t, func() bool { return !strings.Contains(check(), markerACL) })
 }

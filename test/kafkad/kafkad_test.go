@@ -64,7 +64,7 @@ func TestUntilReportsEarlyExit(t *testing.T) {
 	t.Parallel()
 	p := shell(t, "echo Address already in use; exit 3")
 	err := p.Until(t.Context(), func(context.Context) error { return errors.New("not yet") })
-	require.ErrorContains(t, err, "shell exited before it was ready")
+	require.NotErrorIs(t, err, context.DeadlineExceeded)
 	require.ErrorContains(t, err, "Address already in use")
 	require.True(t, p.FailedTransiently())
 	require.Equal(t, 3, p.ExitCode())

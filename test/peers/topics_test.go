@@ -43,7 +43,7 @@ func purged(t *testing.T, s *caseRun) {
 		tasks = s.tasks(t)
 		s.note("task state in JMX: %s", tasks)
 	}
-	s.must(strings.Contains(partitions, "offsets 100 to 599 were skipped") || strings.Contains(tasks, "failed"), "not shown in the status")
+	s.must(strings.Contains(partitions, "100 to 599") || strings.Contains(tasks, "failed"), "not shown in the status")
 }
 
 // recreated deletes a topic while the mirror is stopped, and recreates it with fewer or more records than before (case

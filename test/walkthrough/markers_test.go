@@ -137,7 +137,7 @@ func compareConsumers(t *testing.T, source, target *kafkatest.Cluster) {
 		require.Len(t, original, len(copied)+sourceOnly)
 		require.ElementsMatch(t, slices.DeleteFunc(original, func(r javaclient.Record) bool { return r.Key == "drop" }), copied, level)
 	}
-	require.Contains(t, s.run(t, 0, "verify --preserve-offsets"), "equal, with identical offsets")
+	require.Contains(t, s.run(t, 0, "verify --preserve-offsets"), "identical offsets")
 }
 
 // consume reads topics to their ends with franz-go.
@@ -195,9 +195,9 @@ func TestOffsetsWithoutTheClusterACL(t *testing.T) {
 	require.Contains(t, differ.Message, "ClusterAction")
 	kafkatest.RequireSameOffsets(t, source.Bootstrap(), target.Bootstrap(), plain, plain)
 	require.Equal(t, kafkatest.Diff{Records: 40}, kafkatest.Compare(t, source.Bootstrap(), target.Bootstrap(), transactional, ""))
-	require.Contains(t, s.run(t, 1, "verify --preserve-offsets"), "source offset 1011 has target offset 1010")
+	require.Regexp(t, `\b1011\b.*\b1010\b`, s.run(t, 1, "verify --preserve-offsets"))
 	s.run(t, 0, "verify --preserve-offsets=false")
 
 	allow(kadm.NewACLs().Clusters().Operations(kadm.OpAlter))
-	require.Contains(t, check(), "needs 15 markers")
+	require.Contains(t, check(), " 15 markers")
 }

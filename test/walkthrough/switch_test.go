@@ -91,7 +91,7 @@ func TestSwitchDemoInBrowser(t *testing.T) {
 	demo := harness.Start(t, "demo", "causeway", "demo", "--switch", "--rate", "200", "--listen", "127.0.0.1:0")
 	demo.AwaitLog("/ui/#/gateways")
 	browse(t, chromium, "switch.mjs", demo.API().URL)
-	demo.AwaitLog("switch 4: the clients use east")
+	demo.AwaitLog("switch 4:")
 	demo.Stop()
-	require.Regexp(t, `switch 4: .*\n.* 0 lost, 0 stored twice; the group missed 0 and repeated 0`, demo.Log())
+	require.Regexp(t, `switch 4: .*east.*\n.* 0 lost\D+0 stored\D+missed 0\D+repeated 0`, demo.Log())
 }

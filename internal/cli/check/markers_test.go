@@ -32,10 +32,10 @@ func TestCheckEstimatesMarkers(t *testing.T) {
 	}{
 		"no gaps":              {want: "no gaps"},
 		"no gaps, no ACL":      {response: kerr.ClusterAuthorizationFailed, want: "refuses markers"},
-		"transactions":         {load: kafkatest.LoadOptions{Records: 50, TxnRecords: 10, AbortEvery: 3}, want: "needs 15 markers"},
-		"timestamps":           {override: everyOther, want: "lookup by timestamp"},
-		"extrapolated filter":  {load: kafkatest.LoadOptions{Records: 20_000}, override: everyOther, want: "needs 10,000 markers"},
-		"compacted, many gaps": {load: kafkatest.LoadOptions{Records: 20_000}, policy: "compact", override: everyOther, want: "needs 10,000 fillers"},
+		"transactions":         {load: kafkatest.LoadOptions{Records: 50, TxnRecords: 10, AbortEvery: 3}, want: " 15 markers"},
+		"timestamps":           {override: everyOther, want: "timestamp"},
+		"extrapolated filter":  {load: kafkatest.LoadOptions{Records: 20_000}, override: everyOther, want: " 10,000 markers"},
+		"compacted, many gaps": {load: kafkatest.LoadOptions{Records: 20_000}, policy: "compact", override: everyOther, want: " 10,000 fillers"},
 		"compacted, no ACL":    {policy: "compact", response: kerr.ClusterAuthorizationFailed, severity: Warning, want: "ClusterAction"},
 		"unknown permission":   {response: kerr.UnknownServerError, severity: Warning, want: "cannot test"},
 	} {

@@ -122,7 +122,9 @@ func TestDeniedCoordinatorLookupNamesTheACLOfTheCommit(t *testing.T) {
 			Version: r.GetVersion(), Coordinators: []kmsg.FindCoordinatorResponseCoordinator{{ErrorCode: kerr.GroupAuthorizationFailed.Code}},
 		}, nil, true
 	})
-	require.ErrorContains(t, c.SaveGroupMetadata(t.Context(), "g", map[string]string{"orders": "text"}), "Read on group g")
+	var denied *cluster.AuthorizationError
+	require.ErrorAs(t, c.SaveGroupMetadata(t.Context(), "g", map[string]string{"orders": "text"}), &denied)
+	require.Equal(t, cluster.GroupACL("Read", "g"), denied.ACL)
 }
 
 // Starting partitions wait for the loop markers, so a commit of group sync must not delay the request for them.

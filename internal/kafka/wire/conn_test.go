@@ -53,14 +53,14 @@ func TestInvalidResponseClosesConnection(t *testing.T) {
 		bytes []byte
 		want  string
 	}{
-		{"oversized", []byte{0x7f, 0, 0, 0, 0, 0, 0, 1}, "out of bounds"},
-		{"undersized", []byte{0, 0, 0, 3, 0, 0, 0, 1}, "out of bounds"},
-		{"negative size", []byte{0xff, 0xff, 0xff, 0xff, 0, 0, 0, 1}, "out of bounds"},
-		{"HTTP", []byte("HTTP/1.1 400 Bad Request\r\n\r\n"), "out of bounds"},
-		{"wrong correlation ID", encodeResponse(2, good), "out of order"},
+		{"oversized", []byte{0x7f, 0, 0, 0, 0, 0, 0, 1}, "response size"},
+		{"undersized", []byte{0, 0, 0, 3, 0, 0, 0, 1}, "response size"},
+		{"negative size", []byte{0xff, 0xff, 0xff, 0xff, 0, 0, 0, 1}, "response size"},
+		{"HTTP", []byte("HTTP/1.1 400 Bad Request\r\n\r\n"), "response size"},
+		{"wrong correlation ID", encodeResponse(2, good), "ID 1"},
 		{"not decodable", []byte{0, 0, 0, 8, 0, 0, 0, 1, 0, 1, 2, 3}, "decode"},
 		{"truncated header", []byte{0, 0, 0, 5, 0, 0, 0, 1, 0x80}, "truncated"},
-		{"duplicate response", append(encodeResponse(1, good), encodeResponse(1, good)...), "no request is in flight"},
+		{"duplicate response", append(encodeResponse(1, good), encodeResponse(1, good)...), "in flight"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()

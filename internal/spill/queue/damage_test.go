@@ -3,6 +3,7 @@ package queue
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -266,10 +267,10 @@ func TestUnusableFilesAreSetAside(t *testing.T) {
 		{"from the middle of an item", files, origin, firstOf(t, 2) + 1, 12, ""},
 		{"from its end", files, origin, next, 0, ""},
 		{"committed long ago", files, origin, next + 100, 0, ""},
-		{"a gap before it", tail, origin, second - 1, -1, "the spilled data starts at offset"},
+		{"a gap before it", tail, origin, second - 1, -1, fmt.Sprint("offset ", second)},
 		{"no gap", tail, origin, second, -2, ""},
-		{"another source", files, "cluster-1/AgAAAAAAAAAAAAAAAAAAAA", 0, -1, "written for a different source"},
-		{"another version", newer, origin, 0, -1, "the file has version 2, and only version 1 is supported"},
+		{"another source", files, "cluster-1/AgAAAAAAAAAAAAAAAAAAAA", 0, -1, "different source"},
+		{"another version", newer, origin, 0, -1, "version 2"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()

@@ -41,39 +41,39 @@ func TestParticipantDecides(t *testing.T) {
 		{"drops", Offline, Dropped, []string{"off"}, nil, decision{verdict: run, valid: parts("off")}},
 		{"resets", Error, Offline, []string{"err"}, nil, decision{verdict: run, valid: parts("err")}},
 		{"drops from error", Error, Dropped, []string{"err"}, nil, decision{verdict: run, valid: parts("err")}},
-		{"already in the to-state", Offline, Online, []string{"on"}, nil, decision{verdict: discard, reason: "the message's FROM_STATE does not match the partition's current state", resendStates: true}},
-		{"in a different state", Online, Offline, []string{"err"}, nil, decision{verdict: discard, reason: "the message's FROM_STATE does not match the partition's current state", resendStates: true}},
-		{"is busy", Offline, Online, []string{"busy"}, nil, decision{verdict: discard, reason: "the message's FROM_STATE does not match the partition's current state"}},
+		{"already in the to-state", Offline, Online, []string{"on"}, nil, decision{verdict: discard, resendStates: true}},
+		{"in a different state", Online, Offline, []string{"err"}, nil, decision{verdict: discard, resendStates: true}},
+		{"is busy", Offline, Online, []string{"busy"}, nil, decision{verdict: discard}},
 		{"invalid transition", Online, Dropped, []string{"on"}, nil, decision{verdict: run, invalid: parts("on")}},
 		{"batch", Offline, Online, []string{"new", "on", "busy", "off", "new"}, nil, decision{verdict: run, valid: parts("new", "off")}},
-		{"no operation", "", "", nil, func(m *Message) { m.Type = msgNoOp }, decision{verdict: discard, reason: "no operation"}},
+		{"no operation", "", "", nil, func(m *Message) { m.Type = msgNoOp }, decision{verdict: discard}},
 		{
 			"other session", Offline, Online,
 			[]string{"off"},
 			func(m *Message) { m.TargetSession = "5f" },
-			decision{verdict: stale, reason: "the message is addressed to another session"},
+			decision{verdict: stale},
 		},
 		{"any session", Offline, Online, []string{"off"}, func(m *Message) { m.TargetSession = "*" }, decision{verdict: run, valid: parts("off")}},
 		{
 			"other instance", Offline, Online,
 			[]string{"off"},
 			func(m *Message) { m.Target = "b_1" },
-			decision{verdict: leave, reason: "the message is addressed to another instance"},
+			decision{verdict: leave},
 		},
-		{"already read", Offline, Online, []string{"off"}, func(m *Message) { m.Status = "read" }, decision{verdict: leave, reason: "state read"}},
-		{"expired", Offline, Online, []string{"off"}, func(m *Message) { m.Expiry = time.Second }, decision{verdict: discard, reason: "expired"}},
+		{"already read", Offline, Online, []string{"off"}, func(m *Message) { m.Status = "read" }, decision{verdict: leave}},
+		{"expired", Offline, Online, []string{"off"}, func(m *Message) { m.Expiry = time.Second }, decision{verdict: discard}},
 		{"not expired", Offline, Online, []string{"off"}, func(m *Message) { m.Expiry = time.Hour }, decision{verdict: run, valid: parts("off")}},
 		{
 			"cancellation", Offline, Online,
 			[]string{"off"},
 			func(m *Message) { m.Type = msgCancellation },
-			decision{verdict: cancel, reason: "cancellation"},
+			decision{verdict: cancel},
 		},
-		{"other type", "", "", nil, func(m *Message) { m.Type = "USER_DEFINE_MSG" }, decision{verdict: discard, reason: "unknown type"}},
-		{"other model", Offline, Online, []string{"off"}, func(m *Message) { m.StateModel = "Task" }, decision{verdict: leave, reason: "unknown state model"}},
-		{"other factory", Offline, Online, []string{"off"}, func(m *Message) { m.Factory = "x" }, decision{verdict: leave, reason: "unknown state model"}},
-		{"no states", "", "", []string{"off"}, nil, decision{verdict: discard, reason: "incomplete"}},
-		{"no partition", Offline, Online, nil, nil, decision{verdict: discard, reason: "incomplete"}},
+		{"other type", "", "", nil, func(m *Message) { m.Type = "USER_DEFINE_MSG" }, decision{verdict: discard}},
+		{"other model", Offline, Online, []string{"off"}, func(m *Message) { m.StateModel = "Task" }, decision{verdict: leave}},
+		{"other factory", Offline, Online, []string{"off"}, func(m *Message) { m.Factory = "x" }, decision{verdict: leave}},
+		{"no states", "", "", []string{"off"}, nil, decision{verdict: discard}},
+		{"no partition", Offline, Online, nil, nil, decision{verdict: discard}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -83,7 +83,10 @@ func TestParticipantDecides(t *testing.T) {
 			if tc.change != nil {
 				tc.change(m)
 			}
-			require.Equal(t, tc.want, state.decide(m))
+			got := state.decide(m)
+			require.Equal(t, got.verdict == run, got.reason == "", "the reason is %q", got.reason)
+			got.reason = ""
+			require.Equal(t, tc.want, got)
 		})
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -99,7 +101,8 @@ func TestWaitingForClusterSetupUsesOneSession(t *testing.T) {
 	testkit.AwaitTrue(t, func() bool { return m.p.Session() != nil })
 	cancel()
 	require.NoError(t, <-ended)
-	require.Equal(t, 1, strings.Count(log.String(), "ZooKeeper session established"))
+	sessions := regexp.MustCompile(` session=\w+`).FindAllString(log.String(), -1)
+	require.Len(t, slices.Compact(sessions), 1)
 }
 
 // A participant does not create a missing chroot, because the path may be a typo. An Admin creates it and logs a

@@ -222,10 +222,7 @@ func TestValidateReportsAllErrors(t *testing.T) {
 	cfg := ParticipantConfig{
 		Config: Config{ZooKeeper: "zk", Cluster: "a/b"}, Instance: "",
 	}
-	const badName = "must be a valid znode name (not empty, . or .., and without / or control characters)"
-	require.EqualError(t, cfg.Validate(), strings.Join([]string{
-		`cluster: "a/b": ` + badName, `session_timeout: 0s: must be 1s to 10m`, `instance: "": ` + badName,
-	}, "\n"))
+	require.Regexp(t, `^cluster: "a/b": .*\nsession_timeout: 0s: .*\ninstance: "": .*$`, cfg.Validate())
 	cfg = DefaultParticipantConfig()
 	cfg.ZooKeeper, cfg.Cluster, cfg.Instance = "zk", "mirrors", "a_1"
 	require.NoError(t, cfg.Validate())

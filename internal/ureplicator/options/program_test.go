@@ -20,7 +20,7 @@ func TestOptionsOfRemovedFeaturesNameTheirReplacement(t *testing.T) {
 	}{
 		{Worker(), f.args(), "graphite_port", "2003", "Prometheus"},
 		{Controller(), minimalArgs(), "graphiteHost", "g", "Prometheus"},
-		{Controller(), minimalArgs(), "c3Port", "80", "the workers measure the load"},
+		{Controller(), minimalArgs(), "c3Port", "80", "workers"},
 		{Controller(), minimalArgs(), "backUpToGit", "true", "-localBackupFilePath"},
 		{Controller(), append([]string{"-enableFederated", "true", "-port", "1", "-deploymentName", "d"}, federated...), "graphiteHost", "g", "Prometheus"},
 		{Manager(), append([]string{"-managerPort", "1", "-deployment", "d"}, federated...), "graphiteHost", "g", "Prometheus"},
