@@ -3,7 +3,6 @@ package mirror
 import (
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -15,22 +14,20 @@ import (
 func TestMetricsSurviveConcurrentAddAndForget(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, firstAt(0), Plan{})
-	at := firstAt(0)
-	at.Partition.Partition = 1
 	m := r.mirror.metrics
-	m.mu.Lock()
-	var both sync.WaitGroup
-	both.Go(func() {
-		r.mirror.Add(Plan{Source: at.Partition, Target: route.Partition{Topic: "u", Partition: 1}}, at, Wakers{Source: func() {}, Sink: func() {}})
-	})
-	time.Sleep(20 * time.Millisecond) // give Add time to block on the lock
-	both.Go(func() { r.mirror.Remove(r.lane) })
-	time.Sleep(20 * time.Millisecond)
-	m.mu.Unlock()
-	both.Wait()
-	begun := r.mirror.Lanes()
-	require.Len(t, begun, 1)
-	require.Same(t, m.topics["t"], begun[0].counts)
-	r.mirror.Remove(begun[0])
+	last := r.lane
+	for range 20_000 { // the two calls overlap in only a few rounds
+		at := firstAt(0)
+		at.Partition.Partition = last.plan.Source.Partition + 1
+		plan := Plan{Source: at.Partition, Target: route.Partition{Topic: "u", Partition: at.Partition.Partition}}
+		var both sync.WaitGroup
+		var added *Lane
+		both.Go(func() { r.mirror.Remove(last) })
+		both.Go(func() { added = r.mirror.Add(plan, at, Wakers{Source: func() {}, Sink: func() {}}) })
+		both.Wait()
+		require.Same(t, m.topics["t"], added.counts)
+		last = added
+	}
+	r.mirror.Remove(last)
 	require.Empty(t, m.topics, "the series must be removed with the last lane")
 }
