@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-// logRecorder records log output and also writes it to the test log.
+// logRecorder records log output, and keeps it if the test fails.
 type logRecorder struct{ testkit.Buffer }
 
 func newLogRecorder(t *testing.T) *logRecorder {

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -127,9 +128,7 @@ func (s *Site) EndOffsets(topic string) []int64 {
 // Records returns the committed records of a topic, one partition after the other. A missing topic has no records.
 func (s *Site) Records(topic string) (records []*kgo.Record) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), testkit.Timeout)
-	defer cancel()
-	testkit.Await(s.t, func() error {
+	err := kafkad.Poll(s.t.Context(), testkit.Timeout, func(ctx context.Context) error {
 		records = nil
 		_, err := visit(ctx, s.Bootstrap, topic, func(r *kgo.Record) { records = append(records, r) }, s.options...)
 		if errors.Is(err, kerr.UnknownTopicOrPartition) {
@@ -137,6 +136,7 @@ func (s *Site) Records(topic string) (records []*kgo.Record) {
 		}
 		return err
 	})
+	require.NoError(s.t, err, "read topic %s at %v", topic, s.Bootstrap)
 	slices.SortStableFunc(records, func(a, b *kgo.Record) int { return cmp.Compare(a.Partition, b.Partition) })
 	return records
 }

@@ -33,7 +33,7 @@ func TestCheckEstimatesMarkers(t *testing.T) {
 		"no gaps":              {want: "no gaps"},
 		"no gaps, no ACL":      {response: kerr.ClusterAuthorizationFailed, want: "refuses markers"},
 		"transactions":         {load: kafkatest.LoadOptions{Records: 50, TxnRecords: 10, AbortEvery: 3}, want: " 15 markers"},
-		"timestamps":           {override: everyOther, want: "timestamp"},
+		"timestamps":           {override: everyOther, want: "lookup"},
 		"extrapolated filter":  {load: kafkatest.LoadOptions{Records: 20_000}, override: everyOther, want: " 10,000 markers"},
 		"compacted, many gaps": {load: kafkatest.LoadOptions{Records: 20_000}, policy: "compact", override: everyOther, want: " 10,000 fillers"},
 		"compacted, no ACL":    {policy: "compact", response: kerr.ClusterAuthorizationFailed, severity: Warning, want: "ClusterAction"},
