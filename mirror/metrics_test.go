@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // Regression test: the records of a new partition must be counted in the metrics, even if the topic's only other
@@ -16,7 +17,7 @@ func TestMetricsSurviveConcurrentAddAndForget(t *testing.T) {
 	r := newRig(t, firstAt(0), Plan{})
 	m := r.mirror.metrics
 	last := r.lane
-	for range 20_000 { // the two calls overlap in only a few rounds
+	for range testkit.Size(5000, 200_000) { // the two calls overlap in only a few rounds
 		at := firstAt(0)
 		at.Partition.Partition = last.plan.Source.Partition + 1
 		plan := Plan{Source: at.Partition, Target: route.Partition{Topic: "u", Partition: at.Partition.Partition}}
