@@ -139,7 +139,10 @@ func TestClientsContinueAfterABrokerRestart(t *testing.T) {
 	testkit.LongOnly(t)
 	for version, brokers := range map[string]int{kafkatest.Kafka3: 1, kafkatest.Kafka4: 3} {
 		t.Run(version, func(t *testing.T) {
-			c := kafkatest.Start(t, kafkatest.Options{Version: version, Brokers: brokers, LongSessions: true})
+			c := kafkatest.Start(t, kafkatest.Options{Version: version, Brokers: brokers, Config: map[string]string{
+				// Kafka's defaults. No broker is killed, and a busy one must not lose its session.
+				"zookeeper.session.timeout.ms": "18000", "broker.session.timeout.ms": "9000",
+			}})
 			clients(t, c, func(topic string) {
 				require.NoError(t, c.Broker(brokers-1).Stop())
 				require.NoError(t, c.Broker(brokers-1).Start(t.Context()))
