@@ -65,6 +65,10 @@ func newSite(t *testing.T) *site {
 	s.startClusters()
 	t.Cleanup(func() {
 		s.apps.Close()
+		processes, _ := os.ReadDir(dir) // the mirror, each gateway and each client library have a directory
+		for _, p := range processes {
+			testkit.KeepLog(t, p.Name(), (&kafkad.Process{Dir: filepath.Join(dir, p.Name())}).Log)
+		}
 		require.NoError(t, s.Close())
 		t.Log(s.summary())
 	})
@@ -86,7 +90,6 @@ func newSite(t *testing.T) *site {
 	source, target := strings.Join(s.active.Bootstrap(), ","), s.standby.Bootstrap()[0]
 	require.NoError(t, s.StartMirror(t.Context(), "--source", strings.Join(s.active.ProxyBootstrap(), ","), "--target", target,
 		"--topics", eventsTopic+","+paymentsTopic+",.*-streams-.*", "--groups", ".*"))
-	testkit.KeepLog(t, s.Mirror.Name, s.Mirror.Log)
 	var err error
 	s.bootstrap, err = s.StartBalanced(t.Context(), "--upstream", source, "--target-upstream", target)
 	require.NoError(t, err)
@@ -101,12 +104,13 @@ func (s *site) startClusters() {
 	)
 	for i, brokers := range []int{3, 1} {
 		wg.Go(func() {
-			clusters[i].Cluster, errs[i] = kafkatest.Open(s.t.Context(), kafkatest.Options{Brokers: brokers, Proxy: true, Secure: true, Config: map[string]string{
+			options := kafkatest.Options{Brokers: brokers, Proxy: true, Secure: true, LongSessions: true, Config: map[string]string{
 				"group.initial.rebalance.delay.ms": "3000",                                          // Kafka's default
 				"log.cleaner.backoff.ms":           "15000", "broker.heartbeat.interval.ms": "2000", // also the defaults, which need less CPU time
 				// A busy machine must not cause an election.
-				"broker.session.timeout.ms": "60000", "replica.lag.time.max.ms": "60000", "controller.quorum.fetch.timeout.ms": "30000",
-			}})
+				"replica.lag.time.max.ms": "60000", "controller.quorum.fetch.timeout.ms": "30000",
+			}}
+			clusters[i].Cluster, errs[i] = kafkatest.Open(s.t.Context(), options)
 		})
 	}
 	wg.Wait()
@@ -166,9 +170,6 @@ func (s *site) newClient(library, kind, suffix string) *st.Client {
 // startApplications starts two franz-go producers and the clients that match the pattern, and waits until all of them work.
 func (s *site) startApplications(pattern string) {
 	secure, caFile := s.startSecureGateway()
-	for _, g := range s.Gateways {
-		testkit.KeepLog(s.t, g.Name, g.Log)
-	}
 	all := []*st.Client{s.newClient(st.Java4, st.Manual, "-lagging")}
 	for library, more := range map[string][]string{
 		st.Java3: {st.Streams}, st.Java4: {st.Streams, st.KIP848}, st.Librdkafka: {st.KIP848}, st.Franz: {st.KIP848}, st.Sarama: nil,

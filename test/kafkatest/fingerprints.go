@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/test/kafkad"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 // idleTimeout is how long a reader waits for a record before it checks whether any records remain.
@@ -54,9 +55,11 @@ func Records(t testing.TB, bootstrap []string, topic string) [][]*kgo.Record {
 }
 
 // visit calls fn for each committed record up to the current last stable offsets, and returns the number of partitions.
-func visit(ctx context.Context, bootstrap []string, topic string, fn func(*kgo.Record)) (partitions int, err error) {
-	cl, err := newClient(bootstrap, kgo.AlwaysRetryEOF(), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(200*time.Millisecond))
+func visit(ctx context.Context, bootstrap []string, topic string, fn func(*kgo.Record), opts ...kgo.Opt) (int, error) {
+	cl, err := newClient(bootstrap, append([]kgo.Opt{
+		kgo.AlwaysRetryEOF(), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(200 * time.Millisecond),
+	}, opts...)...)
 	if err != nil {
 		return 0, fmt.Errorf("create consumer: %w", err)
 	}
@@ -74,7 +77,7 @@ func visit(ctx context.Context, bootstrap []string, topic string, fn func(*kgo.R
 			return 0, fmt.Errorf("read %s: %w", topic, ctx.Err())
 		}
 		if fetches.NumRecords() == 0 && poll.Err() != nil {
-			if err := dropEmpty(ctx, bootstrap, topic, next, ends); err != nil {
+			if err := dropEmpty(ctx, bootstrap, topic, next, ends, opts...); err != nil {
 				return 0, err
 			}
 		}
@@ -178,8 +181,8 @@ func fingerprint(r *kgo.Record, timestamps bool) uint64 {
 }
 
 // AwaitRecords waits until the topic's last stable offsets add up to at least records. Transaction markers and aborted
-// records count too. It fails the test if the timeout (within) expires.
-func AwaitRecords(t testing.TB, bootstrap []string, topic string, records int64, within time.Duration) {
+// records count too.
+func AwaitRecords(t testing.TB, bootstrap []string, topic string, records int64) {
 	t.Helper()
 	cl, err := newClient(bootstrap)
 	if err != nil {
@@ -187,8 +190,8 @@ func AwaitRecords(t testing.TB, bootstrap []string, topic string, records int64,
 	}
 	defer cl.Close()
 	adm := kadm.NewClient(cl)
-	err = kafkad.Poll(t.Context(), within, func(ctx context.Context) error {
-		ends, err := adm.ListCommittedOffsets(ctx, topic)
+	testkit.Await(t, func() error {
+		ends, err := adm.ListCommittedOffsets(t.Context(), topic)
 		if err := errors.Join(err, ends.Error()); err != nil {
 			return err
 		}
@@ -199,7 +202,4 @@ func AwaitRecords(t testing.TB, bootstrap []string, topic string, records int64,
 		}
 		return nil
 	})
-	if err != nil {
-		t.Fatalf("wait for records: %v", err)
-	}
 }

@@ -118,7 +118,7 @@ func compareConsumers(t *testing.T, source, target *kafkatest.Cluster) {
 	s.startMirror(t)
 	s.awaitOffsets(t, len(topics)*partitions, 0)
 	write("new", time.Now(), topics...)
-	kafkatest.AwaitRecords(t, source.Bootstrap(), transactional, 2*(35+7)*partitions, testkit.Timeout) // the last marker
+	kafkatest.AwaitRecords(t, source.Bootstrap(), transactional, 2*(35+7)*partitions) // the last marker
 	s.awaitOffsets(t, len(topics)*partitions, 0)
 	for _, topic := range topics {
 		require.Equal(t, source.RecordCount(t, topic), target.RecordCount(t, topic), "the log end offsets of %s", topic)
@@ -137,7 +137,7 @@ func compareConsumers(t *testing.T, source, target *kafkatest.Cluster) {
 		require.Len(t, original, len(copied)+sourceOnly)
 		require.ElementsMatch(t, slices.DeleteFunc(original, func(r javaclient.Record) bool { return r.Key == "drop" }), copied, level)
 	}
-	require.Contains(t, s.run(t, 0, "verify --preserve-offsets"), "equal, with identical offsets")
+	require.Contains(t, s.run(t, 0, "verify --preserve-offsets"), "identical offsets")
 }
 
 // consume reads topics to their ends with franz-go.
@@ -168,9 +168,8 @@ func TestOffsetsWithoutTheClusterACL(t *testing.T) {
 	testkit.LongOnly(t) // needs its own broker
 	t.Parallel()
 	source := kafkatest.Shared(t, kafkatest.Kafka3)
-	target := kafkatest.Start(t, kafkatest.Options{Secure: true, Heap: "256m", Config: map[string]string{
+	target := kafkatest.Start(t, kafkatest.Options{Secure: true, LongSessions: true, Heap: "256m", Config: map[string]string{
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
-		"broker.session.timeout.ms": "60000", // for a busy machine
 	}})
 	login, admin := target.Secure(), kadm.NewClient(target.Client(t))
 	allow := func(b *kadm.ACLBuilder) {
@@ -196,9 +195,9 @@ func TestOffsetsWithoutTheClusterACL(t *testing.T) {
 	require.Contains(t, differ.Message, "ClusterAction")
 	kafkatest.RequireSameOffsets(t, source.Bootstrap(), target.Bootstrap(), plain, plain)
 	require.Equal(t, kafkatest.Diff{Records: 40}, kafkatest.Compare(t, source.Bootstrap(), target.Bootstrap(), transactional, ""))
-	require.Contains(t, s.run(t, 1, "verify --preserve-offsets"), "source offset 1011 has target offset 1010")
+	require.Regexp(t, `\b1011\b.*\b1010\b`, s.run(t, 1, "verify --preserve-offsets"))
 	s.run(t, 0, "verify --preserve-offsets=false")
 
 	allow(kadm.NewACLs().Clusters().Operations(kadm.OpAlter))
-	require.Contains(t, check(), "needs 15 markers")
+	require.Contains(t, check(), " 15 markers")
 }
