@@ -1,7 +1,6 @@
 package cluster_test
 
 import (
-	"net/http"
 	"strconv"
 	"testing"
 
@@ -108,7 +107,7 @@ func TestZooKeeperOutages(t *testing.T) {
 	// in the same session.
 	proxy.Blackhole()
 	w.API().AwaitState(topic, partitions, "suspended")
-	w.API().AwaitBody("/readyz", http.StatusServiceUnavailable, status.WorkerSuspended.Entry().Summary)
+	w.API().RequireNotReady(status.WorkerSuspended.Entry().Summary)
 	require.NoError(t, proxy.Heal())
 	awaitShare(w, topic, partitions)
 	w.API().AwaitReady()

@@ -27,7 +27,7 @@ func TestRollingRestartEndsBalanced(t *testing.T) {
 		}
 	}
 	awaitBalance()
-	before := int(b.API().Metric("causeway_rebalance_moves_total{"))
+	before, _ := b.API().LookupMetric("causeway_rebalance_moves_total{") // absent until the first move
 
 	for _, w := range workers {
 		w.Stop()
@@ -37,7 +37,7 @@ func TestRollingRestartEndsBalanced(t *testing.T) {
 	awaitBalance()
 	// Every partition moves once when its worker stops. The first worker's partitions move a second time. At the end,
 	// some partitions also move to the worker that was restarted last.
-	moves := int(b.API().Metric("causeway_rebalance_moves_total{")) - before
+	moves := int(b.API().Metric("causeway_rebalance_moves_total{") - before)
 	require.Positive(t, moves)
 	require.LessOrEqual(t, moves, partitions+2*share)
 	written := f.End()

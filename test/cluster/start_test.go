@@ -29,7 +29,7 @@ func TestZooKeeperIsAwaitedAtTheStart(t *testing.T) {
 	proxy.Refuse()
 	w := l.newWorker(t, "one", l.zookeeper.Addr(), proxy.Addr())
 	w.Start()
-	w.API().AwaitBody("/readyz", http.StatusServiceUnavailable, proxy.Addr())
+	w.API().RequireNotReady(proxy.Addr())
 	w.API().Require(http.StatusOK, http.MethodGet, "/healthz", "")
 	w.Stop()
 	w.Start()
@@ -50,7 +50,7 @@ func TestWorkerWaitsForMissingChroot(t *testing.T) {
 	chroot := []string{l.zookeeper.Addr(), l.zookeeper.Addr() + "/not-there"}
 	w := l.newWorker(t, "one", chroot...)
 	w.Start()
-	w.API().AwaitBody("/readyz", http.StatusServiceUnavailable, "/not-there")
+	w.API().RequireNotReady("/not-there")
 	found, _, err := l.session.Exists(t.Context(), "/not-there", nil)
 	require.NoError(t, err)
 	require.False(t, found, "the worker created the chroot")
@@ -75,7 +75,7 @@ func TestMistypedOffsetsChrootMirrorsNothing(t *testing.T) {
 	l.assign(t, topic, 1, "one")
 	w := l.newWorker(t, "one", "offsets: {", `offsets: {zookeeper: "`+l.zookeeper.Addr()+`/slip", `)
 	w.Start()
-	w.API().AwaitBody("/readyz", http.StatusServiceUnavailable, "/slip") // otherwise a rollout would continue
+	w.API().RequireNotReady("/slip") // otherwise a rollout would continue
 	// Poll a fixed number of times, because the test expects that nothing happens: the worker must not start the
 	// partition.
 	for range 10 {

@@ -109,6 +109,18 @@ func (a API) AwaitReady() {
 	a.Await(http.MethodGet, "/readyz", "")
 }
 
+// RequireNotReady waits until the reason in /readyz contains a text. Every response until then must have status 503.
+func (a API) RequireNotReady(text string) {
+	a.t.Helper()
+	testkit.Await(a.t, func() error {
+		body := a.Require(http.StatusServiceUnavailable, http.MethodGet, "/readyz", "")
+		if !strings.Contains(body, text) {
+			return fmt.Errorf("no %q in %s", text, body)
+		}
+		return nil
+	})
+}
+
 // AwaitCaughtUp waits until the target has every record that the source topic has now. An empty topic means all topics.
 func (a API) AwaitCaughtUp(topic string) {
 	a.t.Helper()
@@ -116,10 +128,19 @@ func (a API) AwaitCaughtUp(topic string) {
 	a.Await(http.MethodGet, "/api/v1/wait?"+query.Encode(), "")
 }
 
-// Metric returns the sum of the series in /metrics whose name and labels start with the prefix.
-func (a API) Metric(prefix string) float64 {
+// Metric waits until /metrics has a series whose name and labels start with the prefix, and returns the sum of such series.
+func (a API) Metric(prefix string) (sum float64) {
 	a.t.Helper()
-	sum := 0.0
+	testkit.AwaitTrue(a.t, func() (found bool) {
+		sum, found = a.LookupMetric(prefix)
+		return found
+	}, "no series starts with %s", prefix)
+	return sum
+}
+
+// LookupMetric is like Metric, but it does not wait. Without a series, the sum is 0.
+func (a API) LookupMetric(prefix string) (sum float64, found bool) {
+	a.t.Helper()
 	for line := range strings.Lines(a.Await(http.MethodGet, "/metrics", "").Body) {
 		if !strings.HasPrefix(line, prefix) {
 			continue
@@ -128,8 +149,9 @@ func (a API) Metric(prefix string) float64 {
 		value, err := strconv.ParseFloat(fields[len(fields)-1], 64)
 		require.NoError(a.t, err)
 		sum += value
+		found = true
 	}
-	return sum
+	return sum, found
 }
 
 // CLI runs `causeway` with the given arguments against this API.

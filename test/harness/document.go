@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -27,6 +28,8 @@ type Document struct {
 	Files map[string]string // by name, before the replacements
 	Dir   string            // the working directory of the commands, which has the files
 	Env   []string          // additional environment variables, as NAME=value
+	// Timeout replaces testkit.Timeout for each command, as in Command.
+	Timeout time.Duration
 
 	t            testing.TB
 	programs     string // the directory of Causeway's programs
@@ -197,7 +200,8 @@ func (d *Document) Try(line string) Result {
 		Needs(d.t, "curl")
 		line = "curl --silent --noproxy '*' --write-out '%{stderr}%{http_code} ' " + arguments
 	}
-	result := Command{Line: []string{"bash", "-ec", d.Localize(line)}, Dir: d.Dir, Env: d.environment(line)}.Run(d.t)
+	shell := []string{"bash", "-ec", d.Localize(line)}
+	result := Command{Line: shell, Dir: d.Dir, Env: d.environment(line), Timeout: d.Timeout}.Run(d.t)
 	if isCurl {
 		result.Stdout = result.Stderr + result.Stdout
 		result.Stderr = ""
