@@ -4,7 +4,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -45,13 +44,10 @@ func TestSecondSignalExitsImmediately(t *testing.T) {
 	require.Equal(t, -1, w.AwaitExit(), "the signal must terminate the process")
 }
 
-// Regression test: during an outage, the timeouts of the steps of a shutdown added up to more than the documented limit.
-// Every run requires a clean exit while the outage lasts. Only long runs, which have the machine to themselves, also
-// check the limit. Packages app and connector check their parts of it on a simulated clock.
-func TestShutdownDuringAnOutageEndsInTime(t *testing.T) {
+// Each process must exit with code 0 while the outage lasts. Package operations checks the time limit on a simulated clock.
+func TestShutdownDuringAnOutageSucceeds(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
-	const timeout, margin = 2 * time.Second, 10 * time.Second // docs/reference/commands.md states the margin
 	faults := map[string]func(*kafkatest.Proxy){"refused": (*kafkatest.Proxy).Refuse, "unresponsive": (*kafkatest.Proxy).Blackhole}
 	for backend, commands := range map[string][][]string{
 		"local":     {{"causeway", "run"}},
@@ -66,7 +62,7 @@ func TestShutdownDuringAnOutageEndsInTime(t *testing.T) {
 				}
 				d := newManyRoutes(t, backend)
 				d.broker = d.kafka.ProxyBootstrap()[0]
-				d.worker = "commit_interval: 1h, shutdown_timeout: " + timeout.String()
+				d.worker = "commit_interval: 1h, shutdown_timeout: 2s"
 				links := []*kafkatest.Proxy{d.kafka.Broker(0).Proxy()}
 				if d.zookeeper != nil {
 					links = append(links, d.zookeeper.Proxy())
@@ -87,15 +83,11 @@ func TestShutdownDuringAnOutageEndsInTime(t *testing.T) {
 				testkit.AwaitTrue(t, func() bool {
 					return strings.Contains(all[len(all)-1].Log(), "type="+string(events.RouteDegraded))
 				})
-				started := time.Now()
 				for _, p := range all {
 					p.Signal(syscall.SIGTERM)
 				}
 				for _, p := range all {
 					require.Equal(t, 0, p.AwaitExit(), "exit code of %s", p.Name)
-					if testkit.Long() {
-						require.Less(t, time.Since(started), timeout+margin, "shutdown of %s", p.Name)
-					}
 				}
 			})
 		}

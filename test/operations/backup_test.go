@@ -218,7 +218,9 @@ func TestRestoreOmitsAPromotionThatHasEnded(t *testing.T) {
 }
 
 func TestRestoreBringsBackBothDirections(t *testing.T) {
-	simulateRepair(t, func(_ *testing.T, d *deployment) {
+	simulateShort(t, func(_ *testing.T, d *deployment) {
+		d.useStateDir()
+		d.a.create("orders", "clicks", "secret")
 		d.a.write("orders")
 		d.mirror()
 		d.run("wait", "promote --reverse --yes")

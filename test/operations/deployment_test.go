@@ -56,6 +56,12 @@ type deployment struct {
 func simulate(t *testing.T, test func(*testing.T, *deployment)) {
 	t.Helper()
 	testkit.NotShort(t)
+	simulateShort(t, test)
+}
+
+// simulateShort is like simulate, but the test also runs in short mode, and therefore under the race detector.
+func simulateShort(t *testing.T, test func(*testing.T, *deployment)) {
+	t.Helper()
 	simulation.Test(t, func(t *testing.T) {
 		d := &deployment{t: t, network: simulation.NewNetwork(), backup: filepath.Join(t.TempDir(), "backup.json")}
 		d.a = d.newCluster()
@@ -282,9 +288,17 @@ func (p *process) awaitProbe(path string) {
 // awaitNotReady waits until /readyz fails with a reason that contains a text.
 func (p *process) awaitNotReady(text string) {
 	p.t.Helper()
+	testkit.AwaitTrue(p.t, func() bool { return p.get("/readyz").Status == http.StatusServiceUnavailable }, "still ready")
+	p.requireNotReady(text)
+}
+
+// requireNotReady waits until the reason in /readyz contains a text. Every response until then must have status 503.
+func (p *process) requireNotReady(text string) {
+	p.t.Helper()
 	testkit.Await(p.t, func() error {
 		response := p.get("/readyz")
-		if response.Status != http.StatusServiceUnavailable || !strings.Contains(response.Body, text) {
+		require.Equal(p.t, http.StatusServiceUnavailable, response.Status, response.Body)
+		if !strings.Contains(response.Body, text) {
 			return fmt.Errorf("no %s in %v", text, response)
 		}
 		return nil

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -32,10 +33,10 @@ func TestRunRefusesAProcessOfAnotherDeployment(t *testing.T) {
 		first := d.start("--topics orders --id one")
 		first.awaitProbe("/readyz")
 		for named, flags := range map[string]string{
-			"route.topics.rename":  "--topics orders --rename x.{topic}",
-			"route.topics.include": "--topics payments",
-			"route.id":             "--topics orders" + d.config(`route: {id: "2"}`),
-			`"one"`:                "--topics orders --id one",
+			"route.topics.rename":               "--topics orders --rename x.{topic}",
+			"route.topics.include":              "--topics payments",
+			"route.id":                          "--topics orders" + d.config(`route: {id: "2"}`),
+			coordination.ErrDuplicateID.Error(): "--topics orders --id one",
 		} {
 			require.Contains(t, d.start(flags).awaitFailure(), named)
 		}
@@ -226,8 +227,8 @@ func TestProcessWithAWrongAddressNeverStarts(t *testing.T) {
 		correct.awaitProbe("/startupz")
 		correct.awaitProbe("/readyz")
 		for code, p := range misconfigured {
-			p.awaitNotReady(code.Entry().Summary)
-			p.awaitNotReady(unreachable)
+			p.requireNotReady(code.Entry().Summary)
+			p.requireNotReady(unreachable)
 			// This probe never fails again once it has succeeded.
 			require.Equal(t, http.StatusServiceUnavailable, p.get("/startupz").Status, code)
 		}
@@ -240,7 +241,7 @@ func TestRunRetriesAnUnreachableSource(t *testing.T) {
 		d.a.create("orders")
 		d.a.write("orders")
 		d.network.Set(d.a.address, "*", simulation.Refused)
-		d.start("--topics orders").awaitNotReady(d.a.address)
+		d.start("--topics orders").requireNotReady(d.a.address)
 		require.NoError(t, d.get("/healthz").Err())
 
 		d.network.Set(d.a.address, "*", simulation.Up)
@@ -305,7 +306,7 @@ func TestStatusShowsTheCauseFirst(t *testing.T) {
 }
 
 func TestRunReloadsOnSIGHUP(t *testing.T) {
-	simulate(t, func(t *testing.T, d *deployment) {
+	simulateShort(t, func(t *testing.T, d *deployment) {
 		d.useStateDir()
 		d.a.create("orders", "clicks", "secret")
 		d.a.write("clicks")

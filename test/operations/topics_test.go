@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -27,7 +28,7 @@ func TestRunMirrorsStopsAndResumes(t *testing.T) {
 			excluded := d.run("wait --topic orders", "topics list --excluded")
 			require.Contains(t, excluded, "secret")
 			require.Contains(t, excluded, "absent")
-			d.awaitNotReady("absent")
+			d.requireNotReady("absent")
 			d.stop()
 			require.Contains(t, d.log.String(), "absent", "a configured topic that does not exist causes a warning")
 
@@ -39,7 +40,7 @@ func TestRunMirrorsStopsAndResumes(t *testing.T) {
 }
 
 func TestEveryAdminCommandWorksWithAStateDirectory(t *testing.T) {
-	simulate(t, func(t *testing.T, d *deployment) {
+	simulateShort(t, func(t *testing.T, d *deployment) {
 		const flags = "--topics orders,clicks --id w1 --commit-interval 50ms"
 		d.useStateDir()
 		d.a.create("orders", "clicks", "audit")
@@ -172,22 +173,25 @@ func TestTopicWithAnInvalidTargetNameIsHalted(t *testing.T) {
 		d.a.write("orders")
 		d.start("--topics .* --rename {source}.{topic}").run("wait --topic orders")
 		require.Regexp(t, long+"-0.*rename: ", d.refused("wait --timeout 1s"))
-		d.awaitNotReady(`"halted":["` + long + `-0","` + long + `-1"]`)
+		d.requireNotReady(`"halted":["` + long + `-0","` + long + `-1"]`)
 		require.Regexp(t, "partition_halted "+long+".*rename: ", d.refused("status"))
 	})
 }
 
-func TestStartLatestAppliesToFirstTopicsOnly(t *testing.T) {
+func TestNewTopicIsFoundInTimeAndCopiedFromItsStart(t *testing.T) {
 	simulate(t, func(t *testing.T, d *deployment) {
 		d.useStateDir()
 		d.a.create("orders")
 		d.a.write("orders")
-		d.start("--topics .* --start latest").run("wait --topic orders")
+		d.start("--topics .* --start latest" + d.config("route: {topics: {discover_interval: 5s}}")).run("wait --topic orders")
+
+		created := time.Now()
 		d.a.create("later")
 		d.a.write("later")
-		d.run("wait --topic later")
+		d.awaitOutput("later", "topics list") // `wait` would start a discovery
+		require.Less(t, time.Since(created), 6*time.Second, "the interval, and a second to poll")
+		d.b.awaitCount("later", 4)
 		require.Zero(t, d.b.count("orders"), "latest skips the records that existed at the first discovery")
-		require.Equal(t, 4, d.b.count("later"), "a topic found later is copied from its beginning")
 	})
 }
 
