@@ -85,6 +85,17 @@ func TestChaos(t *testing.T) {
 	}
 }
 
+func TestPreservedOffsetsUnderChaos(t *testing.T) {
+	testkit.Integration(t)
+	testkit.LongOnly(t)
+	t.Setenv("CHAOS_OFFSETS", "1")
+	seed, duration := settings(t)
+	t.Logf("CHAOS_OFFSETS=1 CHAOS_SEED=%d CHAOS_FOR=%v", seed, duration)
+	s := newEnvironment(t, duration)
+	runFaults(t, seed, duration, s)
+	s.finish(t)
+}
+
 // runFaults injects the faults of a seed, and returns when all of them have been reverted.
 func runFaults(t *testing.T, seed uint64, duration time.Duration, s system) {
 	t.Helper()

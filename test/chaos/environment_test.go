@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
+	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 const (
@@ -45,7 +46,8 @@ func (s *environment) actors() []*actor {
 	return append(append([]*actor{}, s.controllers...), s.workers...)
 }
 
-// newEnvironment starts all components and returns when records are being mirrored. A short run has one cluster.
+// newEnvironment starts all components, waits until records are being mirrored, and injects the faults that every run
+// has. A short run has one cluster.
 func newEnvironment(t *testing.T, duration time.Duration) system {
 	t.Helper()
 	versions := []string{kafkatest.Kafka4}
@@ -96,7 +98,22 @@ func newEnvironment(t *testing.T, duration time.Duration) system {
 		s.controllers[0].api.Await(http.MethodPost, "/topics", body)
 	}
 	s.awaitCaughtUp()
+	s.outlastSessions(t)
 	return s
+}
+
+// outlastSessions injects faults that last longer than a session, because a short random schedule may have none. Either
+// controller can be the leader. ZooKeeper's own outage is last, because no session expires while ZooKeeper is down.
+func (s *environment) outlastSessions(t *testing.T) {
+	t.Helper()
+	const duration = session + time.Second
+	require.NoError(t, play(t, []action{
+		{subject: "worker-1", kind: paused, duration: duration},
+		{subject: "worker-2", kind: blackholed, duration: duration},
+		{subject: "controller-1", kind: paused, duration: duration},
+		{subject: "controller-2", kind: refused, duration: duration},
+		{subject: "zookeeper", kind: killed, duration: duration, at: duration},
+	}, testkit.Timeout, s.inject))
 }
 
 func (s *environment) file(id, zookeeper, listen string) string {
