@@ -45,7 +45,7 @@ func (r release) awaitUpgradedPods() {
 	const components = `{.items[*].metadata.labels.app\.kubernetes\.io/component}`
 	want := r.get("deployments,statefulsets", components)
 	require.NotEmpty(r.t, want)
-	testkit.Await(r.t, func() error {
+	eventually(r.t, func() error {
 		got := r.get("pods --selector=upgraded=yes", components)
 		if slices.ContainsFunc(want, func(component string) bool { return !slices.Contains(got, component) }) {
 			return fmt.Errorf("of %v, only %v have an upgraded pod", want, got)

@@ -51,7 +51,7 @@ current-context: test
 		"--service-account-issuer=https://test", "--service-account-key-file="+certificate, "--service-account-signing-key-file="+key)
 	eventuallyRuns(t, "kubectl", "get", "--raw=/readyz")
 	run(t, "kubectl", "create", "--filename=testdata/cluster.yaml")
-	run(t, "kubectl", "wait", "--for=condition=Established", "--timeout="+slowTimeout.String(), "--all", "customresourcedefinitions")
+	run(t, "kubectl", "wait", "--for=condition=Established", "--timeout="+waitTimeout.String(), "--all", "customresourcedefinitions")
 	start(t, "kube-controller-manager", "--kubeconfig="+kubeconfig, "--leader-elect=false", "--secure-port=0",
 		"--service-account-private-key-file="+key, "--flex-volume-plugin-dir="+filepath.Join(dir, "flex"))
 	return kubeconfig
@@ -116,7 +116,7 @@ func (r release) decode(objects, path string, into any) {
 // await waits until get returns the wanted words.
 func (r release) await(objects, path string, want ...string) {
 	r.t.Helper()
-	testkit.Await(r.t, func() error {
+	eventually(r.t, func() error {
 		if got := r.get(objects, path); !slices.Equal(got, want) {
 			return fmt.Errorf("%s of %s is %q, not %q", path, objects, got, want)
 		}

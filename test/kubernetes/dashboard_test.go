@@ -11,8 +11,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 const prometheusAddress = "127.0.0.1:9090"
@@ -91,7 +89,7 @@ func (r release) dashboard() (d dashboard) {
 // await evaluates all panels until each panel in want, by title, shows only the wanted value.
 func (d dashboard) await(t *testing.T, want map[string]string) {
 	t.Helper()
-	testkit.Await(t, func() error {
+	eventually(t, func() error {
 		shown := map[string][]string{}
 		for _, panel := range d.Panels {
 			for _, target := range panel.Targets {

@@ -4,6 +4,7 @@ package kubernetes_test
 
 import (
 	"cmp"
+	"context"
 	"flag"
 	"os"
 	"os/exec"
@@ -12,10 +13,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/test/harness"
+	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -68,8 +71,12 @@ func inNamespaces(t *testing.T, body func()) {
 	require.NoError(t, cmd.Run())
 }
 
-// slowTimeout is the limit for a command. Some build an image, or wait for the rollout of several pods.
-const slowTimeout = 5 * testkit.Timeout
+const (
+	// waitTimeout replaces testkit.Timeout, because many programs start at once on few cores.
+	waitTimeout = 5 * time.Minute
+	// slowTimeout is the limit for a command. It is longer than waitTimeout, so that kubectl and helm report their own errors.
+	slowTimeout = 2 * waitTimeout
+)
 
 // try runs a program with the given standard input.
 func try(t *testing.T, input string, line ...string) harness.Result {
@@ -89,10 +96,16 @@ func start(t *testing.T, line ...string) *harness.Process {
 	return harness.Start(t, filepath.Base(line[0]), line...)
 }
 
+// eventually is like testkit.Await, with waitTimeout.
+func eventually(t *testing.T, check func() error) {
+	t.Helper()
+	require.NoError(t, kafkad.Poll(t.Context(), waitTimeout, func(context.Context) error { return check() }))
+}
+
 // eventuallyRuns repeats a command until it succeeds.
 func eventuallyRuns(t *testing.T, line ...string) {
 	t.Helper()
-	testkit.Await(t, func() error { return try(t, "", line...).Err() })
+	eventually(t, func() error { return try(t, "", line...).Err() })
 }
 
 // write creates a file and returns its path.

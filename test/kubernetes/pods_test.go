@@ -36,7 +36,7 @@ func TestRealPodsMirrorExactlyOnce(t *testing.T) {
 		t.Run("standalone", s.testStandaloneMode)
 		t.Run("demo", func(t *testing.T) { // the demo needs a writable /tmp
 			run(t, "kubectl", "run", "demo", "--image=causeway:"+imageTag, "--restart=Never", "--", "demo", "--for=2s")
-			run(t, "kubectl", "wait", "pod/demo", "--for=jsonpath={.status.phase}=Succeeded", "--timeout="+slowTimeout.String())
+			run(t, "kubectl", "wait", "pod/demo", "--for=jsonpath={.status.phase}=Succeeded", "--timeout="+waitTimeout.String())
 		})
 	})
 }
@@ -111,7 +111,7 @@ func (s sites) testRunMode(t *testing.T) {
 	})
 	s.duringOutage(func() {
 		pods := r.awaitPods(4)
-		testkit.Await(t, func() error {
+		eventually(t, func() error {
 			err := try(t, "", "kubectl", "get", "--raw=/api/v1/namespaces/run/pods/"+pods[0]+":8080/proxy/readyz").Err()
 			if err == nil {
 				return errors.New("the pod has not noticed the outage")
@@ -223,7 +223,7 @@ func (s sites) duringOutage(action func()) {
 func (r release) awaitPods(count int) []string {
 	r.t.Helper()
 	const pods = "pods --selector=app.kubernetes.io/component!=check"
-	r.kubectl("rollout", "status", "deployments,statefulsets", "--timeout="+slowTimeout.String())
+	r.kubectl("rollout", "status", "deployments,statefulsets", "--timeout="+waitTimeout.String())
 	r.await(pods, "{.items[*].status.containerStatuses[0].ready}", slices.Repeat([]string{"true"}, count)...)
 	return r.get(pods, "{.items[*].metadata.name}")
 }
@@ -231,7 +231,7 @@ func (r release) awaitPods(count int) []string {
 // awaitBusyWorkers waits until the API of a pod reports that count workers have partitions.
 func (r release) awaitBusyWorkers(pod string, count int) {
 	r.t.Helper()
-	testkit.Await(r.t, func() error {
+	eventually(r.t, func() error {
 		result := try(r.t, "", r.line("kubectl", "exec", pod, "--", "causeway", "workers", "list", "--output=json")...)
 		if err := result.Err(); err != nil {
 			return err
@@ -258,7 +258,7 @@ func (r release) awaitBusyWorkers(pod string, count int) {
 // evict removes a pod in the way that `kubectl drain` does, which respects the disruption budget.
 func (r release) evict(pod string) {
 	r.t.Helper()
-	testkit.Await(r.t, func() error {
+	eventually(r.t, func() error {
 		return try(r.t, `{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "`+pod+`"}}`,
 			"kubectl", "create", "--filename=-", "--raw=/api/v1/namespaces/"+r.namespace+"/pods/"+pod+"/eviction").Err()
 	})

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/test/kafkatest"
-	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
 const (
@@ -75,7 +74,7 @@ func (f *traffic) record(r *kgo.Record) {
 func (f *traffic) awaitFlow() {
 	f.t.Helper()
 	since := time.Now()
-	testkit.Await(f.t, func() error {
+	eventually(f.t, func() error {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		for partition, last := range f.arrived {
@@ -109,7 +108,7 @@ func (f *traffic) requireExactCopy() {
 	f.t.Helper()
 	f.awaitFlow()
 	f.stop()
-	testkit.Await(f.t, func() error {
+	eventually(f.t, func() error {
 		d := kafkatest.Compare(f.t, f.source, f.target, f.topic, f.topic)
 		if !d.Equal() {
 			return errors.New(d.String())

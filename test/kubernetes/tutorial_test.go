@@ -107,6 +107,7 @@ type tutorial struct {
 func openTutorial(t *testing.T, replacements ...string) *tutorial {
 	t.Helper()
 	p := &tutorial{Document: harness.OpenDocument(t, "docs/tutorials/kubernetes.md", replacements...), t: t, began: time.Now()}
+	p.Timeout = slowTimeout
 	p.WriteFile("exports", "")
 	charts, err := filepath.Abs(filepath.Join(root, "charts"))
 	require.NoError(t, err)
@@ -158,7 +159,7 @@ func (a *application) produce(c *kafkatest.Cluster, records int) {
 // consume joins the group, reads and commits a number of records, and leaves the group.
 func (a *application) consume(c *kafkatest.Cluster, records int) {
 	a.t.Helper()
-	ctx, cancel := context.WithTimeout(a.t.Context(), testkit.Timeout)
+	ctx, cancel := context.WithTimeout(a.t.Context(), waitTimeout)
 	defer cancel()
 	// The commits have no metadata, like those of the Java consumer. franz-go would add its member ID.
 	ctx = kgo.PreCommitFnContext(ctx, func(request *kmsg.OffsetCommitRequest) error {
