@@ -129,6 +129,11 @@ func TestLimitsAndPausesSurviveRestarts(t *testing.T) {
 	d.load(t, 0, records)
 	d.worker.Start()
 	d.worker.API().AwaitState(d.topic, 1, "paused") // the controller takes the paused partition offline
+	unpaused := d.topic + "-not"                    // the worker copies this topic, so it had the time to copy the paused one too
+	d.kafka.CreateTopic(t, unpaused, 1, nil)
+	d.kafka.Load(t, unpaused, 0, 10)
+	addTopic(d.controller, unpaused)
+	d.controller.API().AwaitCaughtUp(unpaused)
 	require.Zero(t, d.kafka.RecordCount(t, d.topic+".copy"), "records were mirrored during the pause")
 
 	// Resuming the topic does not resume a partition that was paused individually.

@@ -332,20 +332,21 @@ func requirePartialView(t *testing.T, d *mirrorDeployment) {
 			require.False(t, s.Route.FailoverPossible)
 			return s.Route.RecoveryPointSeconds
 		})
-		requireGrowth(t, p.Name+": causeway_recovery_point_seconds", func() float64 {
+		requireGrowth(t, p.Name+": causeway_recovery_point_seconds", func() (seconds float64) {
 			labels := fmt.Sprintf("{route=%q, instance=%q}", d.routes[0], instance(p.api))
-			return d.prometheus.query(t, "max(causeway_recovery_point_seconds"+labels+")", "", "")[""]
+			testkit.AwaitTrue(t, func() bool { // the result is 0 after a scrape has timed out
+				seconds = d.prometheus.query(t, "max(causeway_recovery_point_seconds"+labels+")", "", "")[""]
+				return seconds > 0
+			}, "%s: causeway_recovery_point_seconds is not positive", p.Name)
+			return seconds
 		})
 	}
 }
 
 func requireGrowth(t *testing.T, what string, value func() float64) {
 	t.Helper()
-	var first float64
-	testkit.AwaitTrue(t, func() bool {
-		first = value() // a metric is 0 after a scrape has timed out
-		return first > 0
-	}, "%s is not positive", what)
+	first := value()
+	require.Positive(t, first, what)
 	testkit.AwaitTrue(t, func() bool { return value() > first }, "%s does not grow", what)
 }
 

@@ -78,8 +78,8 @@ func TestC29LagIsZeroWhenNoVisibleRecordsRemain(t *testing.T) {
 		m.API().AwaitPartitions(topic, 1, func(p harness.Partition) bool {
 			return p.State == "mirroring" && p.LagRecords == 0 && p.Position == end && p.Acked == end
 		})
+		require.Zero(t, m.API().Metric(`causeway_lag_records{partition="0",route="default",topic="`+topic+`"}`))
 	}
-	require.Zero(t, m.API().Metric("causeway_lag_records{"))
 	m.Stop()
 	for topic, n := range map[string]int64{committed: 1000, aborted: 90, emptied: 0} {
 		k.RequireCopy(t, k, topic, topic+".copy", n)

@@ -28,6 +28,7 @@ func TestC30ManyLargeBatchesInLittleMemory(t *testing.T) {
 	topics := testkit.Size([]string{"heavy-0"}, []string{"heavy-0", "heavy-1", "heavy-2", "heavy-3"})
 	partitions := testkit.Size(800, 2500)
 	memoryMiB := testkit.Size(128, 768)
+	timeout := testkit.Size(testkit.Timeout, 5*testkit.Timeout)
 
 	noise := make([]byte, 256<<10-100) // with its header, each batch has 256 KiB
 	_, err := rand.Read(noise)
@@ -45,6 +46,7 @@ func TestC30ManyLargeBatchesInLittleMemory(t *testing.T) {
 	m := newMirror(t, "mirror", routeFlags(src.Bootstrap(), dst.Bootstrap(), `heavy-[0-9]+`, "--rename", "{topic}.copy")...)
 	m.Start("--memory", fmt.Sprintf("%dMiB", memoryMiB))
 	for _, topic := range topics {
+		kafkatest.AwaitRecords(t, dst.Bootstrap(), topic+".copy", int64(partitions), timeout)
 		m.API().AwaitCaughtUp(topic)
 	}
 	require.Less(t, m.PeakMemory(), memoryMiB<<20*5/4)

@@ -23,7 +23,11 @@ func TestTargetOfThreeBrokers(t *testing.T) { //nolint:tparallel // the subtests
 	// The group scenario uses the cluster as a source. It comes first, while the coordinators are on different brokers.
 	_ = t.Run("GroupSyncWithSourceBrokerDown", func(t *testing.T) { groupSyncWithSourceBrokerDown(t, dst) }) &&
 		t.Run("UnreplicatedBatchesLost", func(t *testing.T) { unreplicatedBatchesLost(t, dst) }) &&
-		t.Run("LeaderLostWhileFollowerPaused", func(t *testing.T) { leaderLostWhileFollowerPaused(t, dst) }) &&
+		t.Run("LeaderLostWhileFollowerPaused", func(t *testing.T) { leaderLostWhileFollowerPaused(t, dst, false) }) &&
+		t.Run("LeaderLostWithTwoOwners", func(t *testing.T) {
+			testkit.LongOnly(t)
+			leaderLostWhileFollowerPaused(t, dst, true)
+		}) &&
 		t.Run("UncleanElection", func(t *testing.T) { uncleanElection(t, dst) })
 }
 
@@ -47,22 +51,26 @@ func leaderAndFollower(t *testing.T, k *kafkatest.Cluster, topic string) (leader
 
 // leaderLostWhileFollowerPaused pauses a follower, which may or may not drop out of the ISR. The function kills the
 // mirror while some batches are not fully replicated. It then kills the leader, so the new leader may have a shorter
-// log. A second owner of the same partitions runs throughout.
-func leaderLostWhileFollowerPaused(t *testing.T, dst *kafkatest.Cluster) {
+// log. A second owner of the same partitions could copy the records that the first one skips, so it needs its own run.
+func leaderLostWhileFollowerPaused(t *testing.T, dst *kafkatest.Cluster, secondOwner bool) {
 	t.Helper()
 	src := kafkatest.Shared(t, kafkatest.Kafka3)
-	const topic = "replicated"
+	topic := kafkatest.Name(t, "replicated")
 	src.CreateTopic(t, topic, 3, nil)
 	dst.CreateTopic(t, topic, 3, map[string]string{"min.insync.replicas": "1"})
 	flags := routeFlags(src.Bootstrap(), dst.Bootstrap(), topic, "--commit-interval", "200ms")
 	m := newMirror(t, "mirror", flags...)
 	m.Start()
 	awaitMirroring(t, m, src, topic)
-	m.Stop()
-	second := newMirror(t, "second", flags...)
-	copyState(t, m, second)
-	m.Start()
-	second.Start()
+	owners := []*harness.Process{m}
+	if secondOwner {
+		m.Stop()
+		second := newMirror(t, "second", flags...)
+		copyState(t, m, second)
+		m.Start()
+		second.Start()
+		owners = append(owners, second)
+	}
 	f := startFeed(t, src, topic, restartRate())
 	for round := range testkit.Size(1, 12) {
 		leader, follower := leaderAndFollower(t, dst, topic)
@@ -83,7 +91,7 @@ func leaderLostWhileFollowerPaused(t *testing.T, dst *kafkatest.Cluster) {
 		dst.AwaitInSync(t, topic)
 	}
 	written := f.End()
-	for _, owner := range []*harness.Process{m, second} {
+	for _, owner := range owners {
 		owner.API().AwaitCaughtUp(topic)
 		owner.Stop()
 	}

@@ -79,15 +79,16 @@ func (*securedCluster) replace(t *testing.T, file string, of ...string) {
 	require.NoError(t, os.Rename(file+".new", file))
 }
 
-// issueClientCerts issues new certificates for both principals and returns their expiry time.
-func (g *securedCluster) issueClientCerts(t *testing.T, ca *testkit.Authority, life time.Duration) (end time.Time) {
+// issueClientCerts issues new certificates for both principals and returns the expiry time of each.
+func (g *securedCluster) issueClientCerts(t *testing.T, ca *testkit.Authority, life time.Duration) map[string]time.Time {
 	t.Helper()
+	ends := map[string]time.Time{}
 	for _, name := range []string{reader, writer} {
-		end = ca.IssueFor(t, life, name, g.path("crt"), g.path("key")).NotAfter
+		ends[name] = ca.IssueFor(t, life, name, g.path("crt"), g.path("key")).NotAfter
 		g.replace(t, g.path(name+".key"), g.path("key"))
 		g.replace(t, g.path(name+".crt"), g.path("crt"))
 	}
-	return end
+	return ends
 }
 
 // switchBrokerCert changes the broker's certificate and closes all connections, so that clients see the new
@@ -201,9 +202,10 @@ func TestMutualTLSAndACLChanges(t *testing.T) { //nolint:tparallel // its subtes
 			produced := g.RecordCount(t, "orders")
 			testkit.AwaitTrue(t, func() bool { return g.RecordCount(t, "copy.orders") > produced })
 		}
-		end := g.issueClientCerts(t, g.old, 4*time.Second)
+		// These certificates may expire at any step. The metric is then negative, and the mirror retries its connections.
+		expiring := g.issueClientCerts(t, g.old, 4*time.Second)
 		g.Broker(0).Proxy().Cut()
-		awaitCertificates(t, m, end)
+		awaitCertificates(t, m, expiring)
 		fresh := g.issueClientCerts(t, g.next, time.Hour)
 		reconnect()
 		awaitCertificates(t, m, fresh)
@@ -211,7 +213,7 @@ func TestMutualTLSAndACLChanges(t *testing.T) { //nolint:tparallel // its subtes
 		g.switchBrokerCert(t, "next")
 		reconnect()
 		g.replace(t, g.path("ca"), g.next.File)
-		testkit.Sleep(t.Context(), time.Until(end))
+		testkit.Sleep(t.Context(), time.Until(expiring[writer])) // it was issued last
 		reconnect()
 	})
 	t.Run("C8 C28 ACLs are revoked and granted again", func(t *testing.T) {
@@ -265,10 +267,10 @@ func deniedWrite(name string) *regexp.Regexp {
 	return regexp.MustCompile("(?i)Principal = " + principal(name) + " is Denied operation = (Write|Create|Alter|Alter_?Configs|Delete|Idempotent_?Write) ")
 }
 
-// awaitCertificates waits until the mirror's metrics report the given expiry time for both client certificates.
-func awaitCertificates(t *testing.T, m *harness.Process, end time.Time) {
+// awaitCertificates waits until the mirror's metrics report the expiry time of each client certificate.
+func awaitCertificates(t *testing.T, m *harness.Process, ends map[string]time.Time) {
 	t.Helper()
-	for _, name := range []string{reader, writer} {
+	for name, end := range ends {
 		testkit.AwaitTrue(t, func() bool {
 			seconds := m.API().Metric(`causeway_certificate_expiry_seconds{cluster="` + name + `"`)
 			return math.Abs(time.Until(end).Seconds()-seconds) < 2

@@ -20,10 +20,11 @@ type translated struct {
 	Reason       string `json:"reason"`
 }
 
-// translate calls the offset translation API with the given query string.
-func translate(m *harness.Process, query string) []translated {
+// translate calls the offset translation API with the given query string. The first attempt must succeed.
+func translate(t *testing.T, m *harness.Process, query string) []translated {
+	t.Helper()
 	var list struct{ Items []translated }
-	m.API().Read("/api/v1/offsets/translate?"+query, &list)
+	require.NoError(t, m.API().Get("/api/v1/offsets/translate?"+query).Decode(&list))
 	return list.Items
 }
 
@@ -31,7 +32,7 @@ func translate(m *harness.Process, query string) []translated {
 func requireExact(t *testing.T, m *harness.Process, topic string, rows map[int64]int64) {
 	t.Helper()
 	for at, want := range rows {
-		got := translate(m, fmt.Sprintf("topic=%s&offset=%d", topic, at))
+		got := translate(t, m, fmt.Sprintf("topic=%s&offset=%d", topic, at))
 		require.Equal(t, []translated{{topic, want, true, ""}}, got, "%s at %d", topic, at)
 	}
 }
@@ -71,13 +72,13 @@ func TestOffsetsAreTranslated(t *testing.T) {
 	m.API().AwaitCaughtUp(holed)
 	m.API().AwaitCaughtUp(plain)
 	requireExact(t, m, holed, holedRows)
-	ahead := translate(m, "topic="+plain+"&offset=400")
+	ahead := translate(t, m, "topic="+plain+"&offset=400")
 	require.Equal(t, []translated{{plain, 307, false, ahead[0].Reason}}, ahead)
 	require.NotEmpty(t, ahead[0].Reason)
 
 	k.CommitOffset(t, group, plain, 150)
 	k.CommitOffset(t, group, holed, 63)
-	require.Equal(t, []translated{{holed, 51, true, ""}, {plain, 157, true, ""}}, translate(m, "group="+group))
+	require.Equal(t, []translated{{holed, 51, true, ""}, {plain, 157, true, ""}}, translate(t, m, "group="+group))
 	shown := m.API().CLI("offsets", "translate", "--group", group).OK(t)
 	require.Regexp(t, `translated\.plain-0 +150 +translated\.plain\.copy-0 +157 +exact\n`, shown)
 
@@ -86,10 +87,10 @@ func TestOffsetsAreTranslated(t *testing.T) {
 	m.API().AwaitCaughtUp(plain)
 	awaitCheckpoint(m, plain, 300)
 	require.EqualValues(t, 357, k.RecordCount(t, plain+".copy"))
-	require.Equal(t, []translated{{plain, 337, true, ""}}, translate(m, "topic="+plain+"&offset=280"))
-	require.Equal(t, []translated{{plain, 157, true, ""}}, translate(m, "topic="+plain+"&offset=150"))
+	require.Equal(t, []translated{{plain, 337, true, ""}}, translate(t, m, "topic="+plain+"&offset=280"))
+	require.Equal(t, []translated{{plain, 157, true, ""}}, translate(t, m, "topic="+plain+"&offset=150"))
 	k.DeleteRecords(t, plain, 20)
-	require.Equal(t, []translated{{plain, 5, true, ""}}, translate(m, "topic="+plain+"&offset=5"), "the target still has the record")
+	require.Equal(t, []translated{{plain, 5, true, ""}}, translate(t, m, "topic="+plain+"&offset=5"), "the target still has the record")
 	m.Stop()
 }
 
@@ -115,5 +116,6 @@ func TestOffsetsAreTranslatedWithoutTheSource(t *testing.T) {
 	requireExact(t, m, topic, rows)
 	m.Kill()
 	m.Start()
+	m.API().Body("/api/v1/offsets/translate?offset=0&topic=" + topic) // waits until the process has started
 	requireExact(t, m, topic, rows)
 }

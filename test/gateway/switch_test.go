@@ -2,6 +2,7 @@ package gateway_test
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -240,10 +241,12 @@ func (s *site) promoteWithFault() {
 	s.begin(fault.name)
 	start, exited := time.Now(), make(chan error, 1)
 	go func() {
-		exited <- s.command(&failover.Plan{}, "promote", "--reverse", "--yes", "--timeout", "2m")
+		defer close(exited) // the command can fail the test, which ends this goroutine
+		exited <- s.command(&failover.Plan{}, "promote", "--reverse", "--yes", "--timeout", testkit.Timeout.String())
 	}()
 	awaitPlan := func(what string, reached func() bool) {
-		testkit.Await(s.t, func() error {
+		// A cutover may run until its own timeout, so this wait must be longer.
+		require.NoError(s.t, kafkad.Poll(s.t.Context(), 2*testkit.Timeout, func(context.Context) error {
 			var plans []failover.Plan
 			err := s.command(&plans, "cutovers", "list")
 			for _, plan = range plans {
@@ -252,7 +255,7 @@ func (s *site) promoteWithFault() {
 				}
 			}
 			return errors.Join(err, fmt.Errorf("waiting for %s; the cutovers are %+v", what, plans))
-		})
+		}))
 	}
 	awaitPlan("the cutover to start", func() bool { return true })
 	s.awaitMetric("causeway_gateway_holding", 1, stateless)

@@ -35,7 +35,7 @@ func TestTargetWithAnOldMessageFormatNeedsAtLeastOnceDelivery(t *testing.T) {
 
 func TestAtLeastOnceDeliveryAppliesTheErrorPolicies(t *testing.T) {
 	t.Parallel()
-	onVersions(t, []string{kafkatest.Kafka2}, func(r *rig) {
+	onVersions(t, withoutTopicIDs(), func(r *rig) {
 		t := r.t
 		r.cfg.AtLeastOnce, r.cfg.On.Oversized = true, mirror.DeadLetter
 		r.produce(0, 10)

@@ -37,7 +37,7 @@ func TestTranslateRejectsChangedLogs(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			onVersions(t, []string{kafkatest.Kafka2, kafkatest.Kafka4}, func(r *rig) {
+			onVersions(t, append(withoutTopicIDs(), kafkatest.Kafka4), func(r *rig) {
 				t := r.t
 				r.produce(0, copied)
 				r.start()
