@@ -1,6 +1,7 @@
 package faults_test
 
 import (
+	"context"
 	"crypto/rand"
 	"fmt"
 	"testing"
@@ -8,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -46,8 +48,8 @@ func TestC30ManyLargeBatchesInLittleMemory(t *testing.T) {
 	m := newMirror(t, "mirror", routeFlags(src.Bootstrap(), dst.Bootstrap(), `heavy-[0-9]+`, "--rename", "{topic}.copy")...)
 	m.Start("--memory", fmt.Sprintf("%dMiB", memoryMiB))
 	for _, topic := range topics {
-		kafkatest.AwaitRecords(t, dst.Bootstrap(), topic+".copy", int64(partitions), timeout)
-		m.API().AwaitCaughtUp(topic)
+		caughtUp := func(context.Context) error { return m.API().Get("/api/v1/wait?timeout=10s&topic=" + topic).Err() }
+		require.NoError(t, kafkad.Poll(t.Context(), timeout, caughtUp))
 	}
 	require.Less(t, m.PeakMemory(), memoryMiB<<20*5/4)
 	m.Stop()

@@ -15,9 +15,9 @@ import (
 // dropEmpty finds the partitions in which compaction has removed all unread records. It deletes them from the map of
 // end offsets, so that the caller stops waiting for them. To a consumer, such a partition looks the same as a slow
 // broker, so dropEmpty queries the partition leaders directly.
-func dropEmpty(ctx context.Context, bootstrap []string, topic string, next, ends map[int32]int64, opts ...kgo.Opt) error {
+func dropEmpty(ctx context.Context, connect func(...kgo.Opt) (*kgo.Client, error), topic string, next, ends map[int32]int64) error {
 	// Use the last Fetch version with topic names, so that topic IDs are not needed.
-	cl, err := newClient(bootstrap, append([]kgo.Opt{kgo.MaxVersions(kversion.V2_8_0())}, opts...)...)
+	cl, err := connect(kgo.MaxVersions(kversion.V2_8_0()))
 	if err != nil {
 		return fmt.Errorf("create client: %w", err)
 	}

@@ -68,6 +68,7 @@ func visit(ctx context.Context, bootstrap []string, topic string, fn func(*kgo.R
 	if err != nil {
 		return 0, err
 	}
+	connect := func(more ...kgo.Opt) (*kgo.Client, error) { return newClient(bootstrap, append(more, opts...)...) }
 	next := map[int32]int64{} // offset after the last record read
 	for len(ends) > 0 {
 		poll, cancel := context.WithTimeout(ctx, idleTimeout)
@@ -77,7 +78,7 @@ func visit(ctx context.Context, bootstrap []string, topic string, fn func(*kgo.R
 			return 0, fmt.Errorf("read %s: %w", topic, ctx.Err())
 		}
 		if fetches.NumRecords() == 0 && poll.Err() != nil {
-			if err := dropEmpty(ctx, bootstrap, topic, next, ends, opts...); err != nil {
+			if err := dropEmpty(ctx, connect, topic, next, ends); err != nil {
 				return 0, err
 			}
 		}
