@@ -71,7 +71,7 @@ func TestIdleConnectionsDoNotBlockNewClients(t *testing.T) {
 	}
 	h := harnessWithConfig(t, func(c *Config) {
 		c.Connections = network.Quotas{PerAddress: 2 * clients, Total: total}
-		c.HeaderTimeout = time.Hour // only an eviction makes room
+		c.HeaderTimeout = time.Hour // only an eviction frees a connection
 		c.DrainTimeout = time.Millisecond
 	})
 	base, stop := startServer(t, h)

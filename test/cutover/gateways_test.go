@@ -48,7 +48,7 @@ func (p *process) gateway(id string) *scripted {
 	running.Go(func() {
 		for n, instance := int64(1), rand.Text(); ctx.Err() == nil; n++ {
 			g.report(ctx, &clientswitch.Report{ID: id, Instance: instance, Number: n, HighestEpoch: 7})
-			backoff.Sleep(ctx, latency) // the simulated clock would stand still while each report gets a response at once
+			backoff.Sleep(ctx, latency) // the simulated clock would not advance while each report gets a response at once
 		}
 	})
 	g.awaits(func(*clientswitch.Directive) bool { return true })

@@ -21,9 +21,9 @@ func TestClockAdvancesWhileAGoroutineWaitsForAMutex(t *testing.T) {
 		"RWMutex.Lock":  {shared.RLocker(), &shared},
 	}
 	for name, c := range cases {
-		// Nothing inside a bubble can end it while its clock stands still.
+		// Nothing inside a bubble can end it while its clock does not advance.
 		watchdog := time.AfterFunc(testkit.Timeout, func() {
-			panic("the simulated clock stands still during " + name + ": see test/simulation/runtime.go")
+			panic("the simulated clock does not advance during " + name + ": see test/simulation/runtime.go")
 		})
 		Test(t, func(t *testing.T) {
 			start := time.Now()

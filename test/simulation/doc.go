@@ -6,7 +6,7 @@
 // them. A Host runs commands of `causeway` to their end, or starts them as a Process (see program.Host). The network and
 // the hosts also work in real time.
 //
-// Code on the simulated clock must not use sockets or child processes, because the clock stands still while a goroutine
+// Code on the simulated clock must not use sockets or child processes, because the clock stops while a goroutine
 // waits for the operating system. Files are fine. Package harness runs the real programs in real time.
 //
 // franz-go must not decompress zstd on the simulated clock, whether in a client, in kfake or in `causeway verify`. It closes

@@ -30,7 +30,7 @@ func checkGoVersion(version string) error {
 //
 // The clock of a bubble advances only when all its goroutines are idle. sarama holds Broker.lock while it connects and
 // while it waits for a response, and so does statelog.Log with its mutex syncing. If a second goroutine waited for such
-// a mutex, the clock would stand still, and neither a delayed response nor a timeout would ever arrive. Neither sarama
+// a mutex, the clock would stop, and neither a delayed response nor a timeout would ever arrive. Neither sarama
 // nor the runtime has an API to change that.
 func patchRuntime(reasons []string, idle []bool) error {
 	mutexWaits := []string{"sync.Mutex.Lock", "sync.RWMutex.RLock", "sync.RWMutex.Lock"}

@@ -132,7 +132,7 @@ func planTier(ctx context.Context, name string, patterns []string) (tier, error)
 	return tier{together: []job{single}}, nil
 }
 
-// needsRaceDetector leaves out the system tests. Their concurrent code runs in other processes, and linking takes time.
+// needsRaceDetector excludes the system tests. Their concurrent code runs in other processes, and linking takes time.
 func needsRaceDetector(p testPackage) bool {
 	// The simulations run whole deployments, with gateways and client switches, in the test's process.
 	inProcess := []string{
