@@ -16,7 +16,9 @@ func TestBelongsToAnotherTier(t *testing.T) { testkit.NotShort(t) }
 
 func TestLacksATool(t *testing.T) { t.Skip("promtool is not installed") }
 
-func TestLacksPrivileges(t *testing.T) { t.Skip(testkit.NeedsPrivileges + "this package is not on the list") }
+func TestLacksPrivileges(t *testing.T) {
+	t.Skip(testkit.NeedsPrivileges + "this package is not on the list")
+}
 
 func TestFailsInASubtest(t *testing.T) {
 	harness.Start(t, "counter", "seq", "100").AwaitExit()
