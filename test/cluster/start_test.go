@@ -75,7 +75,8 @@ func TestMistypedOffsetsChrootMirrorsNothing(t *testing.T) {
 	l.assign(t, topic, 1, "one")
 	w := l.newWorker(t, "one", "offsets: {", `offsets: {zookeeper: "`+l.zookeeper.Addr()+`/slip", `)
 	w.Start()
-	w.API().RequireNotReady("/slip") // otherwise a rollout would continue
+	// The worker must not stay ready, or a rollout would continue. It reports a failing store only after a few seconds.
+	w.API().AwaitBody("/readyz", http.StatusServiceUnavailable, "/slip")
 	// Poll a fixed number of times, because the test expects that nothing happens: the worker must not start the
 	// partition.
 	for range 10 {

@@ -46,7 +46,8 @@ type mirrorProcess struct {
 // from the topics, the routes have default settings, so each route keeps its state on its target.
 func newIncident(t *testing.T, f *fault) *incident {
 	t.Helper()
-	// Only the first route connects through the proxies of the shared clusters.
+	// Only the first route connects through the proxies of the shared clusters. The second route needs another target.
+	// Otherwise both routes would be in one group, and a process that rejoins later would seem to lack the first route.
 	sharedSource, sharedTarget := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)
 	name := kafkatest.Name(t, "")
 	in := &incident{source: sharedSource, target: sharedTarget, topic: name + "orders"}
@@ -69,12 +70,12 @@ route:
 coordination: {name: %sone}
 `, source, target, in.topic, f.settings, name)}
 	two := &mirrorDeployment{name: "two routes", routes: []string{"orders", "clicks"}, config: fmt.Appendf(nil, `
-clusters: {a: {bootstrap: [%s]}, b: {bootstrap: [%s]}, c: {bootstrap: [%[6]s]}, d: {bootstrap: [%[7]s]}}
+clusters: {a: {bootstrap: [%s]}, b: {bootstrap: [%s]}, c: {bootstrap: [%[6]s]}, d: {bootstrap: [%[6]s]}}
 routes:
   - {name: orders, source: a, target: b, topics: {include: [%[3]s], rename: "two.{topic}"}, %[4]s}
   - {name: clicks, source: c, target: d, topics: {include: [%[5]sclicks], rename: "two.{topic}"}}
 coordination: {name: %[5]stwo}
-`, source, target, in.topic, f.settings, name, sharedSource.Bootstrap()[0], sharedTarget.Bootstrap()[0])}
+`, source, target, in.topic, f.settings, name, sharedSource.Bootstrap()[0])}
 	one.start(t, 1)
 	two.start(t, 2)
 	in.deployments = []*mirrorDeployment{one, two}
