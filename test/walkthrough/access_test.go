@@ -1,6 +1,10 @@
 package walkthrough_test
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
 
 // TestAPIAccessGuide runs the commands in docs/guides/api-access.md with the tokens that the guide configures.
 func TestAPIAccessGuide(t *testing.T) {
@@ -13,7 +17,6 @@ func TestAPIAccessGuide(t *testing.T) {
 	s.start("mirror", command("causeway run --config causeway.yaml --listen 127.0.0.1:8080").
 		With("--source kafka-a:9092 --target kafka-b:9092 --topics orders"))
 	s.Run(command("causeway wait --token-file dashboard.token"))
-	commands := s.Block("roles")
-	s.Run(commands[:2]...)
-	s.requireOutput(commands[2], "on-call ran POST /api/v1/topics/orders/pause")
+	events := s.Run(s.Block("roles")...)
+	require.Regexp(t, `command_accepted .* on-call .*/topics/orders/pause`, events)
 }
