@@ -75,7 +75,7 @@ func (a arguments) process(i int) *process { return a.w.processes[a.number(i)%le
 func (a arguments) is(word string) bool    { return slices.Contains(a.values, word) }
 
 func (a arguments) duration(i int) time.Duration {
-	d, _ := time.ParseDuration(a.values[i]) // a wrong argument makes the step do nothing
+	d, _ := time.ParseDuration(a.values[i]) // parseScenario has checked it
 	return d
 }
 

@@ -80,9 +80,9 @@
 // one class of violations; see openBug.
 //
 //	go test ./test/lifecycle -timeout 1h -seeds 1-1000                   # search, and shrink the first scenario of each class
-//	go test ./test/lifecycle -seeds 1-1000 -shrink 0 -known 'no-way-out' # skip classes, and print scenarios in full
+//	go test ./test/lifecycle -seeds 1-200 -shrink 0 -known 'no-way-out'  # ignore these classes instead; print scenarios in full
 //	go test ./test/lifecycle -seeds 1-200 -with same-offsets             # only the scenarios with an option
-//	go test ./test/lifecycle -run 'Lifecycle/seed-7$'                    # one subtest; also regressions.txt:LINE
+//	go test ./test/lifecycle -run 'Lifecycle$/regressions.txt:13$'       # the regression in that line
 //	go test ./test/lifecycle -v -scenario '...'                          # replay; -log adds the logs of the processes
 //	go test ./test/lifecycle -timeout 1h -run Real -real-for 30m         # real brokers; also takes -seeds and -scenario
 //

@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"maps"
@@ -64,6 +65,17 @@ func TestLifecycleOnRealBrokers(t *testing.T) {
 	search{execute: runOnRealBrokers, deadline: time.Now().Add(*realFor)}.run(t, generateAll(first, first+10_000))
 }
 
+func TestOnlyValidScenariosAreParsed(t *testing.T) {
+	readRegressions(t)
+	for _, generated := range generateAll(1, testkit.Size[uint64](100, 1000)) {
+		parseNamed(t, generated.name, generated.String())
+	}
+	for _, mistyped := range []string{"promote all careful", "gatway; settle", "; promote all acept", "; produce t9 active x3", "; during 2"} {
+		_, err := parseScenario(mistyped)
+		require.Error(t, err, mistyped)
+	}
+}
+
 // runOnRealBrokers uses a subtest, so that the brokers stop after each run.
 func runOnRealBrokers(t *testing.T, s scenario, last func(violation) bool) (w *world) {
 	t.Helper()
@@ -118,22 +130,27 @@ func (s search) expired() bool { return !s.deadline.IsZero() && time.Now().After
 func (s search) run(t *testing.T, scenarios []namedScenario) {
 	t.Helper()
 	if *seedRange != "" {
+		require.Regexp(t, `^[1-9]\d*(-[1-9]\d*)?$`, *seedRange, "-seeds must be a positive number or FIRST-LAST")
 		var first, last uint64
-		n, _ := fmt.Sscanf(*seedRange, "%d-%d", &first, &last)
-		require.Positive(t, n, "-seeds must be a number or FIRST-LAST")
-		scenarios = generateAll(first, max(first, last))
+		_, _ = fmt.Sscanf(*seedRange, "%d-%d", &first, &last) // the second number is optional
+		scenarios = generateAll(first, cmp.Or(last, first))
 	}
 	if *scenarioText != "" {
 		scenarios = []namedScenario{parseNamed(t, "replay", *scenarioText)}
 	}
 
+	started := 0
 	counts := map[string]int{}
 	for _, one := range scenarios {
 		selected := *withOption == "" || one.has(*withOption)
 		if selected && !s.expired() {
-			t.Run(one.name, func(t *testing.T) { s.check(t, one.scenario, counts) })
+			t.Run(one.name, func(t *testing.T) {
+				started++
+				s.check(t, one.scenario, counts)
+			})
 		}
 	}
+	require.Positive(t, started, "the flags -seeds, -with and -run select no scenario")
 	for _, class := range slices.Sorted(maps.Keys(counts)) {
 		t.Logf("%4d %s", counts[class], class)
 	}
@@ -143,7 +160,7 @@ func (s search) run(t *testing.T, scenarios []namedScenario) {
 func (s search) check(t *testing.T, original scenario, counts map[string]int) {
 	t.Helper()
 	known := regexp.MustCompile(*knownClasses)
-	isNew := func(v violation) bool { return !known.MatchString(v.class) }
+	isNew := func(v violation) bool { return *knownClasses == "" || !known.MatchString(v.class) }
 	w := s.execute(t, original, isNew)
 	w.keepLogs(t)
 	if *scenarioText != "" {

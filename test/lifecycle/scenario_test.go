@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -71,17 +72,51 @@ func (s scenario) String() string {
 	return strings.Join(parts, "; ")
 }
 
+// parseScenario rejects unknown words. A mistyped regression would otherwise test something else, and always pass.
 func parseScenario(text string) (scenario, error) {
 	parts := strings.Split(text, ";")
 	s := scenario{options: strings.Fields(parts[0])}
+	for _, name := range s.options {
+		if !slices.Contains(optionNames(), name) {
+			return s, fmt.Errorf("%q is not an option; a scenario without options starts with a semicolon", name)
+		}
+	}
 	for _, part := range parts[1:] {
 		st := step(strings.Fields(part))
-		if len(st) == 0 || actionNamed(st[0]) == nil || len(st)-1 != len(actionNamed(st[0]).params) {
+		if len(st) == 0 || actionNamed(st[0]) == nil || !slices.EqualFunc(st[1:], actionNamed(st[0]).params, validArgument) {
 			return s, fmt.Errorf("%q is not an action with its arguments", part)
 		}
 		s.steps = append(s.steps, st)
 	}
 	return s, nil
+}
+
+func optionNames() []string {
+	names := []string{"processor", "second-deployment"}
+	for _, o := range slices.Concat(options, gatewayOptions, settingOptions) {
+		names = append(names, o.name)
+	}
+	for _, s := range shortfalls {
+		names = append(names, strings.Fields(s.options)...)
+	}
+	return names
+}
+
+// argumentKinds match the values that may replace each other, although an action draws only some of them at random.
+var argumentKinds = []*regexp.Regexp{
+	regexp.MustCompile(`^\d+m?s$`),
+	regexp.MustCompile(`^x\d$`),
+	regexp.MustCompile(`^t[1-3]$`),
+	regexp.MustCompile(`^(switch|deletion|after-(` + strings.Join(slices.Concat(promoteSteps, failbackSteps), "|") + `))$`),
+}
+
+func validArgument(value string, choices []string) bool {
+	for _, kind := range argumentKinds {
+		if kind.MatchString(value) && slices.ContainsFunc(choices, kind.MatchString) {
+			return true
+		}
+	}
+	return slices.Contains(choices, value)
 }
 
 // generator builds a scenario from a seed.
