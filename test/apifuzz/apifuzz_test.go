@@ -26,7 +26,7 @@ func newLab(t *testing.T) *lab {
 	t.Helper()
 	l := &lab{fuzzer: os.Getenv("CAUSEWAY_SCHEMATHESIS")}
 	if l.fuzzer == "" {
-		t.Skip("CAUSEWAY_SCHEMATHESIS is not set; make test-integration sets it")
+		t.Skip("CAUSEWAY_SCHEMATHESIS is not set; run `make api-fuzzer test-integration`")
 	}
 	harness.Needs(t, l.fuzzer)
 	for _, place := range []**kfake.Cluster{&l.source, &l.target} {

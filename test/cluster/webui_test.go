@@ -19,8 +19,8 @@ func TestWebUIControlsCluster(t *testing.T) {
 	b, workers := l.startCluster(t, 2)
 	d := &smallCluster{lab: l, controller: b, topic: "steered"}
 	press := func(view string, args ...string) {
-		line := append([]string{"node", "../ui/act.mjs", b.API().URL + "/ui/#/" + view}, args...)
-		harness.Command{Line: line, Env: []string{"CHROMIUM=" + chromium}}.Run(t).OK(t)
+		args = append([]string{b.API().URL + "/ui/#/" + view}, args...)
+		harness.BrowserScript(chromium, "act.mjs", args...).Run(t).OK(t)
 	}
 	l.kafka.CreateTopic(t, d.topic, 2, nil)
 	l.kafka.CreateTopic(t, d.topic+".copy", 2, nil)

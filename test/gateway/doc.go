@@ -7,7 +7,8 @@
 // TestRunningClientsMove moves the clients of package switchtest between a cluster with three brokers and a cluster with one,
 // and finally kills the source and fails over. A direct client compares the logs with what the applications have seen. The
 // test prints each client's longest pause and its errors. With CAUSEWAY_LONG=1, it runs all clients through 20 switches,
-// once without faults, and once with killed processes and canceled switches. This command keeps all logs:
+// once without faults, and once with killed processes and canceled switches. This command keeps the logs of
+// Causeway and of the clients even if the test passes:
 //
 //	go test ./test/gateway -v -run RunningClientsMove -timeout 2h -artifacts -outputdir /tmp -clients java4 -switches 4
 package gateway

@@ -50,6 +50,7 @@ func (c Command) Run(t testing.TB) Result {
 	cmd.Stdin = strings.NewReader(c.Stdin)
 	cmd.Stdout = &stdout
 	cmd.Stderr = &stderr
+	cmd.WaitDelay = 10 * time.Second // the timeout kills a shell, but not its children, which keep the output open
 	err := cmd.Run()
 
 	result := Result{Line: c.Line, Code: cmd.ProcessState.ExitCode(), Stdout: stdout.String(), Stderr: stderr.String()}
@@ -64,6 +65,16 @@ func (c Command) Run(t testing.TB) Result {
 func Run(t testing.TB, line ...string) Result {
 	t.Helper()
 	return Command{Line: line}.Run(t)
+}
+
+// BrowserScript returns the command for a script of test/ui. chromium is the result of testkit.Browser. Each step of a
+// script has its own timeout, whose error names the step, so the timeout of the command is longer.
+func BrowserScript(chromium, script string, args ...string) Command {
+	return Command{
+		Line:    append([]string{"node", "../ui/" + script}, args...),
+		Env:     []string{"CHROMIUM=" + chromium},
+		Timeout: 5 * testkit.Timeout,
+	}
 }
 
 // Needs skips the test unless the programs are installed.

@@ -18,7 +18,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-// Process is a long-running program, which a test can restart in the same directory.
+// Process is a long-running program, which a test can restart in the same directory. Stop, Kill, Pause and Signal
+// fail the test if the process has already exited. Use Command or AwaitExit for a program that exits by itself.
 type Process struct {
 	Name string   // appears in messages
 	Dir  string   // the working directory
@@ -35,7 +36,7 @@ func NewProcess(t testing.TB, name string, line ...string) *Process {
 	t.Helper()
 	p := &Process{Name: name, Dir: t.TempDir(), Args: line, t: t, child: &kafkad.Process{Name: name}}
 	testkit.KeepLog(t, name, p.child.Log)
-	t.Cleanup(func() { require.NoError(t, p.child.Kill()) })
+	t.Cleanup(p.KillIfRunning)
 	return p
 }
 
@@ -74,7 +75,8 @@ func (p *Process) Start(more ...string) {
 	require.NoError(p.t, p.child.Launch())
 }
 
-// Stop sends SIGTERM, and requires that the process exits with code 0.
+// Stop sends SIGTERM, and requires that the process exits with code 0. A process that has just started cannot handle the
+// signal yet, so wait for its API or its output first.
 func (p *Process) Stop() {
 	p.t.Helper()
 	p.RequireRunning()
@@ -94,6 +96,12 @@ func (p *Process) StopAtEnd() {
 func (p *Process) Kill() {
 	p.t.Helper()
 	p.RequireRunning()
+	p.KillIfRunning()
+}
+
+// KillIfRunning is like Kill, for a process that may have exited.
+func (p *Process) KillIfRunning() {
+	p.t.Helper()
 	require.NoError(p.t, p.child.Kill())
 }
 

@@ -119,11 +119,7 @@ func (m *mirror) stop() {
 }
 
 // kill kills the process, unless a fault has already made it exit.
-func (m *mirror) kill() {
-	if m.run.Running() {
-		m.run.Kill()
-	}
-}
+func (m *mirror) kill() { m.run.KillIfRunning() }
 
 // findLog searches the process's log, from the saved search position, for the first line that matches pattern. It
 // returns the line without details that vary between runs, or "" if no line matches.

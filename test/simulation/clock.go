@@ -84,6 +84,9 @@ func rebuildAndRun() (code int, err error) {
 	if testkit.RaceDetector() {
 		args = append(args, "-race")
 	}
+	if mode := testing.CoverMode(); mode != "" {
+		args = append(args, "-covermode="+mode)
+	}
 	if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
 		return 0, fmt.Errorf("build the tests again: %w\n%s", err, out)
 	}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime/debug"
 	"strings"
 	"testing"
 )
@@ -26,7 +27,7 @@ const tailLines = 40
 func KeepLog(t testing.TB, name string, read func() string) {
 	t.Helper()
 	t.Cleanup(func() {
-		if !t.Failed() {
+		if !t.Failed() && !panicking() {
 			return
 		}
 		text := strings.TrimSpace(read())
@@ -42,6 +43,10 @@ func KeepLog(t testing.TB, name string, read func() string) {
 		t.Logf("%s%s (%s)\n%s", LogHeading, name, path, strings.Join(tail, "\n"))
 	})
 }
+
+// panicking reports whether a panic has started the cleanup functions. Package testing marks the test as failed only after
+// they have run.
+func panicking() bool { return strings.Contains(string(debug.Stack()), "\npanic(") }
 
 func saveLog(name, text string) (path string, err error) {
 	dir := filepath.Join(cmp.Or(os.Getenv(ResultsVariable), os.TempDir()), "logs")

@@ -35,7 +35,7 @@ func TestWebUIInBrowser(t *testing.T) {
 		"PRIVATE":    serve(t, newFakeCluster(2, 3, false), "controller", nil, access{token: "s3cret", protectReads: true}),
 		"MANY":       serve(t, newFakeCluster(2000, 10, false), "controller", nil, access{}),
 	}
-	browser := harness.Command{Line: []string{"node", "browser.mjs"}, Env: []string{"CHROMIUM=" + path}, Timeout: 5 * testkit.Timeout}
+	browser := harness.BrowserScript(path, "browser.mjs")
 	for name, url := range sites {
 		browser.Env = append(browser.Env, name+"="+url)
 	}

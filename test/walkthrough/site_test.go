@@ -109,8 +109,7 @@ func (s *site) awaitReady() {
 // browse runs a script of test/ui, and returns its standard output.
 func browse(t *testing.T, chromium, script string, args ...string) string {
 	t.Helper()
-	line := append([]string{"node", "../ui/" + script}, args...)
-	return harness.Command{Line: line, Env: []string{"CHROMIUM=" + chromium}}.Run(t).OK(t)
+	return harness.BrowserScript(chromium, script, args...).Run(t).OK(t)
 }
 
 // inMemory starts an in-memory broker and returns its address. Each of the topics has four partitions and 200 records.

@@ -101,6 +101,7 @@ func startWithAuthorizers(t *testing.T) (source, target *kafkatest.Cluster) {
 			})
 			if err == nil {
 				t.Cleanup(func() { require.NoError(t, (*c).Close()) })
+				testkit.KeepLog(t, "broker "+side.version, (*c).Broker(0).Log)
 			}
 			return err
 		})

@@ -9,7 +9,8 @@
 //
 // A tier stores the output of `go test -json` in bin/test-results/TIER.json. Failed tests keep the logs of their
 // processes in bin/test-results/logs. With CI=true, a test that could not run fails the tier (see allowedSkips). Pass
-// flags to `go test` through GOFLAGS, for example GOFLAGS=-failfast.
+// flags to `go test` through GOFLAGS, for example GOFLAGS=-failfast. The flags -run, -skip and -short are ignored; use
+// `go test` to select tests.
 package main
 
 import (

@@ -77,6 +77,8 @@ type job struct {
 func (j job) args() []string {
 	// The linter runs vet. The tag and the linker flag are for test/simulation, and change nothing in other packages.
 	args := []string{"test", "-json", "-count=1", "-vet=off", "-shuffle=on", "-tags=simulatedclock", "-ldflags=-checklinkname=0"}
+	// A selection in GOFLAGS would remove tests from the tier without a message. The job's own flags override these.
+	args = append(args, "-short=false", "-run=", "-skip=")
 	args = append(args, j.flags...)
 	if len(j.run) > 0 {
 		args = append(args, "-run=^("+strings.Join(j.run, "|")+")$")

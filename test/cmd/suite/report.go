@@ -103,8 +103,7 @@ func printFailure(out io.Writer, output string) {
 		reason = regexp.MustCompile(`(?m)^\s+Error Trace:`).FindStringIndex(output)
 	}
 	if reason == nil {
-		lines := linesOf(parts[0])
-		printLines(out, lines[max(0, len(lines)-messageLines):])
+		printLines(out, lastMessageLines(parts[0]))
 	} else {
 		message, _, _ := strings.Cut(output[reason[0]:], "\n--- FAIL")
 		printLines(out, firstMessageLines(message))
@@ -126,6 +125,21 @@ func firstMessageLines(text string) []string {
 		lines = lines[:i]
 	}
 	return lines[:min(len(lines), messageLines)]
+}
+
+// lastMessageLines returns the end of a text. If that would omit the first line of the last message, which usually has
+// the reason, it returns the start of that message.
+func lastMessageLines(text string) []string {
+	lines := linesOf(text)
+	first := max(0, len(lines)-messageLines)
+	start := messageStart()
+	for i, line := range slices.Backward(lines) {
+		if start.MatchString(line) {
+			first = min(first, i)
+			break
+		}
+	}
+	return lines[first:min(len(lines), first+messageLines)]
 }
 
 func linesOf(text string) []string { return strings.Split(strings.TrimRight(text, "\n"), "\n") }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"io"
 	"os"
 	"path/filepath"
@@ -53,6 +54,11 @@ func TestOutcomesOfRealTests(t *testing.T) {
 	require.Len(t, strings.Fields(string(log)), 100)
 	paths := regexp.MustCompile(`[^\s(]*/(sample_test\.go|logs/)[^\s)]*`)
 	testkit.Golden(t, "testdata/summary.txt", paths.ReplaceAllString(summaryOf(failed), "PATH"))
+
+	require.Contains(t, summaryOf(run("HasABug")), "last words")
+	require.Contains(t, summaryOf(run("HasALongMessage")), "the reason")
+	require.Contains(t, summaryOf(run("ScriptThatHangs")), context.DeadlineExceeded.Error())
+	require.Error(t, run("NoSuchTest").verdict(false))
 }
 
 func summaryOf(r *results) string {

@@ -2,7 +2,9 @@
 package sample
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -28,4 +30,17 @@ func TestFailsInASubtest(t *testing.T) {
 func TestPanics(*testing.T) {
 	go panic("in another goroutine")
 	select {}
+}
+
+func TestHasABug(t *testing.T) {
+	harness.Start(t, "echo", "echo", "last words").AwaitExit()
+	panic("in the test's goroutine")
+}
+
+func TestHasALongMessage(t *testing.T) { t.Fatal("the reason" + strings.Repeat("\na detail", 100)) }
+
+// The child of the shell keeps the output open for as long as the test reads it.
+func TestRunsAScriptThatHangs(t *testing.T) {
+	script := "(while echo waiting; do sleep 1; done); true"
+	harness.Command{Line: []string{"sh", "-c", script}, Timeout: time.Second}.Run(t)
 }
