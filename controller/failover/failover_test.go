@@ -283,11 +283,13 @@ func TestOnlyOfflinePartitionsLetTheOtherTopicsContinue(t *testing.T) {
 	for name, c := range map[string]struct {
 		billsErr  error
 		billsEnd  route.Offset
+		added     int // partitions that discovery has not found yet
 		remaining []string
 	}{
 		"drained": {remaining: nil},
 		"offline": {billsErr: kerr.LeaderNotAvailable, remaining: []string{"bills"}},
 		"lagging": {billsEnd: 1, remaining: []string{"bills", "orders"}},
+		"grown":   {added: 1, remaining: []string{"bills", "orders"}},
 	} {
 		a := &attempt{storedPlan: (&term{Manager: &Manager{}}).newPlan(&Request{Options: Options{Kind: Promote}})}
 		o := &observation{status: &status.Status{}, parts: []route.Partition{bills, orders()}, checkpoints: map[route.Partition]offsets.Checkpoint{}}
@@ -299,6 +301,7 @@ func TestOnlyOfflinePartitionsLetTheOtherTopicsContinue(t *testing.T) {
 		}
 		o.topics = a.topics()
 		o.source = &logs{offsets: map[route.Partition]wire.LogOffsets{bills: {LogOffsets: route.LogOffsets{End: c.billsEnd}}, orders(): {}}}
+		o.source.topics = map[string]wire.TopicMetadata{"bills": {Partitions: make([]wire.PartitionMetadata, 1+c.added)}}
 		o.target = &logs{offsets: map[route.Partition]wire.LogOffsets{bills: {Err: c.billsErr}, orders(): {}}}
 		if a.findings = *checkPromote(o, &a.Plan); !a.blocks(&a.Plan) {
 			a.advance()

@@ -286,14 +286,22 @@ func (w *world) checkNoOverride(t *topic) {
 	}
 }
 
-// checkRebuilt checks that a rebuild has announced the deletion of a topic that had records.
+// checkRebuilt checks that the new copy has started in an empty topic, and that the rebuild has announced the deletion of
+// a topic that had records.
 func (w *world) checkRebuilt(t *topic, c *cutover) {
 	before, selected := c.before[t]
+	standby := t.active.other
+	for _, p := range t.on[standby].partitions {
+		for _, e := range p.entries {
+			if c.beforeCopy && e.origin == standby && e.at.After(c.started) {
+				w.violate(4, "rebuilt-with-foreign-record", t, "the rebuild has succeeded, but only %s has %v", standby.name, e)
+			}
+		}
+	}
 	if !selected || c.changed {
 		return
 	}
 
-	standby := t.active.other
 	hadRecords := slices.ContainsFunc(before[standby].partitions, func(p *partition) bool { return len(p.entries) > 0 })
 	if hadRecords && before[standby].id != t.on[standby].id && !c.warnsOf("topic_rebuilt", t) {
 		w.violate(10, "deletion-unannounced", t, "the rebuild does not say that it deletes the topic on %s", standby.name)

@@ -84,7 +84,7 @@ type topic struct {
 
 	ready           bool // the route was ready when it last settled, and only routine actions have followed
 	removed, paused bool // by the operator
-	stopped         bool // a repeated rebuild has failed, and has said that the topic may not be mirrored until the next one
+	stopped         bool // a rebuild has failed, and has said that the topic may not be mirrored until the next one
 	recopied        bool // the operator has asked for records to be copied again
 	inexact         bool // the mirror has reported that a gap may include mirrored records
 	shifted         bool // a cutover has reported that the offsets are no longer identical

@@ -239,6 +239,9 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 		}
 	}
 	w.observe()
+	for t := range before { // only another rebuild can finish a topic that has been created again
+		t.stopped = t.stopped || w.pending.afterDelete && !result.done && t.phase == promoted
+	}
 	if w.clients != nil && kind == reverse && w.lastBypass.IsZero() && !s.topic.had("written") && slices.Contains(result.codes, stillWritten) {
 		w.violate(5, "refused/"+kind+"/"+stillWritten, s.topic, "all producers use a gateway: %s", result.output)
 	}
@@ -254,6 +257,9 @@ func (w *world) interrupt(kind string) {
 	planned := kind == promote || kind == reverse
 	// After the drain, a promote reads the source's groups and logs once more.
 	beforeLastRead := w.phase == "" && w.delay < quietPeriod || w.phase == "after-drain" && w.delay < latency
+	_, simulated := w.sites[0].cluster.(*embedded) // a step takes no time
+	w.pending.afterDelete = w.phase == "after-delete"
+	w.pending.beforeCopy = w.pending.afterDelete && w.delay < latency && simulated
 	time.Sleep(w.delay)
 	w.clearPostponed()
 
@@ -293,6 +299,9 @@ type pendingCutover struct {
 	changed   bool // that step may have changed the clusters, or what the mirror can know about them
 	started   time.Time
 	before    map[*topic]replicas // the selected topics, when the command started
+
+	afterDelete bool // the step has happened after a rebuild had created its topics again
+	beforeCopy  bool // it has also preceded the rebuild's last check of those topics
 }
 
 // learnCutovers moves the applications as the finished cutovers say. They stay stopped while a cutover is running.

@@ -714,6 +714,7 @@ var lastCutovers = map[string][]string{
 		"grow t2 active; produce t2 active x1; promote t2 careful",
 		"rewind t2 g1; rewind t2 g2; promote t2 careful",
 		"lag t2 6s; produce t2 active x1; failover t2 accept",
+		"lose-newest t2 standby x1; promote t2 careful",
 	},
 	"t3": {"promote t3 careful"},
 }

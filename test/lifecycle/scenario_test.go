@@ -107,7 +107,7 @@ var argumentKinds = []*regexp.Regexp{
 	regexp.MustCompile(`^\d+m?s$`),
 	regexp.MustCompile(`^x\d$`),
 	regexp.MustCompile(`^t[1-3]$`),
-	regexp.MustCompile(`^(switch|deletion|after-(` + strings.Join(slices.Concat(promoteSteps, failbackSteps), "|") + `))$`),
+	regexp.MustCompile(`^(switch|deletion|after-(delete|` + strings.Join(slices.Concat(promoteSteps, failbackSteps), "|") + `))$`),
 }
 
 func validArgument(value string, choices []string) bool {

@@ -119,6 +119,10 @@ func (w *world) checkSwitch(t *topic, c *cutover) {
 		w.mayRepeat[memberClient] = unsettled
 		w.failedOver = time.Now()
 	}
+	// A group that has not read a stranded tail starts there when it returns, and repeats the later records.
+	if t.had("stranded") && c.warnsOf("known_gaps", t) && c.memberOutcome == "may_repeat" {
+		w.mayRepeat[memberClient] = unsettled
+	}
 	if w.hasAccepted(offsetBlockers) {
 		w.maySkip[assignedClient], w.mayRepeat[assignedClient] = unsettled, unsettled
 	}
