@@ -1,7 +1,6 @@
 package faults_test
 
 import (
-	"context"
 	"crypto/rand"
 	"fmt"
 	"testing"
@@ -9,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -30,7 +28,6 @@ func TestC30ManyLargeBatchesInLittleMemory(t *testing.T) {
 	topics := testkit.Size([]string{"heavy-0"}, []string{"heavy-0", "heavy-1", "heavy-2", "heavy-3"})
 	partitions := testkit.Size(800, 2500)
 	memoryMiB := testkit.Size(128, 768)
-	timeout := testkit.Size(testkit.Timeout, 5*testkit.Timeout)
 
 	noise := make([]byte, 256<<10-100) // with its header, each batch has 256 KiB
 	_, err := rand.Read(noise)
@@ -48,8 +45,7 @@ func TestC30ManyLargeBatchesInLittleMemory(t *testing.T) {
 	m := newMirror(t, "mirror", routeFlags(src.Bootstrap(), dst.Bootstrap(), `heavy-[0-9]+`, "--rename", "{topic}.copy")...)
 	m.Start("--memory", fmt.Sprintf("%dMiB", memoryMiB))
 	for _, topic := range topics {
-		caughtUp := func(context.Context) error { return m.API().Get("/api/v1/wait?timeout=10s&topic=" + topic).Err() }
-		require.NoError(t, kafkad.Poll(t.Context(), timeout, caughtUp))
+		m.API().AwaitCaughtUp(topic)
 	}
 	require.Less(t, m.PeakMemory(), memoryMiB<<20*5/4)
 	m.Stop()

@@ -13,6 +13,9 @@ import (
 // far above what a slow machine needs. To show that something does not wait for a timer, set that timer to an hour.
 const Timeout = 2 * time.Minute
 
+// pollTimeout is longer in `make test-long`, where one condition can wait for the copy of several gigabytes.
+func pollTimeout() time.Duration { return Size(Timeout, 5*Timeout) }
+
 // Polling starts fast, because most conditions hold within milliseconds. It slows down to leave the CPU to the processes
 // that the test waits for.
 const (
@@ -20,11 +23,11 @@ const (
 	maxPollInterval   = 100 * time.Millisecond
 )
 
-// Await calls check until it returns nil. After Timeout, it fails the test with the last error. It calls check on the
-// test's goroutine, so check may fail the test. It also works in a testing/synctest bubble.
+// Await calls check until it returns nil. After Timeout, or longer in `make test-long`, it fails the test with the last
+// error. It calls check on the test's goroutine, so check may fail the test. It also works in a testing/synctest bubble.
 func Await(t testing.TB, check func() error) {
 	t.Helper()
-	require.NoError(t, poll(check), "still failing after %v", Timeout)
+	require.NoError(t, poll(check), "still failing after %v", pollTimeout())
 }
 
 // AwaitTrue is like Await, for a condition without an error. The message has the format of package require.
@@ -34,7 +37,7 @@ func AwaitTrue(t testing.TB, condition func() bool, msgAndArgs ...any) {
 		if condition() {
 			return nil
 		}
-		return errors.New("the condition is still false after " + Timeout.String())
+		return errors.New("the condition is still false after " + pollTimeout().String())
 	})
 	require.NoError(t, err, msgAndArgs...)
 }
@@ -60,7 +63,7 @@ func Sleep(ctx context.Context, duration time.Duration) {
 }
 
 func poll(check func() error) error {
-	deadline := time.Now().Add(Timeout)
+	deadline := time.Now().Add(pollTimeout())
 	interval := firstPollInterval
 	for {
 		err := check()
