@@ -239,9 +239,6 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 		}
 	}
 	w.observe()
-	for t := range before { // only another rebuild can finish a topic that has been created again
-		t.stopped = t.stopped || w.pending.afterDelete && !result.done && t.phase == promoted
-	}
 	if w.clients != nil && kind == reverse && w.lastBypass.IsZero() && !s.topic.had("written") && slices.Contains(result.codes, stillWritten) {
 		w.violate(5, "refused/"+kind+"/"+stillWritten, s.topic, "all producers use a gateway: %s", result.output)
 	}
@@ -325,6 +322,7 @@ func (w *world) learnCutovers() {
 			case slices.Contains(c.remaining, t.name) && slices.Contains(c.promoted, t.name):
 				w.checkCutover(t, &c)
 			case slices.Contains(c.remaining, t.name):
+				t.stopped = t.stopped || c.afterDelete // only another rebuild can finish the topic
 			case slices.Contains(c.topics, t.name) || unnamed:
 				w.applyCutover(t, &c)
 			}
