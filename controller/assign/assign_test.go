@@ -320,3 +320,13 @@ func TestInputIsNotChanged(t *testing.T) {
 	require.Equal(t, p, partitions)
 	require.Len(t, maps.Collect(maps.All(plan.Owners)), 4)
 }
+
+// A partition is held only for a while. If its owner became a spare worker, it would move later.
+func TestHeldPartitionsCountInTheChoiceOfSpareWorkers(t *testing.T) {
+	t.Parallel()
+	partitions := topic("orders", "w1", "w2", "w2")
+	partitions[1].Held = true
+	partitions[2].Held = true
+	plan := Decide(fleet("w1", "w2"), partitions, Options{MaxActive: 1})
+	require.Equal(t, []string{"orders-0 w1>w2 surplus"}, moves(plan))
+}

@@ -28,6 +28,7 @@ func drawWorkers(t *rapid.T) []Worker {
 func drawPartitions(t *rapid.T, workers int) []Partition {
 	all := make([]Partition, rapid.IntRange(0, 60).Draw(t, "partitions"))
 	id := func(label string) string { return fmt.Sprintf("w%d", rapid.IntRange(0, workers).Draw(t, label)) }
+	maxKind := rapid.SampledFrom([]int{30, 6}).Draw(t, "max kind") // kinds above 4 are ordinary partitions
 	for i := range all {
 		all[i] = Partition{
 			Partition: route.Partition{Topic: fmt.Sprintf("t%d", i%5), Partition: int32(i / 5)},
@@ -36,7 +37,7 @@ func drawPartitions(t *rapid.T, workers int) []Partition {
 		if rapid.IntRange(0, 9).Draw(t, "owned") > 0 {
 			all[i].Owner = id("owner")
 		}
-		switch rapid.IntRange(0, 30).Draw(t, "kind") {
+		switch rapid.IntRange(0, maxKind).Draw(t, "kind") {
 		case 0:
 			all[i].Pin = id("pin")
 		case 1:
@@ -123,9 +124,27 @@ func TestDecideInvariants(t *testing.T) {
 		if o.MaxActive > 0 {
 			require.LessOrEqual(t, len(holders), max(1, o.MaxActive-len(silent)))
 		}
-		if !slices.ContainsFunc(partitions, func(p Partition) bool { return p.Stuck }) {
-			require.Empty(t, Decide(workers, after(partitions, plan), o).Moves, "a second decision has nothing to do")
+	})
+}
+
+func TestDecisionsAreStable(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		workers := drawWorkers(t)
+		partitions := drawPartitions(t, len(workers))
+		for i := range partitions {
+			partitions[i].Stuck = false // a stuck partition moves in every decision
 		}
+		o := drawOptions(t)
+		next := after(partitions, Decide(workers, partitions, o))
+		// A spare worker keeps its held partitions. After balancing, it can therefore have more partitions than an active
+		// worker, and replaces that worker. These replacements must end.
+		if o.MaxActive > 0 && slices.ContainsFunc(partitions, func(p Partition) bool { return p.Held }) {
+			for range workers {
+				next = after(next, Decide(workers, next, o))
+			}
+		}
+		require.Empty(t, Decide(workers, next, o).Moves)
 	})
 }
 
