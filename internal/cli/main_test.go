@@ -31,6 +31,7 @@ func TestMain(m *testing.M) {
 	time.Local = time.UTC               // the golden files must not depend on the time zone
 	// No command may reach a mirror that runs on this machine.
 	os.Setenv("CAUSEWAY_API", "http://127.0.0.1:1")
+	os.Unsetenv("CAUSEWAY_TOKEN_FILE")
 	testkit.Main(m)
 }
 

@@ -137,3 +137,13 @@ func TestVerifyReadsTheKnownGapsFromTheMirror(t *testing.T) {
 	newTranscript(t, "--config", file).run("verify", "verify --api 127.0.0.1:1")
 	require.Contains(t, exits(t, exitFailure, "verify -o json --api 127.0.0.1:1 --config", file), "known_gaps_unknown")
 }
+
+// Regression test: verify reported the difference that it had found first, so two runs could name different partitions.
+func TestVerifyReportsTheFirstPartitionThatDiffers(t *testing.T) {
+	t.Parallel()
+	source, target := embedded(t, "orders"), embedded(t, "orders")
+	// Partition 1 differs at once. Partition 0 differs only after the wait for its missing record.
+	fill(t, source, "orders", kgo.Record{Key: []byte("a")}, kgo.Record{Partition: 1, Key: []byte("b")})
+	fill(t, target, "orders", kgo.Record{Partition: 1, Key: []byte("c")})
+	compare(t, source, target).run("verify --timeout 1s")
+}

@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -235,39 +234,51 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 	return found, nil
 }
 
+// compareAll compares several partitions at a time. If a partition differs, only the comparisons of later partitions
+// are canceled. The earlier ones are read to their end, so that the reported difference does not depend on timing.
+// An error cancels all comparisons, because Run can restart only within restartWindow.
 func (*verification) compareAll(ctx context.Context, source, target *side, pairs []pair, found Result) (Result, error) {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(maxConcurrentPartitions)
-	var mu sync.Mutex // guards found
-	for _, p := range pairs {
+	outcomes := make([]outcome, len(pairs))
+	contexts := make([]context.Context, len(pairs))
+	cancels := make([]context.CancelFunc, len(pairs))
+	for i := range pairs {
+		contexts[i], cancels[i] = context.WithCancel(ctx) // released by group.Wait
+	}
+	for i, p := range pairs {
 		group.Go(func() error {
-			out, err := compare(ctx, source, target, p)
-			mu.Lock()
-			defer mu.Unlock()
-			found.Records += out.records
-			found.Bytes += out.bytes
-			found.Older += out.older
-			found.Expired += out.expired
-			found.Unchecked += out.unchecked
-			found.Tables += out.tables
-			found.shifted = cmp.Or(found.shifted, out.shifted)
-			if out.difference != "" {
-				if found.Difference == "" {
-					found.Difference = out.difference
-				}
-				return errDifferent // cancels the other comparisons
+			out, err := compare(contexts[i], source, target, p)
+			if contexts[i].Err() != nil {
+				return ctx.Err() // nil after a difference in an earlier partition
 			}
-			return err
+			outcomes[i] = out
+			if out.difference == "" {
+				return err
+			}
+			for _, cancel := range cancels[i+1:] {
+				cancel()
+			}
+			return nil
 		})
 	}
 	err := group.Wait()
-	if found.Difference != "" {
-		return found, nil
+
+	for _, out := range outcomes {
+		found.Records += out.records
+		found.Bytes += out.bytes
+		found.Older += out.older
+		found.Expired += out.expired
+		found.Unchecked += out.unchecked
+		found.Tables += out.tables
+		found.shifted = cmp.Or(found.shifted, out.shifted)
+		if out.difference != "" {
+			found.Difference = out.difference
+			return found, nil
+		}
 	}
 	return found, err
 }
-
-var errDifferent = errors.New("different")
 
 // plan pairs each source partition with its target partition and lists their offsets. It lists the standby's offsets
 // first, because a mirror may be running. Otherwise the standby's range could include copies of records that are past the
