@@ -87,6 +87,10 @@ func runTier(name string, patterns []string) error {
 		events:  events,
 		results: newResults(os.Stdout),
 	}
+	// Property tests use a fixed seed, except in the long tier. Otherwise a rare bug in unrelated code could fail a pull request.
+	if name != "long" && os.Getenv("RAPID_SEED") == "" {
+		r.env = append(r.env, "RAPID_SEED=1")
+	}
 	errRun := r.run(ctx, t)
 	if ctx.Err() != nil {
 		return context.Cause(ctx) // every remaining job has failed
