@@ -291,9 +291,10 @@ func (w *world) checkNoOverride(t *topic) {
 func (w *world) checkRebuilt(t *topic, c *cutover) {
 	before, selected := c.before[t]
 	standby := t.active.other
+	forbidsForeign := c.beforeCopy && t.on[t.active].exists() // a rebuild keeps a topic that the active cluster lacks
 	for _, p := range t.on[standby].partitions {
 		for _, e := range p.entries {
-			if c.beforeCopy && e.origin == standby && e.at.After(c.started) {
+			if forbidsForeign && e.origin == standby && e.at.After(c.started) {
 				w.violate(4, "rebuilt-with-foreign-record", t, "the rebuild has succeeded, but only %s has %v", standby.name, e)
 			}
 		}

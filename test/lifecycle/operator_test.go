@@ -254,7 +254,7 @@ func (w *world) interrupt(kind string) {
 	planned := kind == promote || kind == reverse
 	// After the drain, a promote reads the source's groups and logs once more.
 	beforeLastRead := w.phase == "" && w.delay < quietPeriod || w.phase == "after-drain" && w.delay < latency
-	_, simulated := w.sites[0].cluster.(*embedded) // a step takes no time
+	_, simulated := w.sites[0].cluster.(*embedded) // embedded clusters use the simulated clock, so the fault takes no time
 	w.pending.afterDelete = w.phase == "after-delete"
 	w.pending.beforeCopy = w.pending.afterDelete && w.delay < latency && simulated
 	time.Sleep(w.delay)
@@ -297,7 +297,7 @@ type pendingCutover struct {
 	started   time.Time
 	before    map[*topic]replicas // the selected topics, when the command started
 
-	afterDelete bool // the step has happened after a rebuild had created its topics again
+	afterDelete bool // the fault has happened after a rebuild had finished "delete" for its first topics
 	beforeCopy  bool // it has also preceded the rebuild's last check of those topics
 }
 
@@ -322,7 +322,7 @@ func (w *world) learnCutovers() {
 			case slices.Contains(c.remaining, t.name) && slices.Contains(c.promoted, t.name):
 				w.checkCutover(t, &c)
 			case slices.Contains(c.remaining, t.name):
-				t.stopped = t.stopped || c.afterDelete // only another rebuild can finish the topic
+				t.stopped = t.stopped || c.afterDelete // the topic may not be mirrored until the rebuild is repeated
 			case slices.Contains(c.topics, t.name) || unnamed:
 				w.applyCutover(t, &c)
 			}
@@ -356,6 +356,7 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 		giveUpGaps([]*topic{t})
 	case c.kind == undo && t.phase != mirroring:
 		w.checkUndo(t, c)
+		t.stopped = false
 	case c.kind == rebuild:
 		w.checkRebuilt(t, c)
 		t.phase, t.route, t.paused, t.removed = mirroring, opposite(c.route), false, false
@@ -370,6 +371,7 @@ func (w *world) applyCutover(t *topic, c *cutover) {
 		t.note("rebuilt", t.active.other)
 	case (c.kind == failback || c.kind == reverse) && t.phase != mirroring:
 		t.phase, t.route, t.paused, t.removed = mirroring, opposite(c.route), false, false
+		t.stopped = false
 	}
 	// The new standby can be too long because of a stranded tail, which may be an aborted transaction, or because of a fence.
 	t.undrained = t.undrained || c.kind == failover || c.disturbed

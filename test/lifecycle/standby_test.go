@@ -442,7 +442,7 @@ func (g *generator) rebuildSteps(topics string) {
 		g.add("at", deletionPhase, g.pick([]string{"1ms", "1ms", "1ms", "3ms", "6ms", "50ms"})) // a request takes 2 ms
 		fault := strings.Fields(g.pick([]string{"kill-leader restart", "kill-leader restart", "restart"}))
 		g.add(fault[0], fault[1:]...)
-	} else if g.chance(30) { // a forgotten producer writes to the new topic before the mirror does
+	} else if g.chance(30) { // a forgotten producer writes to a topic that the rebuild has just created, or is about to delete
 		g.add("at", "after-delete", "1ms")
 		g.add("produce-wrong", g.focus)
 	}

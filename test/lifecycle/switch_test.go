@@ -119,7 +119,8 @@ func (w *world) checkSwitch(t *topic, c *cutover) {
 		w.mayRepeat[memberClient] = unsettled
 		w.failedOver = time.Now()
 	}
-	// A group that has not read a stranded tail starts there when it returns, and repeats the later records.
+	// If a group moves back to a cluster with a stranded tail that it has not read, it starts at that tail
+	// and repeats the later records.
 	if t.had("stranded") && c.warnsOf("known_gaps", t) && c.memberOutcome == "may_repeat" {
 		w.mayRepeat[memberClient] = unsettled
 	}
