@@ -18,6 +18,6 @@
 //
 //	go test -tags=simulatedclock -ldflags=-checklinkname=0
 //
-// Without these flags, Main builds the tests a second time. That build keeps -race and GOFLAGS, but no other build flag.
-// So pass the two flags yourself to save time, and with -cover, -overlay or a debugger.
+// Without these flags, Main builds the tests a second time. That build keeps only -race, -cover and GOFLAGS.
+// So pass the two flags yourself to save time, and with -coverpkg, -overlay or a debugger.
 package simulation

@@ -53,8 +53,9 @@ func TestWebUIInBrowser(t *testing.T) {
 func BenchmarkTopicsOfALargeCluster(b *testing.B) {
 	path := testkit.Browser(b)
 	site := serve(b, newFakeCluster(2000, 10, false), "controller", nil, access{})
-	env := []string{"CHROMIUM=" + path, "SITE=" + site, "ROUNDS=" + strconv.Itoa(b.N)}
-	out := harness.Command{Line: []string{"node", "paint.mjs"}, Env: env}.Run(b).OK(b)
+	paint := harness.BrowserScript(path, "paint.mjs")
+	paint.Env = append(paint.Env, "SITE="+site, "ROUNDS="+strconv.Itoa(b.N))
+	out := paint.Run(b).OK(b)
 	var sum [3]float64
 	for line := range strings.Lines(out) {
 		var times [3]float64
