@@ -244,11 +244,11 @@ func (*verification) compareAll(ctx context.Context, source, target *side, pairs
 	contexts := make([]context.Context, len(pairs))
 	cancels := make([]context.CancelFunc, len(pairs))
 	for i := range pairs {
-		contexts[i], cancels[i] = context.WithCancel(ctx) // released by group.Wait
+		contexts[i], cancels[i] = context.WithCancel(ctx) //nolint:gosec,fatcontext // siblings, which group.Wait cancels
 	}
 	for i, p := range pairs {
 		group.Go(func() error {
-			out, err := compare(contexts[i], source, target, p)
+			out, err := compare(contexts[i], source, target, p) //nolint:contextcheck // a child of ctx
 			if contexts[i].Err() != nil {
 				return ctx.Err() // nil after a difference in an earlier partition
 			}
