@@ -131,6 +131,15 @@ func (p *mirrorProcess) copying(topic string) (n int) {
 	return n
 }
 
+// has reports whether the process sees a topic in the route, or still holds one of its partitions. A partition that is
+// not copying may be about to start.
+func (p *mirrorProcess) has(topic string) bool {
+	if slices.Contains(p.route.backend.State().TopicNames(), topic) {
+		return true
+	}
+	return slices.ContainsFunc(p.route.Worker.Report().Partitions, func(held status.Partition) bool { return held.Topic == topic })
+}
+
 // produce writes a record to each partition. Its key starts with kind, which is public or secret.
 func (d *rollout) produce(topic, kind string) {
 	d.t.Helper()
@@ -241,6 +250,7 @@ func TestLeaderWithTheOldFileDoesNotUndoARollingChange(t *testing.T) {
 	first.end(t)
 	second.await(t, status.LeaderOutdated, control.KeyExclude)
 	second.await(t, status.FingerprintMismatch, "p1")
+	testkit.AwaitTrue(t, func() bool { return !second.has("orders-hr") })
 	d.produce("orders-hr", "secret")
 	d.produce("customers", "secret")
 	d.produce("customers", "public")
@@ -440,19 +450,21 @@ func (m *rolloutModel) update(i, version int, reload bool) {
 }
 
 // load writes public records to all topics, and secret records to the topics that a leader has protected. A worker needs
-// a moment to learn about a new leader, so load first waits until the workers with older files have stopped those topics.
+// a moment to learn about a new leader, so load first waits until no worker copies those topics with an older file.
 func (m *rolloutModel) load() {
 	leader := m.leader()
 	for ; m.enforced < m.version[leader]; m.enforced++ {
 		topic := m.steps[m.enforced].topic
 		for i, p := range m.processes {
-			if p.route.Worker == nil || m.version[i] > m.enforced || topic == "" {
-				continue
+			switch {
+			case p.route.Worker == nil || topic == "":
+			case topic == "orders-hr": // an exclusion takes effect only when the leader removes the topic
+				testkit.AwaitTrue(m.t, func() bool { return !p.has(topic) }, "%s still has %s", m.programs[i].ID, topic)
+			case m.version[i] <= m.enforced:
+				testkit.AwaitTrue(m.t, func() bool {
+					return p.route.Worker.Published()[topic] != nil && p.copying(topic) == 0
+				}, "%s still copies %s", m.programs[i].ID, topic)
 			}
-			testkit.AwaitTrue(m.t, func() bool {
-				published := p.route.Worker.Published()
-				return p.copying(topic) == 0 && (published[topic] != nil || topic == "orders-hr" && published[control.AllTopics][control.KeyExclude] != "")
-			}, "%s still copies %s", m.programs[i].ID, topic)
 		}
 	}
 	for _, step := range m.steps[:m.enforced] {
