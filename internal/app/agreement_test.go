@@ -140,6 +140,13 @@ func (p *mirrorProcess) has(topic string) bool {
 	return slices.ContainsFunc(p.route.Worker.Report().Partitions, func(held status.Partition) bool { return held.Topic == topic })
 }
 
+// holdsBack reports whether each of the process's partitions of a topic has stopped, and waits for equal fingerprints.
+func (p *mirrorProcess) holdsBack(topic string) bool {
+	return !slices.ContainsFunc(p.route.Worker.Report().Partitions, func(held status.Partition) bool {
+		return held.Topic == topic && !status.Has(held.Conditions, status.FingerprintMismatch)
+	})
+}
+
 // produce writes a record to each partition. Its key starts with kind, which is public or secret.
 func (d *rollout) produce(topic, kind string) {
 	d.t.Helper()
@@ -232,7 +239,7 @@ func TestRunningPartitionStopsWhenALeaderWithANewFilterTakesOver(t *testing.T) {
 	first.end(t)
 	second := d.startAs(controller, next...)
 	second.await(t, status.FingerprintMismatch, "w", control.KeyOverrides)
-	testkit.AwaitTrue(t, func() bool { return w.copying("orders") == 0 })
+	testkit.AwaitTrue(t, func() bool { return w.holdsBack("orders") })
 	d.produce("orders", "secret")
 	d.produce("orders", "public")
 	require.NoError(t, w.routes.reload(d.file(next...)), "a reload may change a topic that waits")
@@ -275,7 +282,7 @@ func TestReloadOfAnOutdatedLeaderReturnsToItsFile(t *testing.T) {
 	second.await(t, status.LeaderOutdated)
 	require.NoError(t, second.routes.reload(d.file(including("orders"))))
 	second.awaitHealthy(t)
-	require.Zero(t, second.copying("customers"))
+	testkit.AwaitTrue(t, func() bool { return !second.has("customers") })
 }
 
 func TestOutdatedLeaderAddsNoTopicToARunTimeRoute(t *testing.T) {
@@ -335,7 +342,7 @@ func TestProcessStopsATopicThatItHasDeselectedButNotOneThatWasAddedByHand(t *tes
 	}
 	require.NoError(t, other.routes.reload(d.file(including("orders", "other"))))
 	leader.await(t, status.FingerprintMismatch, "p1", control.KeyInclude)
-	require.Zero(t, other.copying("customers"))
+	testkit.AwaitTrue(t, func() bool { return other.holdsBack("customers") })
 	d.produce("manual", "public")
 	d.requireCopy("manual")
 	leader.await(t, status.PatternsDiffer)
@@ -462,7 +469,7 @@ func (m *rolloutModel) load() {
 				testkit.AwaitTrue(m.t, func() bool { return !p.has(topic) }, "%s still has %s", m.programs[i].ID, topic)
 			case m.version[i] <= m.enforced:
 				testkit.AwaitTrue(m.t, func() bool {
-					return p.route.Worker.Published()[topic] != nil && p.copying(topic) == 0
+					return p.route.Worker.Published()[topic] != nil && p.holdsBack(topic)
 				}, "%s still copies %s", m.programs[i].ID, topic)
 			}
 		}
@@ -536,6 +543,7 @@ func TestRandomRollingChangesNeverLetAFilteredRecordPass(t *testing.T) {
 				prog.ID, prog.Controller, prog.Worker = fmt.Sprint("p", i), seed%2 == 0 || i < 2, seed%2 == 0 || i >= 2
 				m.programs, m.version, m.processes = append(m.programs, prog), append(m.version, 0), append(m.processes, m.startAs(prog, m.edits(0)...))
 			}
+			m.settle(m.processes[m.leader()]) // the first discovery must not overlap with a reload
 			for version := 1; version <= len(m.steps); version++ {
 				order := random.Perm(len(m.processes))
 				if first := slices.Index(order, m.leader()); random.IntN(3) > 0 { // the most dangerous order

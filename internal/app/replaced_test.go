@@ -3,6 +3,7 @@ package app
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -189,6 +190,11 @@ func TestRouteCanBeAddedAgainAfterTheClusterWithItsStateWasReplaced(t *testing.T
 		})
 	}
 	addBack()
+	onAll("the other catalog names the cluster", func(p *mirrorProcess) bool {
+		p.routes.mu.Lock()
+		defer p.routes.mu.Unlock()
+		return slices.ContainsFunc(p.routes.catalogs, func(c *catalog) bool { return c.named && len(c.stored.Routes) > 0 })
+	})
 	replace(t, &d.source, "rebuilt")
 	onAll("the route has ended", func(p *mirrorProcess) bool { return len(p.routes.Hosted()) == 1 })
 	require.ErrorIs(t, processes[0].routes.Problem(), errLost)

@@ -74,7 +74,10 @@ func (o outage) run(t *testing.T, fail func(*kafkatest.Proxy)) {
 	var route status.Route
 	testkit.AwaitTrue(t, func() bool {
 		route = statusOf(c.leader).Route
-		return route.State == status.StateDegraded && route.Partitions[status.StateDegraded] == o.workers && route.LagRecords == -1
+		// Failing fetch requests can degrade a partition just before its worker finds the cluster unreachable.
+		unreachable, _ := status.Find(route.Conditions, status.Code(o.side+"_unreachable"))
+		return route.State == status.StateDegraded && route.Partitions[status.StateDegraded] == o.workers && route.LagRecords == -1 &&
+			len(unreachable.Workers) >= o.workers
 	})
 	cause := route.Conditions[0]
 	require.Equal(t, status.Code(o.side+"_unreachable"), cause.Code)
