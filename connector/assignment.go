@@ -114,7 +114,8 @@ func (c *Connector) SourceTopics() map[string]bool {
 // topicAssignment groups the source topics of this worker by their target topics. It omits source topics whose target
 // topic is not known yet.
 func (c *Connector) topicAssignment() topics.Assignment {
-	targetOf, a := map[string]string{}, topics.Assignment{Groups: topics.Groups{}, Reports: map[string]bool{}}
+	targetOf := map[string]string{}
+	a := topics.Assignment{Groups: topics.Groups{}, Reports: map[string]bool{}}
 	c.mu.Lock()
 	for _, p := range c.parts {
 		if target := p.target.Topic; target != "" {
@@ -240,7 +241,8 @@ func (c *claims) write(ctx context.Context, parts []route.Partition) error {
 func (c *claims) markInUse(ctx context.Context, checkpoints map[route.Partition]offsets.Checkpoint) error {
 	var changed []offsets.Checkpoint
 	for _, at := range checkpoints {
-		at.Clean, at.Writer = false, c.worker
+		at.Clean = false
+		at.Writer = c.worker
 		changed = append(changed, at)
 	}
 	if len(changed) == 0 {

@@ -141,12 +141,15 @@ func (c Config) spills() bool        { return c.Spill.MaxBytes > 0 && c.Spill.Li
 
 func (c Config) mirror() mirror.Config {
 	m := mirror.DefaultConfig()
-	m.Streams, m.CommitInterval = c.Streams, c.CommitInterval
+	m.Streams = c.Streams
+	m.CommitInterval = c.CommitInterval
 	if c.AtLeastOnce { // a crash repeats the records since the last commit
 		m.CommitInterval = min(m.CommitInterval, atLeastOnceCommitInterval)
 	}
 	m.MaxBatchBytes = max(0, c.MaxRequestBytes-requestOverhead)
-	m.DataLossGracePeriod, m.RetryInterval, m.FailingAfter = c.DataLossGracePeriod, c.Timers.HaltRetryInterval, c.Timers.FailingAfter
+	m.DataLossGracePeriod = c.DataLossGracePeriod
+	m.RetryInterval = c.Timers.HaltRetryInterval
+	m.FailingAfter = c.Timers.FailingAfter
 	m.ReadUncommitted = !c.readCommitted()
 	m.LaneBytes = min(m.LaneBytes, c.bufferBytes()/4)
 	if l := c.Spill.Limits; c.spills() { // the spill's memory limits apply to the lane's buffer
@@ -163,7 +166,9 @@ func (c Config) mirror() mirror.Config {
 func (c Config) fetcher(rack string) fetcher.Config {
 	f := fetcher.DefaultConfig()
 	f.Fetchers, f.ReadCommitted, f.Rack = c.Fetchers, c.readCommitted(), rack
-	f.RetryMax, f.GoneAfter, f.RecreatedAfter = c.Timers.RetryBackoffMax, c.Timers.MissingTopicAfter, c.Timers.RecreatedTopicAfter
+	f.RetryMax = c.Timers.RetryBackoffMax
+	f.GoneAfter = c.Timers.MissingTopicAfter
+	f.RecreatedAfter = c.Timers.RecreatedTopicAfter
 	f.Linger = c.Linger
 	f.MaxBytes = int32(min(int64(f.MaxBytes), c.bufferBytes()/4))
 	return f
@@ -189,7 +194,8 @@ func (c Config) recovery(deps Deps) recovery.Config {
 
 func (c Config) producer() producer.Config {
 	p := producer.DefaultConfig()
-	p.InFlightBytes, p.UnresponsiveAfter = c.InFlightBytes, c.Timers.FailingAfter
+	p.InFlightBytes = c.InFlightBytes
+	p.UnresponsiveAfter = c.Timers.FailingAfter
 	p.Gather = c.Linger / gatherShare
 	if c.MaxRequestBytes > 0 {
 		p.MaxRequestBytes = c.MaxRequestBytes

@@ -115,8 +115,11 @@ func New(cfg Config, deps Deps) *Connector {
 }
 
 func (c *Connector) buildDataPath() {
-	log, registerer, label := c.deps.Log, c.deps.Registerer, c.deps.Route.Key()
-	if c.pool = c.deps.Buffers; c.pool == nil {
+	log := c.deps.Log
+	registerer := c.deps.Registerer
+	label := c.deps.Route.Key()
+	c.pool = c.deps.Buffers
+	if c.pool == nil {
 		c.pool = slab.NewPool(slab.NewBudget(c.cfg.bufferBytes()), IdleBytes(c.cfg.MemoryBytes))
 	}
 	c.waits = purgatory.New[string]("positions", label, registerer)
@@ -135,7 +138,8 @@ func (c *Connector) buildDataPath() {
 }
 
 func (c *Connector) buildComponents() {
-	cfg, deps := c.cfg, c.deps
+	cfg := c.cfg
+	deps := c.deps
 	c.loops = loops.NewWatch(loops.Config{Route: deps.Route.String(), Selection: &cfg.Selection, Drop: cfg.DropLoops},
 		deps.Source.Groups, deps.Target.Groups, deps.Log.Named("loops"), deps.Events)
 	c.claims = newClaims(deps.Store, deps.Worker)
@@ -211,9 +215,11 @@ func (c *Connector) reportStoreFailure(err error) error {
 	if !ok {
 		return err
 	}
-	kind, message := events.DiskFull, "stopped because checkpoints cannot be stored; no records are lost"
+	kind := events.DiskFull
+	message := "stopped because checkpoints cannot be stored; no records are lost"
 	if errors.Is(storeFailure, fs.ErrPermission) { // such as NoAuth from ZooKeeper
-		kind, message = events.RouteDegraded, "stopped because the checkpoint store denies access"
+		kind = events.RouteDegraded
+		message = "stopped because the checkpoint store denies access"
 	}
 	c.deps.Events.Emit(events.Event{Type: kind, Severity: events.Error, Message: message, Reason: storeFailure.Error()})
 	// Return the store error only once. err contains a copy of it for every component that uses the store.
@@ -233,7 +239,8 @@ func (c *Connector) startMonitors(ctx context.Context) *sync.WaitGroup {
 			}
 		})
 	}
-	timers, reloads := c.cfg.Timers, &checkpointReloads{due: map[route.Partition]laneCheckpoint{}}
+	timers := c.cfg.Timers
+	reloads := &checkpointReloads{due: map[route.Partition]laneCheckpoint{}}
 	every(timers.RestartInterval, c.restartStale)
 	every(reloadTick, func(ctx context.Context) { c.reloadCheckpoints(ctx, reloads, time.Now()) })
 	every(timers.PollInterval, c.checkSizeLimits)

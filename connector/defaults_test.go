@@ -12,12 +12,20 @@ import (
 // ConfigForTests returns DefaultConfig with typical values for the fields that come from the configuration file.
 func ConfigForTests() Config {
 	c := DefaultConfig()
-	c.Streams, c.Fetchers, c.MemoryBytes, c.Merge, c.Linger = 4, 4, 256<<20, true, 20*time.Millisecond
+	c.Streams = 4
+	c.Fetchers = 4
+	c.MemoryBytes = 256 << 20
+	c.Merge = true
+	c.Linger = 20 * time.Millisecond
 	c.CommitInterval, c.ShutdownTimeout = 5*time.Second, 30*time.Second
 	c.LoopInterval, c.TransactionStallTimeout = 30*time.Second, 30*time.Second
-	c.Isolation, c.Start, c.CreateTopics = ReadCommitted, StartEarliest, true
+	c.Isolation = ReadCommitted
+	c.Start = StartEarliest
+	c.CreateTopics = true
 	c.AddPartitions = true
-	c.On, c.DeadLetter, c.Spill = mirror.PoliciesOf(nil), route.DefaultDeadLetter, queue.DefaultConfig()
+	c.On = mirror.PoliciesOf(nil)
+	c.DeadLetter = route.DefaultDeadLetter
+	c.Spill = queue.DefaultConfig()
 	return c
 }
 

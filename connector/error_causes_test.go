@@ -176,7 +176,9 @@ func testMissingACLs(t *testing.T, k *kafkatest.Cluster) {
 func testRequestSizeLimit(t *testing.T, k *kafkatest.Cluster, prefix string, target cluster.Config) {
 	t.Helper()
 	source := kafkatest.Shared(t, kafkatest.Kafka3)
-	backlog, batches, record := prefix+"-backlog", prefix+"-batches", prefix+"-record"
+	backlog := prefix + "-backlog"
+	batches := prefix + "-batches"
+	record := prefix + "-record"
 	source.CreateTopic(t, backlog, 16, nil)
 	source.CreateTopic(t, batches, 1, nil)
 	source.CreateTopic(t, record, 1, nil)

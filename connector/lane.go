@@ -50,7 +50,9 @@ func (c *Connector) startLane(ctx context.Context, pair *topics.Pair, p *partiti
 	if identity != nil {
 		plan.SourceMarks = identity.Marks
 	}
-	slot, partSpill, wake := c.producer.Slot(plan.Target), c.spillOf(p), func() { c.fetchers.Wake(p.source) }
+	slot := c.producer.Slot(plan.Target)
+	partSpill := c.spillOf(p)
+	wake := func() { c.fetchers.Wake(p.source) }
 	if partSpill != nil {
 		partSpill.Open(route.Position{Offset: at.SourceOffset, LeaderEpoch: at.LeaderEpoch})
 		wake = partSpill.Wake
@@ -70,7 +72,11 @@ func (c *Connector) startLane(ctx context.Context, pair *topics.Pair, p *partiti
 	}
 	recovered := p.haltReported
 	p.mapping = pair.Mapping
-	p.state, p.lane, p.slot, p.planned, p.resume.Restart = running, lane, slot, target, mirror.EpochBump{}
+	p.state = running
+	p.lane = lane
+	p.slot = slot
+	p.planned = target
+	p.resume.Restart = mirror.EpochBump{}
 	if c.suspended {
 		lane.Suspend()
 	}
@@ -187,7 +193,10 @@ func (c *Connector) drainDeadlines(ctx context.Context) (drain, commit context.C
 	}
 	drain, cancelDrain := context.WithTimeout(ctx, timeout)
 	commit, cancelCommit := context.WithTimeout(context.WithoutCancel(ctx), timeout+finalCommitTimeout)
-	return drain, commit, func() { cancelDrain(); cancelCommit() }
+	return drain, commit, func() {
+		cancelDrain()
+		cancelCommit()
+	}
 }
 
 // release drains a partition's lane and removes it from the data path. It returns an error only if the store has

@@ -43,7 +43,9 @@ func TestPartitionThatCannotStartDoesNotBlockOthers(t *testing.T) {
 				if rt.Topic == "orders" && rp.Partition == 1 && len(r.Topics) == 1 && len(rt.Partitions) == 1 {
 					resp := r.ResponseKind().(*kmsg.ListOffsetsResponse)
 					at, ap := kmsg.NewListOffsetsResponseTopic(), kmsg.NewListOffsetsResponseTopicPartition()
-					at.Topic, ap.Partition, ap.ErrorCode = "orders", 1, kerr.LeaderNotAvailable.Code
+					at.Topic = "orders"
+					ap.Partition = 1
+					ap.ErrorCode = kerr.LeaderNotAvailable.Code
 					at.Partitions = append(at.Partitions, ap)
 					resp.Topics = append(resp.Topics, at)
 					return resp, nil, true

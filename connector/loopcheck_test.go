@@ -59,8 +59,12 @@ func failCoordinator(k *kfake.Cluster) {
 
 func TestUnavailableGroupCoordinatorDoesNotDelayPartitionsWithCheckpoints(t *testing.T) {
 	t.Parallel()
-	a, b, dir := fakeCluster(t, "a", "old", "later", "new"), fakeCluster(t, "b", "old", "later", "new"), t.TempDir()
-	old, later, fresh := route.Partition{Topic: "old"}, route.Partition{Topic: "later"}, route.Partition{Topic: "new"}
+	a := fakeCluster(t, "a", "old", "later", "new")
+	b := fakeCluster(t, "b", "old", "later", "new")
+	dir := t.TempDir()
+	old := route.Partition{Topic: "old"}
+	later := route.Partition{Topic: "later"}
+	fresh := route.Partition{Topic: "new"}
 	c, _, stop := startSameName(t, a, b, dir, func(*connector.Config) {})
 	c.Add(old, later)
 	awaitCopied(t, c, old, later)
@@ -93,7 +97,9 @@ func TestUnavailableGroupCoordinatorDoesNotDelayPartitionsWithCheckpoints(t *tes
 // after a restart.
 func TestLoopingTopicWithCheckpointIsStoppedAndStaysStopped(t *testing.T) {
 	t.Parallel()
-	a, b, dir := fakeCluster(t, "a", "ring"), fakeCluster(t, "b", "ring"), t.TempDir()
+	a := fakeCluster(t, "a", "ring")
+	b := fakeCluster(t, "b", "ring")
+	dir := t.TempDir()
 	ring := route.Partition{Topic: "ring"}
 	forward, _, _ := startSameName(t, a, b, t.TempDir(), func(*connector.Config) {})
 	forward.Add(ring)

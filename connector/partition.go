@@ -85,9 +85,13 @@ func newPartition(source route.Partition, removed chan struct{}) *partition {
 // successor returns the new partition value that replaces p when the partition is restarted.
 func (p *partition) successor() *partition {
 	next := newPartition(p.source, p.removed)
-	next.target, next.reason, next.haltReported = p.target, "restarting", p.lane.Halted()
-	next.resume.Restart, next.resume.HasRun = p.resume.Restart, true
-	next.resume.NotPadded, next.reportedShift = p.resume.NotPadded, p.reportedShift
+	next.target = p.target
+	next.reason = "restarting"
+	next.haltReported = p.lane.Halted()
+	next.resume.Restart = p.resume.Restart
+	next.resume.HasRun = true
+	next.resume.NotPadded = p.resume.NotPadded
+	next.reportedShift = p.reportedShift
 	next.resume.Reset.Store(p.resume.Reset.Load())
 	return next
 }

@@ -30,7 +30,9 @@ func (c *Connector) markWaiting(parts []*partition, next state, reason error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, p := range parts {
-		p.state, p.reason, p.halt = next, reason.Error(), nil
+		p.state = next
+		p.reason = reason.Error()
+		p.halt = nil
 		c.updateSpillHoldLocked(p)
 	}
 }
@@ -56,7 +58,8 @@ func (c *Connector) addPadding(s *status.Partition, paused bool) {
 		}
 		if p.Err != nil {
 			s.LastError = p.Err.Error()
-			if message += "; retrying: " + s.LastError; c.lasting(p.FailingSince) {
+			message += "; retrying: " + s.LastError
+			if c.lasting(p.FailingSince) {
 				s.Add(status.TargetFailing, message)
 			}
 		}
@@ -73,7 +76,8 @@ func (c *Connector) addOffsetsLocked(s *status.Partition, p *partition) {
 	}
 	a := p.lane.Alignment()
 	s.ShiftedOffsets = a.Shifted
-	if s.Offsets, s.OffsetsReason = judgeOffsets(a, p.resume.NotPadded); s.Offsets != status.AlignmentIdentical {
+	s.Offsets, s.OffsetsReason = judgeOffsets(a, p.resume.NotPadded)
+	if s.Offsets != status.AlignmentIdentical {
 		s.Add(status.OffsetsDiffer, s.OffsetsReason)
 	}
 }
@@ -100,7 +104,8 @@ func judgeOffsets(a mirror.Alignment, notPadded string) (verdict, reason string)
 // checkOffsets emits offsets_diverged for the partitions that have new records with other offsets. It emits one event for
 // each topic, because a missing ACL makes all partitions diverge at once.
 func (c *Connector) checkOffsets(context.Context) {
-	diverged, reasons := map[string][]*partition{}, map[*partition]string{}
+	diverged := map[string][]*partition{}
+	reasons := map[*partition]string{}
 	var reports []events.Event
 	c.mu.Lock()
 	for _, p := range c.parts {
@@ -108,7 +113,8 @@ func (c *Connector) checkOffsets(context.Context) {
 			continue
 		}
 		// While the checkpoint's offsets differ, the last range keeps growing. It is reported again when it has ended.
-		a, end := p.lane.Alignment(), route.NoOffset
+		a := p.lane.Alignment()
+		end := route.NoOffset
 		if n := len(a.Shifted); n > 0 && a.Source == a.Target {
 			end = a.Shifted[n-1].To
 		}
@@ -124,7 +130,8 @@ func (c *Connector) checkOffsets(context.Context) {
 		e := events.Of(first.source, events.OffsetsDiverged, events.Warning,
 			"records have different offsets on the target; consumers need translated offsets").Because(reasons[first])
 		if n := len(diverged[topic]); n > 1 {
-			e.Partition, e.Reason = nil, fmt.Sprintf("%d partitions, such as %s: %s", n, first.source, e.Reason)
+			e.Partition = nil
+			e.Reason = fmt.Sprintf("%d partitions, such as %s: %s", n, first.source, e.Reason)
 		}
 		reports = append(reports, e)
 	}

@@ -48,7 +48,9 @@ func newPaddingRig(t *testing.T) *paddingRig {
 func preserve(cfg *connector.Config) { cfg.PreserveOffsets = true }
 
 func preserveSlowly(cfg *connector.Config) {
-	cfg.PreserveOffsets, cfg.Padding.BatchRecords, cfg.Padding.RoundBatches = true, 1, 5
+	cfg.PreserveOffsets = true
+	cfg.Padding.BatchRecords = 1
+	cfg.Padding.RoundBatches = 5
 }
 
 func (r *paddingRig) restart(t *testing.T, change func(*connector.Config)) {

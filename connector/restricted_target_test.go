@@ -38,7 +38,9 @@ func TestRestrictedTargetNeedsAtLeastOnceDelivery(t *testing.T) {
 	newCluster := func(id string, opts ...kfake.Opt) *kfake.Cluster {
 		return kfaketest.NewCluster(t, append(opts, kfake.ClusterID(id), kfake.SeedTopics(partitions, "t"))...)
 	}
-	a, b, dir := newCluster("a"), newCluster("b", kfake.MaxVersions(versions)), t.TempDir()
+	a := newCluster("a")
+	b := newCluster("b", kfake.MaxVersions(versions))
+	dir := t.TempDir()
 	for _, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()} {
 		client, err := kgo.NewClient(kgo.SeedBrokers(a.ListenAddrs()...), kgo.ProducerBatchCompression(codec),
 			kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.DefaultProduceTopic("t"))
@@ -60,13 +62,17 @@ func TestRestrictedTargetNeedsAtLeastOnceDelivery(t *testing.T) {
 	stop()
 
 	c, _, stop = startSameName(t, a, b, dir, func(cfg *connector.Config) {
-		cfg.AtLeastOnce, cfg.TargetCodecs, cfg.MaxRequestBytes = true, mirror.Codecs{batch.Gzip}, limit
+		cfg.AtLeastOnce = true
+		cfg.TargetCodecs = mirror.Codecs{batch.Gzip}
+		cfg.MaxRequestBytes = limit
 	})
 	c.Add(parts("t", partitions)...)
 	awaitCopied(t, c, parts("t", partitions)...)
 	stop()
 	seen.mu.Lock()
-	fetches, largest, codecs := seen.fetches, seen.largest, seen.codecs
+	fetches := seen.fetches
+	largest := seen.largest
+	codecs := seen.codecs
 	seen.mu.Unlock()
 	require.Zero(t, fetches)
 	require.LessOrEqual(t, largest, limit)

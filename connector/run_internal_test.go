@@ -56,7 +56,9 @@ func idleAt(t testing.TB, bootstrap []string, store offsets.Store, out io.Writer
 	t.Helper()
 	h, err := handler.New(handler.DefaultConfig(), "src", "dst")
 	require.NoError(t, err)
-	log, reg, r := hclog.New(&hclog.LoggerOptions{Output: out}), prometheus.NewRegistry(), route.Route{Source: "src", Target: "dst", ID: "1"}
+	log := hclog.New(&hclog.LoggerOptions{Output: out})
+	reg := prometheus.NewRegistry()
+	r := route.Route{Source: "src", Target: "dst", ID: "1"}
 	connect := func(role string, at cluster.Config) *clients.Set {
 		set, err := clients.New(role, at, hclog.NewNullLogger())
 		require.NoError(t, err)

@@ -65,7 +65,12 @@ func TestFencedWorkerWritesNothingAndResumesFromASeed(t *testing.T) {
 	require.True(t, sealed.Equal(load()))
 
 	seed := sealed
-	seed.Sealed, seed.Clean, seed.Opened, seed.Sequence, seed.TargetOffset, seed.Fingerprint = false, true, false, 0, 2, offsets.SeedFingerprint
+	seed.Sealed = false
+	seed.Clean = true
+	seed.Opened = false
+	seed.Sequence = 0
+	seed.TargetOffset = 2
+	seed.Fingerprint = offsets.SeedFingerprint
 	seed.ProducerID, _, err = client.InitProducerID(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, store.Begin(t.Context(), &sealed, seed))

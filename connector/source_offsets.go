@@ -98,7 +98,8 @@ func (c *Connector) sourceLogOffsets(ctx context.Context) map[route.Partition]ro
 	}
 	// List the log end offsets before the last stable offsets. Otherwise, records produced between the two requests
 	// would appear to be blocked by an open transaction.
-	notFetching, known := c.lanesNotFetching(), c.transactions.all()
+	notFetching := c.lanesNotFetching()
+	known := c.transactions.all()
 	ends, _ := c.listSourceEnds(ctx, notFetching, false)
 	stable, _ := c.listSourceEnds(ctx, notFetching, true)
 	for p := range notFetching {
@@ -160,14 +161,16 @@ func (m *transactionMonitor) all() map[route.Partition]openTransaction {
 // keeps moving. Only a last stable offset that stays the same counts as stalled.
 func (m *transactionMonitor) update(extents map[route.Partition]route.LogOffsets, now time.Time) {
 	m.mu.Lock()
-	before, timeout := m.open, m.stallTimeout
+	before := m.open
+	timeout := m.stallTimeout
 	m.mu.Unlock()
 	after := map[route.Partition]openTransaction{}
 	for p, x := range extents {
 		if heldBack(x) == 0 {
 			continue
 		}
-		t, last := openTransaction{extent: x, since: now}, before[p]
+		t := openTransaction{extent: x, since: now}
+		last := before[p]
 		if last.extent.LastStable == x.LastStable {
 			t.since = cmp.Or(last.since, now)
 		}

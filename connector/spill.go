@@ -84,7 +84,8 @@ func (c *Connector) spillOf(p *partition) *spill.Partition {
 func (c *Connector) closeSpill(p *partition) {
 	c.mu.Lock()
 	partSpill := p.spill
-	p.spill, p.identity = nil, nil
+	p.spill = nil
+	p.identity = nil
 	c.mu.Unlock()
 	if partSpill == nil {
 		return

@@ -76,7 +76,9 @@ func (o *outage) start(change func(*connector.Config)) (c *connector.Connector, 
 func (o *outage) spills(cfg *connector.Config) {
 	cfg.MemoryBytes, cfg.ShutdownTimeout = 64<<20, 2*time.Second
 	cfg.Timers.SpillRetryInterval = 300 * time.Millisecond
-	cfg.Spill.Dir, cfg.Spill.MaxBytes, cfg.Spill.SyncInterval = o.dir, 1<<30, 50*time.Millisecond
+	cfg.Spill.Dir = o.dir
+	cfg.Spill.MaxBytes = 1 << 30
+	cfg.Spill.SyncInterval = 50 * time.Millisecond
 	cfg.Spill.Limits.OverflowTimeout = 100 * time.Millisecond
 }
 

@@ -91,7 +91,8 @@ func (c *Connector) newStartAttempt() *startAttempt {
 			mismatches[topic] = c.mismatchLocked(mapping)
 		}
 		// The check precedes all other steps, so that no target topic or first checkpoint is created with other settings.
-		if p.mismatch = mismatches[topic]; len(p.mismatch) == 0 {
+		p.mismatch = mismatches[topic]
+		if len(p.mismatch) == 0 {
 			a.parts = append(a.parts, p)
 		}
 	}
@@ -176,7 +177,8 @@ func (a *startAttempt) mapTopics(source *wire.Metadata) {
 	for _, name := range a.names() {
 		t := a.topics[name]
 		mapping, err := a.c.deps.Handler.Topic(name)
-		t.Mapping, t.Source = mapping, source.Topics[name]
+		t.Mapping = mapping
+		t.Source = source.Topics[name]
 		switch {
 		case err != nil:
 			a.exclude(name, status.ConfigurationInvalid.Halt(err))
@@ -196,7 +198,9 @@ func (c *Connector) setTargets(t *topicStart, targetOf func(route.Partition) rou
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, p := range t.parts {
-		p.target, p.sourceID, p.missingSince = targetOf(p.source), t.Source.ID, time.Time{}
+		p.target = targetOf(p.source)
+		p.sourceID = t.Source.ID
+		p.missingSince = time.Time{}
 	}
 }
 
@@ -228,7 +232,8 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 		}
 	}
 	ends := loops.Identity{Source: source.ClusterID, Target: target.ClusterID, Producer: stored.ProducerID}
-	if a.checkLoops(ctx, loops.StepAdmit, ends); len(a.topics) == 0 {
+	a.checkLoops(ctx, loops.StepAdmit, ends)
+	if len(a.topics) == 0 {
 		return nil
 	}
 	if err = a.admit(ctx, ends); err != nil || len(a.topics) == 0 {
@@ -246,7 +251,8 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 			return err
 		}
 	}
-	if a.checkLoops(ctx, loops.StepDeclare, ends); len(a.topics) == 0 {
+	a.checkLoops(ctx, loops.StepDeclare, ends)
+	if len(a.topics) == 0 {
 		return nil
 	}
 	failed, err = a.c.topics.Describe(ctx, a.pairs(), target)
@@ -330,7 +336,8 @@ func (a *startAttempt) checkLoops(ctx context.Context, step loops.Step, ends loo
 	defer a.c.mu.Unlock()
 	for name := range waiting {
 		t := a.topics[name]
-		t.loopExempt, t.parts = true, slices.DeleteFunc(t.parts, func(p *partition) bool {
+		t.loopExempt = true
+		t.parts = slices.DeleteFunc(t.parts, func(p *partition) bool {
 			_, ok := exempt[p.source]
 			if !ok {
 				p.reason = reasonLoopCheck
@@ -355,9 +362,11 @@ func sourcesOf(parts []*partition) []route.Partition {
 // and does not delay the others. The returned error applies to the partitions that remain in t.parts.
 func (c *Connector) startTopic(ctx context.Context, t *topicStart) error {
 	c.setTargets(t, t.TargetOf)
-	bySource, inputs := map[route.Partition]*partition{}, make([]*recovery.Partition, len(t.parts))
+	bySource := map[route.Partition]*partition{}
+	inputs := make([]*recovery.Partition, len(t.parts))
 	for i, p := range t.parts {
-		bySource[p.source], inputs[i] = p, &p.resume
+		bySource[p.source] = p
+		inputs[i] = &p.resume
 	}
 	result, err := c.recovery.Resolve(ctx, &t.Pair, inputs)
 	for _, failure := range result.Failures {
@@ -416,9 +425,11 @@ func (c *Connector) startTopic(ctx context.Context, t *topicStart) error {
 func (c *Connector) markFailed(parts []*partition, err error) {
 	code, halts := status.HaltCode(err)
 	if cluster.Classify(err) == cluster.Authorization { // whichever step was denied, the remedy is the same
-		code, halts = status.ACLMissing, true
+		code = status.ACLMissing
+		halts = true
 	}
-	shutdown, next := errors.Is(err, context.Canceled), starting
+	shutdown := errors.Is(err, context.Canceled)
+	next := starting
 	if halts && !shutdown {
 		next = halted
 	}
@@ -433,7 +444,8 @@ func (c *Connector) markFailed(parts []*partition, err error) {
 			p.halt = new(code.OfPartition(p.source, err.Error()))
 		}
 		changed = changed || p.reason != err.Error()
-		p.state, p.reason = next, err.Error()
+		p.state = next
+		p.reason = err.Error()
 		c.updateSpillHoldLocked(p)
 	}
 	c.mu.Unlock()
@@ -481,7 +493,10 @@ func (c *Connector) markSourceMissing(parts []*partition, cause error, now time.
 		for _, p := range parts {
 			c.mu.Lock()
 			was := p.state
-			p.state, p.reason, p.halt, p.haltReported = stopped, mirror.ReasonDeleted, nil, true
+			p.state = stopped
+			p.reason = mirror.ReasonDeleted
+			p.halt = nil
+			p.haltReported = true
 			c.mu.Unlock()
 			if was != stopped {
 				c.deps.Events.Emit(events.Of(p.source, events.TopicDeleted, events.Warning, mirror.ReasonDeleted).Because(err.Error()))

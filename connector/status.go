@@ -86,7 +86,10 @@ func (c *Connector) statusLocked(p *partition) (s status.Partition) {
 		}
 	} else {
 		s = status.UnknownPartition(p.source)
-		s.TargetTopic, s.TargetPartition, s.SourceTopicID, s.LastError = p.target.Topic, p.target.Partition, p.sourceID, p.reason
+		s.TargetTopic = p.target.Topic
+		s.TargetPartition = p.target.Partition
+		s.SourceTopicID = p.sourceID
+		s.LastError = p.reason
 		switch {
 		case len(p.mismatch) > 0:
 			s.LastError = ""
@@ -105,7 +108,9 @@ func (c *Connector) statusLocked(p *partition) (s status.Partition) {
 	if paused {
 		s.Add(status.PartitionPaused, "by an operator")
 	}
-	if s.Worker, s.Delivery = c.deps.Worker, route.ExactlyOnce; c.cfg.AtLeastOnce {
+	s.Worker = c.deps.Worker
+	s.Delivery = route.ExactlyOnce
+	if c.cfg.AtLeastOnce {
 		s.Delivery = route.AtLeastOnce
 	}
 	return s
@@ -118,7 +123,8 @@ func (c *Connector) addSpill(s *status.Partition, p *partition) {
 		return
 	}
 	c.mu.Lock()
-	disk, open := c.spill, p.spill
+	disk := c.spill
+	open := p.spill
 	c.mu.Unlock()
 	if disk != nil {
 		s.SpilledBytes = disk.ClosedBytes(p.source)
@@ -127,7 +133,8 @@ func (c *Connector) addSpill(s *status.Partition, p *partition) {
 		return
 	}
 	spilled := open.Spilled()
-	s.SpilledBytes, s.Position = max(s.SpilledBytes, spilled.Bytes), max(s.Position, spilled.Next)
+	s.SpilledBytes = max(s.SpilledBytes, spilled.Bytes)
+	s.Position = max(s.Position, spilled.Next)
 	if problem := open.LastError(); problem != "" {
 		s.LastError = "spill: " + problem
 		s.Add(status.SpillFailed, problem)
@@ -147,7 +154,8 @@ func (c *Connector) addFetchError(s *status.Partition) {
 	if !c.lasting(failure.Since) {
 		return
 	}
-	switch s.Copying = false; {
+	s.Copying = false
+	switch {
 	case failure.Err != nil:
 		s.Add(status.SourceFailing, failure.Err.Error())
 	case failure.Code == kerr.LeaderNotAvailable.Message:
@@ -159,7 +167,8 @@ func (c *Connector) addFetchError(s *status.Partition) {
 
 // Excluded lists the assigned topics that are not copied because they would form a replication loop.
 func (c *Connector) Excluded() []status.Excluded {
-	looping, all := c.loops.Rejected(), []status.Excluded{}
+	looping := c.loops.Rejected()
+	all := []status.Excluded{}
 	for _, topic := range slices.Sorted(maps.Keys(looping)) {
 		all = append(all, status.Excluded{Topic: topic, Reason: looping[topic].Error()})
 	}

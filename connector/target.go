@@ -129,7 +129,8 @@ func (c *Connector) checkTargetLoss(ctx context.Context, target *wire.Metadata, 
 	defer cancel()
 	for position, err := range c.targetLoss.Compare(ctx, target, positions) {
 		p := checked[position.Source]
-		if c.recordTargetCheck(p, position, err); errors.Is(err, recovery.ErrTargetRecreated) {
+		c.recordTargetCheck(p, position, err)
+		if errors.Is(err, recovery.ErrTargetRecreated) {
 			c.mu.Lock()
 			c.drainLocked(ctx, p)
 			c.mu.Unlock()
@@ -152,9 +153,11 @@ func (c *Connector) recordTargetCheck(p *partition, at recovery.AckedPosition, e
 	result := targetCheck{targetEnd: at.TargetEnd, expired: at.Expired}
 	switch {
 	case errors.Is(err, recovery.ErrTargetEmptied):
-		result.code, result.message = status.TargetDeletedRecords, err.Error()
+		result.code = status.TargetDeletedRecords
+		result.message = err.Error()
 	case cluster.Classify(err) == cluster.Authorization: // an idle partition sends no other request that would show this
-		result.code, result.message = status.TargetFailing, err.Error()
+		result.code = status.TargetFailing
+		result.message = err.Error()
 	case err != nil:
 		return // an outage has its own condition, and does not show that an earlier problem has ended
 	}
@@ -192,7 +195,8 @@ func (c *Connector) checkSizeLimits(ctx context.Context) {
 	defer cancel()
 	for target, configs := range c.topics.WatchedConfigs(ctx, slices.Sorted(maps.Keys(byTarget))) {
 		now := topics.Snapshot{Configs: configs}
-		largest, source := 0, route.Partition{}
+		largest := 0
+		source := route.Partition{}
 		c.mu.Lock()
 		for _, p := range byTarget[target] {
 			switch limit, size, rejected := p.lane.RejectedForSize(); {
@@ -200,7 +204,8 @@ func (c *Connector) checkSizeLimits(ctx context.Context) {
 			case now.BatchLimit() > 0 && now.BatchLimit() != limit:
 				c.drainLocked(ctx, p)
 			case size > largest:
-				largest, source = size, p.source
+				largest = size
+				source = p.source
 			}
 		}
 		c.mu.Unlock()

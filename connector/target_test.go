@@ -24,7 +24,9 @@ func startMonitoring(t *testing.T, k *kafkatest.Cluster, topic string, create bo
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 100})
 	store := openDir(t, t.TempDir())
 	c, log, _ := startAs(t, k.Bootstrap(), k.Bootstrap(), store, func(cfg *connector.Config, h *handler.Config) {
-		cfg.LoopInterval, cfg.CreateTopics, h.PartitionMismatch = 300*time.Millisecond, create, handler.Modulo
+		cfg.LoopInterval = 300 * time.Millisecond
+		cfg.CreateTopics = create
+		h.PartitionMismatch = handler.Modulo
 		cfg.AddPartitions = create
 	})
 	c.Add(parts(topic, 2)...)

@@ -12,7 +12,9 @@ import (
 
 func TestOnlyALastStableOffsetThatDoesNotMoveIsStalled(t *testing.T) {
 	t.Parallel()
-	busy, hanging, quiet := route.Partition{Topic: "busy"}, route.Partition{Topic: "hanging"}, route.Partition{Topic: "idle"}
+	busy := route.Partition{Topic: "busy"}
+	hanging := route.Partition{Topic: "hanging"}
+	quiet := route.Partition{Topic: "idle"}
 	transactions := idle(t, io.Discard).transactions
 	start := time.Now()
 	for second := range route.Offset(60) {

@@ -51,7 +51,8 @@ func (c *Connector) Translate(ctx context.Context, source route.Partition, at ro
 	}
 	from, found := stored[source]
 	c.mu.Lock()
-	p, reason := c.parts[source], ""
+	p := c.parts[source]
+	reason := ""
 	if p != nil {
 		out.Target, reason = p.target, c.inactiveReasonLocked(p)
 	}
@@ -68,7 +69,8 @@ func (c *Connector) Translate(ctx context.Context, source route.Partition, at ro
 	out.Target = route.Partition{Topic: c.deps.Handler.TargetName(source.Topic), Partition: from.TargetPartition()}
 	err = c.findTargetOffset(ctx, from, &out)
 	if rejected, ok := errors.AsType[*untranslatableError](err); ok {
-		out.Reason, err = rejected.why, nil
+		out.Reason = rejected.why
+		err = nil
 	}
 	return out, err
 }
@@ -160,7 +162,8 @@ func (l *lookup) find(ctx context.Context, out *Translation) error {
 	}
 	refinable := mapped.Reason == offsets.ReasonApproximate
 	if mapped.Precision == offsets.Exact && !l.confirmed {
-		refinable, mapped.Reason = true, "the target topic has no topic ID, and no mirrored record was found that proves that it was not recreated"
+		refinable = true
+		mapped.Reason = "the target topic has no topic ID, and no mirrored record was found that proves that it was not recreated"
 	}
 	if refinable && l.source != nil && out.Offset >= l.source.Start {
 		switch at, err := l.refine(ctx, out.Offset); {
@@ -173,7 +176,9 @@ func (l *lookup) find(ctx context.Context, out *Translation) error {
 	if mapped.Offset < l.target.Start && mapped.Reason == "" {
 		mapped.Reason = fmt.Sprintf("the target has deleted the record at offset %d; the result is its log start offset", mapped.Offset)
 	}
-	out.TargetOffset, out.Exact, out.Reason = max(mapped.Offset, l.target.Start), mapped.Reason == "", mapped.Reason
+	out.TargetOffset = max(mapped.Offset, l.target.Start)
+	out.Exact = mapped.Reason == ""
+	out.Reason = mapped.Reason
 	return nil
 }
 

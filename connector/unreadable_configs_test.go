@@ -43,7 +43,9 @@ func TestDescribeConfigsErrorsAtStart(t *testing.T) {
 				}
 				resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
 				one := kmsg.NewDescribeConfigsResponseResource()
-				one.ErrorCode, one.ResourceType, one.ResourceName = tc.kafkaErr.Code, tc.resource, req.Resources[0].ResourceName
+				one.ErrorCode = tc.kafkaErr.Code
+				one.ResourceType = tc.resource
+				one.ResourceName = req.Resources[0].ResourceName
 				resp.Resources = append(resp.Resources, one)
 				return resp, nil, true
 			})

@@ -26,7 +26,8 @@ var errNoLocalPartition = errors.New("none of its partitions is assigned to this
 func (c *Connector) WaitCaughtUp(ctx context.Context, topic string, lag int64) (remainingLag int64, ok bool, err error) {
 	names := []string{topic}
 	if topic == "" {
-		if names = slices.Sorted(maps.Keys(c.SourceTopics())); len(names) == 0 {
+		names = slices.Sorted(maps.Keys(c.SourceTopics()))
+		if len(names) == 0 {
 			return 0, true, nil
 		}
 	}
@@ -38,7 +39,8 @@ func (c *Connector) WaitCaughtUp(ctx context.Context, topic string, lag int64) (
 	for name, b := range backlogs {
 		c.waits.Wait(ctx, 0, func() bool { return b.count(lag) <= lag }, name)
 		remaining := b.count(math.MaxInt64)
-		remainingLag, ok = remainingLag+remaining, ok && remaining <= lag
+		remainingLag = remainingLag + remaining
+		ok = ok && remaining <= lag
 	}
 	if !ok {
 		return remainingLag, false, nil
@@ -56,9 +58,12 @@ func (c *Connector) listBacklogs(ctx context.Context, names []string) (map[strin
 		return nil, fmt.Errorf("source: %w", err)
 	}
 	// The acknowledged offsets are read first. Otherwise a new record could make the source look truncated.
-	leaders, acked, backlogs := map[route.Partition]int32{}, map[route.Partition]route.Offset{}, map[string]*backlog{}
+	leaders := map[route.Partition]int32{}
+	acked := map[route.Partition]route.Offset{}
+	backlogs := map[string]*backlog{}
 	for _, topic := range names {
-		source, before := meta.Topics[topic], len(leaders)
+		source := meta.Topics[topic]
+		before := len(leaders)
 		if len(source.Partitions) == 0 {
 			return nil, fmt.Errorf("source topic %s: %w", topic, cmp.Or(source.Err, topics.ErrUnknown))
 		}
@@ -107,7 +112,8 @@ func (c *Connector) ackedOffsetLocked(source route.Partition, id route.TopicID) 
 // error. It omits partitions whose target partition is empty.
 func (c *Connector) confirmTarget(ctx context.Context, backlogs map[string]*backlog) error {
 	var positions []recovery.AckedPosition
-	checked, targets := map[route.Partition]*partition{}, map[string]bool{}
+	checked := map[route.Partition]*partition{}
+	targets := map[string]bool{}
 	c.mu.Lock()
 	for _, b := range backlogs {
 		for source := range b.ends {
@@ -117,7 +123,8 @@ func (c *Connector) confirmTarget(ctx context.Context, backlogs map[string]*back
 		}
 	}
 	c.mu.Unlock()
-	if positions = slices.DeleteFunc(positions, func(p recovery.AckedPosition) bool { return p.TargetEnd <= 0 }); len(positions) == 0 {
+	positions = slices.DeleteFunc(positions, func(p recovery.AckedPosition) bool { return p.TargetEnd <= 0 })
+	if len(positions) == 0 {
 		return nil
 	}
 	for i := range positions {
@@ -128,7 +135,8 @@ func (c *Connector) confirmTarget(ctx context.Context, backlogs map[string]*back
 		return fmt.Errorf("target: %w", err)
 	}
 	for position, err := range c.targetLoss.Compare(ctx, target, positions) {
-		if c.recordTargetCheck(checked[position.Source], position, err); err != nil {
+		c.recordTargetCheck(checked[position.Source], position, err)
+		if err != nil {
 			return err
 		}
 	}

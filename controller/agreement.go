@@ -151,7 +151,8 @@ func withOwnFilters(stored, own control.Fingerprints) control.Fingerprints {
 		next[topic] = maps.Clone(digests)
 	}
 	for topic, digests := range own {
-		filter, had := digests[control.KeyOverrides], next[topic][control.KeyOverrides]
+		filter := digests[control.KeyOverrides]
+		had := next[topic][control.KeyOverrides]
 		if topic != control.AllTopics && !strings.Contains(had, filter) {
 			next.Set(topic, control.KeyOverrides, had+filter)
 		}
@@ -178,7 +179,8 @@ func (t *Term) agreementConditions() (all []status.Condition) {
 	if len(differences) == 0 {
 		return all
 	}
-	c, byKeys := status.ConfigurationDiffers.OfRoute(""), map[string][]string{}
+	c := status.ConfigurationDiffers.OfRoute("")
+	byKeys := map[string][]string{}
 	c.Workers = slices.Sorted(maps.Keys(differences))
 	for _, id := range c.Workers {
 		keys := strings.Join(differences[id], ", ")
@@ -203,12 +205,16 @@ func (t *Term) agreementConditions() (all []status.Condition) {
 // avoided returns the workers that get no new partitions, because the partitions might wait there. If they are the
 // majority, as at the end of a rolling restart, none is avoided: the remaining workers could not carry the whole load.
 func (t *Term) avoided(workers []assign.Worker) map[string]bool {
-	d, differences, avoided, live := t.discovery.config.Load(), t.deps.Differences(), map[string]bool{}, 0
+	d := t.discovery.config.Load()
+	differences := t.deps.Differences()
+	avoided := map[string]bool{}
+	live := 0
 	for _, w := range workers {
 		if !w.Live {
 			continue
 		}
-		if live++; slices.ContainsFunc(differences[w.ID], func(key string) bool { return slices.Contains(d.Decisive, key) }) {
+		live++
+		if slices.ContainsFunc(differences[w.ID], func(key string) bool { return slices.Contains(d.Decisive, key) }) {
 			avoided[w.ID] = true
 		}
 	}

@@ -118,7 +118,9 @@ func (t *Term) readBackup(ctx context.Context) (saved Saved, s *coordination.Sta
 // save returns a backup without the checkpoint store. It does no I/O.
 func (t *Term) save(s *coordination.State) Saved {
 	out := Saved{Version: SavedVersion, Route: t.deps.Route.String(), Time: time.Now().UTC(), Topics: []SavedTopic{}, Excluded: []string{}, Draining: []string{}, BalancingOff: !s.Balancing}
-	if out.Name, out.Settings = t.deps.Route.Key(), maps.Clone(s.Settings); t.deps.Definition != nil {
+	out.Name = t.deps.Route.Key()
+	out.Settings = maps.Clone(s.Settings)
+	if t.deps.Definition != nil {
 		out.Definition = t.deps.Definition()
 	}
 	maps.DeleteFunc(out.Settings, func(name string, set control.Topic) bool {
@@ -259,7 +261,8 @@ func (s *Saved) check() error {
 		errs = append(errs, checkTopic(name, 0))
 	}
 	for name, settings := range s.Settings {
-		if errs = append(errs, settings.Validate()); name != control.AllTopics {
+		errs = append(errs, settings.Validate())
+		if name != control.AllTopics {
 			errs = append(errs, checkTopic(name, 0))
 		}
 	}
@@ -355,7 +358,8 @@ func (t *Term) restoreTopics(ctx context.Context, topics []SavedTopic, result *R
 		} else if t.markers.onlyMarked(topic.Topic) {
 			reason = reasonMarked
 		}
-		if message := "topic " + topic.Topic + " of the backup was not restored"; reason != "" {
+		message := "topic " + topic.Topic + " of the backup was not restored"
+		if reason != "" {
 			result.Warnings = append(result.Warnings, message+": "+reason)
 			result.Skipped = append(result.Skipped, topic.Topic)
 			t.deps.Events.Emit(events.Event{Type: events.TopicDeselected, Severity: events.Warning, Topic: topic.Topic, Reason: reason, Message: message})
@@ -453,7 +457,8 @@ func (t *Term) restoreTopic(ctx context.Context, saved SavedTopic) error {
 // restored returns the topic merged with its backup. A partition is marked as blacklisted in the entry of its owner, so
 // restored returns *control.InvalidError if a blacklisted partition has no owner.
 func (t *Term) restored(s *coordination.State, topic coordination.Topic, saved SavedTopic) (coordination.Topic, error) {
-	topic.Name, topic.Partitions = saved.Topic, max(topic.Partitions, saved.Partitions)
+	topic.Name = saved.Topic
+	topic.Partitions = max(topic.Partitions, saved.Partitions)
 	topic.Origin = cmp.Or(topic.Origin, saved.Origin)
 	for p, owner := range saved.Owners {
 		if topic.Owner(p) == "" && s.Workers[owner].Usable() {
@@ -556,7 +561,8 @@ func (t *Term) backupFiles(saved Saved) map[string]any {
 		External coordination.Assignment `json:"externalView"`
 	}
 	s := t.cluster.State()
-	ideals, views := []ideal{}, []view{}
+	ideals := []ideal{}
+	views := []view{}
 	for _, name := range s.TopicNames() {
 		ideals = append(ideals, ideal{Topic: name, Meta: s.Topics[name].Assigned})
 		views = append(views, view{Topic: name, Ideal: s.Topics[name].Assigned, External: s.Views[name]})

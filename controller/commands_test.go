@@ -152,7 +152,9 @@ func TestPausedTopicIsNotStuck(t *testing.T) {
 // Regression test: in cluster mode, Reset must return an error if the worker rejects the command.
 func TestResetReturnsTheRejectionOfTheWorkerOrStaysPending(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, ctx, p := newRig(t, DefaultConfig(), "w1"), t.Context(), part("orders", 0)
+		r := newRig(t, DefaultConfig(), "w1")
+		ctx := t.Context()
+		p := part("orders", 0)
 		term := r.lead(t)
 		require.NoError(t, term.Add(ctx, "orders", 1))
 		r.cluster.reject = "out of range"

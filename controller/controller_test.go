@@ -265,9 +265,13 @@ func TestUnresponsiveWorkerCausesNoMoves(t *testing.T) {
 		r.Controller.deps.Workload = load
 		r.cluster.edit(func(s *coordination.State) {
 			for i := range 44 {
-				name, owner, rate := fmt.Sprintf("light%02d", i), "w2", 1e5
+				name := fmt.Sprintf("light%02d", i)
+				owner := "w2"
+				rate := 1e5
 				if i < 4 {
-					name, owner, rate = fmt.Sprintf("heavy%d", i), "w1", 1e6
+					name = fmt.Sprintf("heavy%d", i)
+					owner = "w1"
+					rate = 1e6
 				}
 				s.Topics[name] = coordination.Topic{Name: name, Partitions: 1, Assigned: coordination.Assignment{0: {owner: coordination.Online}}}
 				load.rates[part(name, 0)] = Rate{Bytes: rate}
@@ -794,7 +798,10 @@ func TestPartitionWithTwoWorkersHasOneOwner(t *testing.T) {
 func TestConfigReportsAllErrors(t *testing.T) {
 	require.NoError(t, DefaultConfig().Validate())
 	cfg := DefaultConfig()
-	cfg.ValidateInterval, cfg.Rebalance.Threshold, cfg.Rebalance.Delay, cfg.Lag.MinRecords = 0, 0.5, -1, -1
+	cfg.ValidateInterval = 0
+	cfg.Rebalance.Threshold = 0.5
+	cfg.Rebalance.Delay = -1
+	cfg.Lag.MinRecords = -1
 	cfg.Stuck.MaxMoves = -1
 	err := cfg.Validate()
 	for _, key := range []string{"validate_interval", "rebalance.threshold", "rebalance.delay", "lag.min_records", "stuck.max_moves"} {

@@ -111,9 +111,11 @@ func (t *Term) runDiscovery(ctx context.Context) {
 	for delay, retry := d.First, minDiscoveryRetry; backoff.SleepOrWake(ctx, delay, t.discovery.wake); {
 		start := time.Now()
 		if err := t.discover(ctx); err != nil {
-			delay, retry = min(retry, d.Interval), min(2*retry, maxDiscoveryRetry)
+			delay = min(retry, d.Interval)
+			retry = min(2*retry, maxDiscoveryRetry)
 		} else {
-			delay, retry = max(d.Interval, backoffFactor*time.Since(start)), minDiscoveryRetry
+			delay = max(d.Interval, backoffFactor*time.Since(start))
+			retry = minDiscoveryRetry
 		}
 	}
 }
@@ -124,7 +126,8 @@ func (t *Term) discover(ctx context.Context) error {
 		return err
 	}
 	defer t.discovery.running.Unlock()
-	start, d := time.Now(), t.discovery.config.Load()
+	start := time.Now()
+	d := t.discovery.config.Load()
 	err := t.reconcileTopics(ctx, d)
 	switch {
 	case err == nil:
@@ -134,9 +137,11 @@ func (t *Term) discover(ctx context.Context) error {
 		}
 	case ctx.Err() == nil:
 		t.metrics.jobErrors.WithLabelValues("discovery").Inc()
-		failure, message := status.DiscoveryFailed.OfRoute(err.Error()), "topic discovery failed; retrying"
+		failure := status.DiscoveryFailed.OfRoute(err.Error())
+		message := "topic discovery failed; retrying"
 		if errors.Is(err, errAwaitRestore) {
-			failure, message = status.AwaitingRestore.OfRoute(""), "no topic is mirrored"
+			failure = status.AwaitingRestore.OfRoute("")
+			message = "no topic is mirrored"
 		}
 		if previous := t.discovery.failure.Swap(&failure); previous == nil || previous.Code != failure.Code {
 			t.deps.Events.Emit(events.Event{Type: events.RouteDegraded, Severity: events.Error, Message: message, Reason: err.Error()})
@@ -230,7 +235,8 @@ func (t *Term) newReport(ctx context.Context, d *Discovery, s *coordination.Stat
 		if _, listed := source[name]; listed {
 			continue
 		}
-		if report.missing[name] = true; before.missing[name] {
+		report.missing[name] = true
+		if before.missing[name] {
 			continue
 		}
 		// The topic is missing from the list because of an ACL, so do not treat it as deleted. checkSelection reports

@@ -118,7 +118,10 @@ func (c *fakeCluster) State() *coordination.State {
 		return c.state
 	}
 	s := *base
-	s.Unreadable, s.Maintenance, s.Workers, s.Views = c.overlay.Unreadable, c.overlay.Maintenance, map[string]coordination.Worker{}, map[string]coordination.Assignment{}
+	s.Unreadable = c.overlay.Unreadable
+	s.Maintenance = c.overlay.Maintenance
+	s.Workers = map[string]coordination.Worker{}
+	s.Views = map[string]coordination.Assignment{}
 	for id, w := range base.Workers {
 		w.Live = c.overlay.Workers[id].Live
 		s.Workers[id] = w

@@ -66,7 +66,8 @@ func (l *loadTable) add(rates map[route.Partition]Rate, now time.Time) {
 	maps.DeleteFunc(l.loads, func(_ route.Partition, old load) bool { return now.Sub(old.at) > l.maxAge })
 	for p, rate := range rates {
 		next := l.loads[p]
-		next.latest, next.at = rate, now
+		next.latest = rate
+		next.at = now
 		if !now.Before(l.distortedUntil) {
 			next.samples = min(next.samples+1, l.maxSamples)
 			next.mean += (rate.Bytes - next.mean) / float64(next.samples)

@@ -79,7 +79,9 @@ func (p *Pool) plan(t *Term, parts []assign.Partition, decide func(others [][]as
 	}
 	plan := decide(others)
 	if len(plan.Moves) > 0 {
-		own.parts, own.state, own.planned = slices.Clone(parts), nil, true
+		own.parts = slices.Clone(parts)
+		own.state = nil
+		own.planned = true
 		for i := range own.parts {
 			own.parts[i].Owner = plan.Owners[own.parts[i].Partition]
 		}
@@ -94,19 +96,23 @@ func (p *Pool) written(t *Term) {
 	defer p.mu.Unlock()
 	for _, s := range p.shares {
 		if s.term == t && s.planned {
-			s.parts, s.planned = nil, false
+			s.parts = nil
+			s.planned = false
 		}
 	}
 }
 
 // partitions returns the route's partitions for assign.Options.Others. The caller must hold the pool's lock.
 func (s *share) partitions() []assign.Partition {
-	t, now := s.term, time.Now()
+	t := s.term
+	now := time.Now()
 	state := t.State()
 	if s.planned || state == s.state && now.Sub(s.at) < maxShareAge {
 		return s.parts
 	}
-	s.parts, s.state, s.at = t.weightedPartitions(state), state, now
+	s.parts = t.weightedPartitions(state)
+	s.state = state
+	s.at = now
 	outage := false
 	if t.deps.Liveness != nil {
 		outage, _ = t.deps.Liveness.Degraded()

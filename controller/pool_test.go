@@ -68,7 +68,10 @@ func (p *pooledRoutes) start(t *testing.T, partitions int32, routes ...*pooledRo
 	for _, r := range routes {
 		rig := newRig(t, DefaultConfig(), "w0", "w1", "w2")
 		r.fakeCluster, r.delay = rig.cluster, max(r.delay, 20*time.Millisecond)
-		rig.deps.Coordinator, rig.deps.Workload, rig.deps.Liveness, rig.deps.Pool = r, r, r, &p.pool
+		rig.deps.Coordinator = r
+		rig.deps.Workload = r
+		rig.deps.Liveness = r
+		rig.deps.Pool = &p.pool
 		r.term = rig.lead(t)
 	}
 	var adding sync.WaitGroup

@@ -37,7 +37,8 @@ func (t *Term) inherit(ctx context.Context, found []coordination.Topic) (bool, e
 	for name, a := range predecessors {
 		e := events.Event{Type: events.ConfigChanged, Severity: events.Info, Message: "this route continues route " + name}
 		if a.Manual == nil {
-			e.Severity, e.Reason = events.Warning, "on ZooKeeper, repeat the commands that added, removed, paused or limited topics of that route"
+			e.Severity = events.Warning
+			e.Reason = "on ZooKeeper, repeat the commands that added, removed, paused or limited topics of that route"
 		}
 		// A promoted topic is not excluded, so that it halts and the status shows it.
 		excluded := slices.DeleteFunc(slices.Collect(maps.Keys(a.Excluded)), func(topic string) bool {

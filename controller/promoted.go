@@ -79,7 +79,8 @@ func (t *Term) checkMarkers(ctx context.Context) error {
 	}
 	unrecorded := map[string]bool{}
 	for _, name := range marked {
-		if unrecorded[name] = true; !t.markers.onlyMarked(name) {
+		unrecorded[name] = true
+		if !t.markers.onlyMarked(name) {
 			t.deps.Events.Emit(events.Event{
 				Type: events.TopicDeselected, Severity: events.Warning, Topic: name, Reason: reasonMarked, Message: "topic " + name + " is not mirrored",
 			})

@@ -116,7 +116,8 @@ func (t *Term) silent() map[string]time.Time {
 
 // rebalance computes a new assignment and writes the topics that changed. It does nothing while balancing is disabled.
 func (t *Term) rebalance(ctx context.Context, cause trigger) (int, error) {
-	moved, immediate := 0, cause == byOperator
+	moved := 0
+	immediate := cause == byOperator
 	start := time.Now()
 	t.checkOutage(start)
 	err := t.change(ctx, func(s *coordination.State) error {
@@ -134,7 +135,8 @@ func (t *Term) rebalance(ctx context.Context, cause trigger) (int, error) {
 			parts[i].Held = p.Held || spilled[p.Owner][p.Partition]
 		}
 		plan := t.deps.Pool.plan(t, parts, func(others [][]assign.Partition) assign.Plan {
-			options.Others, options.OnlyExcess = others, len(others) > 0 && cause == byWorkers
+			options.Others = others
+			options.OnlyExcess = len(others) > 0 && cause == byWorkers
 			return assign.Decide(workers, parts, options)
 		})
 		if len(plan.Moves) == 0 {
@@ -235,7 +237,9 @@ func applied(s *coordination.State, moves []assign.Move) []coordination.Topic {
 // is new if it owns no partitions and joined less than Rebalance.Delay ago.
 func (t *Term) workers(s *coordination.State, immediate bool) ([]assign.Worker, assign.Options) {
 	owners := sync.OnceValue(func() map[string]bool { return ownersOf(s) })
-	now, silent, draining := time.Now(), t.silent(), t.deps.Pool.draining()
+	now := time.Now()
+	silent := t.silent()
+	draining := t.deps.Pool.draining()
 	var out []assign.Worker
 	usable := 0
 	for _, id := range slices.Sorted(maps.Keys(s.Workers)) {

@@ -43,7 +43,9 @@ func newSimulation(t *testing.T, cfg Config, steady func(int32) float64) *simula
 	t.Helper()
 	r := newRig(t, cfg, "w0", "w1", "w2")
 	s := &simulation{fakeCluster: r.cluster, rig: r, steady: steady, started: map[int32]time.Time{}}
-	r.deps.Coordinator, r.deps.Workload, r.deps.Liveness = s, s, s
+	r.deps.Coordinator = s
+	r.deps.Workload = s
+	r.deps.Liveness = s
 	s.startController(t)
 	require.NoError(t, r.await(t).Add(t.Context(), "orders", simulatedPartitions))
 	pass(3 * time.Minute)
@@ -147,7 +149,9 @@ func (s *simulation) requireMirrored(t *testing.T) {
 func (s *simulation) requireBalanced(t *testing.T) {
 	t.Helper()
 	s.requireMirrored(t)
-	loads, smallest, total := map[string]float64{}, map[string]float64{}, 0.0
+	loads := map[string]float64{}
+	smallest := map[string]float64{}
+	total := 0.0
 	for p := range int32(simulatedPartitions) {
 		owner, load := s.State().Topics["orders"].Owner(p), max(s.steady(p), 1000)
 		loads[owner] += load

@@ -43,7 +43,8 @@ type member struct {
 func (c *schedule) observe(s *coordination.State, now time.Time) (joined, left []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	first, members := c.members == nil, make(map[string]member, len(s.Workers))
+	first := c.members == nil
+	members := make(map[string]member, len(s.Workers))
 	for id, w := range s.Workers {
 		was, known := c.members[id]
 		is := member{live: w.Live, usable: w.Usable(), delayedUntil: was.delayedUntil, joinedAt: was.joinedAt}
@@ -56,7 +57,8 @@ func (c *schedule) observe(s *coordination.State, now time.Time) (joined, left [
 			c.requestLocked(now.Add(max(c.cfg.Delay, debounce)))
 		}
 		if !first && is.live && !was.live {
-			joined, is.joinedAt = append(joined, id), now
+			joined = append(joined, id)
+			is.joinedAt = now
 		} else if was.live && !is.live {
 			left = append(left, id)
 		}

@@ -19,8 +19,10 @@ func (t *Term) SelectionProblems() []selection.Problem { return t.discovery.prob
 // checkSelection compares the configured topic lists and the mirrored topics with the topics of the source cluster. The
 // parameter found contains the reasons why discovery did not add certain topics.
 func (t *Term) checkSelection(ctx context.Context, source map[string]int32, found *discoveryReport) {
-	excluded, copies := found.excluded, found.sources
-	s, discovery := t.cluster.State(), t.discovery.config.Load()
+	excluded := found.excluded
+	copies := found.sources
+	s := t.cluster.State()
+	discovery := t.discovery.config.Load()
 	names := slices.Sorted(maps.Keys(source))
 	var incomplete []selection.Problem
 	report := func(topic, reason, hint string) {

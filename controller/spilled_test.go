@@ -21,7 +21,8 @@ func TestPartitionsWithSpilledRecordsDoNotMove(t *testing.T) {
 		require.NoError(t, term.Add(t.Context(), "orders", 8))
 		mine := []route.Partition{}
 		for n := range int32(8) {
-			if p := part("orders", n); r.cluster.State().Topics["orders"].Owner(n) == "w1" {
+			p := part("orders", n)
+			if r.cluster.State().Topics["orders"].Owner(n) == "w1" {
 				mine = append(mine, p)
 			}
 		}

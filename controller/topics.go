@@ -256,7 +256,8 @@ func (t *Term) Blacklist(ctx context.Context, p route.Partition, off bool) error
 			return &control.AlreadyError{State: state}
 		}
 		topic = t.place(s, []coordination.Topic{topic})[0]
-		if owner = topic.Owner(p.Partition); owner == "" {
+		owner = topic.Owner(p.Partition)
+		if owner == "" {
 			return &control.InvalidError{Key: "partition", Value: p.String(), Reason: "no worker is available to own the partition"}
 		}
 		topic.Assigned[p.Partition] = map[string]string{owner: state}

@@ -72,7 +72,9 @@ func (t *Term) Loads() []Load {
 		}
 	}
 	_, options := t.workers(s, true)
-	occupied, draining, active := map[string]bool{}, t.deps.Pool.draining(), 0
+	occupied := map[string]bool{}
+	draining := t.deps.Pool.draining()
+	active := 0
 	if options.MaxActive > 0 {
 		occupied = t.deps.Pool.owners(t)
 	}
@@ -91,7 +93,8 @@ func (t *Term) Loads() []Load {
 		w.Draining = w.Draining || draining[id]
 		l := Load{Worker: w, Partitions: owned[id]}
 		if options.MaxActive > 0 && !occupied[id] && w.Usable() {
-			if l.Spare = active >= options.MaxActive; !l.Spare {
+			l.Spare = active >= options.MaxActive
+			if !l.Spare {
 				active++
 			}
 		}

@@ -35,7 +35,8 @@ func compareEpochs(kc *kfake.Cluster, end int64, epochs ...epochEntry) {
 		last, ends := epochs[len(epochs)-1], end
 		for i := len(epochs) - 1; i >= 0 && epochs[i].epoch > p.LastFetchedEpoch; i-- {
 			ends = epochs[i].start
-			if last = (epochEntry{epoch: p.LastFetchedEpoch}); i > 0 {
+			last = (epochEntry{epoch: p.LastFetchedEpoch})
+			if i > 0 {
 				last = epochs[i-1]
 			}
 		}

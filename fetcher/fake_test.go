@@ -173,7 +173,9 @@ type rig struct {
 func fast() Config {
 	c := DefaultConfig()
 	c.Fetchers = 2
-	c.ColdWait, c.ColdAfter, c.RetryMax = 100*time.Millisecond, 200*time.Millisecond, 200*time.Millisecond
+	c.ColdWait = 100 * time.Millisecond
+	c.ColdAfter = 200 * time.Millisecond
+	c.RetryMax = 200 * time.Millisecond
 	c.MetadataMin = 10 * time.Millisecond
 	c.RecreatedAfter = 50 * time.Millisecond
 

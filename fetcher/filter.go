@@ -13,7 +13,8 @@ import (
 // filter validates a partition's batches and stores those to forward in l.batches. It returns the position after the
 // last batch that it read. On an error, the batches before the invalid one are still valid.
 func (l *loop) filter(from route.Offset, rp *kmsg.FetchResponseTopicPartition) (end route.Position, err error) {
-	l.batches, l.marks = l.batches[:0], route.LogMarks{}
+	l.batches = l.batches[:0]
+	l.marks = route.LogMarks{}
 	l.aborted.Reset(rp.AbortedTransactions, l.f.cfg.ReadCommitted)
 	end = route.Position{Offset: from, LeaderEpoch: -1}
 	for rest := rp.RecordBatches; ; {
@@ -42,7 +43,8 @@ func (l *loop) filter(from route.Offset, rp *kmsg.FetchResponseTopicPartition) (
 			}
 		}
 		end = route.Position{Offset: b.NextOffset(), LeaderEpoch: b.LeaderEpoch()}
-		if l.marks.Last = markOf(b); l.marks.First.IsZero() {
+		l.marks.Last = markOf(b)
+		if l.marks.First.IsZero() {
 			l.marks.First = l.marks.Last
 		}
 		if keep && b.Records() > 0 {

@@ -22,7 +22,9 @@ func TestFilter(t *testing.T) {
 	raw := rawBatches(t, r.cl)
 	third := len(raw) / 3
 	one := func(i int) []byte { return raw[i*third : (i+1)*third] }
-	zero, first, second := one(0), one(1), one(2)
+	zero := one(0)
+	first := one(1)
+	second := one(2)
 	for _, row := range []struct {
 		name    string
 		from    route.Offset

@@ -175,18 +175,21 @@ func (id *LogIdentity) probed(p probe, found evidence) probeResult {
 		return probeAgain // the state has changed since this fetch was sent, so its result is outdated
 	}
 	if id.state == probeLast {
-		if id.last = found; found != sameBatch && !id.marks.IsZero() {
+		id.last = found
+		if found != sameBatch && !id.marks.IsZero() {
 			id.state = probeFirst
 			return probeAgain
 		}
-		id.state, id.justProbed = verified, true
+		id.state = verified
+		id.justProbed = true
 		return logUnchanged
 	}
 	if found == otherBatch || found == aboveLogEnd || found == aboveHighWatermark && id.last == aboveLogEnd {
 		id.state = probeLast // a retry finds the same difference again
 		return logRecreated
 	}
-	id.state, id.justProbed = verified, true
+	id.state = verified
+	id.justProbed = true
 	switch {
 	case id.last == otherBatch && id.marks.Last.Next <= p.position:
 		id.state = diverged
@@ -208,7 +211,8 @@ func (id *LogIdentity) beyondLogEnd() (probe bool) {
 	if id.marks.IsZero() || id.justProbed && id.last == aboveLogEnd {
 		return false
 	}
-	id.state, id.last = probeFirst, aboveLogEnd
+	id.state = probeFirst
+	id.last = aboveLogEnd
 	return true
 }
 
@@ -240,7 +244,8 @@ func (id *LogIdentity) read(response route.LogMarks) {
 	if id.marks.IsZero() {
 		id.marks.First = response.First
 	}
-	id.marks.Last, id.justProbed = response.Last, false
+	id.marks.Last = response.Last
+	id.justProbed = false
 }
 
 func markOf(b batch.Batch) route.BatchMark {

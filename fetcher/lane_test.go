@@ -40,7 +40,9 @@ func TestRewoundLaneRefetches(t *testing.T) {
 	for generation := range uint32(5) {
 		l.requireValues(t, values(2*int(generation), 10-2*int(generation)))
 		l.with(func() {
-			l.generation, l.position, l.values = generation+2, route.Offset(2*generation+2), nil
+			l.generation = generation + 2
+			l.position = route.Offset(2*generation + 2)
+			l.values = nil
 			r.wake("a", 0) // with the lane's lock held
 		})
 	}
@@ -63,7 +65,11 @@ func TestRewindDoesNotWaitForColdLongPoll(t *testing.T) {
 	l := r.add("a", 0, newLane(0))
 	l.requireValues(t, values(0, 10))
 	testkit.AwaitTrue(t, cold.Load, "the partition becomes cold")
-	l.with(func() { l.generation, l.position, l.values = 2, 0, nil })
+	l.with(func() {
+		l.generation = 2
+		l.position = 0
+		l.values = nil
+	})
 	r.wake("a", 0)
 	l.requireValues(t, values(0, 10))
 }
@@ -72,7 +78,9 @@ func TestColdPartitionWithDataBecomesHot(t *testing.T) {
 	t.Parallel()
 	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"))
 	cfg := fast()
-	cfg.ColdWait, cfg.ColdAfter, cfg.HotIdleWait = 7*time.Second, 50*time.Millisecond, 33*time.Millisecond
+	cfg.ColdWait = 7 * time.Second
+	cfg.ColdAfter = 50 * time.Millisecond
+	cfg.HotIdleWait = 33 * time.Millisecond
 	var cold, hot atomic.Int32
 	watchFetches(kc, func(req *kmsg.FetchRequest) {
 		switch req.MaxWaitMillis {
@@ -409,7 +417,10 @@ func TestCorruptBatchIsRefetchedOnceThenReported(t *testing.T) {
 func rawBatches(t *testing.T, cl *kgo.Client) []byte {
 	t.Helper()
 	req := kmsg.NewPtrFetchRequest()
-	req.MaxBytes, req.MinBytes, req.SessionEpoch, req.MaxWaitMillis = 1<<20, 1, -1, 100
+	req.MaxBytes = 1 << 20
+	req.MinBytes = 1
+	req.SessionEpoch = -1
+	req.MaxWaitMillis = 100
 	rt, rp := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
 	rt.Topic, rp.PartitionMaxBytes = "a", 1<<20
 	rt.Partitions = append(rt.Partitions, rp)
@@ -424,7 +435,9 @@ func fetchResponse(req *kmsg.FetchRequest, raw []byte) *kmsg.FetchResponse {
 	resp, _ := req.ResponseKind().(*kmsg.FetchResponse)
 	rt, rp := kmsg.NewFetchResponseTopic(), kmsg.NewFetchResponseTopicPartition()
 	rt.Topic = "a"
-	rp.HighWatermark, rp.LastStableOffset, rp.LogStartOffset = 3, 3, 0
+	rp.HighWatermark = 3
+	rp.LastStableOffset = 3
+	rp.LogStartOffset = 0
 	rp.RecordBatches = raw
 	rt.Partitions = append(rt.Partitions, rp)
 	resp.Topics = append(resp.Topics, rt)

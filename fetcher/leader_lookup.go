@@ -81,7 +81,8 @@ func (r *router) applyMetadata(ctx context.Context, m *member, now time.Time) {
 
 // assign moves a partition to the fetcher for its leader or for its preferred read replica.
 func (r *router) assign(ctx context.Context, m *member, v lookupResult, now time.Time) {
-	m.routing.goneSince, m.routing.goneTimes = time.Time{}, 0
+	m.routing.goneSince = time.Time{}
+	m.routing.goneTimes = 0
 	if !v.id.IsZero() {
 		m.routing.id = v.id
 	}
@@ -143,12 +144,15 @@ func (r *router) handleMissing(m *member, err error, now time.Time) {
 		// the broker is unreachable, the absence of fetch errors does not show that the partition exists.
 		m.revoke()
 	}
-	minDuration, idChanged := r.f.cfg.GoneAfter, errors.Is(err, kerr.InconsistentTopicID)
+	minDuration := r.f.cfg.GoneAfter
+	idChanged := errors.Is(err, kerr.InconsistentTopicID)
 	if idChanged {
 		minDuration = r.f.cfg.RecreatedAfter
 	}
 	if m.routing.goneSince.IsZero() || m.routing.idChanged != idChanged {
-		m.routing.goneSince, m.routing.goneTimes, m.routing.idChanged = now, 0, idChanged
+		m.routing.goneSince = now
+		m.routing.goneTimes = 0
+		m.routing.idChanged = idChanged
 		m.failures.Store(0) // reset the backoff so that the next lookup is soon
 	}
 	m.routing.goneTimes++

@@ -12,7 +12,10 @@ type progress struct {
 	backlog bool // some partition has records that did not fit into the response
 }
 
-func (p *progress) add(data, backlog bool) { p.data, p.backlog = p.data || data, p.backlog || backlog }
+func (p *progress) add(data, backlog bool) {
+	p.data = p.data || data
+	p.backlog = p.backlog || backlog
+}
 
 // delay returns how long to wait before the next Fetch request. elapsed is the time since an instant that all fetchers
 // share. The fetchers therefore send their requests together, and the records can share Produce requests too.
@@ -46,7 +49,8 @@ func lingerInterval(configured time.Duration, partitions int) time.Duration {
 // An urgent message ends the delay, because it can announce a partition with a backlog.
 func (l *loop) linger(ctx context.Context) {
 	delay := l.progress.delay(time.Since(l.f.created), lingerInterval(l.f.cfg.Linger, l.active*l.f.cfg.Fetchers))
-	if l.progress = (progress{}); delay == 0 {
+	l.progress = (progress{})
+	if delay == 0 {
 		return
 	}
 	timer := time.NewTimer(delay)

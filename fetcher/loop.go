@@ -222,7 +222,8 @@ func (l *loop) adopt(m *member) {
 	}
 	s.m = m
 	s.cooling = false
-	s.extent, s.corruptAt = noLogOffsets, route.NoOffset
+	s.extent = noLogOffsets
+	s.corruptAt = route.NoOffset
 	s.lastData = time.Now()
 	l.markDirty(s)
 }
@@ -341,9 +342,11 @@ func (l *loop) limit(x route.LogOffsets) route.Offset {
 
 // fetch sends one request and handles its response.
 func (l *loop) fetch(ctx context.Context) {
-	maxBytes, wait := min(int64(l.f.cfg.ColdBytes), l.hotLimit, l.f.pollBytes()), l.f.coldWait()
+	maxBytes := min(int64(l.f.cfg.ColdBytes), l.hotLimit, l.f.pollBytes())
+	wait := l.f.coldWait()
 	if l.hot {
-		maxBytes, wait = l.hotBytes(), l.f.cfg.HotIdleWait
+		maxBytes = l.hotBytes()
+		wait = l.f.cfg.HotIdleWait
 		if l.active < len(l.slots) {
 			wait = l.f.cfg.HotWait
 		}
@@ -397,7 +400,9 @@ func (l *loop) resize(s *slab.Slab, throttled bool) {
 		l.batchBytes = int64(len(s.Bytes()) / l.progress.batches)
 	}
 	most := max(l.f.deps.Pool.Budget().Max()/budgetPerBatch, 1)
-	switch n, batches := int64(len(s.Bytes())), int64(l.progress.batches); {
+	n := int64(len(s.Bytes()))
+	batches := int64(l.progress.batches)
+	switch {
 	case throttled:
 		l.hotLimit = max(l.hotLimit/2, minThrottledBytes)
 	case batches > most/2: // twice the size would bring too many batches

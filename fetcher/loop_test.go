@@ -25,7 +25,9 @@ func TestLaggingPartitionStaysHotAfterRejoiningSession(t *testing.T) {
 	require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "a"}).FirstErr())
 	served, waiting := kmsg.NewFetchResponseTopicPartition(), kmsg.NewFetchResponseTopicPartition()
 	served.HighWatermark, served.LastStableOffset, served.RecordBatches = 1, 1, rawBatches(t, cl)
-	waiting.Partition, waiting.HighWatermark, waiting.LastStableOffset = 1, 1, 1
+	waiting.Partition = 1
+	waiting.HighWatermark = 1
+	waiting.LastStableOffset = 1
 
 	p := newPair(r.f, 0)
 	next := func(l *loop) *loop {

@@ -196,7 +196,8 @@ func (m *member) append(l *loop, p delivery) bool {
 		return false
 	}
 	if len(p.batches) == 0 {
-		p.slab, p.batches = nil, nil
+		p.slab = nil
+		p.batches = nil
 	}
 	if m.identity != nil {
 		m.identity.read(p.marks)
@@ -298,7 +299,8 @@ func (m *member) move(to *placement) bool {
 		m.call.Unlock()
 		return false
 	}
-	old, owner := m.placement.Load(), m.owner.Load()
+	old := m.placement.Load()
+	owner := m.owner.Load()
 	m.placement.Store(to)
 	offer := owner == nil || owner.pair != to.pair
 	if offer {

@@ -71,7 +71,8 @@ const commitDelay = 2 * time.Second
 // findPurges returns the partitions whose application has purged the records at the fetch offset. It also returns the
 // partitions for which that is not known yet, with the error that their status shows.
 func (f *Fetchers) findPurges(ctx context.Context, ranges []outOfRange, ends *logEnds) (map[route.Partition]bool, map[route.Partition]*kerr.Error) {
-	starts, undecided := map[route.Partition]route.Offset{}, map[route.Partition]*kerr.Error{}
+	starts := map[route.Partition]route.Offset{}
+	undecided := map[route.Partition]*kerr.Error{}
 	for _, r := range ranges {
 		if x, known := ends.of(r.m.p); known && !r.probe.active && r.at.Offset < x.Start && groups.IsRepartition(r.m.p.Topic) {
 			starts[r.m.p] = x.Start

@@ -80,7 +80,9 @@ func (b *mailbox) take() []message {
 	defer b.mu.Unlock()
 	messages := b.messages
 	clear(b.spare)
-	b.messages, b.spare, b.pressing = b.spare[:0], messages, false
+	b.messages = b.spare[:0]
+	b.spare = messages
+	b.pressing = false
 	return messages
 }
 

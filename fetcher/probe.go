@@ -36,7 +36,8 @@ func (l *loop) planProbe(s *slot, w *fetchDemand, at *placement) {
 	default:
 		id.paused()
 	}
-	if s.probe = id.nextProbe(w.at.Offset); s.probe.active {
+	s.probe = id.nextProbe(w.at.Offset)
+	if s.probe.active {
 		w.at = route.Position{Offset: s.probe.offset, LeaderEpoch: -1}
 	}
 }
@@ -69,7 +70,8 @@ func (l *loop) verify(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.Log
 // probed handles the response to a check for a recreated topic. The check fetches a previously read batch again. probed
 // returns true if the batches after that batch can be processed as a normal Fetch response.
 func (l *loop) probed(s *slot, rp *kmsg.FetchResponseTopicPartition, x route.LogOffsets, now time.Time) bool {
-	m, offset := s.m, s.sent.at.Offset
+	m := s.m
+	offset := s.sent.at.Offset
 	s.limit = l.limit(x)
 	b, err := batchAt(rp.RecordBatches, offset)
 	found := aboveHighWatermark
@@ -128,7 +130,8 @@ func batchAt(records []byte, offset route.Offset) (batch.Batch, error) {
 // resolve handles a fetch offset that is outside the range of the log. x has the log's start and end offsets. resolve
 // returns the error for the lane, or nil if the partition should be fetched again.
 func (r outOfRange) resolve(x route.LogOffsets, cause *route.PartitionError) *route.PartitionError {
-	id, beyondEnd := r.m.identity, r.at.Offset > x.End
+	id := r.m.identity
+	beyondEnd := r.at.Offset > x.End
 	if !r.probe.active {
 		if beyondEnd && id.beyondLogEnd() {
 			return nil

@@ -148,7 +148,10 @@ func TestLaggingPartitionsAreFetchedTogether(t *testing.T) {
 	topic := kafkatest.Name(t, "crowd")
 	c.CreateTopic(t, topic, n, nil)
 	cfg := fast()
-	cfg.Fetchers, cfg.ColdAfter, cfg.ColdBytes, cfg.MaxBytes = 1, 20*time.Millisecond, 1<<10, 32<<10
+	cfg.Fetchers = 1
+	cfg.ColdAfter = 20 * time.Millisecond
+	cfg.ColdBytes = 1 << 10
+	cfg.MaxBytes = 32 << 10
 	r := newRigAt(t, c.Bootstrap(), cfg, 64<<20)
 	cl := r.client(kgo.ManualFlushing(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	write := func() {

@@ -51,7 +51,10 @@ type routing struct {
 // reset clears a partition's retry state. It keeps the expected topic ID, so that the fetch offset is never applied to
 // a recreated topic.
 func (r *routing) reset() {
-	r.replica, r.goneSince, r.goneTimes, r.idChanged = -1, time.Time{}, 0, false
+	r.replica = -1
+	r.goneSince = time.Time{}
+	r.goneTimes = 0
+	r.idChanged = false
 }
 
 // pairKey identifies a fetcher.
@@ -155,7 +158,8 @@ func (r *router) processMessages(ctx context.Context) {
 		case routeStale:
 			r.retry(a.m, now)
 		case routeReplica:
-			a.m.routing.replica, a.m.routing.replicaUntil = a.broker, now.Add(r.f.cfg.ReplicaFor)
+			a.m.routing.replica = a.broker
+			a.m.routing.replicaUntil = now.Add(r.f.cfg.ReplicaFor)
 			r.applyMetadata(ctx, a.m, now)
 		case routeBrokerLost:
 			r.brokerLost(ctx, a.broker, now)
@@ -202,7 +206,8 @@ func (r *router) wait(m *member, due time.Time) {
 	if _, ok := r.members[m]; !ok {
 		return
 	}
-	m.routing.waiting, m.routing.due = true, due
+	m.routing.waiting = true
+	m.routing.due = due
 	r.waiting[m] = struct{}{}
 }
 

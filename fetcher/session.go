@@ -39,7 +39,8 @@ func newSession() session {
 }
 
 func (s *session) setVersion(v int16) {
-	s.supported, s.reportsDivergence = v >= minSessionVersion, v >= minEpochVersion
+	s.supported = v >= minSessionVersion
+	s.reportsDivergence = v >= minEpochVersion
 }
 
 // renew makes the next request open a new session.
@@ -72,7 +73,9 @@ func (s *session) topic(p route.Partition, id route.TopicID) *kmsg.FetchRequestT
 		s.req.Topics = append(s.req.Topics, kmsg.NewFetchRequestTopic())
 	}
 	t := &s.req.Topics[n]
-	t.Topic, t.TopicID, t.Partitions = p.Topic, id, t.Partitions[:0]
+	t.Topic = p.Topic
+	t.TopicID = id
+	t.Partitions = t.Partitions[:0]
 	if !id.IsZero() {
 		s.names[id] = p.Topic
 	}
@@ -88,18 +91,23 @@ func (l *loop) request(maxBytes int32, wait time.Duration) *kmsg.FetchRequest {
 	}
 	req := s.req
 	req.ReplicaID = -1
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(wait.Milliseconds()), 1, maxBytes
+	req.MaxWaitMillis = int32(wait.Milliseconds())
+	req.MinBytes = 1
+	req.MaxBytes = maxBytes
 	req.Rack = l.f.cfg.Rack
 	req.IsolationLevel = 0
 	if l.f.cfg.ReadCommitted {
 		req.IsolationLevel = 1
 	}
-	req.SessionID, req.SessionEpoch = s.id, s.epoch
+	req.SessionID = s.id
+	req.SessionEpoch = s.epoch
 	if !s.supported {
-		req.SessionID, req.SessionEpoch = 0, -1
+		req.SessionID = 0
+		req.SessionEpoch = -1
 	}
 	clear(s.topics)
-	req.Topics, req.ForgottenTopics = req.Topics[:0], req.ForgottenTopics[:0]
+	req.Topics = req.Topics[:0]
+	req.ForgottenTopics = req.ForgottenTopics[:0]
 	if req.SessionEpoch <= 0 {
 		l.listAll()
 	} else {
@@ -107,7 +115,8 @@ func (l *loop) request(maxBytes int32, wait time.Duration) *kmsg.FetchRequest {
 	}
 	clear(l.changed)
 	clear(l.gone)
-	l.changed, l.gone = l.changed[:0], l.gone[:0]
+	l.changed = l.changed[:0]
+	l.gone = l.gone[:0]
 	return req
 }
 
@@ -156,12 +165,15 @@ func (l *loop) list(s *slot) {
 	p.PartitionMaxBytes = s.want.maxBytes
 	t := l.session.topic(s.p, s.want.id)
 	t.Partitions = append(t.Partitions, p)
-	s.listed, s.sent = true, s.want
+	s.listed = true
+	s.sent = s.want
 }
 
 func (l *loop) forget(s *slot) {
 	t := kmsg.NewFetchRequestForgottenTopic()
-	t.Topic, t.TopicID, t.Partitions = s.p.Topic, s.sent.id, []int32{s.p.Partition}
+	t.Topic = s.p.Topic
+	t.TopicID = s.sent.id
+	t.Partitions = []int32{s.p.Partition}
 	req := l.session.req
 	if n := len(req.ForgottenTopics); n > 0 && req.ForgottenTopics[n-1].TopicID == t.TopicID && req.ForgottenTopics[n-1].Topic == t.Topic {
 		last := &req.ForgottenTopics[n-1]

@@ -118,7 +118,8 @@ func (e *ConfigError) Error() string {
 	if e.Value != "" {
 		text += " " + strconv.Quote(e.Value)
 	}
-	if text += ": " + e.Reason; e.Err != nil {
+	text += ": " + e.Reason
+	if e.Err != nil {
 		text += ": " + e.Err.Error()
 	}
 	return text

@@ -89,7 +89,8 @@ func newMapping(cfg Config, source, target string) (*mapping, error) {
 		errs = append(errs, err)
 		m.add("mapping_file "+cfg.MappingFile, table)
 	}
-	if m.add("mapping", cfg.Mapping); cfg.Reversed {
+	m.add("mapping", cfg.Mapping)
+	if cfg.Reversed {
 		m.reverse()
 	}
 	for _, s := range slices.Sorted(maps.Keys(m.table)) {
@@ -100,14 +101,17 @@ func newMapping(cfg Config, source, target string) (*mapping, error) {
 
 func (m *mapping) add(origin string, table map[string]string) {
 	for source, target := range table {
-		m.table[source], m.origin[source] = target, origin+"."+source
+		m.table[source] = target
+		m.origin[source] = origin + "." + source
 	}
 }
 
 // reverse exchanges the source topics and the target topics.
 func (m *mapping) reverse() {
-	forward, origin := m.table, m.origin
-	m.table, m.origin = map[string]string{}, map[string]string{}
+	forward := m.table
+	origin := m.origin
+	m.table = map[string]string{}
+	m.origin = map[string]string{}
 	for source := range forward { // the pattern does not apply to a mapped topic, so this name is no copy of it
 		m.table[m.renamed(source)] = ""
 	}
@@ -130,7 +134,8 @@ func readMapping(path string) (map[string]string, error) {
 	}
 	table := map[string]string{}
 	for source, target := range p.Map() {
-		if target = strings.TrimSpace(target); target != "" {
+		target = strings.TrimSpace(target)
+		if target != "" {
 			table[source] = target
 		}
 	}
@@ -151,7 +156,8 @@ func (m *mapping) target(topic string) (string, error) {
 	key := m.origin[topic]
 	target, ok := m.table[topic]
 	if !ok {
-		key, target = "rename", m.renamed(topic)
+		key = "rename"
+		target = m.renamed(topic)
 	}
 	reason := invalidTargetReason(target)
 	if selection.Internal(topic) { // a stored assignment can name any topic

@@ -78,7 +78,8 @@ func (l *Lane) TakeMarkers() offsets.Markers {
 		return offsets.Markers{}
 	}
 	m := l.align.Take(l.wantedLocked(i), i < l.out.queue.tail && l.out.state() == takeover.Replicating)
-	m.ProducerID, l.out.marking = offsets.MarkerID(l.pos.checkpoint.ProducerID), true
+	m.ProducerID = offsets.MarkerID(l.pos.checkpoint.ProducerID)
+	l.out.marking = true
 	return m
 }
 
@@ -88,7 +89,8 @@ func (l *Lane) HandleMarkers(end route.Offset, err *route.PartitionError) {
 	now := l.stream.now()
 	l.lock()
 	defer l.mu.Unlock()
-	if l.out.marking = false; err != nil {
+	l.out.marking = false
+	if err != nil {
 		l.align.Failed(now, err)
 	}
 	switch {

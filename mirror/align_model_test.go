@@ -94,7 +94,9 @@ func TestOffsetsStayIdenticalThroughFaults(t *testing.T) {
 	for name, v := range map[string]variant{"merged batches": {merges: true}, "skipped records": {rejections: true}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			v.aligned, v.soleWriter, v.oneOwner = true, true, true
+			v.aligned = true
+			v.soleWriter = true
+			v.oneOwner = true
 			seeds := seedCount(40, 1000)
 			require.LessOrEqual(t, len(shiftedRuns(t, v, seeds)), int(seeds/100)) // ADR 40 lists the races that remain
 		})

@@ -99,7 +99,8 @@ func (w *atLeastOnceWorld) expireRequests() {
 		case w.sentAt[c].IsZero():
 			w.sentAt[c] = w.clock
 		case w.clock.Sub(w.sentAt[c]) >= lateWriteWindow:
-			if c.pending = nil; c.alive {
+			c.pending = nil
+			if c.alive {
 				c.owner.disconnect()
 			}
 		}
@@ -113,7 +114,8 @@ func (w *atLeastOnceWorld) step() {
 	i := w.rng.IntN(len(w.owners))
 	o := w.owners[i]
 	if o.lane.PendingEpochBump().Cause != 0 { // the store has rejected the worker's commit
-		if w.kill(i); len(w.owners) == 0 {
+		w.kill(i)
+		if len(w.owners) == 0 {
 			w.takeOver()
 		}
 		return
@@ -173,7 +175,8 @@ func (w *atLeastOnceWorld) simulate() {
 		o.lane.Pause(false)
 	}
 	for i := 0; w.store.now.SourceOffset < end || i < 1000; i++ {
-		if w.step(); i > 100_000 {
+		w.step()
+		if i > 100_000 {
 			broken("%w: %+v", errStuck, w.owners[0].lane.Status())
 		}
 	}

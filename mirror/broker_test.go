@@ -284,7 +284,9 @@ func (c *cluster) elect() {
 		c.broken("model: a clean election loses %d of %d committed batches", c.committed-len(r.log), c.committed)
 	}
 	c.epoch++
-	c.leader, r.leads, r.aligned = r, true, c.epoch
+	c.leader = r
+	r.leads = true
+	r.aligned = c.epoch
 	c.advance()
 }
 
@@ -324,7 +326,9 @@ func (c *cluster) query(r *replica, q offsets.Query) (offsets.QueryResult, *rout
 	if !r.leads {
 		return h, partitionError(route.Moved, "NOT_LEADER_OR_FOLLOWER")
 	}
-	h.Start, h.Read, h.FromLogOnly = c.start, true, !h.Known
+	h.Start = c.start
+	h.Read = true
+	h.FromLogOnly = !h.Known
 	var previous *stored
 	for _, s := range r.log[:r.hw] {
 		if s.base < c.start {
@@ -345,13 +349,18 @@ func (c *cluster) query(r *replica, q offsets.Query) (offsets.QueryResult, *rout
 			h.Known, h.Epoch, h.Last, h.Timestamp = true, s.epoch, s.last(), 1000+s.later
 		}
 		if previous == nil || previous.epoch != s.epoch {
-			h.Stored, h.TimestampsVary, previous = offsets.Run{From: q.Sequence}, false, s
+			h.Stored = offsets.Run{From: q.Sequence}
+			h.TimestampsVary = false
+			previous = s
 		}
 		h.TimestampsVary = h.TimestampsVary || s.later != previous.later
 		for i, n := range s.numbers {
 			h.Stored.Add(offsets.Plus(s.seq, int32(i)), markOf(n).Digest)
 		}
-		if h.First, h.LastRecord, h.After = -1, (offsets.RecordMark{}), 0; h.Epoch == s.epoch && h.Last == s.last() {
+		h.First = -1
+		h.LastRecord = (offsets.RecordMark{})
+		h.After = 0
+		if h.Epoch == s.epoch && h.Last == s.last() {
 			h.First, h.LastRecord, h.After = s.seq, markOf(s.numbers[len(s.numbers)-1]), s.end()
 			h.LastRecord.Timestamp += s.later
 		}

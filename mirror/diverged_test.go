@@ -38,7 +38,10 @@ func TestRecordsOfANewLeaderAreNotCountedAsStored(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			at := firstAt(100)
-			at.Sequence, at.Opened, at.TargetOffset, at.LeaderEpoch = 50, true, 100, 3
+			at.Sequence = 50
+			at.Opened = true
+			at.TargetOffset = 100
+			at.LeaderEpoch = 3
 			r := newRig(t, at, Plan{KeepAppendTime: true})
 			r.epoch = 4
 			reconcile := func() {
@@ -87,7 +90,10 @@ func TestRecordsOfANewLeaderAreNotCountedAsStored(t *testing.T) {
 func TestCountIsTrustedForDenseOffsetsInOneLeaderEpoch(t *testing.T) {
 	t.Parallel()
 	at := firstAt(100)
-	at.Sequence, at.Opened, at.TargetOffset, at.LeaderEpoch = 50, true, 100, 3
+	at.Sequence = 50
+	at.Opened = true
+	at.TargetOffset = 100
+	at.LeaderEpoch = 3
 	r := newRig(t, at, Plan{KeepAppendTime: true})
 	r.respond(offsets.QueryResult{Known: true, Last: 53, First: -1, Timestamp: 1, End: 1000})
 	r.feed(106, batchSpec{base: 100, numbers: []int{100, 101}, epoch: 3}, batchSpec{base: 102, numbers: []int{102, 103}, epoch: 3}, batchSpec{base: 104, numbers: []int{204, 205}, epoch: 4})

@@ -50,7 +50,9 @@ func (w *world) restart(o *owner) {
 	if w.bumpExpected(a) && a.ProducerEpoch == at.ProducerEpoch && a.At == at.SourceOffset && !dies() {
 		at = w.skip(at, a)
 		if !w.variant.sameEpoch {
-			at.ProducerEpoch, at.Sequence, at.Opened = at.ProducerEpoch+1, 0, false
+			at.ProducerEpoch = at.ProducerEpoch + 1
+			at.Sequence = 0
+			at.Opened = false
 		}
 		at = at.Continuing(w.store.now)
 		w.store.now, w.store.history = at, append(w.store.history, at)
@@ -61,7 +63,9 @@ func (w *world) restart(o *owner) {
 // skip moves a checkpoint past the skipped records.
 func (w *world) skip(at offsets.Checkpoint, a EpochBump) offsets.Checkpoint {
 	if a.Cause == RecordsDeleted {
-		at.SourceOffset, at.TargetOffset, at.LeaderEpoch = a.To, cmp.Or(a.End, at.TargetOffset), -1
+		at.SourceOffset = a.To
+		at.TargetOffset = cmp.Or(a.End, at.TargetOffset)
+		at.LeaderEpoch = -1
 		return at
 	}
 	number := 0

@@ -79,7 +79,8 @@ func (s *smallWorld) start(at offsets.Checkpoint) *owner {
 func (s *smallWorld) read() {
 	s.clock = s.clock.Add(20 * time.Millisecond)
 	for _, o := range s.owners {
-		if o.fetch(s.source); o.fetched != nil {
+		o.fetch(s.source)
+		if o.fetched != nil {
 			o.receive()
 			o.handle()
 		}
@@ -160,7 +161,8 @@ func (s *smallWorld) verify(next []transition) {
 	over := !slices.ContainsFunc(next, func(m transition) bool { return !m.partitionError })
 	for _, o := range s.owners {
 		at := o.lane.pos.checkpoint
-		if s.check(at); over && int(at.SourceOffset) < s.space.batches {
+		s.check(at)
+		if over && int(at.SourceOffset) < s.space.batches {
 			broken("%w: %+v", errStuck, o.lane.Status())
 		}
 	}
@@ -171,7 +173,9 @@ func (s *smallWorld) verify(next []transition) {
 func (s *smallWorld) state() string {
 	var parts []string
 	for _, o := range s.owners {
-		out, m, at := &o.lane.out, &o.lane.out.takeover, &o.lane.pos.checkpoint
+		out := &o.lane.out
+		m := &o.lane.out.takeover
+		at := &o.lane.pos.checkpoint
 		head := out.queue.head
 		text := fmt.Sprintln(at.SourceOffset, at.Sequence, at.TargetOffset, at.ProducerID, at.Opened, m.State(), out.queue.len(), out.sent-head,
 			max(out.confirm, head)-head, out.inFlight.len(), out.incomplete, m.CanResend(), m.NeedsLog(), m.WantsQuery(), s.results[o],

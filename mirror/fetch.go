@@ -124,7 +124,8 @@ func (l *Lane) Append(generation uint32, s *slab.Slab, batches []batch.Batch, ne
 		l.meter.fetched(now.Sub(in.requestedAt))
 		in.requestedAt = time.Time{}
 	}
-	if l.scheduleLocked(); in.prepare == prepareAwaitingMerge && l.out.slow() {
+	l.scheduleLocked()
+	if in.prepare == prepareAwaitingMerge && l.out.slow() {
 		detach(in.entries[before:])
 	}
 }
@@ -138,7 +139,8 @@ func (l *Lane) awaitLoopFilterLocked(now time.Time, batches []batch.Batch) bool 
 		return false
 	}
 	var unknown []int64
-	bytes, records := int64(0), int64(0)
+	var bytes int64
+	var records int64
 	for _, b := range batches {
 		if _, known := l.plan.LoopFilter.Copies(b.ProducerID()); !known && !slices.Contains(unknown, b.ProducerID()) {
 			unknown = append(unknown, b.ProducerID())
@@ -200,7 +202,8 @@ func (l *Lane) Fail(generation uint32, f *route.PartitionError) {
 	code := haltCode(f)
 	if f.Code == codeDiverged || f.Code == CodeOutOfRange {
 		l.report.diverged(l.in.position, f)
-		code, f = status.SourceDiverged, l.applyDivergedPolicyLocked(f)
+		code = status.SourceDiverged
+		f = l.applyDivergedPolicyLocked(f)
 	}
 	if f.Code == route.CodeTopicRecreated {
 		l.pos.requestBump(EpochBump{Cause: RecreatedWithoutID, Reason: f.Error()})
@@ -209,7 +212,8 @@ func (l *Lane) Fail(generation uint32, f *route.PartitionError) {
 		l.in.forgetOffsets() // they belong to the deleted topic
 	}
 	if f.Class == route.SourceChanged && f.Code == codeNoTopic {
-		if l.report.topicDeleted(l.plan.On.Deleted, f); l.plan.On.Deleted == Stop {
+		l.report.topicDeleted(l.plan.On.Deleted, f)
+		if l.plan.On.Deleted == Stop {
 			l.in.fail(f)
 			return
 		}

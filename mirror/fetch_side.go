@@ -110,7 +110,8 @@ func (in *fetchSide) append(now time.Time, s *slab.Slab, batches []batch.Batch, 
 		s.Retain(1)
 		end := in.rejected.clamp(b.NextOffset())
 		in.entries = append(in.entries, entry{batch: b, slab: s, first: b.BaseOffset(), next: end, epoch: b.LeaderEpoch(), fetched: now})
-		in.position, in.epoch = end, b.LeaderEpoch()
+		in.position = end
+		in.epoch = b.LeaderEpoch()
 		bytes += int64(len(b))
 		records += int64(b.Records())
 	}
@@ -124,7 +125,8 @@ func (in *fetchSide) append(now time.Time, s *slab.Slab, batches []batch.Batch, 
 	// without a batch. Otherwise the checkpoint would stay before them, and the partition would always show a lag.
 	if next.Offset > in.position {
 		in.entries = append(in.entries, entry{first: in.position, next: next.Offset, epoch: next.LeaderEpoch, fetched: now})
-		in.position, in.epoch = next.Offset, next.LeaderEpoch
+		in.position = next.Offset
+		in.epoch = next.LeaderEpoch
 	}
 	in.mem.held += bytes
 	return bytes, records, looped
@@ -143,7 +145,8 @@ func isLooped(loops LoopFilter, b batch.Batch) bool {
 // take removes and returns all entries, for the stream to prepare. spare is an unused slice that the lane may keep.
 func (in *fetchSide) take(spare []entry) []entry {
 	taken := in.entries
-	in.entries, in.prepare = spare[:0], prepareIdle
+	in.entries = spare[:0]
+	in.prepare = prepareIdle
 	if cap(spare) > freeEntries {
 		in.entries = nil
 	}
@@ -154,13 +157,16 @@ func (in *fetchSide) take(spare []entry) []entry {
 func (in *fetchSide) reread() {
 	in.mem.releaseAll(in.entries)
 	in.entries = in.entries[:0]
-	in.position, in.epoch, in.gap = in.handled, in.handledEpoch, 0
+	in.position = in.handled
+	in.epoch = in.handledEpoch
+	in.gap = 0
 	in.generation++
 }
 
 // reset discards all fetched batches, and moves the position to a checkpoint.
 func (in *fetchSide) reset(c *offsets.Checkpoint) {
-	in.handled, in.handledEpoch = c.SourceOffset, c.LeaderEpoch
+	in.handled = c.SourceOffset
+	in.handledEpoch = c.LeaderEpoch
 	in.reread()
 	if in.rejected.endsBefore(c.SourceOffset) { // the source has deleted the rejected record in the meantime
 		in.rejected = rejectedRange{}
@@ -168,7 +174,10 @@ func (in *fetchSide) reset(c *offsets.Checkpoint) {
 }
 
 // fail stops fetching until the next retry.
-func (in *fetchSide) fail(err *route.PartitionError) { in.state, in.err = fetchFailed, err }
+func (in *fetchSide) fail(err *route.PartitionError) {
+	in.state = fetchFailed
+	in.err = err
+}
 
 // topicRecreated reports whether fetching has failed because the source topic has another ID.
 func (in *fetchSide) topicRecreated() bool { return in.err != nil && in.err.Code == codeOtherTopic }
@@ -178,7 +187,8 @@ func (in *fetchSide) retry() bool {
 	if in.state != fetchFailed {
 		return false
 	}
-	in.state, in.err = fetchRetrying, nil
+	in.state = fetchRetrying
+	in.err = nil
 	return true
 }
 
@@ -219,7 +229,8 @@ func (in *fetchSide) lookupTimedOut(now time.Time) bool {
 
 // forgetOffsets makes the source's log offsets unknown.
 func (in *fetchSide) forgetOffsets() {
-	in.extent, in.listed = route.LogOffsets{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset}, route.NoOffset
+	in.extent = route.LogOffsets{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset}
+	in.listed = route.NoOffset
 }
 
 // end returns the source's end offset from the latest fetch response. That is the last stable offset, because later
@@ -295,7 +306,8 @@ func (es *leaderEpochs) add(epoch int32, start route.Offset) {
 	if last.epoch < 0 { // the earlier records may be of this epoch too
 		start = route.NoOffset
 	}
-	if *es = append(*es, leaderEpoch{epoch, start}); len(*es) > maxLeaderEpochs {
+	*es = append(*es, leaderEpoch{epoch, start})
+	if len(*es) > maxLeaderEpochs {
 		*es = (*es)[1:]
 		(*es)[0].start = route.NoOffset
 	}

@@ -22,7 +22,8 @@ import (
 // Purged records are not lost, so the lane skips them with every policy, and does not report them. A range that the lane
 // has reported stays a loss, because the application's later commits do not show that it has read the range.
 func (l *Lane) truncatedLocked(x route.LogOffsets, purged bool) {
-	gap, r := span{l.in.position, x.Start}, &l.report
+	gap := span{l.in.position, x.Start}
+	r := &l.report
 	l.in.extent = x
 	r.purged = purged && r.gap.to <= gap.from
 	if l.plan.On.Truncated == Halt && !r.purged {
@@ -50,11 +51,13 @@ func (l *Lane) truncatedLocked(x route.LogOffsets, purged bool) {
 // that those records are replicated. The usual verification, resending a batch with acks=all, is impossible because the
 // source no longer has the records.
 func (l *Lane) skipGapLocked() {
-	o, c := &l.out, &l.pos.checkpoint
+	o := &l.out
+	c := &l.pos.checkpoint
 	if l.in.gap == 0 || l.pos.bumpRequested() || !l.in.allPrepared() || o.busy() {
 		return
 	}
-	stored, lost := o.surplus(), int64(l.in.gap-l.in.position)
+	stored := o.surplus()
+	lost := int64(l.in.gap - l.in.position)
 	var gap EpochBump
 	switch {
 	case o.allStored() && !l.requireLogLocked():
@@ -66,7 +69,10 @@ func (l *Lane) skipGapLocked() {
 		l.report.gapSkipped(c.SourceTopicID, span{l.in.position, l.in.gap}, stored)
 		gap = EpochBump{To: l.in.gap, LostOffsets: lost - stored, End: l.out.takeover.LastBatchEnd()}
 		l.counts.stored(l.out.takeover.StoredFrom(c.Sequence))
-		c.SourceOffset, c.LeaderEpoch, c.Sequence, l.check.shifted = l.in.position, l.in.epoch, o.ready, true
+		c.SourceOffset = l.in.position
+		c.LeaderEpoch = l.in.epoch
+		c.Sequence = o.ready
+		l.check.shifted = true
 		l.pos.moved()
 		l.resetLocked()
 		l.in.gap = gap.To // fetch nothing until the partition is restarted
@@ -101,13 +107,17 @@ func (r *reporter) gapNote(from, to route.Offset) string {
 // filtered records. The lane then advances its sequence number too far, and sends some records that the target already
 // has. That can cause duplicates, but no loss.
 func (l *Lane) countOverGapLocked(lost int64) {
-	o, c := &l.out, &l.pos.checkpoint
+	o := &l.out
+	c := &l.pos.checkpoint
 	l.report.gapSkipped(c.SourceTopicID, span{l.in.position, l.in.gap}, lost)
 	next := offsets.Plus(o.ready, int32(lost))
 	l.counts.stored(offsets.Ahead(c.Sequence, next))
-	c.Sequence, l.check.shifted = next, true
+	c.Sequence = next
+	l.check.shifted = true
 	l.report.note = l.report.gapNote(l.in.position, l.in.gap)
-	c.SourceOffset, c.LeaderEpoch, l.in.awaitCommit = l.in.gap, -1, l.in.gap
+	c.SourceOffset = l.in.gap
+	c.LeaderEpoch = -1
+	l.in.awaitCommit = l.in.gap
 	l.pos.moved()
 	l.resetLocked()
 	l.stream.urgent.Store(true)

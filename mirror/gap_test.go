@@ -95,7 +95,10 @@ func TestSourceDeletesRecordsStoredAfterTheCheckpoint(t *testing.T) {
 func TestGapIsNotSkippedOnAFormerLeadersResponse(t *testing.T) {
 	t.Parallel()
 	at := firstAt(100)
-	at.Sequence, at.Opened, at.AckedAt, at.TargetOffset = 50, true, time.Unix(1_700_000_000, 0), 100
+	at.Sequence = 50
+	at.Opened = true
+	at.AckedAt = time.Unix(1_700_000_000, 0)
+	at.TargetOffset = 100
 	r := newRig(t, at, Plan{IDExpiration: 24 * time.Hour})
 	r.feed(104, batchSpec{base: 100, numbers: []int{100, 101, 102, 103}})
 	gone := partitionError(route.SourceChanged, CodeOutOfRange)
@@ -143,7 +146,9 @@ func TestLateWritesOfTheOldEpochAreReported(t *testing.T) {
 		reported int
 	}{"no late records": {time.Time{}, 5, 0}, "late records": {time.Time{}, 8, 1}, "all was acknowledged": {acked, 8, 0}} {
 		at := firstAt(10)
-		at.ProducerEpoch, at.TargetOffset, at.AckedAt = 1, 5, row.acked
+		at.ProducerEpoch = 1
+		at.TargetOffset = 5
+		at.AckedAt = row.acked
 		r := newRig(t, at, Plan{})
 		h := fresh
 		h.End = 5
@@ -239,7 +244,9 @@ func TestDeletedRecordsAreAKnownGapBeforeTheCommit(t *testing.T) {
 		start, from route.Offset
 	}{{0, 6, 0}, {10, 20, 10}, {10, 10, 10}, {10, 6, 6}} {
 		at := firstAt(0)
-		at.Opened, at.AckedAt, at.SourceTopicID = true, time.Unix(1_700_000_000, 0), route.TopicID{7}
+		at.Opened = true
+		at.AckedAt = time.Unix(1_700_000_000, 0)
+		at.SourceTopicID = route.TopicID{7}
 		r, store := newRig(t, at, Plan{IDExpiration: 24 * time.Hour}), &gapStore{Documents: offsets.Documents{}, err: offsets.ErrTableFull}
 		r.events.SetStore(store, 10)
 		r.lane.Fail(0, truncatedTo(row.start))

@@ -44,7 +44,8 @@ func (w *twins) send(id int64, epoch int16, seq int32, records int) string {
 	w.t.Helper()
 	want, wantBase := "", route.NoOffset
 	w.model.respond = func(_ *request, base route.Offset, f *route.PartitionError) {
-		if wantBase = base; f != nil {
+		wantBase = base
+		if f != nil {
 			want = f.Code
 		}
 	}

@@ -175,7 +175,8 @@ func (l *Lane) close() <-chan struct{} {
 	l.lock()
 	defer l.mu.Unlock()
 	if l.phase == phaseRunning {
-		l.phase, l.drained = phaseDraining, make(chan struct{})
+		l.phase = phaseDraining
+		l.drained = make(chan struct{})
 		l.pos.dirty = true // the final commit stores the Clean flag
 		l.checkDrainedLocked()
 	}

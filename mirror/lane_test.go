@@ -265,7 +265,10 @@ func TestConflictingCheckpointIsNotReportedAsCommitted(t *testing.T) {
 func TestTakeoverResumesAfterTheTargetsLastRecord(t *testing.T) {
 	t.Parallel()
 	opened := firstAt(2)
-	opened.Sequence, opened.Opened, opened.AckedAt, opened.TargetOffset = 2, true, time.Unix(1_700_000_000, 0), 2
+	opened.Sequence = 2
+	opened.Opened = true
+	opened.AckedAt = time.Unix(1_700_000_000, 0)
+	opened.TargetOffset = 2
 	feed := func(r *rig) {
 		r.feed(8, batchSpec{base: 2, numbers: []int{2, 3, 4}}, batchSpec{base: 5, numbers: []int{5, 6}}, batchSpec{base: 7, numbers: []int{7}})
 	}
@@ -339,7 +342,9 @@ func queryKind(r *rig) offsets.QueryKind {
 func TestTargetLossIsReportedOnlyAfterTheGracePeriod(t *testing.T) {
 	t.Parallel()
 	at := firstAt(10)
-	at.Sequence, at.Opened, at.AckedAt = 10, true, time.Unix(1_700_000_000, 0)
+	at.Sequence = 10
+	at.Opened = true
+	at.AckedAt = time.Unix(1_700_000_000, 0)
 	r := newRig(t, at, Plan{})
 	begun := r.clock
 	for shown(r.lane).State != status.StateHalted {
@@ -387,7 +392,10 @@ func TestIdleProducerIDIsQueriedAgain(t *testing.T) {
 func TestAcknowledgementInTheFutureProvesNothing(t *testing.T) {
 	t.Parallel()
 	at := firstAt(2)
-	at.Sequence, at.TargetOffset, at.Opened, at.AckedAt = 2, 2, true, time.Unix(1_700_000_000, 0).Add(48*time.Hour)
+	at.Sequence = 2
+	at.TargetOffset = 2
+	at.Opened = true
+	at.AckedAt = time.Unix(1_700_000_000, 0).Add(48 * time.Hour)
 	r := newRig(t, at, Plan{IDExpiration: 24 * time.Hour})
 	forgotten := offsets.QueryResult{First: -1, Timestamp: -1, End: 2}
 	r.respond(forgotten)

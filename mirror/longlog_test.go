@@ -47,7 +47,9 @@ func TestLogThatHasLostOurLastBatchIsNotReadForEver(t *testing.T) {
 	r := newRig(t, at, Plan{IDExpiration: 24 * time.Hour})
 	r.feed(7, batchSpec{base: 2, numbers: []int{2, 3, 4}}, batchSpec{base: 5, numbers: []int{5, 6}})
 	gone := lastSequence(4)
-	gone.Read, gone.First, gone.Start = true, -1, 5
+	gone.Read = true
+	gone.First = -1
+	gone.Start = 5
 	r.respond(lastSequence(4))
 	reads := 0
 	for ; r.lane.Next() < 0 && reads < 3*takeover.MaxReadsIfTrimmed; reads++ {

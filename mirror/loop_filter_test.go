@@ -34,7 +34,9 @@ func (s *fakeLoopFilter) Ask(ids []int64, done func()) {
 // learn completes the pending producer ID lookups.
 func (s *fakeLoopFilter) learn(mirrors map[int64]bool) {
 	pending := s.pending
-	s.mirrors, s.requested, s.pending = mirrors, nil, nil
+	s.mirrors = mirrors
+	s.requested = nil
+	s.pending = nil
 	for _, done := range pending {
 		done()
 	}

@@ -60,7 +60,8 @@ func (r mergeRule) accepts(e *entry) bool {
 func (r mergeRule) group(es []entry, rejected *rejectedRange) int {
 	n, size := 0, 0
 	for n < len(es) && r.accepts(&es[n]) && !rejected.affects(&es[n]) {
-		if size += len(es[n].batch); size > r.maxBytes || r.keepGaps && n > 0 && es[n].first != es[n-1].next {
+		size += len(es[n].batch)
+		if size > r.maxBytes || r.keepGaps && n > 0 && es[n].first != es[n-1].next {
 			break
 		}
 		n++
@@ -140,7 +141,8 @@ func (m *merging) unmerge(e *entry, f *route.PartitionError, hasPolicy bool) boo
 	if !contents || !e.merged {
 		return false
 	}
-	m.from, m.rejection = max(m.from, e.next), f
+	m.from = max(m.from, e.next)
+	m.rejection = f
 	if f.Code == codeTooLarge || f.Code == codeBeyondSegment {
 		// The target's limit is unknown or was lowered, or the broker recompresses batches.
 		m.maxBytes = min(m.maxBytes, len(e.batch)) / 2

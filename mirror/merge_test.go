@@ -132,7 +132,8 @@ func newSlowRig(t *testing.T) *rig {
 	r := newRig(t, firstAt(0), Plan{Merge: testMergeBytes})
 	r.confirmFirst()
 	for _, m := range singles(2, 7, 0) {
-		if r.feed(m.base+1, m); m.base == 2 {
+		r.feed(m.base+1, m)
+		if m.base == 2 {
 			r.take(2, 2)
 		}
 	}

@@ -50,9 +50,11 @@ func (m *meter) acked(now time.Time, e *entry) {
 	m.bytes += int64(len(e.batch))
 	m.windowBytes += int64(len(e.batch))
 	m.mean = m.meanAt(now) + float64(len(e.batch))/meanOver.Seconds()
-	m.lastAck, m.lastRaw = now, e.raw
+	m.lastAck = now
+	m.lastRaw = e.raw
 	if m.minAck == 0 || took < m.minAck || now.Sub(m.minAckAt) > minAckAge {
-		m.minAck, m.minAckAt = took, now
+		m.minAck = took
+		m.minAckAt = now
 	}
 }
 
@@ -88,6 +90,7 @@ func (m *meter) roll(now time.Time) {
 	}
 	if d := now.Sub(m.windowStart); d >= meterWindow {
 		m.rate = max(float64(m.windowBytes)/d.Seconds(), m.rate*math.Pow(0.8, max(1, d.Seconds())))
-		m.windowStart, m.windowBytes = now, 0
+		m.windowStart = now
+		m.windowBytes = 0
 	}
 }

@@ -102,7 +102,8 @@ func (m *metrics) forget(l *Lane) {
 	if c == nil {
 		return
 	}
-	if delete(c.lanes, l); len(c.lanes) > 0 {
+	delete(c.lanes, l)
+	if len(c.lanes) > 0 {
 		return
 	}
 	delete(m.topics, topic)

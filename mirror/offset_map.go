@@ -87,7 +87,8 @@ func countRecords(runs []batch.Run) (n int64) {
 // place adds the pending records to the map. They are stored before the given target offset.
 func (t *mapTracker) place(end route.Offset) {
 	source, target := t.placed.End()
-	records, listed := t.unlisted.records+countRecords(t.runs), t.unlisted.next <= source
+	records := t.unlisted.records + countRecords(t.runs)
+	listed := t.unlisted.next <= source
 	switch filled := t.markers.Count(target, end); {
 	case filled > 0 && listed && target+filled+route.Offset(records) == end:
 		t.placeBetweenMarkers(target, end)
@@ -106,12 +107,15 @@ func (t *mapTracker) place(end route.Offset) {
 		t.placed.Cover(t.next, end, records)
 	}
 	if t.bumped && end > target {
-		t.bumped, t.firstCopy, t.copiedAt = false, target, end+(end-target)-2*route.Offset(records)
+		t.bumped = false
+		t.firstCopy = target
+		t.copiedAt = end + (end - target) - 2*route.Offset(records)
 	}
 	if end < t.copiedAt {
 		t.placed.ExpectCopies(t.firstCopy, int64(t.copiedAt-end))
 	}
-	t.unlisted, t.runs = unlistedRange{}, t.runs[:0]
+	t.unlisted = unlistedRange{}
+	t.runs = t.runs[:0]
 	t.markers.Skip(end)
 	if cap(t.runs) > maxPendingRuns/32 {
 		t.runs = nil // an idle lane must not keep a large buffer
@@ -128,7 +132,8 @@ func (t *mapTracker) placeBetweenMarkers(target, end route.Offset) {
 				n = min(n, t.markers[0].From-target)
 			}
 			t.placed.AddFilled(source, target, int64(n))
-			source, target = source+n, target+n
+			source = source + n
+			target = target + n
 		}
 	}
 	t.placed.AddFilled(t.next, end, 0)
@@ -143,7 +148,8 @@ func (t *mapTracker) acknowledged(e *entry, base route.Offset) {
 		}
 		t.place(base)
 	}
-	if t.pass(e); base >= 0 {
+	t.pass(e)
+	if base >= 0 {
 		t.place(base + route.Offset(e.records))
 	}
 }
@@ -156,7 +162,8 @@ func (t *mapTracker) seek(to route.Offset) {
 		t.runs[n-1].Records = min(t.runs[n-1].Records, int64(to-t.runs[n-1].First))
 	}
 	if to > t.next || to < t.unlisted.next {
-		t.unlisted, t.runs = unlistedRange{next: to}, nil
+		t.unlisted = unlistedRange{next: to}
+		t.runs = nil
 	}
 	t.next = to
 }

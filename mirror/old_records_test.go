@@ -18,7 +18,10 @@ import (
 func TestProducerIDExpiredByOldRecordsIsNotDataLoss(t *testing.T) {
 	t.Parallel()
 	at := firstAt(2)
-	at.Sequence, at.TargetOffset, at.Opened, at.AckedAt = 2, 2, true, time.Unix(1_700_000_000, 0).Add(-time.Hour)
+	at.Sequence = 2
+	at.TargetOffset = 2
+	at.Opened = true
+	at.AckedAt = time.Unix(1_700_000_000, 0).Add(-time.Hour)
 	r := newRig(t, at, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
 	r.after(lateWriteWindow)
 	forgotten := offsets.QueryResult{First: -1, Timestamp: -1, End: 2}
@@ -105,7 +108,9 @@ func TestLateWriteWindowAppliesAfterAnUncleanStop(t *testing.T) {
 func TestOldRecordsInTheLogAreNotResent(t *testing.T) {
 	t.Parallel()
 	at := firstAt(0)
-	at.Opened, at.Clean, at.AckedAt = true, true, time.Unix(1_700_000_000, 0)
+	at.Opened = true
+	at.Clean = true
+	at.AckedAt = time.Unix(1_700_000_000, 0)
 	r := newRig(t, at, Plan{IDExpiration: 24 * time.Hour, KeepAppendTime: true})
 	r.feed(2, batchSpec{base: 0, numbers: []int{0, 1}})
 	r.respond(offsets.QueryResult{Known: true, Last: 1, First: -1, Timestamp: 1000, End: 2})

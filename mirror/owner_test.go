@@ -128,8 +128,11 @@ func newOwner(w *world, cfg Config, plan Plan, at offsets.Checkpoint) *owner {
 	if w.variant.countOffsets && at.ProducerEpoch == 0 {
 		at.Sequence = offsets.Plus(w.store.history[0].Sequence, int32(at.SourceOffset))
 	}
-	if w.starts++; w.variant.freshID {
-		at.ProducerID, at.Sequence, at.Opened = foreignID+w.starts, 0, false
+	w.starts++
+	if w.variant.freshID {
+		at.ProducerID = foreignID + w.starts
+		at.Sequence = 0
+		at.Opened = false
 		w.store.now = at
 	}
 	if int(at.ProducerEpoch) < w.epochs { // as the connector does, the earlier owners have listed themselves in the checkpoint

@@ -131,7 +131,11 @@ func TestReplacedRecordsByPolicy(t *testing.T) {
 	t.Parallel()
 	for policy, cause := range map[Policy]Cause{Halt: 0, Continue: Uncounted, Recopy: CopyAgain} {
 		at := firstAt(100)
-		at.Sequence, at.Opened, at.TargetOffset, at.LeaderEpoch, at.AckedAt = 50, true, 100, 3, time.Unix(1_700_000_000, 0)
+		at.Sequence = 50
+		at.Opened = true
+		at.TargetOffset = 100
+		at.LeaderEpoch = 3
+		at.AckedAt = time.Unix(1_700_000_000, 0)
 		r := newRig(t, at, Plan{On: Policies{Diverged: policy}})
 		r.epoch = 4
 		reconcile := func(h offsets.QueryResult) {

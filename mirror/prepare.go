@@ -56,8 +56,12 @@ func (l *Lane) scheduleLocked() {
 func (l *Lane) handle(h *preparer) {
 	l.lock()
 	h.in = l.in.take(h.in)
-	generation, merge := l.in.generation, l.mergeRuleLocked()
-	h.plan, h.stats, h.from, h.rejected = &l.plan, &l.rewrites, l.in.handled, l.in.rejected
+	generation := l.in.generation
+	merge := l.mergeRuleLocked()
+	h.plan = &l.plan
+	h.stats = &l.rewrites
+	h.from = l.in.handled
+	h.rejected = l.in.rejected
 	h.maxBytes = smallerLimit(smallerLimit(l.plan.MaxBatchBytes, l.stream.cfg.MaxBatchBytes), l.out.splitBytes)
 	h.producer = l.pos.producer(l.out.ready)
 	held := l.mem.held + int64(l.out.queue.len())*batch.PieceOverhead
@@ -83,7 +87,8 @@ func (l *Lane) handle(h *preparer) {
 	}
 	for i := range h.out {
 		l.out.queue.push(h.out[i])
-		l.in.handled, l.in.handledEpoch = h.out[i].next, h.out[i].epoch
+		l.in.handled = h.out[i].next
+		l.in.handledEpoch = h.out[i].epoch
 	}
 	l.out.ready = h.producer.Sequence
 	if len(rest) > 0 { // these batches wait for memory, before any batches that were fetched in the meantime
@@ -131,7 +136,8 @@ func total(es []entry) (bytes int64) {
 // h.out. It stops at the first batch that cannot be decoded. It returns the entries that must wait until memory is
 // free.
 func (h *preparer) run(merge mergeRule) ([]entry, *route.PartitionError) {
-	h.out, h.keepGaps = h.out[:0], merge.keepGaps
+	h.out = h.out[:0]
+	h.keepGaps = merge.keepGaps
 	for i := 0; i < len(h.in); {
 		n := merge.group(h.in[i:], &h.rejected)
 		h.rewriter.MaxDecoded = merge.maxDecoded(n)
@@ -184,7 +190,8 @@ func (h *preparer) step(es []entry) error {
 		if err != nil {
 			return err
 		}
-		if h.stats.record(changed); !changed {
+		h.stats.record(changed)
+		if !changed {
 			h.raw(e)
 			return nil
 		}
@@ -231,7 +238,8 @@ func (h *preparer) raw(e *entry) {
 
 func (h *preparer) ready(e entry) {
 	e.records = e.batch.Records()
-	e.sourceRecords, e.single = e.records, e.records == 1
+	e.sourceRecords = e.records
+	e.single = e.records == 1
 	e.seq = h.producer.Sequence
 	e.batch.Patch(onWire(h.producer))
 	h.producer.Sequence = offsets.Plus(e.seq, e.records)
@@ -242,14 +250,16 @@ func (h *preparer) ready(e entry) {
 // offset and extends to the end of the given entry.
 func (h *preparer) skip(first route.Offset, last *entry) {
 	if n := len(h.out); n > 0 && h.out[n-1].records == 0 {
-		h.out[n-1].next, h.out[n-1].epoch = last.next, last.epoch
+		h.out[n-1].next = last.next
+		h.out[n-1].epoch = last.epoch
 		return
 	}
 	h.out = append(h.out, entry{first: first, next: last.next, epoch: last.epoch, seq: h.producer.Sequence})
 }
 
 func (h *preparer) rewrite(es []entry, o batch.Options) error {
-	if o.MaxOutput = h.output.allowance(h.queued); o.MaxOutput == 0 {
+	o.MaxOutput = h.output.allowance(h.queued)
+	if o.MaxOutput == 0 {
 		return errPostponed
 	}
 	h.batches = h.batches[:0]
@@ -260,7 +270,9 @@ func (h *preparer) rewrite(es []entry, o batch.Options) error {
 	if err != nil {
 		return err
 	}
-	last, fetched, from := &es[len(es)-1], es[0].fetched, 0
+	last := &es[len(es)-1]
+	fetched := es[0].fetched
+	from := 0
 	if len(pieces) == 0 {
 		h.skip(es[0].first, last)
 	}
@@ -277,7 +289,8 @@ func (h *preparer) rewrite(es []entry, o batch.Options) error {
 		if h.keepGaps {                     // the checkpoint must not pass a gap with the acknowledgement of the batch before it
 			e.next = p.Last() + 1
 		} else if i == len(pieces)-1 && done == last.next {
-			e.next, e.epoch = last.next, last.epoch
+			e.next = last.next
+			e.epoch = last.epoch
 		}
 		e.merged = len(es) > 1
 		h.output.rewritten.Force(e.charged)

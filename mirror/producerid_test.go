@@ -16,7 +16,10 @@ import (
 // afterTwoRecords is a checkpoint with two acknowledged records.
 func afterTwoRecords() offsets.Checkpoint {
 	at := firstAt(2)
-	at.Sequence, at.TargetOffset, at.Opened, at.Clean = 2, 2, true, true
+	at.Sequence = 2
+	at.TargetOffset = 2
+	at.Opened = true
+	at.Clean = true
 	return at
 }
 
@@ -24,7 +27,9 @@ func afterTwoRecords() offsets.Checkpoint {
 // one record. The argument is used as both the sequence number and the value of that record.
 func logEndsWith(sequence int32, after route.Offset) offsets.QueryResult {
 	h := logShows(sequence, int(sequence))
-	h.FromLogOnly, h.After, h.End = true, after, after
+	h.FromLogOnly = true
+	h.After = after
+	h.End = after
 	return h
 }
 

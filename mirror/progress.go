@@ -56,13 +56,15 @@ func (p *progress) advance(e *entry, targetEnd route.Offset) {
 // passOffsetGap extends the offset map over offsets without records, up to the checkpoint's source offset. The checkpoint's
 // target offset passes the markers that fill them.
 func (p *progress) passOffsetGap() {
-	t, c := &p.offsets, &p.checkpoint
+	t := &p.offsets
+	c := &p.checkpoint
 	source, target := t.placed.End()
 	if len(t.runs) > 0 || t.unlisted.next > source { // the target offsets of earlier records are not known yet
 		return
 	}
 	if filled := min(t.markers.Skip(target), c.SourceOffset); filled > target && target == c.TargetOffset {
-		target, c.TargetOffset = filled, filled
+		target = filled
+		c.TargetOffset = filled
 		p.moved()
 	}
 	t.place(target)
@@ -86,7 +88,8 @@ func (p *progress) updateLag(now time.Time, end route.Offset) {
 // requestBump requests a restart in a new producer epoch. It does nothing if a restart was already requested.
 func (p *progress) requestBump(a EpochBump) {
 	if !p.bumpRequested() {
-		a.ProducerID, a.ProducerEpoch = p.checkpoint.ProducerID, p.checkpoint.ProducerEpoch
+		a.ProducerID = p.checkpoint.ProducerID
+		a.ProducerEpoch = p.checkpoint.ProducerEpoch
 		p.bump = a
 	}
 }
@@ -159,7 +162,8 @@ func (l *Lane) handleCommitResult(c offsets.Checkpoint, overtaken bool, err erro
 	if overtaken { // the stored checkpoint was written by another worker, or was deleted
 		l.pos.reload = true
 	} else {
-		l.pos.committed, l.pos.uncommittedSince = max(l.pos.committed, c.SourceOffset), time.Time{}
+		l.pos.committed = max(l.pos.committed, c.SourceOffset)
+		l.pos.uncommittedSince = time.Time{}
 		if l.pos.dirty { // the checkpoint moved during the commit
 			l.pos.uncommittedSince = l.stream.now()
 		}
@@ -191,6 +195,7 @@ func (l *Lane) CommitThrough(ctx context.Context, at route.Offset) error {
 func (l *Lane) TakeReloadRequest() (c offsets.Checkpoint, reload bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	reload, l.pos.reload = l.pos.reload, false
+	reload = l.pos.reload
+	l.pos.reload = false
 	return l.pos.checkpoint, reload
 }

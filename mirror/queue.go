@@ -47,7 +47,9 @@ func release(e *entry, budget *slab.Budget) {
 	if e.charged > 0 {
 		budget.Return(e.charged)
 	}
-	e.batch, e.slab, e.charged = nil, nil, 0
+	e.batch = nil
+	e.slab = nil
+	e.charged = 0
 }
 
 // laneMemory counts the memory of one lane's batches. The fetch side and the send side share it.
@@ -73,7 +75,9 @@ func (m *laneMemory) releaseAll(es []entry) {
 // may be in flight.
 func detach(es []entry) {
 	for len(es) > 0 {
-		from, n, size := es[0].slab, 1, len(es[0].batch)
+		from := es[0].slab
+		n := 1
+		size := len(es[0].batch)
 		for ; n < len(es) && es[n].slab == from; n++ {
 			size += len(es[n].batch)
 		}
@@ -94,7 +98,8 @@ func move(es []entry, from *slab.Slab) {
 	own := slab.Copy(from, parts)
 	own.Retain(len(es) - 1)
 	for i := range es {
-		es[i].batch, es[i].slab = parts[i], own
+		es[i].batch = parts[i]
+		es[i].slab = own
 		from.Release()
 	}
 }

@@ -199,10 +199,12 @@ type limiters []*limiter
 // allow reports whether the rate limits allow a fetch, and returns its maximum size in bytes. bytesPerRecord is 0 until
 // the mean record size is known. A limit on records per second then allows only the minimum fetch size.
 func (ls limiters) allow(now time.Time, bytesPerRecord float64) (due bool, most int64) {
-	due, chunk := true, float64(math.MaxInt32)
+	due = true
+	chunk := float64(math.MaxInt32)
 	for _, p := range ls {
 		open, most := p.allow(now, bytesPerRecord)
-		due, chunk = due && open, min(chunk, most)
+		due = due && open
+		chunk = min(chunk, most)
 	}
 	return due, max(int64(chunk), minFetch)
 }

@@ -69,7 +69,8 @@ func (a *rejectedRange) configureRewrite(e *entry, o *batch.Options) {
 		o.MaxBytes = 1 // forces one record per batch
 		return
 	}
-	keep, end := o.Map, e.next
+	keep := o.Map
+	end := e.next
 	o.Map = func(r *batch.Record) (batch.Verdict, error) {
 		switch {
 		case r.Offset >= end:
@@ -98,14 +99,16 @@ func (l *Lane) classifyFailureLocked(i uint64, f *route.PartitionError) *route.P
 	if l.merging.unmerge(e, f, kind != "") {
 		return f
 	}
-	if f = l.splitLocked(e, f); i < o.queue.head {
+	f = l.splitLocked(e, f)
+	if i < o.queue.head {
 		return f // splitLocked has discarded the queue
 	}
 	if kind == "" {
 		return explainTargetLimits(f, o.idempotent())
 	}
 	if f.Code == codeTooLarge || f.Code == codeBeyondSegment {
-		if o.excess = 0; l.plan.MaxBatchBytes > 0 && len(e.batch) > l.plan.MaxBatchBytes {
+		o.excess = 0
+		if l.plan.MaxBatchBytes > 0 && len(e.batch) > l.plan.MaxBatchBytes {
 			o.excess = len(e.batch)
 		}
 	}
@@ -124,7 +127,9 @@ func (l *Lane) classifyFailureLocked(i uint64, f *route.PartitionError) *route.P
 
 // skipRejectedLocked requests an epoch bump after a rejected record, once all earlier records are acknowledged.
 func (l *Lane) skipRejectedLocked() {
-	a, o, c := &l.in.rejected, &l.out, &l.pos.checkpoint
+	a := &l.in.rejected
+	o := &l.out
+	c := &l.pos.checkpoint
 	switch {
 	case a.err == nil || o.busy() || l.pos.bumpRequested():
 	case !a.single:
@@ -159,7 +164,8 @@ func (l *Lane) splitLocked(e *entry, f *route.PartitionError) *route.PartitionEr
 	if !ok || f.Class != route.Rejected {
 		return f
 	}
-	limit, result := tooLarge.MaxBatchBytes(), *f
+	limit := tooLarge.MaxBatchBytes()
+	result := *f
 	if e.records == 1 || limit <= 0 || smallerLimit(l.out.splitBytes, limit) == l.out.splitBytes {
 		result.Err = fmt.Errorf("cannot send the batch at offset %d of source partition %s: %w", e.first, l.plan.Source, f.Err)
 		return &result

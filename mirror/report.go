@@ -106,7 +106,8 @@ const ReasonDeleted = "the source topic or partition no longer exists"
 // topicDeleted emits the topic_deleted event once. With the policy Stop, it also begins the condition.
 func (r *reporter) topicDeleted(policy Policy, f *route.PartitionError) {
 	if policy == Stop {
-		if r.sourceHalt = (halt{}); r.begin(condDeleted) {
+		r.sourceHalt = (halt{})
+		if r.begin(condDeleted) {
 			r.log.Emit(events.Of(r.source, events.TopicDeleted, events.Warning, ReasonDeleted).Because(f.Error()))
 		}
 	} else if !r.has(condHalted) {
@@ -189,7 +190,8 @@ func (k *offsetChecker) othersExpected() bool { return k.plan.Shared || k.plan.L
 // It emits the foreign_writer event once per lane. It does not check the first batch of a producer epoch, because this
 // route may have written the extra records itself in an earlier epoch.
 func (k *offsetChecker) foreignWriter(e *entry, base route.Offset) *route.PartitionError {
-	c, expected := k.checkpoint, k.expected(e, base)
+	c := k.checkpoint
+	expected := k.expected(e, base)
 	if base <= expected || k.othersExpected() || k.shifted || !c.Opened || c.TargetOffset < 0 {
 		return nil
 	}

@@ -41,7 +41,9 @@ func newRestoreModel(t testing.TB, seed uint64) *restoreModel {
 	rng := rand.New(rand.NewPCG(seed, 2))
 	w := &world{t: t, rng: rng, clock: time.Unix(1_700_000_000, 0), faultFree: true}
 	w.target = newCluster(rng, func() time.Time { return w.clock })
-	w.target.broken, w.target.respond, w.target.appendTime = broken, respond, seed&1 != 0
+	w.target.broken = broken
+	w.target.respond = respond
+	w.target.appendTime = seed&1 != 0
 	m := &restoreModel{world: w, values: 1 << 30, increasing: seed&2 != 0, compacts: seed&4 != 0, reuseEpoch: seed&8 != 0}
 	if seed&16 != 0 {
 		m.values = 2
@@ -62,7 +64,8 @@ func (m *restoreModel) produce(batches int) {
 		for range 1 + m.rng.IntN(3) {
 			s.batchSpec.numbers = append(s.batchSpec.numbers, m.rng.IntN(m.values))
 		}
-		if m.written += len(s.batchSpec.numbers); m.increasing {
+		m.written += len(s.batchSpec.numbers)
+		if m.increasing {
 			s.batchSpec.later = int64(m.written)
 		}
 		s.next = s.first + route.Offset(len(s.batchSpec.numbers)+m.rng.IntN(5)/4)

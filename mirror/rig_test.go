@@ -143,7 +143,10 @@ func lastSequence(last int32) offsets.QueryResult {
 // contains the test record with the given number. Number 0 means that compaction has removed the record.
 func logShows(last int32, number int) offsets.QueryResult {
 	h := lastSequence(last)
-	h.Read, h.First, h.Timestamp, h.TimestampsVary = true, last, 1000, true
+	h.Read = true
+	h.First = last
+	h.Timestamp = 1000
+	h.TimestampsVary = true
 	if number > 0 {
 		h.LastRecord = markOf(number)
 	}
@@ -203,12 +206,19 @@ func (r *rig) restartAfterGap(from, to route.Offset) {
 	a := r.requireBump(RecordsDeleted)
 	require.Equal(r.t, []route.Offset{from, to}, []route.Offset{a.At, a.To})
 	require.Zero(r.t, r.lane.Next(), "the lane sends records after the gap in the old epoch")
-	at, plan, wake := r.lane.pos.checkpoint, r.lane.plan, r.lane.wake
+	at := r.lane.pos.checkpoint
+	plan := r.lane.plan
+	wake := r.lane.wake
 	require.Equal(r.t, from, at.SourceOffset)
 	r.mirror.Close(r.lane)
 	r.mirror.Remove(r.lane)
 	plan.Skipped = a
-	at.SourceOffset, at.TargetOffset, at.LeaderEpoch, at.ProducerEpoch, at.Sequence, at.Opened = to, cmp.Or(a.End, at.TargetOffset), -1, at.ProducerEpoch+1, 0, false
+	at.SourceOffset = to
+	at.TargetOffset = cmp.Or(a.End, at.TargetOffset)
+	at.LeaderEpoch = -1
+	at.ProducerEpoch = at.ProducerEpoch + 1
+	at.Sequence = 0
+	at.Opened = false
 	r.lane = r.mirror.Add(plan, at, wake)
 	h := fresh
 	h.End = at.TargetOffset

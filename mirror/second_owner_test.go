@@ -14,7 +14,9 @@ import (
 // sharedCheckpoint returns the checkpoint of a partition that another worker is already copying.
 func sharedCheckpoint() offsets.Checkpoint {
 	at := firstAt(100)
-	at.Sequence, at.Opened, at.TargetOffset = 100, true, 100
+	at.Sequence = 100
+	at.Opened = true
+	at.TargetOffset = 100
 	return at
 }
 

@@ -37,7 +37,8 @@ func (l *Lane) Take() batch.Batch {
 	if step != align.Send {
 		return nil
 	}
-	if e := l.out.queue.at(i); l.align != nil {
+	e := l.out.queue.at(i)
+	if l.align != nil {
 		l.align.Sent(e.first, e.records)
 	}
 	b := l.out.send(i)
@@ -90,7 +91,8 @@ func (l *Lane) HandleResponse(base route.Offset, err *route.PartitionError) {
 	now := l.stream.now()
 	l.lock()
 	defer l.mu.Unlock()
-	o, m := &l.out, &l.out.takeover
+	o := &l.out
+	m := &l.out.takeover
 	if o.inFlight.len() == 0 {
 		panic("BUG: response to a batch that was not sent")
 	}
@@ -123,7 +125,8 @@ func (l *Lane) HandleResponse(base route.Offset, err *route.PartitionError) {
 
 // respondedLocked runs after every response from the target.
 func (l *Lane) respondedLocked(now time.Time) {
-	o, m := &l.out, &l.out.takeover
+	o := &l.out
+	m := &l.out.takeover
 	if l.align != nil {
 		l.align.duplicate = false
 	}
@@ -144,7 +147,8 @@ func (l *Lane) respondedLocked(now time.Time) {
 // when the batch is on all in-sync replicas. The response therefore also covers the entries before i, even if another
 // owner sent their records. That is how the first acknowledgement completes a takeover.
 func (l *Lane) ackedLocked(i uint64, base route.Offset, now time.Time) {
-	o, c := &l.out, &l.pos.checkpoint
+	o := &l.out
+	c := &l.pos.checkpoint
 	q := &o.queue
 	e := q.at(i)
 	if o.idempotent() {
@@ -163,7 +167,8 @@ func (l *Lane) ackedLocked(i uint64, base route.Offset, now time.Time) {
 		end = base + route.Offset(e.records)
 	}
 	l.pos.advance(e, end)
-	c.Opened, c.AckedAt = true, now
+	c.Opened = true
+	c.AckedAt = now
 	for k := q.head; k < i; k++ {
 		l.pos.offsets.pass(q.at(k))
 	}
@@ -177,7 +182,8 @@ func (l *Lane) ackedLocked(i uint64, base route.Offset, now time.Time) {
 		o.pop()
 	}
 	if confirmed {
-		o.sent, o.incomplete = q.head, false
+		o.sent = q.head
+		o.incomplete = false
 		l.wake.Sink()
 	}
 	l.check.shifted = false

@@ -205,7 +205,8 @@ func (o *sendSide) needsOperator() bool {
 // targetSuspect reports whether repeated queries have shown that the target partition is missing, was recreated,
 // or has lost records.
 func (o *sendSide) targetSuspect() bool {
-	state, err := o.takeover.State(), o.takeover.Err()
+	state := o.takeover.State()
+	err := o.takeover.Err()
 	if state != takeover.Querying && state != takeover.Halted || err == nil {
 		return false
 	}
@@ -232,7 +233,10 @@ func (o *sendSide) reset(sequence int32) {
 	for o.queue.len() > 0 {
 		o.pop()
 	}
-	o.ready, o.sent, o.confirm, o.incomplete = sequence, o.queue.head, o.queue.head, false
+	o.ready = sequence
+	o.sent = o.queue.head
+	o.confirm = o.queue.head
+	o.incomplete = false
 }
 
 // batches returns the queue entries between the indexes first and last, inclusive. It omits entries without records.
@@ -270,7 +274,8 @@ func (o *sendSide) findTargetEnd() (last, next uint64) {
 // have to be resent. The checkpoint does not move, so the freed batches can be fetched again if the target reported a
 // wrong sequence number.
 func (o *sendSide) dropStored(last uint64, offsetMap *mapTracker) {
-	q, start := &o.queue, o.takeover.LastBatchStart()
+	q := &o.queue
+	start := o.takeover.LastBatchStart()
 	for q.head < last && (start < 0 || offsets.Ahead(q.at(q.head).end(), start) >= 0) {
 		if e := q.at(q.head); e.records > 0 {
 			o.incomplete = true
@@ -294,7 +299,8 @@ func (o *sendSide) rebuild(first, last uint64, from batch.Producer) *route.Parti
 		in = append(in, b.Data)
 	}
 	e := o.queue.at(last)
-	seq, n := o.queue.at(first).seq, int32(offsets.Ahead(from.Sequence, e.end()))
+	seq := o.queue.at(first).seq
+	n := int32(offsets.Ahead(from.Sequence, e.end()))
 	var w batch.Rewriter
 	pieces, err := w.Rewrite(in, batch.Options{Map: func(*batch.Record) (batch.Verdict, error) {
 		at := offsets.Ahead(from.Sequence, seq)
@@ -312,8 +318,11 @@ func (o *sendSide) rebuild(first, last uint64, from batch.Producer) *route.Parti
 	}
 	o.mem.release(e)
 	e.single = false // e.first is no longer the offset of the first record
-	e.batch, e.raw, e.charged = pieces[0].Batch, false, int64(len(pieces[0].Batch))
-	e.seq, e.records = from.Sequence, n
+	e.batch = pieces[0].Batch
+	e.raw = false
+	e.charged = int64(len(pieces[0].Batch))
+	e.seq = from.Sequence
+	e.records = n
 	o.mem.held += e.charged
 	o.mem.rewritten.Force(e.charged)
 	e.batch.Patch(from)

@@ -35,7 +35,9 @@ func TestRecordsAfterCompactedOnesAreNotCountedAsStored(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			at := firstAt(100)
-			at.Sequence, at.Opened, at.TargetOffset = 100, true, 100
+			at.Sequence = 100
+			at.Opened = true
+			at.TargetOffset = 100
 			r := newRig(t, at, row.plan)
 			left := []batchSpec{
 				{base: 100, numbers: []int{100, 103}, deltas: []int{0, 3}}, {base: 104, numbers: []int{104, 105}}, {base: 106, numbers: []int{106, 107}},
@@ -77,7 +79,9 @@ func TestEmptyRangeDoesNotMoveTheCheckpointBeforeTheQuery(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			at := firstAt(100)
-			at.Sequence, at.Opened, at.TargetOffset = 50, true, 100
+			at.Sequence = 50
+			at.Opened = true
+			at.TargetOffset = 100
 			r := newRig(t, at, Plan{KeepAppendTime: true})
 			r.feed(102)
 			require.Equal(t, route.Offset(100), r.lane.Status().Acked)
@@ -104,7 +108,9 @@ func TestEmptyRangeDoesNotMoveTheCheckpointBeforeTheQuery(t *testing.T) {
 func TestDifferentBatchBoundaryAfterAMarkerKeepsTheEpoch(t *testing.T) {
 	t.Parallel()
 	at := firstAt(100)
-	at.Sequence, at.Opened, at.TargetOffset = 50, true, 100
+	at.Sequence = 50
+	at.Opened = true
+	at.TargetOffset = 100
 	r := newRig(t, at, Plan{KeepAppendTime: true})
 	r.respond(withBatchTimestamp(lastSequence(52), 1000))
 	r.feed(106, batchSpec{base: 100, numbers: []int{100, 101}}, batchSpec{base: 103, numbers: []int{103, 104, 105}}) // offset 102 is the transaction marker
@@ -130,7 +136,9 @@ func TestCountIsCorrectedFromTheTargetsLastRecord(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			at := firstAt(100)
-			at.Sequence, at.Opened, at.TargetOffset = 100, true, 100
+			at.Sequence = 100
+			at.Opened = true
+			at.TargetOffset = 100
 			r := newRig(t, at, Plan{KeepAppendTime: true})
 			r.respond(lastSequence(103))
 			r.feed(108, row.left...)
@@ -158,7 +166,9 @@ func TestCountIsCorrectedFromTheTargetsLastRecord(t *testing.T) {
 func TestLaneWaitsForTheLastRecordToBeReplicated(t *testing.T) {
 	t.Parallel()
 	at := firstAt(100)
-	at.Sequence, at.Opened, at.TargetOffset = 50, true, 100
+	at.Sequence = 50
+	at.Opened = true
+	at.TargetOffset = 100
 	r := newRig(t, at, Plan{KeepAppendTime: true})
 	r.respond(withBatchTimestamp(lastSequence(51), 1))
 	r.feed(105, batchSpec{base: 100, numbers: []int{100}}, batchSpec{base: 103, numbers: []int{103, 104}})

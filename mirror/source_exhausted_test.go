@@ -45,7 +45,10 @@ func TestReconcilingEndsWhenTheSourceHasTooFewRecords(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			at := firstAt(100)
-			at.Sequence, at.Opened, at.TargetOffset, at.LeaderEpoch = 50, true, 100, 0
+			at.Sequence = 50
+			at.Opened = true
+			at.TargetOffset = 100
+			at.LeaderEpoch = 0
 			r := newRig(t, at, Plan{KeepAppendTime: true})
 			r.lane.Extent(route.LogOffsets{Start: 0, LastStable: row.end, End: row.end})
 			feed := func() {

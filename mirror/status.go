@@ -14,11 +14,21 @@ func (l *Lane) Status() status.Partition {
 	now := l.stream.now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	c, x, s := &l.pos.checkpoint, l.in.reportedOffsets(), status.UnknownPartition(l.plan.Source)
-	s.TargetTopic, s.TargetPartition, s.SourceTopicID = l.plan.Target.Topic, l.plan.Target.Partition, c.SourceTopicID
-	s.SourceStart, s.SourceLastStable, s.SourceEnd = x.Start, x.LastStable, x.End
-	s.Position, s.Acked, s.Committed, s.TargetEnd = l.in.position, c.SourceOffset, l.pos.committed, c.TargetOffset
-	s.BytesPerSecond, s.LastError = l.meter.meanAt(now), l.report.lastError
+	c := &l.pos.checkpoint
+	x := l.in.reportedOffsets()
+	s := status.UnknownPartition(l.plan.Source)
+	s.TargetTopic = l.plan.Target.Topic
+	s.TargetPartition = l.plan.Target.Partition
+	s.SourceTopicID = c.SourceTopicID
+	s.SourceStart = x.Start
+	s.SourceLastStable = x.LastStable
+	s.SourceEnd = x.End
+	s.Position = l.in.position
+	s.Acked = c.SourceOffset
+	s.Committed = l.pos.committed
+	s.TargetEnd = c.TargetOffset
+	s.BytesPerSecond = l.meter.meanAt(now)
+	s.LastError = l.report.lastError
 	l.setLagLocked(&s, now)
 	if l.meter.bytes > 0 {
 		s.RecordsPerSecond = s.BytesPerSecond / l.meter.bytesPerRecord()
@@ -88,7 +98,8 @@ func (l *Lane) addStopsLocked(s *status.Partition) {
 // Every failed batch is followed by a takeover, which after a leader change needs a second or two. A lane that has been
 // copying therefore still counts as copying for Config.FailingAfter.
 func (l *Lane) addProgressLocked(s *status.Partition, now time.Time) {
-	r, o := &l.report, &l.out
+	r := &l.report
+	o := &l.out
 	brief := r.interrupted.IsZero() || now.Sub(r.interrupted) < l.stream.cfg.FailingAfter
 	switch {
 	case o.targetSuspect():
@@ -131,7 +142,9 @@ func (l *Lane) noteProgressLocked() {
 	}
 	nothingToRetry := r.targetHalt.code == "" || l.in.end() <= l.pos.checkpoint.SourceOffset
 	if l.out.state() == takeover.Replicating || nothingToRetry && l.caughtUpLocked() {
-		r.started, r.interrupted, r.targetHalt = true, time.Time{}, halt{}
+		r.started = true
+		r.interrupted = time.Time{}
+		r.targetHalt = halt{}
 	}
 }
 

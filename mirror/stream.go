@@ -62,7 +62,8 @@ func New(cfg Config, deps Deps) *Mirror {
 		deps.Moved = func(route.Partition) {}
 	}
 	m := &Mirror{limits: newLimits()}
-	backlogs, largeMaps := &atomic.Int32{}, &atomic.Int32{}
+	backlogs := &atomic.Int32{}
+	largeMaps := &atomic.Int32{}
 	output := newOutputBudget(deps.Pool.Budget(), cfg.Streams)
 	m.metrics = newMetrics(deps.Registerer, deps.Route, m.Lanes)
 	for range cfg.Streams {
@@ -251,7 +252,10 @@ func (s *Stream) notify(l *Lane) {
 
 func (s *Stream) run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { s.loop(ctx); return nil })
+	g.Go(func() error {
+		s.loop(ctx)
+		return nil
+	})
 	g.Go(func() error { return s.commitLoop(ctx) })
 	return g.Wait()
 }
@@ -297,9 +301,11 @@ func (s *Stream) needsTicks() bool {
 // sleep waits for the next tick, or for the time due if the stream needs no ticks. If a caller has requested a commit,
 // sleep returns the channel on which that caller waits.
 func (s *Stream) sleep(ctx context.Context, due time.Duration) (requester chan<- struct{}) {
-	wait, tickDue := due, s.tickDue
+	wait := due
+	tickDue := s.tickDue
 	if due <= tickInterval || s.needsTicks() {
-		wait, tickDue = tickInterval, nil
+		wait = tickInterval
+		tickDue = nil
 	}
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
@@ -317,7 +323,8 @@ func (s *Stream) sleep(ctx context.Context, due time.Duration) (requester chan<-
 }
 
 func (s *Stream) commitLoop(ctx context.Context) error {
-	next, retry := s.now().Add(s.cfg.CommitInterval), s.now().Add(s.cfg.RetryInterval)
+	next := s.now().Add(s.cfg.CommitInterval)
+	retry := s.now().Add(s.cfg.RetryInterval)
 	unavailable := false
 	for {
 		requester := s.sleep(ctx, min(next.Sub(s.now()), retry.Sub(s.now())))
@@ -422,7 +429,8 @@ func (s *Stream) commitLocked(ctx context.Context) error {
 	var lanes []*Lane
 	for _, l := range s.listActive() {
 		if c, changed := l.takeCheckpoint(); changed {
-			checkpoints, lanes = append(checkpoints, c), append(lanes, l)
+			checkpoints = append(checkpoints, c)
+			lanes = append(lanes, l)
 		}
 	}
 	if len(checkpoints) == 0 {

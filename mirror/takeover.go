@@ -56,7 +56,8 @@ func (l *Lane) HandleQueryResult(result offsets.QueryResult, err *route.Partitio
 // applyLocked carries out a decision of the takeover. It can call itself through reconcileLocked, because the state
 // Reconciling can end immediately.
 func (l *Lane) applyLocked(d takeover.Decision) {
-	o, c := &l.out, &l.pos.checkpoint
+	o := &l.out
+	c := &l.pos.checkpoint
 	if d.Refetch || d.Action == takeover.Query && o.incomplete {
 		l.resetLocked()
 	}
@@ -75,7 +76,8 @@ func (l *Lane) applyLocked(d takeover.Decision) {
 	case takeover.Reconcile:
 		l.reconcileLocked()
 	case takeover.Confirm:
-		o.confirm, o.sent = o.queue.head, o.queue.head
+		o.confirm = o.queue.head
+		o.sent = o.queue.head
 		l.wake.Sink()
 	case takeover.NewEpoch:
 		l.requestEpochLocked()
@@ -92,13 +94,15 @@ const messageTargetLost = "the target has lost records that it had acknowledged"
 // policy. The policy does not apply if another worker has fenced this producer epoch, because a new epoch would then
 // fence that worker.
 func (l *Lane) targetLostLocked(d takeover.Decision) {
-	message, err := messageTargetLost, d.Err
+	message := messageTargetLost
+	err := d.Err
 	if d.Err.Code == takeover.CodeFenced {
 		message = "another worker started a newer producer epoch on the target, and that epoch is not in the checkpoint store"
 	} else {
 		err = l.applyTargetLostPolicyLocked(*d.Err, d.Reason, route.NoOffset)
 	}
-	if at := l.pos.checkpoint.SourceOffset; l.report.begin(condTargetLost) {
+	at := l.pos.checkpoint.SourceOffset
+	if l.report.begin(condTargetLost) {
 		l.report.targetChanged(at, at, message, d.Reason)
 	}
 	l.haltLocked(err)
@@ -169,7 +173,8 @@ func (l *Lane) targetChangedLocked(base route.Offset) *route.PartitionError {
 // reconcileLocked searches the queue for the batch to send first after a restart or a failure. The acks=all response to
 // that batch verifies the target's last sequence. The search is repeated whenever the queue grows.
 func (l *Lane) reconcileLocked() {
-	m, q := &l.out.takeover, &l.out.queue
+	m := &l.out.takeover
+	q := &l.out.queue
 	last, next := l.out.findTargetEnd()
 	// The skipped records can be verified only when the queue has reached the target's last record.
 	if (next != noEntry || last != noEntry && l.out.surplus() == 0) && !l.verifyCountLocked(last, next) {
@@ -205,8 +210,10 @@ func (l *Lane) reconcileLocked() {
 // confirmLocked selects entry i as the batch that is sent alone with acks=all to verify the target's last sequence.
 func (l *Lane) confirmLocked(i uint64) {
 	d := l.out.takeover.BeginConfirm(l.stream.now())
-	if l.applyLocked(d); d.Action == takeover.Confirm {
-		l.out.confirm, l.out.sent = i, i
+	l.applyLocked(d)
+	if d.Action == takeover.Confirm {
+		l.out.confirm = i
+		l.out.sent = i
 	}
 }
 
@@ -216,8 +223,10 @@ func (l *Lane) confirmLocked(i uint64) {
 // the records are below the high watermark, so they are fully replicated. The next batch is still sent alone with
 // acks=all.
 func (l *Lane) acceptLogLocked(last uint64) {
-	q, c := &l.out.queue, &l.pos.checkpoint
-	e, end := q.at(last), l.out.takeover.LastBatchEnd()
+	q := &l.out.queue
+	c := &l.pos.checkpoint
+	e := q.at(last)
+	end := l.out.takeover.LastBatchEnd()
 	l.check.missingRecords(e, end-route.Offset(e.records))
 	l.counts.stored(l.out.takeover.StoredFrom(c.Sequence))
 	l.pos.advance(e, end)
@@ -239,7 +248,8 @@ func (l *Lane) acceptLogLocked(last uint64) {
 // first and last sequence numbers, so the broker recognizes it as a duplicate when it is resent. The argument is the
 // queue index of the entry that contains the batch's last record.
 func (l *Lane) rebuildLastLocked(last uint64) {
-	q, start := &l.out.queue, l.out.takeover.LastBatchStart()
+	q := &l.out.queue
+	start := l.out.takeover.LastBatchStart()
 	first := last
 	for first > q.head && offsets.Ahead(start, q.at(first).seq) > 0 {
 		first--
@@ -269,7 +279,9 @@ func (l *Lane) confirmRebuiltLocked(first, last uint64, from int32) {
 // records. That is correct only if the source still has the records that were copied. Compaction or an unclean leader
 // election may have removed some of them. The lane would then skip newer records that were never copied.
 func (l *Lane) verifyCountLocked(last, next uint64) bool {
-	m, q, c := &l.out.takeover, &l.out.queue, &l.pos.checkpoint
+	m := &l.out.takeover
+	q := &l.out.queue
+	c := &l.pos.checkpoint
 	if last != noEntry && !q.at(last).sent.IsZero() {
 		return true // this lane sent the batch
 	}
@@ -347,7 +359,8 @@ func (l *Lane) recountLocked(last uint64) {
 		l.abandonCountLocked("the target has records after the checkpoint, but the source no longer has those records")
 		return
 	}
-	l.pos.checkpoint.Sequence, l.check.shifted = offsets.Plus(l.pos.checkpoint.Sequence, shift), true
+	l.pos.checkpoint.Sequence = offsets.Plus(l.pos.checkpoint.Sequence, shift)
+	l.check.shifted = true
 	l.resetLocked()
 }
 
@@ -390,7 +403,8 @@ func (l *Lane) HandleSourceEnd(end route.Offset) {
 	now := l.stream.now()
 	l.lock()
 	defer l.mu.Unlock()
-	c, missing := &l.pos.checkpoint, l.shortfallLocked()
+	c := &l.pos.checkpoint
+	missing := l.shortfallLocked()
 	switch {
 	case missing == 0 || !l.out.takeover.SourceEndListed(now, end == l.in.position) || !l.requireLogLocked():
 	case int64(end-c.SourceOffset) == offsets.Ahead(c.Sequence, l.out.ready): // no offset is missing, so it was truncated

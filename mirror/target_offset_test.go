@@ -61,7 +61,9 @@ func TestLostTargetByPolicy(t *testing.T) {
 	t.Parallel()
 	for policy, cause := range map[Policy]Cause{Halt: 0, Continue: Lost} {
 		at := firstAt(10)
-		at.Sequence, at.Opened, at.AckedAt = 10, true, time.Unix(1_700_000_000, 0)
+		at.Sequence = 10
+		at.Opened = true
+		at.AckedAt = time.Unix(1_700_000_000, 0)
 		r := newRig(t, at, Plan{On: Policies{TargetLost: policy}})
 		for shown(r.lane).State != status.StateHalted {
 			r.respond(lastSequence(4))

@@ -259,13 +259,17 @@ func (c Checkpoint) BeginPadding(producerID int64) Checkpoint {
 	if c.TargetOffset == c.SourceOffset { // only the gaps after the start offset are left to pad
 		c.Padding.CopyTo = route.NoOffset
 	}
-	c.SourceOffset, c.TargetOffset, c.Map = route.NoOffset, route.NoOffset, Map{}
+	c.SourceOffset = route.NoOffset
+	c.TargetOffset = route.NoOffset
+	c.Map = Map{}
 	return c
 }
 
 // EndPadding is the reverse of BeginPadding. end is the target offset that the padding has reached.
 func (c Checkpoint) EndPadding(end route.Offset) Checkpoint {
-	c.SourceOffset, c.TargetOffset, c.Padding = c.Padding.To, end, Padding{}
+	c.SourceOffset = c.Padding.To
+	c.TargetOffset = end
+	c.Padding = Padding{}
 	return c
 }
 
@@ -299,7 +303,10 @@ func NotStarted(p route.Partition) Checkpoint {
 // Seal returns the sealed form of the checkpoint.
 func (c Checkpoint) Seal() Checkpoint {
 	if c.Foreign { // the producer ID and the padding do not belong to the offset that the other program has stored
-		c.Foreign, c.ProducerID, c.Padding, c.Clean = false, -1, Padding{}, true
+		c.Foreign = false
+		c.ProducerID = -1
+		c.Padding = Padding{}
+		c.Clean = true
 	}
 	c.Sealed = true
 	return c

@@ -53,7 +53,10 @@ func ReadContents(ctx context.Context, s Listable) (*Contents, error) {
 	texts := make([][]byte, len(listed.Documents))
 	var reads errgroup.Group // concurrent reads of the state topic share one round trip
 	for i, name := range listed.Documents {
-		reads.Go(func() (err error) { texts[i], err = s.Document(ctx, name); return err })
+		reads.Go(func() (err error) {
+			texts[i], err = s.Document(ctx, name)
+			return err
+		})
 	}
 	if err = reads.Wait(); err != nil {
 		return nil, err

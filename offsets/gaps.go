@@ -112,7 +112,8 @@ func (g Gap) without(others []Gap) (parts []Gap) {
 // joinGaps joins adjacent gaps, and then the nearest gaps until the limit is kept. It works in place.
 func joinGaps(all []Gap) []Gap {
 	slices.SortStableFunc(all, func(a, b Gap) int { return cmp.Or(compareLogs(a, b), cmp.Compare(a.From, b.From)) })
-	joined, partitions := all[:0], map[int32]bool{}
+	joined := all[:0]
+	partitions := map[int32]bool{}
 	for _, g := range all {
 		partitions[g.Partition] = true
 		if n := len(joined) - 1; n >= 0 && joined[n].continuedBy(g) {
@@ -122,7 +123,8 @@ func joinGaps(all []Gap) []Gap {
 		}
 	}
 	for len(joined) > maxGaps+gapsPerPartition*len(partitions) {
-		best, lowest := -1, [3]int64{}
+		best := -1
+		lowest := [3]int64{}
 		for i := range len(joined) - 1 {
 			if cost := joinCost(joined[i], joined[i+1]); compareLogs(joined[i], joined[i+1]) == 0 && (best < 0 || slices.Compare(cost[:], lowest[:]) < 0) {
 				best, lowest = i, cost
@@ -146,7 +148,8 @@ func (g Gap) continuedBy(next Gap) bool {
 // equally near pairs the older one is joined.
 func joinCost(a, b Gap) [3]int64 {
 	const acceptedDiscount = 16
-	mixed, distance := int64(0), int64(b.From-a.To)
+	var mixed int64
+	distance := int64(b.From - a.To)
 	if a.Kind != b.Kind || a.Accepted.IsZero() != b.Accepted.IsZero() {
 		mixed = 1
 	} else if !a.Accepted.IsZero() {
@@ -168,7 +171,8 @@ func (g Gap) join(next Gap) Gap {
 	if next.Accepted.IsZero() {
 		g.Accepted = time.Time{}
 	}
-	g.Inexact, g.To = g.Inexact || next.Inexact || g.To < next.From, max(g.To, next.To)
+	g.Inexact = g.Inexact || next.Inexact || g.To < next.From
+	g.To = max(g.To, next.To)
 	return g
 }
 

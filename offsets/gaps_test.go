@@ -24,10 +24,14 @@ func TestWithGapsAgreesWithAModel(t *testing.T) {
 			visit(place{g.OnTarget, g.Partition, at})
 		}
 	}
-	open, limit, limited := Gap{Kind: GapStranded, From: 50, To: route.NoOffset}, maxGaps+2*gapsPerPartition, false
+	open := Gap{Kind: GapStranded, From: 50, To: route.NoOffset}
+	limit := maxGaps + 2*gapsPerPartition
+	limited := false
 	for seed := range uint64(4) {
 		r, span := rand.New(rand.NewPCG(seed, 0)), []int64{100, 2000}[seed%2]
-		all, missing, unaccepted := []Gap{open}, map[place]bool{}, map[place]bool{}
+		all := []Gap{open}
+		missing := map[place]bool{}
+		unaccepted := map[place]bool{}
 		covered := map[place]Gap{}
 		for step := range 350 {
 			from := route.Offset(r.Int64N(span))

@@ -192,18 +192,23 @@ func (c Checkpoint) Shifted(from route.Offset) (shifts []route.Shift) {
 	var at position
 	joins := false // no record with an identical offset follows the last range
 	pass := func(r series) {
-		first, padding := at.source, at == position{} && r.source == r.target
-		if at = at.after(r.total()); r.exact {
+		first := at.source
+		padding := at == position{} && r.source == r.target
+		at = at.after(r.total())
+		if r.exact {
 			first += r.source - r.records
 		}
-		switch end, n := route.Offset(at.source), len(shifts); {
+		end := route.Offset(at.source)
+		n := len(shifts)
+		switch {
 		case r.count == 0, end <= from, r.records == 0 && (r.exact || padding || r.source == 0 || r.target == 0):
 		case r.exact && at.source == at.target:
 			joins = false
 		case joins && shifts[n-1].Inexact != r.exact:
 			shifts[n-1].To = end
 		default:
-			shifts, joins = append(shifts, route.Shift{Range: route.Range{From: route.Offset(first), To: end}, Inexact: !r.exact}), true
+			shifts = append(shifts, route.Shift{Range: route.Range{From: route.Offset(first), To: end}, Inexact: !r.exact})
+			joins = true
 		}
 	}
 	for r := range decodeSeries(encoded) {
@@ -268,7 +273,8 @@ func (c Checkpoint) ReversedMap(source, target route.Offset) MapBuilder {
 	var forward, reversed MapBuilder
 	var records int64
 	if c.positioned() {
-		forward, records = c.MapBuilder(), int64(max(0, target-c.TargetOffset))
+		forward = c.MapBuilder()
+		records = int64(max(0, target-c.TargetOffset))
 	}
 	forward.Cover(source, target, records)
 	for _, r := range forward.allSeries() {
@@ -281,7 +287,8 @@ func (c Checkpoint) ReversedMap(source, target route.Offset) MapBuilder {
 // WithMap returns the checkpoint with the builder's map. Call it after setting the other fields. If those fields imply
 // the same map, Map is left zero, which keeps the stored checkpoint small.
 func (c Checkpoint) WithMap(b *MapBuilder) Checkpoint {
-	if c.Map = b.snapshot(); c.Map == c.impliedMap() {
+	c.Map = b.snapshot()
+	if c.Map == c.impliedMap() {
 		c.Map = Map{}
 	}
 	return c
@@ -333,7 +340,8 @@ func (c Checkpoint) Unmapped() iter.Seq[Span] {
 			if r.exact && at.source > from.source && !yield(span()) {
 				return
 			}
-			if at = at.after(r.total()); r.exact {
+			at = at.after(r.total())
+			if r.exact {
 				from = at
 			}
 		}
@@ -350,9 +358,11 @@ func (c Checkpoint) NextForeign(from route.Offset) route.Offset {
 	_, encoded := c.CurrentMap().split()
 	at := route.Offset(0)
 	for r := range decodeSeries(encoded) {
-		length, gap := route.Offset(r.target), route.Offset(r.target-r.records)
+		length := route.Offset(r.target)
+		gap := route.Offset(r.target - r.records)
 		end := at + length*route.Offset(r.count)
-		if from = max(from, at); gap > 0 && from < end {
+		from = max(from, at)
+		if gap > 0 && from < end {
 			into := (from - at) % length
 			if into < gap || !r.exact {
 				return from
@@ -375,20 +385,24 @@ func (c Checkpoint) ForeignRanges(from route.Offset) (ranges []Gap) {
 	_, encoded := c.CurrentMap().split()
 	at, start, passed, begun := int64(0), int64(from), int64(0), false // passed counts the source offsets before the first record
 	add := func(from, to int64, inexact bool) {
-		if from = max(from, start); from < to {
+		from = max(from, start)
+		if from < to {
 			ranges = append(ranges, Gap{From: route.Offset(from), To: route.Offset(to), Inexact: inexact})
 		}
 	}
 	for r := range decodeSeries(encoded) {
-		gap, end := r.target-r.records, at+r.target*r.count
+		gap := r.target - r.records
+		end := at + r.target*r.count
 		if !begun && r.records == 0 {
-			at, passed = end, passed+r.source*r.count
+			at = end
+			passed = passed + r.source*r.count
 			continue
 		} else if !begun {
 			if passed+r.source == r.records {
 				add(0, at+gap, true)
 			}
-			start, begun = max(start, at+gap), true
+			start = max(start, at+gap)
+			begun = true
 		}
 		switch {
 		case r.exact && gap > 0 && r.count <= maxGaps:

@@ -141,11 +141,13 @@ func (b *MapBuilder) Cover(source, target route.Offset, records int64) {
 		if b.again.until == 0 || b.end.target < b.again.floor {
 			b.again.floor = b.end.target
 		}
-		b.again.until, records = max(b.again.until, reached), 0
+		b.again.until = max(b.again.until, reached)
+		records = 0
 	case to.source > reached && b.again.until > 0:
 		// The second copy may omit these records, so the new segment must include the first copy.
 		b.cut(b.again.floor, segment.reversed)
-		b.again.floor, records = b.end.target, 0
+		b.again.floor = b.end.target
+		records = 0
 	}
 	s := segment{source: to.source - b.end.source, target: to.target - b.end.target}
 	if records <= min(s.source, s.target) { // otherwise the target has lost some of the records
@@ -190,17 +192,21 @@ func (b *MapBuilder) Thin(limit int) {
 		return
 	}
 	// An eighth of the space is left free, so that the next segments do not cause another pass.
-	all, space := b.allSeries(), limit-unencodedBytes
-	recent, buf := len(all), make([]byte, 0, limit)
+	all := b.allSeries()
+	space := limit - unencodedBytes
+	recent := len(all)
+	buf := make([]byte, 0, limit)
 	for recent > 0 {
-		if buf = all[recent-1].appendTo(buf); len(buf) > space*3/4 {
+		buf = all[recent-1].appendTo(buf)
+		if len(buf) > space*3/4 {
 			break
 		}
 		recent--
 	}
 	old := all[:recent]
 	for fraction := 1.0 / 256; len(old) > 1; fraction *= 2 {
-		old, buf = joinOld(old, b.end, fraction), buf[:0]
+		old = joinOld(old, b.end, fraction)
+		buf = buf[:0]
 		for _, r := range old {
 			buf = r.appendTo(buf)
 		}
@@ -219,7 +225,8 @@ func (b *MapBuilder) Thin(limit int) {
 // the end of the map. The records that a consumer reads again are thus a small part of its lag, and a long range
 // without gaps stays exact.
 func joinOld(all []series, end position, fraction float64) []series {
-	joined, at := all[:1], position{}.after(all[0].total())
+	joined := all[:1]
+	at := position{}.after(all[0].total())
 	for _, r := range all[1:] {
 		at = at.after(r.total())
 		previous := &joined[len(joined)-1]

@@ -74,7 +74,9 @@ func TestIdenticalOffsetsNeedNoStoredMap(t *testing.T) {
 	var b MapBuilder
 	b.Add(0, 0, 500)
 	c := example()
-	c.SourceOffset, c.TargetOffset, c.Sequence = 500, 500, 500
+	c.SourceOffset = 500
+	c.TargetOffset = 500
+	c.Sequence = 500
 	c = c.WithMap(&b)
 	require.Zero(t, c.Map)
 	require.Equal(t, exact(123), c.Translate(123))
@@ -204,7 +206,9 @@ func (h *history) step(t *rapid.T) {
 	source, target := h.b.End()
 	switch op := draw("operation", 19); {
 	case op < 14:
-		gap, foreign, n := draw("gap", 3), draw("foreign", 7)/7, draw("records", 4)
+		gap := draw("gap", 3)
+		foreign := draw("foreign", 7) / 7
+		n := draw("records", 4)
 		for range 1 + draw("repeats", 3) {
 			for i := range gap {
 				h.removed[source+i] = true

@@ -62,7 +62,8 @@ func (o Owners) With(added Owner) Owners {
 	}
 	if len(same) >= maxOwners {
 		second := &list[same[1]]
-		second.Run, second.ProducerEpoch = "", max(second.ProducerEpoch, list[same[0]].ProducerEpoch)
+		second.Run = ""
+		second.ProducerEpoch = max(second.ProducerEpoch, list[same[0]].ProducerEpoch)
 		list = slices.Delete(list, same[0], same[0]+1)
 	}
 	return ownersOf(append(list, added))

@@ -125,7 +125,8 @@ func (d *decoder) varint() (n int64) {
 			return n
 		}
 	}
-	d.rest, d.failed = "", true
+	d.rest = ""
+	d.failed = true
 	return 0
 }
 
@@ -137,11 +138,13 @@ func (d *decoder) offset() int64 {
 }
 
 func (d *decoder) series() series {
-	r, first := series{count: 1}, d.varint()
+	r := series{count: 1}
+	first := d.varint()
 	if first&(1<<tagBits-1) == tagRepeat {
 		r.count, first = first>>tagBits, d.varint()
 	}
-	r.records, r.exact = first>>tagBits, true
+	r.records = first >> tagBits
+	r.exact = true
 	switch first & (1<<tagBits - 1) {
 	case tagMarker:
 		r.source = 1

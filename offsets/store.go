@@ -181,7 +181,9 @@ func Advance(old *Checkpoint, next Checkpoint) (Checkpoint, error) {
 		return Checkpoint{}, fmt.Errorf("stored source offset %d (writer %q) is greater than the new offset %d", old.SourceOffset, old.Writer, next.SourceOffset)
 	}
 	next.Opened = next.Opened || old.Opened
-	next.Owners, next.Run, next.Stopped = ownersAfter(old, &next), "", false
+	next.Owners = ownersAfter(old, &next)
+	next.Run = ""
+	next.Stopped = false
 	// Only the worker that wrote the previous checkpoint knows whether it still has records in flight.
 	next.Clean = next.Clean && (old.Clean || old.Writer == next.Writer)
 	if next.AckedAt.Before(old.AckedAt) {

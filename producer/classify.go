@@ -46,12 +46,15 @@ func classify(err error) *route.PartitionError {
 // classifyLinkError classifies an error that has no Kafka error code.
 func classifyLinkError(f *route.PartitionError, err error) *route.PartitionError {
 	var auth *cluster.AuthenticationError
-	f.Class, f.Code = route.Ambiguous, "LINK"
+	f.Class = route.Ambiguous
+	f.Code = "LINK"
 	if errors.As(err, &auth) {
-		f.Class, f.Code = route.Unreachable, "AUTHENTICATION"
+		f.Class = route.Unreachable
+		f.Code = "AUTHENTICATION"
 	}
 	if _, tooLarge := errors.AsType[*RequestTooLargeError](err); tooLarge {
-		f.Class, f.Code = route.Rejected, "REQUEST_TOO_LARGE"
+		f.Class = route.Rejected
+		f.Code = "REQUEST_TOO_LARGE"
 	}
 	return f
 }

@@ -74,7 +74,8 @@ func (l *link) pop() *Slot {
 	}
 	s := l.queue[0]
 	l.queue[0] = nil
-	if l.queue = l.queue[1:]; len(l.queue) == 0 {
+	l.queue = l.queue[1:]
+	if len(l.queue) == 0 {
 		l.queue = nil
 	}
 	return s
@@ -119,7 +120,9 @@ func (l *link) repeatable() bool {
 func (l *link) setConn(c *wire.Conn) (previous connectionSizes) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	previous, l.sizes, l.conn = l.sizes, connectionSizes{}, c
+	previous = l.sizes
+	l.sizes = connectionSizes{}
+	l.conn = c
 	return previous
 }
 
@@ -260,7 +263,8 @@ func (l *link) hasCapacityLocked(now time.Time) bool {
 // precede those batches are left in l.markers.
 func (l *link) build(conn *wire.Conn) *request {
 	r := l.p.request(l)
-	header, brokerLimit := l.p.client.ProduceOverhead(), l.limit.bytes()
+	header := l.p.client.ProduceOverhead()
+	brokerLimit := l.limit.bytes()
 	l.mu.Lock()
 	limit := min(brokerLimit, l.p.cfg.MaxRequestBytes, cmp.Or(l.window.quotaBytes, brokerLimit))
 	r.alone = len(l.requests) == 0
@@ -288,7 +292,8 @@ func (l *link) build(conn *wire.Conn) *request {
 		if n <= 0 {
 			continue
 		}
-		if n += wire.BatchOverhead(s.target.Topic); header+n > brokerLimit {
+		n += wire.BatchOverhead(s.target.Topic)
+		if header+n > brokerLimit {
 			l.rejectTooLarge(conn, s)
 			continue
 		}
@@ -403,13 +408,15 @@ func (l *link) complete(r *request, now time.Time, trip time.Duration, resp *kms
 			break
 		}
 	}
-	l.bytes, l.delivering = l.bytes-int64(r.size), l.forMarkers
+	l.bytes = l.bytes - int64(r.size)
+	l.delivering = l.forMarkers
 	for i := range r.items {
 		s := r.items[i].slot
 		if s.dedicated.Load() {
 			s.fast.Store(false)
 		}
-		if s.linkBatches--; s.linkBatches == 0 {
+		s.linkBatches--
+		if s.linkBatches == 0 {
 			l.activeSlots--
 		}
 	}
@@ -492,7 +499,8 @@ type gatherer struct {
 
 // built records the result of an attempt to build a request.
 func (g *gatherer) built(batches, bytes int) {
-	if g.empty = batches == 0; !g.empty {
+	g.empty = batches == 0
+	if !g.empty {
 		g.small = bytes < batches*smallBatchBytes
 	}
 }

@@ -13,7 +13,8 @@ type metrics struct {
 }
 
 func newMetrics(reg prometheus.Registerer, route string) *metrics {
-	f, labels := promauto.With(reg), prometheus.Labels{"route": route}
+	f := promauto.With(reg)
+	labels := prometheus.Labels{"route": route}
 	return &metrics{
 		errors: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "causeway_produce_errors_total", Help: "Batches that the target did not acknowledge. Absent until the first error.", ConstLabels: labels,

@@ -147,10 +147,12 @@ func (p *Producer) checkBrokers(links []*link) {
 		if time.Since(r.last) > dialFailureTTL {
 			delete(p.failedDials, broker)
 		} else if r.last.Sub(r.first) > p.cfg.UnresponsiveAfter && r.first.Before(since) {
-			unresponsive, since = r.err, r.first
+			unresponsive = r.err
+			since = r.first
 		}
 	}
-	p.unresponsive, p.unresponsiveAt = unresponsive, since
+	p.unresponsive = unresponsive
+	p.unresponsiveAt = since
 }
 
 // dial connects to a broker and records any failure, which the Reachable method then reports. Only a new connection
@@ -256,7 +258,9 @@ func (p *Producer) request(l *link) *request {
 func (p *Producer) recycle(r *request) {
 	clear(r.items)
 	clear(r.wire.Batches)
-	r.items, r.wire.Batches, r.size = r.items[:0], r.wire.Batches[:0], 0
+	r.items = r.items[:0]
+	r.wire.Batches = r.wire.Batches[:0]
+	r.size = 0
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.spare) < 1024 {

@@ -239,7 +239,9 @@ func TestErrorAffectsOnlyItsPartition(t *testing.T) {
 			}
 		}
 	})
-	bad, dup, good := r.lane(0, 0), r.lane(1, 0), r.lane(2, 0)
+	bad := r.lane(0, 0)
+	dup := r.lane(1, 0)
+	good := r.lane(2, 0)
 	for _, l := range []*fakeLane{bad, dup, good} {
 		l.add(20)
 	}

@@ -36,7 +36,8 @@ func (p *Producer) runQueries(ctx context.Context, queries []query) {
 	p.recordMetadataResult(err)
 	if err != nil {
 		f := classify(err)
-		f.Class, f.Code = route.Unreachable, "UNREACHABLE"
+		f.Class = route.Unreachable
+		f.Code = "UNREACHABLE"
 		for _, q := range queries {
 			q.complete(offsets.QueryResult{}, f)
 		}
@@ -50,7 +51,8 @@ func (p *Producer) runQueries(ctx context.Context, queries []query) {
 			continue
 		}
 		q.topic = m.Topics[q.slot.target.Topic].ID
-		q.leader, q.epoch = at.Leader, at.LeaderEpoch
+		q.leader = at.Leader
+		q.epoch = at.LeaderEpoch
 		byLeader[q.leader] = append(byLeader[q.leader], q)
 	}
 	var wg sync.WaitGroup
@@ -93,7 +95,8 @@ func (q query) complete(h offsets.QueryResult, f *route.PartitionError) {
 // partitions to a connection to that broker.
 func (p *Producer) queryLeader(ctx context.Context, leader int32, qs []query) {
 	shared := p.link(linkKey{broker: leader})
-	parts, leaders := make([]route.Partition, 0, len(qs)), map[route.Partition]int32{}
+	parts := make([]route.Partition, 0, len(qs))
+	leaders := map[route.Partition]int32{}
 	aligned := map[route.Partition]int32{}
 	for _, q := range qs {
 		if q.Markers {
@@ -155,7 +158,10 @@ func newResult(q query, known wire.Producers, end wire.ListedOffset, endErr erro
 	}
 	for _, a := range known.Active {
 		if a.ID == q.ProducerID && a.LastSequence >= 0 {
-			h.Known, h.Epoch, h.Last, h.Timestamp = true, a.Epoch, a.LastSequence, a.LastTimestamp
+			h.Known = true
+			h.Epoch = a.Epoch
+			h.Last = a.LastSequence
+			h.Timestamp = a.LastTimestamp
 		} else if a.ID == offsets.MarkerID(q.ProducerID) {
 			h.CoordinatorEpoch = a.CoordinatorEpoch
 		}

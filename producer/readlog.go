@@ -63,7 +63,9 @@ func (q query) scanKey() scanKey { return scanKey{q.Query, q.topic, q.leader, q.
 // fill adds the findings of the log scan to a query result. The producer state that the broker reported takes
 // precedence, because the scan does not see records above the high watermark.
 func (f *scanState) fill(h *offsets.QueryResult) {
-	h.Read, h.FromLogOnly, h.Replaced = true, !h.Known, f.replaced
+	h.Read = true
+	h.FromLogOnly = !h.Known
+	h.Replaced = f.replaced
 	h.OtherRecords = f.others
 	for _, r := range f.markers { // the last fetch can pass the listed high watermark
 		h.Markers = h.Markers.With(route.Range{From: r.From, To: min(r.To, h.End)})
@@ -72,11 +74,17 @@ func (f *scanState) fill(h *offsets.QueryResult) {
 		return
 	}
 	if h.FromLogOnly {
-		h.Known, h.Epoch, h.Last, h.Timestamp = true, f.epoch, f.last, f.timestamp
+		h.Known = true
+		h.Epoch = f.epoch
+		h.Last = f.last
+		h.Timestamp = f.timestamp
 	}
 	if h.Epoch == f.epoch && h.Last == f.last {
-		h.First, h.LastRecord, h.After = f.first, f.mark, f.after
-		h.Stored, h.TimestampsVary = f.stored, f.timestampsVary
+		h.First = f.first
+		h.LastRecord = f.mark
+		h.After = f.after
+		h.Stored = f.stored
+		h.TimestampsVary = f.timestampsVary
 	}
 }
 
@@ -112,7 +120,8 @@ func classifyScanError(err error) *route.PartitionError {
 	}
 	f := &route.PartitionError{Class: route.Busy, Code: "LOG_LONG", Err: err}
 	if incomplete.short {
-		f.Class, f.Code = route.Ambiguous, "LOG_SHORT"
+		f.Class = route.Ambiguous
+		f.Code = "LOG_SHORT"
 	}
 	return f
 }
@@ -147,7 +156,8 @@ func (p *Producer) readLog(ctx context.Context, q *logQuery, start route.Offset)
 			return err
 		}
 	}
-	if f.fill(&q.result); len(f.markers) > 0 {
+	f.fill(&q.result)
+	if len(f.markers) > 0 {
 		*f = scanState{} // an idle partition must not keep the list
 	}
 	return nil
@@ -206,8 +216,11 @@ func (r *logReader) scan(records []byte, at route.Offset) (route.Offset, error) 
 		if err != nil {
 			return at, err
 		}
-		records, at = rest, b.NextOffset()
-		switch f, of := r.state, &r.state.key; {
+		records = rest
+		at = b.NextOffset()
+		f := r.state
+		of := &r.state.key
+		switch {
 		// A marker counts only in a higher epoch. It is the fence of a cutover, which outlasts the broker's producer state.
 		case b.Magic() >= 2 && b.ProducerID() == of.ProducerID && (b.ProducerEpoch() > of.ProducerEpoch || b.ProducerEpoch() == of.ProducerEpoch && !b.Control()):
 			r.note(b)
@@ -229,11 +242,18 @@ func (r *logReader) scan(records []byte, at route.Offset) (route.Offset, error) 
 func (r *logReader) note(ours batch.Batch) {
 	f := r.state
 	if !f.known || f.epoch != ours.ProducerEpoch() {
-		f.stored, f.timestampsVary, f.timestamp = offsets.Run{From: f.key.Sequence}, false, ours.MaxTimestamp()
+		f.stored = offsets.Run{From: f.key.Sequence}
+		f.timestampsVary = false
+		f.timestamp = ours.MaxTimestamp()
 	}
 	f.timestampsVary = f.timestampsVary || f.timestamp != ours.MaxTimestamp()
-	f.known, f.epoch, f.timestamp, f.mark = true, ours.ProducerEpoch(), ours.MaxTimestamp(), offsets.RecordMark{}
-	f.first, f.last, f.after = ours.BaseSequence(), offsets.Plus(ours.BaseSequence(), ours.LastOffsetDelta()), ours.NextOffset()
+	f.known = true
+	f.epoch = ours.ProducerEpoch()
+	f.timestamp = ours.MaxTimestamp()
+	f.mark = offsets.RecordMark{}
+	f.first = ours.BaseSequence()
+	f.last = offsets.Plus(ours.BaseSequence(), ours.LastOffsetDelta())
+	f.after = ours.NextOffset()
 	_ = batch.Each(ours, func(rec *batch.Record) error {
 		digest := rec.Digest()
 		f.stored.Add(offsets.Plus(f.first, int32(rec.Offset-ours.BaseOffset())), digest)

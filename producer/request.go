@@ -79,7 +79,8 @@ func (r *request) complete(resp *kmsg.ProduceResponse, err error) {
 	}
 	for i := range r.items {
 		it := &r.items[i]
-		base, partitionErr := route.NoOffset, f
+		base := route.NoOffset
+		partitionErr := f
 		switch {
 		case partitionErr != nil:
 		case a.entries < len(r.items) && r.batchCount(it.slot.target) > 1:
@@ -132,7 +133,8 @@ func (r *request) sendMarkers(ctx context.Context, conn *wire.Conn) {
 		r.link.complete(r, now, trip, nil)
 		for i := range r.items {
 			it := &r.items[i]
-			end, f := route.NoOffset, classify(failed[it.slot.target])
+			end := route.NoOffset
+			f := classify(failed[it.slot.target])
 			if f == nil && it.markers.ListEnd {
 				end = ends[it.slot.target].Offset
 			} else if f != nil && wire.MarkersRefused(f.Err) {
@@ -182,7 +184,8 @@ func (a *response) take(client *wire.Client, it *item) (route.Offset, *route.Par
 			t++
 		}
 		if e := &a.resp.Topics[t].Partitions[i]; e.Partition == p.Partition && a.resp.Topics[t].Topic == p.Topic {
-			a.next, e.Partition = at+1, taken
+			a.next = at + 1
+			e.Partition = taken
 			if e.ErrorCode == 0 {
 				// With CreateTime, this field is -1 after an append. For a duplicate, it is the timestamp of the stored batch.
 				if e.LogAppendTime > 0 && e.LogAppendTime == it.batch.MaxTimestamp() {

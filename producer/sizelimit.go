@@ -73,7 +73,8 @@ func (s *sizeLimit) connected(ctx context.Context, conn *wire.Conn) {
 		s.skipConfig = false
 	} else if err := s.readConfig(ctx, conn); err != nil {
 		s.log.Debug("failed to read the request size limit of the target broker", "error", err)
-		if s.skipConfig = conn.Err() != nil; s.skipConfig {
+		s.skipConfig = conn.Err() != nil
+		if s.skipConfig {
 			return
 		}
 	}
@@ -135,7 +136,8 @@ func (p *sizeProbe) findLimit(ctx context.Context, suspect int) int {
 	if p.accepts(ctx, suspect) || !p.accepts(ctx, smallestLimit) {
 		return 0
 	}
-	accepted, rejected := smallestLimit, suspect
+	accepted := smallestLimit
+	rejected := suspect
 	for rejected-accepted > 1 {
 		if size := (accepted + rejected) / 2; p.accepts(ctx, size) {
 			accepted = size

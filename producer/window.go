@@ -41,7 +41,8 @@ func (w *window) observeThrottle(bytes int, throttle time.Duration) {
 	if throttle >= longThrottle {
 		w.quotaBytes = max(cmp.Or(w.quotaBytes, bytes)/2, minQuotaBytes)
 	} else if w.quotaBytes > 0 && throttle == 0 {
-		if w.quotaBytes += bytes / 16; w.quotaBytes > minInFlightBytes {
+		w.quotaBytes += bytes / 16
+		if w.quotaBytes > minInFlightBytes {
 			w.quotaBytes = 0
 		}
 	}
@@ -56,15 +57,19 @@ func (w *window) observe(now time.Time, bytes int64, trip time.Duration, alone b
 	w.latencies[w.counted%latencyKept] = trip
 	w.counted++
 	if w.minTrip == 0 || trip < w.minTrip || alone && w.stale(now) {
-		w.minTrip, w.minTripAt = trip, now
+		w.minTrip = trip
+		w.minTripAt = now
 	}
 	if w.sampleStart.IsZero() {
 		w.sampleStart = now
 	}
 	if d := now.Sub(w.sampleStart); d >= windowTime {
 		w.at = (w.at + 1) % windowSlots
-		w.rates[w.at], w.counts[w.at] = float64(w.acked)/d.Seconds(), float64(w.responses)/d.Seconds()
-		w.sampleStart, w.acked, w.responses = now, 0, 0
+		w.rates[w.at] = float64(w.acked) / d.Seconds()
+		w.counts[w.at] = float64(w.responses) / d.Seconds()
+		w.sampleStart = now
+		w.acked = 0
+		w.responses = 0
 	}
 }
 

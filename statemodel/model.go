@@ -197,7 +197,8 @@ func (m *Model) release(p route.Partition, e *entry) {
 func (m *Model) unref(p route.Partition, e *entry) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if e.users--; e.users == 0 && e.state == Dropped {
+	e.users--
+	if e.users == 0 && e.state == Dropped {
 		delete(m.entries, p)
 	}
 }

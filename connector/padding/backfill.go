@@ -64,6 +64,9 @@ func (t *recordTimes) sample(ctx context.Context, client *wire.Client, topic str
 			return l.Err
 		}
 	}
-	t.before, t.after, t.elapsed, t.at = t.after, listed, time.Since(t.at), time.Now()
+	t.before = t.after
+	t.after = listed
+	t.elapsed = time.Since(t.at)
+	t.at = time.Now()
 	return err
 }

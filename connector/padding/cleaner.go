@@ -94,16 +94,21 @@ func (c *copier) clean(ctx context.Context, log logscan.Log) error {
 	case c.attemptStart.IsZero():
 		// A previous owner may have lowered the config and appended a marker. Each marker takes one offset of the gap, so
 		// the first attempt of a new owner appends no second marker.
-		c.attemptStart, c.lagChanged, c.rolled = time.Now(), true, c.seen.marked
+		c.attemptStart = time.Now()
+		c.lagChanged = true
+		c.rolled = c.seen.marked
 	case elapsed > c.cfg.CleanerTimeout<<min(c.attempts, maxDoublings):
-		c.attempts, c.attemptStart, c.rolled = c.attempts+1, time.Now(), false
+		c.attempts = c.attempts + 1
+		c.attemptStart = time.Now()
+		c.rolled = false
 	case elapsed > c.cfg.CleanerTimeout:
 		return c.suspend(ctx)
 	}
 	age := time.Since(time.UnixMilli(c.seen.newest))
 	lag := cmp.Or(c.lag, max(time.Second, age/2))
 	postponed, err := c.backfilling(ctx, lag)
-	if c.postponed.Store(postponed); errors.Is(err, errWait) {
+	c.postponed.Store(postponed)
+	if errors.Is(err, errWait) {
 		return err
 	} else if postponed || err != nil {
 		c.attemptStart = time.Now() // this wait is not a failure of the log cleaner
@@ -113,7 +118,10 @@ func (c *copier) clean(ctx context.Context, log logscan.Log) error {
 	// because the replicas apply a config at slightly different times.
 	applies, err := c.deps.Policies.LowerCompactionLag(ctx, c.Target.Topic, age)
 	settled := applies && c.lagApplied
-	if c.lag, c.lagChanged, c.lagApplied = lag, true, applies; !settled || c.rolled {
+	c.lag = lag
+	c.lagChanged = true
+	c.lagApplied = applies
+	if !settled || c.rolled {
 		return err
 	}
 	// If the gap has no offset left, another marker shifts the next records. It is appended only after maxDoublings attempts.
@@ -135,7 +143,9 @@ func (c *copier) clean(ctx context.Context, log logscan.Log) error {
 func (c *copier) suspend(ctx context.Context) (err error) {
 	if c.lagChanged {
 		err = c.deps.Policies.RestoreCompactionLag(ctx, c.Source.Topic, c.Target.Topic, true)
-		c.lag, c.lagChanged, c.lagApplied = 0, err != nil, false
+		c.lag = 0
+		c.lagChanged = err != nil
+		c.lagApplied = false
 	}
 	return err
 }

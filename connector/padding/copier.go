@@ -91,21 +91,26 @@ func (c *copier) scan(ctx context.Context, log logscan.Log) error {
 	}
 	log.Skipped = func(marker batch.Batch) {
 		if marker.ProducerID() == offsets.MarkerID(c.ProducerID) {
-			s.closed, s.marked = true, true
+			s.closed = true
+			s.marked = true
 		}
 	}
 	end := log.End
 	err := log.Each(ctx, s.end, log.End, func(b batch.Batch) (bool, error) {
 		switch id := b.ProducerID(); {
 		case id == c.Lane.ID && b.ProducerEpoch() >= c.Lane.Epoch: // another owner has finished, or the checkpoint is from a backup
-			s.resumed, end = true, b.BaseOffset()
+			s.resumed = true
+			end = b.BaseOffset()
 		case id != c.ProducerID:
 			s.foreign = true
 		case b.ProducerEpoch() > 0:
-			s.closed, s.newest = true, max(s.newest, b.MaxTimestamp())
+			s.closed = true
+			s.newest = max(s.newest, b.MaxTimestamp())
 		default:
 			shift := (b.BaseOffset() - c.From - route.Offset(b.BaseSequence())) & math.MaxInt32
-			s.copied, s.newest, s.foreign = max(s.copied, b.NextOffset()-shift), max(s.newest, b.MaxTimestamp()), s.foreign || shift != 0
+			s.copied = max(s.copied, b.NextOffset()-shift)
+			s.newest = max(s.newest, b.MaxTimestamp())
+			s.foreign = s.foreign || shift != 0
 		}
 		return !s.resumed, nil
 	})
@@ -209,7 +214,8 @@ func (r *copyRound) addBatch(ctx context.Context, b batch.Batch) error {
 		if err := r.fill(ctx, record.Offset, record.Timestamp); err != nil {
 			return err
 		}
-		r.records, r.seen.newest = r.records+1, max(r.seen.newest, record.Timestamp)
+		r.records = r.records + 1
+		r.seen.newest = max(r.seen.newest, record.Timestamp)
 		if err := r.add(ctx, record); err != nil {
 			return err
 		}
@@ -243,7 +249,8 @@ func (r *copyRound) fill(ctx context.Context, to route.Offset, timestamp int64) 
 
 func (r *copyRound) add(ctx context.Context, record *batch.Record) error {
 	r.pending.Add(record)
-	if r.next++; r.pending.Size() < pendingBytes && r.next-r.seen.end < route.Offset(r.writer.format.records) {
+	r.next++
+	if r.pending.Size() < pendingBytes && r.next-r.seen.end < route.Offset(r.writer.format.records) {
 		return nil
 	}
 	return r.flush(ctx)
@@ -251,7 +258,10 @@ func (r *copyRound) add(ctx context.Context, record *batch.Record) error {
 
 // flush sends the pending records by the same rules as writer.append.
 func (r *copyRound) flush(ctx context.Context) error {
-	w, s, topic, limiter := &r.writer, &r.seen, topics.Snapshot{Configs: r.Configs}, r.deps.Limiter(r.Source)
+	w := &r.writer
+	s := &r.seen
+	topic := topics.Snapshot{Configs: r.Configs}
+	limiter := r.deps.Limiter(r.Source)
 	pieces, err := r.pending.Flush(w.format.codec, topic.BatchLimit())
 	if err != nil {
 		return err
@@ -280,10 +290,13 @@ func (r *copyRound) flush(ctx context.Context) error {
 			return errRoundEnded
 		}
 		s.end += route.Offset(b.Records())
-		s.copied, s.newest = s.end, max(s.newest, b.MaxTimestamp())
+		s.copied = s.end
+		s.newest = max(s.newest, b.MaxTimestamp())
 		r.setReached(s.end)
 		limiter.Charge(r.records, int64(b.Len()))
-		r.records, r.batches, r.bytes = 0, r.batches+1, r.bytes+b.Len()
+		r.records = 0
+		r.batches = r.batches + 1
+		r.bytes = r.bytes + b.Len()
 	}
 	if r.batches >= r.cfg.RoundBatches || r.bytes >= r.cfg.RoundBytes || !limiter.Due() {
 		return errRoundEnded

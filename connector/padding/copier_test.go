@@ -57,8 +57,12 @@ func TestCopyOfACompactedPartition(t *testing.T) {
 		target := kafkatest.Name(t, "target")
 		k.CreateTopic(t, target, 2, map[string]string{"cleanup.policy": "compact"})
 		r := newRig(t, k.Bootstrap(), target, 0)
-		r.cfg.BatchRecords, r.cfg.RoundBatches, r.cfg.RetryBackoffMax = 4100, 10, 100*time.Millisecond
-		r.task.Source.Topic, r.task.CopyTo, r.task.Lane.ID = source, end-32, -2
+		r.cfg.BatchRecords = 4100
+		r.cfg.RoundBatches = 10
+		r.cfg.RetryBackoffMax = 100 * time.Millisecond
+		r.task.Source.Topic = source
+		r.task.CopyTo = end - 32
+		r.task.Lane.ID = -2
 		r.task.Records = func(record *batch.Record) (batch.Verdict, error) {
 			if record.Offset%every != 0 {
 				return batch.Drop, nil
@@ -95,7 +99,9 @@ func TestCopyOfACompactedPartition(t *testing.T) {
 		t.Parallel()
 		r := newCopy(t, -1)
 		require.NoError(t, manual.ProduceSync(t.Context(), &kgo.Record{Topic: r.task.Target.Topic, Key: []byte("k")}).FirstErr())
-		r.task.From, r.task.To, r.task.CopyTo = 1, 1, route.NoOffset
+		r.task.From = 1
+		r.task.To = 1
+		r.task.CopyTo = route.NoOffset
 		require.Equal(t, padding.Result{End: 1}, r.start(t, nil).result(t))
 	})
 	t.Run("another partition copies old records", func(t *testing.T) {

@@ -42,7 +42,8 @@ func (f format) build(n int32) (batch.Batch, error) {
 	filler := batch.Record{Timestamp: f.timestamp, Key: []byte{}, Headers: []batch.Header{{Key: fillerName, Value: []byte{}}}}
 	for range n {
 		fillers.Add(&filler)
-		filler.Offset, filler.Headers = filler.Offset+1, nil
+		filler.Offset = filler.Offset + 1
+		filler.Headers = nil
 	}
 	pieces, err := fillers.Flush(f.codec, 0)
 	if err != nil {

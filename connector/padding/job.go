@@ -61,7 +61,8 @@ func (j *job) run(ctx context.Context) {
 	const minBackoff = 20 * time.Millisecond
 	log := j.deps.Log.With("topic", j.Target.Topic, "partition", j.Target.Partition)
 	log.Debug("padding the target partition", "from", int64(j.From), "to", int64(j.To))
-	retry, logged := backoff.New(min(minBackoff, j.cfg.RetryBackoffMax), j.cfg.RetryBackoffMax), ""
+	retry := backoff.New(min(minBackoff, j.cfg.RetryBackoffMax), j.cfg.RetryBackoffMax)
+	logged := ""
 	for ctx.Err() == nil {
 		result, done, err := j.round(ctx)
 		if done {
@@ -71,7 +72,8 @@ func (j *job) run(ctx context.Context) {
 		if j.err == nil {
 			j.failingSince = time.Now()
 		}
-		if j.err = err; errors.Is(err, errWait) {
+		j.err = err
+		if errors.Is(err, errWait) {
 			j.err = nil
 		}
 		if done && err == nil {
@@ -127,7 +129,8 @@ func (j *job) round(ctx context.Context) (result Result, done bool, err error) {
 	}
 	// The last batch is kept until the end. A broker rebuilds its producer state from the log, and before Kafka 2.4 it
 	// forgets a producer ID as soon as its last batch is deleted (KIP-360).
-	done, before := j.ended(log), log.lastBatch
+	done = j.ended(log)
+	before := log.lastBatch
 	if done {
 		before = log.fillersEnd
 	}
@@ -155,7 +158,8 @@ func (j *job) scan(ctx context.Context) (log targetLog, err error) {
 	if log.Log, err = logscan.Open(ctx, j.deps.Target, j.Target, false); err != nil {
 		return log, fmt.Errorf("target: %w", err)
 	}
-	if log.recreated = j.TargetID.Differs(log.TopicID); log.recreated {
+	log.recreated = j.TargetID.Differs(log.TopicID)
+	if log.recreated {
 		return log, nil
 	}
 	log.fillersEnd = log.End
@@ -166,7 +170,8 @@ func (j *job) scan(ctx context.Context) (log targetLog, err error) {
 			}
 			return false, nil
 		}
-		log.lastBatch, log.afterLastBatch = b.BaseOffset(), b.NextOffset()
+		log.lastBatch = b.BaseOffset()
+		log.afterLastBatch = b.NextOffset()
 		return true, nil
 	})
 	if err != nil {
@@ -234,7 +239,8 @@ func (j *job) deleteRecords(ctx context.Context, log targetLog, before route.Off
 		if err := j.deps.Policies.AllowDeleteRecords(ctx, j.Target.Topic); err != nil {
 			return err
 		}
-		if j.policyChanges++; j.policyChanges < maxQuietPolicyChanges {
+		j.policyChanges++
+		if j.policyChanges < maxQuietPolicyChanges {
 			return errWait // the broker applies the change a little later
 		}
 	case cluster.Classify(err) == cluster.Authorization:
@@ -273,8 +279,10 @@ func (j *job) restorePolicy(ctx context.Context) error {
 func (j *job) setReached(offset route.Offset) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.reached = min(offset, max(j.To, j.CopyTo)); j.firstTime.IsZero() {
-		j.first, j.firstTime = j.reached, time.Now()
+	j.reached = min(offset, max(j.To, j.CopyTo))
+	if j.firstTime.IsZero() {
+		j.first = j.reached
+		j.firstTime = time.Now()
 	}
 }
 
@@ -282,7 +290,9 @@ func (j *job) progress(now time.Time) Progress {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	p := Progress{From: j.From, Reached: j.reached, To: max(j.To, j.CopyTo), Remaining: -1, Err: j.err, FailingSince: j.failingSince}
-	p.Surveying, p.Cleaning, p.Postponed = j.CopyTo < 0, j.cleaning.Load(), j.postponed.Load()
+	p.Surveying = j.CopyTo < 0
+	p.Cleaning = j.cleaning.Load()
+	p.Postponed = j.postponed.Load()
 	if done := j.reached - j.first; !j.firstTime.IsZero() && done > 0 && !p.Cleaning {
 		const longest = float64(1 << 62)
 		p.Remaining = time.Duration(min(longest, max(0, float64(now.Sub(j.firstTime)))*float64(p.To-j.reached)/float64(done)))

@@ -57,9 +57,13 @@ func (c *copier) survey(ctx context.Context, target logscan.Log) (Result, error)
 	if err != nil || copyTo <= c.To {
 		return result, err
 	}
-	result.CopyTo, result.LeaderEpoch = copyTo, -1
+	result.CopyTo = copyTo
+	result.LeaderEpoch = -1
 	source.Skipped = func(b batch.Batch) { result.LeaderEpoch = b.LeaderEpoch() }
-	err = source.Each(ctx, copyTo, source.End, func(b batch.Batch) (bool, error) { source.Skipped(b); return false, nil })
+	err = source.Each(ctx, copyTo, source.End, func(b batch.Batch) (bool, error) {
+		source.Skipped(b)
+		return false, nil
+	})
 	return result, err
 }
 
@@ -95,9 +99,13 @@ type estimate struct {
 // sample reads evenly spaced parts of a range, so that a large partition without gaps is not read twice. It stops at a
 // record that is younger than min.compaction.lag.ms, because the log cleaner would skip the segment with that record.
 func (c *copier) sample(ctx context.Context, source logscan.Source, from, to route.Offset) (e estimate, err error) {
-	cleanable, young := c.cleanableBefore(), false
+	cleanable := c.cleanableBefore()
+	young := false
 	for at := max(from, source.Start); at < to && !young; {
-		next, records, gaps, before := at, 0, 0, e.copyTo
+		next := at
+		records := 0
+		gaps := 0
+		before := e.copyTo
 		reach := func(offset route.Offset) {
 			if offset-next >= minReserve {
 				e.copyTo = max(next, offset-maxReserve)
@@ -107,7 +115,9 @@ func (c *copier) sample(ctx context.Context, source logscan.Source, from, to rou
 		}
 		if _, err = source.EachRecord(ctx, at, to, func(r *batch.Record) bool {
 			reach(r.Offset)
-			next, records, young = next+1, records+1, r.Timestamp > cleanable || r.Timestamp < 0
+			next = next + 1
+			records = records + 1
+			young = r.Timestamp > cleanable || r.Timestamp < 0
 			return records < sampleRecords && !young
 		}); err != nil {
 			return e, fmt.Errorf("source: %w", err)
@@ -117,8 +127,10 @@ func (c *copier) sample(ctx context.Context, source logscan.Source, from, to rou
 		}
 		end := min(to, max(next, at+(to-from)/samples))
 		scale := float64(end-at) / float64(next-at)
-		e.missing, e.gaps = e.missing+scale*float64(int(next-at)-records), e.gaps+scale*float64(gaps)
-		if at = end; e.copyTo != before {
+		e.missing = e.missing + scale*float64(int(next-at)-records)
+		e.gaps = e.gaps + scale*float64(gaps)
+		at = end
+		if e.copyTo != before {
 			e.unreadFrom, e.unreadTo = next-1, end // the next sample sees whether the last record was young
 		}
 	}

@@ -81,7 +81,8 @@ func (w *writer) append(ctx context.Context, log targetLog) (Result, error) {
 		if w.wrote = true; base != end { // the next scan finds out what else was written
 			break
 		}
-		end, bytes = end+route.Offset(fillers.Records()), bytes+fillers.Len()
+		end = end + route.Offset(fillers.Records())
+		bytes = bytes + fillers.Len()
 		j.setReached(end)
 	}
 	return Result{}, nil
@@ -153,7 +154,8 @@ func (w *writer) confirmEnd(ctx context.Context, leader int32, end route.Offset)
 func (w *writer) produce(ctx context.Context, conn *wire.Conn, b batch.Batch) (route.Offset, error) {
 	target := w.job.Target
 	req := kmsg.NewPtrProduceRequest()
-	req.Acks, req.TimeoutMillis = -1, int32(produceTimeout.Milliseconds())
+	req.Acks = -1
+	req.TimeoutMillis = int32(produceTimeout.Milliseconds())
 	req.Topics = []kmsg.ProduceRequestTopic{{
 		Topic: target.Topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: target.Partition, Records: b}},
 	}}
@@ -184,7 +186,8 @@ func (w *writer) handleError(err error, at route.Offset, n int32) (Result, error
 		return Result{}, nil
 	case errors.Is(err, kerr.OutOfOrderSequenceNumber), errors.Is(err, kerr.DuplicateSequenceNumber):
 		if w.rejectedAt != at {
-			w.rejectedAt, w.rejectedSince = at, now
+			w.rejectedAt = at
+			w.rejectedSince = now
 		}
 		if now.Sub(w.rejectedSince) < w.job.cfg.SequenceTimeout { // usually another owner was faster
 			return Result{}, errWait

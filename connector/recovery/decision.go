@@ -34,7 +34,10 @@ func (a *attempt) newDecision(p *Partition, at offsets.Checkpoint) *decision {
 }
 
 // seek moves d.next to a source offset whose leader epoch is unknown.
-func (d *decision) seek(offset route.Offset) { d.next.SourceOffset, d.next.LeaderEpoch = offset, -1 }
+func (d *decision) seek(offset route.Offset) {
+	d.next.SourceOffset = offset
+	d.next.LeaderEpoch = -1
+}
 
 // rebase updates d.next with the current IDs of the source and target topics, and with the current mapping fingerprint.
 func (d *decision) rebase() {

@@ -123,8 +123,13 @@ func (d *decision) storeEpoch(ctx context.Context) (err error) {
 	if err = d.loosenGaps(ctx); err != nil {
 		return err
 	}
-	d.next.Sequence, d.next.Opened, d.next.Clean, d.next.Writer, d.next.Foreign = 0, false, false, d.cfg.Worker, false
-	if d.next.Map = (offsets.Map{}); !d.sourceReplaced {
+	d.next.Sequence = 0
+	d.next.Opened = false
+	d.next.Clean = false
+	d.next.Writer = d.cfg.Worker
+	d.next.Foreign = false
+	d.next.Map = (offsets.Map{})
+	if !d.sourceReplaced {
 		d.next = d.next.Continuing(d.at)
 	}
 	// The map is lost, and equal end offsets do not prove identical offsets: a later gap may have absorbed a surplus marker.
@@ -165,7 +170,8 @@ func (d *decision) fencePreviousOwner(ctx context.Context) error {
 	if d.at.Idempotent() || d.at.Clean {
 		return nil
 	}
-	d.next.ProducerEpoch, d.next.Writer = offsets.NextEpochWithoutID(d.at.ProducerEpoch), d.cfg.Worker
+	d.next.ProducerEpoch = offsets.NextEpochWithoutID(d.at.ProducerEpoch)
+	d.next.Writer = d.cfg.Worker
 	if err := d.deps.Store.Begin(ctx, &d.at, d.next); err != nil {
 		return fmt.Errorf("start a new epoch for %s: %w", d.source, err)
 	}

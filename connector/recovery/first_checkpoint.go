@@ -95,7 +95,8 @@ func (a *attempt) locateNewPartitions(ctx context.Context) (located []newPartiti
 	if len(parts) == 0 {
 		return nil, nil
 	}
-	sources, targets := map[route.Partition]int32{}, map[route.Partition]int32{}
+	sources := map[route.Partition]int32{}
+	targets := map[route.Partition]int32{}
 	for _, p := range parts {
 		to := a.pair.TargetOf(p.Source)
 		if sources[p.Source], err = topics.Leader(a.pair.Source, p.Source); err != nil {
@@ -124,7 +125,8 @@ func (a *attempt) locateNewPartitions(ctx context.Context) (located []newPartiti
 		return nil, fmt.Errorf("target: %w", err)
 	}
 	for _, p := range parts {
-		start, end := starts[p.Source], ends[a.pair.TargetOf(p.Source)]
+		start := starts[p.Source]
+		end := ends[a.pair.TargetOf(p.Source)]
 		if err := errors.Join(start.Err, end.Err); err != nil {
 			return nil, fmt.Errorf("find the start offset of %s (the new partitions of a topic start together): %w", p.Source, err)
 		}
@@ -147,7 +149,8 @@ func (a *attempt) startOffsets(ctx context.Context, r offsets.Route, initial int
 			initial = 0
 		}
 	}
-	first, later := maps.Clone(leaders), maps.Clone(leaders)
+	first := maps.Clone(leaders)
+	later := maps.Clone(leaders)
 	maps.DeleteFunc(first, func(p route.Partition, _ int32) bool { return p.Partition >= initial })
 	maps.DeleteFunc(later, func(p route.Partition, _ int32) bool { return p.Partition < initial })
 	found, err := offsetsAt(ctx, a.deps.Source.ListOffsets, first, a.cfg.StartAt, a.cfg.ReadCommitted)

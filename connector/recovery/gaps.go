@@ -36,7 +36,8 @@ func (d *decision) storeResetGaps(ctx context.Context, was route.Offset) error {
 	case d.missing[d.source] != nil: // nothing shows how far the partition was copied
 		lost = offsets.Gap{Kind: offsets.GapSkipped, To: d.next.SourceOffset, Inexact: d.next.TargetOffset != 0}
 	case d.at.SourceTopicID.Differs(d.next.SourceTopicID):
-		skipped.From, skipped.Inexact = 0, false
+		skipped.From = 0
+		skipped.Inexact = false
 	case d.at.TargetTopicID.Differs(d.next.TargetTopicID):
 		lost = d.lostGap(0)
 	case d.next.TargetOffset < d.at.TargetOffset && d.at.TargetPartition() == d.target.Partition:

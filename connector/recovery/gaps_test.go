@@ -27,7 +27,11 @@ func TestEveryRangeWithoutACopyIsAKnownGapBeforeTheCheckpoint(t *testing.T) {
 	skipped := func(from, to route.Offset, inexact bool) []offsets.Gap {
 		return []offsets.Gap{{Kind: offsets.GapSkipped, From: from, To: to, Inexact: inexact}}
 	}
-	aligned := func(c *offsets.Checkpoint) { c.SourceOffset, c.TargetOffset, c.Sequence = 14, 14, 14 }
+	aligned := func(c *offsets.Checkpoint) {
+		c.SourceOffset = 14
+		c.TargetOffset = 14
+		c.Sequence = 14
+	}
 	for name, row := range map[string]struct {
 		change      func(*offsets.Checkpoint)
 		restart     mirror.EpochBump
@@ -60,7 +64,10 @@ func TestEveryRangeWithoutACopyIsAKnownGapBeforeTheCheckpoint(t *testing.T) {
 			f.produce(10)
 			require.NoError(t, f.broker.DeleteRecords("t", 0, row.logStart))
 			at := f.store(func(c *offsets.Checkpoint) {
-				c.TargetOffset, c.Clean, c.SourceTopicID, c.TargetTopicID = 10, true, f.pair.Source.ID, f.pair.Target.ID
+				c.TargetOffset = 10
+				c.Clean = true
+				c.SourceTopicID = f.pair.Source.ID
+				c.TargetTopicID = f.pair.Target.ID
 				if row.change != nil {
 					row.change(c)
 				}

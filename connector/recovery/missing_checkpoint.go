@@ -103,9 +103,11 @@ func (d *decision) resumeMissing(ctx context.Context, evidence error) error {
 			"last mirrored record. If the topic was promoted, restore the state, or add the topic to route.topics.exclude. "+
 			"To append the source's records anyway, run %s", evidence, d.target, found.followedBy, route.ResetCommand(d.cfg.Route, d.source, "target"))
 	}
-	severity, reason := events.Info, "the partition had no checkpoint and route.start is target"
+	severity := events.Info
+	reason := "the partition had no checkpoint and route.start is target"
 	if found.unconfirmed {
-		severity, reason = events.Warning, reason+"; the source has deleted all of its records, so it is unknown whether all of them were copied"
+		severity = events.Warning
+		reason = reason + "; the source has deleted all of its records, so it is unknown whether all of them were copied"
 	}
 	d.emitWhenStored(d.event(events.CheckpointOverridden, severity, "resumed after the last record of the target partition",
 		reason).Range(d.next.SourceOffset, d.next.SourceOffset))
@@ -127,7 +129,8 @@ func (d *decision) seekAfterTarget(ctx context.Context) (searchResult, error) {
 		d.part.searches[searchResume] = nil
 	}
 	d.reposition(result.resume)
-	d.next.TargetOffset, d.hasGaps = result.targetEnd, result.tail.Found && !result.dense
+	d.next.TargetOffset = result.targetEnd
+	d.hasGaps = result.tail.Found && !result.dense
 	if d.at.ProducerID >= 0 || !result.ours || d.pair.SharesTarget(d.source) {
 		return result, nil
 	}

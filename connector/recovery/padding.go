@@ -155,7 +155,8 @@ func (d *decision) finishPadding(ctx context.Context) error {
 	}
 	// The padding up to the start offset can be followed by a padding of the gaps.
 	leading := d.at.Padding.CopyTo == 0 && cancel == ""
-	next, again := afterPadding(d.at, result), leading && (result.Again || result.Reason == "")
+	next := afterPadding(d.at, result)
+	again := leading && (result.Again || result.Reason == "")
 	// Only a lane can distinguish a purge from a loss. The padding begins again after the lane has skipped the deleted records.
 	if leading && result.Reason == "" && d.cfg.On.Truncated != mirror.Halt && !groups.IsRepartition(d.source.Topic) {
 		if err = d.followLogStart(ctx, &next); err != nil {
@@ -165,7 +166,8 @@ func (d *decision) finishPadding(ctx context.Context) error {
 	if err := d.storePadding(ctx, next, again); err != nil {
 		return err
 	}
-	if d.part.NotPadded = result.Reason; d.next.Padding.Active() {
+	d.part.NotPadded = result.Reason
+	if d.next.Padding.Active() {
 		return ErrPadding
 	}
 	if result.Reason == "" {
@@ -181,14 +183,18 @@ func afterPadding(c offsets.Checkpoint, result padding.Result) offsets.Checkpoin
 	from := c.Padding.From
 	switch {
 	case result.CopyTo > 0:
-		c.Padding.CopyTo, c.Padding.LeaderEpoch, c.Padding.BeganMs = result.CopyTo, result.LeaderEpoch, time.Now().UnixMilli()
+		c.Padding.CopyTo = result.CopyTo
+		c.Padding.LeaderEpoch = result.LeaderEpoch
+		c.Padding.BeganMs = time.Now().UnixMilli()
 		return c
 	case !c.Padding.Copies() || result.End <= from:
 		return c.EndPadding(result.End)
 	}
 	c = c.EndPadding(from)
 	built := c.MapBuilder()
-	c.SourceOffset, c.TargetOffset, c.LeaderEpoch = from+result.Copied, result.End, result.LeaderEpoch
+	c.SourceOffset = from + result.Copied
+	c.TargetOffset = result.End
+	c.LeaderEpoch = result.LeaderEpoch
 	c.AckedAt = time.Now() // the partition has held copied records now; see mayPad
 	if result.Inexact {
 		built.Cover(c.SourceOffset, c.TargetOffset, int64(result.Copied))
@@ -215,7 +221,8 @@ func (d *decision) followLogStart(ctx context.Context, next *offsets.Checkpoint)
 	d.emitOnce(fmt.Sprintf("padding from %d to %d", from, start),
 		d.event(events.SourceTruncated, events.Error, "the source deleted records before they were copied", "the target partition was being padded").Range(from, start-1),
 		d.event(events.RangeSkipped, events.Error, "skipped deleted records and resumed at the source's log start offset", string(events.SourceTruncated)).Range(from, start-1))
-	next.SourceOffset, next.LeaderEpoch = start, -1
+	next.SourceOffset = start
+	next.LeaderEpoch = -1
 	return d.storeGap(ctx, offsets.Gap{Kind: offsets.GapTruncated, From: from, To: start})
 }
 
@@ -231,7 +238,8 @@ func (d *decision) storePadding(ctx context.Context, next offsets.Checkpoint, be
 		return fmt.Errorf("store the padding of %s: %w", d.source, err)
 	}
 	d.deps.Padder.Stop(d.source)
-	d.at, d.next = next, next
+	d.at = next
+	d.next = next
 	return nil
 }
 

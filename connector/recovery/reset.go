@@ -195,7 +195,8 @@ func (d *decision) resetOffset(ctx context.Context, to control.OffsetSpec) (rout
 
 // storeReset reports which records the reset skips or repeats, and then stores d.next.
 func (d *decision) storeReset(ctx context.Context, to control.OffsetSpec) error {
-	was, now := d.at.SourceOffset, d.next.SourceOffset
+	was := d.at.SourceOffset
+	now := d.next.SourceOffset
 	if d.at.Padding.Active() && now > d.at.Padding.To {
 		was = d.at.Padding.To
 	}

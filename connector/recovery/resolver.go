@@ -328,7 +328,8 @@ func (r *Resolver) CheckClusters(ctx context.Context, source, target string) (of
 		return stored, offsets.WrapError("load route", err)
 	}
 	next := stored
-	next.SourceCluster, next.TargetCluster = cmp.Or(source, stored.SourceCluster), cmp.Or(target, stored.TargetCluster)
+	next.SourceCluster = cmp.Or(source, stored.SourceCluster)
+	next.TargetCluster = cmp.Or(target, stored.TargetCluster)
 	const mismatch = "%s: the checkpoints belong to cluster %s, but the brokers belong to cluster %s; check the bootstrap servers"
 	switch {
 	case stored.SourceCluster != "" && stored.SourceCluster != next.SourceCluster:

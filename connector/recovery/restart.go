@@ -131,7 +131,8 @@ func (d *decision) writeDeadLetter(ctx context.Context, restart mirror.EpochBump
 // again, and the next owner writes a second dead letter. In the opposite order, the record would be in neither topic, and
 // no event would report it.
 func (d *decision) skipRecord(ctx context.Context, restart mirror.EpochBump) error {
-	key, reason := fmt.Sprintf("record %d in %s", restart.At, d.epochKey()), restart.Kind+": "+restart.Reason
+	key := fmt.Sprintf("record %d in %s", restart.At, d.epochKey())
+	reason := restart.Kind + ": " + restart.Reason
 	if restart.Record != nil {
 		topic := deadletter.Topic(d.cfg.DeadLetter, d.source.Topic)
 		if err := d.writeDeadLetter(ctx, restart, topic, key, reason); err != nil {
@@ -140,6 +141,7 @@ func (d *decision) skipRecord(ctx context.Context, restart mirror.EpochBump) err
 		reason += "; the record was written to dead-letter topic " + topic
 	}
 	d.emitOnce(key, d.event(events.RangeSkipped, events.Error, "skipped a record that the target rejects", reason))
-	d.next.SourceOffset, d.next.LeaderEpoch = restart.At+1, restart.LeaderEpoch
+	d.next.SourceOffset = restart.At + 1
+	d.next.LeaderEpoch = restart.LeaderEpoch
 	return d.storeGap(ctx, offsets.Gap{Kind: offsets.GapSkipped, From: restart.At, To: restart.At + 1})
 }

@@ -162,7 +162,8 @@ func (d *decision) restartSource(ctx context.Context, key, reason string) error 
 		first = 0
 	}
 	d.seek(first)
-	d.next.SourceTopicID, d.sourceReplaced = d.pair.Source.ID, true
+	d.next.SourceTopicID = d.pair.Source.ID
+	d.sourceReplaced = true
 	d.emitWhenStored(d.event(events.TopicRecreated, events.Warning,
 		"the source topic was recreated; copying it from its first record", reason).Range(first, d.at.SourceOffset))
 	return d.storeGap(ctx, offsets.Gap{Kind: offsets.GapTruncated, To: first})
@@ -277,7 +278,9 @@ func (d *decision) matchByDigest(ctx context.Context, appended int64) (matched b
 	if err != nil || !found {
 		return false, wrap("source", err)
 	}
-	d.next.SourceOffset, d.next.LeaderEpoch, d.next.TargetOffset = after.Offset, after.LeaderEpoch, target.End
+	d.next.SourceOffset = after.Offset
+	d.next.LeaderEpoch = after.LeaderEpoch
+	d.next.TargetOffset = target.End
 	// Clear AckedAt. After the first acknowledgement in the new producer epoch, the worker then checks whether batches
 	// of the old epoch arrived late.
 	d.next.AckedAt = time.Time{}

@@ -86,7 +86,10 @@ func TestDivergedSourceResumesOnceWhereItDiverges(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	at := f.store(func(at *offsets.Checkpoint) {
-		at.SourceOffset, at.TargetOffset, at.Sequence, at.LeaderEpoch = 50, 50, 50, 2
+		at.SourceOffset = 50
+		at.TargetOffset = 50
+		at.Sequence = 50
+		at.LeaderEpoch = 2
 	})
 	restart := mirror.EpochBump{Cause: mirror.Diverged, At: 40, ProducerID: at.ProducerID, ProducerEpoch: at.ProducerEpoch}
 
@@ -103,7 +106,9 @@ func TestDivergedSourceResumesOnceWhereItDiverges(t *testing.T) {
 	again, err := f.resume(next, restart)
 	require.NoError(t, err)
 	require.Equal(t, next, again, "the restart was already applied")
-	restart.At, restart.ProducerID, restart.ProducerEpoch = 45, next.ProducerID, next.ProducerEpoch
+	restart.At = 45
+	restart.ProducerID = next.ProducerID
+	restart.ProducerEpoch = next.ProducerEpoch
 	again, err = f.resume(next, restart)
 	require.NoError(t, err)
 	require.Equal(t, route.Offset(40), again.SourceOffset, "records that are not acknowledged must not be skipped")

@@ -199,7 +199,8 @@ func (a *attempt) newSearcher(ctx context.Context, p route.Partition) (*targetSe
 		maps.Copy(s.ours, producers.stored)
 	}
 	for _, id := range producers.lost { // checkpoints were certainly lost, so search the whole target log
-		s.ours[id], s.producerLimit = true, logscan.Unlimited
+		s.ours[id] = true
+		s.producerLimit = logscan.Unlimited
 	}
 	if s.source, err = a.openSource(ctx, p); err != nil {
 		return nil, err
@@ -234,7 +235,8 @@ func (a *attempt) loadProducers(ctx context.Context) (knownProducers, error) {
 	if err != nil && !errors.Is(err, offsets.ErrCorrupt) { // a corrupt or missing checkpoint is reported by its own partition
 		return knownProducers{}, fmt.Errorf("load checkpoints: %w", err)
 	}
-	stored, allocated := map[int64]bool{r.ProducerID: true}, map[int64]bool{r.ProducerID: true}
+	stored := map[int64]bool{r.ProducerID: true}
+	allocated := map[int64]bool{r.ProducerID: true}
 	for _, at := range checkpoints {
 		stored[at.ProducerID] = true
 		allocated[at.ProducerID] = allocated[at.ProducerID] || at.ProducerEpoch == 0
@@ -321,7 +323,8 @@ func (s *targetSearcher) resumePosition(ctx context.Context) (searchResult, erro
 	}
 	// The same is true if only the source has deleted all of its records. A source that never had a record is not the
 	// original of the target's records.
-	if result.unconfirmed = s.source.Start == s.source.End && s.source.End > 0; result.unconfirmed {
+	result.unconfirmed = s.source.Start == s.source.End && s.source.End > 0
+	if result.unconfirmed {
 		result.resume = s.source.End
 		if result.tail.Found {
 			result.followedBy, err = s.followers(ctx, result.tail.Offset+1)
@@ -345,7 +348,8 @@ func (s *targetSearcher) resumePosition(ctx context.Context) (searchResult, erro
 		return result, noMatch("the match is ambiguous: the records at source offset %d and target offset %d are equal, but the records before them differ",
 			match.After-1, result.tail.Offset)
 	}
-	result.resume, result.dense = match.After, result.ours && result.tail.Offset-s.target.Start == route.Offset(result.tail.Sequence)
+	result.resume = match.After
+	result.dense = result.ours && result.tail.Offset-s.target.Start == route.Offset(result.tail.Sequence)
 	result.followedBy, err = s.followers(ctx, result.tail.Offset+1)
 	return result, wrap("target", err)
 }

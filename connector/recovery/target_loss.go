@@ -67,7 +67,8 @@ func (c LossChecker) Compare(ctx context.Context, target *wire.Metadata, positio
 		var listed []AckedPosition
 		for _, p := range positions {
 			if broker, err := c.leader(target.Topics[p.Target.Topic], p); err == nil {
-				leaders[p.Target], listed = broker, append(listed, p)
+				leaders[p.Target] = broker
+				listed = append(listed, p)
 			} else if !yield(p, err) {
 				return
 			}
@@ -117,7 +118,8 @@ func (c LossChecker) leader(topic wire.TopicMetadata, p AckedPosition) (int32, e
 // compareStarts is the part of Compare that finds the target partitions without any acknowledged record. A partition
 // that has lost only some records is not reported, because the two clusters never delete their segments at the same time.
 func (c LossChecker) compareStarts(ctx context.Context, positions []AckedPosition, all map[route.Partition]int32, yield func(AckedPosition, error) bool) {
-	leaders, emptied := map[route.Partition]int32{}, map[string][]AckedPosition{}
+	leaders := map[route.Partition]int32{}
+	emptied := map[string][]AckedPosition{}
 	for _, p := range positions {
 		leaders[p.Target] = all[p.Target]
 	}
@@ -144,7 +146,8 @@ func (c LossChecker) compareStarts(ctx context.Context, positions []AckedPositio
 			} else if listed && first.Offset >= 0 && first.Offset < p.SourceEnd {
 				err = c.confirmNotCopied(ctx, p, first.Offset)
 			}
-			if p.Expired = err == nil; !yield(p, err) {
+			p.Expired = err == nil
+			if !yield(p, err) {
 				return
 			}
 		}
@@ -169,7 +172,8 @@ func (c LossChecker) firstUnexpired(ctx context.Context, topic string) (map[rout
 	if err != nil {
 		return nil, err
 	}
-	if err = source.Topics[topic].Err; err != nil {
+	err = source.Topics[topic].Err
+	if err != nil {
 		return nil, err
 	}
 	return c.Source.ListOffsets(ctx, source.Leaders([]string{topic}), cmp.Or(since, wire.AtStart), false)

@@ -116,9 +116,12 @@ func (m *Manager) updateCache(target string, now Snapshot) (changes map[string]s
 	if now.Configs == nil {
 		now.Configs = was.Configs
 	}
-	cached.last, changes = now, map[string]string{}
+	cached.last = now
+	changes = map[string]string{}
 	for _, key := range watchedConfigs() {
-		switch from, to := was.Configs[key], now.Configs[key]; {
+		from := was.Configs[key]
+		to := now.Configs[key]
+		switch {
 		case from == "" || from == to:
 		case key == maxMessageBytes && to == cached.raisedTo:
 			cached.raisedTo = ""

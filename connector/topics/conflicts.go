@@ -87,7 +87,10 @@ func (w *ConflictMonitor) record(target string, next configState) (state configS
 	defer w.mu.Unlock()
 	last := w.byTarget[target]
 	if next.readAt.Before(last.readAt) { // a starting partition and the periodic comparison can overlap
-		next.readAt, next.conflicts, next.syncing, next.err = last.readAt, last.conflicts, last.syncing, last.err
+		next.readAt = last.readAt
+		next.conflicts = last.conflicts
+		next.syncing = last.syncing
+		next.err = last.err
 	}
 	next.compared = next.err == nil || last.compared
 	if next.err != nil {
@@ -125,7 +128,8 @@ func (w *ConflictMonitor) forget(local Groups, listedAt time.Time) {
 			}
 			return left
 		})
-		if w.byTarget[target] = s; len(s.sources) == 0 {
+		w.byTarget[target] = s
+		if len(s.sources) == 0 {
 			delete(w.byTarget, target)
 		}
 	}
@@ -146,7 +150,8 @@ func (w *ConflictMonitor) targets(match func(configState) bool) (targets []strin
 // Run repeats all comparisons at an interval, because the configs can change on either cluster at any time. A first
 // comparison that has failed is repeated after retryInterval. Run returns when ctx ends.
 func (w *ConflictMonitor) Run(ctx context.Context, interval, retryInterval time.Duration) {
-	all, retry := time.NewTicker(interval), time.NewTicker(min(interval, retryInterval))
+	all := time.NewTicker(interval)
+	retry := time.NewTicker(min(interval, retryInterval))
 	defer all.Stop()
 	defer retry.Stop()
 	for {
@@ -197,7 +202,8 @@ func (w *ConflictMonitor) compare(ctx, readCtx context.Context, targets []string
 	var reports, denials []events.Event
 	for chunk := range slices.Chunk(slices.Compact(targets), MaxPerRequest) {
 		for target, next := range w.manager.readConflicts(readCtx, chunk, local) {
-			next.sources, next.reporter = local[target], assigned.Reports[target]
+			next.sources = local[target]
+			next.reporter = assigned.Reports[target]
 			switch state, report := w.record(target, next); {
 			case !report:
 			case state.err != nil:
@@ -213,7 +219,8 @@ func (w *ConflictMonitor) compare(ctx, readCtx context.Context, targets []string
 	}
 	if len(denials) > 1 { // one missing ACL usually affects all topics, so one event covers them
 		e := denials[0]
-		e.Topic, e.Reason = "", fmt.Sprintf("%d topics are affected, for example: %s", len(denials), e.Reason)
+		e.Topic = ""
+		e.Reason = fmt.Sprintf("%d topics are affected, for example: %s", len(denials), e.Reason)
 		denials = []events.Event{e}
 	}
 	w.manager.reportConflicts(ctx, append(denials, reports...))
@@ -223,7 +230,8 @@ func (w *ConflictMonitor) compare(ctx, readCtx context.Context, targets []string
 func (m *Manager) readConflicts(ctx context.Context, targets []string, local Groups) map[string]configState {
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.RequestTimeout)
 	defer cancel()
-	readAt, groups := time.Now(), Groups{}
+	readAt := time.Now()
+	groups := Groups{}
 	for _, target := range targets {
 		groups[target] = local[target]
 	}

@@ -160,7 +160,8 @@ func (c Creator) removeRejectedConfigs(ctx context.Context, attempts []*attempt)
 	desired := map[*attempt]map[string]string{}
 	var keys []string
 	for _, a := range attempts {
-		desired[a], a.spec.Configs = a.spec.Configs, map[string]string{}
+		desired[a] = a.spec.Configs
+		a.spec.Configs = map[string]string{}
 		keys = slices.AppendSeq(keys, maps.Keys(desired[a]))
 	}
 	slices.Sort(keys)

@@ -77,9 +77,11 @@ func (m *Manager) SetSelection(s *loops.Selection) { m.selection.Store(s) }
 // topics that have fewer than their source topic. It returns the errors by source topic, and whether the target's
 // metadata has changed.
 func (m *Manager) Provision(ctx context.Context, pairs []*Pair, target *wire.Metadata) (failed map[string]error, changed bool) {
-	failed, missing := map[string]error{}, Groups{}
+	failed = map[string]error{}
+	missing := Groups{}
 	for _, p := range pairs {
-		want, name := int32(len(p.Source.Partitions)), p.Mapping.Target
+		want := int32(len(p.Source.Partitions))
+		name := p.Mapping.Target
 		switch have := int32(len(target.Topics[name].Partitions)); {
 		case have >= want:
 			m.confirmGrowth(ctx, p.Mapping, have)
@@ -150,7 +152,8 @@ func (m *Manager) createTargets(ctx context.Context, groups Groups) map[string]e
 // the fields of the Creator that describe the target cluster.
 func (m *Manager) create(ctx context.Context, creator Creator, specs []Topic, groups Groups) map[string]error {
 	broker, _ := m.deps.TargetAdmin.BrokerConfig(ctx) // the ACL for this request is optional; the Creator also works without the broker defaults
-	creator.Admin, creator.ReplicationFactor = m.deps.TargetAdmin, m.cfg.ReplicationFactor
+	creator.Admin = m.deps.TargetAdmin
+	creator.ReplicationFactor = m.cfg.ReplicationFactor
 	creator.Defaults = topicconfig.BrokerDefaults(broker)
 	failed := map[string]error{}
 	var reports []events.Event
@@ -200,7 +203,8 @@ func (m *Manager) Describe(ctx context.Context, pairs []*Pair, target *wire.Meta
 	// that error retriable, even for topics that only lack the DescribeConfigs ACL.
 	var existing []string
 	for _, p := range pairs {
-		if p.Target = target.Topics[p.Mapping.Target]; len(p.Target.Partitions) > 0 {
+		p.Target = target.Topics[p.Mapping.Target]
+		if len(p.Target.Partitions) > 0 {
 			existing = append(existing, p.Mapping.Target)
 		}
 	}
@@ -213,9 +217,12 @@ func (m *Manager) Describe(ctx context.Context, pairs []*Pair, target *wire.Meta
 	if err != nil {
 		return nil, err
 	}
-	noZstd, failed := m.noZstd(ctx, target), map[string]error{}
+	noZstd := m.noZstd(ctx, target)
+	failed := map[string]error{}
 	for _, p := range pairs {
-		p.Configs, p.IDExpiration, p.NoZstd = configs[p.Mapping.Target], expiration, noZstd
+		p.Configs = configs[p.Mapping.Target]
+		p.IDExpiration = expiration
+		p.NoZstd = noZstd
 		if err := m.align(p); err != nil {
 			failed[p.Mapping.Source] = err
 		} else if p.Configs == nil && retriable(configErr) {

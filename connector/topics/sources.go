@@ -32,7 +32,8 @@ type sourceSet struct {
 // describeSources reads the source topics of each target topic. That includes source topics that other workers mirror
 // into the same target topic, because a new target topic must suit all of its source topics.
 func (m *Manager) describeSources(ctx context.Context, groups Groups) map[string]sourceSet {
-	merged, names := Groups{}, []string(nil)
+	merged := Groups{}
+	var names []string
 	for target, local := range groups {
 		merged[target] = m.mergedSources(target, local)
 		names = append(names, merged[target]...)

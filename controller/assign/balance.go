@@ -107,7 +107,9 @@ func (p *pool) measure(w *worker) {
 // large partition. If that load alone puts a worker above the mean, the worker cannot be balanced. The worker and that
 // load are then excluded from the mean. The argument lists the active workers, with the most indivisible load first.
 func (p *pool) band(byIndivisible []*worker) band {
-	total, workers, most := 0.0, float64(len(p.active)), 1
+	total := 0.0
+	workers := float64(len(p.active))
+	most := 1
 	for _, w := range p.active {
 		total += w.load
 		most = max(most, w.all.n)
@@ -132,7 +134,8 @@ func (p *pool) band(byIndivisible []*worker) band {
 // topic most evenly across workers, and then the partition with the lowest load. pick considers every step-th partition.
 func (p *pool) pick(from, to *worker, b band, step int) int {
 	const none = -1
-	best, least := none, math.Inf(1)
+	best := none
+	least := math.Inf(1)
 	before := from.load
 	for at := len(from.holds) % step; at < len(from.holds); at += step {
 		i := from.holds[at]
@@ -140,7 +143,8 @@ func (p *pool) pick(from, to *worker, b band, step int) int {
 		if part.fixed || part.Blacklisted {
 			continue
 		}
-		left, right := from.load-part.weight, to.load+part.weight
+		left := from.load - part.weight
+		right := to.load + part.weight
 		if gain := before - max(left, right); gain <= 0 || gain < b.gain {
 			continue
 		}

@@ -32,7 +32,8 @@ func (t *tally) add(weight float64, fixed bool) {
 		t.fixed += weight
 	}
 	if weight > t.largest {
-		t.largest, t.ties = weight, 0
+		t.largest = weight
+		t.ties = 0
 	}
 	if weight == t.largest {
 		t.ties++
@@ -87,7 +88,8 @@ func newPool(workers []Worker, partitions []Partition, o Options) *pool {
 	topics := 0
 	partitions = sorted(partitions, byPartition)
 	scale := newScale(partitions, o)
-	p.parts, p.even = make([]part, 0, len(partitions)), scale.even
+	p.parts = make([]part, 0, len(partitions))
+	p.even = scale.even
 	for partition, weight := range scale.weights(partitions) {
 		if n := len(p.parts); n > 0 && p.parts[n-1].Topic != partition.Topic {
 			topics++
@@ -232,7 +234,8 @@ func (p *pool) evict() {
 				part.reason = Pinned
 			}
 		default:
-			if part.reason = p.mustMove(part); part.reason != "" {
+			part.reason = p.mustMove(part)
+			if part.reason != "" {
 				p.take(i)
 				p.unassigned = append(p.unassigned, i)
 			}
@@ -304,7 +307,9 @@ func (*pool) lessLoaded(part *part, a, b *worker, stuck bool) bool {
 	if stuck && (a.stuck == 0) != (b.stuck == 0) {
 		return a.stuck == 0
 	}
-	if x, y := a.load+part.weight, b.load+part.weight; x != y {
+	x := a.load + part.weight
+	y := b.load + part.weight
+	if x != y {
 		return x < y
 	}
 	return cmp.Or(cmp.Compare(a.topics[part.topic], b.topics[part.topic]), cmp.Compare(len(a.holds)+a.others.n, len(b.holds)+b.others.n)) < 0

@@ -107,7 +107,11 @@ func (p *cutPartition) foreignGaps(e *ending, start route.Offset) (gaps []offset
 	}
 	for i := range gaps {
 		g := &gaps[i]
-		g.Kind, g.OnTarget, g.TopicID, g.Partition, g.To = offsets.GapForeign, true, c.TargetTopicID, p.Target.Partition, min(g.To, e.End)
+		g.Kind = offsets.GapForeign
+		g.OnTarget = true
+		g.TopicID = c.TargetTopicID
+		g.Partition = p.Target.Partition
+		g.To = min(g.To, e.End)
 	}
 	return gaps
 }
@@ -154,7 +158,8 @@ func (c *Cluster) deleteFillers(ctx context.Context, p *cutPartition, permit fun
 // eachPartition calls find concurrently. Each source partition gets either a result or an error.
 func eachPartition[R any](parts []cutPartition, find func(*cutPartition) (R, error)) (map[route.Partition]R, map[route.Partition]error) {
 	var mu sync.Mutex
-	found, failed := map[route.Partition]R{}, map[route.Partition]error{}
+	found := map[route.Partition]R{}
+	failed := map[route.Partition]error{}
 	concurrently(parts, func(p cutPartition) {
 		result, err := find(&p)
 		mu.Lock()
@@ -170,7 +175,8 @@ func eachPartition[R any](parts []cutPartition, find func(*cutPartition) (R, err
 
 func sidesOf(parts []cutPartition) (sources, targets []route.Partition) {
 	for i := range parts {
-		sources, targets = append(sources, parts[i].Checkpoint.Partition), append(targets, parts[i].Target)
+		sources = append(sources, parts[i].Checkpoint.Partition)
+		targets = append(targets, parts[i].Target)
 	}
 	return sources, targets
 }
@@ -192,8 +198,12 @@ func findEndings(ctx context.Context, target *Cluster, parts []cutPartition) (ma
 		}
 		// The offset map does not distinguish the records of applications from surplus markers.
 		e.Gaps = slices.DeleteFunc(p.foreignGaps(&e, log.Start), func(g offsets.Gap) (onlyMarkers bool) {
-			if onlyMarkers = target.Filled; onlyMarkers && err == nil {
-				err = log.Each(ctx, g.From, g.To, func(batch.Batch) (bool, error) { onlyMarkers = false; return false, nil })
+			onlyMarkers = target.Filled
+			if onlyMarkers && err == nil {
+				err = log.Each(ctx, g.From, g.To, func(batch.Batch) (bool, error) {
+					onlyMarkers = false
+					return false, nil
+				})
 			}
 			return onlyMarkers
 		})
@@ -236,7 +246,8 @@ func readEnding(ctx context.Context, log logscan.Log, c *offsets.Checkpoint, fil
 	// The scan continues after the records of other producers, because a late worker may have written after them.
 	err = log.Each(ctx, from, log.End, func(b batch.Batch) (bool, error) {
 		filler := c.Padding.Active() && b.ProducerID() == c.Padding.ProducerID
-		if n := len(foreign); !filler && !mayBeCopy(c, b) {
+		n := len(foreign)
+		if !filler && !mayBeCopy(c, b) {
 			if n > 0 && (foreign[n-1].From >= e.End || n == maxForeignRanges) {
 				foreign[n-1].To = b.NextOffset()
 			} else {
@@ -244,7 +255,9 @@ func readEnding(ctx context.Context, log logscan.Log, c *offsets.Checkpoint, fil
 			}
 			return true, nil
 		}
-		e.End, e.Next, e.Foreign = b.NextOffset(), b.NextOffset(), slices.Clone(foreign)
+		e.End = b.NextOffset()
+		e.Next = b.NextOffset()
+		e.Foreign = slices.Clone(foreign)
 		switch after := recordsAfter(c, b); {
 		case filler:
 			e.Checkpoint = e.End
@@ -258,7 +271,8 @@ func readEnding(ctx context.Context, log logscan.Log, c *offsets.Checkpoint, fil
 		}
 		return true, nil
 	})
-	if log.Skipped = nil; err != nil || c.SourceOffset < 0 {
+	log.Skipped = nil
+	if err != nil || c.SourceOffset < 0 {
 		return e, err
 	}
 	return withLastRecord(ctx, log, c, e, filled)
@@ -274,7 +288,8 @@ func withLastRecord(ctx context.Context, log logscan.Log, c *offsets.Checkpoint,
 	err = log.Each(ctx, e.End-1, e.End, func(b batch.Batch) (bool, error) {
 		// If the target has lost only markers, it has accepted the next batches at offsets before the checkpoint.
 		if after := recordsAfter(c, b); filled && after > 0 && b.ProducerID() == c.ProducerID && b.ProducerEpoch() == c.ProducerEpoch {
-			e.Checkpoint, e.Copies = max(0, min(e.Checkpoint, e.End-route.Offset(after))), max(e.Copies, after)
+			e.Checkpoint = max(0, min(e.Checkpoint, e.End-route.Offset(after)))
+			e.Copies = max(e.Copies, after)
 		}
 		return false, batch.Each(b, func(r *batch.Record) error {
 			if r.Offset == e.End-1 {
@@ -308,7 +323,8 @@ var errSourceReplaced = errors.New("the source topic was deleted or recreated af
 // only changes at its end, so one record that is equal on both sides proves the source records before it.
 func findBoundaries(ctx context.Context, source, target *Cluster, parts []cutPartition) (map[route.Partition]boundary, map[route.Partition]error) {
 	sources, targets := sidesOf(parts)
-	sourceLogs, targetLogs := logscan.OpenAll(ctx, source.Client, sources), logscan.OpenAll(ctx, target.Client, targets)
+	sourceLogs := logscan.OpenAll(ctx, source.Client, sources)
+	targetLogs := logscan.OpenAll(ctx, target.Client, targets)
 	defer sourceLogs.Close()
 	defer targetLogs.Close()
 	epochs := source.epochEnds(ctx, sourceLogs, parts)
@@ -362,7 +378,8 @@ func findBoundaries(ctx context.Context, source, target *Cluster, parts []cutPar
 
 // epochEnds returns the end offsets of the checkpoints' leader epochs, where the brokers support leader epochs.
 func (c *Cluster) epochEnds(ctx context.Context, logs *logscan.Set, parts []cutPartition) map[route.Partition]wire.EpochEnd {
-	byLeader, ends := map[int32][]wire.EpochQuery{}, map[route.Partition]wire.EpochEnd{}
+	byLeader := map[int32][]wire.EpochQuery{}
+	ends := map[route.Partition]wire.EpochEnd{}
 	for i := range parts {
 		at := &parts[i].Checkpoint
 		if log, err := logs.Log(at.Partition, false); err == nil && at.LeaderEpoch >= 0 {
@@ -406,7 +423,8 @@ const (
 // recheckEnding corrects the ending if the target has lost its newest records since the cutover. Applications may have
 // written other records to those offsets, so the log end offset does not show the loss.
 func (s *comparison) recheckEnding(ctx context.Context) error {
-	e, log := &s.Ending, s.target
+	e := &s.Ending
+	log := s.target
 	lost := log.End < e.End
 	log.Skipped = func(marker batch.Batch) { lost = lost || e.Last.Digest != 0 && marker.BaseOffset() == e.Last.Offset }
 	err := log.Each(ctx, e.End-1, min(e.Next, log.End), func(b batch.Batch) (bool, error) {
@@ -419,13 +437,16 @@ func (s *comparison) recheckEnding(ctx context.Context) error {
 			return nil
 		})
 	})
-	if e.Next = min(e.Next, log.End); lost {
-		e.End, e.Last = min(e.End, log.End), recordID{}
+	e.Next = min(e.Next, log.End)
+	if lost {
+		e.End = min(e.End, log.End)
+		e.Last = recordID{}
 		e.Next = e.End
 	}
 	// A failback may start at any of the markers. If it starts at the log end offset of the source, the offsets stay identical,
 	// because the opposite direction fills the remaining markers like any other offset gap.
-	if e.Checkpoint = min(e.Checkpoint, e.Next); s.filled {
+	e.Checkpoint = min(e.Checkpoint, e.Next)
+	if s.filled {
 		e.Next = min(e.Next, max(e.End, e.Checkpoint, log.Start, s.source.End))
 	}
 	return err
@@ -445,7 +466,8 @@ func (s *comparison) overlap(ctx context.Context, from, targetFrom route.Offset)
 	err = s.target.Each(ctx, targetFrom, s.target.End, func(b batch.Batch) (bool, error) {
 		err := batch.Each(b, func(r *batch.Record) error {
 			timestamp, equal := originals[r.Digest()]
-			found, compared = found || equal && (b.AppendTime() || timestamp == r.Timestamp), compared+1
+			found = found || equal && (b.AppendTime() || timestamp == r.Timestamp)
+			compared = compared + 1
 			return nil
 		})
 		return !found && compared < maxCompared, err
@@ -458,7 +480,8 @@ func (s *comparison) overlap(ctx context.Context, from, targetFrom route.Offset)
 // continued after one of the logs had lost records.
 func (s *comparison) findWithLaterCopies(ctx context.Context, limit route.Offset) (boundary, error) {
 	b, err := s.find(ctx, limit)
-	unfenced, at := len(s.Checkpoint.Owners.List()) > 0, &b.Checkpoint
+	unfenced := len(s.Checkpoint.Owners.List()) > 0
+	at := &b.Checkpoint
 	if err == nil && !b.Inexact && (unfenced || at.TargetOffset < s.Ending.End) {
 		if b.Inexact, err = s.overlap(ctx, at.SourceOffset, at.TargetOffset); b.Inexact && unfenced {
 			b.Reason = reasonUnfenced
@@ -470,10 +493,12 @@ func (s *comparison) findWithLaterCopies(ctx context.Context, limit route.Offset
 // findWithoutOffsets is find for a checkpoint that has no offsets. Nothing was mirrored, unless a padding has copied records or
 // the checkpoint was lost.
 func (s *comparison) findWithoutOffsets(ctx context.Context) (b boundary, err error) {
-	c, e := &s.Checkpoint, &s.Ending
+	c := &s.Checkpoint
+	e := &s.Ending
 	b = s.at(min(max(s.source.Start, c.Padding.To), s.source.End), e.Next, offsets.MapBuilder{}, "", false)
 	if c.Padding.Copies() && e.End > max(c.Padding.From, s.target.Start) {
-		b.Inexact, b.Reason = true, "the first copy of the compacted partition was incomplete, so all its source records count as stranded, "+
+		b.Inexact = true
+		b.Reason = "the first copy of the compacted partition was incomplete, so all its source records count as stranded, " +
 			"although the target has some of them"
 	} else if !c.Padding.Active() && s.target.End > e.Next {
 		if b.Inexact, err = s.overlap(ctx, s.source.Start, b.Checkpoint.TargetOffset); b.Inexact {
@@ -485,7 +510,8 @@ func (s *comparison) findWithoutOffsets(ctx context.Context) (b boundary, err er
 
 // find returns the boundary. The source may have lost the records from the offset limit on.
 func (s *comparison) find(ctx context.Context, limit route.Offset) (b boundary, err error) {
-	c, e := &s.Checkpoint, &s.Ending
+	c := &s.Checkpoint
+	e := &s.Ending
 	if c.SourceOffset < 0 {
 		return s.findWithoutOffsets(ctx)
 	}
@@ -543,9 +569,12 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (b boundary
 		return min(max(0, c.Translate(offset).Offset), s.Ending.Checkpoint)
 	}
 	m := pairing{source: limit, target: translate(limit)}
-	unproven, doubtful, start := false, false, s.firstComparable()
+	unproven := false
+	doubtful := false
+	start := s.firstComparable()
 	for to, size := limit, route.Offset(1); to > start && len(m.runs) == 0; size = min(8*size, maxCompared) {
-		from, end := max(start, to-size), s.Ending.Checkpoint
+		from := max(start, to-size)
+		end := s.Ending.Checkpoint
 		if to < c.SourceOffset && c.Translate(to).Precision == offsets.Exact {
 			end = translate(to)
 		}
@@ -556,7 +585,8 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (b boundary
 			return b, false, err
 		}
 		if m.next < to {
-			unproven, doubtful = true, doubtful || m.doubtful
+			unproven = true
+			doubtful = doubtful || m.doubtful
 		}
 		to = from
 	}
@@ -572,7 +602,8 @@ func (s *comparison) rewind(ctx context.Context, limit route.Offset) (b boundary
 	case doubtful:
 		reason = reasonRemoved
 	case unproven && len(m.runs) == 0: // a changed transform has the same effect as the loss of all records
-		reason, doubtful = "no source record equals its copy on the target", true
+		reason = "no source record equals its copy on the target"
+		doubtful = true
 	}
 	return s.at(m.source, m.target, c.MapBuilder(), reason, doubtful), true, nil
 }
@@ -588,8 +619,12 @@ func (s *comparison) at(source, target route.Offset, built offsets.MapBuilder, r
 	if source < c.SourceOffset {
 		c.SourceMarks = route.LogMarks{}
 	}
-	c.SourceOffset, c.TargetOffset, c.Sequence, c.Padding = source, target, 0, offsets.Padding{}
-	c.SourceTopicID, c.TargetTopicID = s.source.TopicID, s.target.TopicID
+	c.SourceOffset = source
+	c.TargetOffset = target
+	c.Sequence = 0
+	c.Padding = offsets.Padding{}
+	c.SourceTopicID = s.source.TopicID
+	c.TargetTopicID = s.target.TopicID
 	return boundary{Checkpoint: c.WithMap(&built), Inexact: inexact, Reason: reason}
 }
 
@@ -622,7 +657,8 @@ type pairedRun struct {
 // such a record from the target is no sign of a loss. The offset map alone cannot tell it from a record that has replaced
 // a lost transaction marker.
 func (s *comparison) omitted() func(route.Offset) bool {
-	c, unmapped := &s.Checkpoint, slices.Collect(s.Checkpoint.Unmapped())
+	c := &s.Checkpoint
+	unmapped := slices.Collect(s.Checkpoint.Unmapped())
 	return func(offset route.Offset) bool {
 		gap := slices.IndexFunc(s.Gaps, func(g offsets.Gap) bool { return g.From <= offset && offset < g.To })
 		inGap := gap >= 0
@@ -637,7 +673,9 @@ func (s *comparison) omitted() func(route.Offset) bool {
 
 // compare pairs at most limit source records with the target's records, up to the given end offsets.
 func (s *comparison) compare(ctx context.Context, m *pairing, sourceEnd, targetEnd route.Offset, limit int64) (err error) {
-	c, last, omitted := &s.Checkpoint, s.Ending.Last, s.omitted()
+	c := &s.Checkpoint
+	last := s.Ending.Last
+	omitted := s.omitted()
 	vary := false // the timestamps help to identify a record
 	whole, err := s.source.EachRecord(ctx, m.source, sourceEnd, func(r *batch.Record) bool {
 		if !m.before || !omitted(r.Offset) {
@@ -646,15 +684,19 @@ func (s *comparison) compare(ctx context.Context, m *pairing, sourceEnd, targetE
 		}
 		return int64(len(m.records)) < limit
 	})
-	if m.next, m.sourceRemoved = sourceEnd, !whole; err != nil || m.before && len(m.records) == 0 {
+	m.next = sourceEnd
+	m.sourceRemoved = !whole
+	if err != nil || m.before && len(m.records) == 0 {
 		return err
 	}
 	// If the source has removed an original, a later record with the same content could be paired with its copy.
 	if !m.before && !whole && len(m.records) > 0 && (!vary || last.Timestamp < 0) {
-		m.next, m.doubtful = m.records[0].Offset, true
+		m.next = m.records[0].Offset
+		m.doubtful = true
 		return nil
 	}
-	if err = s.readTarget(ctx, m, targetEnd); m.paired < len(m.records) {
+	err = s.readTarget(ctx, m, targetEnd)
+	if m.paired < len(m.records) {
 		m.next = m.records[m.paired].Offset
 	}
 	// A purge removes only the start of a log. If the source has any record that was copied, it has the original of the last copy.
@@ -665,12 +707,17 @@ func (s *comparison) compare(ctx context.Context, m *pairing, sourceEnd, targetE
 
 // readTarget offers the target's records to a pairing, and counts the offsets that the target has removed.
 func (s *comparison) readTarget(ctx context.Context, m *pairing, end route.Offset) error {
-	c, last, log, next := &s.Checkpoint, s.Ending.Last, s.target, m.target
+	c := &s.Checkpoint
+	last := s.Ending.Last
+	log := s.target
+	next := m.target
 	reach := func(offset, after route.Offset) {
-		m.removed, next = m.removed+int64(max(0, offset-next)), max(next, after)
+		m.removed = m.removed + int64(max(0, offset-next))
+		next = max(next, after)
 	}
 	log.Skipped = func(marker batch.Batch) { reach(marker.BaseOffset(), marker.NextOffset()) }
-	saved, readEnd := last.Digest != 0 && last.Offset >= next && last.Offset < end, end
+	saved := last.Digest != 0 && last.Offset >= next && last.Offset < end
+	readEnd := end
 	if saved {
 		readEnd = last.Offset
 	}
@@ -680,7 +727,8 @@ func (s *comparison) readTarget(ctx context.Context, m *pairing, end route.Offse
 				return nil
 			}
 			// Before the checkpoint, copies can also have an earlier producer ID.
-			if reach(r.Offset, r.Offset+1); m.before || mayBeCopy(c, b) {
+			reach(r.Offset, r.Offset+1)
+			if m.before || mayBeCopy(c, b) {
 				m.offer(targetRecord(b, r), b.ProducerID() == c.ProducerID)
 			}
 			return nil
@@ -722,7 +770,8 @@ func (m *pairing) offer(copied recordID, own bool) {
 		i = same[split+n]
 	}
 	original := m.records[i].Offset
-	if m.stuck = m.stuck || int64(original-m.source) < m.unpaired+int64(i-m.paired); m.stuck {
+	m.stuck = m.stuck || int64(original-m.source) < m.unpaired+int64(i-m.paired)
+	if m.stuck {
 		return
 	}
 	// Compaction may have removed pairs from both logs, but no consumer can read them, so the map may omit them.
@@ -731,7 +780,12 @@ func (m *pairing) offer(copied recordID, own bool) {
 	} else {
 		m.runs = append(m.runs, pairedRun{original, copied.Offset, 1})
 	}
-	m.source, m.target, m.paired, m.unpaired, m.removed, m.loose = original+1, copied.Offset+1, i+1, 0, 0, false
+	m.source = original + 1
+	m.target = copied.Offset + 1
+	m.paired = i + 1
+	m.unpaired = 0
+	m.removed = 0
+	m.loose = false
 }
 
 // reverseSeed returns the first checkpoint of the opposite direction, for the target partition. targetStart is the log
@@ -750,10 +804,16 @@ func (b *boundary) reverseSeed(target route.Partition, targetStart, sourceEnd ro
 // undoSeed returns the checkpoint at which the same direction resumes. targetEnd is the log end offset of the target
 // partition. The caller sets a new producer ID, because the old one may be fenced.
 func (b *boundary) undoSeed(targetEnd route.Offset) offsets.Checkpoint {
-	seed, built := b.Checkpoint, b.Checkpoint.MapBuilder()
+	seed := b.Checkpoint
+	built := b.Checkpoint.MapBuilder()
 	built.Add(seed.SourceOffset, targetEnd, 0)
-	seed.TargetOffset, seed.ProducerID, seed.ProducerEpoch, seed.Fingerprint = targetEnd, -1, 0, offsets.SeedFingerprint
-	seed.Sealed, seed.Opened, seed.Clean = false, false, true
+	seed.TargetOffset = targetEnd
+	seed.ProducerID = -1
+	seed.ProducerEpoch = 0
+	seed.Fingerprint = offsets.SeedFingerprint
+	seed.Sealed = false
+	seed.Opened = false
+	seed.Clean = true
 	if n := b.Checkpoint.TargetPartition(); n != seed.Partition.Partition {
 		seed.Fingerprint += offsets.TargetMark + strconv.Itoa(int(n))
 	}

@@ -60,14 +60,17 @@ type outage struct {
 }
 
 func (o *outage) record(keys int) testRecord {
-	if o.written++; keys == 0 {
+	o.written++
+	if keys == 0 {
 		return testRecord{1000 + o.written, o.written}
 	}
 	return testRecord{o.random.IntN(keys), o.written}
 }
 
 func newOutage(seed int, source, target *testLogs) *outage {
-	t, p, random := source.t, numbered(seed), rand.New(rand.NewPCG(uint64(seed), 1))
+	t := source.t
+	p := numbered(seed)
+	random := rand.New(rand.NewPCG(uint64(seed), 1))
 	o := &outage{random: random, mirrored: map[int]bool{}, lost: map[int]bool{}, cutPartition: cutPartition{Target: p}}
 	keys := []int{0, 0, 5, 30}[random.IntN(4)]
 	committed := 1 + random.IntN(20)
@@ -88,15 +91,18 @@ func newOutage(seed int, source, target *testLogs) *outage {
 		case marker && i < kept:
 			require.NoError(t, source.mark(p, 1<<40))
 		case !marker:
-			if o.lost[r.number] = i >= kept; i < kept {
+			o.lost[r.number] = i >= kept
+			if i < kept {
 				require.NoError(t, source.send(p, noProducer, r))
 			}
 			if !filtered(r.number) {
 				require.NoError(t, target.send(p, producer, r))
-				if o.mirrored[r.number] = true; producer.ID >= 0 {
+				o.mirrored[r.number] = true
+				if producer.ID >= 0 {
 					producer.Sequence++
 				}
-				if targetEnd++; i < committed {
+				targetEnd++
+				if i < committed {
 					built.Add(route.Offset(i), targetEnd-1, 1)
 					c.Sequence, c.TargetOffset = c.Sequence+1, targetEnd
 				}
@@ -104,7 +110,8 @@ func newOutage(seed int, source, target *testLogs) *outage {
 		}
 		if target.Filled && targetEnd == before {
 			require.NoError(t, target.mark(p, producer.ID))
-			if targetEnd++; i < committed {
+			targetEnd++
+			if i < committed {
 				built.Add(route.Offset(i), before, 1)
 				c.TargetOffset = targetEnd
 			}
@@ -155,7 +162,8 @@ func checkBoundaries(t *testing.T, filled bool) {
 		for range o.random.IntN(20) {
 			require.NoError(t, target.send(p, noProducer, o.record(o.compactsTo)))
 		}
-		if l := []*testLogs{source, target}[o.random.IntN(2)]; o.random.IntN(5) == 0 {
+		l := []*testLogs{source, target}[o.random.IntN(2)]
+		if o.random.IntN(5) == 0 {
 			o.intact = false
 			require.NoError(t, l.fake.DeleteRecords("t", p.Partition, o.random.Int64N(int64(l.end(p))+1)))
 		}
@@ -167,7 +175,9 @@ func checkBoundaries(t *testing.T, filled bool) {
 	inexact := 0
 	for seed, o := range outages {
 		p := numbered(seed)
-		b, onSource, onTarget := boundaries[p], source.numbers(p), target.numbers(p)
+		b := boundaries[p]
+		onSource := source.numbers(p)
+		onTarget := target.numbers(p)
 		c, about := b.Checkpoint, []any{"seed %d: %+v, %+v\n%v\n%v", seed, b, endings[p], onSource, onTarget}
 		if b.Inexact {
 			inexact++
@@ -266,7 +276,9 @@ func TestExportCountsEveryRemovedRecord(t *testing.T) {
 // A failback would copy the late record to the source, which has it already.
 func TestBoundaryIsInexactAfterAWriteOfAnUnfencedWorker(t *testing.T) {
 	t.Parallel()
-	source, target, p := embeddedLogs(t, 1), embeddedLogs(t, 1), numbered(0)
+	source := embeddedLogs(t, 1)
+	target := embeddedLogs(t, 1)
+	p := numbered(0)
 	stranded := testRecord{1, 1}
 	require.NoError(t, source.send(p, noProducer, stranded))
 	parts := []cutPartition{{Target: p, Checkpoint: offsets.Checkpoint{

@@ -50,7 +50,8 @@ func (f *findings) checkClusters(o *observation, remedy string) bool {
 func (f *findings) delayOffline(o *observation, plan *Plan) {
 	onSource := rule{code: status.SourcePartitionOffline, effect: delays, summary: "partitions have no leader on {source}"}
 	onTarget := rule{code: status.TargetPartitionOffline, effect: delays, summary: "partitions have no leader on {target}"}
-	if onTarget.acceptable = plan.Kind == Failover; !plan.Kind.promotes() {
+	onTarget.acceptable = plan.Kind == Failover
+	if !plan.Kind.promotes() {
 		onSource.remedy, onTarget.remedy = "Repair {source}.", "Repair {target}."
 	}
 	for _, p := range o.parts {
@@ -72,7 +73,9 @@ func checkPromote(o *observation, plan *Plan) *findings {
 	f.delayOffline(o, plan)
 	f.delayPadding(o, plan)
 	for _, name := range slices.Sorted(maps.Keys(o.topics)) {
-		if n, mirrored := len(o.source.topics[name].Partitions), o.topics[name].Partitions; n > int(mirrored) {
+		n := len(o.source.topics[name].Partitions)
+		mirrored := o.topics[name].Partitions
+		if n > int(mirrored) {
 			f.addTopic(rule{code: status.PartitionNotStarted, effect: waits}, name, fmt.Sprintf("%d of %d partitions are mirrored", mirrored, n))
 		}
 	}
@@ -89,9 +92,12 @@ func checkPromote(o *observation, plan *Plan) *findings {
 func (f *findings) checkGaps(o *observation, stranded effect) {
 	for _, name := range slices.Sorted(maps.Keys(o.topics)) {
 		for _, g := range o.gaps[name] {
-			r, p := rule{code: codeOf(&g)}, route.Partition{Topic: name, Partition: g.Partition}
+			r := rule{code: codeOf(&g)}
+			p := route.Partition{Topic: name, Partition: g.Partition}
 			if r.code == status.StrandedRecords {
-				r.effect, r.acceptable, r.summary = stranded, stranded > warns, "{source} has records that {target} lacks"
+				r.effect = stranded
+				r.acceptable = stranded > warns
+				r.summary = "{source} has records that {target} lacks"
 			}
 			if g.Accepted.IsZero() {
 				f.addPartition(r, p, describeGap(&g, "{source}", "{target}"))
@@ -101,8 +107,10 @@ func (f *findings) checkGaps(o *observation, stranded effect) {
 }
 
 func promoteObstacle(o *observation, p route.Partition) (rule, string) {
-	s, log := o.reported(p), o.source.of(p)
-	paused, risk := s.State == status.StatePaused, riskOf(s)
+	s := o.reported(p)
+	log := o.source.of(p)
+	paused := s.State == status.StatePaused
+	risk := riskOf(s)
 	c, started := o.started(p)
 	switch changed, detail := logChange(o, p); {
 	case s.Halt() != nil:
@@ -132,7 +140,8 @@ func promoteObstacle(o *observation, p route.Partition) (rule, string) {
 func logChange(o *observation, p route.Partition) (rule, string) {
 	c, started := o.started(p)
 	to := o.targetOf(p)
-	source, target := o.source.of(p), o.target.of(to)
+	source := o.source.of(p)
+	target := o.target.of(to)
 	recreated := rule{code: status.TopicRecreated, effect: fails}
 	truncated := rule{code: status.LogTruncated, effect: fails}
 	switch {
@@ -176,7 +185,8 @@ func (f *findings) warnAboutMissingRecords(o *observation) {
 // checkFailover checks that the source is unreachable and that the target is reachable.
 func checkFailover(o *observation, plan *Plan) *findings {
 	f := &findings{}
-	if reachable := (rule{code: status.SourceReachable, effect: refuses, acceptable: true}); o.source.err == nil {
+	reachable := (rule{code: status.SourceReachable, effect: refuses, acceptable: true})
+	if o.source.err == nil {
 		f.add(reachable, "")
 	} else if worker := o.status.SourceReachedBy; worker != "" && !errors.Is(o.source.err, errNotRead) {
 		reachable.remedy = "Repair the leader's connection to the source, or stop the leader so that another process leads."
@@ -209,7 +219,9 @@ type activity struct {
 // the logs have been observed for that long.
 func (a *activity) check(f *findings, o *observation, now time.Time, quiet time.Duration, acceptable bool) bool {
 	if a.ends == nil {
-		a.since, a.ends, a.grew = now, map[route.Partition]route.Offset{}, map[route.Partition]time.Time{}
+		a.since = now
+		a.ends = map[route.Partition]route.Offset{}
+		a.grew = map[route.Partition]time.Time{}
 	}
 	written := rule{code: status.SourceStillWritten, effect: waits, acceptable: acceptable, summary: "producers still write to {source}"}
 	for _, p := range o.parts {

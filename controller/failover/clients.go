@@ -27,7 +27,9 @@ import (
 // selectGateways decides whether the plan moves the clients. They move if the plan leaves no topic on their cluster. Any other
 // plan must not take a topic away from them.
 func (d *draft) selectGateways(ctx context.Context) error {
-	a, s, owner := d.plan, d.now.state, d.term
+	a := d.plan
+	s := d.now.state
+	owner := d.term
 	if !a.Kind.promotes() && a.Kind != Undo || len(a.Progress) == 0 {
 		return nil
 	}
@@ -45,11 +47,14 @@ func (d *draft) selectGateways(ctx context.Context) error {
 	if a.Kind != Undo {
 		staying = slices.DeleteFunc(slices.Sorted(maps.Keys(d.now.mirrored)), func(name string) bool { return s.promoted[name] != nil })
 	}
-	switch staying = slices.DeleteFunc(staying, a.active); {
+	staying = slices.DeleteFunc(staying, a.active)
+	switch {
 	case owner == d.term && len(staying) == 0:
-		a.Gateways, a.Generation = v.IDs(), v.Generation
+		a.Gateways = v.IDs()
+		a.Generation = v.Generation
 		if a.setSteps(); a.Kind != Undo { // the topics that the clients create in the meantime must move too
-			a.WholeRoute, a.Patterns = true, nil
+			a.WholeRoute = true
+			a.Patterns = nil
 		}
 	case slices.ContainsFunc(staying, s.busy): // together, the plans could leave no topic
 		d.notes.add(rule{code: status.CutoverInProgress, effect: refuses}, "a route with gateways runs one cutover at a time")
@@ -75,20 +80,24 @@ func (d *draft) checkOtherGateways(ctx context.Context, o *observation) {
 		code: status.TopicNotMoved, summary: "the clients of another route's gateways are not all known", remedy: "Make sure that they do not use the topics.",
 	}
 	for _, m := range d.deps.Opposite.Others().Managers {
-		other, name := m.loadedTerm(), route.NameOf(m.deps.Route.Key())
+		other := m.loadedTerm()
+		name := route.NameOf(m.deps.Route.Key())
 		if other == nil && d.plan.Kind != Failover {
 			d.notes.add(unknown, "the state of route "+name+" has not been read")
 		}
 		if other == nil || !other.gateways.View().ForwardsTo(old) {
 			continue
 		}
-		v, r := other.gateways.View(), rule{
+		v := other.gateways.View()
+		r := rule{
 			code: status.TopicNotMoved, remedy: "Stop these clients, or connect them to a gateway of this route.",
 			summary: "clients use the topics through the gateways of route " + name + ", which do not move",
 		}
 		if d.plan.Kind != Failover {
 			other.gateways.RequestSurvey()
-			v, r.effect, r.acceptable = other.gateways.AwaitSurvey(ctx), refuses, true
+			v = other.gateways.AwaitSurvey(ctx)
+			r.effect = refuses
+			r.acceptable = true
 			for _, id := range v.MayLackClients() {
 				d.notes.add(unknown, "gateway "+id+" of route "+name)
 			}
@@ -125,7 +134,8 @@ func (t *term) surveyClients(ctx context.Context, a *attempt, o *observation, sy
 	}
 	t.gateways.RequestSurvey()
 	facts := t.readClients(ctx, a, o, synced)
-	if a.checkClients(facts); a.Kind == Promote {
+	a.checkClients(facts)
+	if a.Kind == Promote {
 		a.checkBypass(facts, writes)
 	}
 	return facts
@@ -145,7 +155,8 @@ func (t *term) readClients(ctx context.Context, a *attempt, o *observation, sync
 	defer cancel()
 	from, to := t.sides(a.Kind)
 	_, err := to.Client.Request(ctx, -1, kmsg.NewPtrConsumerGroupDescribeRequest())
-	if f.classicOnly = errors.Is(err, wire.ErrUnsupported); a.Kind == Failover {
+	f.classicOnly = errors.Is(err, wire.ErrUnsupported)
+	if a.Kind == Failover {
 		return f
 	}
 	f.members, f.rebalancing, f.membersErr = from.members(ctx, f.groups)
@@ -174,7 +185,10 @@ func (c *Cluster) members(ctx context.Context, names []string) (_ map[string][]g
 		return nil, "", nil
 	}
 	listing, err := c.Groups.List(ctx)
-	maps.DeleteFunc(listing.Groups, func(name string, _ groups.Listed) bool { _, found := slices.BinarySearch(names, name); return !found })
+	maps.DeleteFunc(listing.Groups, func(name string, _ groups.Listed) bool {
+		_, found := slices.BinarySearch(names, name)
+		return !found
+	})
 	described, failed := c.Groups.Members(ctx, listing)
 	for name, listed := range listing.Groups {
 		if listed.Active() && listed.State != "Stable" {
@@ -228,8 +242,11 @@ type write struct {
 func (t *term) recentWrites(ctx context.Context, o *observation) (map[writer]write, error) {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
 	defer cancel()
-	source, names, since := t.deps.Source, slices.Collect(maps.Keys(o.topics)), time.Now().Add(-bypassWindow)
-	writes, last := map[writer]write{}, cmp.Or(t.gateways.View().Switch, &gateways.Switch{})
+	source := t.deps.Source
+	names := slices.Collect(maps.Keys(o.topics))
+	since := time.Now().Add(-bypassWindow)
+	writes := map[writer]write{}
+	last := cmp.Or(t.gateways.View().Switch, &gateways.Switch{})
 	var mu sync.Mutex
 	add := func(p route.Partition, id, timestamp int64) {
 		mu.Lock()
@@ -257,7 +274,10 @@ func (t *term) recentWrites(ctx context.Context, o *observation) (map[writer]wri
 			from = max(from, mirrored[p.Partition])
 		}
 		if failed == nil && recent[p].Offset >= 0 {
-			failed = log.Each(ctx, from, log.End, func(b batch.Batch) (bool, error) { add(p, b.ProducerID(), b.MaxTimestamp()); return true, nil })
+			failed = log.Each(ctx, from, log.End, func(b batch.Batch) (bool, error) {
+				add(p, b.ProducerID(), b.MaxTimestamp())
+				return true, nil
+			})
 		}
 		mu.Lock()
 		defer mu.Unlock()

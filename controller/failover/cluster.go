@@ -111,7 +111,8 @@ func (c *Cluster) endOfRecords(ctx context.Context, logs *logscan.Set, p route.P
 	if err != nil || log.End < to { // an open transaction may still commit
 		return to, err
 	}
-	source, start := logscan.Source{Log: log}, min(max(from, log.Start), to)
+	source := logscan.Source{Log: log}
+	start := min(max(from, log.Start), to)
 	first, _, err := source.First(ctx, start, to)
 	if err != nil || first < 0 {
 		return start, err
@@ -154,11 +155,14 @@ func (c *Cluster) read(ctx context.Context, p route.Partition, id route.TopicID,
 		}
 	}
 	// Every offset that is neither read nor skipped was removed, by retention, by compaction or with the end of the log.
-	size, end, seen := 0, to, int64(0)
+	size := 0
+	end := to
+	var seen int64
 	log.Skipped = func(b batch.Batch) { seen += int64(min(to, b.NextOffset()) - max(from, log.Start, b.BaseOffset())) }
 	err = log.Each(ctx, from, to, func(b batch.Batch) (bool, error) {
 		if size >= pageBytes || len(page.Records) >= pageRecords {
-			page.Next, end = b.BaseOffset(), b.BaseOffset()
+			page.Next = b.BaseOffset()
+			end = b.BaseOffset()
 			return false, nil
 		}
 		return true, batch.Each(b, func(r *batch.Record) error {

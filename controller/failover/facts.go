@@ -26,13 +26,15 @@ func (m *Manager) Facts(assigned []string) (promoted []status.Partition, conditi
 		conditions = append(conditions, status.FailoverBlocked.OfRoute(reason))
 	}
 	conditions = slices.Concat(conditions, t.gapConditions(s), t.gatewayConditions())
-	all, outcomes := s.promotions(), []status.Condition{}
+	all := s.promotions()
+	outcomes := []status.Condition{}
 	for i := range all {
 		if _, stopping := slices.BinarySearch(assigned, all[i].Topic); stopping {
 			continue
 		}
 		outcome := t.outcome(&all[i], s)
-		if outcomes = append(outcomes, outcome); outcome.Code != status.FailedBack {
+		outcomes = append(outcomes, outcome)
+		if outcome.Code != status.FailedBack {
 			promoted = append(promoted, all[i].statuses(outcome)...)
 		}
 	}
@@ -111,11 +113,18 @@ func (t *term) outcome(p *Promotion, s *state) status.Condition {
 func (p *Promotion) statuses(outcome status.Condition) []status.Partition {
 	all := make([]status.Partition, len(p.Partitions))
 	for i := range p.Partitions {
-		at, out := &p.Partitions[i], &all[i]
+		at := &p.Partitions[i]
+		out := &all[i]
 		*out = status.UnknownPartition(at.source())
-		out.TargetTopic, out.TargetPartition, out.TopicOrigin = at.TargetTopic, at.TargetPartition, "unknown"
-		out.Position, out.Acked, out.Committed = at.SourceOffset, at.SourceOffset, at.SourceOffset
-		out.SourceEnd, out.TargetEnd, out.LagRecords = at.SourceEnd, at.TargetOffset, at.Missing
+		out.TargetTopic = at.TargetTopic
+		out.TargetPartition = at.TargetPartition
+		out.TopicOrigin = "unknown"
+		out.Position = at.SourceOffset
+		out.Acked = at.SourceOffset
+		out.Committed = at.SourceOffset
+		out.SourceEnd = at.SourceEnd
+		out.TargetEnd = at.TargetOffset
+		out.LagRecords = at.Missing
 		out.Conditions = []status.Condition{outcome.Code.OfPartition(at.source(), outcome.Message).From(outcome.Since)}
 		if !p.FailedBack && p.Retired.IsZero() && at.Missing < 0 {
 			out.Add(status.StrandedUnknown, "")

@@ -59,7 +59,8 @@ func (t *term) includeNewTopics(ctx context.Context, a *attempt) error {
 
 // observePromoted observes the topics of a failback or of an undo. A topic that was created on the target has no promotion.
 func (t *term) observePromoted(ctx context.Context, a *attempt) (*observation, error) {
-	s, topics := t.state.Load(), a.topics()
+	s := t.state.Load()
+	topics := a.topics()
 	for name, topic := range topics {
 		switch one := s.promoted[name]; {
 		case one == nil && (a.WholeRoute || a.Kind == Failback) && t.holdsPatterns(s):
@@ -103,7 +104,8 @@ func (t *term) checkFailback(ctx context.Context, a *attempt) (*failback, error)
 	b := &failback{inFull: map[string]Topic{}, deleted: map[string][]offsets.Gap{}}
 	mirrored := map[string]bool{} // the source grows, and its records are no gaps
 	for name, topic := range o.topics {
-		if mirrored[name] = t.mirrorsBack(topic.Target); mirrored[name] && a.Rebuild {
+		mirrored[name] = t.mirrorsBack(topic.Target)
+		if mirrored[name] && a.Rebuild {
 			b.inFull[name] = topic
 		} else if mirrored[name] {
 			a.addTopic(rule{
@@ -127,7 +129,8 @@ func (t *term) checkFailback(ctx context.Context, a *attempt) (*failback, error)
 	if !a.Rebuild {
 		a.checkGaps(o, warns)
 	}
-	if t.checkTopics(a, b); a.Rebuild {
+	t.checkTopics(a, b)
+	if a.Rebuild {
 		if err := t.checkRebuild(ctx, a, b); err != nil {
 			return nil, err
 		}
@@ -189,7 +192,8 @@ func (t *term) checkTopics(a *attempt, b *failback) {
 		sources[topic.Target]++
 	}
 	for _, name := range slices.Sorted(maps.Keys(b.topics)) {
-		one, target := b.promoted[name], b.topics[name].Target
+		one := b.promoted[name]
+		target := b.topics[name].Target
 		if b.state.promoted[name] == nil {
 			a.addTopic(rule{code: status.TopicCreatedOnTarget}, name, "")
 		}
@@ -224,7 +228,8 @@ func (t *term) checkTopics(a *attempt, b *failback) {
 // seedOf returns the first checkpoint of the opposite direction for a partition that has a boundary, and whether it exists on
 // the target.
 func (b *failback) seedOf(p route.Partition) (seed offsets.Checkpoint, exists bool) {
-	at, to := b.boundaries[p], b.targetOf(p)
+	at := b.boundaries[p]
+	to := b.targetOf(p)
 	return at.reverseSeed(to, b.target.of(to).Start, b.source.of(p).End), b.target.of(to).Err == nil
 }
 
@@ -250,7 +255,8 @@ func (t *term) checkPartitions(ctx context.Context, a *attempt, b *failback) err
 		}
 		if from := b.boundaries[p].Checkpoint.TargetOffset; from < seed.SourceOffset && !purged[seed.Partition] {
 			g := offsets.Gap{Kind: offsets.GapTruncated, OnTarget: true, TopicID: seed.SourceTopicID, Partition: p.Partition, From: from, To: seed.SourceOffset}
-			g.At, g.Accepted = time.Now().UTC(), time.Now().UTC()
+			g.At = time.Now().UTC()
+			g.Accepted = time.Now().UTC()
 			b.deleted[p.Topic] = append(b.deleted[p.Topic], g)
 			a.addPartition(rule{
 				code: status.LogTruncated, effect: fails, acceptable: true, summary: "{target} has deleted records that {source} lacks",
@@ -264,7 +270,9 @@ func (t *term) checkPartitions(ctx context.Context, a *attempt, b *failback) err
 
 // gapsOf returns the current gaps of a topic. The opposite direction has them after a failback, unless its state was lost.
 func (t *term) gapsOf(name, target string) []offsets.Gap {
-	if one, opposite := t.state.Load().promoted[name], t.oppositeTerm(); one != nil && one.Failback != "" && opposite != nil {
+	one := t.state.Load().promoted[name]
+	opposite := t.oppositeTerm()
+	if one != nil && one.Failback != "" && opposite != nil {
 		if gaps := opposite.knownGaps()[target]; len(gaps) > 0 {
 			return flipped(gaps)
 		}
@@ -308,7 +316,8 @@ func (t *term) checkRebuild(ctx context.Context, a *attempt, b *failback) error 
 		}, "")
 	}
 	for _, name := range slices.Sorted(maps.Keys(b.inFull)) {
-		one, target := b.state.promoted[name], b.inFull[name].Target
+		one := b.state.promoted[name]
+		target := b.inFull[name].Target
 		if one != nil && len(one.abandonedTails()) > 0 && b.source.recreated(name, one.SourceID) {
 			a.addTopic(rule{code: status.StrandedUnknown, summary: "the records that {source} had not mirrored are lost", remedy: "None."}, name, "")
 		}
@@ -373,7 +382,8 @@ func (r *run) seedOpposite(ctx context.Context, a *attempt) error {
 	var seeds []offsets.Checkpoint
 	for _, p := range b.parts {
 		if seed, exists := b.seedOf(p); exists {
-			seeds, gaps[seed.Partition.Topic] = append(seeds, seed), withoutCopied(gaps[seed.Partition.Topic], &seed)
+			seeds = append(seeds, seed)
+			gaps[seed.Partition.Topic] = withoutCopied(gaps[seed.Partition.Topic], &seed)
 		}
 	}
 	for name, topic := range b.inFull {
@@ -418,22 +428,27 @@ func (t *term) seed(ctx context.Context, seeds []offsets.Checkpoint) (err error)
 			return fmt.Errorf("allocate a producer ID on %s: %w", t.deps.Route.Target, err)
 		}
 	}
-	parts, rows := make([]route.Partition, len(seeds)), map[string]row{}
+	parts := make([]route.Partition, len(seeds))
+	rows := map[string]row{}
 	for i := range seeds {
 		p := seeds[i].Partition
-		if parts[i] = p; rows[keyReturned+p.Topic].Returned == nil {
+		parts[i] = p
+		if rows[keyReturned+p.Topic].Returned == nil {
 			rows[keyReturned+p.Topic] = row{Returned: &returned{Starts: map[int32]route.Offset{}}}
 		}
 		one := rows[keyReturned+p.Topic].Returned
-		one.Starts[p.Partition], one.TargetID = seeds[i].TargetOffset, cmp.Or(one.TargetID, seeds[i].TargetTopicID)
+		one.Starts[p.Partition] = seeds[i].TargetOffset
+		one.TargetID = cmp.Or(one.TargetID, seeds[i].TargetTopicID)
 	}
 	stored, unreadable := loadEach(ctx, t.deps.Store, parts)
 	requests := make([]offsets.BeginRequest, len(seeds))
 	for i, p := range parts {
-		if err = unreadable[p]; err != nil && !errors.Is(err, offsets.ErrMissing) {
+		err = unreadable[p]
+		if err != nil && !errors.Is(err, offsets.ErrMissing) {
 			return fmt.Errorf("read the checkpoint of %s: %w", p, err)
 		}
-		if requests[i] = (offsets.BeginRequest{Next: seeds[i], ReplacesMissing: err != nil}); seeds[i].SourceOffset >= 0 {
+		requests[i] = (offsets.BeginRequest{Next: seeds[i], ReplacesMissing: err != nil})
+		if seeds[i].SourceOffset >= 0 {
 			requests[i].Next.ProducerID = id
 		}
 		if old, exists := stored[p]; exists {
@@ -454,9 +469,12 @@ func (r *run) startOpposite(ctx context.Context, a *attempt) error {
 	}
 	topics := a.topics()
 	target := r.deps.Target.describe(ctx, targetsOf(topics), r.cfg.ReadTimeout)
-	counts, failedBack, s := map[string]int32{}, map[string]row{}, r.state.Load()
+	counts := map[string]int32{}
+	failedBack := map[string]row{}
+	s := r.state.Load()
 	for name, topic := range topics {
-		if counts[topic.Target] = int32(len(target.partitions(topic.Target))); counts[topic.Target] == 0 && !target.empty(topic.Target) {
+		counts[topic.Target] = int32(len(target.partitions(topic.Target)))
+		if counts[topic.Target] == 0 && !target.empty(topic.Target) {
 			return fmt.Errorf("describe topic %s on %s: %w", topic.Target, a.Target, target.of(route.Partition{Topic: topic.Target}).Err)
 		}
 		if s.promoted[name] == nil && s.patterns == patternsHere {

@@ -161,7 +161,10 @@ func newPair(t *testing.T, a, b *Cluster) *pair {
 func (p *pair) start(ctx context.Context) *sync.WaitGroup {
 	var leader sync.WaitGroup
 	cfg := DefaultConfig()
-	cfg.Quiet, cfg.Poll, cfg.ReadTimeout, cfg.CreatesTopics = 0, time.Millisecond, time.Minute, true
+	cfg.Quiet = 0
+	cfg.Poll = time.Millisecond
+	cfg.ReadTimeout = time.Minute
+	cfg.CreatesTopics = true
 	manage := func(name string, r, other *fakeRoute, source, target *Cluster) {
 		log, reg := hclog.NewNullLogger(), prometheus.NewRegistry()
 		r.manager = New(cfg, Deps{
@@ -303,7 +306,8 @@ func TestOnlyOfflinePartitionsLetTheOtherTopicsContinue(t *testing.T) {
 		o.source = &logs{offsets: map[route.Partition]wire.LogOffsets{bills: {LogOffsets: route.LogOffsets{End: c.billsEnd}}, orders(): {}}}
 		o.source.topics = map[string]wire.TopicMetadata{"bills": {Partitions: make([]wire.PartitionMetadata, 1+c.added)}}
 		o.target = &logs{offsets: map[route.Partition]wire.LogOffsets{bills: {Err: c.billsErr}, orders(): {}}}
-		if a.findings = *checkPromote(o, &a.Plan); !a.blocks(&a.Plan) {
+		a.findings = *checkPromote(o, &a.Plan)
+		if !a.blocks(&a.Plan) {
 			a.advance()
 		}
 		require.Equal(t, c.remaining, a.names(), name)
@@ -351,7 +355,9 @@ func TestRefusalsOfAFailoverReachTheVerdict(t *testing.T) {
 
 func TestMissingIsExactOnlyIfTheSourceWasRead(t *testing.T) {
 	t.Parallel()
-	measured, lastKnown, unknown := cutover{Source: 5, End: 7, Measured: true}, cutover{Source: 5, End: 5}, cutover{Source: 5, End: -1}
+	measured := cutover{Source: 5, End: 7, Measured: true}
+	lastKnown := cutover{Source: 5, End: 5}
+	unknown := cutover{Source: 5, End: -1}
 	for want, parts := range map[string][]cutover{
 		"4 offsets":                    {measured, measured},
 		"unknown (at least 2 offsets)": {measured, unknown},
@@ -365,7 +371,9 @@ func TestMissingIsExactOnlyIfTheSourceWasRead(t *testing.T) {
 
 func TestMissingIsUnknownIfTheTargetLacksAcknowledgedRecords(t *testing.T) {
 	t.Parallel()
-	source, intact, truncated := newCluster(t, 3, 1), newCluster(t, 3, 1), newCluster(t, 2, 1)
+	source := newCluster(t, 3, 1)
+	intact := newCluster(t, 3, 1)
+	truncated := newCluster(t, 2, 1)
 	for name, test := range map[string]struct {
 		target *Cluster
 		topic  string

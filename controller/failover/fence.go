@@ -47,8 +47,10 @@ func fence(ctx context.Context, store checkpointStore, target *Cluster, parts ma
 	needed := map[wire.Marker]route.Partition{} // a source partition that needs each marker
 	for p, r := range results {
 		for _, owner := range ownersOf(&r.Checkpoint) {
-			if records, markers := fencesFor(owner, parts[p]); r.Err == nil && owner.ProducerID >= 0 {
-				if needed[records] = p; target.Filled {
+			records, markers := fencesFor(owner, parts[p])
+			if r.Err == nil && owner.ProducerID >= 0 {
+				needed[records] = p
+				if target.Filled {
 					needed[markers] = p
 				}
 			}
@@ -62,7 +64,8 @@ func fence(ctx context.Context, store checkpointStore, target *Cluster, parts ma
 	})
 	var finished []offsets.BeginRequest
 	for p, r := range results {
-		old, remaining := r.Checkpoint, offsets.Owners{}
+		old := r.Checkpoint
+		remaining := offsets.Owners{}
 		for _, owner := range ownersOf(&old) {
 			records, markers := fencesFor(owner, parts[p])
 			switch err := cmp.Or(failed[records], failed[markers]); {
@@ -76,7 +79,8 @@ func fence(ctx context.Context, store checkpointStore, target *Cluster, parts ma
 			default:
 				continue
 			}
-			r.Unfenced, remaining = append(r.Unfenced, owner.Worker), remaining.With(owner)
+			r.Unfenced = append(r.Unfenced, owner.Worker)
+			remaining = remaining.With(owner)
 		}
 		r.Unfenced = slices.Compact(slices.Sorted(slices.Values(r.Unfenced)))
 		if r.Err == nil && remaining != old.Owners {
@@ -106,7 +110,8 @@ func fencesFor(owner offsets.Owner, target route.Partition) (records, markers wi
 	target.Partition = owner.Partition
 	records = wire.Marker{Partition: target, ProducerID: owner.ProducerID, ProducerEpoch: wire.FenceEpoch}
 	markers = records
-	markers.ProducerID, markers.CoordinatorEpoch = offsets.MarkerID(owner.ProducerID), math.MaxInt32
+	markers.ProducerID = offsets.MarkerID(owner.ProducerID)
+	markers.CoordinatorEpoch = math.MaxInt32
 	return records, markers
 }
 
@@ -115,7 +120,8 @@ const sealAttempts = 10
 
 // seal seals checkpoints. It also returns the partitions that may have been sealed by an earlier call.
 func seal(ctx context.Context, store checkpointStore, parts []route.Partition) (results map[route.Partition]fenced, before map[route.Partition]bool) {
-	results, before = map[route.Partition]fenced{}, map[route.Partition]bool{}
+	results = map[route.Partition]fenced{}
+	before = map[route.Partition]bool{}
 	for attempt := 0; len(parts) > 0 && attempt < sealAttempts; attempt++ {
 		stored, unreadable := loadEach(ctx, store, parts)
 		var requests []offsets.BeginRequest
@@ -125,14 +131,16 @@ func seal(ctx context.Context, store checkpointStore, parts []route.Partition) (
 			case err != nil && !errors.Is(err, offsets.ErrMissing):
 				results[p] = fenced{Err: fmt.Errorf("load the checkpoint of %s: %w", p, err)}
 			case old.Sealed && !old.Foreign:
-				results[p], before[p] = fenced{Checkpoint: old}, true
+				results[p] = fenced{Checkpoint: old}
+				before[p] = true
 			case exists:
 				requests = append(requests, offsets.BeginRequest{Old: &old, Next: old.Seal()})
 			default:
 				requests = append(requests, offsets.BeginRequest{Next: offsets.NotStarted(p).Seal(), ReplacesMissing: true})
 			}
 		}
-		if parts = nil; len(requests) == 0 {
+		parts = nil
+		if len(requests) == 0 {
 			break
 		}
 		err := store.BeginAll(ctx, requests)
@@ -159,7 +167,8 @@ func loadEach(ctx context.Context, store checkpointStore, parts []route.Partitio
 	if err == nil {
 		return stored, nil
 	}
-	stored, failed := map[route.Partition]offsets.Checkpoint{}, map[route.Partition]error{}
+	stored = map[route.Partition]offsets.Checkpoint{}
+	failed := map[route.Partition]error{}
 	if len(parts) == 1 || !errors.Is(err, offsets.ErrCorrupt) {
 		for _, p := range parts {
 			failed[p] = err
@@ -188,7 +197,8 @@ func (c *Cluster) writeFences(ctx context.Context, markers []wire.Marker, repeat
 	logs := logscan.OpenAll(ctx, c.Client, parts)
 	defer logs.Close()
 	var mu sync.Mutex
-	failed, byLeader := map[wire.Marker]error{}, map[int32][]wire.Marker{}
+	failed := map[wire.Marker]error{}
+	byLeader := map[int32][]wire.Marker{}
 	concurrently(markers, func(m wire.Marker) {
 		log, err := logs.Log(m.Partition, false)
 		written := false
@@ -225,7 +235,10 @@ func concurrently[T any](items []T, do func(T)) {
 	var group errgroup.Group
 	group.SetLimit(concurrentReads)
 	for _, item := range items {
-		group.Go(func() error { do(item); return nil })
+		group.Go(func() error {
+			do(item)
+			return nil
+		})
 	}
 	_ = group.Wait() // no call returns an error
 }

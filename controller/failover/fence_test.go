@@ -117,7 +117,10 @@ func checkFence(t *testing.T, l *testLogs) {
 	id, _, err := l.Client.InitProducerID(t.Context())
 	require.NoError(t, err)
 	store, parts := ownedStore(t, 3, id)
-	running, unwritten, stopped, unstarted := numbered(0), numbered(1), numbered(2), numbered(3)
+	running := numbered(0)
+	unwritten := numbered(1)
+	stopped := numbered(2)
+	unstarted := numbered(3)
 	parts[unstarted] = unstarted
 	require.NoError(t, l.send(running, batch.Producer{ID: id}, testRecord{}))
 	require.NoError(t, store.Save(t.Context(), []offsets.Checkpoint{{Partition: stopped, ProducerID: id, Writer: "w1", Run: "1", Stopped: true}}))

@@ -75,11 +75,16 @@ func (f *findings) addCondition(r rule, c *status.Condition) {
 func (f *findings) addSubject(r rule, scope status.Scope, subject, detail string) *finding {
 	i := slices.IndexFunc(*f, func(known finding) bool { return known.rule == r })
 	if i < 0 {
-		i, *f = len(*f), append(*f, finding{rule: r, condition: r.code.OfRoute("")})
+		i = len(*f)
+		*f = append(*f, finding{rule: r, condition: r.code.OfRoute("")})
 	}
-	one, example := &(*f)[i], cmp.Or(subject, detail)
-	if c := &one.condition; subject != "" {
-		if c.Scope, c.Count = scope, c.Count+1; c.Count <= status.MaxSubjects {
+	one := &(*f)[i]
+	example := cmp.Or(subject, detail)
+	c := &one.condition
+	if subject != "" {
+		c.Scope = scope
+		c.Count = c.Count + 1
+		if c.Count <= status.MaxSubjects {
 			c.Subjects = append(c.Subjects, subject)
 		}
 		if detail != "" {
@@ -98,11 +103,15 @@ func (f *findings) omit(codes ...status.Code) {
 
 // list returns the findings whose effect in a plan is in the range from lowest to highest, inclusive.
 func (f *findings) list(p *Plan, lowest, highest effect) []Finding {
-	all, names := []Finding{}, strings.NewReplacer("{source}", "cluster "+p.Source, "{target}", "cluster "+p.Target)
+	all := []Finding{}
+	names := strings.NewReplacer("{source}", "cluster "+p.Source, "{target}", "cluster "+p.Target)
 	for i := range *f {
 		one := &(*f)[i]
-		c, e, entry := one.condition, one.effectIn(p), one.code.Entry()
-		c.Summary, c.Remedy = names.Replace(cmp.Or(one.summary, entry.Summary)), names.Replace(cmp.Or(one.remedy, entry.Remedy))
+		c := one.condition
+		e := one.effectIn(p)
+		entry := one.code.Entry()
+		c.Summary = names.Replace(cmp.Or(one.summary, entry.Summary))
+		c.Remedy = names.Replace(cmp.Or(one.remedy, entry.Remedy))
 		if len(one.topics) > 0 {
 			c.Remedy = withTopics(c.Remedy, one.topics)
 		}
@@ -111,7 +120,8 @@ func (f *findings) list(p *Plan, lowest, highest effect) []Finding {
 		} else if one.acceptable {
 			c.Remedy += " To continue anyway, add `--accept " + string(one.code) + "`."
 		}
-		if c.Message = names.Replace(strings.Join(one.examples, ", ")); c.Count > maxExamples {
+		c.Message = names.Replace(strings.Join(one.examples, ", "))
+		if c.Count > maxExamples {
 			c.Message += fmt.Sprintf(" and %d more", c.Count-maxExamples)
 		}
 		if e >= lowest && e <= highest {

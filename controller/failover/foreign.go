@@ -20,13 +20,15 @@ const standbyWatchFactor = 3
 // checkStandby stores the records that applications have written to the target since a failback or an undo, as known gaps.
 // Unless all is set, it does not read a topic that has such a gap already, because that topic may keep growing.
 func (t *term) checkStandby(ctx context.Context, all bool) error {
-	s, topics := t.state.Load(), map[string]Topic{}
+	s := t.state.Load()
+	topics := map[string]Topic{}
 	for name := range s.returned {
 		if mirrored := t.watch.mirrored.Load(); mirrored != nil && (*mirrored)[name].Target != "" && (all || !t.standbyWritten(s, name)) {
 			topics[name] = (*mirrored)[name]
 		}
 	}
-	if maps.DeleteFunc(topics, func(name string, _ Topic) bool { return s.promoted[name] != nil || s.busy(name) }); len(topics) == 0 {
+	maps.DeleteFunc(topics, func(name string, _ Topic) bool { return s.promoted[name] != nil || s.busy(name) })
+	if len(topics) == 0 {
 		return nil
 	}
 	o, err := t.observeLogs(ctx, topics, false)
@@ -39,7 +41,8 @@ func (t *term) checkStandby(ctx context.Context, all bool) error {
 	suspects := map[route.Partition]route.Partition{}
 	for _, p := range o.parts {
 		c, started := o.started(p)
-		to, reported := o.targetOf(p), o.reported(p)
+		to := o.targetOf(p)
+		reported := o.reported(p)
 		part := cutPartition{Checkpoint: c, Target: to, Returned: s.returned[p.Topic]}
 		switch log := o.target.of(to); {
 		case !started || !c.Idempotent() || c.TwoWay() || log.Err != nil || !sending(reported) || o.targetLost(p):
@@ -74,7 +77,8 @@ func (t *term) standbyWritten(s *state, name string) bool {
 func (t *term) findForeign(ctx context.Context, target *Cluster, listed *logs, parts map[route.Partition]route.Partition) (
 	gaps map[string][]offsets.Gap, failed map[route.Partition]error, err error,
 ) {
-	if gaps = map[string][]offsets.Gap{}; len(parts) == 0 {
+	gaps = map[string][]offsets.Gap{}
+	if len(parts) == 0 {
 		return gaps, nil, nil
 	}
 	// The checkpoints are newer than the listed offsets, so they have the producer IDs of all copies before those offsets.
@@ -92,9 +96,11 @@ func (t *term) findForeign(ctx context.Context, target *Cluster, listed *logs, p
 	}
 	endings, failed := findEndings(ctx, target, cut)
 	for i := range cut {
-		part, p := &cut[i], cut[i].Checkpoint.Partition
+		part := &cut[i]
+		p := cut[i].Checkpoint.Partition
 		log := listed.of(part.Target)
-		if part.Ending = endings[p]; failed[p] == nil && log.Err == nil {
+		part.Ending = endings[p]
+		if failed[p] == nil && log.Err == nil {
 			gaps[p.Topic] = append(gaps[p.Topic], part.Ending.Gaps...)
 			gaps[p.Topic] = append(gaps[p.Topic], offsets.Gap{ // the records after the last copy
 				Kind: offsets.GapForeign, OnTarget: true, TopicID: listed.topics[part.Target.Topic].ID, Partition: p.Partition,

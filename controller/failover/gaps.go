@@ -73,7 +73,8 @@ func (p *promotion) unknownTails() (gaps []offsets.Gap) {
 	for n := range p.Partitions {
 		if c := &p.Partitions[n]; !c.Measured {
 			g := offsets.Gap{Kind: offsets.GapStranded, TopicID: p.SourceID, Partition: int32(n), From: c.Source, To: route.NoOffset, At: p.At}
-			if g.Inexact = !c.Proven; c.Proven {
+			g.Inexact = !c.Proven
+			if c.Proven {
 				g.From = max(c.Source, c.End)
 			}
 			gaps = append(gaps, g)
@@ -118,7 +119,8 @@ func (t *term) changeGaps(ctx context.Context, topics []string, change func(topi
 
 // addGaps stores gaps, by source topic. A gap without a time gets the current one.
 func (t *term) addGaps(ctx context.Context, found map[string][]offsets.Gap) error {
-	if maps.DeleteFunc(found, func(_ string, gaps []offsets.Gap) bool { return len(gaps) == 0 }); len(found) == 0 {
+	maps.DeleteFunc(found, func(_ string, gaps []offsets.Gap) bool { return len(gaps) == 0 })
+	if len(found) == 0 {
 		return nil
 	}
 	for _, gaps := range found {
@@ -195,7 +197,8 @@ func (m *Manager) AcceptGaps(ctx context.Context, listed []Gap) error {
 	if err != nil {
 		return err
 	}
-	own, byTopic := t.ownGaps(t.state.Load()), map[string][]Gap{}
+	own := t.ownGaps(t.state.Load())
+	byTopic := map[string][]Gap{}
 	for i := range listed {
 		g := &listed[i]
 		if !slices.ContainsFunc(own[g.Topic], func(stored offsets.Gap) bool { return contains(&stored, g) }) {
@@ -208,7 +211,9 @@ func (m *Manager) AcceptGaps(ctx context.Context, listed []Gap) error {
 			g := &byTopic[topic][n]
 			if i := slices.IndexFunc(known, func(stored offsets.Gap) bool { return stored.Accepted.IsZero() && contains(&stored, g) }); i >= 0 {
 				whole := known[i]
-				known[i].From, known[i].To, known[i].Accepted = g.From, g.To, time.Now().UTC()
+				known[i].From = g.From
+				known[i].To = g.To
+				known[i].Accepted = time.Now().UTC()
 				known = offsets.WithGaps(known, whole)
 			}
 		}
@@ -231,9 +236,11 @@ func (m *Manager) GapRecords(ctx context.Context, g Gap) (GapPage, error) {
 	if err = t.deps.Mirror.Permit(g.Topic, target); err != nil { // stored state must not give access to other topics
 		return GapPage{}, err
 	}
-	cluster, p := t.deps.Source, route.Partition{Topic: g.Topic, Partition: g.Partition}
+	cluster := t.deps.Source
+	p := route.Partition{Topic: g.Topic, Partition: g.Partition}
 	if g.OnTarget {
-		cluster, p.Topic = t.deps.Target, target
+		cluster = t.deps.Target
+		p.Topic = target
 	}
 	return cluster.read(ctx, p, g.TopicID, g.From, g.To)
 }

@@ -102,7 +102,8 @@ func (t *term) checkActiveKnown(ctx context.Context) error {
 		return fmt.Errorf("the active cluster is unknown, because the promotions cannot be read on %s: %w", t.deps.Route.Target, err)
 	}
 	s := t.state.Load()
-	if marked = slices.DeleteFunc(marked, func(name string) bool { return s.promoted[name] != nil }); len(marked) > 0 {
+	marked = slices.DeleteFunc(marked, func(name string) bool { return s.promoted[name] != nil })
+	if len(marked) > 0 {
 		return fmt.Errorf("the active cluster is unknown, because topic %s was promoted to %s, and the route's state lacks that promotion; "+
 			"undo a rename of the mirror or the route, or restore a later backup with `causeway restore`; only if no client of a gateway "+
 			"uses the topic, you can add it to route.topics.exclude, and the gateways then forward to %s",
@@ -122,7 +123,10 @@ func (t *term) readClusterIDs(ctx context.Context) error {
 
 // Gateways lists the registered gateways, sorted by ID.
 func (m *Manager) Gateways(ctx context.Context) (all []clientswitch.Gateway, err error) {
-	err = m.withGateways(ctx, func(t *term) error { all = t.gateways.View().List(route.NameOf(t.deps.Route.Key())); return nil })
+	err = m.withGateways(ctx, func(t *term) error {
+		all = t.gateways.View().List(route.NameOf(t.deps.Route.Key()))
+		return nil
+	})
 	return all, err
 }
 
@@ -151,7 +155,8 @@ func (m *Manager) StoredGateways(ctx context.Context) ([]string, error) {
 // gatewayProblems returns a condition for each gateway that cannot take part in a switch.
 func gatewayProblems(listed []clientswitch.Gateway) (all []status.Condition) {
 	for i := range listed {
-		g, code := &listed[i], status.GatewayMisconfigured
+		g := &listed[i]
+		code := status.GatewayMisconfigured
 		if g.State == gateways.Unresponsive {
 			code = status.GatewayUnresponsive
 		}
@@ -163,7 +168,8 @@ func gatewayProblems(listed []clientswitch.Gateway) (all []status.Condition) {
 }
 
 func (t *term) gatewayConditions() []status.Condition {
-	v, all := t.gateways.View(), gatewayProblems(t.listGateways())
+	v := t.gateways.View()
+	all := gatewayProblems(t.listGateways())
 	if v.Hold != nil {
 		all = append(all, status.ClientsHeld.OfRoute(fmt.Sprintf("cutover %s, phase %s", v.Hold.Plan, v.Hold.Phase)))
 	}

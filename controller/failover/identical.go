@@ -19,7 +19,8 @@ import (
 // Kafka may be wrong on the target. proven holds the boundaries that were compared with the source.
 func (t *term) checkOffsets(a *attempt, o *observation, proven map[route.Partition]boundary) {
 	for i := 0; t.deps.Target.Filled && i < len(a.Partitions); i++ {
-		row, p := &a.Partitions[i], a.Partitions[i].source()
+		row := &a.Partitions[i]
+		p := a.Partitions[i].source()
 		if !o.selects(p.Topic) {
 			continue
 		}
@@ -38,7 +39,8 @@ func (t *term) checkOffsets(a *attempt, o *observation, proven map[route.Partiti
 // checkSeed adds a partition whose offsets are not identical when mirroring continues from a seed. A worker fills a log that is
 // too short, but it cannot shorten a log. start is the log start offset of the partition that is copied.
 func (t *term) checkSeed(a *attempt, p route.Partition, seed *offsets.Checkpoint, start route.Offset, remedy string) {
-	if missing := seed.SourceOffset - seed.TargetOffset; t.deps.Target.Filled {
+	missing := seed.SourceOffset - seed.TargetOffset
+	if t.deps.Target.Filled {
 		r := rule{code: status.OffsetsDiffer, summary: "records get different offsets on {source} and {target}", remedy: remedy}
 		a.addShifts(r, p, seed, start, missing < 0 || missing > offsets.MaxMarkers)
 	}
@@ -125,12 +127,15 @@ func (o *observation) findFillers(ctx context.Context, target *Cluster, timeout 
 	defer cancel()
 	var parts []cutPartition
 	for _, p := range o.parts {
-		if c, to := o.checkpointOf(p), o.targetOf(p); c.Padding.Copies() && o.target.of(to).End > c.Padding.From {
+		c := o.checkpointOf(p)
+		to := o.targetOf(p)
+		if c.Padding.Copies() && o.target.of(to).End > c.Padding.From {
 			parts = append(parts, cutPartition{Checkpoint: c, Target: to})
 		}
 	}
 	_, o.fillers = eachPartition(parts, func(p *cutPartition) (struct{}, error) {
-		if err := logscan.CheckNoFillers(ctx, target.Client, p.Target); ctx.Err() == nil {
+		err := logscan.CheckNoFillers(ctx, target.Client, p.Target)
+		if ctx.Err() == nil {
 			return struct{}{}, err
 		}
 		return struct{}{}, nil

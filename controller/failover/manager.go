@@ -249,7 +249,8 @@ func New(cfg Config, deps Deps) *Manager {
 // when ctx has ended.
 func (m *Manager) Lead(ctx context.Context) func(context.Context) error {
 	t := &term{Manager: m, done: ctx.Done(), loaded: make(chan struct{}), wake: make(chan struct{}, 1)}
-	t.watch.wake, t.watch.firstGateway = make(chan struct{}, 1), make(chan struct{}, 1)
+	t.watch.wake = make(chan struct{}, 1)
+	t.watch.firstGateway = make(chan struct{}, 1)
 	t.gateways = gateways.New(m.deps.Store, m.deps.Route)
 	t.scans = newScanner(ctx, m.deps.Source, m.deps.Target)
 	m.term.Store(t)
@@ -360,7 +361,9 @@ func (m *Manager) GroupRules(ctx context.Context) (groupsync.Cutovers, error) {
 	}
 	s := t.state.Load()
 	rules := groupsync.Cutovers{Ended: t.ended(s), Gaps: t.knownGaps()}
-	rules.Promoted, rules.Settled, rules.FailedBack = map[string]bool{}, map[string]bool{}, map[string]bool{}
+	rules.Promoted = map[string]bool{}
+	rules.Settled = map[string]bool{}
+	rules.FailedBack = map[string]bool{}
 	for name, one := range s.promoted {
 		rules.Promoted[name], rules.Settled[name] = true, one.settled()
 	}
@@ -406,7 +409,8 @@ func (t *term) idle(s *state) bool { return t.ended(s) && len(s.unsettled()) == 
 
 // collector computes the gauges when they are scraped. Only the leader exports them.
 func (m *Manager) collector() prometheus.CollectorFunc {
-	labels, topic := prometheus.Labels{"route": m.deps.Route.Key()}, []string{"topic"}
+	labels := prometheus.Labels{"route": m.deps.Route.Key()}
+	topic := []string{"topic"}
 	promoted := prometheus.NewDesc("causeway_promoted_topics", "Number of promoted topics, which the route mirrors in neither direction.", nil, labels)
 	running := prometheus.NewDesc("causeway_cutover_running", "1 while a cutover is running.", nil, labels)
 	stranded := prometheus.NewDesc("causeway_stranded_records",
@@ -419,7 +423,8 @@ func (m *Manager) collector() prometheus.CollectorFunc {
 		if t == nil {
 			return
 		}
-		s, counts := t.state.Load(), map[string]float64{}
+		s := t.state.Load()
+		counts := map[string]float64{}
 		for _, g := range t.listGateways() {
 			counts[g.State]++
 		}

@@ -48,7 +48,8 @@ func (t *term) observe(ctx context.Context, topics map[string]Topic, withSource 
 	}
 	o, err := t.observeLogs(ctx, topics, withSource)
 	if err == nil {
-		o.status, o.statusAt = verdict, start
+		o.status = verdict
+		o.statusAt = start
 	}
 	return o, err
 }
@@ -84,8 +85,11 @@ func (t *term) observeLogs(ctx context.Context, topics map[string]Topic, withSou
 	}
 	o.target = t.deps.Target.describe(ctx, targetsOf(topics), t.cfg.ReadTimeout)
 	reading.Wait()
-	if was, now := o.route.SourceCluster, o.source.clusterID; coordination.IsReplaced(was, now) {
-		o.replacement, o.source = o.source, &logs{err: fmt.Errorf("its cluster ID is %s, but the route has copied from cluster %s", now, was)}
+	was := o.route.SourceCluster
+	now := o.source.clusterID
+	if coordination.IsReplaced(was, now) {
+		o.replacement = o.source
+		o.source = &logs{err: fmt.Errorf("its cluster ID is %s, but the route has copied from cluster %s", now, was)}
 	}
 	return o, ctx.Err()
 }
@@ -101,7 +105,10 @@ func targetsOf(topics map[string]Topic) (targets []string) {
 	return slices.Compact(targets)
 }
 
-func (o *observation) selects(topic string) bool { _, selected := o.topics[topic]; return selected }
+func (o *observation) selects(topic string) bool {
+	_, selected := o.topics[topic]
+	return selected
+}
 
 // omit removes topics from the observation.
 func (o *observation) omit(topics map[string]bool) {
@@ -175,7 +182,8 @@ func (o *observation) targetOf(p route.Partition) route.Partition {
 func (o *observation) cutover(p route.Partition) cutover {
 	out := cutover{End: o.reported(p).SourceEnd, TargetPartition: o.targetOf(p).Partition}
 	if c, ok := o.started(p); ok {
-		out.Source, out.Target = c.SourceOffset, c.TargetOffset
+		out.Source = c.SourceOffset
+		out.Target = c.TargetOffset
 	}
 	if log := o.source.of(p); log.Err == nil {
 		out.End, out.Measured = log.End, !o.targetLost(p)
@@ -200,9 +208,11 @@ func (o *observation) promotions(plan *Plan) map[string]*promotion {
 		all[name] = &promotion{Target: topic.Target, Kind: plan.Kind, Plan: plan.ID}
 	}
 	for _, p := range o.parts {
-		one, c := all[p.Topic], o.checkpoints[p]
+		one := all[p.Topic]
+		c := o.checkpoints[p]
 		one.Partitions = append(one.Partitions, o.cutover(p))
-		one.SourceID, one.TargetID = cmp.Or(one.SourceID, c.SourceTopicID), cmp.Or(one.TargetID, c.TargetTopicID)
+		one.SourceID = cmp.Or(one.SourceID, c.SourceTopicID)
+		one.TargetID = cmp.Or(one.TargetID, c.TargetTopicID)
 	}
 	return all
 }

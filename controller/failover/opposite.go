@@ -36,7 +36,8 @@ func (t *term) handedOver(p *promotion) bool {
 // dropped reports whether the opposite direction has stopped a topic that was failed back, without promoting it. An operator,
 // a rebuild that ended early, or the restore of an old backup can cause that.
 func (t *term) dropped(name string, s *state) bool {
-	opposite, one := t.oppositeTerm(), s.promoted[name]
+	opposite := t.oppositeTerm()
+	one := s.promoted[name]
 	if opposite == nil || one.Failback == "" || s.busy(name) || opposite.state.Load().busy(one.Target) {
 		return false
 	}
@@ -87,7 +88,8 @@ func cannotReverse() rule {
 
 // checkOtherDirections adds what the opposite direction and the other routes mean for a new plan.
 func (d *draft) checkOtherDirections(ctx context.Context) {
-	a, refused := d.plan, cannotReverse()
+	a := d.plan
+	refused := cannotReverse()
 	switch {
 	case len(a.Progress) == 0:
 	case a.Kind == Failback || a.Reverse:
@@ -202,7 +204,8 @@ func (t *term) targetTopics(ctx context.Context, s *state) (found unpromoted, er
 	}
 	sources, err := t.deps.Opposite.Select(names)
 	mirrored, unknown := t.topics(ctx)
-	found.created, err = map[string]Topic{}, cmp.Or(err, unknown)
+	found.created = map[string]Topic{}
+	err = cmp.Or(err, unknown)
 	for target, name := range sources {
 		switch one := s.promoted[name]; {
 		case t.mirrorsBack(target), one != nil && (one.Retired.IsZero() || one.Failback != ""):
@@ -213,13 +216,15 @@ func (t *term) targetTopics(ctx context.Context, s *state) (found unpromoted, er
 			found.created[name] = Topic{Target: target}
 		}
 	}
-	if names = slices.Sorted(maps.Keys(found.created)); err != nil || len(names) == 0 {
+	names = slices.Sorted(maps.Keys(found.created))
+	if err != nil || len(names) == 0 {
 		return found, err
 	}
 	source := t.deps.Source.describe(ctx, names, t.cfg.ReadTimeout)
 	for _, name := range names {
 		if !source.empty(name) {
-			found.others, found.clashing = append(found.others, found.created[name].Target), append(found.clashing, name)
+			found.others = append(found.others, found.created[name].Target)
+			found.clashing = append(found.clashing, name)
 			delete(found.created, name)
 		}
 	}
@@ -251,9 +256,11 @@ func (t *term) resumeDiscovery(ctx context.Context, opposite *term) error {
 
 // updateShare makes the route's name select the direction that has work to do, and hides the other one.
 func (t *term) updateShare(ctx context.Context, opposite *term) error {
-	forward, reverse := t, opposite
+	forward := t
+	reverse := opposite
 	if route.IsReverse(t.deps.Route.Key()) {
-		forward, reverse = opposite, t
+		forward = opposite
+		reverse = t
 	}
 	forwardIdle := forward.idle(forward.state.Load()) && !forward.hasInterruptedRebuild()
 	reverseIdle := reverse.idle(reverse.state.Load()) && !reverse.hasInterruptedRebuild()
@@ -277,7 +284,8 @@ func (t *term) tidyDirections(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
 	defer cancel()
-	s, back := t.state.Load(), reverse.state.Load()
+	s := t.state.Load()
+	back := reverse.state.Load()
 	if len(s.running())+len(back.running()) > 0 {
 		return nil
 	}
@@ -309,7 +317,8 @@ func (t *term) copyPlans(ctx context.Context, last *storedPlan) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
 	defer cancel()
-	rows, errs := map[string]row{keyPlan + last.ID: {Plan: last.clone()}}, []error{}
+	rows := map[string]row{keyPlan + last.ID: {Plan: last.clone()}}
+	errs := []error{}
 	for id, p := range t.state.Load().plans {
 		if p.State != Running && opposite.state.Load().plans[id] == nil {
 			stored, err := t.loadDetails(ctx, p)

@@ -93,7 +93,8 @@ func producerIDs(clients []clientswitch.Client) map[int64]bool {
 func unreleased(reported []clientswitch.Member, described map[string][]groups.Member) (all []clientswitch.Member) {
 	released := map[[2]string]bool{}
 	for _, m := range reported {
-		if _, known := described[m.Group]; m.Released {
+		_, known := described[m.Group]
+		if m.Released {
 			released[[2]string{m.Group, m.ID}] = true
 		} else if !known {
 			all = append(all, m)
@@ -111,7 +112,8 @@ func unreleased(reported []clientswitch.Member, described map[string][]groups.Me
 func withTopicNames(clients []clientswitch.Client, o *observation, kind Kind) []clientswitch.Client {
 	names := map[string]string{}
 	for _, p := range o.parts {
-		if target := o.topics[p.Topic].Target; kind == Undo {
+		target := o.topics[p.Topic].Target
+		if kind == Undo {
 			names[o.target.topics[target].ID.String()] = target
 		} else {
 			names[cmp.Or(o.source.topics[p.Topic].ID, o.checkpointOf(p).SourceTopicID).String()] = p.Topic
@@ -191,14 +193,18 @@ func (f *findings) addUsers(connected rule, v *gateways.View, o *observation, ki
 
 // checkBypass adds the producers and the group members that no gateway knows.
 func (f *findings) checkBypass(facts *clientFacts, writes map[writer]write) {
-	known, since := producerIDs(facts.clients), facts.view.ObservedSince()
+	known := producerIDs(facts.clients)
+	since := facts.view.ObservedSince()
 	unknown := rule{
 		code: status.GatewayBypassed, summary: "it is unknown whether some recent writes have used a gateway", remedy: "Make sure that all producers use a gateway.",
 	}
 	for _, by := range slices.SortedFunc(maps.Keys(writes), func(a, b writer) int { return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.id, b.id)) }) {
-		w, producer, listed := writes[by], fmt.Sprint("producer ID ", by.id), known[by.id]
+		w := writes[by]
+		producer := fmt.Sprint("producer ID ", by.id)
+		listed := known[by.id]
 		if by.id < 0 {
-			producer, listed = "a producer without idempotence", slices.ContainsFunc(facts.clients, func(c clientswitch.Client) bool {
+			producer = "a producer without idempotence"
+			listed = slices.ContainsFunc(facts.clients, func(c clientswitch.Client) bool {
 				return slices.Contains(c.ProducerIDs, -1) && slices.Contains(c.Produces, by.topic)
 			})
 		}
@@ -215,7 +221,8 @@ func (f *findings) checkBypass(facts *clientFacts, writes map[writer]write) {
 	var connected []clientswitch.Member
 	for i := range facts.clients {
 		for _, m := range facts.clients[i].Members {
-			if m.Released = true; facts.clients[i].Connections > 0 {
+			m.Released = true
+			if facts.clients[i].Connections > 0 {
 				connected = append(connected, m)
 			}
 		}
@@ -307,7 +314,8 @@ type move struct {
 
 func (m *move) note(outcome, sentence string) {
 	order := []string{continues, rejoins, mayRepeat, reinitializes, mayLose, needsRestart, blocks}
-	if m.Outcome = order[max(slices.Index(order, m.Outcome), slices.Index(order, outcome))]; !strings.Contains(m.Detail, sentence) {
+	m.Outcome = order[max(slices.Index(order, m.Outcome), slices.Index(order, outcome))]
+	if !strings.Contains(m.Detail, sentence) {
 		m.Detail = strings.TrimSpace(m.Detail + " " + sentence)
 	}
 }
@@ -315,9 +323,11 @@ func (m *move) note(outcome, sentence string) {
 // block adds a blocker. If it is accepted, or if the client has disconnected, the client gets the given outcome instead.
 func (m *move) block(r rule, scope status.Scope, subject, outcome, sentence string) {
 	if m.Connections == 0 && m.plan.Kind != Failover { // no client has a connection while the source is down
-		r.effect, r.acceptable = warns, false
+		r.effect = warns
+		r.acceptable = false
 	}
-	if m.plan.addSubject(r, scope, subject, clientName(&m.Client)); r.effectIn(&m.plan.Plan) > warns {
+	m.plan.addSubject(r, scope, subject, clientName(&m.Client))
+	if r.effectIn(&m.plan.Plan) > warns {
 		outcome = blocks
 	}
 	m.note(outcome, sentence)
@@ -389,7 +399,8 @@ func (m *move) checkGroups(f *clientFacts) {
 		if m.plan.Kind != Undo && len(m.Consumes)+len(m.Commits) > 0 && slices.Contains(f.unsynced, group) {
 			r := rule{code: status.GroupNotSelected, effect: m.severity(), acceptable: true}
 			if status.Ignored(f.ignored, r.code.Of(status.ScopeGroup, group, "")) { // the outcome for the client is the same
-				r.effect, r.acceptable = warns, false
+				r.effect = warns
+				r.acceptable = false
 			}
 			m.block(r, status.ScopeGroup, group, mayRepeat,
 				"Group "+group+" is not synced, so its auto.offset.reset decides whether it repeats or skips records.")

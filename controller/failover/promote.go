@@ -37,7 +37,8 @@ func (d *draft) checkPromotion(ctx context.Context) error {
 	if err = cmp.Or(err, d.readGaps(ctx)); err != nil {
 		return err
 	}
-	o.gaps, a.WithSource = d.knownGaps(), o.source.err == nil
+	o.gaps = d.knownGaps()
+	a.WithSource = o.source.err == nil
 	a.setPartitions(o.promotions(&a.Plan))
 	if a.Reverse {
 		d.checkPartitionCounts(o)
@@ -68,7 +69,8 @@ func (d *draft) checkPromotion(ctx context.Context) error {
 	a.checkGroups(synced, o, a.Kind, d.recordEnds(ctx, a, o))
 	a.addGroups(groupsIn(synced, o.selects, a.Kind == Promote))
 	d.checkOtherGateways(ctx, o)
-	if d.checkApplications(synced, o); a.movesClients() {
+	d.checkApplications(synced, o)
+	if a.movesClients() {
 		if a.Kind == Promote {
 			a.omitRunningClients()
 		}
@@ -77,7 +79,8 @@ func (d *draft) checkPromotion(ctx context.Context) error {
 		}
 		d.surveyClients(ctx, a, o, synced)
 	}
-	if reading.Wait(); d.deps.Inventory != nil {
+	reading.Wait()
+	if d.deps.Inventory != nil {
 		d.notes.addUncovered(d.deps.Inventory.Uncovered(a.names()), a.Kind)
 	}
 	if d.req.DryRun {
@@ -151,7 +154,8 @@ func (r *run) flush(ctx context.Context, a *attempt) error {
 	if time.Now().After(a.Deadline) {
 		unwritten.effect, paused.effect = warns, warns
 	}
-	f, topics := &a.findings, a.topics()
+	f := &a.findings
+	topics := a.topics()
 	for _, name := range a.names() {
 		for n := range topics[name].Partitions {
 			partition := route.Partition{Topic: name, Partition: n}
@@ -238,14 +242,16 @@ func (r *run) stop(ctx context.Context, a *attempt) error {
 	if err := r.promotePatterns(ctx, &a.Plan); err != nil {
 		return err
 	}
-	promoted, topics := r.state.Load().promoted, a.topics()
+	promoted := r.state.Load().promoted
+	topics := a.topics()
 	maps.DeleteFunc(topics, func(name string, _ Topic) bool { return promoted[name] != nil })
 	if len(topics) > 0 {
 		o, err := r.observe(ctx, topics, false) // the last chance to get the source's log end offsets from the workers
 		if err != nil {
 			return err
 		}
-		rows, now := map[string]row{}, time.Now().UTC()
+		rows := map[string]row{}
+		now := time.Now().UTC()
 		for name, one := range o.promotions(&a.Plan) {
 			one.At, rows[keyPromoted+name] = now, row{Promoted: one}
 		}
@@ -351,7 +357,8 @@ func (t *term) fenceWorkers(ctx context.Context, a *attempt, o *observation) (pa
 			targets[p] = to
 		}
 	}
-	results, unfenced := fence(ctx, t.deps.Store, t.deps.Target, targets), map[string]string{}
+	results := fence(ctx, t.deps.Store, t.deps.Target, targets)
+	unfenced := map[string]string{}
 	for _, p := range o.parts {
 		result, permitted := results[p]
 		if !permitted || errors.Is(result.Err, offsets.ErrCorrupt) { // no retry can help, and no worker can start the partition
@@ -390,21 +397,26 @@ func (t *term) recordEndings(ctx context.Context, a *attempt, o *observation, pa
 		return struct{}{}, t.deps.Target.deleteFillers(limited, p, t.deps.Mirror.Permit)
 	})
 	for i := range parts {
-		part, p := &parts[i], parts[i].Checkpoint.Partition
-		if part.Ending = endings[p]; failed[p] != nil {
+		part := &parts[i]
+		p := parts[i].Checkpoint.Partition
+		part.Ending = endings[p]
+		if failed[p] != nil {
 			a.addPartition(cannotRecord(), p, failed[p].Error())
 		} else if err := readable[p]; err != nil {
 			a.addPartition(readableFillers(part.Checkpoint.Padding), p, fmt.Sprintf("offset %d: %v", part.Ending.End, err))
 		}
 	}
 	o.omit(a.delayed(&a.Plan))
-	s, rows, gaps := t.state.Load(), map[string]row{}, map[string][]offsets.Gap{}
+	s := t.state.Load()
+	rows := map[string]row{}
+	gaps := map[string][]offsets.Gap{}
 	for name := range o.topics {
 		one := s.promoted[name].clone()
 		one.Recorded, rows[keyPromoted+name] = true, row{Promoted: one}
 	}
 	for i := range parts {
-		part, p := &parts[i], parts[i].Checkpoint.Partition
+		part := &parts[i]
+		p := parts[i].Checkpoint.Partition
 		if !o.selects(p.Topic) {
 			continue
 		}
@@ -539,7 +551,8 @@ func (r *run) reclaim(ctx context.Context, a *attempt, direction *term, counts m
 		code: status.ConfigDiffers, summary: "the timestamp configs of the new standby could not be reset, so it may reject mirrored records",
 		remedy: "`causeway sync plan` shows the configs that need a change.",
 	}
-	if a.addUnapplied(limits, blocked); err != nil {
+	a.addUnapplied(limits, blocked)
+	if err != nil {
 		a.add(limits, err.Error())
 	}
 	return nil

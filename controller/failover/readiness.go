@@ -68,15 +68,19 @@ func (m *Manager) Readiness(ctx context.Context, patterns []string) (Readiness, 
 }
 
 func (r *Readiness) setVerdict(verdict *status.Route) {
-	r.Failover, r.Ready, r.FailoverPossible = verdict.Failover, verdict.Failover == status.Ready, verdict.FailoverPossible
+	r.Failover = verdict.Failover
+	r.Ready = verdict.Failover == status.Ready
+	r.FailoverPossible = verdict.FailoverPossible
 	r.Problems = slices.DeleteFunc(slices.Clone(verdict.Conditions), func(c status.Condition) bool { return c.Code.Entry().Failover == "" })
 }
 
 // setForecast sets what a failover of the observed topics would leave behind. synced is nil if group sync is off.
 func (r *Readiness) setForecast(o *observation, synced *groupsync.Status) {
-	promoted, reported := o.promotions(&Plan{}), make([]status.Partition, len(o.parts))
+	promoted := o.promotions(&Plan{})
+	reported := make([]status.Partition, len(o.parts))
 	for i, p := range o.parts {
-		if reported[i] = *o.reported(p); o.targetLost(p) {
+		reported[i] = *o.reported(p)
+		if o.targetLost(p) {
 			reported[i].RecoveryPointSeconds = -1
 		}
 		if c := &promoted[p.Topic].Partitions[p.Partition]; sending(&reported[i]) { // the stored checkpoint is a few seconds old
@@ -84,13 +88,17 @@ func (r *Readiness) setForecast(o *observation, synced *groupsync.Status) {
 		}
 	}
 	r.Totals.setPartitions(partitionsOf(promoted))
-	r.RecoveryPointRecords, r.RecoveryPointSeconds = r.Totals.Missing, status.Sum(reported).RecoveryPointSeconds
-	r.SourceReachable, r.GroupSync, r.Groups = o.source.err == nil || o.status.SourceReachedBy != "", synced != nil, []Group{}
+	r.RecoveryPointRecords = r.Totals.Missing
+	r.RecoveryPointSeconds = status.Sum(reported).RecoveryPointSeconds
+	r.SourceReachable = o.source.err == nil || o.status.SourceReachedBy != ""
+	r.GroupSync = synced != nil
+	r.Groups = []Group{}
 	var forecast Report
 	forecast.addGroups(groupsIn(synced, o.selects, o.source.err == nil))
 	r.Totals.setGroups(forecast.Groups)
 	for _, g := range forecast.Groups {
-		if g.Partitions = nil; g.State != string(groupsync.Exact) {
+		g.Partitions = nil
+		if g.State != string(groupsync.Exact) {
 			r.Groups = append(r.Groups, g)
 		}
 	}
@@ -110,7 +118,8 @@ func differences(plan metasync.Plan, topics map[string]Topic) []Difference {
 		c := plan.Changes[i]
 		// The plan of a disabled sync is only a preview, and no cutover applies it.
 		if c.Kind == metasync.ACLs && !plan.ACLs.Enabled || c.Kind == metasync.Configs && !plan.Configs.Enabled {
-			c.Status, c.Reason = metasync.Skipped, "route.sync."+string(c.Kind)+".enabled is false"
+			c.Status = metasync.Skipped
+			c.Reason = "route.sync." + string(c.Kind) + ".enabled is false"
 		}
 		if targets[c.Topic] && !c.Marker {
 			all = append(all, differenceOf(&c))

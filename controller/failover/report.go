@@ -38,14 +38,17 @@ func (p *Partition) source() route.Partition {
 }
 
 func (t *Totals) setPartitions(parts []Partition) {
-	t.Partitions, t.MissingAtLeast, t.UnknownPartitions = len(parts), 0, 0
+	t.Partitions = len(parts)
+	t.MissingAtLeast = 0
+	t.UnknownPartitions = 0
 	for i := range parts {
 		t.MissingAtLeast += int64(max(0, parts[i].SourceEnd-parts[i].SourceOffset))
 		if parts[i].Missing < 0 {
 			t.UnknownPartitions++
 		}
 	}
-	if t.Missing = t.MissingAtLeast; t.UnknownPartitions > 0 || len(parts) == 0 {
+	t.Missing = t.MissingAtLeast
+	if t.UnknownPartitions > 0 || len(parts) == 0 {
 		t.Missing = -1
 	}
 }
@@ -64,7 +67,8 @@ func (t *Totals) MissingText() string {
 func (t *Totals) setGroups(groups []Group) {
 	t.Groups, t.ExactGroups, t.Effect = len(groups), 0, groupsync.Effect{}
 	for i := range groups {
-		if t.Effect = t.Plus(groups[i].Effect); groups[i].State == string(groupsync.Exact) {
+		t.Effect = t.Plus(groups[i].Effect)
+		if groups[i].State == string(groupsync.Exact) {
 			t.ExactGroups++
 		}
 	}
@@ -91,9 +95,11 @@ func (r *Report) addGroups(added []groupsync.Group) {
 		all[g.Group] = g
 	}
 	for i := range added {
-		g, out := &added[i], all[added[i].Group]
+		g := &added[i]
+		out := all[added[i].Group]
 		if slices.Index(groupsync.States(), g.State) > slices.Index(groupsync.States(), groupsync.State(out.State)) {
-			out.State, out.Reason = string(g.State), g.Reason
+			out.State = string(g.State)
+			out.Reason = g.Reason
 		}
 		out.Group, out.Effect, out.Partitions = g.Group, out.Plus(g.Effect), slices.Clone(out.Partitions)
 		for j := range g.Partitions {
@@ -124,7 +130,8 @@ func differenceOf(c *metasync.Change) Difference {
 func (s *state) promotions() []Promotion {
 	all := make([]Promotion, 0, len(s.promoted))
 	for _, name := range slices.Sorted(maps.Keys(s.promoted)) {
-		one, totals := s.promoted[name], Totals{}
+		one := s.promoted[name]
+		totals := Totals{}
 		parts := append([]Partition{}, partitionsOf(map[string]*promotion{name: one})...)
 		totals.setPartitions(parts)
 		all = append(all, Promotion{

@@ -136,21 +136,30 @@ func (t *term) restoreCheckpoints(ctx context.Context, saved []offsets.Checkpoin
 	if err != nil {
 		return nil, err
 	}
-	maps.DeleteFunc(missing, func(p route.Partition, _ offsets.Checkpoint) bool { _, exists := stored[p]; return exists })
+	maps.DeleteFunc(missing, func(p route.Partition, _ offsets.Checkpoint) bool {
+		_, exists := stored[p]
+		return exists
+	})
 	if len(missing) == 0 {
 		return nil, nil
 	}
-	names, targetNames, targets, wanted := map[string]bool{}, map[string]bool{}, map[route.Partition]route.Partition{}, map[route.Partition]bool{}
+	names := map[string]bool{}
+	targetNames := map[string]bool{}
+	targets := map[route.Partition]route.Partition{}
+	wanted := map[route.Partition]bool{}
 	for p, c := range missing {
 		targets[p] = route.Partition{Topic: t.deps.TargetName(p.Topic), Partition: c.TargetPartition()}
-		names[p.Topic], targetNames[targets[p].Topic], wanted[targets[p]] = true, true, true
+		names[p.Topic] = true
+		targetNames[targets[p].Topic] = true
+		wanted[targets[p]] = true
 	}
 	source := t.deps.Source.describe(ctx, slices.Collect(maps.Keys(names)), t.cfg.ReadTimeout)
 	target := t.deps.Target.describe(ctx, slices.Collect(maps.Keys(targetNames)), t.cfg.ReadTimeout)
 	limited, cancel := context.WithTimeout(ctx, t.cfg.ReadTimeout)
 	defer cancel()
 	producers := t.deps.Target.activeProducers(limited, target, wanted)
-	uncompacted, promoted := t.deps.Uncompacted(limited, slices.Collect(maps.Keys(names))), t.state.Load().promoted
+	uncompacted := t.deps.Uncompacted(limited, slices.Collect(maps.Keys(names)))
+	promoted := t.state.Load().promoted
 	var requests []offsets.BeginRequest
 	for p, c := range missing {
 		to := target.of(targets[p])

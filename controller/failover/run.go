@@ -112,9 +112,11 @@ func (p *storedPlan) summarize() {
 // setStates sets the states of a running plan and of its steps from the progress of the topics.
 func (p *storedPlan) setStates(now time.Time) {
 	p.summarize()
-	first, active := len(p.Steps), p.activeSteps()
+	first := len(p.Steps)
+	active := p.activeSteps()
 	for _, at := range p.Progress {
-		if first = min(first, at.Step); at.Ended {
+		first = min(first, at.Step)
+		if at.Ended {
 			p.Steps[at.Step].State = Failed
 		}
 	}
@@ -123,13 +125,17 @@ func (p *storedPlan) setStates(now time.Time) {
 		case slices.Contains(active, i):
 			s.State = Running
 		case i < first && s.State != Done:
-			s.State, s.Detail, s.Finished = Done, "", now.UTC()
+			s.State = Done
+			s.Detail = ""
+			s.Finished = now.UTC()
 		case s.State == Running: // the step is done for some topics, and the others have not reached it
-			s.State, s.Detail = Planned, ""
+			s.State = Planned
+			s.Detail = ""
 		}
 	}
 	if len(active) == 0 {
-		p.State, p.Finished = cmp.Or(p.Outcome, Done), now.UTC()
+		p.State = cmp.Or(p.Outcome, Done)
+		p.Finished = now.UTC()
 	}
 }
 
@@ -161,7 +167,8 @@ func (p *storedPlan) end(position int, outcome State, reason string) bool {
 		changes = fmt.Sprintf("for %s of %d, %s", human.Plural(len(ended), "topic"), len(p.Progress), changes)
 	}
 	if len(ended) > 0 {
-		p.Outcome, p.Reason = outcome, strings.TrimSuffix(reason, ".")+"; "+changes
+		p.Outcome = outcome
+		p.Reason = strings.TrimSuffix(reason, ".") + "; " + changes
 	}
 	return len(ended) > 0
 }
@@ -279,7 +286,8 @@ func (r *run) try(ctx context.Context, position int) bool {
 	if ctx.Err() != nil {
 		return true
 	}
-	w, name := r.waiting[position], p.Steps[position].Name
+	w := r.waiting[position]
+	name := p.Steps[position].Name
 	if moved {
 		if err = r.replace(ctx, p, next); err == nil {
 			w.attempts = 0
@@ -305,17 +313,21 @@ func (r *run) try(ctx context.Context, position int) bool {
 func (r *run) attempt(ctx context.Context, p *storedPlan, position int) (next *storedPlan, moved bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	s, a := p.steps()[position], &attempt{storedPlan: p.clone(), position: position}
+	s := p.steps()[position]
+	a := &attempt{storedPlan: p.clone(), position: position}
 	if v := r.gateways.View(); p.beforeSwitch(position) && v.Decided(p.ID, p.Generation) {
 		s.do = (*run).resumeCommitted
 	} else if p.beforeSwitch(position) && v.Aborted.Plan == p.ID {
 		return p.aborted(position, v.Aborted), true, nil
 	}
-	if err = errReadOnly; !r.cfg.ReadOnly {
+	err = errReadOnly
+	if !r.cfg.ReadOnly {
 		err = s.do(r, ctx, a)
 	}
-	now, blockers := time.Now(), a.list(&p.Plan, delays, fails)
-	if next = a.storedPlan; err == nil && !a.blocks(&p.Plan) {
+	now := time.Now()
+	blockers := a.list(&p.Plan, delays, fails)
+	next = a.storedPlan
+	if err == nil && !a.blocks(&p.Plan) {
 		moved = a.advance()
 	}
 	detail := messages(blockers)
@@ -332,11 +344,14 @@ func (r *run) attempt(ctx context.Context, p *storedPlan, position int) (next *s
 			moved = next.end(position, TimedOut, "timed out: "+detail)
 		}
 	}
-	r.waiting[position].blockers, next.Steps[position].Detail, next.Blockers = blockers, detail, []Finding{}
+	r.waiting[position].blockers = blockers
+	next.Steps[position].Detail = detail
+	next.Blockers = []Finding{}
 	for _, i := range slices.Sorted(maps.Keys(r.waiting)) {
 		next.Blockers = append(next.Blockers, r.waiting[i].blockers...)
 	}
-	if next.setStates(now); moved && len(next.Remaining) < len(next.Topics) {
+	next.setStates(now)
+	if moved && len(next.Remaining) < len(next.Topics) {
 		next.Next = r.nextStep(next)
 	}
 	return next, moved, err
@@ -347,14 +362,16 @@ func (a *attempt) advance() (moved bool) {
 	delayed := a.delayed(&a.Plan)
 	for name, topic := range a.topics() {
 		if !delayed[name] {
-			a.Progress[name], moved = progress{Topic: topic, Step: a.position + 1}, true
+			a.Progress[name] = progress{Topic: topic, Step: a.position + 1}
+			moved = true
 		}
 	}
 	for _, w := range a.list(&a.Plan, warns, warns) { // a later step repeats a check, with newer details
 		i := slices.IndexFunc(a.Warnings, func(known Finding) bool {
 			return known.Summary == w.Summary && (len(w.Subjects) > 0 && slices.Equal(known.Subjects, w.Subjects) || reflect.DeepEqual(known, w))
 		})
-		if a.Warnings = slices.Clone(a.Warnings); i >= 0 {
+		a.Warnings = slices.Clone(a.Warnings)
+		if i >= 0 {
 			a.Warnings[i] = w
 		} else {
 			a.Warnings = append(a.Warnings, w)
@@ -370,7 +387,8 @@ func (r *run) replace(ctx context.Context, old, next *storedPlan) error {
 	if err := r.abortHold(ctx, old, next); err != nil {
 		return err
 	}
-	if next.Revision++; next.State != Running && (next.Kind == Failback || next.Reverse) {
+	next.Revision++
+	if next.State != Running && (next.Kind == Failback || next.Reverse) {
 		if err := r.copyPlans(ctx, next); err != nil {
 			r.deps.Log.Warn("failed to copy the cutovers to the opposite direction; `causeway cutovers list` may omit them", "error", err)
 		}
@@ -394,12 +412,15 @@ func (r *run) show(old, next *storedPlan) {
 
 // nextStep returns Plan.Next.
 func (t *term) nextStep(p *storedPlan) string {
-	key, s, options := t.deps.Route.Key(), t.state.Load(), ""
+	key := t.deps.Route.Key()
+	s := t.state.Load()
+	options := ""
 	renamed := false // the patterns then select other names in the opposite direction
 	paused := p.Kind == Undo && t.deps.Mirror.Paused()
 	if p.Kind == Failback || p.Reverse {
 		opposite := t.oppositeTerm()
-		key, paused = route.Opposite(key), opposite != nil && opposite.deps.Mirror.Paused()
+		key = route.Opposite(key)
+		paused = opposite != nil && opposite.deps.Mirror.Paused()
 		renamed = slices.ContainsFunc(p.Topics, func(name string) bool { return p.Progress[name].Target != name })
 	}
 	if opposite := t.oppositeTerm(); opposite != nil && !t.idle(s) && !opposite.idle(opposite.state.Load()) {
@@ -411,7 +432,8 @@ func (t *term) nextStep(p *storedPlan) string {
 		options += " --topics '" + strings.Join(p.Patterns, ",") + "'"
 	}
 	stranded := !p.Rebuild && slices.ContainsFunc(p.Topics, func(name string) bool { return hasStranded(t.knownGaps()[name]) })
-	clients, stop := "Start the clients on "+p.Target, "stop them and "
+	clients := "Start the clients on " + p.Target
+	stop := "stop them and "
 	switch _, active := t.sides(p.Kind); {
 	case p.movesClients():
 		clients = "The clients of the gateways now use " + active.Name

@@ -116,7 +116,8 @@ func (m *Manager) Start(ctx context.Context, req Request) (Plan, error) {
 	if same := d.repeated(); same != nil {
 		return t.report(ctx, same)
 	}
-	if d.checkRunning(); len(d.plan.Progress) == 0 && len(d.finished) > 0 && !d.notes.blocks(&d.plan.Plan) {
+	d.checkRunning()
+	if len(d.plan.Progress) == 0 && len(d.finished) > 0 && !d.notes.blocks(&d.plan.Plan) {
 		return d.earlierReport(ctx)
 	}
 	if err := d.check(ctx); err != nil {
@@ -174,7 +175,8 @@ func (d *draft) selectTopics(ctx context.Context) (err error) {
 	} else if kind != Failover {
 		_ = d.discover(ctx)
 	}
-	if d.finished = map[string]*promotion{}; err == nil {
+	d.finished = map[string]*promotion{}
+	if err == nil {
 		d.now, err = d.selectBy(ctx, d.req.Topics, kind)
 	}
 	if err != nil {
@@ -278,11 +280,14 @@ func (d *draft) repeated() *storedPlan {
 // waiting, and an operator may decide to accept a blocker. The request then replaces that plan.
 func (d *draft) checkRunning() {
 	for _, p := range d.now.state.running() {
-		steps, shared, committed := p.steps(), false, false
+		steps := p.steps()
+		shared := false
+		committed := false
 		for _, name := range d.now.names {
 			// A failover is done for a promoted topic, unless an undo is about to mirror the topic again.
 			if p.active(name) && (d.plan.active(name) || p.Kind == Undo) {
-				shared, committed = true, committed || steps[p.Progress[name].Step].commits
+				shared = true
+				committed = committed || steps[p.Progress[name].Step].commits
 			}
 		}
 		switch {
@@ -342,7 +347,8 @@ func (d *draft) check(ctx context.Context) (err error) {
 	case a.Kind == Undo:
 		var m *measurement
 		if m, err = d.checkUndo(ctx, a); m != nil {
-			if d.checkOtherGateways(ctx, m.observation); a.movesClients() {
+			d.checkOtherGateways(ctx, m.observation)
+			if a.movesClients() {
 				d.surveyClients(ctx, a, m.observation, nil)
 			}
 		}
@@ -389,7 +395,9 @@ func (d *draft) submit(ctx context.Context) (Plan, error) {
 		return Plan{}, err
 	}
 	now := time.Now().UTC()
-	p.ID, p.State, p.Started = now.Format("20060102-150405.000-")+string(p.Kind), Running, now
+	p.ID = now.Format("20060102-150405.000-") + string(p.Kind)
+	p.State = Running
+	p.Started = now
 	for stamp := now; d.state.Load().plans[p.ID] != nil; stamp = stamp.Add(time.Millisecond) { // plans for other topics run concurrently
 		p.ID = stamp.Format("20060102-150405.000-") + string(p.Kind)
 	}
@@ -428,7 +436,8 @@ func (t *term) cancel(ctx context.Context, id, reason string) (plan Plan, err er
 		if p == nil {
 			return nil, &control.NotFoundError{What: "cutover", Name: id}
 		}
-		next, ended := p.clone(), false
+		next := p.clone()
+		ended := false
 		for _, position := range p.activeSteps() {
 			ended = next.end(position, Canceled, reason) || ended
 		}
@@ -437,7 +446,8 @@ func (t *term) cancel(ctx context.Context, id, reason string) (plan Plan, err er
 		} else if err != nil {
 			return nil, err
 		}
-		if plan = p.Plan; !ended && p.Outcome != "" {
+		plan = p.Plan
+		if !ended && p.Outcome != "" {
 			return map[string]row{}, nil
 		} else if !ended {
 			return nil, refusal(rule{
@@ -487,7 +497,8 @@ func (m *Manager) Plan(ctx context.Context, id string) (Plan, error) {
 	}
 	p := t.state.Load().plans[id]
 	if opposite := t.oppositeTerm(); p == nil && opposite != nil { // the route's name selects this direction before a failback has ended
-		t, p = opposite, opposite.state.Load().plans[id]
+		t = opposite
+		p = opposite.state.Load().plans[id]
 	}
 	if p == nil {
 		return Plan{}, &control.NotFoundError{What: "cutover", Name: id}

@@ -95,7 +95,9 @@ type details struct {
 // clone returns a copy whose fields, steps and progress may be changed.
 func (p *storedPlan) clone() *storedPlan {
 	next := *p
-	next.Steps, next.Warnings, next.Progress = slices.Clone(p.Steps), slices.Clip(p.Warnings), maps.Clone(p.Progress)
+	next.Steps = slices.Clone(p.Steps)
+	next.Warnings = slices.Clip(p.Warnings)
+	next.Progress = maps.Clone(p.Progress)
 	next.Changes = slices.Clip(p.Changes)
 	return &next
 }
@@ -244,7 +246,8 @@ func (t *term) readRows(ctx context.Context) (map[string]row, error) {
 		if err != nil && !errors.Is(err, offsets.ErrCorrupt) {
 			return nil, err
 		}
-		if p.Progress = stored.Progress; p.State == Running {
+		p.Progress = stored.Progress
+		if p.State == Running {
 			p.Report = stored.Report
 		}
 		if p.ID != id || !p.valid() { // it would crash every leader
@@ -372,7 +375,8 @@ func (p *storedPlan) blob() offsets.Blob {
 func (t *term) saveDetails(ctx context.Context, p *storedPlan) error {
 	p.Details = rand.Text()
 	saved, err := t.reports().Save(ctx, p.blob().Name, details{p.Progress, p.Report})
-	if p.Chunks = saved.Chunks; err != nil {
+	p.Chunks = saved.Chunks
+	if err != nil {
 		return fmt.Errorf("store the report: %w", err)
 	}
 	return nil
@@ -393,10 +397,13 @@ const (
 
 // prune deletes the oldest finished plans and their reports, so that one more plan fits.
 func (t *term) prune(ctx context.Context) error {
-	plans, deleted, chunks := t.state.Load().plans, map[string]row{}, 0
+	plans := t.state.Load().plans
+	deleted := map[string]row{}
+	chunks := 0
 	ids := slices.Sorted(maps.Keys(plans))
 	for i, id := range slices.Backward(ids) {
-		if chunks += plans[id].Chunks; plans[id].State != Running && (len(ids)-i >= maxPlans || chunks > maxChunks) {
+		chunks += plans[id].Chunks
+		if plans[id].State != Running && (len(ids)-i >= maxPlans || chunks > maxChunks) {
 			deleted[keyPlan+id] = row{}
 		}
 	}
@@ -406,7 +413,10 @@ func (t *term) prune(ctx context.Context) error {
 	if err := t.put(ctx, deleted); err != nil {
 		return err
 	}
-	unused := func(key string) bool { id, _, _ := strings.Cut(key, "/"); return t.state.Load().plans[id] == nil }
+	unused := func(key string) bool {
+		id, _, _ := strings.Cut(key, "/")
+		return t.state.Load().plans[id] == nil
+	}
 	if err := t.reports().Prune(ctx, unused); err != nil { // also the chunks that no plan refers to any more
 		return fmt.Errorf("delete the old reports: %w", err)
 	}

@@ -120,7 +120,8 @@ func (r *run) awaitReady(ctx context.Context, a *attempt) error {
 	if err != nil {
 		return err
 	}
-	if a.findings = *checkPromote(o, &a.Plan); o.source.err != nil || o.target.err != nil {
+	a.findings = *checkPromote(o, &a.Plan)
+	if o.source.err != nil || o.target.err != nil {
 		return nil //nolint:nilerr // the findings have the cause
 	}
 	synced, err := r.syncNow(ctx, a.storedPlan)
@@ -229,7 +230,8 @@ func (r *run) handOff(ctx context.Context, a *attempt) error {
 	if err != nil {
 		return err
 	}
-	open, unfinished := map[clientswitch.Producer]bool{}, rule{
+	open := map[clientswitch.Producer]bool{}
+	unfinished := rule{
 		code: status.OpenTransaction, effect: waits, remedy: "Let its producer commit or abort it, or restart the producer.",
 	}
 	for _, p := range slices.SortedFunc(maps.Keys(producers), route.Partition.Compare) {
@@ -314,8 +316,14 @@ func (r *run) drainHeld(ctx context.Context, a *attempt) error {
 	var producers map[route.Partition][]wire.ActiveProducer
 	var synced *groupsync.Status
 	var reading errgroup.Group
-	reading.Go(func() (err error) { producers, err = r.deps.Source.producers(ctx, a.names()); return err })
-	reading.Go(func() (err error) { synced, err = r.syncStable(ctx, a, v); return err })
+	reading.Go(func() (err error) {
+		producers, err = r.deps.Source.producers(ctx, a.names())
+		return err
+	})
+	reading.Go(func() (err error) {
+		synced, err = r.syncStable(ctx, a, v)
+		return err
+	})
 	if err = reading.Wait(); err != nil {
 		return err
 	}
@@ -360,7 +368,8 @@ func (r *run) checkLogEnds(ctx context.Context, a *attempt, o *observation) erro
 	ends, err := r.deps.Source.Client.ListOffsets(ctx, o.source.leaders(), wire.AtLogEnd, false)
 	grown := map[route.Partition]logscan.Range{}
 	for _, p := range o.parts {
-		end, log := ends[p], o.source.of(p)
+		end := ends[p]
+		log := o.source.of(p)
 		if err = cmp.Or(err, log.Err, end.Err); err != nil {
 			return fmt.Errorf("read the log end offset of %s on %s: %w", p, a.Source, err)
 		}
@@ -390,7 +399,8 @@ func (r *run) disconnect(ctx context.Context, a *attempt) error {
 	if err != nil {
 		return err
 	}
-	if a.checkClients(r.readClients(ctx, a, o, nil)); a.blocks(&a.Plan) {
+	a.checkClients(r.readClients(ctx, a, o, nil))
+	if a.blocks(&a.Plan) {
 		return nil
 	}
 	v, err := r.holdAll(ctx, a)
@@ -454,7 +464,8 @@ func (r *run) switchClients(ctx context.Context, a *attempt) error {
 			Message: fmt.Sprintf("the gateways %s move their clients from %s to %s", strings.Join(a.Gateways, ", "), from.Name, to.Name),
 		})
 	}
-	if r.awaitResumed(ctx, &a.findings, r.cfg.StopTimeout); a.Kind == Undo {
+	r.awaitResumed(ctx, &a.findings, r.cfg.StopTimeout)
+	if a.Kind == Undo {
 		return nil
 	}
 	o, err := r.observeLogs(ctx, a.topics(), false)
@@ -497,8 +508,10 @@ func (r *run) moveWithoutGateways(ctx context.Context, a *attempt) error {
 
 // nextSwitch describes the observed topics for the next generation. producers is the state of the drained source, or nil.
 func nextSwitch(v *gateways.View, o *observation, plan *Plan, producers map[route.Partition][]wire.ActiveProducer, now time.Time) *gateways.Switch {
-	next, previous := &gateways.Switch{Topics: map[string]clientswitch.MovedTopic{}}, cmp.Or(v.Switch, &gateways.Switch{})
-	listed, complete := producerIDs(v.Clients()), now.Sub(v.ObservedSince()) > clientswitch.ClientMemory
+	next := &gateways.Switch{Topics: map[string]clientswitch.MovedTopic{}}
+	previous := cmp.Or(v.Switch, &gateways.Switch{})
+	listed := producerIDs(v.Clients())
+	complete := now.Sub(v.ObservedSince()) > clientswitch.ClientMemory
 	running := func(one wire.ActiveProducer) bool { // a broker remembers every short-lived producer for a day
 		return listed[one.ID] || !complete || now.Sub(time.UnixMilli(one.LastTimestamp)) < clientswitch.RetryWindow
 	}
@@ -510,10 +523,15 @@ func nextSwitch(v *gateways.View, o *observation, plan *Plan, producers map[rout
 		if o.topics[p.Topic].Target != p.Topic {
 			continue
 		}
-		c, topic, before := o.checkpointOf(p), next.Topics[p.Topic], previous.Topics[p.Topic]
-		from, to, end := cmp.Or(o.source.topics[p.Topic].ID, c.SourceTopicID), o.target.topics[p.Topic].ID, route.NoOffset
+		c := o.checkpointOf(p)
+		topic := next.Topics[p.Topic]
+		before := previous.Topics[p.Topic]
+		from := cmp.Or(o.source.topics[p.Topic].ID, c.SourceTopicID)
+		to := o.target.topics[p.Topic].ID
+		end := route.NoOffset
 		if offset, known := undone[p]; plan.Kind == Undo {
-			if from, to = to, from; known {
+			from, to = to, from
+			if known {
 				end = offset
 			}
 		} else if log := o.target.of(p); log.Err == nil {
@@ -522,14 +540,17 @@ func nextSwitch(v *gateways.View, o *observation, plan *Plan, producers map[rout
 		if before.ID.Differs(from) { // the topic was recreated, and the clients know its real ID
 			before = clientswitch.MovedTopic{}
 		}
-		topic.PublicID, topic.ID, topic.Offsets = cmp.Or(topic.PublicID, before.PublicID, from), cmp.Or(topic.ID, to), append(topic.Offsets, end)
+		topic.PublicID = cmp.Or(topic.PublicID, before.PublicID, from)
+		topic.ID = cmp.Or(topic.ID, to)
+		topic.Offsets = append(topic.Offsets, end)
 		if now.Sub(v.SwitchedAt) >= clientswitch.RetryWindow {
 			before.Sequences = nil
 		}
 		if active, known := producers[p]; known || plan.Kind == Undo {
 			topic.Sequences = append(topic.Sequences, lastSequences(p.Partition, v.Generation, active, before.Sequences, running)...)
 		}
-		if next.Topics[p.Topic] = topic; c.ProducerID >= 0 && plan.Kind != Undo && !slices.Contains(next.MirrorIDs, c.ProducerID) {
+		next.Topics[p.Topic] = topic
+		if c.ProducerID >= 0 && plan.Kind != Undo && !slices.Contains(next.MirrorIDs, c.ProducerID) {
 			next.MirrorIDs = append(next.MirrorIDs, c.ProducerID)
 		}
 	}
@@ -544,7 +565,8 @@ func lastSequences(partition, generation int32, active []wire.ActiveProducer, pr
 	written := map[int64]bool{}
 	for _, one := range active {
 		known := clientswitch.Producer{ID: clientswitch.MapProducerID(one.ID, generation), Epoch: one.Epoch}
-		if written[known.ID] = true; running(one) && one.LastSequence >= 0 {
+		written[known.ID] = true
+		if running(one) && one.LastSequence >= 0 {
 			all = append(all, clientswitch.Sequence{Producer: known, Partition: partition, Last: one.LastSequence})
 		}
 	}

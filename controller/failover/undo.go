@@ -54,8 +54,11 @@ func (t *term) checkUndo(ctx context.Context, a *attempt) (*measurement, error) 
 		}
 	}
 	for _, p := range m.parts {
-		if one, to := m.promoted[p.Topic], m.targetOf(p); one != nil && !m.target.recreated(to.Topic, one.TargetID) {
-			c, r := &one.Partitions[p.Partition], unwritten[to]
+		one := m.promoted[p.Topic]
+		to := m.targetOf(p)
+		if one != nil && !m.target.recreated(to.Topic, one.TargetID) {
+			c := &one.Partitions[p.Partition]
+			r := unwritten[to]
 			unwritten[to] = logscan.Range{From: max(r.From, c.Target, c.Ending.End), To: r.To}
 			b := m.boundaries[p]
 			t.checkSeed(a, p, new(b.undoSeed(r.To)), m.source.of(p).Start, "Group sync translates the offsets. To keep them identical, "+
@@ -105,7 +108,9 @@ func (r *run) seedOwn(ctx context.Context, a *attempt) error {
 	var seeds []offsets.Checkpoint
 	gaps := map[string][]offsets.Gap{}
 	for _, p := range m.parts {
-		b, to, one := m.boundaries[p], m.targetOf(p), m.promoted[p.Topic]
+		b := m.boundaries[p]
+		to := m.targetOf(p)
+		one := m.promoted[p.Topic]
 		if _, started := m.started(p); !started || m.target.missing(to) || m.target.recreated(to.Topic, one.TargetID) {
 			seeds = append(seeds, fullCopySeed(p))
 			continue
@@ -125,7 +130,8 @@ func (r *run) seedOwn(ctx context.Context, a *attempt) error {
 
 // resume ends the promotions of an undo. The stranded tails are then mirrored, so they are no longer gaps.
 func (r *run) resume(ctx context.Context, a *attempt) error {
-	counts, starts := map[string]int32{}, map[route.Partition]route.Offset{}
+	counts := map[string]int32{}
+	starts := map[route.Partition]route.Offset{}
 	for i := range a.Partitions {
 		if p := &a.Partitions[i]; a.active(p.Topic) && a.Progress[p.Topic].Step == a.position {
 			if err := r.deps.Mirror.Permit(p.Topic, p.TargetTopic); err != nil {
@@ -175,7 +181,9 @@ func (t *term) checkRetire(ctx context.Context, a *attempt) error {
 
 // retire accepts the gaps that the check has reported, and ends the watch of the topics.
 func (r *run) retire(ctx context.Context, a *attempt) error {
-	s, rows, tails := r.state.Load(), map[string]row{}, map[string][]offsets.Gap{}
+	s := r.state.Load()
+	rows := map[string]row{}
+	tails := map[string][]offsets.Gap{}
 	for name := range a.topics() {
 		if s.promoted[name] == nil {
 			return refusal(rule{code: status.NotPromoted}, name)

@@ -76,7 +76,8 @@ func (t *term) runWatcher(ctx context.Context) {
 			t.deps.Log.Debug("failed to check the promoted topics; retrying", "error", err)
 		}
 		for name, one := range t.state.Load().promoted {
-			last, written := reported[one.Plan+name], one.written()
+			last := reported[one.Plan+name]
+			written := one.written()
 			if written > last.written && time.Since(last.at) >= reportInterval && hasStranded(t.knownGaps()[name]) {
 				reported[one.Plan+name] = report{time.Now(), written}
 				t.deps.Events.Emit(events.Event{
@@ -126,7 +127,8 @@ func (t *term) checkSource(ctx context.Context) error {
 	if err := t.promoteUnmirrored(ctx); err != nil {
 		return err
 	}
-	s, topics := t.state.Load(), map[string]Topic{}
+	s := t.state.Load()
+	topics := map[string]Topic{}
 	for _, name := range s.unsettled() {
 		if one := s.promoted[name]; one.Recorded {
 			topics[name] = Topic{Target: one.Target, Partitions: int32(len(one.Partitions))}
@@ -150,7 +152,8 @@ func (t *term) promoteUnmirrored(ctx context.Context) error {
 		return nil
 	}
 	return t.update(ctx, func(s *state) (map[string]row, error) {
-		rows, latest := map[string]row{}, &promotion{}
+		rows := map[string]row{}
+		latest := &promotion{}
 		for _, name := range s.unsettled() {
 			if s.promoted[name].Plan > latest.Plan {
 				latest = s.promoted[name]
@@ -201,7 +204,8 @@ func (t *term) measure(ctx context.Context, o *observation, why purpose) (*measu
 			unproven = append(unproven, m.prepare(name, why)...)
 		}
 	}
-	if m.failed = map[route.Partition]error{}; len(unproven) > 0 {
+	m.failed = map[route.Partition]error{}
+	if len(unproven) > 0 {
 		m.boundaries, m.failed = findBoundaries(ctx, t.deps.Source, t.deps.Target, unproven)
 	}
 	tails := t.findTails(ctx, m, why)
@@ -224,7 +228,8 @@ func (t *term) measure(ctx context.Context, o *observation, why purpose) (*measu
 
 // prepare resets the measurement of a topic, and returns the partitions whose boundaries must be compared.
 func (m *measurement) prepare(name string, why purpose) (unproven []cutPartition) {
-	one, readable := m.promoted[name], m.source.err == nil && !m.sourceRecreated(name)
+	one := m.promoted[name]
+	readable := m.source.err == nil && !m.sourceRecreated(name)
 	if readable {
 		one.SourceID = cmp.Or(one.SourceID, m.source.topics[name].ID)
 	}
@@ -238,8 +243,10 @@ func (m *measurement) prepare(name string, why purpose) (unproven []cutPartition
 		if n >= m.topics[name].Partitions {
 			m.parts = append(m.parts, p)
 		}
-		c, log := &one.Partitions[n], m.source.of(p)
-		if c.Measured = readable && log.Err == nil; !c.Measured || why == forGrowth && c.Proven && log.End >= c.End {
+		c := &one.Partitions[n]
+		log := m.source.of(p)
+		c.Measured = readable && log.Err == nil
+		if !c.Measured || why == forGrowth && c.Proven && log.End >= c.End {
 			continue
 		}
 		part := cutPartition{Checkpoint: m.checkpointOf(p), Target: route.Partition{Topic: one.Target, Partition: c.TargetPartition}, Ending: c.Ending}
@@ -257,30 +264,36 @@ func (t *term) findTails(ctx context.Context, m *measurement, why purpose) map[s
 	ranges := map[route.Partition]offsets.Gap{}
 	for name, one := range m.promoted {
 		for _, p := range m.source.partitions(name) {
-			log, id := m.source.of(p), m.source.topics[name].ID
+			log := m.source.of(p)
+			id := m.source.topics[name].ID
 			if m.sourceRecreated(name) { // only the opposite direction can have given the new topic records that the target has
 				ranges[p] = offsets.Gap{TopicID: id, From: log.Start, To: log.End, Inexact: t.mirrorsBack(one.Target)}
 				continue
 			}
 			c := &one.Partitions[p.Partition]
 			b, compared := m.boundaries[p]
-			if c.Measured = c.Measured && m.failed[p] == nil; !c.Measured {
+			c.Measured = c.Measured && m.failed[p] == nil
+			if !c.Measured {
 				m.failed[p] = cmp.Or(m.failed[p], log.Err)
 				continue
 			}
 			if compared {
-				c.Source, c.Target, c.Proven = b.Checkpoint.SourceOffset, b.Checkpoint.TargetOffset, true
+				c.Source = b.Checkpoint.SourceOffset
+				c.Target = b.Checkpoint.TargetOffset
+				c.Proven = true
 			}
 			if compared || c.End != log.End {
 				ranges[p] = offsets.Gap{TopicID: id, From: c.Source, To: log.End, Inexact: b.Inexact}
 			}
-			if c.End = log.End; why == forReport {
+			c.End = log.End
+			if why == forReport {
 				c.Reported = log.End
 			}
 		}
 	}
 	maps.DeleteFunc(ranges, func(_ route.Partition, g offsets.Gap) bool { return g.From >= g.To })
-	tails, parts := map[string][]offsets.Gap{}, slices.Collect(maps.Keys(ranges))
+	tails := map[string][]offsets.Gap{}
+	parts := slices.Collect(maps.Keys(ranges))
 	if len(parts) == 0 {
 		return tails
 	}
@@ -292,7 +305,8 @@ func (t *term) findTails(ctx context.Context, m *measurement, why purpose) map[s
 		if end, err := t.deps.Source.endOfRecords(ctx, logs, p, g.From, g.To); err == nil { // otherwise the gap may include markers
 			g.To = end
 		}
-		g.Kind, g.Partition = offsets.GapStranded, p.Partition
+		g.Kind = offsets.GapStranded
+		g.Partition = p.Partition
 		mu.Lock()
 		defer mu.Unlock()
 		tails[p.Topic] = append(tails[p.Topic], g)

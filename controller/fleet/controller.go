@@ -126,7 +126,9 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 	cfg.ResetError = deps.ResetError
 	c.workers = newWorkerPool(deps.Coordinator, &http.Client{Transport: deps.Transport}, route.Direction(f.RouteName().Key()), c.liveWorkers, deps.Log.Named("workers"))
 	if deps.Worker != nil {
-		c.workers.localID, c.workers.local, cfg.LocalWorker = deps.ID, deps.Worker, deps.ID
+		c.workers.localID = deps.ID
+		c.workers.local = deps.Worker
+		cfg.LocalWorker = deps.ID
 	}
 	inputs := controller.Deps{
 		Log: deps.Log.Named("controller"), Registerer: deps.Registry, Route: f.RouteName(), ID: deps.ID, Events: deps.Events,
@@ -148,8 +150,10 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 	}
 	if deps.Store != nil && deps.Source != nil && deps.Target != nil {
 		c.buildFeatures()
-		inputs.StartJobs, inputs.Discovers = c.startFeatures, c.discovers
-		inputs.MarkedPromoted, inputs.FailedBack = c.markedPromoted, c.failedBack
+		inputs.StartJobs = c.startFeatures
+		inputs.Discovers = c.discovers
+		inputs.MarkedPromoted = c.markedPromoted
+		inputs.FailedBack = c.failedBack
 		inputs.MarkedTopics = c.markedTopics
 		if !f.OnZooKeeper() { // ZooKeeper has its own snapshots, and reading all checkpoints every minute would load it
 			inputs.Contents = func(ctx context.Context) (*offsets.Contents, error) { return offsets.ReadContents(ctx, deps.Store) }

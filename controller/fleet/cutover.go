@@ -20,8 +20,10 @@ import (
 // newCutovers builds promote, failover and failback. Call it after the other features have been built.
 func (c *Controller) newCutovers() *failover.Manager {
 	cfg := failover.DefaultConfig()
-	cfg.AtLeastOnce, cfg.Spills = c.file.AtLeastOnce(), c.file.Worker.Spill.MaxBytes > 0
-	cfg.ReadOnly, cfg.CreatesTopics = c.file.Server.ReadOnly, c.file.Route.Topics.Create
+	cfg.AtLeastOnce = c.file.AtLeastOnce()
+	cfg.Spills = c.file.Worker.Spill.MaxBytes > 0
+	cfg.ReadOnly = c.file.Server.ReadOnly
+	cfg.CreatesTopics = c.file.Route.Topics.Create
 	cfg.AddsPartitions = c.file.Route.Topics.AddsPartitions()
 	cfg.SyncsConfigs = c.file.Route.Sync.Configs.Enabled
 	records := func(topic string) func(*batch.Record) (batch.Verdict, error) {
@@ -112,7 +114,8 @@ func (m *cutoverMirror) Topics(ctx context.Context) (map[string]failover.Topic, 
 			}
 		}
 	}
-	reports, topics := m.controller.workers.last.Load(), make(map[string]failover.Topic, len(counts))
+	reports := m.controller.workers.last.Load()
+	topics := make(map[string]failover.Topic, len(counts))
 	for name, n := range counts {
 		target := cmp.Or(reports.targetName(name), m.controller.targetName(name))
 		topics[name] = failover.Topic{Target: target, Partitions: n}
@@ -205,7 +208,8 @@ func (m *cutoverMirror) Stopped(ctx context.Context, topics []string) error {
 	if err != nil {
 		return err
 	}
-	state, stopped := term.State(), map[string]bool{}
+	state := term.State()
+	stopped := map[string]bool{}
 	for _, name := range topics {
 		stopped[name] = true
 		for _, workers := range state.Views[name] {

@@ -13,7 +13,8 @@ import (
 
 // newDeadLetterQueue returns nil if the target cluster is not configured.
 func (c *Controller) newDeadLetterQueue() *deadletter.Queue {
-	target, name := c.deps.Target, c.file.RouteName().String()
+	target := c.deps.Target
+	name := c.file.RouteName().String()
 	if target == nil {
 		return nil
 	}
@@ -30,7 +31,8 @@ func (c *Controller) newDeadLetterQueue() *deadletter.Queue {
 
 // RetryDeadLetters implements api.DeadLetterStore.
 func (c *Controller) RetryDeadLetters(ctx context.Context, topic string) (r api.DeadLetters, err error) {
-	r.Topic, r.DeadLetterTopic = topic, deadletter.Topic(c.file.Route.DeadLetter.Topic, topic)
+	r.Topic = topic
+	r.DeadLetterTopic = deadletter.Topic(c.file.Route.DeadLetter.Topic, topic)
 	if err = c.checkDeadLetters(topic); err != nil {
 		return r, err
 	}

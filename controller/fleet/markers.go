@@ -92,9 +92,11 @@ func (c *Controller) mark(ctx context.Context, inherited []failover.Promotion) e
 	source := c.sourceID(ctx)
 	return c.changeMarkers(ctx, func(stored map[string]string) map[string]string {
 		current, _ := c.cutovers.Promotions() // again under the lock, because a failback may have ended a promotion
-		all, changed := slices.Concat(inherited, current), map[string]string{}
+		all := slices.Concat(inherited, current)
+		changed := map[string]string{}
 		for i := range all {
-			target, own := all[i].TargetTopic, loops.Promotion{Cluster: source, Topic: all[i].Topic, Plan: all[i].Plan}
+			target := all[i].TargetTopic
+			own := loops.Promotion{Cluster: source, Topic: all[i].Topic, Plan: all[i].Plan}
 			others := slices.DeleteFunc(loops.Promoted(stored[target]), func(p loops.Promotion) bool { return p.Topic == own.Topic && p.From(source) })
 			stored[target] = loops.WithPromoted(stored[target], append(others, own))
 			changed[target] = stored[target]
@@ -142,7 +144,8 @@ func (m *cutoverMirror) DeleteLoopMarkers(ctx context.Context, targets []string)
 // marks returns the promotions in the loop markers of a group that concern the route's source and target topics, by source topic.
 func (c *Controller) marks(ctx context.Context, group string) (map[string]loops.Promotion, error) {
 	stored, err := c.deps.Target.Groups.GroupMetadata(ctx, group)
-	own, source := map[string]loops.Promotion{}, sync.OnceValue(func() string { return c.sourceID(ctx) })
+	own := map[string]loops.Promotion{}
+	source := sync.OnceValue(func() string { return c.sourceID(ctx) })
 	for target, text := range stored {
 		for _, p := range loops.Promoted(text) {
 			if now := c.targetName(p.Topic); (now == "" || now == target) && p.From(source()) && (own[p.Topic].Topic == "" || !p.Ended) {
@@ -163,7 +166,8 @@ func (m *cutoverMirror) Marks(ctx context.Context) (map[string]loops.Promotion, 
 // end its own.
 func (m *cutoverMirror) MarkedTopics(ctx context.Context, allRoutes bool) (topics []string, err error) {
 	stopped, err := m.OnlyMarked(ctx) // it includes the topics that an operator has added
-	names, latest := []string{m.controller.markerGroup()}, map[string]loops.Promotion{}
+	names := []string{m.controller.markerGroup()}
+	latest := map[string]loops.Promotion{}
 	if err == nil && allRoutes {
 		names, err = m.controller.deps.Target.Groups.Groups(ctx, loops.GroupPrefix)
 	}

@@ -54,7 +54,8 @@ func (c *Controller) Rebind(ctx context.Context) error {
 		if coordination.IsReplaced(r.TargetCluster, target) {
 			r.ProducerID = -1 // the new target may give the old ID to an application
 		}
-		r.SourceCluster, r.TargetCluster = cmp.Or(source, r.SourceCluster), cmp.Or(target, r.TargetCluster)
+		r.SourceCluster = cmp.Or(source, r.SourceCluster)
+		r.TargetCluster = cmp.Or(target, r.TargetCluster)
 		return true
 	})
 	if err != nil {

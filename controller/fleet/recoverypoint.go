@@ -14,13 +14,17 @@ import (
 // progress converts the report of a partition's owner. Without a recent report, the result has no offsets.
 func (r *reports) progress(p route.Partition, owner string, now time.Time) lag.Progress {
 	out := lag.Progress{Partition: p, Acked: route.NoOffset, End: route.NoOffset, At: now}
-	w, one := r.byWorker[owner], r.of(owner, p)
+	w := r.byWorker[owner]
+	one := r.of(owner, p)
 	if one == nil || now.After(w.ValidUntil) {
 		return out
 	}
 	mirroring := one.Copying && !w.outage() && !one.Troubled()
-	out.Acked, out.End, out.Halted = one.Acked, one.SourceEnd, one.Halt() != nil
-	out.SourceUnreachable, out.CaughtUp = w.sourceOutage(), mirroring && one.LagRecords == 0
+	out.Acked = one.Acked
+	out.End = one.SourceEnd
+	out.Halted = one.Halt() != nil
+	out.SourceUnreachable = w.sourceOutage()
+	out.CaughtUp = mirroring && one.LagRecords == 0
 	out.Oldest, out.LaggingSince = secondsBefore(w.at, one.RecoveryPointSeconds), secondsBefore(w.at, one.LagSeconds)
 	if mirroring { // the worker has probably copied more records since its report
 		out.At = w.at
@@ -67,7 +71,9 @@ func (c *Controller) ownProgress() (all []lag.Progress) {
 	if c.workers.local == nil || c.leader.Load().found {
 		return nil
 	}
-	known, id, now := c.workers.current(), c.workers.localID, time.Now()
+	known := c.workers.current()
+	id := c.workers.localID
+	now := time.Now()
 	for i, own := 0, known.byWorker[id].Partitions; i < len(own); i++ {
 		all = append(all, known.progress(own[i].Source(), id, now))
 	}
@@ -76,11 +82,15 @@ func (c *Controller) ownProgress() (all []lag.Progress) {
 
 // progressOf returns the progress of all partitions. It reads only the checkpoints of partitions that no worker reports.
 func (c *Controller) progressOf(ctx context.Context, t *controller.Term) []lag.Progress {
-	s, known, now := t.State(), c.workers.current(), time.Now()
+	s := t.State()
+	known := c.workers.current()
+	now := time.Now()
 	parts := s.Partitions()
-	all, unreported := make([]lag.Progress, len(parts)), map[route.Partition]*lag.Progress{}
+	all := make([]lag.Progress, len(parts))
+	unreported := map[route.Partition]*lag.Progress{}
 	for i, p := range parts {
-		if all[i] = known.progress(p, s.Topics[p.Topic].Owner(p.Partition), now); all[i].Acked < 0 {
+		all[i] = known.progress(p, s.Topics[p.Topic].Owner(p.Partition), now)
+		if all[i].Acked < 0 {
 			unreported[p] = &all[i]
 		}
 	}

@@ -99,7 +99,10 @@ func (o opposite) spec() (spec control.RouteSpec, exists bool, err error) {
 		return spec, false, fmt.Errorf("the definition of route %s was not found; if it was added at run time, its state is on %s", o.key(), own.Source)
 	default:
 		spec = *cmp.Or(o.definition(), &control.RouteSpec{})
-		spec.Name, spec.Source, spec.Target, spec.OffsetsGroup = o.key(), own.Target, own.Source, ""
+		spec.Name = o.key()
+		spec.Source = own.Target
+		spec.Target = own.Source
+		spec.OffsetsGroup = ""
 		return spec, false, nil
 	}
 }
@@ -136,7 +139,8 @@ func (o opposite) Others() failover.Others {
 	if o.deps.Routes == nil {
 		return found
 	}
-	own, entries := &o.file.Route, o.deps.Routes.Entries()
+	own := &o.file.Route
+	entries := o.deps.Routes.Entries()
 	for i := range entries {
 		key := entries[i].Name
 		c, running := o.deps.Routes.Controller(key)
@@ -144,7 +148,8 @@ func (o opposite) Others() failover.Others {
 			continue
 		}
 		other := &c.file.Route
-		toSource, toTarget := sameCluster(&other.Target, &own.Source), sameCluster(&other.Target, &own.Target)
+		toSource := sameCluster(&other.Target, &own.Source)
+		toTarget := sameCluster(&other.Target, &own.Target)
 		if _, err := c.Term(); err != nil && (toSource || toTarget) {
 			found.Unknown = fmt.Errorf("route %s may also write the topics on %s: %w", key, other.Target.Name, err)
 		}
@@ -208,13 +213,15 @@ func (o opposite) Select(targets []string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	conflicts, sources := o.Others().Conflicts, map[string]string{}
+	conflicts := o.Others().Conflicts
+	sources := map[string]string{}
 	for _, target := range targets {
 		name := h.TargetName(target)
 		if filter.SkipReason(target, false) != "" || filter.Permit(target, name) != nil || o.checkMapping(name, target) != nil {
 			continue
 		}
-		if sources[target] = name; conflicts[target] != nil {
+		sources[target] = name
+		if conflicts[target] != nil {
 			sources[target] = ""
 		}
 	}
@@ -235,7 +242,8 @@ func (o opposite) Prepare(ctx context.Context) error {
 
 // Manager implements failover.Opposite.
 func (o opposite) Manager() (m *failover.Manager, exists bool) {
-	if _, exists = o.entry(o.key()); exists {
+	_, exists = o.entry(o.key())
+	if exists {
 		if c, running := o.deps.Routes.Controller(o.key()); running {
 			m = c.cutovers
 		}

@@ -29,7 +29,8 @@ import (
 
 func (c *Controller) newGroupSync() *groupsync.Syncer {
 	cfg := groupsync.DefaultConfig()
-	cfg.Groups, cfg.Interval = c.file.Route.Sync.Groups.Selection(), c.file.Route.Sync.Groups.Interval.Duration()
+	cfg.Groups = c.file.Route.Sync.Groups.Selection()
+	cfg.Interval = c.file.Route.Sync.Groups.Interval.Duration()
 	return groupsync.New(cfg, groupsync.Deps{
 		Log: c.deps.Log.Named("groups"), Registerer: c.deps.Registry, Route: c.file.RouteName(), Events: c.deps.Events,
 		Source: c.deps.Source.GroupSync, Target: c.deps.Target.GroupSync, Mirror: mirroredRoute{c.deps.Store, c},
@@ -55,7 +56,8 @@ func (m mirroredRoute) Topics(names []string, promoted map[string]bool) map[stri
 		return nil
 	}
 	discovered := term.Discovered()
-	state, reports := term.State(), m.controller.workers.current()
+	state := term.State()
+	reports := m.controller.workers.current()
 	topics := make(map[string]groupsync.Topic, len(names))
 	for _, name := range names {
 		// Until the source has responded, the assignment may lack topics whose checkpoints are still valid.
@@ -147,7 +149,8 @@ func (c *Controller) mayMirror(ctx context.Context, req *metasync.Request) func(
 	if !req.WholeRoute {
 		discoveries = append(discoveries, c.mayDiscover(ctx, req.Topics))
 	}
-	own, unknown := &c.file.Route.Target, false
+	own := &c.file.Route.Target
+	unknown := false
 	if c.deps.Routes != nil {
 		unknown = c.deps.Routes.CatalogProblem(own.Name) != nil
 		entries := c.deps.Routes.Entries()
@@ -177,7 +180,8 @@ func (c *Controller) mayDiscover(ctx context.Context, cutover []metasync.Topic) 
 	if unknown := err != nil || activityErr != nil || c.deps.Handler == nil; unknown || !activity.Discovers {
 		return func(string) bool { return unknown }
 	}
-	topics, rename := c.topicKeys.Load(), c.targetName
+	topics := c.topicKeys.Load()
+	rename := c.targetName
 	if topics.Reversed { // the patterns match the names on the target
 		rename = func(name string) string { return name }
 	}
@@ -260,7 +264,9 @@ func (c *Controller) syncedTopics() (topics []metasync.Topic) {
 	if err != nil {
 		return nil
 	}
-	state, reports, excluded := term.State(), c.workers.last.Load(), c.Excluded()
+	state := term.State()
+	reports := c.workers.last.Load()
+	excluded := c.Excluded()
 	for _, name := range state.TopicNames() {
 		t := syncedTopic(c.deps.Handler, name, state.Topics[name].Partitions)
 		if t.Target == "" {

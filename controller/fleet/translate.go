@@ -23,7 +23,8 @@ func (c *Controller) Translate(ctx context.Context, p route.Partition, offset ro
 	if err != nil {
 		return api.Translation{}, err
 	}
-	undiscovered, missing := c.undiscovered(), state.CheckPartition(p)
+	undiscovered := c.undiscovered()
+	missing := state.CheckPartition(p)
 	if missing != nil && undiscovered == nil && !c.promoted(ctx)[p.Topic] {
 		return api.Translation{}, missing
 	}
@@ -94,7 +95,8 @@ func (c *Controller) TranslateGroup(ctx context.Context, group string) ([]api.Tr
 	all := c.translateAll(ctx, state, workers, committed, promoted)
 	for i := range all {
 		if stale && all[i].Exact {
-			all[i].Exact, all[i].Reason = false, "the source offset is the last known one, and the group may have read further since then"
+			all[i].Exact = false
+			all[i].Reason = "the source offset is the last known one, and the group may have read further since then"
 		}
 	}
 	return all, nil

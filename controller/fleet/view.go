@@ -66,7 +66,8 @@ func (c *Controller) watch(ctx context.Context) {
 	polls.Go(func() {
 		var took time.Duration
 		backoff.Every(ctx, watchInterval, func() {
-			start, age := time.Now(), time.Since(c.workers.last.Load().at)
+			start := time.Now()
+			age := time.Since(c.workers.last.Load().at)
 			if _, err := c.Term(); err == nil && (age >= earlyPollFactor*took && c.pollSoon.Swap(false) || age >= pollInterval-watchInterval/2) {
 				_ = c.workers.poll(ctx) // the reports show which workers do not respond
 				took = time.Since(start)
@@ -79,7 +80,9 @@ func (c *Controller) watch(ctx context.Context) {
 			lookup, cancel := context.WithTimeout(ctx, leaderLookupTimeout)
 			defer cancel()
 			leader, err := c.Leader(lookup)
-			if next.found, next.err = err == nil && leader.ID != "", err; !next.found {
+			next.found = err == nil && leader.ID != ""
+			next.err = err
+			if !next.found {
 				next.seen = c.leader.Load().seen
 			}
 		}
@@ -89,7 +92,8 @@ func (c *Controller) watch(ctx context.Context) {
 
 // Status implements api.Mirror.
 func (c *Controller) Status() *status.Status {
-	known, now := c.workers.current(), time.Now()
+	known := c.workers.current()
+	now := time.Now()
 	f := status.Facts{
 		Self: c.deps.ID, Process: status.Observed(now, c.processConditions()...), Reports: map[string]*status.Report{},
 		Source: reachability(c.deps.Source, now), Target: reachability(c.deps.Target, now),
@@ -99,7 +103,8 @@ func (c *Controller) Status() *status.Status {
 	} else {
 		c.addOwnFacts(&f, known, now)
 	}
-	stamped, n := slices.Concat(f.Process.Conditions, f.Topics.Conditions), len(f.Process.Conditions)
+	stamped := slices.Concat(f.Process.Conditions, f.Topics.Conditions)
+	n := len(f.Process.Conditions)
 	c.since.Stamp(now, stamped, f.Expected)
 	f.Process.Conditions, f.Topics.Conditions = stamped[:n], stamped[n:]
 	s := status.Evaluate(&f, now)
@@ -161,7 +166,8 @@ func (c *Controller) processConditions() []status.Condition {
 // addOwnFacts adds what a process that is not the leader knows: the partitions of its own worker.
 func (c *Controller) addOwnFacts(f *status.Facts, known *reports, now time.Time) {
 	if last := c.lastVerdict.Load(); last != nil && last.at.Before(now) {
-		f.CompleteAt, f.Last = last.at, last.route
+		f.CompleteAt = last.at
+		f.Last = last.route
 	}
 	if c.workers.local == nil {
 		return
@@ -176,8 +182,10 @@ func (c *Controller) addOwnFacts(f *status.Facts, known *reports, now time.Time)
 
 // addLeaderFacts adds the assignment, the reports of all live workers, and the results of the leader's jobs.
 func (c *Controller) addLeaderFacts(f *status.Facts, t *controller.Term, known *reports, now time.Time) {
-	f.CompleteAt, f.Topics = now, t.TopicsObservation(now)
-	f.Inventory, f.Ignore = c.observeInventory(now), *c.ignored.Load()
+	f.CompleteAt = now
+	f.Topics = t.TopicsObservation(now)
+	f.Inventory = c.observeInventory(now)
+	f.Ignore = *c.ignored.Load()
 	f.Groups = status.Observed(now) // without group sync, the inventory reports the groups
 	if c.groups != nil {
 		f.Groups = c.groups.Observation()
@@ -198,7 +206,8 @@ func (c *Controller) addLeaderFacts(f *status.Facts, t *controller.Term, known *
 	}
 	f.Expected = make([]status.Partition, 0, s.PartitionCount())
 	for _, name := range s.TopicNames() {
-		topic, target := s.Topics[name], cmp.Or(c.targetName(name), known.targetName(name))
+		topic := s.Topics[name]
+		target := cmp.Or(c.targetName(name), known.targetName(name))
 		for n := range topic.Partitions {
 			id := route.Partition{Topic: name, Partition: n}
 			p := assigned(s, id, known.of(topic.Owner(n), id) != nil)
@@ -219,7 +228,8 @@ func (c *Controller) addLeaderFacts(f *status.Facts, t *controller.Term, known *
 // assigned returns what the coordination state says about a partition. A pause is shown only when the owner no longer
 // runs the partition or reports the pause itself, so that no record is copied after the status says paused.
 func assigned(s *coordination.State, id route.Partition, reported bool) status.Partition {
-	p, topic := status.UnknownPartition(id), s.Topics[id.Topic]
+	p := status.UnknownPartition(id)
+	topic := s.Topics[id.Topic]
 	p.TopicOrigin = cmp.Or(topic.Origin, "unknown")
 	switch owner := topic.Owner(id.Partition); {
 	case owner == "":
@@ -243,12 +253,15 @@ func assigned(s *coordination.State, id route.Partition, reported bool) status.P
 
 // addMeasuredLag fills in the lag that the controller has measured from the source and the checkpoints.
 func addMeasuredLag(sample lag.Sample, p *status.Partition) {
-	p.SourceLastStable, p.Committed = sample.End, sample.Committed
-	p.SourceEnd, p.HeldBackRecords = sample.End+route.Offset(sample.HeldBack), sample.HeldBack
+	p.SourceLastStable = sample.End
+	p.Committed = sample.Committed
+	p.SourceEnd = sample.End + route.Offset(sample.HeldBack)
+	p.HeldBackRecords = sample.HeldBack
 	if sample.Records != 0 {
 		p.LagRecords, p.LagSeconds = sample.Records, sample.Time.Seconds() // only a worker knows the size of the records
 	} else if p.RecoveryPointSeconds <= 0 || sample.HeldBack > 0 { // the recovery point is measured more often than the lag
-		p.LagRecords, p.LagBytes = 0, 0
+		p.LagRecords = 0
+		p.LagBytes = 0
 	}
 }
 
@@ -331,7 +344,8 @@ func (c *Controller) addCutovers(f *status.Facts, assigned []string) {
 	if c.stateOnSource && len(assigned) > 0 {
 		ofRoute = append(ofRoute, status.StateOnSource.OfRoute(""))
 	}
-	f.Expected, f.Process.Conditions = append(f.Expected, promoted...), append(f.Process.Conditions, ofRoute...)
+	f.Expected = append(f.Expected, promoted...)
+	f.Process.Conditions = append(f.Process.Conditions, ofRoute...)
 	if len(promoted) > 0 {
 		slices.SortStableFunc(f.Expected, func(a, b status.Partition) int { return strings.Compare(a.Topic, b.Topic) })
 	}

@@ -61,7 +61,9 @@ type viewRig struct {
 func newViewRig(t *testing.T) viewRig {
 	t.Helper()
 	backend := coordinationtest.NewLocal(t, coordinationtest.OpenStore(t, t.TempDir()))
-	log, registry, coordinator := hclog.NewNullLogger(), prometheus.NewRegistry(), backend.Coordinator("c1", "")
+	log := hclog.NewNullLogger()
+	registry := prometheus.NewRegistry()
+	coordinator := backend.Coordinator("c1", "")
 	cfg := controller.DefaultConfig()
 	cfg.Discovery.Interval = 0
 	c, err := controller.New(cfg, controller.Deps{
@@ -120,7 +122,9 @@ func (r viewRig) polled() *status.Status {
 
 func copying(lag int64) status.Partition {
 	p := status.UnknownPartition(route.Partition{Topic: "orders"})
-	p.TargetTopic, p.Copying, p.LagRecords = "copy", true, lag
+	p.TargetTopic = "copy"
+	p.Copying = true
+	p.LagRecords = lag
 	return p
 }
 

@@ -66,7 +66,8 @@ func (c *httpClient) Report(ctx context.Context) (status.Report, error) {
 	var next status.Report
 	tag, err := c.send(ctx, workerRequest{method: http.MethodGet, path: api.ReportPath, timeout: workerTimeout, unless: c.tag}, &next)
 	if err == nil && (tag == "" || tag != c.tag) {
-		c.tag, c.last = tag, next
+		c.tag = tag
+		c.last = next
 	}
 	return c.last, err
 }

@@ -61,9 +61,11 @@ func (p *workerPool) clients(ctx context.Context) (map[string]workerClient, erro
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	clients, next := make(map[string]workerClient, len(endpoints)), make(map[string]*httpClient, len(endpoints))
+	clients := make(map[string]workerClient, len(endpoints))
+	next := make(map[string]*httpClient, len(endpoints))
 	for id, endpoint := range endpoints {
-		if next[id] = p.remote[id]; next[id] == nil || next[id].endpoint != endpoint {
+		next[id] = p.remote[id]
+		if next[id] == nil || next[id].endpoint != endpoint {
 			next[id] = &httpClient{endpoint: endpoint, client: p.client, route: p.route}
 		}
 		clients[id] = next[id]
@@ -107,7 +109,8 @@ type report struct {
 
 func newReport(from status.Report) *report {
 	r := &report{Report: from, at: time.Now()}
-	r.ReceivedAt, r.ValidUntil = r.at, r.at.Add(maxReportAge)
+	r.ReceivedAt = r.at
+	r.ValidUntil = r.at.Add(maxReportAge)
 	for i := range r.Partitions {
 		if p := &r.Partitions[i]; p.SpilledBytes > 0 {
 			r.spilled = append(r.spilled, p.Source())
@@ -121,7 +124,8 @@ func failedReport(id string, previous *report, err error) *report {
 	r := &report{failed: true}
 	r.ValidUntil = time.Now()
 	if previous != nil {
-		r.at, r.spilled = previous.at, previous.spilled
+		r.at = previous.at
+		r.spilled = previous.spilled
 		if previous.failed {
 			r.ValidUntil = previous.ValidUntil
 		}
@@ -216,7 +220,8 @@ func (p *workerPool) poll(ctx context.Context) error {
 		if err == nil {
 			next[id] = newReport(response)
 		} else {
-			next[id], failures = failedReport(id, previous[id], err), append(failures, fmt.Errorf("worker %s: %w", id, err))
+			next[id] = failedReport(id, previous[id], err)
+			failures = append(failures, fmt.Errorf("worker %s: %w", id, err))
 		}
 		return nil
 	})
@@ -257,7 +262,8 @@ func eachWorker(clients map[string]workerClient, query func(id string, c workerC
 
 // Poll implements controller.Liveness.
 func (p *workerPool) Poll(ctx context.Context) error {
-	if err := p.poll(ctx); ctx.Err() != nil || len(p.Silent()) == 0 {
+	err := p.poll(ctx)
+	if ctx.Err() != nil || len(p.Silent()) == 0 {
 		return err
 	}
 	return nil // unresponsive workers are not an error here; the method Silent reports them
@@ -320,7 +326,10 @@ func (p *workerPool) commitCheckpoints(ctx context.Context, except ...string) {
 	for _, id := range except {
 		delete(clients, id)
 	}
-	_ = eachWorker(clients, func(_ string, c workerClient) error { c.CommitCheckpoints(ctx); return nil })
+	_ = eachWorker(clients, func(_ string, c workerClient) error {
+		c.CommitCheckpoints(ctx)
+		return nil
+	})
 }
 
 // requestCommits makes the workers of other processes commit their checkpoints repeatedly, until ctx ends. A wait for

@@ -52,7 +52,9 @@ func (r *Registry) Hold(ctx context.Context, generation int32, hold clientswitch
 		if hold.Phase == clientswitch.HoldAll {
 			limits = append(limits, v.now.Add(HoldAllTimeout))
 		}
-		v.Hold, v.Deadline, v.Revision = &hold, slices.MinFunc(limits, time.Time.Compare).UTC(), v.Revision+1
+		v.Hold = &hold
+		v.Deadline = slices.MinFunc(limits, time.Time.Compare).UTC()
+		v.Revision = v.Revision + 1
 		return nil
 	})
 }
@@ -66,7 +68,9 @@ func (r *Registry) Abort(ctx context.Context, generation int32, abort Abort) err
 		case v.Aborted.Plan == abort.Plan:
 			return errUnchanged
 		case v.Phase(abort.Plan) != "":
-			v.Hold, v.Deadline, v.Revision = nil, time.Time{}, v.Revision+1
+			v.Hold = nil
+			v.Deadline = time.Time{}
+			v.Revision = v.Revision + 1
 		}
 		v.Aborted = abort
 		return nil
@@ -110,7 +114,8 @@ func (r *Registry) Commit(ctx context.Context, checked *View, next *Switch) erro
 		if ids := union(added, v.Unconfirmed()); len(ids) > 0 {
 			return fmt.Errorf("waiting until these gateways hold all requests: %s", strings.Join(ids, ", "))
 		}
-		v.Committed, v.Next = true, blob
+		v.Committed = true
+		v.Next = blob
 		return nil
 	})
 }
@@ -119,7 +124,8 @@ func (r *Registry) Commit(ctx context.Context, checked *View, next *Switch) erro
 // Commit had no Switch.
 func (r *Registry) Move(ctx context.Context, from *View, build func() (*Switch, error)) error {
 	// Clients may outlive their last gateway. If there has never been a gateway, nothing needs to be rewritten for them.
-	used, blob := from.Used(), from.Next
+	used := from.Used()
+	blob := from.Next
 	if used && blob.Chunks == 0 {
 		next, err := build()
 		if err == nil {
@@ -133,8 +139,13 @@ func (r *Registry) Move(ctx context.Context, from *View, build func() (*Switch, 
 		if v.Version != from.Version || !v.Owned() || !v.Committed && len(v.Instances) > 0 {
 			return errors.New("the gateways have changed during the switch")
 		}
-		v.OnTarget, v.Revision = !v.OnTarget, v.Revision+1
-		v.Hold, v.Deadline, v.Committed, v.Current, v.Next = nil, time.Time{}, false, blob, offsets.Blob{}
+		v.OnTarget = !v.OnTarget
+		v.Revision = v.Revision + 1
+		v.Hold = nil
+		v.Deadline = time.Time{}
+		v.Committed = false
+		v.Current = blob
+		v.Next = offsets.Blob{}
 		if used {
 			v.Generation, v.SwitchedAt, v.EpochShift = v.Generation+1, v.now.UTC(), clientswitch.NextEpochShift(v.EpochShift, v.HighestEpoch)
 		}

@@ -115,7 +115,8 @@ func (r *Registry) publish(change func(*View)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	close(r.view.replaced)
-	r.view.contacts, r.view.replaced = maps.Clone(r.view.contacts), make(chan struct{})
+	r.view.contacts = maps.Clone(r.view.contacts)
+	r.view.replaced = make(chan struct{})
 	change(&r.view)
 }
 
@@ -166,7 +167,8 @@ func (r *Registry) update(ctx context.Context, change func(*View) error) error {
 			v.HighestEpoch = max(v.HighestEpoch, cmp.Or(v.contacts[instance], &contact{}).HighestEpoch)
 		}
 		v.remove(func(instance string, _ Registration) bool { return v.superseded(instance) })
-		if stored, rejected = old, change(v); rejected == nil {
+		stored, rejected = old, change(v)
+		if rejected == nil {
 			v.updateRegistrations()
 			stored = v.Record
 		}
@@ -175,7 +177,8 @@ func (r *Registry) update(ctx context.Context, change func(*View) error) error {
 	before := r.View()
 	current := before.Switch
 	if err == nil && stored.Current != before.Current {
-		if current = nil; stored.Generation > 0 {
+		current = nil
+		if stored.Generation > 0 {
 			err = r.switches.Load(ctx, stored.Current, &current)
 		}
 	}
@@ -202,7 +205,8 @@ func (v *View) updateRegistrations() {
 
 func (v *View) remove(matches func(instance string, r Registration) bool) {
 	n := len(v.Instances)
-	if maps.DeleteFunc(v.Instances, matches); len(v.Instances) < n {
+	maps.DeleteFunc(v.Instances, matches)
+	if len(v.Instances) < n {
 		v.RemovedAt = v.now.UTC()
 	}
 }
@@ -222,7 +226,8 @@ func (r *Registry) Register(ctx context.Context, report *clientswitch.Report) er
 		last := cmp.Or(v.contacts[report.Instance], &contact{first: now})
 		next := &contact{*report, now, now, last.first}
 		if report.Survey == nil {
-			next.Survey, next.surveyedAt = last.Survey, last.surveyedAt
+			next.Survey = last.Survey
+			next.surveyedAt = last.surveyedAt
 		}
 		if report.Number >= last.Number {
 			v.contacts[report.Instance] = next
@@ -253,10 +258,12 @@ func (r *Registry) recoverFrom(ctx context.Context, report *clientswitch.Report)
 		case s == nil:
 			return errUnchanged
 		default:
-			v.SwitchedAt, v.EpochShift = s.At, s.EpochShift
+			v.SwitchedAt = s.At
+			v.EpochShift = s.EpochShift
 			v.Current, err = r.save(ctx, report.Applied.Generation, &Switch{Topics: s.Topics})
 		}
-		v.Generation, v.Revision = report.Applied.Generation, report.Applied.Revision+1
+		v.Generation = report.Applied.Generation
+		v.Revision = report.Applied.Revision + 1
 		return err
 	})
 }
@@ -328,12 +335,17 @@ func (r *Registry) HandOver(ctx context.Context, to *Registry, wanted func(*View
 		return err
 	}
 	next := from.Record
-	if next.Adopted, next.Released = from.Released, ""; from.Switch != nil {
+	next.Adopted = from.Released
+	next.Released = ""
+	if from.Switch != nil {
 		if next.Current, err = to.save(ctx, next.Generation, from.Switch); err != nil {
 			return err
 		}
 	}
-	to.publish(func(v *View) { v.contacts, v.since = from.contacts, from.since })
+	to.publish(func(v *View) {
+		v.contacts = from.contacts
+		v.since = from.since
+	})
 	return to.update(ctx, func(v *View) error {
 		if v.Adopted == next.Adopted {
 			return errUnchanged

@@ -145,7 +145,9 @@ func TestGatewayRestoresLostStateOfTheSameCluster(t *testing.T) {
 	l := lead(t, &store{}, "r")
 	moved := &clientswitch.Switch{EpochShift: 9, Topics: map[string]clientswitch.MovedTopic{"orders": {}}}
 	for i, r := range []clientswitch.Report{{}, {Switch: moved, OnTarget: true}, {Switch: moved, Confirmed: true}, {Switch: moved}} {
-		r.ID, r.Instance, r.Applied = "g", "g1", &clientswitch.Version{Generation: 2}
+		r.ID = "g"
+		r.Instance = "g1"
+		r.Applied = &clientswitch.Version{Generation: 2}
 		require.NoError(t, l.Register(t.Context(), &r))
 		require.Equal(t, i == 3, l.start("h", "h1") == nil, i)
 	}

@@ -85,7 +85,8 @@ func (v *View) silent(instance string) bool {
 // registration returns the stored registration of an instance, with the changes that follow from the hold and the reports. The
 // next leader could not derive them.
 func (v *View) registration(instance string) Registration {
-	r, c := v.Instances[instance], cmp.Or(v.contacts[instance], &contact{})
+	r := v.Instances[instance]
+	c := cmp.Or(v.contacts[instance], &contact{})
 	r.Held = v.Hold != nil && v.Hold.Phase == clientswitch.HoldAll || r.Held && !v.applied(c)
 	for _, other := range v.contacts { // the margin allows for a late report of an instance that has ended
 		if other != c && other.ID == r.ID && min(c.at.Sub(other.first), other.at.Sub(c.first)) >= clientswitch.PollTimeout {
@@ -163,7 +164,10 @@ func (v *View) MayStillHold() []string {
 // SharedIDs lists the IDs that several registered gateways have.
 func (v *View) SharedIDs() []string {
 	count := map[string]int{}
-	return v.where(func(c *contact) bool { count[c.ID]++; return count[c.ID] > 1 && v.Instances[c.Instance].SharedID })
+	return v.where(func(c *contact) bool {
+		count[c.ID]++
+		return count[c.ID] > 1 && v.Instances[c.Instance].SharedID
+	})
 }
 
 // Abandoned lists the gateways that have ended the current hold by themselves.
@@ -217,7 +221,8 @@ func (v *View) ObservedSince() time.Time {
 func (v *View) InHold() (members []clientswitch.Member, open []clientswitch.Transaction) {
 	for _, c := range v.instances() {
 		if v.applied(c) {
-			members, open = append(members, c.Members...), append(open, c.Transactions...)
+			members = append(members, c.Members...)
+			open = append(open, c.Transactions...)
 		}
 	}
 	return members, open
@@ -241,10 +246,13 @@ func merge(a, b clientswitch.Client) clientswitch.Client {
 	if a.Connections < b.Connections {
 		a, b = b, a
 	}
-	if a.ProducerIDs = union(a.ProducerIDs, b.ProducerIDs); a.Connections > 0 && b.Connections == 0 {
+	a.ProducerIDs = union(a.ProducerIDs, b.ProducerIDs)
+	if a.Connections > 0 && b.Connections == 0 {
 		return a // as in a survey, closed connections count only if none is open
 	}
-	a.Connections, a.SASL, a.Software = a.Connections+b.Connections, a.SASL || b.SASL, cmp.Or(a.Software, b.Software)
+	a.Connections = a.Connections + b.Connections
+	a.SASL = a.SASL || b.SASL
+	a.Software = cmp.Or(a.Software, b.Software)
 	a.NoAcks = a.NoAcks || b.NoAcks
 	a.Produces, a.Consumes = union(a.Produces, b.Produces), union(a.Consumes, b.Consumes)
 	a.TransactionalIDs, a.Commits = union(a.TransactionalIDs, b.TransactionalIDs), union(a.Commits, b.Commits)
@@ -286,16 +294,20 @@ func (v *View) problems(c *contact) (all []string) {
 
 // List describes the gateways, sorted by ID. It combines the instances with one ID.
 func (v *View) List(route string) []clientswitch.Gateway {
-	all, unresponsive := []clientswitch.Gateway{}, v.Unresponsive()
+	all := []clientswitch.Gateway{}
+	unresponsive := v.Unresponsive()
 	for _, c := range v.instances() {
 		if len(all) == 0 || all[len(all)-1].ID != c.ID {
 			all = append(all, clientswitch.Gateway{ID: c.ID, Route: route, Problems: []string{}})
 		}
 		g := &all[len(all)-1]
-		if g.Problems = append(g.Problems, v.problems(c)...); c.at.Before(g.LastSeen) {
+		g.Problems = append(g.Problems, v.problems(c)...)
+		if c.at.Before(g.LastSeen) {
 			continue
 		}
-		g.Address, g.LastSeen, g.State = c.Address, c.at.UTC(), Starting
+		g.Address = c.Address
+		g.LastSeen = c.at.UTC()
+		g.State = Starting
 		if c.Applied != nil {
 			g.State, g.Cluster, g.Generation = Forwarding, v.cluster(c.OnTarget).Name, c.Applied.Generation
 		}
@@ -306,8 +318,10 @@ func (v *View) List(route string) []clientswitch.Gateway {
 			g.State = Holding
 		}
 		if s := v.survey(c); s != nil {
-			if g.Clients = append([]clientswitch.Client{}, s.Clients...); coordination.IsReplaced(v.cluster(c.OnTarget).ID, s.Active.ClusterID) {
-				g.State, g.Cluster = Misconfigured, ""
+			g.Clients = append([]clientswitch.Client{}, s.Clients...)
+			if coordination.IsReplaced(v.cluster(c.OnTarget).ID, s.Active.ClusterID) {
+				g.State = Misconfigured
+				g.Cluster = ""
 			}
 		}
 	}

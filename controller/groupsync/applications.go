@@ -55,7 +55,10 @@ func isStreamsMetadata(metadata string) bool {
 // ownerOf returns the Kafka Streams application that has created an internal topic, or "". The groups "app" and "app-v2" may
 // both exist, so the longest name wins, unless only a shorter one is known to be a Streams application.
 func (r *round) ownerOf(ctx context.Context, topic string) string {
-	names := slices.DeleteFunc(groups.StreamsGroups(topic), func(name string) bool { _, listed := r.source.listing.Groups[name]; return !listed })
+	names := slices.DeleteFunc(groups.StreamsGroups(topic), func(name string) bool {
+		_, listed := r.source.listing.Groups[name]
+		return !listed
+	})
 	if len(names) == 0 {
 		return ""
 	}
@@ -92,7 +95,8 @@ func (r *round) findApplications(ctx context.Context) error {
 	survey := !r.req.scheduled || r.start.Sub(r.term.surveyed) >= surveyInterval
 	due := false
 	for _, name := range r.names {
-		m, read := r.term.groups[name], r.source.offsets[name].Offsets
+		m := r.term.groups[name]
+		read := r.source.offsets[name].Offsets
 		m.streams = m.streams || r.isStreams(name, read)
 		due = due || m.commits == nil && len(read) > 0 || m.stateful() && (survey || !m.results.safe.has(read))
 	}
@@ -104,14 +108,19 @@ func (r *round) findApplications(ctx context.Context) error {
 		return err
 	}
 	topics = slices.DeleteFunc(topics, selection.Internal) // a transactional producer also writes __consumer_offsets
-	owners, selected := map[string]string{}, r.deps.Mirror.Selected(topics)
+	owners := map[string]string{}
+	selected := r.deps.Mirror.Selected(topics)
 	for _, topic := range topics {
 		if owner := r.ownerOf(ctx, topic); r.term.groups[owner] != nil {
-			owners[topic], r.term.groups[owner].streams = owner, true
+			owners[topic] = owner
+			r.term.groups[owner].streams = true
 		}
 	}
 	if len(owners) > 0 {
-		err = r.readProducers(ctx, topics, survey, func(topic string) bool { _, mirrored := selected[topic]; return mirrored || owners[topic] != "" })
+		err = r.readProducers(ctx, topics, survey, func(topic string) bool {
+			_, mirrored := selected[topic]
+			return mirrored || owners[topic] != ""
+		})
 	}
 	for _, name := range r.names {
 		if m := r.term.groups[name]; m.stateful() {
@@ -132,11 +141,15 @@ func (r *round) findApplications(ctx context.Context) error {
 // producers of a needed topic have never been read, because any application may write that topic.
 func (r *round) readProducers(ctx context.Context, topics []string, survey bool, needed func(topic string) bool) (err error) {
 	t := r.term
-	maps.DeleteFunc(t.producers, func(topic string, _ []int64) bool { _, exists := slices.BinarySearch(topics, topic); return !exists })
+	maps.DeleteFunc(t.producers, func(topic string, _ []int64) bool {
+		_, exists := slices.BinarySearch(topics, topic)
+		return !exists
+	})
 	topics = slices.DeleteFunc(slices.Clone(topics), func(topic string) bool { return !survey && !needed(topic) })
 	found, failed := r.deps.Source.Producers(ctx, topics)
 	for _, topic := range topics {
-		if _, known := t.producers[topic]; failed[topic] == nil {
+		_, known := t.producers[topic]
+		if failed[topic] == nil {
 			t.producers[topic] = found[topic]
 		} else if !known && needed(topic) {
 			err = cmp.Or(err, fmt.Errorf("read the producers of topic %s: %w", topic, failed[topic]))
@@ -148,7 +161,9 @@ func (r *round) readProducers(ctx context.Context, topics []string, survey bool,
 // producersOf returns the producer IDs of an application. owners holds the internal topics. It omits an ID that has also
 // written every input: that is a mirror from before a cutover, which has written unrelated topics too.
 func (r *round) producersOf(name string, owners map[string]string) map[int64]bool {
-	producers, own, inputs := r.term.producers, map[int64]bool{}, map[string]bool{}
+	producers := r.term.producers
+	own := map[int64]bool{}
+	inputs := map[string]bool{}
 	for p := range r.source.offsets[name].Offsets {
 		if owners[p.Topic] != name && len(producers[p.Topic]) > 0 {
 			inputs[p.Topic] = true
@@ -171,11 +186,14 @@ func (r *round) producersOf(name string, owners map[string]string) map[int64]boo
 func (r *round) setOutputs(name string, topics []string, selected map[string]string, found func(topic string) bool) {
 	m := r.term.groups[name]
 	known := slices.Concat(m.outputs, m.unmirrored)
-	m.outputs, m.unmirrored, m.unknown = nil, nil, "it writes no topic that is known, apart from its internal topics"
+	m.outputs = nil
+	m.unmirrored = nil
+	m.unknown = "it writes no topic that is known, apart from its internal topics"
 	unmatched := ""
 	for _, pattern := range m.named {
 		named := selection.Matching(pattern, topics)
-		if known = append(known, named...); len(named) == 0 {
+		known = append(known, named...)
+		if len(named) == 0 {
 			unmatched = fmt.Sprintf("the pattern %q in route.sync.groups.outputs matches no topic of the source", pattern)
 		}
 	}
@@ -198,9 +216,11 @@ func (r *round) setOutputs(name string, topics []string, selected map[string]str
 
 // checkInternalTopics sets the fields renamed and suspected of an application. Call it after setOutputs.
 func (r *round) checkInternalTopics(name string, selected, owners map[string]string) {
-	m, reads := r.term.groups[name], map[string]bool{}
+	m := r.term.groups[name]
+	reads := map[string]bool{}
 	m.renamed = slices.DeleteFunc(slices.Clone(m.outputs), func(topic string) bool { return owners[topic] != name || cmp.Or(selected[topic], topic) == topic })
-	if m.suspected = nil; len(m.named)+len(m.outputs)+len(m.unmirrored) > 0 {
+	m.suspected = nil
+	if len(m.named)+len(m.outputs)+len(m.unmirrored) > 0 {
 		return
 	}
 	for p := range r.source.offsets[name].Offsets {
@@ -213,7 +233,8 @@ func (r *round) checkInternalTopics(name string, selected, owners map[string]str
 // conditions returns what a cutover means for the application.
 func (a *application) conditions(group string) (all []status.Condition) {
 	add := func(applies bool, code status.Code, text string) {
-		if subject := "group " + group; applies && a.stateful() {
+		subject := "group " + group
+		if applies && a.stateful() {
 			if a.streams {
 				subject = "Kafka Streams application " + group
 			}

@@ -188,7 +188,8 @@ func TestSyncedOffsetIsNeverAheadOfItsResults(t *testing.T) {
 	for seed := range uint64(300) {
 		random, r := rand.New(rand.NewPCG(seed, 1)), rigBetween(t, newFakeCluster("a", 1), newFakeCluster("b", 1))
 		outputs, streams := []string{"billing-totals-changelog", "invoices"}, seed%2 == 0
-		if r.source.producers = map[string][]int64{outputs[0]: {1}, outputs[1]: {1}}; !streams {
+		r.source.producers = map[string][]int64{outputs[0]: {1}, outputs[1]: {1}}
+		if !streams {
 			outputs, r.outputs = []string{"totals", "invoices"}, map[string][]string{"bill.*": {"totals", "inv.*"}}
 		}
 		r.restart()
@@ -197,7 +198,8 @@ func TestSyncedOffsetIsNeverAheadOfItsResults(t *testing.T) {
 		between := func(low, high route.Offset) route.Offset { return low + route.Offset(random.IntN(int(high-low)+1)) }
 		commit := func(offset route.Offset) {
 			read, written = offset, max(written, offset)
-			if r.source.commit("billing", orders(0), read); streams {
+			r.source.commit("billing", orders(0), read)
+			if streams {
 				r.source.commitWith("billing", orders(0), read, streamsMetadata(int64(read)))
 			}
 		}
@@ -210,7 +212,8 @@ func TestSyncedOffsetIsNeverAheadOfItsResults(t *testing.T) {
 			require.NoError(t, err)
 			synced, safe := r.target.offsets["billing"][orders(0)], min(mirrored[0], mirrored[1])
 			require.LessOrEqual(t, synced.Offset, safe, strings.Join(steps, "\n"))
-			if data, _ := base64.StdEncoding.DecodeString(synced.Metadata); synced.Metadata != "" {
+			data, _ := base64.StdEncoding.DecodeString(synced.Metadata)
+			if synced.Metadata != "" {
 				require.LessOrEqual(t, route.Offset(binary.BigEndian.Uint64(data[1:])), safe, "the emitted windows, after\n%s", strings.Join(steps, "\n"))
 			}
 			if synced.Offset < min(read, input) {

@@ -59,7 +59,8 @@ func (r *round) isCopy(topic string) bool {
 // consumedCopies returns the source topics whose copies consumers read under another name, and the highest offset that a
 // consumer has committed in each target partition.
 func (r *round) consumedCopies(ctx context.Context) (originals []string, furthest map[route.Partition]route.Offset) {
-	furthest, copies := map[route.Partition]route.Offset{}, map[string]bool{}
+	furthest = map[route.Partition]route.Offset{}
+	copies := map[string]bool{}
 	active := groups.Listing{Groups: map[string]groups.Listed{}}
 	for name, fetched := range r.target.offsets {
 		if listed := r.target.listing.Groups[name]; listed.Active() {
@@ -67,7 +68,8 @@ func (r *round) consumedCopies(ctx context.Context) (originals []string, furthes
 		}
 		for p, c := range fetched.Offsets {
 			if r.target.markers[name][p] == nil {
-				furthest[p], copies[p.Topic] = max(furthest[p], c.Offset), true
+				furthest[p] = max(furthest[p], c.Offset)
+				copies[p.Topic] = true
 			}
 		}
 	}
@@ -83,9 +85,11 @@ func (r *round) consumedCopies(ctx context.Context) (originals []string, furthes
 
 // publishMaps stores the checkpoints of r.originals in the mapsGroup of the target. The other route reports a failure.
 func (r *round) publishMaps(ctx context.Context) {
-	t, changed := r.term, groups.Offsets{}
+	t := r.term
+	changed := groups.Offsets{}
 	if r.start.Sub(t.publishedAt) >= t.refresh {
-		t.published, t.publishedAt = groups.Offsets{}, r.start
+		t.published = groups.Offsets{}
+		t.publishedAt = r.start
 	}
 	for _, name := range r.originals {
 		for n := range r.topics[name].Partitions {
@@ -93,10 +97,14 @@ func (r *round) publishMaps(ctx context.Context) {
 			if s.obstacle.State != "" || s.target.Partition != n || s.checkpoint.Foreign || s.checkpoint.TargetOffset < 0 {
 				continue
 			}
-			c, thinned := &s.checkpoint, s.checkpoint.MapBuilder()
+			c := &s.checkpoint
+			thinned := s.checkpoint.MapBuilder()
 			thinned.Thin(maxPublishedMap)
 			short := offsets.NotStarted(route.Partition{Topic: name, Partition: n})
-			short.SourceOffset, short.TargetOffset, short.SourceTopicID, short.TargetTopicID = c.SourceOffset, c.TargetOffset, c.SourceTopicID, c.TargetTopicID
+			short.SourceOffset = c.SourceOffset
+			short.TargetOffset = c.TargetOffset
+			short.SourceTopicID = c.SourceTopicID
+			short.TargetTopicID = c.TargetTopicID
 			short.Writer = r.deps.Route.Key()
 			text, _ := json.Marshal(short.WithMap(&thinned)) //nolint:errchkjson // a checkpoint can always be encoded
 			if next := (groups.Committed{Offset: c.TargetOffset, Metadata: string(text)}); t.published[s.target] != next {
@@ -140,7 +148,9 @@ func (p *plan) keepReversed(source route.Partition, c commit) bool {
 		if m.reversed && len(m.sources) == 1 && m.sources[0].partition == source && m.sources[0].offset <= c.offset && !m.outdated {
 			p.addRow(source, m.offset, Result{State: Earlier, Reason: reasonStale}, Effect{Repeats: Unknown})
 			row := &p.rows[len(p.rows)-1]
-			row.TargetTopic, row.TargetPartition, row.reversed = target.Topic, target.Partition, true
+			row.TargetTopic = target.Topic
+			row.TargetPartition = target.Partition
+			row.reversed = true
 			return true
 		}
 	}

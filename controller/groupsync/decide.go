@@ -48,7 +48,8 @@ func decide(s *situation) decision {
 	result := s.want
 	unchanged := slices.Equal(s.written.sources, s.want.sources) || len(s.written.sources) == 0
 	if keeps {
-		result.offset, result.exact = s.current, unchanged && s.written.exact && !s.incomplete
+		result.offset = s.current
+		result.exact = unchanged && s.written.exact && !s.incomplete
 	}
 	unchanged = unchanged && result.offset == s.current && result.exact == s.written.exact
 	return decision{result: result, commit: !unchanged || s.want.at.Sub(s.written.at) >= s.refresh}

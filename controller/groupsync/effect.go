@@ -51,7 +51,8 @@ func (e Effect) Describe() string {
 // effectAt is the one rule for all states and problems. It compares the offset that a group has on the target with the
 // position of its next mirrored record. Unless position is exact, that record is at position or after it.
 func (s *sourcePartition) effectAt(offset route.Offset, position offsets.Translation) Effect {
-	log, exact := s.targetLog, position.Precision == offsets.Exact
+	log := s.targetLog
+	exact := position.Precision == offsets.Exact
 	next := max(position.Offset, log.Start)
 	copies := func(from, to route.Offset) int64 {
 		_, others := s.gaps.notCopies.within(from, to)

@@ -101,7 +101,8 @@ func (c *fakeCluster) List(ctx context.Context) (groups.Listing, error) {
 func (c *fakeCluster) Fetch(_ context.Context, names []string) map[string]groups.Fetched {
 	out := map[string]groups.Fetched{}
 	for _, name := range names {
-		if out[name] = (groups.Fetched{Err: c.groupErrs[name]}); c.groupErrs[name] == nil {
+		out[name] = (groups.Fetched{Err: c.groupErrs[name]})
+		if c.groupErrs[name] == nil {
 			out[name] = groups.Fetched{Offsets: maps.Clone(c.offsets[name])}
 		}
 	}

@@ -42,12 +42,16 @@ func (all ranges) with(added offsetRange) ranges {
 // within returns the first of the offsets between from and to, and their number, which may be Unknown.
 func (all ranges) within(from, to route.Offset) (first route.Offset, n int64) {
 	for _, r := range slices.Backward(all) {
-		switch start, end := max(r.from, from), min(r.to, to); {
+		start := max(r.from, from)
+		end := min(r.to, to)
+		switch {
 		case start >= end:
 		case end == unknownEnd:
-			first, n = start, Unknown
+			first = start
+			n = Unknown
 		default:
-			first, n = start, sum(n, int64(end-start))
+			first = start
+			n = sum(n, int64(end-start))
 		}
 	}
 	return first, n
@@ -64,7 +68,8 @@ type knownGaps struct {
 // findGaps is the only place that reads the list of known gaps.
 func (r *round) findGaps(p route.Partition, s *sourcePartition) (found knownGaps) {
 	for _, g := range r.cutovers.Gaps[p.Topic] {
-		offsetsOf, accepted := offsetRange{g.From, g.To}, !g.Accepted.IsZero()
+		offsetsOf := offsetRange{g.From, g.To}
+		accepted := !g.Accepted.IsZero()
 		if g.To < 0 {
 			offsetsOf.to = unknownEnd
 		}

@@ -117,7 +117,10 @@ func (m *marker) of(c groups.Committed, seen *marker) *marker {
 		return nil
 	}
 	incomplete := *m // without a time, so that the commit is repeated
-	incomplete.offset, incomplete.id, incomplete.exact, incomplete.at = c.Offset, m.previous, false, time.Time{}
+	incomplete.offset = c.Offset
+	incomplete.id = m.previous
+	incomplete.exact = false
+	incomplete.at = time.Time{}
 	incomplete.outdated = c.Offset > m.offset
 	return &incomplete
 }
@@ -145,7 +148,8 @@ func (s *side) fetchMarkers(ctx context.Context, c Cluster, seen func(group stri
 		name := strings.TrimPrefix(markerGroup, loops.SyncPrefix)
 		own := s.offsets[name]
 		for p, committed := range own.Offsets {
-			if s.markers[name][p] = parseMarker(stored.Offsets[p]).of(committed, seen(name)[p]); s.markers[name][p] == nil {
+			s.markers[name][p] = parseMarker(stored.Offsets[p]).of(committed, seen(name)[p])
+			if s.markers[name][p] == nil {
 				delete(s.markers[name], p)
 			}
 		}
@@ -164,9 +168,10 @@ func (r *round) commit(ctx context.Context, plans map[string]*plan) map[string]g
 	for name, p := range plans {
 		r.tolerateDenial(p, unmarked[MarkerGroup(name)])
 		marked := maps.Clone(p.commits)
-		if maps.DeleteFunc(marked, func(target route.Partition, _ groups.Committed) bool {
+		maps.DeleteFunc(marked, func(target route.Partition, _ groups.Committed) bool {
 			return unmarked[MarkerGroup(name)][target] != nil
-		}); len(marked) > 0 {
+		})
+		if len(marked) > 0 {
 			commits[name] = marked
 		}
 	}
@@ -190,7 +195,8 @@ func (r *round) commit(ctx context.Context, plans map[string]*plan) map[string]g
 func (r *round) tolerateDenial(p *plan, unmarked groups.Failures) {
 	for target, err := range unmarked {
 		if cluster.Classify(err) == cluster.Authorization {
-			r.markersDenied, p.markers[target].at = err, time.Time{}
+			r.markersDenied = err
+			p.markers[target].at = time.Time{}
 			delete(unmarked, target)
 		}
 	}

@@ -55,7 +55,8 @@ func gauges(labels prometheus.Labels, latest func() *Status) prometheus.Collecto
 		}
 		out <- prometheus.MustNewConstMetric(age, prometheus.GaugeValue, time.Since(status.Current).Seconds())
 		out <- prometheus.MustNewConstMetric(unmatched, prometheus.GaugeValue, float64(len(status.Unmatched)))
-		counts, kept := map[State]int{}, 0
+		counts := map[State]int{}
+		kept := 0
 		for i := range status.Groups {
 			counts[status.Groups[i].State]++
 			if slices.ContainsFunc(status.Groups[i].Partitions, func(p Partition) bool { return p.Problem == TargetOffsetWins }) {

@@ -102,7 +102,8 @@ func (m *model) try() {
 func (m *model) accept() {
 	if len(m.gaps) > 0 {
 		g, on := &m.gaps[m.random.IntN(len(m.gaps))], m.from
-		if g.Accepted = time.Now(); g.OnTarget {
+		g.Accepted = time.Now()
+		if g.OnTarget {
 			on = m.to
 		}
 		m.settle(on.log[g.From:g.To])

@@ -24,7 +24,8 @@ func (s *Syncer) Observation() status.Observation {
 
 // observe sets the observation of a round's result. A transient failure keeps the previous observation at first.
 func (r *round) observe(result *Status) {
-	t, now := r.term, time.Now()
+	t := r.term
+	now := time.Now()
 	validUntil := now.Add(r.cfg.Interval + r.cfg.Grace)
 	if r.cutovers.Ended {
 		result.observation = status.Observed(validUntil)
@@ -51,7 +52,8 @@ func (r *round) observe(result *Status) {
 		conditions = append(conditions, status.CopiesNotPurged.OfRoute(t.purgeErr.Error()))
 	}
 	if failing {
-		t.failingSince, result.unsettled = cmp.Or(t.failingSince, r.start), true
+		t.failingSince = cmp.Or(t.failingSince, r.start)
+		result.unsettled = true
 	} else {
 		t.failingSince = time.Time{}
 	}

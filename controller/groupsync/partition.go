@@ -37,7 +37,8 @@ func (r *round) partition(p route.Partition) *sourcePartition {
 	if known := r.partitions[p]; known != nil {
 		return known
 	}
-	clusterID, checkpoint := r.source.listing.ClusterID, r.checkpoints[p]
+	clusterID := r.source.listing.ClusterID
+	checkpoint := r.checkpoints[p]
 	// If the source has stopped responding since the offsets were read, they belong to the topic that is mirrored.
 	id := cmp.Or(r.source.topics[p.Topic].ID, checkpoint.SourceTopicID)
 	s := &sourcePartition{
@@ -47,7 +48,8 @@ func (r *round) partition(p route.Partition) *sourcePartition {
 		checkpoint: checkpoint, topicID: topicDigest(checkpoint.SourceTopicID), translations: map[route.Offset]offsets.Translation{},
 		unmapped: slices.Collect(checkpoint.Unmapped()), failedBack: r.cutovers.FailedBack[p.Topic],
 	}
-	if s.obstacle = r.findTarget(p, s); s.obstacle.State == "" {
+	s.obstacle = r.findTarget(p, s)
+	if s.obstacle.State == "" {
 		s.obstacle = r.checkLogs(p, s)
 	}
 	s.gaps = r.findGaps(p, s)
@@ -84,7 +86,8 @@ func (r *round) findTarget(p route.Partition, s *sourcePartition) Result {
 	if int(n) >= len(onTarget.Logs) {
 		return resultOf(NotMirroring, fmt.Sprintf("target topic %s has no partition %d", topic.Target, n))
 	}
-	s.target.Partition, s.targetLog = n, onTarget.Logs[n]
+	s.target.Partition = n
+	s.targetLog = onTarget.Logs[n]
 	s.targetOrigin = originOf(r.target.listing.ClusterID, topic.Target, onTarget.ID)
 	return Result{}
 }

@@ -45,7 +45,8 @@ func (r *round) plan(name string) *plan {
 		p.obstacle = resultOf(ActiveOnTarget, reasonActive)
 	}
 	_, err = r.source.group(name)
-	p.stale, p.rows = err != nil, make([]Partition, 0, len(p.memory.commits))
+	p.stale = err != nil
+	p.rows = make([]Partition, 0, len(p.memory.commits))
 	for target, sources := range p.byTarget() {
 		p.planTarget(target, sources)
 	}
@@ -92,7 +93,9 @@ func (p *plan) byTarget() map[route.Partition][]route.Partition {
 func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 	s := situation{current: route.NoOffset, refresh: p.term.refresh, force: p.req.forces(p.name, sources[0].Topic)}
 	if current, exists := p.onTarget[target]; exists {
-		if s.current, s.written = current.Offset, p.target.markers[p.name][target]; s.written != nil {
+		s.current = current.Offset
+		s.written = p.target.markers[p.name][target]
+		if s.written != nil {
 			p.memory.written[target] = s.written
 		}
 	}
@@ -103,13 +106,17 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 	}
 	partition := p.partition(sources[0])
 	position := stopAtOppositeRecords(p.holdForFormerSources(lowest(all), &s), partition, &s)
-	t, log := p.stopAtResults(stopAtTargetGap(position, partition, &s), sources, &s), partition.targetLog
-	s.want.offset, s.want.exact = min(max(t.Offset, log.Start), log.End), t.Precision == offsets.Exact
-	s.logEnd, s.lastWritten = log.End, p.memory.written[target]
+	t := p.stopAtResults(stopAtTargetGap(position, partition, &s), sources, &s)
+	log := partition.targetLog
+	s.want.offset = min(max(t.Offset, log.Start), log.End)
+	s.want.exact = t.Precision == offsets.Exact
+	s.logEnd = log.End
+	s.lastWritten = p.memory.written[target]
 
 	wasExact := s.written != nil && s.written.exact && s.current >= log.Start && slices.Equal(s.written.sources, s.want.sources)
 	if s.keepsCurrent() && s.current >= position.Offset && (s.current > log.Start || wasExact) {
-		if position.Offset = s.current; wasExact {
+		position.Offset = s.current
+		if wasExact {
 			position = offsets.Translation{Offset: s.current, Precision: offsets.Exact}
 		}
 		if len(all) == 1 {
@@ -123,7 +130,9 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 		s.incomplete = s.incomplete || skips != 0
 	}
 
-	d, offset, result := decide(&s), s.current, p.obstacle
+	d := decide(&s)
+	offset := s.current
+	result := p.obstacle
 	var dropped bool
 	switch {
 	case result.State != "":
@@ -134,9 +143,11 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 	}
 	// The group may have committed later offsets on the source. It cannot repeat anything at the end of the target's log.
 	if p.stale && position.Precision == offsets.Exact && position.Offset < log.End {
-		position.Precision, position.Reason = offsets.Earlier, reasonStale
+		position.Precision = offsets.Earlier
+		position.Reason = reasonStale
 	}
-	before, after := partition.effectAt(s.current, position), partition.effectAt(offset, position)
+	before := partition.effectAt(s.current, position)
+	after := partition.effectAt(offset, position)
 	if result.State == "" && after == (Effect{}) {
 		result.State = Exact
 	} else if result.State == "" {
@@ -155,14 +166,19 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 // addCommit adds the commit of a decision, if the offset or its metadata must change. It reports whether the application
 // loses its metadata.
 func (p *plan) addCommit(target route.Partition, sources []route.Partition, d *decision, written *marker) (dropped bool) {
-	committed, m := groups.Committed{Offset: d.result.offset}, d.result
+	committed := groups.Committed{Offset: d.result.offset}
+	m := d.result
 	committed.Metadata, dropped = p.metadataFor(target, sources, committed.Offset)
-	m.id, m.reversed, m.streams, m.dropped = identity(committed), p.topics[sources[0].Topic].reversed, p.memory.streams, dropped
+	m.id = identity(committed)
+	m.reversed = p.topics[sources[0].Topic].reversed
+	m.streams = p.memory.streams
+	m.dropped = dropped
 	if written != nil {
 		m.previous = written.id
 	}
 	if d.commit || written != nil && (m.id != written.id || m.streams != written.streams || m.dropped != written.dropped) {
-		p.commits[target], p.markers[target] = committed, &m
+		p.commits[target] = committed
+		p.markers[target] = &m
 	}
 	return dropped
 }
@@ -188,11 +204,13 @@ func (p *plan) translate(sources []route.Partition, s *situation) ([]offsets.Tra
 	for i, source := range sources {
 		c := p.memory.commits[source]
 		if i == 0 || c.offset >= 0 {
-			s.want.cluster, s.want.origin = c.cluster, c.origin
+			s.want.cluster = c.cluster
+			s.want.origin = c.origin
 		}
 		s.want.sources = append(s.want.sources, sourceOffset{partition: source, offset: c.offset, topicID: c.topicID})
 		var problem Result
-		if all[i], problem = p.partition(source).translate(c); problem.State != "" {
+		all[i], problem = p.partition(source).translate(c)
+		if problem.State != "" {
 			return nil, problem
 		}
 	}

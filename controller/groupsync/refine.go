@@ -74,7 +74,9 @@ func (f *refiner) next() (oldest refinement, found bool) {
 	due := time.Now()
 	for key, state := range f.wanted {
 		if !state.found && !state.due.After(due) {
-			oldest, due, found = key, state.due, true
+			oldest = key
+			due = state.due
+			found = true
 		}
 	}
 	return oldest, found && f.sourceUp

@@ -17,7 +17,8 @@ func (r *round) publish() *Status {
 	t := r.term
 	status := &Status{Interval: r.cfg.Interval, Round: r.start, Groups: make([]Group, 0, len(r.names))}
 	if r.cutovers.Ended {
-		t.listed, t.unmatched = r.start, nil
+		t.listed = r.start
+		t.unmatched = nil
 	} else if r.source.err == nil && r.source.listing.Err == nil {
 		t.listed = r.start
 		r.checkPatterns()
@@ -165,7 +166,8 @@ func (r reported) update(problems map[Problem]Result, now time.Time, grace time.
 		o := r[problem]
 		o.last = now
 		if !o.emitted && !problem.Expected() && (!problem.transient() || now.Sub(o.first) >= grace) {
-			o.emitted, due = true, append(due, result)
+			o.emitted = true
+			due = append(due, result)
 		}
 	}
 	return due

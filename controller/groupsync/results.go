@@ -75,7 +75,9 @@ func (m *memory) dependencies(read groups.Offsets) []string {
 func (r *round) readLogEnds(ctx context.Context) {
 	var topics []string
 	for _, name := range r.names {
-		if m, read := r.term.groups[name], r.source.offsets[name].Offsets; !m.results.safe.has(read) {
+		m := r.term.groups[name]
+		read := r.source.offsets[name].Offsets
+		if !m.results.safe.has(read) {
 			topics = append(topics, m.dependencies(read)...)
 		}
 	}
@@ -85,7 +87,8 @@ func (r *round) readLogEnds(ctx context.Context) {
 
 // logEnds returns the log end offsets that the current commits of a group depend on.
 func (r *round) logEnds(name string) (map[route.Partition]logEnd, error) {
-	m, ends := r.term.groups[name], map[route.Partition]logEnd{}
+	m := r.term.groups[name]
+	ends := map[route.Partition]logEnd{}
 	read, err := r.source.group(name)
 	if m.stateful() {
 		err = cmp.Or(err, r.applicationsErr)
@@ -100,7 +103,8 @@ func (r *round) logEnds(name string) (map[route.Partition]logEnd, error) {
 		}
 		err = cmp.Or(err, described.Err)
 		for n, log := range described.Logs {
-			ends[route.Partition{Topic: topic, Partition: int32(n)}], err = logEnd{log.End, described.ID}, cmp.Or(err, log.Err)
+			ends[route.Partition{Topic: topic, Partition: int32(n)}] = logEnd{log.End, described.ID}
+			err = cmp.Or(err, log.Err)
 		}
 	}
 	return ends, err
@@ -109,21 +113,28 @@ func (r *round) logEnds(name string) (map[route.Partition]logEnd, error) {
 // updateResults updates the safe commits of a group. Call it after remember.
 func (r *round) updateResults(name string) {
 	m := r.term.groups[name]
-	res, now := &m.results, snapshot(m.commits)
+	res := &m.results
+	now := snapshot(m.commits)
 	res.safe.follow(now)
 	res.waiting.follow(now)
 	read, err := r.source.group(name)
 	if err == nil && res.safe.has(read) {
-		res.waiting, res.ends, res.held, res.advanced = nil, nil, "", r.start
+		res.waiting = nil
+		res.ends = nil
+		res.held = ""
+		res.advanced = r.start
 		return
 	}
 	ends, err := r.logEnds(name)
 	if res.waiting != nil {
-		if res.held = r.firstMissing(res.waiting, res.ends); res.held == "" {
-			res.safe, res.advanced = res.waiting, r.start
+		res.held = r.firstMissing(res.waiting, res.ends)
+		if res.held == "" {
+			res.safe = res.waiting
+			res.advanced = r.start
 		}
 		if res.held == "" || err == nil && r.obsolete(res, ends) {
-			res.waiting, res.ends = nil, nil
+			res.waiting = nil
+			res.ends = nil
 		}
 	}
 	switch {
@@ -132,10 +143,15 @@ func (r *round) updateResults(name string) {
 	case err != nil:
 		res.held = cmp.Or(res.held, "its outputs cannot be read: "+err.Error())
 	default:
-		if res.held = r.firstMissing(now, ends); res.held == "" {
-			res.safe, res.waiting, res.ends, res.advanced = maps.Clone(now), nil, nil, r.start
+		res.held = r.firstMissing(now, ends)
+		if res.held == "" {
+			res.safe = maps.Clone(now)
+			res.waiting = nil
+			res.ends = nil
+			res.advanced = r.start
 		} else if res.waiting == nil {
-			res.waiting, res.ends = maps.Clone(now), ends
+			res.waiting = maps.Clone(now)
+			res.ends = ends
 		}
 	}
 }
@@ -163,7 +179,9 @@ func (r *round) passedUnread(commits snapshot, p route.Partition) bool {
 // firstMissing describes the first partition that the route has not mirrored up to its log end offset, or returns "".
 func (r *round) firstMissing(commits snapshot, ends map[route.Partition]logEnd) string {
 	for _, p := range slices.SortedFunc(maps.Keys(ends), route.Partition.Compare) {
-		switch s, end := r.partition(p), ends[p]; {
+		s := r.partition(p)
+		end := ends[p]
+		switch {
 		case end.offset == 0 || r.cutovers.Settled[p.Topic]:
 		case s.obstacle.State != "":
 			return fmt.Sprintf("%s is not mirrored now: %s", p, s.obstacle.Reason)
@@ -203,7 +221,8 @@ func (p *plan) stopAtResults(t offsets.Translation, sources []route.Partition, s
 
 // metadataFor returns the metadata string for a target offset, and reports whether the application loses its metadata.
 func (p *plan) metadataFor(target route.Partition, sources []route.Partition, offset route.Offset) (metadata string, dropped bool) {
-	latest, current := p.memory.commits[sources[0]], p.onTarget[target]
+	latest := p.memory.commits[sources[0]]
+	current := p.onTarget[target]
 	safe, found := p.memory.results.safe[sources[0]]
 	switch {
 	case len(sources) > 1:

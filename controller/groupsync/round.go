@@ -68,7 +68,8 @@ func (s *side) fetch(ctx context.Context, c Cluster, names []string) {
 }
 
 func (s *side) describe(ctx context.Context, c Cluster, topics []string) {
-	if s.topicsErr = s.err; s.err == nil && len(topics) > 0 {
+	s.topicsErr = s.err
+	if s.err == nil && len(topics) > 0 {
 		s.topics, s.topicsErr = c.Topics(ctx, topics)
 	}
 }
@@ -115,13 +116,18 @@ type round struct {
 // committed offset or a checkpoint beyond the log end offset is never the result of a race.
 // The requests to the source use sourceCtx, which may end before ctx.
 func (r *round) run(ctx, sourceCtx context.Context) {
-	source, target := r.deps.Source, r.deps.Target
-	if r.readCutovers(ctx); r.cutovers.Ended && r.req.Force == "" && len(r.req.Topics) == 0 {
+	source := r.deps.Source
+	target := r.deps.Target
+	r.readCutovers(ctx)
+	if r.cutovers.Ended && r.req.Force == "" && len(r.req.Topics) == 0 {
 		return
 	}
 	both(func() { r.source.list(sourceCtx, source) }, func() { r.target.list(ctx, target) })
 	r.names = r.candidates()
-	both(func() { r.fetchSource(sourceCtx) }, func() { r.fetchTarget(ctx, r.names); r.readRetention(ctx) })
+	both(func() { r.fetchSource(sourceCtx) }, func() {
+		r.fetchTarget(ctx, r.names)
+		r.readRetention(ctx)
+	})
 	r.names = slices.DeleteFunc(r.names, func(name string) bool { return !r.track(name) })
 
 	r.applicationsErr = r.findApplications(sourceCtx)
@@ -129,7 +135,8 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 	r.readTopics(ctx, sourceCtx)
 	var sourceTopics, targetTopics []string
 	for name, topic := range r.topics {
-		if sourceTopics = append(sourceTopics, name); topic.Target != "" {
+		sourceTopics = append(sourceTopics, name)
+		if topic.Target != "" {
 			targetTopics = append(targetTopics, topic.Target)
 		}
 	}
@@ -139,7 +146,8 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 		return
 	}
 
-	r.partitions, r.inexact = map[route.Partition]*sourcePartition{}, map[refinement]bool{}
+	r.partitions = map[route.Partition]*sourcePartition{}
+	r.inexact = map[refinement]bool{}
 	plans := make(map[string]*plan, len(r.names))
 	for _, name := range r.names {
 		r.remember(name)
@@ -238,7 +246,8 @@ func (r *round) track(name string) bool {
 	m := r.term.groups[name]
 	if m == nil {
 		m = &memory{current: r.start, written: markers{}, results: results{advanced: r.start}, reported: reported{}}
-		m.named, m.unknown = r.cfg.Groups.Outputs(name), "its topics have not been read from the source"
+		m.named = r.cfg.Groups.Outputs(name)
+		m.unknown = "its topics have not been read from the source"
 	}
 	read, err := r.source.group(name)
 	maps.DeleteFunc(read, func(_ route.Partition, c groups.Committed) bool { return lag.IsTag(c.Metadata) })
@@ -298,7 +307,8 @@ func (r *round) restore(name string, m *memory, all bool) {
 
 // readTopics sets r.topics and r.checkpoints.
 func (r *round) readTopics(ctx, sourceCtx context.Context) {
-	furthest, names := r.furthestOffsets(), map[string]bool{}
+	furthest := r.furthestOffsets()
+	names := map[string]bool{}
 	for p := range furthest {
 		names[p.Topic] = true
 	}
@@ -315,7 +325,10 @@ func (r *round) readTopics(ctx, sourceCtx context.Context) {
 			furthest[p] = max(furthest[p], 0)
 		}
 	}
-	parts := slices.DeleteFunc(slices.Collect(maps.Keys(furthest)), func(p route.Partition) bool { _, mirrored := r.topics[p.Topic]; return !mirrored })
+	parts := slices.DeleteFunc(slices.Collect(maps.Keys(furthest)), func(p route.Partition) bool {
+		_, mirrored := r.topics[p.Topic]
+		return !mirrored
+	})
 	r.loadCheckpoints(ctx, parts, func(p route.Partition, c *offsets.Checkpoint) bool {
 		target := route.Partition{Topic: r.topics[p.Topic].Target, Partition: p.Partition}
 		return c.SourceOffset < furthest[p] || slices.Contains(r.originals, p.Topic) && c.TargetOffset < onTarget[target]
@@ -381,7 +394,8 @@ func (r *round) countPartitions(ctx context.Context) {
 // partition is usually ahead of the stored checkpoint although the target has its records. If a checkpoint lags, the
 // workers are asked to store their checkpoints first.
 func (r *round) loadCheckpoints(ctx context.Context, parts []route.Partition, lags func(route.Partition, *offsets.Checkpoint) bool) {
-	if r.checkpoints = map[route.Partition]offsets.Checkpoint{}; len(parts) == 0 {
+	r.checkpoints = map[route.Partition]offsets.Checkpoint{}
+	if len(parts) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.LoadTimeout)
@@ -410,7 +424,8 @@ func (r *round) readRetention(ctx context.Context) {
 	if r.target.err != nil || !t.refreshKnown.IsZero() && r.start.Sub(t.refreshKnown) < r.cfg.Refresh {
 		return
 	}
-	t.refresh, t.refreshKnown = r.cfg.Refresh, r.start
+	t.refresh = r.cfg.Refresh
+	t.refreshKnown = r.start
 	if retention, err := r.deps.Target.Retention(ctx); err == nil && retention > 0 {
 		t.refresh = min(t.refresh, retention/3)
 	} else {
@@ -433,9 +448,11 @@ func (r *round) remember(name string) {
 	}
 	for p, committed := range read {
 		c := r.partition(p).template
-		c.offset, c.metadata = committed.Offset, committed.Metadata
+		c.offset = committed.Offset
+		c.metadata = committed.Metadata
 		if written := r.source.markers[name][p]; written != nil {
-			c.origin, c.synced = written.origin, true
+			c.origin = written.origin
+			c.synced = true
 		}
 		if log, known := r.source.log(p); known {
 			c.beyond = c.offset > log.End

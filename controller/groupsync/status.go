@@ -137,7 +137,8 @@ type Group struct {
 
 // summarize sets the fields that follow from the partitions. It keeps a result that is worse than theirs.
 func (g *Group) summarize() {
-	g.Topics, g.PartitionCount = []string{}, len(g.Partitions)
+	g.Topics = []string{}
+	g.PartitionCount = len(g.Partitions)
 	if g.Stale && len(g.Partitions) == 0 {
 		g.Effect = unknownEffect()
 	}

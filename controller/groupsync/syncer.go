@@ -186,7 +186,8 @@ func (s *Syncer) Run(ctx context.Context) {
 		}
 		wait := time.Until(result.Round.Add(s.cfg.Interval))
 		if result.unsettled {
-			wait, retry = min(wait, retry), min(2*retry, s.cfg.Interval)
+			wait = min(wait, retry)
+			retry = min(2*retry, s.cfg.Interval)
 		} else {
 			retry = firstRetry
 		}
@@ -261,7 +262,8 @@ func (s *Syncer) SyncNow(ctx context.Context, req Request) (result *Status, err 
 		defer interrupt(nil)
 		s.changeUrgent(func() { s.interrupt = interrupt })
 		r := &round{Syncer: s, req: req, start: time.Now()}
-		if r.run(ctx, sourceCtx); ctx.Err() == nil {
+		r.run(ctx, sourceCtx)
+		if ctx.Err() == nil {
 			result = r.publish()
 			s.status.Store(result)
 			s.metrics.roundSeconds.Observe(time.Since(r.start).Seconds())
@@ -274,7 +276,8 @@ func (s *Syncer) SyncNow(ctx context.Context, req Request) (result *Status, err 
 func (s *Syncer) changeUrgent(change func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if change(); s.urgent > 0 && s.interrupt != nil {
+	change()
+	if s.urgent > 0 && s.interrupt != nil {
 		s.interrupt(errWithoutSource)
 	}
 }
@@ -303,7 +306,8 @@ func (s *Syncer) inTurn(ctx context.Context, do func(context.Context)) error {
 func (s *Syncer) LastKnown(ctx context.Context, group string) (groups.Offsets, error) {
 	known := groups.Offsets{}
 	return known, s.inTurn(ctx, func(ctx context.Context) {
-		r, m := &round{Syncer: s, source: side{err: errWithoutSource}}, &memory{}
+		r := &round{Syncer: s, source: side{err: errWithoutSource}}
+		m := &memory{}
 		if remembered := s.term.groups[group]; remembered != nil {
 			m.commits = maps.Clone(remembered.commits)
 		}

@@ -28,7 +28,8 @@ func (p *plan) holdForFormerSources(t offsets.Translation, s *situation) offsets
 		if slices.ContainsFunc(s.want.sources, func(now sourceOffset) bool { return now.partition == former.partition }) {
 			continue
 		}
-		partition, offset := p.partition(former.partition), p.memory.commits[former.partition].offset
+		partition := p.partition(former.partition)
+		offset := p.memory.commits[former.partition].offset
 		log, _ := p.source.log(former.partition)
 		// A move starts a new map, so the records in the former target partition are the map's first span.
 		spans := partition.unmapped
@@ -37,7 +38,8 @@ func (p *plan) holdForFormerSources(t offsets.Translation, s *situation) offsets
 		}
 		t = offsets.Translation{Offset: min(t.Offset, s.current), Precision: offsets.Earlier, Reason: reasonMoved}
 		if offset < former.offset { // the group was rewound, and the map of these records no longer exists
-			t.Offset, former.offset = 0, offset
+			t.Offset = 0
+			former.offset = offset
 		}
 		s.want.sources = append(s.want.sources, former)
 	}
@@ -68,25 +70,30 @@ func stopAtOppositeRecords(t offsets.Translation, partition *sourcePartition, s 
 // While the source is unreachable, it may still have every record after its last known log start offset. If no such offset
 // is known, wasExact says that an earlier leader has found the group's offset exact.
 func (p *plan) missingRecords(source route.Partition, t offsets.Translation, wasExact bool) (int64, Result) {
-	partition, offset := p.partition(source), max(0, p.memory.commits[source].offset)
+	partition := p.partition(source)
+	offset := max(0, p.memory.commits[source].offset)
 	start, known := p.term.sourceStarts[source]
-	next, end := max(offset, start, partition.gaps.sourceStart), unknownEnd
+	next := max(offset, start, partition.gaps.sourceStart)
+	end := unknownEnd
 	if log, current := p.source.log(source); current {
 		end = log.End
 	}
-	skips, result := int64(0), Result{}
+	var skips int64
+	result := Result{}
 	if trusted := wasExact && !known; !trusted {
 		skips, result = partition.deletedRecords(offset, next, t)
 	} else if spans := partition.unmapped; len(spans) > 0 && spans[0].Source == 0 {
 		next = max(next, spans[0].SourceEnd) // the source had deleted these records before the route started
 	}
 	if first, n := partition.notMirrored.within(next, end); n != 0 {
-		skips, result = sum(skips, n), resultOf(RecordsNotMirrored, fmt.Sprintf("the group has not read source partition %s from offset %d on, "+
+		skips = sum(skips, n)
+		result = resultOf(RecordsNotMirrored, fmt.Sprintf("the group has not read source partition %s from offset %d on, "+
 			"and target partition %s lacks some of these records, because of route.start, a reset or added target partitions; "+
 			"let the group read them on the source before it fails over", source, first, partition.target))
 	}
 	if first, n := partition.gaps.onSource.within(max(offset, start), end); n != 0 {
-		skips, result = sum(skips, n), describeSourceGap(source, first)
+		skips = sum(skips, n)
+		result = describeSourceGap(source, first)
 	}
 	return skips, result
 }
@@ -109,9 +116,12 @@ func (s *sourcePartition) deletedRecords(offset, next route.Offset, t offsets.Tr
 	if t.Offset >= start {
 		return 0, Result{}
 	}
-	verb, n := "may have", int64(Unknown)
-	if _, others := s.gaps.notCopies.within(t.Offset, start); t.Precision == offsets.Exact {
-		verb, n = "has", int64(start-t.Offset)-others
+	verb := "may have"
+	n := int64(Unknown)
+	_, others := s.gaps.notCopies.within(t.Offset, start)
+	if t.Precision == offsets.Exact {
+		verb = "has"
+		n = int64(start-t.Offset) - others
 	}
 	return n, resultOf(RecordsDeleted, fmt.Sprintf("the target %s deleted records that the group has not read (target offsets %d to %d), "+
 		"and the source still has them; compare the retention of the topics", verb, t.Offset, start-1))
@@ -146,7 +156,9 @@ func (r *round) addUncommitted(m *memory) {
 		}
 	}
 	for topic, c := range templates {
-		c.offset, c.metadata, c.beyond = route.NoOffset, "", false
+		c.offset = route.NoOffset
+		c.metadata = ""
+		c.beyond = false
 		for n := range r.partitionCount(topic) {
 			p := route.Partition{Topic: topic, Partition: n}
 			if _, committed := m.commits[p]; !committed {

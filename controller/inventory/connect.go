@@ -62,7 +62,10 @@ type connectState struct {
 func readConnect(ctx context.Context, client *wire.Client, names []string) (connectState, error) {
 	state := connectState{roles: map[string]string{}, topics: map[string][]string{}}
 	names = slices.DeleteFunc(names, func(name string) bool { return !connectName.MatchString(name) })
-	err := readTopics(ctx, client, names, func(topic string) bool { role, known := state.roles[topic]; return !known || role == statusRole }, state.add)
+	err := readTopics(ctx, client, names, func(topic string) bool {
+		role, known := state.roles[topic]
+		return !known || role == statusRole
+	}, state.add)
 	maps.DeleteFunc(state.roles, func(_, role string) bool { return role == "" })
 	return state, err
 }
@@ -78,7 +81,10 @@ func readTopics(ctx context.Context, client *wire.Client, names []string, wanted
 	}
 	for p, log := range client.LogOffsets(ctx, m.Leaders(names)) {
 		if log.Err == nil && log.Start < log.End && wanted(p.Topic) {
-			log.Err = scan(ctx, client, p, logscan.Unlimited, func(r *batch.Record) bool { visit(p.Topic, r); return wanted(p.Topic) })
+			log.Err = scan(ctx, client, p, logscan.Unlimited, func(r *batch.Record) bool {
+				visit(p.Topic, r)
+				return wanted(p.Topic)
+			})
 		}
 		err = cmp.Or(err, log.Err)
 	}
@@ -90,8 +96,10 @@ func (s *connectState) add(topic string, r *batch.Record) {
 		s.roles[topic] = roleOf(r.Key)
 	}
 	if match := activeTopic.FindStringSubmatch(string(r.Key)); match != nil {
-		used, connector := match[1], match[2]
-		if s.topics[connector] = slices.DeleteFunc(s.topics[connector], func(name string) bool { return name == used }); r.Value != nil {
+		used := match[1]
+		connector := match[2]
+		s.topics[connector] = slices.DeleteFunc(s.topics[connector], func(name string) bool { return name == used })
+		if r.Value != nil {
 			s.topics[connector] = append(s.topics[connector], used)
 		}
 	}
@@ -105,7 +113,10 @@ func scan(ctx context.Context, client *wire.Client, p route.Partition, last rout
 	}
 	return log.Each(ctx, max(log.End-last, log.Start), log.End, func(b batch.Batch) (bool, error) {
 		more := true
-		err := batch.Each(b, func(r *batch.Record) error { more = visit(r); return nil })
+		err := batch.Each(b, func(r *batch.Record) error {
+			more = visit(r)
+			return nil
+		})
 		return more, err
 	})
 }
@@ -126,7 +137,8 @@ func (r *reader) readConnectClusters(ctx context.Context, workers []string) {
 		}
 	}
 	if len(c.unmirrored) == len(used) && slices.Contains(c.notFound, statusRole) { // it is unknown whether the cluster concerns the route
-		used, c.unmirrored = namesOf(r.topics, sourceName), nil
+		used = namesOf(r.topics, sourceName)
+		c.unmirrored = nil
 	}
 	for _, name := range workers {
 		r.addGroup(name, group{connect: c}, used)
@@ -180,7 +192,8 @@ type connector struct {
 // complete holds, by source partition, a time before which all records are mirrored. Without an entry, the timestamp of the
 // last record on the target is used, and is added.
 func (j *Job) ConnectorsAhead(ctx context.Context, topics []metasync.Topic, complete map[route.Partition]time.Time) (found []status.Condition) {
-	client, connectors := j.deps.Target.Control, map[string]*connector{}
+	client := j.deps.Target.Control
+	connectors := map[string]*connector{}
 	state, err := readConnect(ctx, client, namesOf(topics, targetName))
 	stores := slices.DeleteFunc(slices.Collect(maps.Keys(state.roles)), func(topic string) bool { return state.roles[topic] != offsetsRole })
 	err = cmp.Or(err, readTopics(ctx, client, stores, func(string) bool { return true }, func(_ string, r *batch.Record) {
@@ -193,8 +206,10 @@ func (j *Job) ConnectorsAhead(ctx context.Context, topics []metasync.Topic, comp
 				return state.roles[t.Target] != "" || len(state.topics[name]) > 0 && !slices.Contains(state.topics[name], t.Source)
 			}), complete)
 		}
-		c, key := connectors[name], cmp.Or(string(partition), "null")
-		if c.ahead[key] = c.ahead[key] || !time.UnixMilli(r.Timestamp).Before(c.until.Add(-clockSkew)); !c.ahead[key] {
+		c := connectors[name]
+		key := cmp.Or(string(partition), "null")
+		c.ahead[key] = c.ahead[key] || !time.UnixMilli(r.Timestamp).Before(c.until.Add(-clockSkew))
+		if !c.ahead[key] {
 			c.safe[key] = string(r.Value)
 		}
 	}))
@@ -229,7 +244,8 @@ func (j *Job) newConnector(ctx context.Context, topics []metasync.Topic, complet
 				})
 			}
 			if c.topic == "" || complete[p].Before(c.until) {
-				c.until, c.topic = complete[p], t.Source
+				c.until = complete[p]
+				c.topic = t.Source
 			}
 		}
 	}

@@ -77,7 +77,10 @@ func (j *Job) Observation() status.Observation {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	conditions := slices.Concat(j.sourceOffline, j.targetOffline, j.latest.Conditions)
-	i := slices.IndexFunc(topics, func(t metasync.Topic) bool { _, known := find(j.topics, t.Source); return !known })
+	i := slices.IndexFunc(topics, func(t metasync.Topic) bool {
+		_, known := find(j.topics, t.Source)
+		return !known
+	})
 	if i >= 0 && !j.latest.ValidUntil.IsZero() {
 		conditions = append(conditions, status.InventoryIncomplete.Of(status.ScopeResource, partTopics, "topic "+topics[i].Source+" has not been read yet"))
 	}
@@ -102,7 +105,10 @@ func (j *Job) Uncovered(topics []string) []status.Condition {
 			found = append(found, c)
 		}
 	}
-	if i := slices.IndexFunc(topics, func(name string) bool { _, known := find(j.topics, name); return !known }); i >= 0 {
+	if i := slices.IndexFunc(topics, func(name string) bool {
+		_, known := find(j.topics, name)
+		return !known
+	}); i >= 0 {
 		found = append(found, status.InventoryIncomplete.Of(status.ScopeResource, partTopics, "topic "+topics[i]+" has not been read yet"))
 	}
 	if time.Now().After(j.latest.ValidUntil) {
@@ -137,7 +143,8 @@ func (j *Job) Run(ctx context.Context) {
 	var seen []status.Condition
 	for delay := firstRetry; ctx.Err() == nil; backoff.Sleep(ctx, min(max(time.Until(due), firstRetry), time.Second)) {
 		topics, known := j.deps.Topics()
-		start, changed := time.Now(), !slices.Equal(topics, lastTopics)
+		start := time.Now()
+		changed := !slices.Equal(topics, lastTopics)
 		if !known || !changed && start.Before(due) {
 			continue
 		}
@@ -154,12 +161,14 @@ func (j *Job) Run(ctx context.Context) {
 		if err == nil {
 			seen = found
 		} else if delay > maxRetry && ctx.Err() == nil {
-			if delay = maxRetry; start.Sub(logged) >= validity {
+			delay = maxRetry
+			if start.Sub(logged) >= validity {
 				logged = start
 				j.deps.Log.Warn("failed to read the inventory; retrying", "error", err, "backoff", delay)
 			}
 		}
-		lastTopics, due = topics, time.Now().Add(max(delay, min(idleFactor*time.Since(start), interval/4)))
+		lastTopics = topics
+		due = time.Now().Add(max(delay, min(idleFactor*time.Since(start), interval/4)))
 	}
 }
 
@@ -187,11 +196,14 @@ func (j *Job) run(ctx context.Context, topics []metasync.Topic) ([]status.Condit
 	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return nil, err
 	}
-	found, now := uncoveredItems(j.cfg, f), time.Now()
+	found := uncoveredItems(j.cfg, f)
+	now := time.Now()
 	j.tracker.Stamp(now, found, nil)
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.latest, j.topics, j.groups = status.Observed(now.Add(validity), found...), topics, f.groups
+	j.latest = status.Observed(now.Add(validity), found...)
+	j.topics = topics
+	j.groups = f.groups
 	return found, nil
 }
 
@@ -205,7 +217,8 @@ func (j *Job) checkLeaders(ctx context.Context) {
 		if m, err := metadata(ctx, c, namesOf(topics, name)); err == nil {
 			j.mu.Lock()
 			defer j.mu.Unlock()
-			if *result = offline(topics, name, m, code); c == j.deps.Source {
+			*result = offline(topics, name, m, code)
+			if c == j.deps.Source {
 				j.reportGrowthLocked(topics, m)
 			}
 		}

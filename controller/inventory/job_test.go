@@ -144,7 +144,9 @@ func TestNewTopicIsNotCoveredBeforeItIsRead(t *testing.T) {
 func TestInventoryOfRealBrokers(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
-	ctx, topic, target := t.Context(), kafkatest.Name(t, ""), kafkatest.Shared(t, kafkatest.Kafka4)
+	ctx := t.Context()
+	topic := kafkatest.Name(t, "")
+	target := kafkatest.Shared(t, kafkatest.Kafka4)
 	source := kafkatest.Start(t, kafkatest.Options{Config: map[string]string{
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true",
 		"share.coordinator.state.topic.replication.factor": "1", "share.coordinator.state.topic.min.isr": "1",

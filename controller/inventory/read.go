@@ -158,7 +158,8 @@ func (r *reader) readConfigs(ctx context.Context) {
 			return
 		}
 		settings, failed := c.Admin.DescribeTopicSettings(ctx, nil, names...)
-		into.configs, into.partitions = settings, make(map[string]int32, len(names))
+		into.configs = settings
+		into.partitions = make(map[string]int32, len(names))
 		for _, name := range names {
 			check(partConfigs, failed[name])
 			into.partitions[name] = int32(len(m.Topics[name].Partitions))
@@ -174,7 +175,8 @@ func (r *reader) readACLs(ctx context.Context) {
 	if cluster.Classify(err) == cluster.Authorization { // without the same ACL, ListGroups silently omits groups
 		r.recordError(partGroups, err)
 	}
-	r.source.acls, r.source.noAuthorizer = source.All, errors.Is(err, cluster.ErrNoAuthorizer) || errors.Is(err, cluster.ErrUnsupported)
+	r.source.acls = source.All
+	r.source.noAuthorizer = errors.Is(err, cluster.ErrNoAuthorizer) || errors.Is(err, cluster.ErrUnsupported)
 	if !r.source.noAuthorizer && !r.recordError(partACLs, err) {
 		return
 	}
@@ -190,7 +192,8 @@ func (r *reader) readACLs(ctx context.Context) {
 func (r *reader) readForecast(ctx context.Context) {
 	if r.AfterFailover != nil {
 		var err error
-		if r.failover, err = r.AfterFailover(ctx, r.topics); len(r.source.acls) > 0 {
+		r.failover, err = r.AfterFailover(ctx, r.topics)
+		if len(r.source.acls) > 0 {
 			r.recordError(partACLs, err)
 		}
 	}

@@ -45,7 +45,8 @@ func uncoveredItems(cfg Config, f *facts) []status.Condition {
 // uncoveredGroups returns a condition for each group that group sync does not cover, if it reads a topic that matters.
 func uncoveredGroups(all map[string]group, selected selection.Groups, matters func(metasync.Topic) bool) (found []status.Condition) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		g, code := all[name], status.GroupNotSelected
+		g := all[name]
+		code := status.GroupNotSelected
 		if g.share {
 			code = status.ShareGroupNotSynced
 		}
@@ -129,7 +130,9 @@ func (f *facts) uncoveredACLs(source cluster.Index, isClient func(string) bool) 
 		}
 		for _, b := range ofTopic {
 			needed := b
-			if needed.Name, needed.Prefixed = t.Target, false; b.Principal != f.principal {
+			needed.Name = t.Target
+			needed.Prefixed = false
+			if b.Principal != f.principal {
 				check(b, needed)
 			}
 		}
@@ -179,7 +182,8 @@ func (f *facts) deniedOnTarget(source cluster.Index, isClient func(string) bool)
 	target := cluster.NewIndex(denies)
 	checkUsed := func(kind kmsg.ACLResourceType, name, targetName string) {
 		for _, deny := range target.On(kind, targetName) {
-			renamed, allowed := deny, source.On(kind, name)
+			renamed := deny
+			allowed := source.On(kind, name)
 			if renamed.Name, renamed.Prefixed = name, false; len(allowed) == 0 { // it is in use without an ACL, so it is open
 				allowed = allowAll(kind)
 			}
@@ -212,7 +216,8 @@ func allowAll(kind kmsg.ACLResourceType) []cluster.Binding {
 func overridden(allow, deny cluster.Binding) (lost cluster.Binding, overlaps bool) {
 	lost = deny
 	if _, isPattern := deny.Prefix(); isPattern && deny.Matches(allow.Name) {
-		lost.Name, lost.Prefixed = allow.Name, allow.Prefixed
+		lost.Name = allow.Name
+		lost.Prefixed = allow.Prefixed
 	}
 	if deny.Principal == cluster.AnyPrincipal {
 		lost.Principal = allow.Principal
@@ -224,7 +229,8 @@ func overridden(allow, deny cluster.Binding) (lost cluster.Binding, overlaps boo
 		lost.Operation = allow.Operation
 	}
 	needed := lost
-	if needed.Deny = false; lost.Operation == implied(allow.Operation) {
+	needed.Deny = false
+	if lost.Operation == implied(allow.Operation) {
 		needed.Operation = allow.Operation
 	}
 	return lost, allow.Resource == deny.Resource && allow.Matches(lost.Name) && allow.Includes(needed)

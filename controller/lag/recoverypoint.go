@@ -82,9 +82,11 @@ func (m *Monitor) Age(p Progress) time.Duration {
 // Run measures the route at the given interval, which must not exceed MaxInterval, until ctx ends.
 func (m *Monitor) Run(ctx context.Context, interval time.Duration, r Route, source Source, log hclog.Logger) {
 	var due time.Time
-	measured, failures := 0, 0
+	measured := 0
+	failures := 0
 	backoff.Every(ctx, min(interval, minInterval), func() {
-		start, count := time.Now(), r.PartitionCount()
+		start := time.Now()
+		count := r.PartitionCount()
 		if count == measured && start.Before(due) {
 			return
 		}
@@ -116,7 +118,8 @@ func (m *Monitor) listEnds(ctx context.Context, progress []Progress, source Sour
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	histories, ranges := make(map[route.Partition]*history, len(parts)), map[route.Partition]logscan.Range{}
+	histories := make(map[route.Partition]*history, len(parts))
+	ranges := map[route.Partition]logscan.Range{}
 	for _, p := range progress {
 		h := m.histories[p.Partition]
 		if h == nil {
@@ -214,7 +217,8 @@ func (h *history) observe(p Progress, end route.Offset, now time.Time) (read boo
 	if p.Acked >= 0 || p.NeverStarted {
 		h.offset = max(p.Acked, 0)
 	}
-	if h.failed = end < 0; h.failed {
+	h.failed = end < 0
+	if h.failed {
 		return false
 	}
 	// A worker that has caught up is usually a few records behind the log end offset, because of new records and short
@@ -228,7 +232,10 @@ func (h *history) observe(p Progress, end route.Offset, now time.Time) (read boo
 	return offset >= 0 && offset < end && !h.hasRecord(offset) && (!p.CaughtUp || !seen.IsZero())
 }
 
-func (h *history) setRecord(from route.Offset, r logscan.First) { h.recordFrom, h.record = from, r }
+func (h *history) setRecord(from route.Offset, r logscan.First) {
+	h.recordFrom = from
+	h.record = r
+}
 
 func (h *history) hasRecord(offset route.Offset) bool {
 	return h.record.Found && h.record.Offset == offset

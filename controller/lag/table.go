@@ -178,7 +178,8 @@ func (l *Table) record(parts []route.Partition, ends, stored map[route.Partition
 			committed = route.NoOffset
 		}
 		if s := l.addSampleLocked(p, end, committed, now); s.Records >= 0 {
-			l.histories[p].known, l.histories[p].knownRecords = now, s.Records
+			l.histories[p].known = now
+			l.histories[p].knownRecords = s.Records
 		}
 	}
 	l.pruneLocked(parts)
@@ -208,7 +209,8 @@ func (l *Table) addSampleLocked(p route.Partition, end, committed route.Offset, 
 	case s.Records <= 0 || committed != was.Committed:
 		tr.stalledSince = time.Time{}
 		if s.Records == 0 || s.Records > 0 && was.Committed >= 0 { // the partition has no lag or has advanced
-			tr.moves, tr.moved = 0, time.Time{}
+			tr.moves = 0
+			tr.moved = time.Time{}
 		}
 	case tr.stalledSince.IsZero():
 		tr.stalledSince = was.At
@@ -254,7 +256,9 @@ func (l *Table) expire() {
 	now := time.Now()
 	for _, tr := range l.histories {
 		if now.Sub(tr.known) > max(minLagRetention, 3*l.cfg.Interval) {
-			tr.last.Records, tr.last.Time, tr.knownRecords = -1, 0, -1
+			tr.last.Records = -1
+			tr.last.Time = 0
+			tr.knownRecords = -1
 		}
 	}
 }

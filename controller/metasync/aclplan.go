@@ -375,7 +375,8 @@ func (p *aclPlanner) stays(b cluster.Binding) bool {
 }
 
 func literalOn(b cluster.Binding, name string) cluster.Binding {
-	b.Name, b.Prefixed = name, false
+	b.Name = name
+	b.Prefixed = false
 	return b
 }
 
@@ -387,7 +388,8 @@ func (p *aclPlanner) coversMirrored(b cluster.Binding) bool {
 // rename returns a source ACL as it is copied for a target topic, and as a literal ACL for that topic.
 func (p *aclPlanner) rename(b cluster.Binding, target string) (renamed, literal cluster.Binding) {
 	literal = literalOn(b, target)
-	if renamed = p.withTargetPrefix(b); p.prefixed[b] && renamed.Matches(target) {
+	renamed = p.withTargetPrefix(b)
+	if p.prefixed[b] && renamed.Matches(target) {
 		return renamed, literal
 	}
 	return literal, literal
@@ -395,7 +397,8 @@ func (p *aclPlanner) rename(b cluster.Binding, target string) (renamed, literal 
 
 func (p *aclPlanner) withTargetPrefix(b cluster.Binding) cluster.Binding {
 	prefix, _ := b.Prefix()
-	b.Name, b.Prefixed = p.prefixes[prefix], true
+	b.Name = p.prefixes[prefix]
+	b.Prefixed = true
 	return b
 }
 

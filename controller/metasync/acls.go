@@ -133,7 +133,8 @@ func (s *Syncer) planAllACLs(ctx context.Context, now *snapshot) (round, error) 
 	if err != nil {
 		return nil, err
 	}
-	if r.in.source = r.source.all; r.in.reverse {
+	r.in.source = r.source.all
+	if r.in.reverse {
 		r.in.source = r.choose(func(string) time.Time { return r.history.now }).acls
 	} else {
 		r.in.prefixes = r.prefixes
@@ -149,9 +150,13 @@ func (r *aclRound) withheld(ctx context.Context) (changes []Change) {
 	if len(r.now.topics) == 0 {
 		return nil
 	}
-	next, now, in := *r, *r.now, *r.in
-	next.now, next.in = &now, &in
-	req, listed := &Request{WholeRoute: true}, map[string]bool{}
+	next := *r
+	now := *r.now
+	in := *r.in
+	next.now = &now
+	next.in = &in
+	req := &Request{WholeRoute: true}
+	listed := map[string]bool{}
 	for _, m := range r.now.topics {
 		req.Topics = append(req.Topics, m.sources...)
 	}
@@ -160,7 +165,8 @@ func (r *aclRound) withheld(ctx context.Context) (changes []Change) {
 		now.topics[i] = &mirrored{name: m.name, sources: asPromoted(m.sources)}
 	}
 	for _, c := range pointers(r.changes) {
-		if listed[c.ID()] = true; c.Status == Pending {
+		listed[c.ID()] = true
+		if c.Status == Pending {
 			in.owned[c.binding] = c.Action == Create
 		}
 	}
@@ -182,7 +188,8 @@ func (r *aclRound) withheld(ctx context.Context) (changes []Change) {
 
 // targetAfter returns the ACLs that the target has after the changes with a status.
 func (r *aclRound) targetAfter(status Status) []cluster.Binding {
-	all, deleted := slices.Clone(r.in.target), map[cluster.Binding]bool{}
+	all := slices.Clone(r.in.target)
+	deleted := map[cluster.Binding]bool{}
 	for _, c := range pointers(r.changes) {
 		if c.Status == status && c.Action == Create {
 			all = append(all, c.binding)
@@ -313,7 +320,8 @@ func (r *aclRound) create(ctx context.Context, changes []*Change) (err error) {
 	failed := r.deps.Target.Admin.CreateBindings(ctx, bindingsOf(changes))
 	var rejected []cluster.Binding
 	for _, c := range changes {
-		if err = cmp.Or(err, c.finish(failed[c.binding])); c.Status == Blocked {
+		err = cmp.Or(err, c.finish(failed[c.binding]))
+		if c.Status == Blocked {
 			rejected = append(rejected, c.binding)
 		}
 	}
@@ -325,7 +333,8 @@ func (r *aclRound) delete(ctx context.Context, changes []*Change) (err error) {
 	failed := r.deps.Target.Admin.DeleteBindings(ctx, bindingsOf(changes))
 	var deleted []cluster.Binding
 	for _, c := range changes {
-		if err = cmp.Or(err, c.finish(failed[c.binding])); c.Status == applied {
+		err = cmp.Or(err, c.finish(failed[c.binding]))
+		if c.Status == applied {
 			deleted = append(deleted, c.binding)
 		}
 	}

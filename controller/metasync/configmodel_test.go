@@ -41,7 +41,9 @@ func newConfigWorld(t *testing.T, seed uint64) *configWorld {
 	_, w.sides[sideB] = connect(t, cluster.RoleTarget, "b", defaults, "orders")
 	for from := range 2 {
 		deps := newDeps(&faultyStore{})
-		deps.Source, deps.Target, deps.Topics = w.sides[from], w.sides[1-from], func() []Topic { return w.topics }
+		deps.Source = w.sides[from]
+		deps.Target = w.sides[1-from]
+		deps.Topics = func() []Topic { return w.topics }
 		deps.TargetName = func(name string) string { return name }
 		w.syncers[from] = New(Config{Configs: topicconfig.Policy{Enabled: true}, Timeout: time.Minute}, deps)
 	}

@@ -43,23 +43,28 @@ func planConfigs(cfg Config, t *topicConfigs) ([]Change, topicconfig.Record) {
 	}
 	risky := topicconfig.Risky(t.target.Configs, desired)
 
-	changes, afterwards := make([]Change, 0, len(desired)), maps.Clone(t.target.Configs)
+	changes := make([]Change, 0, len(desired))
+	afterwards := maps.Clone(t.target.Configs)
 	for _, key := range slices.Sorted(maps.Keys(desired)) {
 		c := t.change(key, Pending, "")
-		c.Current, c.Desired = t.target.Configs[key], desired[key]
+		c.Current = t.target.Configs[key]
+		c.Desired = desired[key]
 		switch {
 		case !synced && cfg.Configs.Agrees(t.from, t.target, key), synced && t.keepsSizeLimit(cfg, &c):
 			continue
 		case !synced:
-			c.Status, c.Reason = Skipped, notCreated
+			c.Status = Skipped
+			c.Reason = notCreated
 		case t.waiting != "":
-			c.Status, c.Reason = Waiting, t.waiting
+			c.Status = Waiting
+			c.Reason = t.waiting
 		case slices.Contains(risky, key):
 			t.guardDeletion(cfg, &c)
 		case t.mayAlternate(key):
 			t.awaitWriters(&c, cfg.manualRemedy(&c))
 		}
-		if changes = append(changes, c); synced {
+		changes = append(changes, c)
+		if synced {
 			afterwards[key] = c.Desired
 		}
 	}
@@ -105,7 +110,8 @@ func (t *topicConfigs) planRemaining(policy topicconfig.Policy, synced bool, rem
 	remaining = topicconfig.With(remaining, lifted)
 	for _, key := range slices.Sorted(maps.Keys(remaining)) {
 		c := t.change(key, Pending, "")
-		c.Current, c.Desired = current[key], remaining[key]
+		c.Current = current[key]
+		c.Desired = remaining[key]
 		replicas, _ := strconv.Atoi(c.Desired)
 		switch override := policy.Overrides[key]; {
 		case topicconfig.SameValue(c.Current, c.Desired), !synced && key == topicconfig.MaxMessageBytes:
@@ -113,7 +119,8 @@ func (t *topicConfigs) planRemaining(policy topicconfig.Policy, synced bool, rem
 		case key == topicconfig.MaxMessageBytes && t.shared(): // the limit must suit all writers
 			continue
 		case override != "" && !topicconfig.SameValue(override, c.Desired):
-			c.Status, c.Reason = Skipped, overridden
+			c.Status = Skipped
+			c.Reason = overridden
 		case !topicconfig.Portable(key): // this also limits what a forged record can change
 			c.lose("the right value depends on the target cluster")
 		case c.Current == "":
@@ -142,12 +149,14 @@ func (t *topicConfigs) lifted() map[string]string {
 // planStandby returns the changes without which a topic that applications have used would reject mirrored records or replace
 // their timestamps, and the topic's next record. A topic that is not synced gets its limits back when it is promoted.
 func planStandby(cfg Config, t *topicConfigs) (changes []Change, next topicconfig.Record) {
-	created, lifted := t.record.Owns(t.targetID, t.overrides), t.lifted()
+	created := t.record.Owns(t.targetID, t.overrides)
+	lifted := t.lifted()
 	// With LogAppendTime, the whole history of a rebuilt topic would get the time of the rebuild.
 	rebuilt := t.sources[0].Rebuilt
 	for key, value := range t.desired(cfg.Configs, created || rebuilt) {
 		c := t.change(key, Pending, "")
-		c.Current, c.Desired = t.target.Configs[key], value
+		c.Current = t.target.Configs[key]
+		c.Desired = value
 		switch {
 		case !topicconfig.ForTimestamps(key):
 			continue
@@ -161,7 +170,8 @@ func planStandby(cfg Config, t *topicConfigs) (changes []Change, next topicconfi
 		}
 		changes = append(changes, c)
 	}
-	if next = t.record; !maps.Equal(next.Lifted, lifted) {
+	next = t.record
+	if !maps.Equal(next.Lifted, lifted) {
 		next.Lifted = lifted
 	}
 	return changes, next
@@ -202,9 +212,11 @@ func (t *topicConfigs) nextRecord(created, destructive bool) topicconfig.Record 
 	next := t.record
 	switch {
 	case !created:
-		next.Creating, next.Created = nil, route.TopicID{}
+		next.Creating = nil
+		next.Created = route.TopicID{}
 	case t.targetID != route.TopicID{}:
-		next.Creating, next.Created = nil, t.targetID
+		next.Creating = nil
+		next.Created = t.targetID
 	}
 	if !destructive {
 		next.Sources = t.sourceIDs

@@ -79,7 +79,9 @@ func TestConfigPlan(t *testing.T) {
 		},
 		"a forged record deletes no data in a failover": {
 			want: "skipped:retention.ms=5", change: func(t *topicConfigs) {
-				t.from, t.sources[0].Promoted, t.record.Withheld = nil, true, map[string]string{"retention.ms": "5"}
+				t.from = nil
+				t.sources[0].Promoted = true
+				t.record.Withheld = map[string]string{"retention.ms": "5"}
 			},
 		},
 		"a shorter retention is followed": {source: "retention.ms=5", want: "pending:retention.ms=5"},

@@ -156,7 +156,8 @@ func (r *configRound) unreadable(t *topicConfigs, err error) {
 	status := Blocked
 	switch {
 	case !needsOperator(err):
-		status, r.err = Waiting, cmp.Or(r.err, err)
+		status = Waiting
+		r.err = cmp.Or(r.err, err)
 	case errors.Is(err, cluster.ErrUnsupported): // Kafka 0.10 has no DescribeConfigs, and an alert would never end
 		status = Skipped
 	case !r.cfg.Configs.ExistingTopics && !t.record.MayOwn(t.targetID):

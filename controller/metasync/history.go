@@ -114,7 +114,8 @@ func (h *history) load(ctx context.Context, store Store) error {
 		if err != nil {
 			return err
 		}
-		h.spans[b], h.now = s, slices.MaxFunc([]time.Time{h.now, s.Since.Add(1), s.Until.Add(1)}, time.Time.Compare)
+		h.spans[b] = s
+		h.now = slices.MaxFunc([]time.Time{h.now, s.Since.Add(1), s.Until.Add(1)}, time.Time.Compare)
 	}
 	h.releases, err = releaseTable(store).Load(ctx)
 	return err
@@ -122,7 +123,8 @@ func (h *history) load(ctx context.Context, store Store) error {
 
 // observe compares the history with the source's current ACLs.
 func (h *history) observe(current []cluster.Binding) {
-	listed, added := make(map[cluster.Binding]bool, len(current)), span{}
+	listed := make(map[cluster.Binding]bool, len(current))
+	added := span{}
 	if h.complete {
 		added.Since = h.now
 	}
@@ -153,7 +155,8 @@ func (r *aclRound) storeHistory(ctx context.Context) error {
 	if r.source == nil {
 		return nil
 	}
-	h, table := &r.history, spanTable(r.deps.Store)
+	h := &r.history
+	table := spanTable(r.deps.Store)
 	err := table.Update(ctx, slices.Collect(maps.Keys(h.changed)), func(key string, _ span, _ bool) (span, bool) {
 		s, keep := h.spans[h.changed[key]]
 		return s, keep
@@ -220,7 +223,8 @@ func isAdmin(b cluster.Binding) bool {
 // allowed returns the principals that the ACLs of one resource allow an operation from some host, except for the mirror's
 // own principal. It considers the principals that the ACLs name, and the given others.
 func allowed(acls []cluster.Binding, op kmsg.ACLOperation, mirror string, others ...string) principals {
-	byPrincipal, found := map[string][]cluster.Binding{}, principals{}
+	byPrincipal := map[string][]cluster.Binding{}
+	found := principals{}
 	for _, principal := range others {
 		byPrincipal[principal] = nil
 	}
@@ -286,15 +290,19 @@ func undoStop(acls []timed, what resource, op kmsg.ACLOperation, at time.Time, m
 	for i, a := range on {
 		named[i] = a.Principal
 	}
-	current, ever := allowed(existing(on, at), op, mirror, named...), principals{}
-	best, from := principals{}, at
+	current := allowed(existing(on, at), op, mirror, named...)
+	ever := principals{}
+	best := principals{}
+	from := at
 	stopped := len(allowed(slices.DeleteFunc(existing(on, at), isAdmin), op, mirror)) == 0
 	for _, t := range changes {
 		before := allowed(existing(on, t.Add(-1)), op, mirror, named...)
 		maps.DeleteFunc(before, func(principal string, _ bool) bool { return current[principal] })
 		maps.Copy(ever, before)
-		if stopped = stopped && len(best.without(before)) == 0; stopped && len(before) > len(best) {
-			best, from = before, t.Add(-1)
+		stopped = stopped && len(best.without(before)) == 0
+		if stopped && len(before) > len(best) {
+			best = before
+			from = t.Add(-1)
 		}
 	}
 	restored = best.without(nil)

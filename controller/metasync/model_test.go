@@ -292,7 +292,10 @@ func (w *world) cutover(from int, names []string, withSource bool) Released {
 	require.Equal(w.t, before, w.acls(to), "a dry run has changed ACLs")
 	for _, name := range names {
 		m := w.topics[name]
-		if m.active, m.mirrored, m.released = to, false, true; from == sideA {
+		m.active = to
+		m.mirrored = false
+		m.released = true
+		if from == sideA {
 			m.earlier = maps.Clone(w.byUser[sideB])
 		}
 	}

@@ -84,7 +84,11 @@ func (c *Change) String() string {
 }
 
 // block marks a change as needing an operator.
-func (c *Change) block(reason string) { c.Status, c.Reason, c.warn = Blocked, reason, true }
+func (c *Change) block(reason string) {
+	c.Status = Blocked
+	c.Reason = reason
+	c.warn = true
+}
 
 // skip marks a change that is not applied by design.
 func (c *Change) skip(reason string) {
@@ -94,12 +98,16 @@ func (c *Change) skip(reason string) {
 
 // lose marks a change that a cutover should apply, but cannot. It causes no event, because mirroring does not need it.
 func (c *Change) lose(reason string) {
-	c.Status, c.Reason, c.warn, c.lost = Skipped, reason, false, true
+	c.Status = Skipped
+	c.Reason = reason
+	c.warn = false
+	c.lost = true
 }
 
 // withhold marks a change that a cutover applies.
 func (c *Change) withhold() {
-	c.Status, c.Reason = Withheld, "a promote or a failover applies this change"
+	c.Status = Withheld
+	c.Reason = "a promote or a failover applies this change"
 }
 
 func sortChanges(changes []Change) {

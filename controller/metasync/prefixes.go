@@ -27,7 +27,9 @@ type prefixedACL struct {
 // result is sorted.
 func (c *choice) prefixedACLs(ctx context.Context, req *Request, others []Topic) (all []prefixedACL) {
 	mayMirror := sync.OnceValue(func() func(string) bool { return c.deps.MayMirror(ctx, req) })
-	target, denies, mirror := cluster.NewIndex(c.in.target), c.deniesThatCount(), c.deps.Source.Config.Identity().Principal
+	target := cluster.NewIndex(c.in.target)
+	denies := c.deniesThatCount()
+	mirror := c.deps.Source.Config.Identity().Principal
 	topics := slices.DeleteFunc(slices.Sorted(maps.Keys(c.in.origins)), func(name string) bool { return c.topicClients[name] != nil })
 	for b, span := range c.history.spans {
 		prefix, isPattern := b.Prefix()
@@ -36,7 +38,8 @@ func (c *choice) prefixedACLs(ctx context.Context, req *Request, others []Topic)
 		}
 		p := prefixedACL{Binding: b, earlier: !c.originals[b]}
 		if c.prefixes[prefix] != "" {
-			p.Name, p.Prefixed = c.prefixes[prefix], true
+			p.Name = c.prefixes[prefix]
+			p.Prefixed = true
 		}
 		if p.earlier && !c.releasedEarlier(p.Binding, span) {
 			continue

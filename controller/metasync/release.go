@@ -105,7 +105,8 @@ func (s *Syncer) Release(ctx context.Context, req Request) (result Released, err
 	if aclErr == nil {
 		planned := r.planRelease(ctx, &req, others)
 		finish(ACLs, planned)
-		result.Warnings, result.ignored = append(result.Warnings, planned.warnings(req.DryRun)...), planned.chosen.ignored
+		result.Warnings = append(result.Warnings, planned.warnings(req.DryRun)...)
+		result.ignored = planned.chosen.ignored
 	} else if !errors.Is(aclErr, errNoACLs) {
 		err = errors.Join(err, aclErr)
 	}
@@ -212,10 +213,12 @@ func asPromoted(topics []Topic) []Topic {
 // splitTopics returns the topics to plan, and the other mirrored topics. The first result includes the mirrored topics
 // that share a target topic with a promoted one, because they keep that target topic from being released.
 func (s *Syncer) splitTopics(promoted []Topic) (planned, others []Topic) {
-	sources, targets := map[string]bool{}, map[string]bool{}
+	sources := map[string]bool{}
+	targets := map[string]bool{}
 	planned = asPromoted(promoted)
 	for _, t := range promoted {
-		sources[t.Source], targets[t.Target] = true, true
+		sources[t.Source] = true
+		targets[t.Target] = true
 	}
 	for _, t := range s.deps.Topics() {
 		if !targets[t.Target] {
@@ -237,9 +240,11 @@ type releaseRound struct {
 
 // planRelease plans the ACLs of a Release, and the Withheld ACLs of the sync plan. others are the topics that stay mirrored.
 func (r *aclRound) planRelease(ctx context.Context, req *Request, others []Topic) *releaseRound {
-	rows, cutover := map[string]release{}, req.Cutover
+	rows := map[string]release{}
+	cutover := req.Cutover
 	for _, m := range r.now.topics {
-		if rows[m.name] = r.history.releases[m.name]; cutover == "" || rows[m.name].Cutover != cutover {
+		rows[m.name] = r.history.releases[m.name]
+		if cutover == "" || rows[m.name].Cutover != cutover {
 			rows[m.name] = release{Cutover: cutover, At: r.history.now}
 		}
 	}
@@ -249,7 +254,8 @@ func (r *aclRound) planRelease(ctx context.Context, req *Request, others []Topic
 	}
 	r.in.clients = principals{}
 	c := r.choose(func(target string) time.Time { return rows[target].At })
-	r.in.source, r.in.clients = c.acls, c.clients
+	r.in.source = c.acls
+	r.in.clients = c.clients
 	prefixed := c.prefixedACLs(ctx, req, others)
 	for _, p := range prefixed {
 		if p.obstacle == "" {
@@ -279,7 +285,8 @@ func (r *releaseRound) warnings(dryRun bool) []status.Condition {
 		done = Pending
 	}
 	after := cluster.NewIndex(r.targetAfter(done))
-	source, found := cluster.NewIndex(r.chosen.acls), r.chosen.warnings
+	source := cluster.NewIndex(r.chosen.acls)
+	found := r.chosen.warnings
 	compare := func(kind kmsg.ACLResourceType, sourceName, targetName string, op kmsg.ACLOperation) {
 		before := allowed(source.On(kind, sourceName), op, "")
 		extra := allowed(slices.DeleteFunc(after.On(kind, targetName), isAdmin), op, r.in.principal).without(before)
@@ -360,7 +367,9 @@ func (r *aclRound) choose(at func(target string) time.Time) *choice {
 	c.foreignClientACLs = slices.DeleteFunc(slices.Clone(r.in.target), func(b cluster.Binding) bool {
 		return !isClientACL(b) || r.in.owned[b]
 	})
-	source, target, done := cluster.NewIndex(all), cluster.NewIndex(r.in.target), map[string]bool{}
+	source := cluster.NewIndex(all)
+	target := cluster.NewIndex(r.in.target)
+	done := map[string]bool{}
 	for _, m := range r.now.topics {
 		clients := principals{}
 		clients.add(target.On(kmsg.ACLResourceTypeTopic, m.name), r.in.principal)

@@ -148,7 +148,9 @@ func TestFailoverDoesNotWaitForARoundThatHangsAndIsNotUndoneByIt(t *testing.T) {
 	f.grant(f.deps.Source, "allow app write topic *")
 	require.NoError(t, f.sync())
 
-	hanging, resume, done := make(chan struct{}), make(chan struct{}), make(chan error)
+	hanging := make(chan struct{})
+	resume := make(chan struct{})
+	done := make(chan error)
 	f.source.ControlKey(int16(kmsg.DescribeACLs), func(kmsg.Request) (kmsg.Response, error, bool) {
 		f.source.DropControl()
 		close(hanging)

@@ -33,7 +33,8 @@ func eventTemplates(kind Kind) (synced, failed events.Event) {
 // one event. It returns result.counts and result.warnings.
 func (s *Syncer) reportChanges(kind Kind, changes []Change, reported map[string]string) (map[Status]int, map[string]string) {
 	synced, failed := eventTemplates(kind)
-	counts, warnings := map[Status]int{}, map[string]string{}
+	counts := map[Status]int{}
+	warnings := map[string]string{}
 	var done, problems []events.Event
 	affected := map[string]int{} // by reason
 	var examples []*Change
@@ -45,8 +46,10 @@ func (s *Syncer) reportChanges(kind Kind, changes []Change, reported map[string]
 			synced.Topic = c.source
 			done = append(done, synced.Because(c.String()))
 		case c.warn:
-			if warnings[id] = c.Reason; reported[id] != c.Reason {
-				if affected[c.Reason]++; affected[c.Reason] == 1 {
+			warnings[id] = c.Reason
+			if reported[id] != c.Reason {
+				affected[c.Reason]++
+				if affected[c.Reason] == 1 {
 					examples = append(examples, c)
 				}
 			}
@@ -136,7 +139,8 @@ type metrics struct {
 }
 
 func newMetrics(s *Syncer) *metrics {
-	with, labels := promauto.With(s.deps.Registerer), prometheus.Labels{"route": s.deps.Route.Key()}
+	with := promauto.With(s.deps.Registerer)
+	labels := prometheus.Labels{"route": s.deps.Route.Key()}
 	m := &metrics{
 		changes: with.NewCounterVec(prometheus.CounterOpts{
 			Name: "causeway_sync_changes_total", Help: "Topic configs and ACLs that were changed on the target.", ConstLabels: labels,

@@ -222,7 +222,8 @@ func (s *Syncer) syncKind(ctx context.Context, kind Kind) (changes []Change, err
 	if ctx.Err() != nil { // the term has ended
 		return changes, err
 	}
-	if next.problem = s.reportError(kind, err, next.problem); err == nil {
+	next.problem = s.reportError(kind, err, next.problem)
+	if err == nil {
 		next.lastSync = time.Now()
 	}
 	next.setFailure(changes, err)
@@ -278,14 +279,16 @@ func (s *Syncer) Lead(ctx context.Context) func(context.Context) error {
 	delay := s.CheckInterval()
 	return func(ctx context.Context) error {
 		if topics := s.deps.Topics(); !slices.Equal(topics, synced) {
-			synced, delay = topics, s.CheckInterval()
+			synced = topics
+			delay = s.CheckInterval()
 		} else if time.Now().Before(due) {
 			return nil
 		}
 		if ready, err := s.Sync(ctx); ready && err == nil {
 			delay = s.cfg.Interval
 		}
-		due, delay = time.Now().Add(delay), min(2*delay, s.cfg.Interval)
+		due = time.Now().Add(delay)
+		delay = min(2*delay, s.cfg.Interval)
 		return ctx.Err()
 	}
 }

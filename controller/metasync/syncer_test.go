@@ -54,7 +54,8 @@ func (s *faultyStore) Document(_ context.Context, name string) ([]byte, error) {
 func (s *faultyStore) Load(_ context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error) {
 	found := map[route.Partition]offsets.Checkpoint{}
 	for _, p := range parts {
-		if found[p] = (offsets.Checkpoint{}); s.padding.Load() {
+		found[p] = (offsets.Checkpoint{})
+		if s.padding.Load() {
 			found[p] = offsets.Checkpoint{SourceOffset: route.NoOffset}
 		}
 	}

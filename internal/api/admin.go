@@ -264,7 +264,8 @@ func (s *Server) listWorkers(w http.ResponseWriter, r *http.Request, admin Admin
 	for _, load := range all {
 		worker := workerOf(load)
 		if s.deps.Worker != nil && load.ID == s.deps.Identity.Worker {
-			worker.Address, worker.Version = s.deps.Address, s.deps.Identity.Version
+			worker.Address = s.deps.Address
+			worker.Version = s.deps.Identity.Version
 		} else if s.deps.DescribeWorker != nil {
 			worker.Address, worker.Version = s.deps.DescribeWorker(load.ID)
 		}

@@ -81,7 +81,8 @@ func (s *Server) record(r *http.Request, body *prefixReader, status int, admitte
 // emitCommand emits the event for a command. Only routes have events, so a command for the whole process goes to the
 // route that it has added, or else to the first running route.
 func (s *Server) emitCommand(r *http.Request, body string) {
-	state, owner := stateOf(r), s
+	state := stateOf(r)
+	owner := s
 	if s.deps.Events == nil {
 		all := Listed(s.deps.Routes.Hosted())
 		added, _ := findRoute(all, state.added)
@@ -93,7 +94,8 @@ func (s *Server) emitCommand(r *http.Request, body string) {
 	if owner == nil || owner.deps.Events == nil {
 		return
 	}
-	target, query := *r.URL, r.URL.Query()
+	target := *r.URL
+	query := r.URL.Query()
 	query.Del(RouteParameter) // the event names the route
 	target.RawQuery = query.Encode()
 	owner.deps.Events.Emit(events.Event{
@@ -126,7 +128,9 @@ func (a *audit) shouldLog(admitted bool) (suppressed int, ok bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if now := time.Now(); now.Sub(a.lastLogged) >= rejectionLogInterval {
-		suppressed, a.suppressed, a.lastLogged = a.suppressed, 0, now
+		suppressed = a.suppressed
+		a.suppressed = 0
+		a.lastLogged = now
 		return suppressed, true
 	}
 	a.suppressed++

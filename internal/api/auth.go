@@ -138,9 +138,11 @@ func (g *guard) requiredRole(r *http.Request) Role {
 func (g *guard) allows(w http.ResponseWriter, r *http.Request, state *requestState) bool {
 	caller, err := g.identify(r)
 	state.caller = caller
-	required, write := g.requiredRole(r), isWrite(r.Method)
+	required := g.requiredRole(r)
+	write := isWrite(r.Method)
 	if caller.Role != noRole && isDryRun(r) { // the body of an unauthenticated request is never read
-		required, write = Viewer, false
+		required = Viewer
+		write = false
 	}
 	switch {
 	case g.origins.Check(r) != nil: // prevents cross-site request forgery
@@ -188,9 +190,11 @@ func isStatic(r *http.Request) bool {
 }
 
 func rejectUnauthenticated(w http.ResponseWriter, r *http.Request) {
-	challenge, message := `Bearer realm="causeway"`, r.Method+" requires the header Authorization: Bearer TOKEN"
+	challenge := `Bearer realm="causeway"`
+	message := r.Method + " requires the header Authorization: Bearer TOKEN"
 	if _, isBearer := bearerToken(r); isBearer {
-		challenge, message = challenge+`, error="invalid_token"`, "invalid token"
+		challenge = challenge + `, error="invalid_token"`
+		message = "invalid token"
 	}
 	w.Header().Set("WWW-Authenticate", challenge)
 	writeError(w, http.StatusUnauthorized, "unauthorized", message)
@@ -203,7 +207,8 @@ func isWrite(method string) bool {
 
 // constantTimeEqual compares two secrets. It hashes them first, so the comparison does not leak their lengths.
 func constantTimeEqual(a, b string) bool {
-	x, y := sha256.Sum256([]byte(a)), sha256.Sum256([]byte(b))
+	x := sha256.Sum256([]byte(a))
+	y := sha256.Sum256([]byte(b))
 	return subtle.ConstantTimeCompare(x[:], y[:]) == 1
 }
 

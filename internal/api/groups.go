@@ -65,8 +65,10 @@ func (s *Server) listGroups(w http.ResponseWriter, r *http.Request, _ Admin) {
 			writeAdminError(w, err)
 			return
 		}
-		all, summary.LastRound = status.Groups, status.Round
-		summary.IntervalSeconds, summary.AgeSeconds = status.Interval.Seconds(), time.Since(status.Current).Seconds()
+		all = status.Groups
+		summary.LastRound = status.Round
+		summary.IntervalSeconds = status.Interval.Seconds()
+		summary.AgeSeconds = time.Since(status.Current).Seconds()
 		if status.Error != "" {
 			summary.Problems = append(summary.Problems, "failed to list the consumer groups: "+status.Error)
 		}
@@ -96,7 +98,8 @@ func (s *Server) syncGroup(w http.ResponseWriter, r *http.Request, _ Admin) {
 	}
 	var req groupsync.Request
 	if force {
-		req.Force, req.Topics = r.PathValue("group"), r.URL.Query()["topics"]
+		req.Force = r.PathValue("group")
+		req.Topics = r.URL.Query()["topics"]
 	}
 	s.extendDeadline(w, s.cfg.MaxWait)
 	s.respondGroup(w, r, func(syncer GroupSyncer) (*groupsync.Status, error) { return syncer.SyncNow(r.Context(), req) })

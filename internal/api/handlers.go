@@ -148,7 +148,8 @@ func (s *Server) partitionsOrNotFound(w http.ResponseWriter, topic string) []sta
 	for i := range current.Partitions {
 		names = append(names, current.Partitions[i].Topic)
 	}
-	message, excluded := fmt.Sprintf("topic %q is not mirrored", topic), s.deps.Mirror.Excluded()
+	message := fmt.Sprintf("topic %q is not mirrored", topic)
+	excluded := s.deps.Mirror.Excluded()
 	if i := slices.IndexFunc(excluded, func(e status.Excluded) bool { return e.Topic == topic }); i >= 0 {
 		message += ": " + excluded[i].Reason
 	} else if hint := selection.NameHint(topic, slices.Compact(names)); hint != "" {
@@ -219,7 +220,8 @@ func pageOf[T any](w http.ResponseWriter, r *http.Request, l lister[T], items []
 func respond(w http.ResponseWriter, code int, body any) {
 	text, err := json.Marshal(body)
 	if err != nil { // not expected: body is always one of this program's types
-		code, text = http.StatusInternalServerError, []byte(`{"code":"internal","message":"failed to encode the response as JSON"}`)
+		code = http.StatusInternalServerError
+		text = []byte(`{"code":"internal","message":"failed to encode the response as JSON"}`)
 	}
 	writeJSON(w, code, text)
 }

@@ -49,7 +49,8 @@ func (s *Server) ownStatus() Status {
 	out := Status{Route: own.Route, partitions: own.Partitions}
 	out.Route.Name = route.NameOf(s.deps.Identity.Route.Key())
 	if s.deps.Leadership == nil {
-		out.Leader, out.Workers = s.deps.Identity.Worker, 1
+		out.Leader = s.deps.Identity.Worker
+		out.Workers = 1
 	} else if admin, ok := s.deps.Leadership.Admin(); ok {
 		out.Leader, out.Workers = s.deps.Identity.Worker, len(admin.LiveWorkers())
 	} else {
@@ -61,7 +62,10 @@ func (s *Server) ownStatus() Status {
 // withIdentity sets the fields that describe the responding process.
 func (s *Server) withIdentity(out Status) Status {
 	id := s.deps.Identity
-	out.ID, out.Role, out.Version, out.UptimeSeconds = id.Worker, id.Role, id.Version, time.Since(id.Started).Seconds()
+	out.ID = id.Worker
+	out.Role = id.Role
+	out.Version = id.Version
+	out.UptimeSeconds = time.Since(id.Started).Seconds()
 	return out
 }
 
@@ -113,7 +117,9 @@ func (s *Server) info(ctx context.Context, h *HostedRoute) RouteInfo {
 	} else {
 		out.Status = s.withIdentity(Status{Route: h.StoppedStatus(), Workers: -1})
 	}
-	out.State, out.Reason, out.Paused = out.Status.Route.State, out.Status.Route.Reason, out.Status.Route.Paused
+	out.State = out.Status.Route.State
+	out.Reason = out.Status.Route.Reason
+	out.Paused = out.Status.Route.Paused
 	return out
 }
 
@@ -148,7 +154,10 @@ func (s *Server) routeList(ctx context.Context) RouteList {
 	var requests errgroup.Group
 	requests.SetLimit(maxStatusRequests)
 	for i := range all {
-		requests.Go(func() error { out.Routes[i] = s.info(ctx, &all[i]); return nil })
+		requests.Go(func() error {
+			out.Routes[i] = s.info(ctx, &all[i])
+			return nil
+		})
 	}
 	_ = requests.Wait() // the functions return no error
 	out.Healthy = out.Problem == "" && len(all) > 0 && allHealthy(out.Routes)
@@ -170,7 +179,8 @@ func (s *Server) healthz(w http.ResponseWriter, r *http.Request) {
 // readyz serves the verdict on all routes, or on the route that the request names.
 func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 	var list RouteList
-	name, hosted := r.URL.Query().Get(RouteParameter), s.deps.Routes.Hosted()
+	name := r.URL.Query().Get(RouteParameter)
+	hosted := s.deps.Routes.Hosted()
 	if one, found := findRoute(hosted, name); found {
 		list.Routes = []RouteInfo{s.info(r.Context(), &one)}
 		if other, _ := findRoute(hosted, one.Opposite); other.Label != "" && name == one.Name {
@@ -197,12 +207,16 @@ func (r *Readiness) add(name string, verdict *status.Route, several bool) {
 	}
 	label, prefix := "", ""
 	if several {
-		label, prefix = name+": ", name+"/"
+		label = name + ": "
+		prefix = name + "/"
 	}
-	r.NotReady[name], r.Reason = verdict.Reason, cmp.Or(r.Reason, label+verdict.Reason)
+	r.NotReady[name] = verdict.Reason
+	r.Reason = cmp.Or(r.Reason, label+verdict.Reason)
 	lists := map[status.State]*[]string{status.StateHalted: &r.Halted, status.StateDegraded: &r.AtRisk}
 	for i := range verdict.Conditions {
-		if c, list := &verdict.Conditions[i], lists[verdict.Conditions[i].Code.Entry().State]; list != nil {
+		c := &verdict.Conditions[i]
+		list := lists[verdict.Conditions[i].Code.Entry().State]
+		if list != nil {
 			for _, subject := range c.Subjects {
 				*list = append(*list, prefix+subject)
 			}

@@ -56,7 +56,8 @@ func (r *ring) put(tick int, m sampleValues) {
 	for gap := max(r.last+1, tick-historySamples+1); gap < tick; gap++ {
 		r.samples[gap%historySamples] = unknownSample()
 	}
-	r.samples[tick%historySamples], r.last = m, tick
+	r.samples[tick%historySamples] = m
+	r.last = tick
 }
 
 // value returns a metric at a tick, or nil if it is unknown.
@@ -137,7 +138,8 @@ func (h *history) read(topic string, metric int, since time.Time) ([]Sample, boo
 	defer h.mu.Unlock()
 	r := h.total
 	if topic != "" {
-		if r = h.topics[topic]; r == nil {
+		r = h.topics[topic]
+		if r == nil {
 			return nil, false
 		}
 	}
@@ -202,7 +204,9 @@ func (s *Server) Sample(ctx context.Context) {
 				s.history.sampled.Store(&sampledStatus{totals, now})
 			}
 			if status.Has(current.Route.Conditions, status.PartialView) { // the sums of one process would look like a drop
-				current.Route.RecordsPerSecond, current.Route.BytesPerSecond, current.partitions = -1, -1, nil
+				current.Route.RecordsPerSecond = -1
+				current.Route.BytesPerSecond = -1
+				current.partitions = nil
 			}
 			s.history.share(len(s.deps.Routes.Hosted()))
 			s.history.add(now, &current.Route, totalsOfTopics(current.partitions))
@@ -213,7 +217,9 @@ func (s *Server) Sample(ctx context.Context) {
 // getHistory handles GET /api/v1/history.
 func (s *Server) getHistory(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
-	name, topic, now := q.Get("metric"), q.Get("topic"), time.Now()
+	name := q.Get("metric")
+	topic := q.Get("topic")
+	now := time.Now()
 	metric, err := metricIndex("metric", name)
 	since, sinceErr := parseSince(q.Get("since"), now)
 	if err = errors.Join(rejectRepeated(q), err, sinceErr); err != nil {

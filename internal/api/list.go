@@ -61,7 +61,8 @@ func (l lister[T]) list(items []T, p page) (List[T], error) {
 	order := func(_, _ *T) int { return 0 }
 	if p.sort != "" {
 		var known bool
-		if order, known = l.sorts[p.sort]; !known {
+		order, known = l.sorts[p.sort]
+		if !known {
 			return List[T]{}, fmt.Errorf("query parameter sort %q: must be one of %s", p.sort, strings.Join(l.sortNames(), ", "))
 		}
 	}

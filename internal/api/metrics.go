@@ -55,7 +55,8 @@ func (c statusCollector) Collect(out chan<- prometheus.Metric) {
 		"1 if the process may lack routes, because it cannot read those that were added at run time.")(oneIf(list.Problem != ""))
 	routes := list.Routes
 	for i := range routes {
-		g, r := routeGauges{out, routes[i].Label}, &routes[i].Status.Route
+		g := routeGauges{out, routes[i].Label}
+		r := &routes[i].Status.Route
 		g.of("causeway_route_info", "Always 1. The labels describe a route.", "name", "source", "target")(1, r.Name, routes[i].Source, routes[i].Target)
 		g.of("causeway_route_running", "0 if the route has failed to start in this process, otherwise 1.")(oneIf(r.State != status.StateFailed))
 		g.conditions(r)
@@ -116,7 +117,8 @@ func (g routeGauges) verdict(r *status.Route) {
 func (g routeGauges) partitions(r *status.Route, parts []status.Partition) {
 	age := g.of("causeway_recovery_point_seconds",
 		"Age of the oldest source record that is not yet on the target, or 0 if there is none. Absent if it is unknown.", "topic", "partition")
-	unknown, halted := 0, map[string]float64{}
+	unknown := 0
+	halted := map[string]float64{}
 	for i := range parts {
 		switch p := &parts[i]; {
 		case p.Promoted(): // it is not mirrored, so it has no recovery point

@@ -190,7 +190,9 @@ func serverOf(t *testing.T, role string, lead Leadership, change func(*Config, *
 	} else {
 		deps.Worker = fakeWorker{commits: new(0), mirror: h.mirror}
 	}
-	deps.Translator, deps.Groups, deps.Deployment = fakeTranslator{}, fakeGroups{}, "causeway"
+	deps.Translator = fakeTranslator{}
+	deps.Groups = fakeGroups{}
+	deps.Deployment = "causeway"
 	s := newServer(t, cfg, deps)
 	switch l := lead.(type) { // changes of the routes fail in the same way as the other commands
 	case standby:

@@ -152,7 +152,8 @@ func (t *tokenTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return t.next.RoundTrip(r)
 	}
-	switch err = t.verifier.Verify(r.Context(), t.next, r.URL, token, t.requireTLS); {
+	err = t.verifier.Verify(r.Context(), t.next, r.URL, token, t.requireTLS)
+	switch {
 	case err == nil:
 		r = r.Clone(r.Context())
 		r.Header.Set("Authorization", "Bearer "+token)

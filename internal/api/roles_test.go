@@ -22,7 +22,11 @@ func withNamedTokens(t *testing.T) func(*Config, *fakeMirror) {
 	t.Helper()
 	own := tokenFile(t, "own-s3cret")
 	named := []Token{{"dashboard", Viewer, tokenFile(t, "viewer-s3cret")}, {"on-call", Operator, tokenFile(t, "operator-s3cret")}}
-	return func(c *Config, _ *fakeMirror) { c.TokenFile, c.Tokens, c.Pprof = own, named, true }
+	return func(c *Config, _ *fakeMirror) {
+		c.TokenFile = own
+		c.Tokens = named
+		c.Pprof = true
+	}
 }
 
 // sendAs serves one request with the token CALLER-s3cret, or without a token if caller is empty.

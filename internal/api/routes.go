@@ -105,7 +105,8 @@ func selectedName(r *http.Request, all []HostedRoute) string {
 	if name := r.URL.Query().Get(RouteParameter); name != "" {
 		return name
 	}
-	switch all = Listed(all); {
+	all = Listed(all)
+	switch {
 	case len(all) == 1:
 		return all[0].Label
 	case len(all) == 2 && all[0].Name == all[1].Name && strings.HasPrefix(r.URL.Path, gatewaysPath): // both directions of the only route
@@ -125,7 +126,8 @@ func routeForWorkerCommand(ctx context.Context, all []HostedRoute) (name string)
 	defer cancel()
 	for i := range all {
 		if s := all[i].Server; s != nil {
-			if name = all[i].Label; s.leads() {
+			name = all[i].Label
+			if s.leads() {
 				break
 			}
 			if s.deps.Leadership.Leader(ctx).ID != "" {
@@ -233,7 +235,8 @@ func (s *Server) lookUpRoute(ctx context.Context, name string) (HostedRoute, err
 }
 
 func routeNames(all []HostedRoute) string {
-	if all = Listed(all); len(all) == 0 {
+	all = Listed(all)
+	if len(all) == 0 {
 		return "there are no routes; add one with `causeway routes add`"
 	}
 	names := make([]string, len(all))

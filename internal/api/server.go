@@ -147,7 +147,10 @@ func New(cfg Config, deps Deps) (*Server, error) {
 // ForRoute returns the server of one route of a process, which needs its own Registry. It shares the authentication, the
 // limits, Routes, Address, Session and Peers of s, and gets its requests from s. The caller must run its method Sample.
 func (s *Server) ForRoute(deps Deps) *Server {
-	deps.Routes, deps.Address, deps.Session, deps.Peers = s.deps.Routes, s.deps.Address, s.deps.Session, s.deps.Peers
+	deps.Routes = s.deps.Routes
+	deps.Address = s.deps.Address
+	deps.Session = s.deps.Session
+	deps.Peers = s.deps.Peers
 	exportBuildInfo(deps.Registry, deps.Identity)
 	route := *s
 	route.deps, route.history = deps, newHistory()
@@ -335,7 +338,8 @@ func (c *countingWriter) status() int { return cmp.Or(c.code, http.StatusOK) }
 // PreferredType returns the supported media type that the Accept header ranks highest (RFC 9110 §12.5.1). The default
 // is JSON.
 func PreferredType(r *http.Request) string {
-	preferred, highest := "application/json", 0.0
+	preferred := "application/json"
+	highest := 0.0
 	for part := range strings.SplitSeq(r.Header.Get("Accept"), ",") {
 		kind, rest, _ := strings.Cut(part, ";")
 		q := 1.0
@@ -345,12 +349,15 @@ func PreferredType(r *http.Request) string {
 				q = given
 			}
 		}
-		switch kind = strings.ToLower(strings.TrimSpace(kind)); {
+		kind = strings.ToLower(strings.TrimSpace(kind))
+		switch {
 		case !(q > highest): // the negated comparison is also true for NaN
 		case slices.Contains([]string{"text/html", "text/plain", "application/xml", "application/json"}, kind):
-			preferred, highest = kind, q
+			preferred = kind
+			highest = q
 		case kind == "*/*" || kind == "application/*":
-			preferred, highest = "application/json", q
+			preferred = "application/json"
+			highest = q
 		}
 	}
 	return preferred

@@ -45,7 +45,10 @@ type fakeMirror struct {
 // partition returns a partition that has the given conditions. Without conditions, it is being copied.
 func partition(topic string, n int32, lag int64, codes ...status.Code) status.Partition {
 	p := status.UnknownPartition(route.Partition{Topic: topic, Partition: n})
-	p.TargetTopic, p.LagRecords, p.RecoveryPointSeconds, p.Copying = "a."+topic, lag, 0, len(codes) == 0
+	p.TargetTopic = "a." + topic
+	p.LagRecords = lag
+	p.RecoveryPointSeconds = 0
+	p.Copying = len(codes) == 0
 	for _, code := range codes {
 		p.Add(code, "because of "+string(code))
 	}
@@ -131,7 +134,9 @@ func newHarness(t *testing.T) harness {
 	parts := h.mirror.partitions
 	parts[0].BytesPerSecond = 9
 	parts[1].LagSeconds, parts[1].RecordsPerSecond = 4, 1
-	parts[2].LagSeconds, parts[2].RecordsPerSecond, parts[2].BytesPerSecond = 1, 2, 3
+	parts[2].LagSeconds = 1
+	parts[2].RecordsPerSecond = 2
+	parts[2].BytesPerSecond = 3
 	h.server = newServer(t, DefaultConfig(), Deps{
 		Log: hclog.NewNullLogger(), Mirror: h.mirror, Events: h.log, Registry: reg,
 		Identity: Identity{Role: "controller", Version: "v1", Worker: "w1", Route: r, Started: time.Now()},

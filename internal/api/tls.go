@@ -49,7 +49,8 @@ func (c *certificate) current() *tls.Certificate {
 	defer c.mu.Unlock()
 	message := ""
 	if err := c.reload(); err != nil {
-		if message = err.Error(); message != c.lastError {
+		message = err.Error()
+		if message != c.lastError {
 			c.log.Warn("failed to reload the server certificate; using the previous one", "error", err)
 		}
 	}
@@ -76,7 +77,8 @@ func (c *certificate) reload() error {
 	if c.pair != nil {
 		c.log.Info("reloaded the server certificate", "file", c.certFile, "expires", pair.Leaf.NotAfter)
 	}
-	c.pair, c.text = &pair, text
+	c.pair = &pair
+	c.text = text
 	return nil
 }
 
@@ -124,7 +126,8 @@ func (d peerDialer) dial(ctx context.Context, protocol, address string) (net.Con
 	if err != nil {
 		return nil, err
 	}
-	if conn = d.monitor.Watch(ctx, conn, address, d.probe(address)); !d.tls {
+	conn = d.monitor.Watch(ctx, conn, address, d.probe(address))
+	if !d.tls {
 		return conn, nil
 	}
 	host, _, _ := net.SplitHostPort(address) // the address is valid, because it was dialed

@@ -49,7 +49,8 @@ func (s *Server) translate(translator Translator, limit scans) http.HandlerFunc 
 
 func (s *Server) translateWith(w http.ResponseWriter, r *http.Request, translator Translator, limit scans) {
 	q := r.URL.Query()
-	group, topic := q.Get("group"), q.Get("topic")
+	group := q.Get("group")
+	topic := q.Get("topic")
 	partition, err := parseNumber(q, "partition", 0)
 	offset, err2 := parseNumber(q, "offset", -1)
 	switch singleOffset := topic != "" && offset >= 0; {

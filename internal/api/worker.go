@@ -75,7 +75,8 @@ func respondIfChanged(w http.ResponseWriter, r *http.Request, body any) {
 	}
 	sum := sha256.Sum256(text)
 	tag := `"` + base64.RawURLEncoding.EncodeToString(sum[:]) + `"`
-	if w.Header().Set("ETag", tag); r.Header.Get("If-None-Match") == tag {
+	w.Header().Set("ETag", tag)
+	if r.Header.Get("If-None-Match") == tag {
 		w.WriteHeader(http.StatusNotModified)
 		return
 	}

@@ -230,9 +230,13 @@ func TestProcessWithTheOldFileDoesNotBypassANewFilter(t *testing.T) {
 
 func TestRunningPartitionStopsWhenALeaderWithANewFilterTakesOver(t *testing.T) {
 	t.Parallel()
-	d, old, next := newRollout(t, "orders"), including("orders"), []fileEdit{including("orders"), filtering("orders")}
+	d := newRollout(t, "orders")
+	old := including("orders")
+	next := []fileEdit{including("orders"), filtering("orders")}
 	controller, worker := bothRoles(), bothRoles()
-	controller.Worker, worker.Controller, worker.ID = false, false, "w"
+	controller.Worker = false
+	worker.Controller = false
+	worker.ID = "w"
 	first, w := d.startAs(controller, old), d.startAs(worker, old)
 	d.produce("orders", "public")
 	d.requireCopy("orders")
@@ -320,7 +324,9 @@ func TestFilterStaysWhileALiveProcessHasIt(t *testing.T) {
 	testkit.NotShort(t)
 	t.Parallel()
 	d, filtered := newRollout(t, "orders"), []fileEdit{including("orders"), filtering("orders")}
-	first, second, third := d.start("p0", filtered...), d.start("p1", including("orders")), d.start("p2", filtered...)
+	first := d.start("p0", filtered...)
+	second := d.start("p1", including("orders"))
+	third := d.start("p2", filtered...)
 	first.end(t)
 	second.await(t, status.ConfigurationDiffers, "p2")
 	require.Contains(t, control.Published(second.route.backend.State().Settings), "orders")
@@ -373,7 +379,10 @@ func TestLeaderChangeDoesNotSilentlyTurnOffAFeature(t *testing.T) {
 		f.Routes = make([]config.NamedRoute, 1)
 		r := &f.Routes[0]
 		r.SetDefaults()
-		r.Name, r.Source, r.Target, r.Topics.Include = "added", "source", "target", []string{"clicks"}
+		r.Name = "added"
+		r.Source = "source"
+		r.Target = "target"
+		r.Topics.Include = []string{"clicks"}
 	})
 	first.await(t, status.ConfigurationDiffers, "p1", "route.sync.groups.include", "routes[added]")
 	first.end(t)
@@ -450,7 +459,8 @@ func (m *rolloutModel) edits(version int) []fileEdit {
 func (m *rolloutModel) update(i, version int, reload bool) {
 	reloaded := reload && m.processes[i].routes.reload(m.file(m.edits(version)...)) == nil
 	m.t.Logf("%s gets version %d; reloaded: %t", m.programs[i].ID, version, reloaded)
-	if m.version[i] = version; !reloaded {
+	m.version[i] = version
+	if !reloaded {
 		m.processes[i].end(m.t)
 		m.processes[i] = m.startAs(m.programs[i], m.edits(version)...)
 	}
@@ -540,7 +550,9 @@ func TestRandomRollingChangesNeverLetAFilteredRecordPass(t *testing.T) {
 			m.produce("customers", "secret")
 			for i := range 3 + int(seed%2) { // an odd seed has two controllers and two workers
 				prog := bothRoles()
-				prog.ID, prog.Controller, prog.Worker = fmt.Sprint("p", i), seed%2 == 0 || i < 2, seed%2 == 0 || i >= 2
+				prog.ID = fmt.Sprint("p", i)
+				prog.Controller = seed%2 == 0 || i < 2
+				prog.Worker = seed%2 == 0 || i >= 2
 				m.programs, m.version, m.processes = append(m.programs, prog), append(m.version, 0), append(m.processes, m.startAs(prog, m.edits(0)...))
 			}
 			m.settle(m.processes[m.leader()]) // the first discovery must not overlap with a reload

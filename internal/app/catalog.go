@@ -133,7 +133,8 @@ func (rs *Routes) read(ctx context.Context, c *catalog) error {
 		}
 	}
 	rs.logNewRoutes(c.stored.Routes, stored.Routes)
-	c.stored, c.err = stored, err
+	c.stored = stored
+	c.err = err
 	rs.mergeLocked()
 	rs.reconcileLocked(ctx)
 	return err
@@ -197,7 +198,8 @@ func (rs *Routes) mergeLocked() {
 		}
 	}
 	for _, c := range rs.catalogs {
-		if rs.updateExpectedLocked(c); c.expected && hasNoTopic(c.err) {
+		rs.updateExpectedLocked(c)
+		if c.expected && hasNoTopic(c.err) {
 			problems = append(problems, fmt.Errorf("%w: %w", c.err, errLost))
 		} else if c.expected && c.err != nil {
 			problems = append(problems, c.err)
@@ -220,7 +222,8 @@ func (rs *Routes) isStoredLocked(name string) bool {
 
 // updateExpectedLocked decides whether a catalog may hold routes. Only another catalog is evidence that it holds none.
 func (rs *Routes) updateExpectedLocked(c *catalog) {
-	wasNamed, wasExpected := c.named, c.expected
+	wasNamed := c.named
+	wasExpected := c.expected
 	c.named = slices.ContainsFunc(rs.catalogs, func(other *catalog) bool {
 		return other.inUse && slices.Contains(other.stored.OtherTargets, c.location)
 	})

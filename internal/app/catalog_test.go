@@ -130,7 +130,10 @@ func (m *catalogModel) start(n int) {
 func (m *catalogModel) step() {
 	names := []string{"east", "north", "west"}
 	n, i := m.random.IntN(len(m.processes)), m.random.IntN(len(names))
-	at, target, source, name := m.processes[n], names[i], names[(i+1)%len(names)], fmt.Sprint("r", len(m.steps))
+	at := m.processes[n]
+	target := names[i]
+	source := names[(i+1)%len(names)]
+	name := fmt.Sprint("r", len(m.steps))
 	spec := control.RouteSpec{Name: name, Source: source, Target: target, Topics: []string{name}}
 	known := slices.Sorted(maps.Keys(m.routes))
 	known = append(known, slices.Sorted(maps.Keys(m.forged))...)
@@ -147,7 +150,8 @@ func (m *catalogModel) step() {
 		require.Error(m.t, at.Add(m.t.Context(), spec), m.steps)
 	case action == "remove" && len(known) > 0:
 		name = known[m.random.IntN(len(known))]
-		if err := at.Remove(m.t.Context(), name); m.routes[name]+m.forged[name] == m.down {
+		err := at.Remove(m.t.Context(), name)
+		if m.routes[name]+m.forged[name] == m.down {
 			require.Error(m.t, err, m.steps)
 		} else {
 			require.NoError(m.t, err, m.steps)

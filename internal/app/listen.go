@@ -115,11 +115,15 @@ func apiConfig(s config.Server) api.Config {
 			cfg.Connections.Overrides[address.String()] = n // canonical form, to match the addresses of connections
 		}
 	}
-	cfg.CertFile, cfg.KeyFile, cfg.TokenFile = s.TLS.CertFile, s.TLS.KeyFile, s.Auth.OwnTokenFile()
+	cfg.CertFile = s.TLS.CertFile
+	cfg.KeyFile = s.TLS.KeyFile
+	cfg.TokenFile = s.Auth.OwnTokenFile()
 	for _, t := range s.Auth.Tokens {
 		cfg.Tokens = append(cfg.Tokens, api.Token{Name: t.Name, Role: api.Role(t.Role), File: t.TokenFile})
 	}
-	cfg.ReadOnly, cfg.ProtectReads, cfg.AllowedHosts = s.ReadOnly, s.Auth.ProtectReads, s.AllowedHosts
+	cfg.ReadOnly = s.ReadOnly
+	cfg.ProtectReads = s.Auth.ProtectReads
+	cfg.AllowedHosts = s.AllowedHosts
 	cfg.Pprof = s.Pprof
 	cfg.ListenHost, _, _ = net.SplitHostPort(s.Listen) // the address was validated
 	return cfg

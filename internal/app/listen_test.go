@@ -63,7 +63,9 @@ func TestOnlyAProcessOfTheSameDeploymentUsesAnotherPort(t *testing.T) {
 		f.UseKafka()
 		f.Route.Source.Name, f.Route.Source.Bootstrap = "a", []string{"127.0.0.1:1"}
 		f.Route.Target.Name, f.Route.Target.Bootstrap = "b", []string{target}
-		f.Route.Topics.Include, f.Coordination.Name, f.Server.Listen = []string{"orders"}, name, listen
+		f.Route.Topics.Include = []string{"orders"}
+		f.Coordination.Name = name
+		f.Server.Listen = listen
 		prog := bothRoles()
 		prog.AnyPort = true
 		p, err := launch(t, &f, prog)
@@ -109,7 +111,11 @@ func TestRequestForTheLeaderDoesNotReachAnotherDeployment(t *testing.T) {
 		f, prog := config.Default(), bothRoles()
 		f.UseKafka()
 		f.Route.Source.Name, f.Route.Source.Bootstrap, f.Route.Target.Name, f.Route.Target.Bootstrap = "a", bootstrap[0], "b", bootstrap[1]
-		f.Route.Topics.Include, f.Coordination.Name, f.Server.Listen, f.Server.Advertise, prog.ID = []string{name}, name, listen, "127.0.0.1", id
+		f.Route.Topics.Include = []string{name}
+		f.Coordination.Name = name
+		f.Server.Listen = listen
+		f.Server.Advertise = "127.0.0.1"
+		prog.ID = id
 		p, err := launch(t, &f, prog)
 		require.NoError(t, err)
 		testkit.AwaitTrue(t, func() bool {

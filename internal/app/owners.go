@@ -62,7 +62,10 @@ func (p *Process) findConflict(ctx context.Context, spec *control.RouteSpec) (st
 	mapping, mappingErr := f.Handler()
 	source, sourceErr := p.connect(cluster.RoleSource, f.Route.Source, p.log)
 	target, targetErr := p.connect(cluster.RoleTarget, f.Route.Target, p.log)
-	defer func() { source.Close(); target.Close() }() // Close accepts nil
+	defer func() {
+		source.Close()
+		target.Close()
+	}() // Close accepts nil
 	if err = errors.Join(mappingErr, sourceErr, targetErr); err != nil || source == nil || target == nil {
 		return "", err
 	}

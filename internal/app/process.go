@@ -93,7 +93,8 @@ func newProcess(f *config.File, prog Program) *Process {
 	p.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	p.reloaded = newReloadedGauge(p.registry, p.label())
 	p.workers = p.peers.Clone()
-	p.workers.MaxConnsPerHost, p.workers.MaxIdleConnsPerHost = maxWorkerConnections, maxWorkerConnections
+	p.workers.MaxConnsPerHost = maxWorkerConnections
+	p.workers.MaxIdleConnsPerHost = maxWorkerConnections
 	p.toWorkers = api.WithToken(p.workers, apiConfig(f.Server))
 	return p
 }

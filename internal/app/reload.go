@@ -188,7 +188,8 @@ func (r *Route) mirroredTopics() (topics []string, published control.Fingerprint
 	}
 	if r.backend.State != nil {
 		s := r.backend.State()
-		topics, published = append(topics, s.TopicNames()...), control.Published(s.Settings)
+		topics = append(topics, s.TopicNames()...)
+		published = control.Published(s.Settings)
 	} else if r.Worker != nil {
 		published = r.Worker.Published()
 	}

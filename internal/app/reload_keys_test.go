@@ -80,7 +80,10 @@ func TestEveryReloadableKeyTakesEffect(t *testing.T) {
 			func(_ *liveMirror, f *config.File) {
 				var r config.NamedRoute
 				r.SetDefaults()
-				r.Name, r.Source, r.Target, r.Topics.Include = "added", "source", "target", []string{"clicks"}
+				r.Name = "added"
+				r.Source = "source"
+				r.Target = "target"
+				r.Topics.Include = []string{"clicks"}
 				f.Routes = []config.NamedRoute{r}
 			},
 			func(m *liveMirror) bool { _, found := m.process.routes.Route("added"); return found },

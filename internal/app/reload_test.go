@@ -79,7 +79,9 @@ func TestReloadAppliesAllOrNothing(t *testing.T) {
 
 func TestInvalidFileIsReportedAndChangesNothing(t *testing.T) {
 	t.Parallel()
-	hangups, prog, next := make(chan os.Signal), bothRoles(), unreachable(t)
+	hangups := make(chan os.Signal)
+	prog := bothRoles()
+	next := unreachable(t)
 	prog.Hangups, prog.Reload = hangups, func() (*config.File, error) { return next, errors.New("invalid") }
 	p, err := launch(t, unreachable(t), prog)
 	require.NoError(t, err)

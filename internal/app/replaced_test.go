@@ -82,7 +82,9 @@ func resumeOrders(t *testing.T, r *Route) {
 
 func withRoles(id string, worker, leads bool) Program {
 	prog := bothRoles()
-	prog.ID, prog.Worker, prog.Controller = id, worker, leads
+	prog.ID = id
+	prog.Worker = worker
+	prog.Controller = leads
 	return prog
 }
 
@@ -90,7 +92,9 @@ func withRoles(id string, worker, leads bool) Program {
 func TestReplacedSourceIsALostSourceUntilTheRouteIsRebound(t *testing.T) {
 	testkit.NotShort(t)
 	t.Parallel()
-	ctx, d, orders := t.Context(), newRollout(t, "orders"), including("orders")
+	ctx := t.Context()
+	d := newRollout(t, "orders")
+	orders := including("orders")
 	first, worker := d.startAs(withRoles("c1", false, true), orders), d.startAs(withRoles("w1", true, false), orders)
 	writeOrders(t, d.source, 3)
 	testkit.AwaitTrue(t, func() bool { return ordersOn(d.target) == 3 }, "the records are mirrored")
@@ -145,7 +149,9 @@ func TestReplacedSourceIsALostSourceUntilTheRouteIsRebound(t *testing.T) {
 func TestRouteWithStateElsewhereIsReboundToAReplacedTarget(t *testing.T) {
 	testkit.NotShort(t)
 	t.Parallel()
-	ctx, d, dir := t.Context(), newRollout(t, "orders"), t.TempDir()
+	ctx := t.Context()
+	d := newRollout(t, "orders")
+	dir := t.TempDir()
 	edits := []fileEdit{including("orders"), func(f *config.File) { f.Offsets.Dir = dir }}
 	first := d.start("p1", edits...)
 	writeOrders(t, d.source, 3)

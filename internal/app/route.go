@@ -130,10 +130,12 @@ func (p *Process) connect(role string, cfg cluster.Config, log hclog.Logger) (*c
 func (p *Process) routeCheck(r *Route) *coordination.RouteCheck {
 	f := r.initial
 	c := f.RouteCheck(r.handler)
-	c.Log, c.Store = r.Log, r.backend.Coordinator
+	c.Log = r.Log
+	c.Store = r.backend.Coordinator
 	c.Owners = p.owners(r, c.Scope)
 	if !p.program.Controller { // a worker cannot become the leader, and Admit keeps it from copying for the wrong route
-		c.Store, c.WorkerOnly = r.backend.Member, true
+		c.Store = r.backend.Member
+		c.WorkerOnly = true
 	}
 	c.Binding = &coordination.Binding{Store: c.Store, Owners: c.Owners, Source: r.source, Target: r.target}
 	if r.source != nil {
@@ -180,22 +182,28 @@ func (p *Process) buildRouteServer(r *Route) {
 		deps = api.Deps{Mirror: r.Worker, Translator: r.Worker, Worker: r.Worker}
 	} else if deps = r.Controller.API(); r.Worker != nil {
 		r.ready = make(chan struct{})
-		deps.Worker, deps.Ready = r.Worker, r.ready
+		deps.Worker = r.Worker
+		deps.Ready = r.ready
 	}
-	deps.Log, deps.Events, deps.Registry = r.Log.Named("api"), r.events, r.registry
+	deps.Log = r.Log.Named("api")
+	deps.Events = r.events
+	deps.Registry = r.registry
 	deps.Identity = p.identity(r.initial.RouteName())
 	if !r.initial.Compat.NoCatalog { // otherwise the configuration holds only a part of uReplicator's options
-		deps.Config, deps.DefaultConfig = func() any { return r.file.Load() }, new(config.Default())
+		deps.Config = func() any { return r.file.Load() }
+		deps.DefaultConfig = new(config.Default())
 	}
 	if p.program.RouteAPI != nil {
 		deps.Fallback = p.program.RouteAPI(r.initial, r)
 	}
-	r.mirror, r.server = deps.Mirror, p.server.ForRoute(deps)
+	r.mirror = deps.Mirror
+	r.server = p.server.ForRoute(deps)
 }
 
 // jobs returns the background jobs of the route.
 func (r *Route) jobs() []func(context.Context) {
-	jobs, store := []func(context.Context){r.source.Watch, r.target.Watch, r.server.Sample, r.check.Binding.Follow}, r.backend.Store
+	jobs := []func(context.Context){r.source.Watch, r.target.Watch, r.server.Sample, r.check.Binding.Follow}
+	store := r.backend.Store
 	if r.backend.Monitor != nil {
 		jobs = append(jobs, r.backend.Monitor)
 	}
@@ -213,7 +221,10 @@ func (r *Route) jobs() []func(context.Context) {
 		return append(jobs, func(ctx context.Context) { r.events.LoadWhenAvailable(ctx, store) })
 	}
 	if r.ready != nil { // a command that directly follows the start must not fail for lack of a leader
-		jobs = append(jobs, func(ctx context.Context) { r.Controller.AwaitLeader(ctx); close(r.ready) })
+		jobs = append(jobs, func(ctx context.Context) {
+			r.Controller.AwaitLeader(ctx)
+			close(r.ready)
+		})
 	}
 	if store != nil {
 		jobs = append(jobs, func(ctx context.Context) { r.events.Follow(ctx, store, eventPollInterval) })

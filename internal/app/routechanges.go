@@ -94,7 +94,8 @@ func (rs *Routes) SetShare(ctx context.Context, reverse string, share control.Sh
 func (rs *Routes) Remove(ctx context.Context, name string) error {
 	keys := []string{name}
 	if reverse := name + route.ReverseSuffix; rs.catalogOf(reverse) != nil && !rs.listed.Load().file.HasRoute(name) {
-		if keys = []string{reverse}; rs.catalogOf(name) != nil {
+		keys = []string{reverse}
+		if rs.catalogOf(name) != nil {
 			keys = append(keys, name)
 		}
 	}
@@ -133,10 +134,12 @@ func (rs *Routes) changeStored(ctx context.Context, name string, change edit) er
 	if len(rs.catalogs) == 0 {
 		return errNoCatalog
 	}
-	f, c := rs.listed.Load().file, rs.catalogOf(name)
+	f := rs.listed.Load().file
+	c := rs.catalogOf(name)
 	if c == nil && !f.HasRoute(name) { // another process may have only just added the route
 		err := rs.Refresh(ctx)
-		if c = rs.catalogOf(name); c == nil && err != nil {
+		c = rs.catalogOf(name)
+		if c == nil && err != nil {
 			return err
 		}
 	}
@@ -167,13 +170,15 @@ func (rs *Routes) apply(c *catalog, own *coordination.StoredRoutes, change edit)
 	rs.mu.Lock()
 	for _, other := range rs.catalogs {
 		if other != c && other.inUse {
-			others.Routes, others.Removed = append(others.Routes, other.stored.Routes...), append(others.Removed, other.stored.Removed...)
+			others.Routes = append(others.Routes, other.stored.Routes...)
+			others.Removed = append(others.Removed, other.stored.Removed...)
 		}
 	}
 	f := rs.file
 	rs.mu.Unlock()
 	others.Routes, others.Removed = without(others.Routes, own.Routes), without(others.Removed, own.Removed)
-	own.Routes, own.Removed = slices.Concat(own.Routes, others.Routes), slices.Concat(own.Removed, others.Removed)
+	own.Routes = slices.Concat(own.Routes, others.Routes)
+	own.Removed = slices.Concat(own.Removed, others.Removed)
 	err := change(own, f)
 	own.Routes, own.Removed = without(own.Routes, others.Routes), without(own.Removed, others.Removed)
 	return err

@@ -251,7 +251,9 @@ func (rs *Routes) buildLocked(ctx context.Context, entry control.RouteEntry) *sl
 }
 
 func (rs *Routes) failLocked(s *slot, err error) {
-	s.route, s.err, s.retryAt = nil, err, time.Now().Add(retryInterval)
+	s.route = nil
+	s.err = err
+	s.retryAt = time.Now().Add(retryInterval)
 	if rs.started && rs.fatal == nil { // otherwise Run returns the error
 		rs.process.log.Error("route failed; the other routes continue", "route", s.entry.Name, "error", err, "backoff", retryInterval)
 	}
@@ -272,7 +274,8 @@ func (rs *Routes) run(ctx context.Context, s *slot) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	s.stop()
-	s.route, s.err = nil, err
+	s.route = nil
+	s.err = err
 	if err != nil {
 		if rs.isFatalLocked(s) {
 			rs.fatal = errors.Join(rs.fatal, withName(s.entry.Name, err))
@@ -314,10 +317,12 @@ func (rs *Routes) publishLocked() {
 		if s := rs.slots[key]; s != nil && s.runs(new(wanted[key])) {
 			hosted.Err = s.err
 			if s.route != nil {
-				hosted.Server, next.built[key] = s.route.server, s.route
+				hosted.Server = s.route.server
+				next.built[key] = s.route
 			}
 		}
-		next.routes, next.entries = append(next.routes, hosted), append(next.entries, wanted[key])
+		next.routes = append(next.routes, hosted)
+		next.entries = append(next.entries, wanted[key])
 	}
 	if old := rs.listed.Swap(next); old != nil {
 		close(old.replaced)
@@ -329,7 +334,8 @@ func (rs *Routes) publishLocked() {
 // order of its clusters.
 func describe(key string, all map[string]control.RouteEntry) api.HostedRoute {
 	name := route.NameOf(key)
-	h, share := api.HostedRoute{RouteEntry: all[key], Key: key, Label: key}, all[name+route.ReverseSuffix].Share
+	h := api.HostedRoute{RouteEntry: all[key], Key: key, Label: key}
+	share := all[name+route.ReverseSuffix].Share
 	forward, hasForward := all[name]
 	if _, exists := all[route.Opposite(key)]; exists {
 		h.Opposite = route.Direction(route.Opposite(key))
@@ -344,7 +350,8 @@ func describe(key string, all map[string]control.RouteEntry) api.HostedRoute {
 		h.RouteEntry = forward
 		h.Source, h.Target = forward.Target, forward.Source
 	}
-	h.Name, h.Share = name, control.ShareNone
+	h.Name = name
+	h.Share = control.ShareNone
 	return h
 }
 

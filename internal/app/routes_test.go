@@ -30,7 +30,10 @@ func fileWith(patterns ...string) *config.File {
 	for i, pattern := range patterns {
 		var r config.NamedRoute
 		r.SetDefaults()
-		r.Name, r.Source, r.Target, r.Topics.Include = string(rune('a'+i)), "east", "west", []string{pattern}
+		r.Name = string(rune('a' + i))
+		r.Source = "east"
+		r.Target = "west"
+		r.Topics.Include = []string{pattern}
 		f.Routes = append(f.Routes, r)
 	}
 	return &f
@@ -74,7 +77,8 @@ func (s *scripted) opener(local *config.File) func(context.Context, *config.File
 
 func (s *scripted) OpenRoute(ctx context.Context, f *config.File, reg prometheus.Registerer, log hclog.Logger) (*RouteBackend, error) {
 	r, err := s.Backend.OpenRoute(ctx, f, reg, log)
-	if name := f.RouteName().Key(); err == nil {
+	name := f.RouteName().Key()
+	if err == nil {
 		r.Member = scriptedMember{r.Member, func(ctx context.Context) error { return s.member(ctx, name) }}
 		r.Coordinator = idleCoordinator{r.Coordinator, func() { s.resigned.Store(name, time.Now()) }}
 	}
@@ -116,7 +120,8 @@ func TestFailedRouteIsReportedAndRetriedWhileTheOthersContinue(t *testing.T) {
 		failure, attempts := errors.New("other cluster"), 0
 		h := startScripted(t, fileWith("one", "two"), func(ctx context.Context, name string) error {
 			if name == "b" {
-				if attempts++; attempts == 1 {
+				attempts++
+				if attempts == 1 {
 					return failure
 				}
 			}
@@ -152,7 +157,8 @@ func TestControllersRunUntilTheSlowestWorkerHasDrained(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const slow = 10 * time.Second
 		h := startScripted(t, fileWith("one", "two"), func(ctx context.Context, name string) error {
-			if <-ctx.Done(); name == "b" {
+			<-ctx.Done()
+			if name == "b" {
 				<-time.After(slow)
 			}
 			return nil

@@ -144,7 +144,9 @@ func TestFailedAPIServerStopsTheProcessWithAnInternalError(t *testing.T) {
 
 func TestAPIShowsTheWorkerWhileItDrains(t *testing.T) {
 	t.Parallel()
-	joined, leaving, leave := make(chan struct{}), make(chan struct{}), make(chan struct{})
+	joined := make(chan struct{})
+	leaving := make(chan struct{})
+	leave := make(chan struct{})
 	script := &scripted{member: func(ctx context.Context, _ string) error {
 		close(joined)
 		<-ctx.Done()

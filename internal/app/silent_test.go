@@ -76,7 +76,9 @@ func startProxiedRoute(t *testing.T, delivery string) *proxiedRoute {
 	r.pings = r.toTarget.CountRequests(kmsg.ApiVersions)
 	f, prog := new(config.DefaultForRun()), bothRoles()
 	f.Route.Source.Bootstrap, f.Route.Target.Bootstrap = []string{r.toSource.Addr()}, []string{r.toTarget.Addr()}
-	f.Route.Delivery, f.Route.Topics.Include, f.Server.Listen = delivery, []string{"orders"}, "127.0.0.1:0"
+	f.Route.Delivery = delivery
+	f.Route.Topics.Include = []string{"orders"}
+	f.Server.Listen = "127.0.0.1:0"
 	f.SelectBackend()
 	log := hclog.NewInterceptLogger(&hclog.LoggerOptions{Level: hclog.Off})
 	log.RegisterSink(r)

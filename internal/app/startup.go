@@ -26,7 +26,8 @@ const (
 func (p *Process) awaitStartup(ctx context.Context) {
 	for running := true; running; running = backoff.Sleep(ctx, startupInterval) {
 		obstacle := p.routes.startupObstacle(ctx)
-		if p.starting.Store(&obstacle); obstacle == "" {
+		p.starting.Store(&obstacle)
+		if obstacle == "" {
 			return
 		}
 	}
@@ -102,7 +103,8 @@ func (r *Route) startupObstacle(ctx context.Context) string {
 		return ""
 	}
 	if time.Since(r.selfCopyAt) > reuseInterval {
-		r.selfCopyErr, r.selfCopyAt = r.selfCopy(ctx), time.Now()
+		r.selfCopyErr = r.selfCopy(ctx)
+		r.selfCopyAt = time.Now()
 	}
 	if r.selfCopyErr != nil {
 		return r.selfCopyErr.Error()

@@ -94,8 +94,10 @@ func OpenState(ctx context.Context, f *config.File, node coordination.NodeConfig
 	s.file.Store(f)
 	for target := range f.NamedClusters() {
 		l := &location{state: s, name: f.StateLocation(target), cluster: f.StateClusterOf(target), log: log}
-		l.opened, l.changed = make(chan struct{}, 1), make(chan struct{}, 1)
-		if s.locations[l.name] = l; l.name != config.SharedLocation {
+		l.opened = make(chan struct{}, 1)
+		l.changed = make(chan struct{}, 1)
+		s.locations[l.name] = l
+		if l.name != config.SharedLocation {
 			l.log = log.With("cluster", l.name)
 		}
 	}
@@ -131,7 +133,10 @@ func (s *state) OpenRoute(ctx context.Context, f *config.File, _ prometheus.Regi
 	name := f.RouteName().Key()
 	client := c.node.Route(name)
 	return &RouteBackend{
-		Store: kvstore.New(c.store, name), Member: client.Member(), Coordinator: client, Close: func() error { client.Close(); return nil },
+		Store: kvstore.New(c.store, name), Member: client.Member(), Coordinator: client, Close: func() error {
+			client.Close()
+			return nil
+		},
 		Health: c.node, HoldUntil: client.HoldUntil, Differences: client.Differences, State: client.State,
 		Admit: func(ctx context.Context) error { return l.admit(ctx, c.node) }, Shared: client.Shared(), Lost: c.lost,
 	}, nil
@@ -256,10 +261,15 @@ func (l *location) openStore(ctx context.Context, onReplaced func()) (kv.Store, 
 		}
 		return store, &coordination.LocalGroup{}, nil
 	}
-	topic, group := statelog.DefaultConfig(), coordination.DefaultKafkaGroup()
-	topic.Cluster, topic.Topic, topic.ReplicationFactor = l.cluster, f.StateName(), f.Coordination.Kafka.ReplicationFactor
+	topic := statelog.DefaultConfig()
+	group := coordination.DefaultKafkaGroup()
+	topic.Cluster = l.cluster
+	topic.Topic = f.StateName()
+	topic.ReplicationFactor = f.Coordination.Kafka.ReplicationFactor
 	topic.Cluster.Monitor = network.NewMonitor(network.DefaultMonitorConfig(), l.log)
-	group.Cluster, group.Name, group.SessionTimeout = topic.Cluster, f.StateName(), f.Coordination.SessionTimeout.Duration()
+	group.Cluster = topic.Cluster
+	group.Name = f.StateName()
+	group.SessionTimeout = f.Coordination.SessionTimeout.Duration()
 	topic.Timeout = max(group.SessionTimeout, minStateTimeout)
 	if l.name != config.SharedLocation { // the targets of a shared location still work, so running partitions continue
 		topic.OnReplaced = onReplaced
@@ -333,7 +343,8 @@ func FindStateTopic(ctx context.Context, on cluster.Config, name string, log hcl
 	if err != nil {
 		return err
 	}
-	if err = metadata.Topics[name].Err; errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.TopicAuthorizationFailed) {
+	err = metadata.Topics[name].Err
+	if errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return fmt.Errorf("%w %s on cluster %s that this process may see: %w", ErrNoState, name, on.Name, err)
 	}
 	return err

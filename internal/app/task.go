@@ -58,5 +58,8 @@ func background(ctx context.Context, jobs ...func(context.Context)) (stop func()
 	for _, job := range jobs {
 		running.Go(func() { job(ctx) })
 	}
-	return func() { cancel(); running.Wait() }
+	return func() {
+		cancel()
+		running.Wait()
+	}
 }

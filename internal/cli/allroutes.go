@@ -45,7 +45,8 @@ func selectedRoutes(ctx context.Context, c *client.Client) (list api.RouteList, 
 	named.Label = cmp.Or(named.Label, c.Route) // a direction that is not listed has none
 	list = api.RouteList{Healthy: named.Status.Route.Healthy, Clusters: []api.ClusterInfo{}, Routes: []api.RouteInfo{named}}
 	if opposite.Label != "" {
-		list.Healthy, list.Routes = list.Healthy && opposite.Status.Route.Healthy, append(list.Routes, opposite)
+		list.Healthy = list.Healthy && opposite.Status.Route.Healthy
+		list.Routes = append(list.Routes, opposite)
 	}
 	return list, err
 }
@@ -203,12 +204,16 @@ func readEach[T any](c *client.Client, list *api.RouteList, get func(*client.Cli
 		out.warnings = append(out.warnings, err.Error())
 	}
 	clients := make([]*client.Client, len(list.Routes))
-	items, errs := make([][]T, len(list.Routes)), make([]error, len(list.Routes))
+	items := make([][]T, len(list.Routes))
+	errs := make([]error, len(list.Routes))
 	var requests errgroup.Group
 	requests.SetLimit(maxConcurrentRoutes)
 	for i := range list.Routes {
 		clients[i] = c.ForRoute(list.Routes[i].Label)
-		requests.Go(func() error { items[i], errs[i] = get(clients[i]); return nil })
+		requests.Go(func() error {
+			items[i], errs[i] = get(clients[i])
+			return nil
+		})
 	}
 	_ = requests.Wait() // the errors are in errs
 	responded := slices.Contains(errs, nil)
@@ -263,7 +268,8 @@ func (q routeQuery[T]) command() (cmd *cobra.Command) {
 			if err == nil && found.err == nil && q.check != nil {
 				err = q.check(ctx, c, found.items)
 			}
-			if found.objects = q.object != nil; q.merge != nil {
+			found.objects = q.object != nil
+			if q.merge != nil {
 				found.items = q.merge(found.items)
 			}
 			return found, err

@@ -61,7 +61,9 @@ func parseBackup(text []byte) (all []routeBackup, err error) {
 
 // summarizeBackup returns the number of topics and partitions in a backup, as text.
 func summarizeBackup(all []routeBackup) string {
-	topics, partitions, routes := 0, int64(0), map[string]bool{}
+	topics := 0
+	var partitions int64
+	routes := map[string]bool{}
 	for _, one := range all {
 		routes[route.NameOf(one.Name)] = true
 		topics += len(one.Topics)
@@ -178,7 +180,8 @@ func newRestore() (cmd *cobra.Command) {
 				return "", config.InvalidValue("FILE", args[0], "is not a valid backup: "+err.Error())
 			}
 			if c.Route != "" && len(all) > 1 { // a backup of one route without checkpoints may be restored to another route
-				if all = slices.DeleteFunc(all, func(one routeBackup) bool { return !one.isOf(c.Route) }); len(all) == 0 {
+				all = slices.DeleteFunc(all, func(one routeBackup) bool { return !one.isOf(c.Route) })
+				if len(all) == 0 {
 					return "", config.InvalidValue("--route", c.Route, "is not in the backup")
 				}
 			}

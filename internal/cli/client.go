@@ -73,7 +73,8 @@ func withClient(cmd *cobra.Command, run func(ctx context.Context, c *client.Clie
 
 // open returns an API client. For flags that are not set, it uses the values from the mirror's configuration file.
 func (f *apiFlags) open() (*client.Client, error) {
-	isSet, s := f.cmd.Flags().Changed, config.DefaultForRun()
+	isSet := f.cmd.Flags().Changed
+	s := config.DefaultForRun()
 	address, err := f.address()
 	if os.Getenv("CAUSEWAY_API") != "" {
 		s.Server.Listen = "" // the variable takes precedence over the default, but not over an address in the file
@@ -166,7 +167,10 @@ func (q query[T]) command() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err = out.print(stdout, value, func(t *table) { t.route = c.Route; q.table(t, value) }); err != nil || q.verdict == nil {
+			if err = out.print(stdout, value, func(t *table) {
+				t.route = c.Route
+				q.table(t, value)
+			}); err != nil || q.verdict == nil {
 				return err
 			}
 			return q.verdict(value)
@@ -253,7 +257,8 @@ func (v mutation) inEitherDirection() *cobra.Command {
 		var errs []error
 		for i := range list.Routes {
 			r := &list.Routes[i]
-			if err = first; r.Label != c.Route {
+			err = first
+			if r.Label != c.Route {
 				done, err = do(ctx, c.ForRoute(r.Direction), args)
 			}
 			if !lacks(err) {

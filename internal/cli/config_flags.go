@@ -65,7 +65,8 @@ func (f *settingFlags) registerAll(cmd *cobra.Command) {
 
 // register registers the named flags of configuration keys.
 func (f *settingFlags) register(cmd *cobra.Command, names ...string) {
-	f.set, f.keyFlags = cmd.Flags(), append(f.keyFlags, names...)
+	f.set = cmd.Flags()
+	f.keyFlags = append(f.keyFlags, names...)
 	addKeyFlags(cmd, names...)
 }
 

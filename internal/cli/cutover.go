@@ -97,7 +97,8 @@ func newCutover(kind failover.Kind, stdout, stderr io.Writer) *cobra.Command {
 // parse completes the request. It checks the output files now, because a cutover cannot be undone afterwards.
 func (c *cutoverCommand) parse() error {
 	errs := []error{checkWritable("--report", c.reportFile), checkWritable("--export-stranded", c.exportFile)}
-	c.request.Topics, c.request.TimeoutSeconds = c.topics.texts, c.timeout.Seconds()
+	c.request.Topics = c.topics.texts
+	c.request.TimeoutSeconds = c.timeout.Seconds()
 	for _, code := range c.accept {
 		// The server would also accept the records that were written after the export, so acceptsExported handles these codes.
 		if c.exportFile == "" || !concernsRecords(status.Code(code)) {
@@ -222,7 +223,8 @@ func (c *cutoverCommand) direction(ctx context.Context, all *client.Client, list
 	if len(list.Routes) > 1 {
 		return c.directionWithWork(ctx, all, list.Routes)
 	}
-	listed, kind := &list.Routes[0], c.request.Kind
+	listed := &list.Routes[0]
+	kind := c.request.Kind
 	mirror := all.ForRoute(listed.Direction)
 	if listed.Opposite == "" || all.Route == listed.Direction || kind != failover.Failback && kind != failover.Retire {
 		return mirror, nil
@@ -257,14 +259,18 @@ func (c *cutoverCommand) directionWithWork(ctx context.Context, all *client.Clie
 			results <- result{one, work, work && c.request.Kind == failover.Failover && !reachable, err}
 		})
 	}
-	chosen, count, errs := all.ForRoute(both[0].Direction), 0, error(nil)
+	chosen := all.ForRoute(both[0].Direction)
+	count := 0
+	var errs error
 	for range both {
 		r := <-results
 		if r.urgent { // the other direction has its state on the lost cluster, so it may never respond
 			return r.mirror, nil
 		}
-		if errs = errors.Join(errs, r.err); r.work {
-			chosen, count = r.mirror, count+1
+		errs = errors.Join(errs, r.err)
+		if r.work {
+			chosen = r.mirror
+			count = count + 1
 		}
 	}
 	if count > 1 || errs != nil {
@@ -315,7 +321,8 @@ func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, li
 	if err != nil {
 		return err
 	}
-	found.objects, found.several = true, true
+	found.objects = true
+	found.several = true
 	errs := []error{found.finish(c.stderr), c.out.print(c.stdout, found, func(t *table) {
 		found.rows(t, sections(func(t *table, r *cutoverReport) { r.rows(t) }))
 	})}
@@ -378,7 +385,8 @@ func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, pla
 		return false, errors.Join(findingErrors(plan.Blockers), err)
 	}
 	// The request for a plan that is running or done can still accept gaps, or end discovery.
-	if shown = !c.yes; shown {
+	shown = !c.yes
+	if shown {
 		c.showPlan(plan)
 		verb := "Repeat"
 		if planned {
@@ -521,7 +529,8 @@ func (c *cutoverCommand) follow(ctx context.Context, mirror *client.Client, star
 		}
 		if err == nil {
 			responded = time.Now()
-			if progress.show(&plan, responded); plan.State.Finished() || overdue {
+			progress.show(&plan, responded)
+			if plan.State.Finished() || overdue {
 				return plan, nil
 			}
 			continue
@@ -562,7 +571,10 @@ func readProgress(ctx context.Context, mirror *client.Client, id string, overdue
 
 // report prints the report and saves it if that was requested.
 func (c *cutoverCommand) report(r *cutoverReport) error {
-	errs := []error{c.out.print(c.stdout, r, func(t *table) { t.route = c.route; r.rows(t) })}
+	errs := []error{c.out.print(c.stdout, r, func(t *table) {
+		t.route = c.route
+		r.rows(t)
+	})}
 	if c.reportFile != "" {
 		text, err := json.MarshalIndent(r, "", "  ")
 		if err == nil {

@@ -233,7 +233,8 @@ func differenceRows(t *table, heading string, differences []failover.Difference)
 }
 
 func readinessRows(t *table, r *failover.Readiness, problems []status.Condition) {
-	point, groups := "unknown", "group sync is off"
+	point := "unknown"
+	groups := "group sync is off"
 	if r.RecoveryPointSeconds >= 0 {
 		point = seconds(r.RecoveryPointSeconds)
 	}
@@ -347,7 +348,8 @@ func (s *stepProgress) show(p *failover.Plan, now time.Time) {
 // note prints a changed line, but at most one in each interval, because the details contain the current lag.
 func (s *stepProgress) note(line string, now time.Time) {
 	if line != s.lastNote && now.Sub(s.notedAt) >= progressPlain {
-		s.lastNote, s.notedAt = line, now
+		s.lastNote = line
+		s.notedAt = now
 		fmt.Fprintln(s.w, inRoute(line, s.route))
 	}
 }

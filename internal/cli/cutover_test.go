@@ -82,13 +82,15 @@ func (f *fakeCutovers) serve(t *testing.T) string {
 	}
 	handle("POST /api/v1/cutovers", func(w http.ResponseWriter, r *http.Request) any {
 		direction := r.URL.Query().Get("route")
-		if f.noLeader--; f.noLeader >= 0 || f.lost != "" && direction == f.lost {
+		f.noLeader--
+		if f.noLeader >= 0 || f.lost != "" && direction == f.lost {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return api.ErrorResponse{Code: "no_leader", Message: "cluster b is unreachable"}
 		}
 		var request failover.Request
 		_ = json.NewDecoder(r.Body).Decode(&request)
-		if f.options = request.Options; request.DryRun {
+		f.options = request.Options
+		if request.DryRun {
 			return f.plan(r, failover.Planned)
 		}
 		f.started, f.direction = append(f.started, request), direction
@@ -132,7 +134,8 @@ func (f *fakeCutovers) serve(t *testing.T) string {
 	})
 	handle("POST /api/v1/gaps/records", func(_ http.ResponseWriter, r *http.Request) any {
 		var g failover.Gap
-		if _ = json.NewDecoder(r.Body).Decode(&g); g.From == 40 {
+		_ = json.NewDecoder(r.Body).Decode(&g)
+		if g.From == 40 {
 			return failover.GapPage{Records: []failover.GapRecord{{Offset: 40}}, Next: 41, Deleted: f.deleted}
 		}
 		return failover.GapPage{Records: []failover.GapRecord{{Offset: 41}}, Next: -1}
@@ -217,7 +220,10 @@ func TestCutoverFailsUnlessAllTopicsAreComplete(t *testing.T) {
 	for name, change := range map[string]func(*failover.Plan){
 		"missing records": func(p *failover.Plan) { p.Totals.Missing = -1 },
 		"overdue": func(p *failover.Plan) {
-			p.State, p.Deadline, p.Topics, p.Remaining = failover.Running, time.Now().Add(-time.Minute), []string{"clicks", "orders"}, []string{"clicks"}
+			p.State = failover.Running
+			p.Deadline = time.Now().Add(-time.Minute)
+			p.Topics = []string{"clicks", "orders"}
+			p.Remaining = []string{"clicks"}
 		},
 	} {
 		f := &fakeCutovers{result: failover.Done, change: func(_ string, p *failover.Plan) { p.Next = next; change(p) }}
@@ -407,7 +413,9 @@ func TestRebuildDiscardsOnlyTheRecordsThatItHasExported(t *testing.T) {
 
 func TestGapsCommandsSelectGapsAndRejectAnUnknownEnd(t *testing.T) {
 	t.Parallel()
-	accepted, old, truncated := strandedGap("orders", 42), strandedGap("old", 42), strandedGap("orders", 42)
+	accepted := strandedGap("orders", 42)
+	old := strandedGap("old", 42)
+	truncated := strandedGap("orders", 42)
 	accepted.Accepted, old.Accepted, truncated.Kind = time.Now(), time.Now(), offsets.GapTruncated
 	f := &fakeCutovers{gaps: []failover.Gap{strandedGap("orders", 42), truncated, accepted, old, strandedGap("lost", route.NoOffset)}}
 	for flags, want := range map[string]struct{ code, records int }{

@@ -36,7 +36,8 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 			defer finish()
 			cfg.Gateway = func(ctx context.Context, args ...string) error {
 				gateway := newGateway(io.Discard, logs) //nolint:contextcheck // ExecuteContext passes ctx
-				gateway.SilenceErrors, gateway.SilenceUsage = true, true
+				gateway.SilenceErrors = true
+				gateway.SilenceUsage = true
 				gateway.SetArgs(append(args, "--log-level", s.Log.Level, "--log-format", s.Log.Format))
 				return gateway.ExecuteContext(ctx)
 			}
@@ -66,8 +67,10 @@ func demoSettings(listen string, flags *settingFlags) config.File {
 	for _, t := range demo.Topics() {
 		s.Route.Topics.Include = append(s.Route.Topics.Include, t.Name)
 	}
-	s.Route.Topics.DiscoverInterval, s.Worker.CommitInterval = conf.Duration(5*time.Second), conf.Duration(time.Second)
-	s.Server.Listen, s.Log.Level = listen, "warn"
+	s.Route.Topics.DiscoverInterval = conf.Duration(5 * time.Second)
+	s.Worker.CommitInterval = conf.Duration(time.Second)
+	s.Server.Listen = listen
+	s.Log.Level = "warn"
 	_ = applyKeyFlags(flags.set, &s, flags.keyFlags...) // only sizes can fail
 	return s
 }

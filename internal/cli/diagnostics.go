@@ -129,7 +129,8 @@ func (b *supportBundle) addRoutes(ctx context.Context, c *client.Client) (names 
 	_ = json.Unmarshal(b.addJSON(ctx, c.ForRoute(""), "routes.json", "/api/v1/routes"), &list) // a failure is already recorded
 	for i := range list.Routes {
 		if r := &list.Routes[i]; c.Route == "" || c.Route == r.Name {
-			if names = append(names, r.Label); r.Status.Route.Partial {
+			names = append(names, r.Label)
+			if r.Status.Route.Partial {
 				b.failures = append(b.failures, "route "+r.Label+": "+partialView)
 			}
 		}

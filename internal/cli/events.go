@@ -150,7 +150,9 @@ func eventSubject(e *events.Counted) string {
 // eventText returns the message of an event with its offsets, its reason and its count.
 func eventText(e *events.Counted) string {
 	text := e.Message
-	switch first, last := e.FirstOffset, e.LastOffset; {
+	first := e.FirstOffset
+	last := e.LastOffset
+	switch {
 	case first == nil || last == nil:
 	case *first == *last:
 		text += fmt.Sprintf(" (at offset %d)", *first)

@@ -77,7 +77,8 @@ var errNoMirror = errors.New("neither --config nor --api names the running mirro
 // queryMirror calls query with a client for the mirror of --api or of the configuration file at path. Without either,
 // it returns errNoMirror, because a mirror at the default address may have other clusters. The mirror need not be running.
 func (r *routeSelector) queryMirror(ctx context.Context, path string, query func(context.Context, *client.Client) error) error {
-	if r.api.config = path; path == "" && !r.api.cmd.Flags().Changed("api") {
+	r.api.config = path
+	if path == "" && !r.api.cmd.Flags().Changed("api") {
 		return errNoMirror
 	}
 	c, err := r.api.open()

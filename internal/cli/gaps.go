@@ -84,9 +84,14 @@ func newGaps(stderr io.Writer) *cobra.Command {
 func gapRows(t *table, gaps []routed[failover.Gap]) {
 	t.row("ROUTE", "CLUSTER", "PARTITION", "KIND", "FIRST", "LAST", "OFFSETS", "ACCEPTED")
 	for i := range gaps {
-		g, last, count, accepted := &gaps[i].item, "unknown", "unknown", "no"
+		g := &gaps[i].item
+		last := "unknown"
+		count := "unknown"
+		accepted := "no"
 		if g.To >= 0 {
-			if last, count = human.Count(g.To-1), human.Count(g.To-g.From); g.Inexact {
+			last = human.Count(g.To - 1)
+			count = human.Count(g.To - g.From)
+			if g.Inexact {
 				count = "at most " + count
 			}
 		}
@@ -326,7 +331,8 @@ func eachLine(path string, do func(line []byte)) error {
 // copyGaps returns the number of written records, and the number of offsets that the clusters no longer have.
 func copyGaps(ctx context.Context, c *client.Client, gaps []routed[failover.Gap], to *json.Encoder) (records, deleted int64, err error) {
 	write := func(page failover.GapPage) error {
-		records, deleted = records+int64(len(page.Records)), deleted+page.Deleted
+		records = records + int64(len(page.Records))
+		deleted = deleted + page.Deleted
 		for i := range page.Records {
 			if err := to.Encode(&page.Records[i]); err != nil {
 				return err

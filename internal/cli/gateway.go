@@ -162,7 +162,8 @@ func (p *apiPool) report(ctx context.Context, name string, r *clientswitch.Repor
 		if err == nil || errors.Is(ctx.Err(), context.Canceled) {
 			return d, err
 		}
-		if *p, errs = append((*p)[1:], (*p)[0]), errors.Join(errs, err); ctx.Err() != nil {
+		*p, errs = append((*p)[1:], (*p)[0]), errors.Join(errs, err)
+		if ctx.Err() != nil {
 			break
 		}
 	}
@@ -260,8 +261,10 @@ func serveGateway(ctx context.Context, cfg gatewayConfig, ports portRange, deps 
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	host, _ := os.Hostname()
 	_, port, _ := net.SplitHostPort(l.bootstrap.Addr().String()) // a TCP listener always has a port
-	cfg.Proxy.Follow.ID, deps.Reg = cmp.Or(host, cfg.Proxy.Advertise)+":"+port, reg
-	g, upstreams := gateway.New(cfg.Proxy, deps), strings.Join(cfg.Proxy.Upstream.Bootstrap, ",")
+	cfg.Proxy.Follow.ID = cmp.Or(host, cfg.Proxy.Advertise) + ":" + port
+	deps.Reg = reg
+	g := gateway.New(cfg.Proxy, deps)
+	upstreams := strings.Join(cfg.Proxy.Upstream.Bootstrap, ",")
 	if deps.Report != nil {
 		upstreams += "|" + strings.Join(cfg.Proxy.Follow.Target.Bootstrap, ",")
 	}
@@ -279,7 +282,8 @@ func serveGateway(ctx context.Context, cfg gatewayConfig, ports portRange, deps 
 func serveGatewayMetrics(ctx context.Context, l net.Listener, reg *prometheus.Registry, ready func() bool, log hclog.Logger) error {
 	const timeout = 10 * time.Second
 	mux := http.NewServeMux()
-	hosts, metrics := api.NewHostFilter(l.Addr(), nil), promhttp.HandlerFor(reg, promhttp.HandlerOpts{})
+	hosts := api.NewHostFilter(l.Addr(), nil)
+	metrics := promhttp.HandlerFor(reg, promhttp.HandlerOpts{})
 	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
 		if !hosts.Allows(r) {
 			http.Error(w, "host not allowed; use localhost or an IP address", http.StatusForbidden)

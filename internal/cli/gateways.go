@@ -48,7 +48,9 @@ func gatewayRows(t *table, gateways []routed[clientswitch.Gateway]) {
 	var clients [][]string
 	t.row("ROUTE", "GATEWAY", "ADDRESS", t.colorize("STATE"), "CLUSTER", "CLIENTS", "LAST-SEEN")
 	for i := range gateways {
-		g, count, seen := &gateways[i].item, "unknown", "unknown"
+		g := &gateways[i].item
+		count := "unknown"
+		seen := "unknown"
 		if g.Clients != nil {
 			count = human.Count(len(g.Clients))
 		}

@@ -47,7 +47,9 @@ func runMirror(ctx context.Context, f *config.File, prog app.Program, stdout, st
 	limitMemory(f)
 	screen, logs, finish := openConsole(f.Log.Format, stdout, stderr)
 	defer finish()
-	prog.Worker, prog.Controller, prog.OpenBackend = true, true, app.OpenState
+	prog.Worker = true
+	prog.Controller = true
+	prog.OpenBackend = app.OpenState
 	prog.ID, prog.Log, prog.Hangups = f.WorkerID("causeway"), f.Logger("causeway", logs), program.HostOf(ctx).Hangups()
 	prog.Started = func(ctx context.Context, p *app.Process) {
 		screen.printf("starting %s, API and UI at %s", describeRoutes(f), p.ListenURL())

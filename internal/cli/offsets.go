@@ -52,7 +52,8 @@ func (p committedOffset) id() route.Partition {
 
 func newOffsets() *cobra.Command {
 	show := newPartitionsList() // a cobra alias cannot have another parent
-	show.Use, show.Hidden = "show", true
+	show.Use = "show"
+	show.Hidden = true
 	return group("offsets", "Export, import and translate committed offsets", show, newOffsetsExport(), newOffsetsImport(), newOffsetsTranslate())
 }
 
@@ -121,7 +122,8 @@ func export(ctx context.Context, c *client.Client, topics *topicPatterns) (saved
 	names := make([]string, len(parts))
 	for i := range parts {
 		p := &parts[i]
-		switch names[i] = p.Topic; {
+		names[i] = p.Topic
+		switch {
 		case !topics.selects(p.Topic):
 		case p.Committed >= 0:
 			saved.Offsets = append(saved.Offsets, exportEntry(p))
@@ -240,7 +242,8 @@ func checkTopicIDs(entries []committedOffset, parts []status.Partition) error {
 // importWarnings warns if an import moves a partition's offset backward. It also warns if the topic ID in the file
 // could not be checked. It takes the state of the partitions before the import.
 func importWarnings(entries []committedOffset, parts []status.Partition) (warnings []string) {
-	copied, comparedOrWarned := map[route.Partition]route.Offset{}, map[string]bool{}
+	copied := map[route.Partition]route.Offset{}
+	comparedOrWarned := map[string]bool{}
 	for i := range parts {
 		p := &parts[i]
 		copied[route.Partition{Topic: p.Topic, Partition: p.Partition}] = max(p.Acked, p.Committed)

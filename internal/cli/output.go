@@ -314,7 +314,8 @@ func (b block) width(limit int) int {
 		}
 		widest := 0
 		for _, cells := range b {
-			if n := utf8.RuneCountInString(cells[i]); strings.HasPrefix(cells[i], escape) {
+			n := utf8.RuneCountInString(cells[i])
+			if strings.HasPrefix(cells[i], escape) {
 				widest = max(widest, n-colorOverhead)
 			} else {
 				widest = max(widest, min(n, limit))
@@ -332,7 +333,8 @@ func shortenMiddle(text string, limit int) string {
 	if len(runes) <= limit {
 		return text
 	}
-	head, tail := limit/2, limit-limit/2-1
+	head := limit / 2
+	tail := limit - limit/2 - 1
 	return string(runes[:head]) + "…" + string(runes[len(runes)-tail:])
 }
 

@@ -92,7 +92,8 @@ func routeRows(t *table, routes []api.RouteInfo) {
 	t.optional = []string{"BYTE-RATE", "PARTITIONS", "LAG"}
 	t.row("ROUTE", "SOURCE", "TARGET", t.colorize("STATE"), "FAILOVER", "PARTITIONS", "LAG", "RECOVERY-POINT", "BYTE-RATE", "PROBLEM")
 	for i := range routes {
-		info, r := &routes[i], &routes[i].Status.Route
+		info := &routes[i]
+		r := &routes[i].Status.Route
 		t.row(info.Label, info.Source, info.Target, t.colorize(string(r.State)), cmp.Or(string(r.Failover), "-"), human.Count(partitionCount(r)),
 			countText(r.LagRecords), recoveryPointText(r.RecoveryPointSeconds), human.Throughput(r.BytesPerSecond), r.Reason)
 	}

@@ -42,8 +42,10 @@ func newScreen(out io.Writer) *screen { return &screen{out: out, to: out, termin
 // openConsole returns the screen and the log writer of a long-running command. Both write through a queue, so a blocked
 // stdout or stderr cannot block the process. Call finish to flush the queues.
 func openConsole(logFormat string, stdout, stderr io.Writer) (s *screen, log io.Writer, finish func()) {
-	shown, logged := program.NewOutputQueue(), program.NewOutputQueue()
-	finishShown, finishLogged := shown.Serve(), logged.Serve()
+	shown := program.NewOutputQueue()
+	logged := program.NewOutputQueue()
+	finishShown := shown.Serve()
+	finishLogged := logged.Serve()
 	finish = func() {
 		var both sync.WaitGroup // flush concurrently, so that the two timeouts do not add up
 		both.Go(func() { finishShown(program.LogFlushTimeout) })
@@ -54,7 +56,8 @@ func openConsole(logFormat string, stdout, stderr io.Writer) (s *screen, log io.
 	s.to = shown.To(stdout)
 	// As in text format, progress messages are printed regardless of the configured log level.
 	if logFormat == "json" {
-		s.terminal, s.json = false, program.NewLogger("causeway", "info", logFormat, s.to)
+		s.terminal = false
+		s.json = program.NewLogger("causeway", "info", logFormat, s.to)
 	}
 	if s.terminal && isTerminal(stderr) { // stdout and stderr are almost certainly the same terminal
 		return s, &logWriter{screen: s, w: shown.To(stderr)}, finish
@@ -173,7 +176,8 @@ func (p *progress) line(routes []status.Route, now time.Time) string {
 	}
 	shown := &routes[max(0, slices.IndexFunc(routes, func(r status.Route) bool { return !r.Healthy }))]
 	var total status.Totals
-	partitions, caughtUp := 0, true
+	partitions := 0
+	caughtUp := true
 	for i := range routes {
 		r := &routes[i]
 		if r.Healthy && (r.Promoted || len(r.Partitions) == 0) {
@@ -186,10 +190,12 @@ func (p *progress) line(routes []status.Route, now time.Time) string {
 		}
 		total.RecordsPerSecond += r.RecordsPerSecond
 		total.BytesPerSecond += r.BytesPerSecond
-		partitions, caughtUp = partitions+partitionCount(r), caughtUp && r.CaughtUp
+		partitions = partitions + partitionCount(r)
+		caughtUp = caughtUp && r.CaughtUp
 	}
 	if partitions == 0 {
-		total.LagRecords, caughtUp = -1, false
+		total.LagRecords = -1
+		caughtUp = false
 	}
 	text := fmt.Sprintf("%s  %s  lag %s  %s records/s  %s", headline(shown), human.Plural(partitions, "partition"),
 		countText(total.LagRecords), compactNumber(total.RecordsPerSecond), human.Throughput(total.BytesPerSecond))
@@ -219,7 +225,8 @@ func (p *progress) observe(lag int64, now time.Time) {
 		weight := 1 - math.Exp(-elapsed/5) // average over about five seconds
 		p.catchUpRate += weight * (float64(p.lastLag-lag)/elapsed - p.catchUpRate)
 	}
-	p.lastLag, p.lastAt = lag, now
+	p.lastLag = lag
+	p.lastAt = now
 }
 
 // showProgress updates the progress line until ctx ends.
@@ -230,7 +237,8 @@ func showProgress(ctx context.Context, s *screen, routes func() []status.Route) 
 	}
 	var p progress
 	for pause := every; backoff.Sleep(ctx, pause); {
-		all, partitions := routes(), 0
+		all := routes()
+		partitions := 0
 		s.show(p.line(all, time.Now()))
 		for i := range all {
 			partitions += partitionCount(&all[i])

@@ -118,7 +118,8 @@ func statusRows(t *table, view *statusView) {
 
 // verdictRows shows what has happened to a route, what to do about it, and the route's totals.
 func verdictRows(t *table, info *api.RouteInfo) {
-	r, color := &info.Status.Route, red
+	r := &info.Status.Route
+	color := red
 	if r.Healthy {
 		color = green
 	}

@@ -39,7 +39,8 @@ func readBundle(t *testing.T, path string) map[string]string {
 		content, err := io.ReadAll(archive)
 		require.NoError(t, err)
 		_, name, _ := strings.Cut(header.Name, "/")
-		if files[name] = string(content); strings.HasSuffix(name, ".pprof") {
+		files[name] = string(content)
+		if strings.HasSuffix(name, ".pprof") {
 			files[name] = gunzip(content)
 		}
 	}

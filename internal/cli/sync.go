@@ -37,7 +37,8 @@ func newSyncPlan() *cobra.Command {
 		} else {
 			plans, err = readRoutes(ctx, c, func(c *client.Client) ([]metasync.Plan, error) { return fetchSyncPlan(ctx, c) })
 		}
-		if plans.objects = true; err == nil {
+		plans.objects = true
+		if err == nil {
 			err = plans.print(cmd, out, sections(syncPlanTable))
 		}
 		if err == nil && slices.ContainsFunc(plans.items, func(p routed[metasync.Plan]) bool {
@@ -84,7 +85,9 @@ func planOffline(ctx context.Context, c *client.Client, path string) (none route
 func fetchSyncPlan(ctx context.Context, c *client.Client) ([]metasync.Plan, error) {
 	plan := metasync.Plan{Changes: []metasync.Change{}}
 	err := client.Pages(ctx, c.Waiting(api.SyncPlanTimeout), "/api/v1/sync/plan", url.Values{"limit": {"100000"}}, func(page *api.SyncPlan) string {
-		plan.Configs, plan.ACLs, plan.Changes = page.Configs, page.ACLs, append(plan.Changes, page.Items...)
+		plan.Configs = page.Configs
+		plan.ACLs = page.ACLs
+		plan.Changes = append(plan.Changes, page.Items...)
 		return page.Next
 	})
 	return []metasync.Plan{plan}, c.ExplainRole(ctx, err)

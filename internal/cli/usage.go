@@ -46,7 +46,8 @@ func (p *topicPatterns) Set(list string) error {
 		if err != nil {
 			return err
 		}
-		p.texts, p.compiled = append(p.texts, text), append(p.compiled, re)
+		p.texts = append(p.texts, text)
+		p.compiled = append(p.compiled, re)
 	}
 	return nil
 }

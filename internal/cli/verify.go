@@ -80,7 +80,10 @@ func (v *verifyCommand) run(ctx context.Context) error {
 	if err != nil {
 		return &exitError{exitIncomparable, fmt.Errorf("could not compare: %w", err)}
 	}
-	if err := v.out.print(v.stdout, found, func(t *table) { t.row(found.String()); rangeNotes(t, &found) }); err != nil {
+	if err := v.out.print(v.stdout, found, func(t *table) {
+		t.row(found.String())
+		rangeNotes(t, &found)
+	}); err != nil {
 		return err
 	}
 	return verifyExit(routeResult{Result: found})
@@ -104,7 +107,8 @@ func (v *verifyCommand) compareAll(ctx context.Context, routes []*config.File) e
 		}
 		results[i] = routeResult{Route: routeName(f), Result: found}
 		if err != nil {
-			results[i].Equal, results[i].Error = false, redact.Text(err.Error())
+			results[i].Equal = false
+			results[i].Error = redact.Text(err.Error())
 		}
 		for _, warning := range found.Warnings {
 			fmt.Fprintf(v.stderr, "warning: route %s: %s\n", routeName(f), warning)
@@ -182,7 +186,8 @@ func (v *verifyCommand) parseFrom() error {
 
 // history sets the directions, the cutovers and the known gaps of a comparison from the running mirror.
 func (v *verifyCommand) history(ctx context.Context, cfg *verify.Config) {
-	name, known := nameOfSelector(cmp.Or(v.routes.api.route, routeName(cfg.File))), *cfg
+	name := nameOfSelector(cmp.Or(v.routes.api.route, routeName(cfg.File)))
+	known := *cfg
 	known.Promotions = map[string]verify.Promotion{}
 	err := v.routes.queryMirror(ctx, v.flags.config, func(ctx context.Context, c *client.Client) error {
 		list, err := selectedRoutes(ctx, c.ForRoute(name))
@@ -205,14 +210,17 @@ func (v *verifyCommand) addDirection(ctx context.Context, c *client.Client, info
 		return err
 	}
 	gaps, err := c.Gaps(ctx)
-	r, count := &cfg.File.Route, 0
-	cfg.Gaps, cfg.Reversed = append(cfg.Gaps, gaps...), info.Source == r.Target.Name && info.Target == r.Source.Name
+	r := &cfg.File.Route
+	count := 0
+	cfg.Gaps = append(cfg.Gaps, gaps...)
+	cfg.Reversed = info.Source == r.Target.Name && info.Target == r.Source.Name
 	if !cfg.Reversed && (info.Source != r.Source.Name || info.Target != r.Target.Name) {
 		fmt.Fprintf(v.stderr, "warning: route %s mirrors from %s to %s, but the clusters are called %s and %s here; assuming the same direction\n",
 			info.Name, info.Source, info.Target, r.Source.Name, r.Target.Name)
 	}
 	for i := range promoted {
-		one, topic := &promoted[i], promoted[i].Topic
+		one := &promoted[i]
+		topic := promoted[i].Topic
 		if cfg.Reversed {
 			topic = one.TargetTopic
 		}
@@ -221,7 +229,8 @@ func (v *verifyCommand) addDirection(ctx context.Context, c *client.Client, info
 			for _, p := range one.Partitions {
 				ends[p.TargetPartition] = p.TargetOffset
 			}
-			cfg.Promotions[topic], count = verify.Promotion{Reversed: cfg.Reversed, Offsets: ends}, count+1
+			cfg.Promotions[topic] = verify.Promotion{Reversed: cfg.Reversed, Offsets: ends}
+			count = count + 1
 		} else if cfg.Promotions[topic].Offsets == nil { // the opposite direction may have promoted the topic since
 			cfg.Promotions[topic] = verify.Promotion{Reversed: !cfg.Reversed}
 		}
@@ -239,7 +248,8 @@ func rangeNotes(t *table, found *verify.Result) {
 	}
 	for i := range found.Gaps {
 		g := &found.Gaps[i]
-		offsets, notes := fmt.Sprintf("offsets %d to %d", g.From, g.To-1), string(g.Kind)
+		offsets := fmt.Sprintf("offsets %d to %d", g.From, g.To-1)
+		notes := string(g.Kind)
 		if g.To == route.NoOffset {
 			offsets = fmt.Sprintf("offsets from %d", g.From)
 		}

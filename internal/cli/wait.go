@@ -144,7 +144,8 @@ func (w *waitCommand) waitForRoute(ctx context.Context, c *client.Client) ([]cau
 	for i := 0; err == nil && i < len(w.patterns.texts); i++ {
 		_, err = w.waitForTopics(ctx, c, selection.Matching(w.patterns.texts[i], names), &result)
 	}
-	if result.Topic = strings.Join(result.topics, ","); result.Topic == "" {
+	result.Topic = strings.Join(result.topics, ",")
+	if result.Topic == "" {
 		err = cmp.Or(err, missing)
 	}
 	return []caughtUp{result}, err
@@ -162,8 +163,10 @@ func (w *waitCommand) waitForTopics(ctx context.Context, c *client.Client, topic
 		case err != nil:
 			return nil, err
 		default:
-			result.topics, result.Message = append(result.topics, topic), response.Message
-			result.LagRecords, result.Warnings = max(result.LagRecords, response.LagRecords), response.Warnings
+			result.topics = append(result.topics, topic)
+			result.Message = response.Message
+			result.LagRecords = max(result.LagRecords, response.LagRecords)
+			result.Warnings = response.Warnings
 			result.Partial = result.Partial || response.Partial
 		}
 	}
@@ -188,7 +191,8 @@ func (w *waitCommand) request(ctx context.Context, c *client.Client, topic strin
 // caughtUpRows includes the time of the request, because records produced later may not be on the target yet.
 func caughtUpRows(t *table, results []routed[caughtUp]) {
 	for i := range results {
-		r, prefix := &results[i].item, ""
+		r := &results[i].item
+		prefix := ""
 		if !t.oneRoute {
 			prefix = results[i].route + ": "
 		}

@@ -63,7 +63,8 @@ func (f *File) Fingerprints(h *handler.Handler) control.Fingerprints {
 	if f.Compat.MappingUnknown {
 		return nil
 	}
-	own, defaults := control.Digests{}, Default()
+	own := control.Digests{}
+	defaults := Default()
 	for _, k := range changedKeys(defaults.Keys(), f.Keys()) {
 		if !perProcess(k.Name) {
 			own[k.Name] = digest(k.value.Interface())
@@ -77,7 +78,9 @@ func (f *File) Fingerprints(h *handler.Handler) control.Fingerprints {
 		h, _ = handler.New(handler.Config{Overrides: f.Route.Topics.Overrides}, "", "") // the overrides have been validated
 	}
 	// The handler has the effective values of these keys. For example, a mapping may be in the file or in the mapping file.
-	all, mappings, filters := control.Fingerprints{control.AllTopics: own}, map[string]string{}, map[string]string{}
+	all := control.Fingerprints{control.AllTopics: own}
+	mappings := map[string]string{}
+	filters := map[string]string{}
 	for _, t := range h.Special() {
 		all[t.Source] = topicDigests(t)
 		if t.Mapped != "" {
@@ -88,7 +91,8 @@ func (f *File) Fingerprints(h *handler.Handler) control.Fingerprints {
 		}
 	}
 	for key, value := range map[string]any{control.KeyMapping: mappings, control.KeyOverrides: filters, control.KeyOverrides + ".*.limits": h.Limits()} {
-		if own[key] = digest(value); reflect.ValueOf(value).Len() == 0 {
+		own[key] = digest(value)
+		if reflect.ValueOf(value).Len() == 0 {
 			delete(own, key)
 		}
 	}
@@ -104,8 +108,10 @@ func (f *File) Fingerprints(h *handler.Handler) control.Fingerprints {
 // Disagreement returns the check of a worker that has this file. The check returns the keys that keep the worker from
 // copying a topic, because their values differ from those that the leader has published.
 func (f *File) Disagreement(h *handler.Handler, leader control.Fingerprints) func(handler.Topic) []string {
-	own, ofRoute := f.Fingerprints(h)[control.AllTopics], leader[control.AllTopics]
-	differences, decisive := own.Differences(ofRoute), recordKeys()
+	own := f.Fingerprints(h)[control.AllTopics]
+	ofRoute := leader[control.AllTopics]
+	differences := own.Differences(ofRoute)
+	decisive := recordKeys()
 	filter, _ := f.Filter() // ValidateRoute has already reported any error
 	return func(t handler.Topic) []string {
 		if ofRoute == nil { // a controller with uReplicator's options does not know the workers' settings
@@ -154,7 +160,8 @@ func (f *File) CheckDeployment(location string, stored map[string]coordination.S
 	var refusal error
 	for _, name := range sortedKeys(stored) {
 		s := stored[name]
-		evidence, stopped := s.Include != "" && len(s.Topics) > 0, slices.Clone(s.Topics)
+		evidence := s.Include != "" && len(s.Topics) > 0
+		stopped := slices.Clone(s.Topics)
 		for ownName, digests := range own {
 			one, _ := f.ForRoute(&control.RouteSpec{Name: ownName}) // the file has been validated
 			filter, _ := one.Filter()

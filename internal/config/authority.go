@@ -72,7 +72,8 @@ func (f *File) RuntimeTargets() (names []string) {
 		return sortedKeys(f.NamedClusters())
 	}
 	for _, g := range f.grants() {
-		if names = append(names, g.Target); f.RuntimeRoutes.Allow == nil {
+		names = append(names, g.Target)
+		if f.RuntimeRoutes.Allow == nil {
 			names = append(names, g.Source)
 		}
 	}
@@ -152,7 +153,8 @@ func (f *File) grantFailback(one *File, excluded []string) {
 	originals, syncsACLs := f.inherit(&forward, "")
 	inFile := slices.ContainsFunc(f.grants(), func(g AllowedRoute) bool { return g.Source == r.Source.Name && g.Target == r.Target.Name })
 	if inFile && (syncsACLs || !r.Sync.ACLs.Enabled) {
-		one.granted, one.Route.Sync.Groups = append(one.granted, AllowedRoute{Exclude: excluded, excludeTargets: originals}), r.Sync.Groups
+		one.granted = append(one.granted, AllowedRoute{Exclude: excluded, excludeTargets: originals})
+		one.Route.Sync.Groups = r.Sync.Groups
 	}
 }
 
@@ -176,7 +178,8 @@ func (f *File) inherit(one *File, like string) (excluded []string, syncsACLs boo
 		if groups := &own.Sync.Groups; len(groups.Include) > 0 {
 			groups.Exclude = slices.Concat(groups.Exclude, r.Sync.Groups.Exclude)
 		}
-		excluded, syncsACLs = append(excluded, r.Topics.Exclude...), syncsACLs || r.Sync.ACLs.Enabled
+		excluded = append(excluded, r.Topics.Exclude...)
+		syncsACLs = syncsACLs || r.Sync.ACLs.Enabled
 		return nil
 	})
 	return excluded, syncsACLs

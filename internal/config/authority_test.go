@@ -77,7 +77,8 @@ func TestFileDecidesWhichStoredRoutesAreAllowed(t *testing.T) {
 		f := loadText(t, guardedRoutes+row.more)
 		require.NoError(t, f.ValidateRoute(), name)
 		row.spec.Name = cmp.Or(row.spec.Name, "stored")
-		if _, err := f.ForRoute(&row.spec); row.allowed {
+		_, err := f.ForRoute(&row.spec)
+		if row.allowed {
 			require.NoError(t, err, name)
 		} else {
 			require.ErrorIs(t, err, control.ErrNotAllowed, name)

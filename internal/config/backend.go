@@ -31,7 +31,9 @@ func (f *File) OnZooKeeper() bool { return !f.OnKafka() && !f.OnDisk() }
 
 // UseKafka selects the Kafka backend and sets the defaults that differ for that backend.
 func (f *File) UseKafka() {
-	f.Coordination.Backend, f.Coordination.SessionTimeout, f.Offsets.Store = BackendKafka, conf.Duration(10*time.Second), StoreKafka
+	f.Coordination.Backend = BackendKafka
+	f.Coordination.SessionTimeout = conf.Duration(10 * time.Second)
+	f.Offsets.Store = StoreKafka
 	f.Controller.Rebalance.SettleTime = 0 // a process that joins gets its share at once
 }
 
@@ -43,7 +45,9 @@ const defaultStateDir = "./causeway-state"
 func DefaultForRun() File {
 	f := Default()
 	f.UseKafka()
-	f.Coordination.Backend, f.Offsets.Store, f.Server.Listen = "", "", "127.0.0.1:8080"
+	f.Coordination.Backend = ""
+	f.Offsets.Store = ""
+	f.Server.Listen = "127.0.0.1:8080"
 	return f
 }
 
@@ -51,7 +55,8 @@ func DefaultForRun() File {
 // refers to a state directory or to ZooKeeper selects that backend. A mirror that started with empty state in Kafka
 // instead would halt or copy its topics again.
 func (f *File) SelectBackend() {
-	c, o := &f.Coordination, &f.Offsets
+	c := &f.Coordination
+	o := &f.Offsets
 	switch {
 	case c.Backend != "":
 	case c.ZooKeeper != "":

@@ -13,34 +13,49 @@ import (
 // ControllerConfig returns the configuration of the route's controller. f must be validated. h is nil if the process
 // does not know the topic mapping.
 func (f *File) ControllerConfig(h *handler.Handler) controller.Config {
-	c, r := controller.DefaultConfig(), f.Controller.Rebalance
+	c := controller.DefaultConfig()
+	r := f.Controller.Rebalance
 	c.Discovery, c.PauseAsSetting = f.Discovery(h), !f.OnZooKeeper()
-	c.Rebalance.Delay, c.Rebalance.MinInterval = r.Delay.Duration(), r.MinInterval.Duration()
+	c.Rebalance.Delay = r.Delay.Duration()
+	c.Rebalance.MinInterval = r.MinInterval.Duration()
 	c.Rebalance.SettleTime = r.SettleTime.Duration()
-	c.Rebalance.Threshold, c.Rebalance.Spares = r.Threshold, f.Controller.StandbyWorkers
-	c.Lag.Interval, c.ValidateInterval = f.Controller.LagInterval.Duration(), f.Controller.ValidateInterval.Duration()
+	c.Rebalance.Threshold = r.Threshold
+	c.Rebalance.Spares = f.Controller.StandbyWorkers
+	c.Lag.Interval = f.Controller.LagInterval.Duration()
+	c.ValidateInterval = f.Controller.ValidateInterval.Duration()
 	c.Stuck = lag.StuckConfig{After: f.Controller.Stuck.After.Duration(), MaxMoves: f.Controller.Stuck.MaxMoves}
-	c.StartAtTarget, c.AwaitRestore = f.Route.Start == connector.StartTarget, f.Controller.AwaitRestore
+	c.StartAtTarget = f.Route.Start == connector.StartTarget
+	c.AwaitRestore = f.Controller.AwaitRestore
 	c.Backup.Dir, c.Backup.Name = f.Controller.Backup.Dir, f.ClusterName()
 	if t := f.Compat.Tuning; t != nil {
-		c.Discovery, c.WeighInterval, c.Backup.Name = t.Discovery, t.WeighInterval, t.BackupName
-		c.Rebalance.Period, c.Rebalance.MaxActive = t.RebalancePeriod, t.MaxActiveWorkers
-		c.Lag.MinRecords, c.Lag.MinTime, c.Lag.Valid = t.MinLagRecords, t.MinLagTime, t.MaxLagAge
+		c.Discovery = t.Discovery
+		c.WeighInterval = t.WeighInterval
+		c.Backup.Name = t.BackupName
+		c.Rebalance.Period = t.RebalancePeriod
+		c.Rebalance.MaxActive = t.MaxActiveWorkers
+		c.Lag.MinRecords = t.MinLagRecords
+		c.Lag.MinTime = t.MinLagTime
+		c.Lag.Valid = t.MaxLagAge
 	}
 	return c
 }
 
 // Discovery returns the topic selection of a validated file. h is nil if the process does not know the topic mapping.
 func (f *File) Discovery(h *handler.Handler) controller.Discovery {
-	d, topics := controller.DefaultConfig().Discovery, &f.Route.Topics
+	d := controller.DefaultConfig().Discovery
+	topics := &f.Route.Topics
 	// Workers that spill must get new topics while the target is down. They halt a topic that the target does not have.
-	d.Interval, d.NeedTarget = topics.DiscoverInterval.Duration(), !topics.Create && f.Worker.Spill.MaxBytes == 0
+	d.Interval = topics.DiscoverInterval.Duration()
+	d.NeedTarget = !topics.Create && f.Worker.Spill.MaxBytes == 0
 	d.SameCluster = SameCluster(f.Route.Source.Bootstrap, f.Route.Target.Bootstrap)
 	filter, _ := f.Filter() // ValidateRoute has already reported any error
-	d.Lists, d.Exclusion, d.Permit = filter.Lists(), filter.Exclusion, filter.Permit
+	d.Lists = filter.Lists()
+	d.Exclusion = filter.Exclusion
+	d.Permit = filter.Permit
 	targetName := f.targetName
 	if h != nil {
-		d.TargetName, targetName = h.TargetName, h.TargetName
+		d.TargetName = h.TargetName
+		targetName = h.TargetName
 	}
 	if len(topics.Include) > 0 {
 		d.SkipReason = func(topic string) string {

@@ -336,10 +336,15 @@ func Default() File {
 	setDefaults(&f)
 	f.Route.Source.Name, f.Route.Target.Name = cluster.RoleSource, cluster.RoleTarget
 	f.Route.RouteSettings = defaultRouteSettings()
-	l, s := queue.DefaultConfig().Limits, &f.Worker.Spill
-	s.MemoryCapacity, s.ByteCapacity, s.AvgItemSize = l.MemoryCapacity, conf.Bytes(l.ByteCapacity), conf.Bytes(l.AvgItemSize)
-	s.OverflowCapacity, s.OverflowTimeout = l.OverflowCapacity, conf.Duration(l.OverflowTimeout)
-	s.ByteCapacityBufferPercentage, s.OverflowDeactivationThreshold = l.ByteCapacityBufferPercentage, l.OverflowDeactivationThreshold
+	l := queue.DefaultConfig().Limits
+	s := &f.Worker.Spill
+	s.MemoryCapacity = l.MemoryCapacity
+	s.ByteCapacity = conf.Bytes(l.ByteCapacity)
+	s.AvgItemSize = conf.Bytes(l.AvgItemSize)
+	s.OverflowCapacity = l.OverflowCapacity
+	s.OverflowTimeout = conf.Duration(l.OverflowTimeout)
+	s.ByteCapacityBufferPercentage = l.ByteCapacityBufferPercentage
+	s.OverflowDeactivationThreshold = l.OverflowDeactivationThreshold
 	return f
 }
 
@@ -359,7 +364,9 @@ func defaultRouteSettings() RouteSettings {
 func (f *File) Spill() queue.Config {
 	w := &f.Worker.Spill
 	c := queue.DefaultConfig()
-	c.Dir, c.MaxBytes, c.MemoryFirst = w.Dir, int64(w.MaxBytes), w.MemoryFirst
+	c.Dir = w.Dir
+	c.MaxBytes = int64(w.MaxBytes)
+	c.MemoryFirst = w.MemoryFirst
 	if c.Dir == "" && f.OnDisk() {
 		c.Dir = filepath.Join(routeDir(f.Offsets.Dir, f.routeName), "spill")
 	}

@@ -125,7 +125,9 @@ func (k Key) zeroIsOff() bool {
 
 // rule describes the valid values, such as "at least 1". It returns "" if the tags do not restrict them.
 func (k Key) rule() string {
-	low, high, zero := k.tag.Get("min"), k.tag.Get("max"), ""
+	low := k.tag.Get("min")
+	high := k.tag.Get("max")
+	zero := ""
 	if k.zeroIsOff() {
 		zero = "0 or "
 	}

@@ -45,7 +45,8 @@ func (f *File) Filter() (Filter, error) {
 		selectedOnly: len(include) > 0 && (f.Server.ReadOnly || f.NeedsPromotion()),
 	}
 	if f.Route.Topics.Reversed && f.UniformRenamePattern() != "{topic}" {
-		filter.lists, filter.original = selection.Lists{}, func(string) string { return "" }
+		filter.lists = selection.Lists{}
+		filter.original = func(string) string { return "" }
 		if h, _ := f.Handler(); h != nil { // only a controller may lack the mapping file, and it cannot fail back then
 			filter.original = h.TargetName
 		}

@@ -82,7 +82,8 @@ func (f *File) RestartKeys(next *File) []string {
 func changedKeys(before, after []Key) []Key {
 	var changed []Key
 	for i, k := range after {
-		a, b := before[i].value, k.value
+		a := before[i].value
+		b := k.value
 		bothEmpty := (a.Kind() == reflect.Slice || a.Kind() == reflect.Map) && a.Len()+b.Len() == 0
 		if !bothEmpty && !reflect.DeepEqual(a.Interface(), b.Interface()) {
 			changed = append(changed, k)

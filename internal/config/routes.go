@@ -61,15 +61,18 @@ type expansion struct {
 // and for its two clusters. The result is derived and not stored in f, so that f keeps the keys that the user wrote, for
 // error messages, reloads and `causeway config show`.
 func (f *File) expand() expansion {
-	e, stateName := expansion{clusters: map[string]cluster.Config{}, routes: f.Routes}, f.Coordination.Kafka.Cluster
+	e := expansion{clusters: map[string]cluster.Config{}, routes: f.Routes}
+	stateName := f.Coordination.Kafka.Cluster
 	for name, c := range f.Clusters {
 		c.Name = name
 		e.clusters[name] = c
 	}
 	if c, found := e.clusters[stateName]; found {
-		e.state, e.stateRole = c, "state"
+		e.state = c
+		e.stateRole = "state"
 	}
-	source, target := f.Route.Source, f.Route.Target
+	source := f.Route.Source
+	target := f.Route.Target
 	if len(f.Clusters)+len(f.Routes) > 0 && len(source.Bootstrap)+len(target.Bootstrap) == 0 {
 		return e
 	}
@@ -80,11 +83,14 @@ func (f *File) expand() expansion {
 	switch stateName { // the words source and target take precedence over the names of the clusters
 	case "":
 	case cluster.RoleTarget:
-		e.state, e.stateRole = target, cluster.RoleTarget
+		e.state = target
+		e.stateRole = cluster.RoleTarget
 	case cluster.RoleSource, source.Name:
-		e.state, e.stateRole = source, cluster.RoleSource
+		e.state = source
+		e.stateRole = cluster.RoleSource
 	case target.Name:
-		e.state, e.stateRole = target, cluster.RoleTarget
+		e.state = target
+		e.stateRole = cluster.RoleTarget
 	}
 	return e
 }
@@ -171,11 +177,14 @@ func (f *File) routeOf(spec *control.RouteSpec) (NamedRoute, error) {
 		s.Sync.Configs.ExistingTopics = s.Sync.Configs.ExistingTopics && slices.Contains(ends, spec.Source) && slices.Contains(ends, spec.Target)
 	}
 	s.Topics.Include, s.Topics.Exclude, s.Topics.Config = spec.Topics, spec.ExcludeTopics, handler.DefaultConfig()
-	s.Topics.Rename, s.Topics.Mapping = cmp.Or(spec.Rename, s.Topics.Rename), spec.Mapping
-	s.Start, s.PreserveOffsets = cmp.Or(spec.Start, "earliest"), spec.PreserveOffsets
+	s.Topics.Rename = cmp.Or(spec.Rename, s.Topics.Rename)
+	s.Topics.Mapping = spec.Mapping
+	s.Start = cmp.Or(spec.Start, "earliest")
+	s.PreserveOffsets = spec.PreserveOffsets
 	s.Sync.ACLs.Enabled = s.Sync.ACLs.Enabled || spec.SyncACLs
 	if len(spec.Groups) > 0 {
-		s.Sync.Groups.Include, s.Sync.Groups.Exclude = spec.Groups, nil
+		s.Sync.Groups.Include = spec.Groups
+		s.Sync.Groups.Exclude = nil
 	}
 	return NamedRoute{Name: spec.Name, Source: spec.Source, Target: spec.Target, OffsetsGroup: spec.OffsetsGroup, RouteSettings: s}, nil
 }
@@ -196,7 +205,10 @@ func (f *File) reverseOf(spec *control.RouteSpec) (r NamedRoute, err error) {
 	}
 	s := r.RouteSettings
 	// The copies have passed the filters and the transforms already, and the other settings concern only the source.
-	s.Topics.Reversed, s.Topics.Overrides, s.Start, s.ProgressGroup = true, nil, "earliest", ""
+	s.Topics.Reversed = true
+	s.Topics.Overrides = nil
+	s.Start = "earliest"
+	s.ProgressGroup = ""
 	s.Topics.ReplicationFactor = 0
 	s.Sync.Configs = s.Sync.Configs.Reverse()
 	return NamedRoute{Name: spec.Name, Source: spec.Source, Target: spec.Target, RouteSettings: s}, nil
@@ -297,7 +309,8 @@ func renameKeys(err error, prefix string) error {
 
 // ValidateRoute validates the clusters, and the topics and policies of every route.
 func (f *File) ValidateRoute() error {
-	routes, specs := f.expand().routes, f.RouteSpecs()
+	routes := f.expand().routes
+	specs := f.RouteSpecs()
 	errs := []error{f.validateClusters(len(routes) > len(f.Routes)), f.validateAllow()}
 	for i := range routes {
 		one, err := f.only(&routes[i])
@@ -323,7 +336,9 @@ func (f *File) validateClusters(shorthand bool) error {
 		}
 	}
 	for _, name := range sortedKeys(f.Clusters) {
-		switch key, c := "clusters."+name, f.Clusters[name]; {
+		key := "clusters." + name
+		c := f.Clusters[name]
+		switch {
 		case !validName.MatchString(name):
 			errs = append(errs, InvalidValue("clusters", name, nameRule))
 		case c.Name != "" && c.Name != name:
@@ -367,13 +382,15 @@ func (f *File) CheckOverlap(spec *control.RouteSpec, others []control.RouteSpec)
 
 // SameClusters reports whether the bootstrap servers show that two routes have the same source and the same target.
 func (f *File) SameClusters(other *File) bool {
-	a, b := &f.Route, &other.Route
+	a := &f.Route
+	b := &other.Route
 	return SameCluster(a.Source.Bootstrap, b.Source.Bootstrap) && SameCluster(a.Target.Bootstrap, b.Target.Bootstrap)
 }
 
 // commonTopic returns an include pattern of f that other also copies to the same target topic, or "".
 func (f *File) commonTopic(other *File) string {
-	a, b := &f.Route, &other.Route
+	a := &f.Route
+	b := &other.Route
 	if !f.SameClusters(other) || a.Topics.Reversed || b.Topics.Reversed { // a failback checks the owner of each topic
 		return ""
 	}

@@ -101,7 +101,8 @@ func (a *ServerAuth) validate() error {
 			err = InvalidValue(key+".token_file", t.TokenFile, "contains the same token as "+other+"; every token must be different")
 		}
 		errs = append(errs, validateKeys(key, &t), err)
-		users[t.Name], keys[token] = key, key
+		users[t.Name] = key
+		keys[token] = key
 	}
 	if err = errors.Join(errs...); err == nil && len(a.Tokens) > 0 && a.OwnTokenFile() == "" {
 		return InvalidValue(ownKey, "", "is required if server.auth.tokens has no operator, because the processes need that role to call each other")

@@ -14,7 +14,8 @@ import (
 func (f *File) AddRoute(c *coordination.StoredRoutes, spec control.RouteSpec) error {
 	if i := slices.IndexFunc(c.Routes, named(spec.Like)); i >= 0 { // only a route of the file has further settings
 		like := &c.Routes[i]
-		spec.Like, spec.SyncACLs = like.Like, spec.SyncACLs || like.SyncACLs
+		spec.Like = like.Like
+		spec.SyncACLs = spec.SyncACLs || like.SyncACLs
 		if len(spec.Groups) == 0 {
 			spec.Groups = like.Groups
 		}
@@ -42,7 +43,8 @@ func (f *File) RemoveRoute(c *coordination.StoredRoutes, name string) (control.R
 		return control.RouteSpec{}, &control.NotFoundError{What: "route", Name: name}
 	}
 	spec := c.Routes[i]
-	c.Routes, c.Removed = slices.Delete(c.Routes, i, i+1), append(c.Removed, control.RouteSpec{
+	c.Routes = slices.Delete(c.Routes, i, i+1)
+	c.Removed = append(c.Removed, control.RouteSpec{
 		Name: name, Source: spec.Source, Target: spec.Target, Rename: spec.Rename, Like: spec.Like, OffsetsGroup: spec.OffsetsGroup,
 	})
 	return spec, nil

@@ -68,7 +68,8 @@ func (f *File) validateCombinations() error {
 			errs = append(errs, InvalidValue(key, value, "cannot be combined with "+other+", because "+why))
 		}
 	}
-	drop, existing := r.Loops == LoopsDrop, r.Sync.Configs.ExistingTopics
+	drop := r.Loops == LoopsDrop
+	existing := r.Sync.Configs.ExistingTopics
 	conflict(drop && f.AtLeastOnce(), "route.loops", LoopsDrop, atLeastOnce,
 		"the opposite route recognizes mirrored records by their producer ID")
 	conflict(drop && r.On["foreign_writer"] == "halt", "route.loops", LoopsDrop, "route.on.foreign_writer: halt",
@@ -95,7 +96,8 @@ func (g GroupSync) validate() error {
 	for _, group := range writers {
 		key := "route.sync.groups.outputs." + group
 		_, err := compilePatterns(key, "topics", g.Outputs[group])
-		if errs = append(errs, err); len(g.Outputs[group]) == 0 {
+		errs = append(errs, err)
+		if len(g.Outputs[group]) == 0 {
 			errs = append(errs, InvalidValue(key, "[]", "must list the patterns of the topics that the groups write"))
 		}
 	}

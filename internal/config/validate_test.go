@@ -74,14 +74,18 @@ func TestNamesHaveDefaults(t *testing.T) {
 	require.Equal(t, "causeway-sjc1-dca1", f.Group())
 	require.Equal(t, "zk1:2181", f.OffsetsZooKeeper())
 	require.NotEmpty(t, f.WorkerID("w"))
-	f.Worker.ID, f.Offsets.Group, f.Offsets.ZooKeeper = "w9", "g", "zk9:2181"
+	f.Worker.ID = "w9"
+	f.Offsets.Group = "g"
+	f.Offsets.ZooKeeper = "zk9:2181"
 	require.Equal(t, []string{"w9", "g", "zk9:2181"}, []string{f.WorkerID("w"), f.Group(), f.OffsetsZooKeeper()})
 }
 
 func TestSpillDirDefaultsToStateDir(t *testing.T) {
 	t.Parallel()
 	f := Default()
-	f.Coordination.Backend, f.Offsets.Dir, f.Worker.Spill.MaxBytes = BackendLocal, "/var/lib/causeway", 1<<30
+	f.Coordination.Backend = BackendLocal
+	f.Offsets.Dir = "/var/lib/causeway"
+	f.Worker.Spill.MaxBytes = 1 << 30
 	require.NoError(t, f.ValidateWorker())
 	require.Equal(t, "/var/lib/causeway/spill", f.Spill().Dir)
 	require.NoError(t, f.Spill().Validate())

@@ -62,10 +62,12 @@ func (z ZooKeeperSecurity) Resolve(section, address string, coordination Coordin
 	s := zkconn.Security{AuthKey: section + ".auth", TLSKey: section + ".tls"}
 	if zkconn.SameEnsemble(address, coordination.ZooKeeper) {
 		if z.Auth == (ZooKeeperAuth{}) {
-			z.Auth, s.AuthKey = coordination.Auth, "coordination.auth"
+			z.Auth = coordination.Auth
+			s.AuthKey = "coordination.auth"
 		}
 		if !z.TLS.On() {
-			z.TLS, s.TLSKey = coordination.TLS, "coordination.tls"
+			z.TLS = coordination.TLS
+			s.TLSKey = "coordination.tls"
 		}
 	}
 	if z.TLS.On() {

@@ -24,7 +24,9 @@ func TestZooKeeperCredentialsAreInheritedOnlyWithinTheEnsemble(t *testing.T) {
 	const coordination = `coordination: {zookeeper: "a:2181,b:2181/x", auth: {username: u, password: "${PASSWORD}"}, tls: {enabled: true}}` + "\n"
 	file := filepath.Join(t.TempDir(), "password")
 	require.NoError(t, os.WriteFile(file, []byte("other\n"), 0o600))
-	inherited, own, open := zk.DigestACL(zk.PermAll, "u", "s3cret"), zk.DigestACL(zk.PermAll, "o", "other"), zk.WorldACL(zk.PermAll)
+	inherited := zk.DigestACL(zk.PermAll, "u", "s3cret")
+	own := zk.DigestACL(zk.PermAll, "o", "other")
+	open := zk.WorldACL(zk.PermAll)
 	for offsets, want := range map[string]struct {
 		acl []zk.ACL
 		tls bool

@@ -58,7 +58,8 @@ func (t Topic) Equal(u Topic) bool {
 
 // Clone returns a deep copy.
 func (t Topic) Clone() Topic {
-	t.Partitions, t.Digests = maps.Clone(t.Partitions), maps.Clone(t.Digests)
+	t.Partitions = maps.Clone(t.Partitions)
+	t.Digests = maps.Clone(t.Digests)
 	return t
 }
 
@@ -105,7 +106,8 @@ const (
 // Write stores the settings in the simple and map fields of a ZNRecord. Zero values are omitted.
 func (t Topic) Write(simple map[string]string, parts map[string]map[string]string) {
 	t.write(simple)
-	if delete(parts, fieldDigests); len(t.Digests) > 0 {
+	delete(parts, fieldDigests)
+	if len(t.Digests) > 0 {
 		parts[fieldDigests] = t.Digests
 	}
 	for name, fields := range parts {
@@ -127,7 +129,8 @@ func (t Topic) Write(simple map[string]string, parts map[string]map[string]strin
 
 func (s Settings) write(fields map[string]string) {
 	put := func(key, value string, set bool) {
-		if delete(fields, key); set {
+		delete(fields, key)
+		if set {
 			fields[key] = value
 		}
 	}

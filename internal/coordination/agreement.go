@@ -33,7 +33,8 @@ func (n *Node) RoutesOfOthers() (names []string) {
 // live process that has such keys. It does no I/O.
 func (r *RouteClient) Differences() map[string][]string {
 	s, _ := r.node.snapshot()
-	routes, all := *r.node.routes.Load(), map[string][]string{}
+	routes := *r.node.routes.Load()
+	all := map[string][]string{}
 	own, inFile := routes[r.name]
 	if self, listed := s.roster.find(r.node.session); listed {
 		routes = self.Routes // includes the routes of the process's other nodes in this group

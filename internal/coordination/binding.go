@@ -40,7 +40,10 @@ func (b *Binding) Follow(ctx context.Context) {
 
 // Refresh applies the cluster IDs of the route record, and returns them.
 func (b *Binding) Refresh(ctx context.Context) (sourceID, targetID string, err error) {
-	err = b.update(ctx, func(r *Route) { sourceID, targetID = r.SourceID, r.TargetID })
+	err = b.update(ctx, func(r *Route) {
+		sourceID = r.SourceID
+		targetID = r.TargetID
+	})
 	return sourceID, targetID, err
 }
 
@@ -49,7 +52,10 @@ func (b *Binding) Rebind(ctx context.Context, sourceID, targetID string) error {
 	if err := b.Owners.CopyPromotions(ctx, ownership.Scope{Source: sourceID, Target: targetID}); err != nil {
 		return err
 	}
-	return b.update(ctx, func(r *Route) { r.SourceID, r.TargetID = cmp.Or(sourceID, r.SourceID), cmp.Or(targetID, r.TargetID) })
+	return b.update(ctx, func(r *Route) {
+		r.SourceID = cmp.Or(sourceID, r.SourceID)
+		r.TargetID = cmp.Or(targetID, r.TargetID)
+	})
 }
 
 func (b *Binding) update(ctx context.Context, change func(*Route)) error {

@@ -56,12 +56,16 @@ func (g *LocalGroup) set(member string, n *Node) {
 	if g.members == nil {
 		g.members = map[string]*Node{}
 	}
-	if g.members[member] = n; n == nil {
+	g.members[member] = n
+	if n == nil {
 		delete(g.members, member)
 	}
 	members := slices.Sorted(maps.Keys(g.members))
 	for _, other := range g.members {
-		other.update(func(s *status) { s.members, s.expired = &members, false })
+		other.update(func(s *status) {
+			s.members = &members
+			s.expired = false
+		})
 	}
 }
 
@@ -130,7 +134,10 @@ func (m *groupMember) run(ctx context.Context) {
 		case errors.Is(err, kerr.MemberIDRequired): // KIP-394: join again with the ID from the response
 		case errors.Is(err, kerr.UnknownMemberID):
 			m.memberID = ""
-			m.update(func(s *status) { s.member, s.expired = "", true })
+			m.update(func(s *status) {
+				s.member = ""
+				s.expired = true
+			})
 		case errors.Is(err, kerr.InvalidSessionTimeout), errors.Is(err, kerr.InconsistentGroupProtocol):
 			m.reject(err)
 			_ = retry.Wait(ctx) // the loop checks ctx
@@ -171,8 +178,11 @@ func (m *groupMember) rebalance(ctx context.Context) (int32, error) {
 		return 0, err
 	}
 	request := kmsg.NewPtrSyncGroupRequest()
-	request.Group, request.Generation, request.MemberID = m.group.Name, joined.Generation, m.memberID
-	request.ProtocolType, request.Protocol = new(protocolType), new(protocolName)
+	request.Group = m.group.Name
+	request.Generation = joined.Generation
+	request.MemberID = m.memberID
+	request.ProtocolType = new(protocolType)
+	request.Protocol = new(protocolName)
 	for _, member := range joined.Members { // the broker logs a warning for each empty assignment
 		request.GroupAssignment = append(request.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: member.MemberID, MemberAssignment: []byte{0}})
 	}
@@ -188,13 +198,20 @@ func (m *groupMember) rebalance(ctx context.Context) (int32, error) {
 		return 0, err
 	}
 	members := slices.Sorted(maps.Keys(described))
-	m.update(func(s *status) { s.members, s.expired, s.problem, s.foreign = &members, false, nil, nil })
+	m.update(func(s *status) {
+		s.members = &members
+		s.expired = false
+		s.problem = nil
+		s.foreign = nil
+	})
 	return joined.Generation, nil
 }
 
 func (m *groupMember) joinGroup(ctx context.Context) (*kmsg.JoinGroupResponse, error) {
 	request := kmsg.NewPtrJoinGroupRequest()
-	request.Group, request.MemberID, request.ProtocolType = m.group.Name, m.memberID, protocolType
+	request.Group = m.group.Name
+	request.MemberID = m.memberID
+	request.ProtocolType = protocolType
 	request.SessionTimeoutMillis = int32(m.group.SessionTimeout.Milliseconds())
 	request.RebalanceTimeoutMillis = request.SessionTimeoutMillis
 	request.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: protocolName, Metadata: []byte{}}}
@@ -236,7 +253,8 @@ func (m *groupMember) watchForeignMembers(ctx context.Context) {
 			foreign = m.findForeignMember(ctx)
 		}
 		m.update(func(s *status) {
-			if s.foreign = nil; s.expired {
+			s.foreign = nil
+			if s.expired {
 				s.foreign = foreign
 			}
 		})
@@ -264,7 +282,9 @@ func (m *groupMember) findForeignMember(ctx context.Context) error {
 func (m *groupMember) heartbeat(ctx context.Context, generation int32, expiry *time.Timer) error {
 	for backoff.Sleep(ctx, m.group.HeartbeatInterval) {
 		request := kmsg.NewPtrHeartbeatRequest()
-		request.Group, request.Generation, request.MemberID = m.group.Name, generation, m.memberID
+		request.Group = m.group.Name
+		request.Generation = generation
+		request.MemberID = m.memberID
 		sent := time.Now()
 		attempt, cancel := context.WithTimeout(ctx, m.group.SessionTimeout/3)
 		response, err := request.RequestWith(attempt, m.client)
@@ -282,7 +302,11 @@ func (m *groupMember) heartbeat(ctx context.Context, generation int32, expiry *t
 			continue
 		}
 		expiry.Reset(m.group.SessionTimeout - time.Since(sent))
-		m.update(func(s *status) { s.expired, s.problem, s.foreign = false, nil, nil })
+		m.update(func(s *status) {
+			s.expired = false
+			s.problem = nil
+			s.foreign = nil
+		})
 	}
 	return ctx.Err()
 }
@@ -296,7 +320,8 @@ func (m *groupMember) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveTimeout)
 	defer cancel()
 	request := kmsg.NewPtrLeaveGroupRequest()
-	request.Group, request.MemberID = m.group.Name, m.memberID
+	request.Group = m.group.Name
+	request.MemberID = m.memberID
 	request.Members = []kmsg.LeaveGroupRequestMember{{MemberID: m.memberID}}
 	if _, err := request.RequestWith(ctx, m.client); err != nil {
 		m.log.Warn("failed to leave the group; the other processes continue after the session timeout", "group", m.group.Name, "error", err)

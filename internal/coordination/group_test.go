@@ -38,7 +38,9 @@ func newEmbedded(t *testing.T) *embedded {
 	t.Helper()
 	fake := kfaketest.NewCluster(t, kfake.GroupMinSessionTimeout(time.Millisecond))
 	d := deployment{t: t, state: statelog.DefaultConfig(), node: coordination.DefaultNodeConfig(), group: coordination.DefaultKafkaGroup()}
-	d.state.Topic, d.group.Name, d.group.HeartbeatInterval = "state", "group", 50*time.Millisecond
+	d.state.Topic = "state"
+	d.group.Name = "group"
+	d.group.HeartbeatInterval = 50 * time.Millisecond
 	d = d.via(fake.ListenAddrs())
 	return &embedded{deployment: d, fake: fake, store: d.nodes().Store()}
 }
@@ -55,7 +57,11 @@ type running struct {
 
 func (e *embedded) start(id string, process *coordination.Process, routes ...map[string]control.Digests) *running {
 	cfg := e.node
-	cfg.ID, cfg.Process, cfg.Worker, cfg.Candidate, cfg.Address = id, process, true, true, "http://"+id
+	cfg.ID = id
+	cfg.Process = process
+	cfg.Worker = true
+	cfg.Candidate = true
+	cfg.Address = "http://" + id
 	r := &running{Node: coordination.NewNode(e.t.Context(), cfg, e.store, e.group, hclog.NewNullLogger())}
 	for _, digests := range routes {
 		r.Describe(digests)
@@ -94,12 +100,16 @@ func (e *embedded) describe() kmsg.DescribeGroupsResponseGroup {
 // intrude joins the group as a client that cannot write to the state topic, and returns after the rebalance.
 func (e *embedded) intrude(protocolType, metadata string) *kmsg.JoinGroupResponse {
 	client, request := e.client("intruder"), kmsg.NewPtrJoinGroupRequest()
-	request.Group, request.ProtocolType, request.SessionTimeoutMillis, request.RebalanceTimeoutMillis = e.group.Name, protocolType, 120_000, 120_000
+	request.Group = e.group.Name
+	request.ProtocolType = protocolType
+	request.SessionTimeoutMillis = 120_000
+	request.RebalanceTimeoutMillis = 120_000
 	request.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "roster-v1", Metadata: []byte(metadata)}}
 	for {
 		response, err := request.RequestWith(e.t.Context(), client)
 		require.NoError(e.t, err)
-		if request.MemberID = response.MemberID; response.ErrorCode != kerr.MemberIDRequired.Code {
+		request.MemberID = response.MemberID
+		if response.ErrorCode != kerr.MemberIDRequired.Code {
 			require.NoError(e.t, kerr.ErrorForCode(response.ErrorCode))
 			return response
 		}
@@ -184,7 +194,9 @@ func TestMissingGroupCoordinatorIsNamed(t *testing.T) {
 
 func TestForeignProtocolRefusesOnlyAProcessThatWasNeverAdmitted(t *testing.T) {
 	t.Parallel()
-	own, taken, process := newEmbedded(t), newEmbedded(t), coordination.NewProcess()
+	own := newEmbedded(t)
+	taken := newEmbedded(t)
+	process := coordination.NewProcess()
 	awaitRoster(t, "p0", 1, own.start("p0", process))
 	consumer := taken.intrude("consumer", "")
 	admitted, fresh := taken.start("p0", process), taken.start("p1", nil)
@@ -201,7 +213,9 @@ func TestForeignProtocolRefusesOnlyAProcessThatWasNeverAdmitted(t *testing.T) {
 func TestTwoNodesOfOneProcessInOneGroupAreOneProcess(t *testing.T) {
 	t.Parallel()
 	e, process := newEmbedded(t), coordination.NewProcess()
-	first, second, other := e.start("p0", process), e.start("p0", process), e.start("p1", nil)
+	first := e.start("p0", process)
+	second := e.start("p0", process)
+	other := e.start("p1", nil)
 	awaitRoster(t, "p0", 2, first, second, other)
 	first.Close()
 	awaitRoster(t, "p0", 2, second, other)

@@ -81,7 +81,8 @@ func (m *member) follow(ctx context.Context, h Handler, work *sync.WaitGroup) er
 		}
 		s, changed := m.snapshot()
 		mayStart := m.joined(s) && (elected == nil || !m.node.leads(status))
-		if following = following || mayStart; following {
+		following = following || mayStart
+		if following {
 			h.Configure(s.Settings)
 			for _, t := range m.partitions.plan(s, mayStart) {
 				work.Go(func() { m.apply(ctx, h, t) })
@@ -131,7 +132,8 @@ func (m *member) report(ctx context.Context) {
 }
 
 func (m *member) publish(ctx context.Context) error {
-	id, session := m.node.cfg.ID, m.node.session
+	id := m.node.cfg.ID
+	session := m.node.session
 	s := m.refresh()
 	views, claims := m.partitions.views()
 	records := map[string][]byte{}
@@ -165,11 +167,13 @@ func (m *member) publish(ctx context.Context) error {
 // process is stopping and the data path then drains all partitions with a single commit. Its partition states stay until
 // RouteClient.Close, so that no other route takes the topics over during that drain.
 func (m *member) leave(ctx context.Context, h Handler) {
-	s, id := m.refresh(), m.node.cfg.ID
+	s := m.refresh()
+	id := m.node.cfg.ID
 	if !m.joined(s) {
 		return
 	}
-	records, left := map[string][]byte{}, map[string][]byte{keyWorker + id: encode(storedWorker{})}
+	records := map[string][]byte{}
+	left := map[string][]byte{keyWorker + id: encode(storedWorker{})}
 	for _, key := range s.keysOfWorker(id) {
 		records[key] = nil
 	}
@@ -225,7 +229,10 @@ func (m *member) SaveFrom(ctx context.Context, c *Command, from control.Epoch) e
 
 // Complete implements Commands.
 func (m *member) Complete(ctx context.Context, c Command, rejection string) error {
-	return m.updateCommand(ctx, c.Partition, c.Version, func(stored *storedCommand) { stored.Done, stored.Rejection = true, rejection })
+	return m.updateCommand(ctx, c.Partition, c.Version, func(stored *storedCommand) {
+		stored.Done = true
+		stored.Rejection = rejection
+	})
 }
 
 func (m *member) updateCommand(ctx context.Context, p route.Partition, version int32, change func(*storedCommand)) error {

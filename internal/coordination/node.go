@@ -151,7 +151,8 @@ const reportInterval = time.Second
 // have seen one, because shorter problems are normal, for example while a partition leader changes. If the state file
 // can no longer be written, Monitor returns that error, and the process must stop.
 func (n *Node) Monitor(ctx context.Context) error {
-	failing, logged := false, ""
+	failing := false
+	logged := ""
 	for backoff.Sleep(ctx, reportInterval) {
 		err := n.Problem()
 		switch {
@@ -189,7 +190,8 @@ func (n *Node) update(change func(*status)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	next := *n.status
-	if change(&next); next != *n.status {
+	change(&next)
+	if next != *n.status {
 		n.status = &next
 		close(n.changed)
 		n.changed = make(chan struct{})
@@ -202,7 +204,10 @@ func (n *Node) leads(s *status) bool { return s.roster.Leader == n.session && !s
 func (n *Node) decide(reason error) bool {
 	refused := n.cfg.Process.decide(reason)
 	if refused != nil {
-		n.update(func(s *status) { s.refused, s.expired = refused, true })
+		n.update(func(s *status) {
+			s.refused = refused
+			s.expired = true
+		})
 		n.stop()
 	}
 	return refused == nil

@@ -88,7 +88,8 @@ func TestKilledProcessResumesItsPartitionsWithoutATimeout(t *testing.T) {
 			started, store := time.Now(), coordinationtest.OpenStore(t, dir)
 			nodes := coordinationtest.NewLocal(t, store)
 			w, _ := work(t, nodes, "local")
-			if leader := campaign(t, nodes, "local")(); first {
+			leader := campaign(t, nodes, "local")()
+			if first {
 				require.NoError(t, leader.Create(t.Context(), topic))
 			}
 			testkit.AwaitTrue(t, func() bool { return w.online.Load() == partitions })

@@ -73,13 +73,15 @@ func (ps *partitions) plan(s *snapshot, mayStart bool) (plan []transition) {
 			to = ""
 		}
 		if start := to == Online; start != (own.claim != nil) {
-			if own.claim = nil; start {
+			own.claim = nil
+			if start {
 				own.claim = &claim{partition: p}
 			}
 			backoff.Wake(ps.unreported)
 		}
 		if to != "" && (own.claim == nil || own.claim.confirmed) && ps.running < maxTransitions {
-			own.busy, own.reset = true, false
+			own.busy = true
+			own.reset = false
 			ps.running++
 			plan = append(plan, transition{p, own.state, to})
 		}

@@ -68,14 +68,17 @@ func (r *registry) reconcile(ctx context.Context, s *status) error {
 			r.log.Error("the stored state has unreadable records", "store", r.state.String(), "key", keyNode+name, "error", err)
 		}
 	}
-	next, writes := r.publish(s), map[string][]byte{}
+	next := r.publish(s)
+	writes := map[string][]byte{}
 	if rebalanced {
 		if next.Leader == r.session {
 			writes = r.tombstones()
 		}
 		r.earlier = slices.Collect(maps.Keys(r.records))
 	}
-	if own, name := encode(r.describe()), memberName(s.member); name != "" && !bytes.Equal(own, encode(r.records[name])) {
+	own := encode(r.describe())
+	name := memberName(s.member)
+	if name != "" && !bytes.Equal(own, encode(r.records[name])) {
 		writes[keyNode+name] = own
 	}
 	if len(writes) > 0 {
@@ -83,7 +86,10 @@ func (r *registry) reconcile(ctx context.Context, s *status) error {
 			return err
 		}
 	}
-	r.update(func(latest *status) { latest.recorded, latest.rejected = s.member, nil })
+	r.update(func(latest *status) {
+		latest.recorded = s.member
+		latest.rejected = nil
+	})
 	return nil
 }
 

@@ -121,7 +121,8 @@ func (m *membershipModel) check(g *scriptedGroup) {
 			continue
 		}
 		s, _ := n.snapshot()
-		if sessions[n.session] = true; common == nil {
+		sessions[n.session] = true
+		if common == nil {
 			common = s.roster
 		}
 		require.Equal(m.t, common, s.roster, "two nodes have different rosters")
@@ -140,7 +141,8 @@ func (m *membershipModel) check(g *scriptedGroup) {
 	for _, p := range slices.SortedFunc(slices.Values(common.Nodes), compareAge) {
 		require.True(m.t, sessions[p.Session], "the roster lists a process that is no member")
 		require.False(m.t, ids[p.ID], "the roster lists an ID twice")
-		if ids[p.ID] = true; leader == "" && p.Candidate {
+		ids[p.ID] = true
+		if leader == "" && p.Candidate {
 			leader = p.Session
 		}
 	}

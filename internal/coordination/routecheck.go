@@ -98,7 +98,8 @@ func (c *RouteCheck) Watch(ctx context.Context) error {
 func (c *RouteCheck) probe(ctx context.Context, timeout time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	source, target := c.sourceID, c.targetID
+	source := c.sourceID
+	target := c.targetID
 	var probes sync.WaitGroup
 	for probe, id := range map[*Probe]*string{&c.Source: &c.sourceID, &c.Target: &c.targetID} {
 		if *probe == nil {
@@ -227,7 +228,9 @@ func (c *RouteCheck) Admit(ctx context.Context, sourceID, targetID string, targe
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	own := c.Route
-	own.SourceID, own.TargetID, own.Token = sourceID, targetID, rand.Text()
+	own.SourceID = sourceID
+	own.TargetID = targetID
+	own.Token = rand.Text()
 	var mismatch error
 	err := c.Store.UpdateRoute(ctx, func(recorded *Route) error {
 		mismatch = c.mismatch(recorded.Merge(own))

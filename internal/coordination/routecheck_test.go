@@ -107,7 +107,9 @@ func TestOnlyAProcessOfTheRecordedRouteJoins(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				original, joined, began := recorded(t), false, time.Now()
+				original := recorded(t)
+				joined := false
+				began := time.Now()
 				c := original
 				row.change(&c)
 				err := run(t.Context(), c, func(context.Context) error { joined = true; return nil })
@@ -195,7 +197,9 @@ func TestControllerThatCannotReadAClusterIDJoinsOnlyWithAKnownAddress(t *testing
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				c, up, joined := recorded(t), time.Now().Add(time.Hour), false
+				c := recorded(t)
+				up := time.Now().Add(time.Hour)
+				joined := false
 				c.TargetBootstrap = []string{"a:1", "b:1"}
 				require.NoError(t, run(t.Context(), c, func(context.Context) error { return nil }))
 				c.TargetBootstrap = []string{row.bootstrap}

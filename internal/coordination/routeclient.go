@@ -56,7 +56,8 @@ var _ Coordinator = (*RouteClient)(nil)
 // Route starts to follow the route with the given name. The name must not contain "/" or "#". The caller must call
 // RouteClient.Close.
 func (n *Node) Route(name string) *RouteClient {
-	prefix, stopped := "routes/"+name+"/", make(chan struct{})
+	prefix := "routes/" + name + "/"
+	stopped := make(chan struct{})
 	r := &RouteClient{
 		node: n, name: name, prefix: prefix, log: n.log.With("route", name), watch: n.state.Watch(prefix),
 		stop: sync.OnceFunc(func() { close(stopped) }), current: emptySnapshot(), changed: make(chan struct{}),

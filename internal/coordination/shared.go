@@ -37,9 +37,12 @@ func (s shared) Inspect(ctx context.Context, name string) (ownership.Activity, e
 		return a, err
 	}
 	a.Stored = catalog.Has(name)
-	a.Manual, a.Excluded, a.Settings = map[string]int32{}, now.Excluded, now.Settings
+	a.Manual = map[string]int32{}
+	a.Excluded = now.Excluded
+	a.Settings = now.Settings
 	for topic, assigned := range now.Topics {
-		if a.Assigned[topic] = true; assigned.Origin == OriginManual {
+		a.Assigned[topic] = true
+		if assigned.Origin == OriginManual {
 			a.Manual[topic] = assigned.Partitions
 		}
 	}

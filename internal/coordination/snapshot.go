@@ -45,10 +45,18 @@ func emptySnapshot() *snapshot {
 func (s *snapshot) next(changes map[string][]byte, r *roster) (*snapshot, error) {
 	n := *s
 	n.roster = r
-	n.Topics, n.Unreadable, n.Excluded = maps.Clone(s.Topics), maps.Clone(s.Unreadable), maps.Clone(s.Excluded)
-	n.Pins, n.Settings, n.Views = maps.Clone(s.Pins), maps.Clone(s.Settings), maps.Clone(s.Views)
-	n.sessions, n.draining, n.commands = maps.Clone(s.sessions), maps.Clone(s.draining), maps.Clone(s.commands)
-	n.views, n.resets, n.holders = maps.Clone(s.views), maps.Clone(s.resets), maps.Clone(s.holders)
+	n.Topics = maps.Clone(s.Topics)
+	n.Unreadable = maps.Clone(s.Unreadable)
+	n.Excluded = maps.Clone(s.Excluded)
+	n.Pins = maps.Clone(s.Pins)
+	n.Settings = maps.Clone(s.Settings)
+	n.Views = maps.Clone(s.Views)
+	n.sessions = maps.Clone(s.sessions)
+	n.draining = maps.Clone(s.draining)
+	n.commands = maps.Clone(s.commands)
+	n.views = maps.Clone(s.views)
+	n.resets = maps.Clone(s.resets)
+	n.holders = maps.Clone(s.holders)
 	var errs []error
 	stale := map[string]bool{} // the topics whose views must be computed again
 	shared := singles{}
@@ -91,7 +99,8 @@ func (s *snapshot) changedWorkers(old *snapshot) (ids []string) {
 func (s *snapshot) apply(key string, value []byte, stale map[string]bool, shared singles) error {
 	kind, name := key, ""
 	if i := strings.IndexByte(key, '/'); i >= 0 {
-		kind, name = key[:i+1], key[i+1:]
+		kind = key[:i+1]
+		name = key[i+1:]
 	}
 	topic, rest, _ := strings.Cut(name, "/")
 	switch kind {
@@ -111,7 +120,8 @@ func (s *snapshot) apply(key string, value []byte, stale map[string]bool, shared
 		return s.applyPins(name, value)
 	case keyWorker:
 		var w storedWorker
-		if delete(s.sessions, name); value == nil {
+		delete(s.sessions, name)
+		if value == nil {
 			return nil
 		}
 		err := json.Unmarshal(value, &w)
@@ -176,7 +186,8 @@ func (s *snapshot) applyPins(topic string, value []byte) error {
 
 // computeViews combines the states that the live workers report for a topic.
 func (s *snapshot) computeViews(topic string, shared singles) {
-	holders, claims := Assignment{}, map[string][]int32{}
+	holders := Assignment{}
+	claims := map[string][]int32{}
 	for worker, stored := range s.views[topic] {
 		if s.Workers[worker].Live && stored.Session == s.sessions[worker] {
 			shared.addStates(holders, worker, stored.States)
@@ -192,7 +203,8 @@ func (s *snapshot) computeViews(topic string, shared singles) {
 	for worker, partitions := range claims { // the controller sees a starting partition as Offline
 		shared.addStates(view, worker, map[string][]int32{Offline: partitions})
 	}
-	s.holders[topic], s.Views[topic] = holders, view
+	s.holders[topic] = holders
+	s.Views[topic] = view
 	if len(holders) == 0 {
 		delete(s.holders, topic)
 		delete(s.Views, topic)
@@ -218,7 +230,8 @@ func decodeNested[V any](into map[string]map[string]V, outer, inner string, valu
 	entries := map[string]V{}
 	maps.Copy(entries, into[outer])
 	err := decodeInto(entries, inner, value)
-	if into[outer] = entries; len(entries) == 0 {
+	into[outer] = entries
+	if len(entries) == 0 {
 		delete(into, outer)
 	}
 	return err

@@ -163,7 +163,8 @@ func (t *term) Pin(ctx context.Context, p route.Partition, worker string) error 
 		if old != nil {
 			maps.Copy(pins, *old)
 		}
-		if pins[p.Partition] = worker; worker == "" {
+		pins[p.Partition] = worker
+		if worker == "" {
 			delete(pins, p.Partition)
 		}
 		if len(pins) > 0 {
@@ -180,7 +181,8 @@ func (t *term) Configure(ctx context.Context, topic string, change func(*control
 			old = &control.Topic{}
 		}
 		settings := old.Clone()
-		if change(&settings); !settings.IsZero() {
+		change(&settings)
+		if !settings.IsZero() {
 			next = &settings
 		}
 		return next, settings.Validate()
@@ -258,9 +260,11 @@ func (t *term) forgetWorkers(ctx context.Context) {
 	var gone map[string]time.Time
 	backoff.Every(ctx, after/4, func() {
 		s, _ := t.route.snapshot()
-		since, deleted := map[string]time.Time{}, map[string][]byte{}
+		since := map[string]time.Time{}
+		deleted := map[string][]byte{}
 		for _, id := range s.unusedWorkers() {
-			if since[id] = gone[id]; since[id].IsZero() {
+			since[id] = gone[id]
+			if since[id].IsZero() {
 				since[id] = time.Now()
 			}
 			if time.Since(since[id]) >= after {

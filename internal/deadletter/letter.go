@@ -162,7 +162,8 @@ func (q *Queue) List(ctx context.Context, source, topic string) (all []Letter, e
 			if len(all) == maxLetters {
 				return fmt.Errorf("cannot list more than %d dead letters", maxLetters) //nolint:err113 // only displayed
 			}
-			if text += len(l.reason) + len(l.target.Topic); text > maxListText {
+			text += len(l.reason) + len(l.target.Topic)
+			if text > maxListText {
 				return fmt.Errorf("cannot list the dead letters: the total size of their rejection reasons exceeds %d bytes", maxListText) //nolint:err113 // only displayed
 			}
 			all = append(all, Letter{

@@ -204,12 +204,16 @@ func (w *pass) run(ctx context.Context) error {
 // processPartition handles the records of one partition. It saves its progress after about fetchBytes and at the end,
 // even after an error.
 func (w *pass) processPartition(ctx context.Context, s partitionRange) error {
-	at, saved, unsavedBytes := s.from, s.from, 0
+	at := s.from
+	saved := s.from
+	unsavedBytes := 0
 	save := func() error {
 		if at == saved || w.readOnly {
 			return nil
 		}
-		w.stored.Next[w.source][s.partition.Partition], saved, unsavedBytes = at, at, 0
+		w.stored.Next[w.source][s.partition.Partition] = at
+		saved = at
+		unsavedBytes = 0
 		return w.save(ctx, s.partition.Topic, 0)
 	}
 	err := s.log.Each(ctx, s.from, s.to, func(b batch.Batch) (more bool, err error) {
@@ -297,8 +301,10 @@ func (w *pass) replayRecord(ctx context.Context, p route.Partition, rec batch.Pi
 	var ok bool
 	record, err := rewriteSingle(rec.Batch, func(r *batch.Record) {
 		l, ok = parseLetter(r)
-		if ok = ok && l.source == w.source; ok {
-			r.Headers, r.Timestamp = r.Headers[:l.ownHeaders], l.timestamp
+		ok = ok && l.source == w.source
+		if ok {
+			r.Headers = r.Headers[:l.ownHeaders]
+			r.Timestamp = l.timestamp
 		}
 	})
 	if err != nil {
@@ -308,7 +314,8 @@ func (w *pass) replayRecord(ctx context.Context, p route.Partition, rec batch.Pi
 		w.result.Foreign++
 		return nil
 	}
-	switch err = w.write(ctx, l.target, record); {
+	err = w.write(ctx, l.target, record)
+	switch {
 	case err == nil:
 		w.result.Replayed++
 		return nil

@@ -104,7 +104,10 @@ func (o *fixture) rejection(p *kmsg.ProduceRequest) kmsg.Response {
 	}
 	resp := p.ResponseKind().(*kmsg.ProduceResponse)
 	rt, rp := kmsg.NewProduceResponseTopic(), kmsg.NewProduceResponseTopicPartition()
-	rt.Topic, rt.TopicID, rp.Partition, rp.ErrorCode = t.Topic, t.TopicID, t.Partitions[0].Partition, code
+	rt.Topic = t.Topic
+	rt.TopicID = t.TopicID
+	rp.Partition = t.Partitions[0].Partition
+	rp.ErrorCode = code
 	rt.Partitions = append(rt.Partitions, rp)
 	resp.Topics = append(resp.Topics, rt)
 	return resp

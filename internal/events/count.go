@@ -38,7 +38,9 @@ func (e *Event) incident() incident {
 	// An event with offsets may be the only record of a loss, so each range keeps its own entry. The offset of a halt is
 	// only a position, which the status of the partition shows too.
 	if e.FirstOffset != nil && e.LastOffset != nil && e.Type != PartitionHalted {
-		key.partition, key.first, key.last = *cmp.Or(e.Partition, new(int32(-1))), *e.FirstOffset, *e.LastOffset
+		key.partition = *cmp.Or(e.Partition, new(int32(-1)))
+		key.first = *e.FirstOffset
+		key.last = *e.LastOffset
 	}
 	return key
 }
@@ -46,12 +48,15 @@ func (e *Event) incident() incident {
 // Count combines the events that differ only in their time, partition or worker. The result is sorted by ID, and is
 // never nil. The log, the metrics and the store keep every occurrence; only lists are shortened.
 func Count(all []Event) []Counted {
-	counted, open := []Counted{}, map[incident]int{}
+	counted := []Counted{}
+	open := map[incident]int{}
 	for i := range all {
-		e, key := &all[i], all[i].incident()
+		e := &all[i]
+		key := all[i].incident()
 		at, found := open[key]
 		if !found || e.Time.Sub(counted[at].Time) > incidentGap {
-			at, counted = len(counted), append(counted, Counted{FirstID: e.ID, FirstTime: e.Time})
+			at = len(counted)
+			counted = append(counted, Counted{FirstID: e.ID, FirstTime: e.Time})
 			open[key] = at
 		}
 		c := &counted[at]

@@ -30,7 +30,9 @@ func TestRepeatedEventsAreCounted(t *testing.T) {
 	now := time.Unix(1000, 0)
 	add := func(worker string, e Event) {
 		now = now.Add(time.Second)
-		e.ID, e.Time, e.Worker = int64(len(all)+1), now, worker
+		e.ID = int64(len(all) + 1)
+		e.Time = now
+		e.Worker = worker
 		all = append(all, e)
 	}
 	of := func(p int32, kind Type) Event {

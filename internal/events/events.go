@@ -213,7 +213,8 @@ func Of(p route.Partition, t Type, s Severity, message string) Event {
 
 // Range adds the first and last source offset that the event is about.
 func (e Event) Range(first, last route.Offset) Event {
-	e.FirstOffset, e.LastOffset = &first, &last
+	e.FirstOffset = &first
+	e.LastOffset = &last
 	return e
 }
 
@@ -298,7 +299,8 @@ func (l *Log) After(id int64) {
 func (l *Log) SetStore(store Store, maxStored int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.store, l.maxStored = store, maxStored
+	l.store = store
+	l.maxStored = maxStored
 }
 
 // AddGap makes the next Flush store a known gap of a source partition. It sets the gap's partition and time. Call it
@@ -307,7 +309,8 @@ func (l *Log) AddGap(p route.Partition, g offsets.Gap) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.store != nil && g.From < g.To {
-		g.Partition, g.At = p.Partition, time.Now().UTC().Truncate(time.Second)
+		g.Partition = p.Partition
+		g.At = time.Now().UTC().Truncate(time.Second)
 		l.gaps[p.Topic] = offsets.WithGaps(l.gaps[p.Topic], g)
 	}
 }
@@ -321,7 +324,8 @@ func (l *Log) Flush(ctx context.Context) error {
 	}
 	defer l.storing.Unlock()
 	l.mu.Lock()
-	waiting, gaps := slices.Clone(l.unstored), maps.Clone(l.gaps)
+	waiting := slices.Clone(l.unstored)
+	gaps := maps.Clone(l.gaps)
 	l.mu.Unlock()
 	for i := range waiting {
 		text, err := json.Marshal(&waiting[i])
@@ -374,7 +378,9 @@ func (l *Log) EmitStored(e Event) Event { return l.emit(e, true) }
 
 func (l *Log) emit(e Event, store bool) Event {
 	l.mu.Lock()
-	e.Time, e.Route, e.Worker = time.Now(), l.route, l.worker
+	e.Time = time.Now()
+	e.Route = l.route
+	e.Worker = l.worker
 	e = l.appendLocked(e)
 	store = store || e.Severity == Warning && l.quotas[e.Type].take(e.Time, warningsPerWindow) ||
 		e.Type == CommandAccepted && l.commands.take(e.Time, commandsPerWindow)

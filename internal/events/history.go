@@ -109,13 +109,16 @@ func (h *History) Persist(ctx context.Context) error {
 
 // Follow periodically reads the events that the workers have stored and adds them to the history, until ctx ends.
 func (h *History) Follow(ctx context.Context, feed Feed, interval time.Duration) {
-	mark, first, warned := "", true, false
+	mark := ""
+	first := true
+	warned := false
 	for {
 		texts, next, err := feed.EventsAfter(ctx, mark)
 		switch {
 		case err == nil && first:
 			h.setStored(numberByTime(h.withoutOwn(h.decode(texts))))
-			mark, first = next, false
+			mark = next
+			first = false
 		case err == nil:
 			for _, e := range h.withoutOwn(h.decode(texts)) {
 				h.Adopt(e)

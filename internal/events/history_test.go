@@ -46,7 +46,8 @@ func TestErrorsSurviveARestart(t *testing.T) {
 	emitted := make(chan Event, 1)
 	asked := 0
 	require.True(t, h.Await(t.Context(), testkit.Timeout, RouteDegraded, func() bool {
-		if asked++; asked == 1 {
+		asked++
+		if asked == 1 {
 			go func() { emitted <- log.Emit(Event{Type: RouteDegraded, Severity: Error}) }()
 		}
 		found = h.Since(skipped.ID)

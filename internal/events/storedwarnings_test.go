@@ -16,7 +16,8 @@ func TestSelectedWarningsAreStoredUpToALimit(t *testing.T) {
 		var want []int64
 		for range 2 {
 			for i := range 2 * warningsPerWindow {
-				if e := l.Emit(Event{Type: DuplicatesPossible, Severity: Warning}); i < warningsPerWindow {
+				e := l.Emit(Event{Type: DuplicatesPossible, Severity: Warning})
+				if i < warningsPerWindow {
 					want = append(want, e.ID)
 				}
 			}

@@ -60,7 +60,9 @@ func BenchmarkProduce(b *testing.B) {
 				defer front.Close()
 				at = front.Addr().String()
 				cfg := DefaultConfig()
-				cfg.Upstream.Bootstrap, cfg.Advertise, cfg.DrainTimeout = []string{broker.Addr().String()}, "127.0.0.1", 0
+				cfg.Upstream.Bootstrap = []string{broker.Addr().String()}
+				cfg.Advertise = "127.0.0.1"
+				cfg.DrainTimeout = 0
 				g := New(cfg, Deps{Log: hclog.NewNullLogger(), Reg: prometheus.NewRegistry(), Route: "gateway"})
 				wg.Go(func() { _ = g.Run(b.Context(), front, nil) }) // returns when its listener is closed
 			}

@@ -66,7 +66,9 @@ func (d *directory) translate(id int32, host string, port int32) (publicHost str
 				stale = append(stale, p)
 			}
 		}
-		s.known, s.broker, s.address = true, id, at
+		s.known = true
+		s.broker = id
+		s.address = at
 	}
 	s.lastSeen = time.Now()
 	d.metrics.brokers.Set(float64(d.knownLocked()))
@@ -89,7 +91,8 @@ func (d *directory) indexLocked(id int32) (int32, bool) {
 		return index, true
 	}
 	n := int32(len(d.ports))
-	found, ok := int32(0), false
+	var found int32
+	ok := false
 	// Use the first free port, starting at the broker ID modulo the number of ports. If no port is free, reuse the port
 	// of the broker that has been absent from responses the longest.
 	for i := range n {
@@ -143,7 +146,8 @@ func (d *directory) nameOf(id int32) string {
 func (d *directory) brokerForName(name string) (id int32, ok bool) {
 	before, after, found := strings.Cut(d.names, "{id}")
 	name = strings.ToLower(name)
-	before, after = strings.ToLower(before), strings.ToLower(after)
+	before = strings.ToLower(before)
+	after = strings.ToLower(after)
 	if !found || len(name) < len(before)+len(after) || !strings.HasPrefix(name, before) || !strings.HasSuffix(name, after) {
 		return 0, false
 	}

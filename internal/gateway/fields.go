@@ -62,7 +62,8 @@ func (f *fields) tags(visit func(tag int, value []byte)) {
 		return
 	}
 	for n := f.uvarint(); n > 0 && f.Err() == nil; n-- {
-		tag, size := f.uvarint(), f.uvarint()
+		tag := f.uvarint()
+		size := f.uvarint()
 		if visit != nil {
 			visit(tag, f.Peek(size))
 		}

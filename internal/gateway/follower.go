@@ -134,7 +134,8 @@ func (f *follower) run(ctx context.Context) {
 	defer surveys.Wait()
 	surveys.Go(func() { f.runSurveys(ctx) })
 	for contact := time.Now(); ctx.Err() == nil; {
-		began, before := time.Now(), f.state.Directive
+		began := time.Now()
+		before := f.state.Directive
 		d, err := f.exchange(ctx)
 		if err == nil {
 			err = f.accept(ctx, d)
@@ -144,7 +145,8 @@ func (f *follower) run(ctx context.Context) {
 			if f.failing {
 				f.log.Info("following the route again")
 			}
-			contact, f.failing = time.Now(), false
+			contact = time.Now()
+			f.failing = false
 			f.metrics.contact.SetToCurrentTime()
 		case errors.Is(err, errOutdatedReport) || ctx.Err() != nil:
 			continue
@@ -184,7 +186,9 @@ func (f *follower) report() clientswitch.Report {
 		d := f.state.Directive
 		g.describe(&r, f.cfg.LateWriteWindow)
 		r.Confirmed = r.Confirmed && !f.unsaved // after a restart, the gateway would forward writes
-		r.Abandoned, r.SurveyID, r.Survey = d.Hold != nil && d.Hold.Plan == f.abandoned, d.SurveyID, f.survey.Load()
+		r.Abandoned = d.Hold != nil && d.Hold.Plan == f.abandoned
+		r.SurveyID = d.SurveyID
+		r.Survey = f.survey.Load()
 	}
 	if f.failing { // a survey that is too large must not keep the gateway from getting directives
 		r.Survey = nil
@@ -212,7 +216,8 @@ func (f *follower) exchange(ctx context.Context) (*clientswitch.Directive, error
 	defer watching.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	sent, interval := f.report(), reportTimeout
+	sent := f.report()
+	interval := reportTimeout
 	if d := f.state.Directive; d != nil && d.Hold != nil && (d.Hold.Phase != clientswitch.HoldAll || !sent.Confirmed) {
 		interval = progressInterval
 	}
@@ -240,7 +245,8 @@ func (f *follower) exchange(ctx context.Context) (*clientswitch.Directive, error
 // accept makes a directive the current one, and stores it.
 func (f *follower) accept(ctx context.Context, d *clientswitch.Directive) error {
 	old := f.state.Directive
-	if f.identity.Switch = nil; old != nil && d.Generation < old.Generation {
+	f.identity.Switch = nil
+	if old != nil && d.Generation < old.Generation {
 		f.identity.Switch = old.Switch
 	}
 	if old != nil && d.Generation == old.Generation {
@@ -266,11 +272,13 @@ func (f *follower) accept(ctx context.Context, d *clientswitch.Directive) error 
 
 // apply makes the connections follow the current directive. silence is the time since the last response of the leader.
 func (f *follower) apply(silence time.Duration) {
-	d, g := f.state.Directive, f.current.Load()
+	d := f.state.Directive
+	g := f.current.Load()
 	if d == nil {
 		return
 	}
-	old, next := &policy{directive: &clientswitch.Directive{}}, &policy{directive: d, since: time.Now()}
+	old := &policy{directive: &clientswitch.Directive{}}
+	next := &policy{directive: d, since: time.Now()}
 	if g != nil {
 		old = g.policy.Load()
 	}
@@ -296,7 +304,8 @@ func (f *follower) apply(silence time.Duration) {
 	if d.SurveyID != old.directive.SurveyID || f.current.Load() != g {
 		backoff.Wake(f.surveyWanted)
 	}
-	if f.metrics.set(next); next.Plan != "" && next.Phase != old.Phase {
+	f.metrics.set(next)
+	if next.Plan != "" && next.Phase != old.Phase {
 		f.log.Info("holding requests for a cutover", "plan", next.Plan, "phase", next.Phase)
 	} else if next.Phase != old.Phase || f.current.Load() != g {
 		f.log.Info("forwarding to the active cluster", "route", d.Route, "cluster", d.Active.Name, "generation", d.Generation, "id", f.state.ID)
@@ -305,7 +314,8 @@ func (f *follower) apply(silence time.Duration) {
 
 // begin starts a generation, and ends the previous one.
 func (f *follower) begin(p *policy) {
-	active, old := f.side(p.directive.OnTarget), f.current.Load()
+	active := f.side(p.directive.OnTarget)
+	old := f.current.Load()
 	g := &generation{
 		upstream: f.gateway.newUpstream(active.Config), mapping: newMapping(p.directive), started: time.Now(),
 		sessions: map[*session]bool{}, topicNames: map[route.TopicID]string{}, clusterID: p.directive.Active.ID,

@@ -86,7 +86,8 @@ func (g *Gateway) Run(ctx context.Context, front net.Listener, brokers []net.Lis
 	ports := make([]int32, len(brokers))
 	for i := range brokers {
 		port, errPort := portOf(brokers[i])
-		ports[i], err = port, errors.Join(err, errPort)
+		ports[i] = port
+		err = errors.Join(err, errPort)
 	}
 	if err == nil && g.follower != nil {
 		err = g.follower.load(ctx, net.JoinHostPort(g.cfg.Advertise, strconv.Itoa(int(frontPort))))
@@ -97,7 +98,8 @@ func (g *Gateway) Run(ctx context.Context, front net.Listener, brokers []net.Lis
 		}
 		return err
 	}
-	g.frontPort, g.ports = frontPort, ports
+	g.frontPort = frontPort
+	g.ports = ports
 	g.fixed = g.newUpstream(g.cfg.Upstream)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -59,7 +59,9 @@ func startGateway(t *testing.T, upstream []string, ports int, adapt func(*Config
 func startWith(t *testing.T, upstream []string, ports int, adapt func(*Config), deps Deps) *fixture {
 	t.Helper()
 	cfg := DefaultConfig()
-	cfg.Upstream.Bootstrap, cfg.Advertise, cfg.DrainTimeout = upstream, "127.0.0.1", time.Second
+	cfg.Upstream.Bootstrap = upstream
+	cfg.Advertise = "127.0.0.1"
+	cfg.DrainTimeout = time.Second
 	// These timers would close a connection, or end a hold, that a test expects the gateway to handle earlier.
 	cfg.FrameTimeout = time.Hour
 	cfg.Follow.HoldTimeout = time.Hour
@@ -76,7 +78,9 @@ func startWith(t *testing.T, upstream []string, ports int, adapt func(*Config), 
 	for _, l := range brokers {
 		s.ports = append(s.ports, l.Addr().String())
 	}
-	deps.Log, deps.Reg, deps.Route = hclog.NewNullLogger(), s.reg, "gateway"
+	deps.Log = hclog.NewNullLogger()
+	deps.Reg = s.reg
+	deps.Route = "gateway"
 	s.Gateway = New(cfg, deps)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context())) // clients must close first, or they retry for seconds
 	done := make(chan error, 1)
@@ -181,7 +185,9 @@ func TestSNISelectsTheBroker(t *testing.T) {
 	ca := testkit.NewAuthority(t)
 	cert, key := ca.Files(t, "gateway")
 	s := startGateway(t, fake(t).ListenAddrs(), 0, func(c *Config) {
-		c.Advertise, c.Names, c.TLS = "kafka.test", "b{id}.kafka.test", TLS{CertFile: cert, KeyFile: key}
+		c.Advertise = "kafka.test"
+		c.Names = "b{id}.kafka.test"
+		c.TLS = TLS{CertFile: cert, KeyFile: key}
 	})
 	pool := x509.NewCertPool()
 	text, err := os.ReadFile(ca.File)

@@ -105,10 +105,13 @@ func (g *generation) enforce(p *policy) {
 
 // describe sets the fields of a report that follow from the connections.
 func (g *generation) describe(r *clientswitch.Report, lateWrite time.Duration) {
-	p, now := g.policy.Load(), time.Now()
+	p := g.policy.Load()
+	now := time.Now()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	r.Applied, r.OnTarget, r.HighestEpoch = &p.directive.Version, p.directive.OnTarget, g.highestEpoch
+	r.Applied = &p.directive.Version
+	r.OnTarget = p.directive.OnTarget
+	r.HighestEpoch = g.highestEpoch
 	if p.Plan == "" {
 		return
 	}

@@ -52,7 +52,8 @@ func newMapping(d *clientswitch.Directive) *mapping {
 	}
 	for name, t := range m.Topics {
 		if t.PublicID.Differs(t.ID) {
-			m.toBroker[t.PublicID], m.toClient[t.ID] = t.ID, t.PublicID
+			m.toBroker[t.PublicID] = t.ID
+			m.toClient[t.ID] = t.PublicID
 		}
 		for _, s := range t.Sequences {
 			m.lastSequences[producerPartition{s.Producer, partitionRef{topicRef{name: name}, s.Partition}}] = s.Last
@@ -106,7 +107,8 @@ func (m *mapping) request(req kmsg.Request) (response func(kmsg.Response)) {
 		// A producer recovers with its current ID (KIP-360). A coordinator that knows the transactional ID from an earlier
 		// generation would respond with the fatal error PRODUCER_FENCED.
 		if m.issuedEarlier(req.ProducerID) {
-			req.ProducerID, req.ProducerEpoch = -1, -1
+			req.ProducerID = -1
+			req.ProducerEpoch = -1
 		}
 	}
 	m.convert(reflect.ValueOf(req), m.toBroker, m.brokerEpoch)
@@ -135,7 +137,8 @@ func (m *mapping) response(resp kmsg.Response) {
 		for _, t := range resp.Topics {
 			for i := range t.Partitions {
 				code := &t.Partitions[i].ErrorCode
-				if rejoin(code); *code == kerr.InvalidProducerIDMapping.Code {
+				rejoin(code)
+				if *code == kerr.InvalidProducerIDMapping.Code {
 					*code = kerr.UnknownMemberID.Code
 				}
 			}
@@ -185,7 +188,8 @@ func (m *mapping) endOutdatedEpochs(req *kmsg.OffsetForLeaderEpochRequest) func(
 		for i := range t.Partitions {
 			if p := &t.Partitions[i]; m.outdated(p.LeaderEpoch) {
 				// The broker checks the ACLs, and returns its log end offset for a partition without a cutover offset.
-				asked[route.Partition{Topic: t.Topic, Partition: p.Partition}], p.LeaderEpoch = p.LeaderEpoch, p.CurrentLeaderEpoch
+				asked[route.Partition{Topic: t.Topic, Partition: p.Partition}] = p.LeaderEpoch
+				p.LeaderEpoch = p.CurrentLeaderEpoch
 			}
 		}
 	}
@@ -199,7 +203,8 @@ func (m *mapping) endOutdatedEpochs(req *kmsg.OffsetForLeaderEpochRequest) func(
 				if !outdated || p.ErrorCode != 0 {
 					continue
 				}
-				if p.LeaderEpoch = epoch; uint(p.Partition) < uint(len(offsets)) && offsets[p.Partition] >= 0 {
+				p.LeaderEpoch = epoch
+				if uint(p.Partition) < uint(len(offsets)) && offsets[p.Partition] >= 0 {
 					p.EndOffset = int64(offsets[p.Partition])
 				}
 			}
@@ -218,7 +223,8 @@ func (m *mapping) fetchRequest(req *kmsg.FetchRequest) {
 			p := &t.Partitions[j]
 			// A consumer must validate its position before it reads from the new cluster. No epoch is lower than a broker's
 			// epoch 0, so the request gets one that is too high, and fetchResponse changes the error.
-			if p.LastFetchedEpoch = m.brokerEpoch(p.LastFetchedEpoch); m.outdated(p.CurrentLeaderEpoch) {
+			p.LastFetchedEpoch = m.brokerEpoch(p.LastFetchedEpoch)
+			if m.outdated(p.CurrentLeaderEpoch) {
 				p.CurrentLeaderEpoch = math.MaxInt32
 			} else {
 				p.CurrentLeaderEpoch = m.brokerEpoch(p.CurrentLeaderEpoch)

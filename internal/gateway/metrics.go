@@ -48,7 +48,8 @@ type followerMetrics struct {
 }
 
 func newFollowerMetrics(route string, reg prometheus.Registerer) *followerMetrics {
-	labels, auto := prometheus.Labels{"route": route}, promauto.With(reg)
+	labels := prometheus.Labels{"route": route}
+	auto := promauto.With(reg)
 	return &followerMetrics{
 		generation: auto.NewGauge(prometheus.GaugeOpts{
 			Name: "causeway_gateway_generation", Help: "Number of switches of the route that the gateway knows.", ConstLabels: labels,

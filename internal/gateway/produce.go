@@ -71,7 +71,8 @@ func (m *mapping) moved(key producerPartition) bool {
 func (all firstBatches) check(m *mapping, at partitionRef, header batch.Batch) (checkedBatch, bool) {
 	b := checkedBatch{producer: clientswitch.Producer{ID: header.ProducerID(), Epoch: header.ProducerEpoch()}, sequence: header.BaseSequence()}
 	if header.Transactional() { // before KIP-890, a broker would store the batch, and no coordinator would end the transaction
-		b.diverted, b.code = true, kerr.InvalidProducerIDMapping.Code
+		b.diverted = true
+		b.code = kerr.InvalidProducerIDMapping.Code
 		return b, m.issuedEarlier(b.producer.ID)
 	}
 	key := producerPartition{b.producer, at}
@@ -93,11 +94,14 @@ func (all firstBatches) check(m *mapping, at partitionRef, header batch.Batch) (
 	case retried:
 	case state.rejections > 0:
 		state.rejections--
-		all[key], b.diverted, b.code = state, true, state.code
+		all[key] = state
+		b.diverted = true
+		b.code = state.code
 	case moved && !continued && b.sequence != (last+1)&math.MaxInt32:
 		// The missing batches have either passed another gateway, or were lost with a connection: franz-go sends its queued
 		// requests over the next connection. After a retriable error, a producer starts with its oldest unacknowledged batch.
-		b.diverted, b.code = true, kerr.NotEnoughReplicas.Code
+		b.diverted = true
+		b.code = kerr.NotEnoughReplicas.Code
 		all.record(m, at, b, b.code)
 	}
 	return b, true
@@ -105,12 +109,15 @@ func (all firstBatches) check(m *mapping, at partitionRef, header batch.Batch) (
 
 // record stores the result of a batch that is not a duplicate.
 func (all firstBatches) record(m *mapping, at partitionRef, b checkedBatch, code int16) {
-	key, state := producerPartition{b.producer, at}, firstBatch{stored: code == 0}
+	key := producerPartition{b.producer, at}
+	state := firstBatch{stored: code == 0}
 	if m.moved(key) && state.stored {
 		m.continued.Store(key, true)
 	}
 	if kerr.IsRetriable(kerr.ErrorForCode(code)) {
-		state.failed, state.code, state.rejections = b.sequence, code, maxPipelined
+		state.failed = b.sequence
+		state.code = code
+		state.rejections = maxPipelined
 	}
 	if len(all) >= maxTracked { // the next batches are checked again
 		clear(all)
@@ -129,7 +136,8 @@ type produceRequest struct {
 func readProduce(f *fields, version int16) *produceRequest {
 	req := &produceRequest{}
 	f.flexible = version >= 9
-	if f.tags(nil); version >= 3 {
+	f.tags(nil)
+	if version >= 3 {
 		req.transaction.TransactionalID = f.string()
 	}
 	req.acks = f.int16()
@@ -140,10 +148,12 @@ func readProduce(f *fields, version int16) *produceRequest {
 // convertProduce converts the topics of a Produce request.
 func (s *session) convertProduce(f *fields, version int16, req *produceRequest) {
 	for range f.array {
-		topic, producerID := f.topic(version, s.mapping.toBroker), int64(-1)
+		topic := f.topic(version, s.mapping.toBroker)
+		producerID := int64(-1)
 		for range f.array {
 			// The partition and the header of its only batch are changed together. The size of the batch is between them.
-			start, sizeBytes := f.Peek(4+binary.MaxVarintLen32+batch.HeaderSize), 4
+			start := f.Peek(4 + binary.MaxVarintLen32 + batch.HeaderSize)
+			sizeBytes := 4
 			if len(start) >= 4+1+batch.HeaderSize {
 				size := uint64(binary.BigEndian.Uint32(start[4:]))
 				if f.flexible {
@@ -197,7 +207,8 @@ func (s *session) convertProduced(req *produceRequest, resp *kmsg.ProduceRespons
 			at := partitionRef{topicRef{t.Topic, t.TopicID}, p.Partition}
 			switch b, checked := req.checked[at]; {
 			case b.diverted:
-				if p.Partition &^= diverted; p.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+				p.Partition &^= diverted
+				if p.ErrorCode == kerr.UnknownTopicOrPartition.Code {
 					p.ErrorCode, p.ErrorMessage, p.BaseOffset = b.code, nil, -1 // the offset of a duplicate is not known
 				}
 				if p.ErrorCode == 0 {

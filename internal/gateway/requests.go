@@ -38,7 +38,8 @@ func parseRequest(head []byte, allowed map[int16]versionRange) (pendingRequest, 
 	case !ok:
 		return a, &RequestError{a.key, a.version, "the gateway does not allow this API"}
 	case a.key == keyAPIVersions && a.version > s.highest:
-		a.version, a.tooNew = 0, true
+		a.version = 0
+		a.tooNew = true
 	case a.version < s.lowest || a.version > s.highest:
 		return a, &RequestError{a.key, a.version, fmt.Sprintf("the gateway allows only versions %d to %d", s.lowest, s.highest)}
 	}
@@ -63,7 +64,8 @@ func (a pendingRequest) decodeRequest(frame []byte) (req kmsg.Request, header []
 	req = kmsg.RequestForKey(a.key)
 	req.SetVersion(a.version)
 	r := kbin.Reader{Src: frame}
-	if r.Span(requestHead + clientIDLength(frame)); req.IsFlexible() {
+	r.Span(requestHead + clientIDLength(frame))
+	if req.IsFlexible() {
 		kmsg.SkipTags(&r)
 	}
 	if err = cmp.Or(r.Complete(), req.ReadFrom(r.Src)); err != nil {

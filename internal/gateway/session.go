@@ -79,13 +79,15 @@ func (f *follower) wait(ctx context.Context, ready func() bool) bool {
 func (s *session) close() {
 	g := s.generation
 	for _, t := range s.inFlight {
-		if s.follower.release(t); mayWrite(t.key) {
+		s.follower.release(t)
+		if mayWrite(t.key) {
 			g.noteUnknownWrite()
 		}
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if delete(g.sessions, s); s.verified {
+	delete(g.sessions, s)
+	if s.verified {
 		s.usage.closed, s.usage.members = time.Now(), s.membersLocked(time.Now())
 		g.departed = append(g.departed[max(0, len(g.departed)-s.gateway.cfg.Connections.Total):], new(s.usage))
 	}
@@ -94,7 +96,10 @@ func (s *session) close() {
 // await waits for a policy that satisfies a condition. It returns errSwitched if the generation has ended.
 func (s *session) await(ctx context.Context, condition func(*policy) bool) error {
 	current := &s.generation.policy
-	if !s.follower.wait(ctx, func() bool { p := current.Load(); return p.ended || condition(p) }) {
+	if !s.follower.wait(ctx, func() bool {
+		p := current.Load()
+		return p.ended || condition(p)
+	}) {
 		return errHeld
 	}
 	if current.Load().ended {
@@ -168,7 +173,8 @@ func (s *session) forward(ctx context.Context, a pendingRequest, head []byte, le
 	if a.tooNew {
 		return s.forwardUnchanged(ctx, a, head, left)
 	}
-	if a.done = func() { s.complete(t) }; decoded(t.key) {
+	a.done = func() { s.complete(t) }
+	if decoded(t.key) {
 		return s.forwardDecoded(ctx, a, t, head, left)
 	}
 	return s.forwardStreamed(ctx, a, t, head, left)
@@ -213,12 +219,15 @@ func (s *session) forwardStreamed(ctx context.Context, a pendingRequest, t *tick
 	}
 	f := &fields{Stream: s.client.Stream(s.frames, head, left)}
 	defer f.Release()
-	clientID, software := string(f.Take(clientIDLength(head))), ""
+	clientID := string(f.Take(clientIDLength(head)))
+	software := ""
 	switch {
 	case t.key == kmsg.Produce:
 		req := readProduce(f, a.version)
 		s.convertProduce(f, a.version, req)
-		if s.checking, a.noResponse = req.checked != nil, req.acks == 0; req.transaction.TransactionalID != "" {
+		s.checking = req.checked != nil
+		a.noResponse = req.acks == 0
+		if req.transaction.TransactionalID != "" {
 			t.transaction = &req.transaction
 		}
 		if s.mapping.switched {
@@ -233,7 +242,8 @@ func (s *session) forwardStreamed(ctx context.Context, a pendingRequest, t *tick
 	s.usage.identify(clientID, software, t.key)
 	s.usage.noAcks = s.usage.noAcks || a.noResponse
 	s.mu.Unlock()
-	if f.Skip(f.Remaining()); f.Err() != nil {
+	f.Skip(f.Remaining())
+	if f.Err() != nil {
 		return a.malformed(f.Err())
 	}
 	if err := s.admit(ctx, t); err != nil {
@@ -253,7 +263,8 @@ func (s *session) forwardStreamed(ctx context.Context, a pendingRequest, t *tick
 // readRequest buffers a request within the memory limits. A client that sends slowly, or that pipelines many requests, must not
 // delay the small requests of other clients.
 func (s *session) readRequest(ctx context.Context, t *ticket, head []byte, left int) (frame []byte, err error) {
-	size, pipelined := int64(len(head)+left), int64(0)
+	size := int64(len(head) + left)
+	var pipelined int64
 	s.mu.Lock()
 	for _, earlier := range s.inFlight {
 		pipelined += earlier.reserved
@@ -270,7 +281,8 @@ func (s *session) readRequest(ctx context.Context, t *ticket, head []byte, left 
 	if err = s.follower.budget(size).Acquire(ctx, size); err != nil {
 		return nil, err
 	}
-	if t.reserved = size; frame == nil {
+	t.reserved = size
+	if frame == nil {
 		return s.client.ReadFrame(head, left)
 	}
 	return frame, nil

@@ -82,7 +82,8 @@ func TestStreamedFetchResponseEqualsTheEncodedOne(t *testing.T) {
 					for j, size := range sizes {
 						p.RecordBatches = append(p.RecordBatches, encodeBatch(kmsg.RecordBatch{PartitionLeaderEpoch: int32(j) + shift}, size)...)
 					}
-					if p.RecordBatches = append(p.RecordBatches, make([]byte, incomplete)...); i == 1 {
+					p.RecordBatches = append(p.RecordBatches, make([]byte, incomplete)...)
+					if i == 1 {
 						p.CurrentLeader.LeaderEpoch, p.DivergingEpoch.Epoch = 5+shift, 4+shift
 						p.AbortedTransactions = make([]kmsg.FetchResponseTopicPartitionAbortedTransaction, 2)
 					}

@@ -94,7 +94,9 @@ func (u *usage) observe(req kmsg.Request) {
 // mergeInto adds the usage to that of its client, and returns the latter.
 func (u *usage) mergeInto(clients map[clientKey]*usage) *usage {
 	c := cmp.Or(clients[u.clientKey], &usage{clientKey: u.clientKey})
-	clients[u.clientKey], c.software, c.sasl = c, cmp.Or(c.software, u.software), c.sasl || u.sasl
+	clients[u.clientKey] = c
+	c.software = cmp.Or(c.software, u.software)
+	c.sasl = c.sasl || u.sasl
 	c.noAcks = c.noAcks || u.noAcks
 	c.produces.addAll(u.produces)
 	c.consumes.addAll(u.consumes)
@@ -117,9 +119,11 @@ func (s *session) membersLocked(now time.Time) []clientswitch.Member {
 func (g *generation) clients() []clientswitch.Client {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	merged, now := map[clientKey]*usage{}, time.Now()
+	merged := map[clientKey]*usage{}
+	now := time.Now()
 	for s := range g.sessions {
-		if s.mu.Lock(); s.verified {
+		s.mu.Lock()
+		if s.verified {
 			c := s.usage.mergeInto(merged)
 			c.connections, c.members = c.connections+1, append(c.members, s.membersLocked(now)...)
 		}
@@ -171,7 +175,9 @@ func (f *follower) runSurveys(ctx context.Context) {
 			rewriteAddresses(resp, g.dir.translate) // clients cannot refresh the addresses if all brokers have moved
 		}
 		tests.Wait()
-		survey.Clients, survey.ObservedSeconds, previousID = g.clients(), time.Since(g.started).Seconds(), survey.ID
+		survey.Clients = g.clients()
+		survey.ObservedSeconds = time.Since(g.started).Seconds()
+		previousID = survey.ID
 		f.survey.Store(survey)
 		backoff.Wake(f.surveyed)
 	}
@@ -201,7 +207,9 @@ func listBrokers() *kmsg.MetadataRequest {
 func (s *side) record(resp *kmsg.MetadataResponse) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.clusterID, s.brokers, s.listed = *cmp.Or(resp.ClusterID, new(string)), slices.Clone(resp.Brokers), time.Now()
+	s.clusterID = *cmp.Or(resp.ClusterID, new(string))
+	s.brokers = slices.Clone(resp.Brokers)
+	s.listed = time.Now()
 	return s.clusterID
 }
 
@@ -231,7 +239,8 @@ func (s *side) test(ctx context.Context, g *Gateway, thorough bool) (result clie
 			}
 		})
 	}
-	if tests.Wait(); !slices.Contains(errs, nil) {
+	tests.Wait()
+	if !slices.Contains(errs, nil) {
 		result.Error = errs[0].Error()
 	}
 	s.mu.Lock()

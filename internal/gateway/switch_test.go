@@ -60,7 +60,8 @@ func newSwitch(t *testing.T, opts ...kfake.Opt) *switchFixture {
 func (s *switchFixture) start(state kv.Store, adapt func(*Follow)) *switchFixture {
 	s.latest.Store(&clientswitch.Report{})
 	s.fixture = startWith(s.t, s.clusters[0].ListenAddrs(), 1, func(c *Config) {
-		if c.Follow.Target.Bootstrap, c.Follow.LateWriteWindow = s.clusters[1].ListenAddrs(), 0; adapt != nil {
+		c.Follow.Target.Bootstrap, c.Follow.LateWriteWindow = s.clusters[1].ListenAddrs(), 0
+		if adapt != nil {
 			adapt(&c.Follow)
 		}
 	}, Deps{Report: s.report, State: state})
@@ -68,7 +69,8 @@ func (s *switchFixture) start(state kv.Store, adapt func(*Follow)) *switchFixtur
 }
 
 func (s *switchFixture) report(ctx context.Context, _ string, r *clientswitch.Report) (*clientswitch.Directive, error) {
-	if s.latest.Store(r); r.Survey != nil {
+	s.latest.Store(r)
+	if r.Survey != nil {
 		s.survey.Store(r.Survey)
 	}
 	for began := time.Now(); !s.down.Load() && backoff.Sleep(ctx, time.Millisecond); {

@@ -66,7 +66,8 @@ func limitVersions(resp *kmsg.ApiVersionsResponse, allowed map[int16]versionRang
 	kept := resp.ApiKeys[:0]
 	for _, k := range resp.ApiKeys {
 		s, ok := allowed[k.ApiKey]
-		k.MinVersion, k.MaxVersion = max(k.MinVersion, s.lowest), min(k.MaxVersion, s.highest)
+		k.MinVersion = max(k.MinVersion, s.lowest)
+		k.MaxVersion = min(k.MaxVersion, s.highest)
 		if ok && k.MinVersion <= k.MaxVersion {
 			kept = append(kept, k)
 		}

@@ -91,7 +91,8 @@ func (c *Checker) Request(step Step, ends Identity, topics map[string]string) (w
 		clear(c.topics)
 	}
 	c.ends = ends
-	now, shortest := time.Now(), c.cfg.Wait
+	now := time.Now()
+	shortest := c.cfg.Wait
 	for topic, target := range topics {
 		check := c.topics[topic]
 		if check == nil || check.target != target {
@@ -107,7 +108,8 @@ func (c *Checker) Request(step Step, ends Identity, topics map[string]string) (w
 		check.requested = max(check.requested, step)
 		backoff.Wake(c.queued)
 		if left := check.deadline.Sub(now); left > 0 || c.cfg.Drop {
-			waiting, shortest = append(waiting, topic), min(shortest, left)
+			waiting = append(waiting, topic)
+			shortest = min(shortest, left)
 		}
 	}
 	if len(waiting) > 0 && !c.cfg.Drop {

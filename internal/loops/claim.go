@@ -141,7 +141,8 @@ func (w *Watch) maybeRenewClaims(ctx context.Context) {
 			failed = w.target.SaveGroupMetadata(ctx, group, markers)
 		}
 		if failed != nil { // continue after the error, so that the remaining producer IDs are still renewed
-			unrenewedGroups, err = append(unrenewedGroups, group), cmp.Or(err, failed)
+			unrenewedGroups = append(unrenewedGroups, group)
+			err = cmp.Or(err, failed)
 		}
 	}
 	w.ioMu.Lock()

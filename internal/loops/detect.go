@@ -80,11 +80,14 @@ func (c *Candidate) walk(hops, path []Hop) *LoopError {
 // needs two conditions: the next route copies back to the given route's source, and both routes use `loops: drop`. The
 // next route is the last element of path, or the candidate if path is empty.
 func (c *Candidate) dropped(h Hop, path []Hop) bool {
-	next, to := &c.Hop, c.Target
+	next := &c.Hop
+	to := c.Target
 	if n := len(path); n == 1 {
-		next, to = &path[0], c.From()
+		next = &path[0]
+		to = c.From()
 	} else if n > 1 {
-		next, to = &path[n-1], path[n-2].From()
+		next = &path[n-1]
+		to = path[n-2].From()
 	}
 	return h.Drop && next.Drop && h.From() == to
 }
@@ -101,7 +104,8 @@ func (c *Candidate) closesLoop(path []Hop) bool {
 	}
 	// The records return to their original cluster in a topic with another name. If every route also mirrors that name,
 	// the records are copied again without end.
-	topic, known := c.Target.Topic, true
+	topic := c.Target.Topic
+	known := true
 	for i := len(path) - 1; i >= 0 && known; i-- {
 		if !path[i].Selection.Matches(topic) {
 			return false

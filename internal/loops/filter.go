@@ -82,7 +82,8 @@ func (s *Filter) update(copies ids, requested map[int64]bool) {
 	}
 	var done []func()
 	if len(s.pending) == 0 {
-		done, s.callbacks = s.callbacks, nil
+		done = s.callbacks
+		s.callbacks = nil
 	}
 	s.mu.Unlock()
 	for _, callback := range done {

@@ -167,15 +167,23 @@ func Format(hops []Hop, maxBytes int) (text string, truncated bool) {
 			}
 			return h, true
 		},
-		func(h Hop, _ int) (Hop, bool) { h.Selection = nil; return h, true },
+		func(h Hop, _ int) (Hop, bool) {
+			h.Selection = nil
+			return h, true
+		},
 	} {
-		if text = encode(Marker{Version: version, Hops: mapHops(hops, shorten, 0)}); len(text) <= maxBytes {
+		text = encode(Marker{Version: version, Hops: mapHops(hops, shorten, 0)})
+		if len(text) <= maxBytes {
 			return text, false
 		}
 	}
 	for depthLimit := maxDepth - 1; depthLimit > 0; depthLimit-- {
-		short := mapHops(hops, func(h Hop, depth int) (Hop, bool) { h.Selection = nil; return h, depth < depthLimit }, 0)
-		if text = encode(Marker{Version: version, Hops: short, Truncated: true}); len(text) <= maxBytes {
+		short := mapHops(hops, func(h Hop, depth int) (Hop, bool) {
+			h.Selection = nil
+			return h, depth < depthLimit
+		}, 0)
+		text = encode(Marker{Version: version, Hops: short, Truncated: true})
+		if len(text) <= maxBytes {
 			return text, true
 		}
 	}
@@ -191,14 +199,16 @@ func Promoted(text string) []Promotion {
 // WithPromoted returns a loop marker whose field Promoted is replaced. The text of the marker may be empty.
 func WithPromoted(text string, promoted []Promotion) string {
 	m, _ := Parse(text) // an invalid loop marker is replaced
-	m.Version, m.Promoted = version, promoted
+	m.Version = version
+	m.Promoted = promoted
 	if len(m.Hops)+len(m.Promoted) == 0 {
 		return ""
 	}
 	if excess := len(encode(m)) - MaxBytes; excess > 0 {
 		shorter, _ := Format(m.Hops, len(encode(Marker{Version: version, Hops: m.Hops}))-excess-len(`,"cut":true`))
 		short, _ := Parse(shorter)
-		m.Hops, m.Truncated = short.Hops, m.Truncated || short.Truncated
+		m.Hops = short.Hops
+		m.Truncated = m.Truncated || short.Truncated
 	}
 	return encode(m)
 }

@@ -181,7 +181,8 @@ func (w *Watch) Declare(ctx context.Context, topics map[string]string) map[strin
 	fresh := false
 	for topic := range topics {
 		if c := w.topics[topic]; c != nil && !c.declared {
-			c.declared, fresh = true, true
+			c.declared = true
+			fresh = true
 		}
 	}
 	if !fresh || len(w.changedMarkers(topics)) == 0 {
@@ -246,7 +247,10 @@ func (w *Watch) Producers(topic string) []int64 {
 
 func (w *Watch) rejectedAmong(topics map[string]string) map[string]*LoopError {
 	found := w.Rejected()
-	maps.DeleteFunc(found, func(topic string, _ *LoopError) bool { _, requested := topics[topic]; return !requested })
+	maps.DeleteFunc(found, func(topic string, _ *LoopError) bool {
+		_, requested := topics[topic]
+		return !requested
+	})
 	return found
 }
 
@@ -295,7 +299,8 @@ func (w *Watch) readSourceMarkers(ctx context.Context) error {
 
 // setStored replaces the cached loop markers of this route. texts is keyed by target topic.
 func (w *Watch) setStored(texts map[string]string) {
-	w.texts, w.stored = map[string]string{}, map[string]Marker{}
+	w.texts = map[string]string{}
+	w.stored = map[string]Marker{}
 	for topic, text := range texts {
 		w.texts[topic] = text
 		if m, err := Parse(text); err == nil { // an invalid loop marker is overwritten later
@@ -413,7 +418,8 @@ func (w *Watch) isOwnHop(h Hop, topic string) bool {
 
 // evaluate runs loop detection for every topic and publishes the results.
 func (w *Watch) evaluate() {
-	rejected, producers := map[string]*LoopError{}, map[string]ids{}
+	rejected := map[string]*LoopError{}
+	producers := map[string]ids{}
 	for topic, c := range w.topics {
 		w.mu.Lock()
 		c.ids = c.ids.with(w.announced[topic]...)
@@ -428,7 +434,8 @@ func (w *Watch) evaluate() {
 		}
 	}
 	w.mu.Lock()
-	w.rejected, w.producers = rejected, producers
+	w.rejected = rejected
+	w.producers = producers
 	w.mu.Unlock()
 }
 

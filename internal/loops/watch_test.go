@@ -60,7 +60,8 @@ func (b *fakeCluster) SaveGroupMetadata(_ context.Context, group string, markers
 		b.markers[group] = map[string]string{}
 	}
 	for topic, text := range markers {
-		if b.markers[group][topic] = text; text == "" {
+		b.markers[group][topic] = text
+		if text == "" {
 			delete(b.markers[group], topic)
 		}
 	}

@@ -16,7 +16,8 @@ func ReadCertPool(path string) (pool *x509.CertPool, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if pool = x509.NewCertPool(); !pool.AppendCertsFromPEM(text) {
+	pool = x509.NewCertPool()
+	if !pool.AppendCertsFromPEM(text) {
 		return nil, errors.New("the file contains no PEM certificate")
 	}
 	return pool, nil

@@ -139,7 +139,8 @@ func (p *connTracker) releaseLocked(c *conn) {
 		c.idle = nil
 	}
 	p.open--
-	if p.byAddress[c.address]--; p.byAddress[c.address] == 0 {
+	p.byAddress[c.address]--
+	if p.byAddress[c.address] == 0 {
 		delete(p.byAddress, c.address)
 	}
 }

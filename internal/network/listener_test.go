@@ -171,7 +171,9 @@ func TestConnectionCountsStayConsistent(t *testing.T) {
 					l.SetIdle(c, random.IntN(2) == 0)
 				}
 				l.mu.Lock()
-				open, idle, of := l.open, l.idle.Len(), 0
+				open := l.open
+				idle := l.idle.Len()
+				of := 0
 				for _, k := range l.byAddress {
 					of += k
 				}

@@ -226,7 +226,8 @@ func (s *server) run(ctx context.Context) {
 	retry := backoff.New(min(s.cfg.Interval, probeTimeout), probeTimeout)
 	for pause := s.cfg.Interval; backoff.Sleep(ctx, pause); {
 		if current == nil {
-			current, s.responsiveSince = s.open(ctx, ctx, probeTimeout), time.Now()
+			current = s.open(ctx, ctx, probeTimeout)
+			s.responsiveSince = time.Now()
 		} else {
 			current = s.check(ctx, current)
 		}
@@ -271,7 +272,8 @@ func (s *server) pingTimeout(p *probe) time.Duration {
 
 // check sends one ping, and returns the probe connection for the next ping, or nil if the connection has failed.
 func (s *server) check(ctx context.Context, old *probe) *probe {
-	timeout, sent := s.pingTimeout(old), time.Now()
+	timeout := s.pingTimeout(old)
+	sent := time.Now()
 	pending, returned := context.WithCancel(ctx)
 	result := make(chan error, 1)
 	go func() {
@@ -322,7 +324,8 @@ func (s *server) closeSilent(ctx context.Context, lost time.Time, silence time.D
 func (s *server) awaitLateResponse(old *probe, result <-chan error, timeout time.Duration) {
 	defer old.close()
 	defer time.AfterFunc(probeTimeout, old.close).Stop()
-	if since := time.Now(); <-result == nil {
+	since := time.Now()
+	if <-result == nil {
 		s.raised.Store(&raisedTimeout{timeout: 2*timeout + time.Since(since), expires: time.Now().Add(falseAlarmMemory)})
 	}
 }
@@ -335,7 +338,8 @@ func (s *server) awaitLateResponse(old *probe, result <-chan error, timeout time
 func (s *server) inspect(timeout time.Duration) {
 	now := time.Now()
 	s.closeIf(func(socket *Socket) bool {
-		owner, idle := socket.owner.Load(), socket.Idle()
+		owner := socket.owner.Load()
+		idle := socket.Idle()
 		if owner == nil {
 			return false
 		}

@@ -89,7 +89,9 @@ func receive(s *Socket, d time.Duration) {
 func TestLostConnectionsAreClosedUnlessTheyReceiveData(t *testing.T) {
 	withMonitor(t, func(m *monitored) {
 		t := m.t
-		idle, longPoll, busy := m.socket(), m.socket(), m.socket()
+		idle := m.socket()
+		longPoll := m.socket()
+		busy := m.socket()
 		time.Sleep(time.Second + 10*time.Millisecond)
 		m.delayOld(never)
 		time.AfterFunc(900*time.Millisecond, func() { receive(longPoll, time.Millisecond) })

@@ -74,7 +74,8 @@ func (s *Stream) Skip(n int) {
 		s.err = ErrShortFrame
 	}
 	for s.err == nil && n > s.end-s.at {
-		n, s.at = n-(s.end-s.at), s.end
+		n = n - (s.end - s.at)
+		s.at = s.end
 		if s.end > StreamBuffer/2 { // smaller parts are collected, to save system calls
 			s.flush()
 		}
@@ -97,7 +98,9 @@ func (s *Stream) fill() {
 		return
 	}
 	n, err := s.from.Read(s.buffer[s.end:min(s.end+s.left, StreamBuffer)])
-	if s.end, s.left = s.end+n, s.left-n; err != nil {
+	s.end = s.end + n
+	s.left = s.left - n
+	if err != nil {
 		s.err = fmt.Errorf("read a frame: %w", err)
 	}
 }

@@ -38,7 +38,8 @@ func (w *Window[T]) Put(item T) bool {
 	if w.closed {
 		return false
 	}
-	if w.items = append(w.items, item); len(w.items) == 1 {
+	w.items = append(w.items, item)
+	if len(w.items) == 1 {
 		w.onIdle(false)
 	}
 	return true
@@ -58,8 +59,10 @@ func (w *Window[T]) First() (item T, ok bool) {
 func (w *Window[T]) Pop() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.items = w.items[1:]; len(w.items) == 0 {
-		w.items, w.emptySince = nil, time.Now()
+	w.items = w.items[1:]
+	if len(w.items) == 0 {
+		w.items = nil
+		w.emptySince = time.Now()
 		w.onIdle(true)
 	}
 	w.changed.Broadcast()

@@ -92,10 +92,12 @@ func (t *Table) own(s Scope, r *record, c Claim) Claim {
 	if !cmp.Or(own.Wanted, rival.Wanted).IsZero() {
 		next.Version++
 	}
-	if c.handovers = own.Handovers; rival.Route != "" {
+	c.handovers = own.Handovers
+	if rival.Route != "" {
 		c.handovers = rival.Handovers + 1
 	}
-	if next.Handovers = c.handovers; next == own {
+	next.Handovers = c.handovers
+	if next == own {
 		return c
 	}
 	*r = slices.DeleteFunc(*r, func(o owner) bool { return o == own || o == rival })
@@ -202,7 +204,8 @@ type Other struct {
 
 // Others returns the owners of the source topics that another route has copied to the target topic that targetOf returns.
 func (t *Table) Others(ctx context.Context, targetOf func(topic string) string) (map[string]Other, error) {
-	targets, claims := map[string]string{}, map[string]Claim{}
+	targets := map[string]string{}
+	claims := map[string]Claim{}
 	topics, err := t.topics(ctx, func(string) bool { return true })
 	for _, topic := range topics {
 		claims[topic] = Claim{Pair: Pair{Target: targetOf(topic)}}

@@ -126,7 +126,9 @@ func (w *world) start(ctx context.Context, name string, n int32) (k *worker, err
 			w.stop(k)
 		}
 	}()
-	table, claims, p := w.table(name), claimOf(1, 1), route.Partition{Topic: topic, Partition: n}
+	table := w.table(name)
+	claims := claimOf(1, 1)
+	p := route.Partition{Topic: topic, Partition: n}
 	rejected, err := table.Claim(ctx, claims)
 	if err = errors.Join(err, rejected[topic]); err != nil {
 		return k, err
@@ -168,7 +170,9 @@ func (w *world) cutOver(ctx context.Context, name string) {
 	table := w.table(name)
 	if !w.promoted {
 		if _, err := w.start(ctx, name, 0); err == nil {
-			w.promoted, w.routes[name].assigned, w.workers = table.Release(ctx, []string{topic}, true) == nil, false, nil
+			w.promoted = table.Release(ctx, []string{topic}, true) == nil
+			w.routes[name].assigned = false
+			w.workers = nil
 		}
 		return
 	}
@@ -221,7 +225,10 @@ func TestNoInterleavingOfRoutesCopiesARecordTwice(t *testing.T) {
 		seeds = 50_000
 	}
 	for seed := range seeds {
-		w, random, depth, steps := newWorld(), rand.New(rand.NewPCG(seed, 0)), 0, 0
+		w := newWorld()
+		random := rand.New(rand.NewPCG(seed, 0))
+		depth := 0
+		steps := 0
 		run := func(n int) {
 			for depth++; n > 0 && steps < 80; n, steps = n-1, steps+1 {
 				w.step(t.Context(), random)
@@ -235,7 +242,8 @@ func TestNoInterleavingOfRoutesCopiesARecordTwice(t *testing.T) {
 			return map[int]error{0: kv.ErrUnavailable}[random.IntN(30)]
 		}
 		for steps < 80 {
-			if run(10); random.IntN(3) == 0 {
+			run(10)
+			if random.IntN(3) == 0 {
 				w.cutOver(t.Context(), string(rune('a'+random.IntN(3))))
 			}
 		}

@@ -146,7 +146,8 @@ func (t *Table) update(ctx context.Context, topics []string, change func(s Scope
 	if err != nil {
 		return nil, err
 	}
-	prefix, keys := scope.prefix(), make([]string, len(topics))
+	prefix := scope.prefix()
+	keys := make([]string, len(topics))
 	for i, topic := range topics {
 		keys[i] = prefix + topic
 	}
@@ -154,8 +155,10 @@ func (t *Table) update(ctx context.Context, topics []string, change func(s Scope
 	err = t.Store.Update(ctx, keys, func(key string, old []byte) ([]byte, error) {
 		mu.Lock()
 		defer mu.Unlock()
-		topic, r := strings.TrimPrefix(key, prefix), record{}
-		if delete(failed, topic); old != nil && json.Unmarshal(old, &r) != nil {
+		topic := strings.TrimPrefix(key, prefix)
+		r := record{}
+		delete(failed, topic)
+		if old != nil && json.Unmarshal(old, &r) != nil {
 			failed[topic] = offsets.WrapError("read the owner record "+key, offsets.ErrCorrupt)
 			return old, nil
 		}
@@ -227,7 +230,8 @@ func (t *Table) Release(ctx context.Context, topics []string, promoted bool) err
 	_, err := t.update(ctx, topics, func(_ Scope, _ string, r *record) error {
 		for i := range *r {
 			if o := &(*r)[i]; o.Route == t.Route {
-				o.Record, o.Promoted = "", o.Promoted || promoted
+				o.Record = ""
+				o.Promoted = o.Promoted || promoted
 			}
 		}
 		return nil

@@ -108,7 +108,8 @@ func (r *repeats) allow(k kind) bool {
 func (r *repeats) summarize() {
 	r.mu.Lock()
 	counts := r.counts
-	r.counts, r.summaryDue = map[kind]int{}, false
+	r.counts = map[kind]int{}
+	r.summaryDue = false
 	r.mu.Unlock()
 	for k, n := range counts {
 		if n > maxRepeats {

@@ -56,7 +56,8 @@ func (e *queueWriter) Write(text []byte) (int, error) {
 	q := e.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if n := len(q.lines); q.bytes+len(text) <= outputCapacity {
+	n := len(q.lines)
+	if q.bytes+len(text) <= outputCapacity {
 		q.lines = append(q.lines, line{to: e.to, text: bytes.Clone(text)})
 		q.bytes += len(text)
 	} else if n > 0 && q.lines[n-1].dropped > 0 {
@@ -118,7 +119,8 @@ func (q *OutputQueue) next() (l line, ok bool) {
 	}
 	l = q.lines[0]
 	q.lines[0] = line{}
-	if q.lines = q.lines[1:]; len(q.lines) == 0 {
+	q.lines = q.lines[1:]
+	if len(q.lines) == 0 {
 		q.lines = nil
 	}
 	return l, true

@@ -32,7 +32,9 @@ func TestAFileIsReplacedWholeOrNotAtAll(t *testing.T) {
 func TestReplaceFileKeepsLinksAndPipes(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	file, link, pipe := filepath.Join(dir, "file"), filepath.Join(dir, "link"), filepath.Join(dir, "pipe")
+	file := filepath.Join(dir, "file")
+	link := filepath.Join(dir, "link")
+	pipe := filepath.Join(dir, "pipe")
 	require.NoError(t, os.WriteFile(file, []byte("old"), 0o600))
 	require.NoError(t, os.Symlink(file, link))
 	require.NoError(t, ReplaceFile(link, []byte("new")))

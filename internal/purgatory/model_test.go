@@ -108,7 +108,9 @@ func compare(t *testing.T, random *rand.Rand) {
 			}
 			if random.IntN(10) == 0 {
 				o.open.Store(true)
-				twin.outcome, twin.at, twin.open = Completed, s.now, true
+				twin.outcome = Completed
+				twin.at = s.now
+				twin.open = true
 			} else {
 				s.waiting = append(s.waiting, twin)
 			}

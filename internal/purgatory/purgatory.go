@@ -170,7 +170,8 @@ func (p *Purgatory[K]) attempt(e *entry[K]) bool {
 		p.mu.Unlock()
 		return false
 	}
-	e.checking, e.recheck = true, true
+	e.checking = true
+	e.recheck = true
 	for e.recheck && e.waiting {
 		e.recheck = false
 		p.mu.Unlock()
@@ -293,7 +294,9 @@ type watch[K comparable] struct {
 
 // push appends an operation, using the node w that the operation owns.
 func (l *watchList[K]) push(w *watch[K], e *entry[K]) {
-	w.entry, w.list, w.prev = e, l, l.last
+	w.entry = e
+	w.list = l
+	w.prev = l.last
 	if l.last == nil {
 		l.first = w
 	} else {

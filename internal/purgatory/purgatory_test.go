@@ -255,7 +255,8 @@ func TestCancelDuringCheckDefersDone(t *testing.T) {
 	checks, ended := 0, Outcome("")
 	p.TryCompleteElseWatch(Operation{
 		Ready: func() bool {
-			if checks++; checks == 3 {
+			checks++
+			if checks == 3 {
 				require.Equal(t, 1, p.Cancel(1))
 				require.Zero(t, p.Cancel(1))
 				require.Empty(t, ended, "Done must not be called while Ready is running")

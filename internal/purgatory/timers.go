@@ -21,7 +21,8 @@ func (t *timers[K]) Len() int { return len(*t) }
 
 // Less reports whether operation i expires before operation j.
 func (t *timers[K]) Less(i, j int) bool {
-	a, b := (*t)[i].due, (*t)[j].due
+	a := (*t)[i].due
+	b := (*t)[j].due
 	return !a.IsZero() && (b.IsZero() || a.Before(b))
 }
 
@@ -59,12 +60,16 @@ func (p *Purgatory[K]) run() {
 	for {
 		p.mu.Lock()
 		if len(p.timers) == 0 {
-			p.running, p.fired = false, nil
+			p.running = false
+			p.fired = nil
 			p.mu.Unlock()
 			return
 		}
-		fired, next, wait := p.fired, p.timers[0], maxSleep
-		if p.fired = nil; !next.due.IsZero() {
+		fired := p.fired
+		next := p.timers[0]
+		wait := maxSleep
+		p.fired = nil
+		if !next.due.IsZero() {
 			wait = time.Until(next.due)
 		}
 		p.mu.Unlock()

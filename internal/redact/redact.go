@@ -44,7 +44,8 @@ func URL(text string) string {
 	} else {
 		scheme, rest = "", text
 	}
-	at, query := strings.LastIndexByte(rest, '@'), strings.IndexByte(rest, '?')
+	at := strings.LastIndexByte(rest, '@')
+	query := strings.IndexByte(rest, '?')
 	if query >= 0 && query < at { // the boundary between password and query is ambiguous, so mask everything after the scheme
 		return scheme + Mask
 	}

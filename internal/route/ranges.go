@@ -23,9 +23,11 @@ type Shift struct {
 func DescribeShifts(shifts []Shift) string {
 	const most = 5
 	var names []string
-	verb, omitted := "have", max(0, len(shifts)-most)
+	verb := "have"
+	omitted := max(0, len(shifts)-most)
 	for _, s := range shifts[omitted:] {
-		if names = append(names, fmt.Sprintf("%d to %d", s.From, s.To-1)); s.Inexact {
+		names = append(names, fmt.Sprintf("%d to %d", s.From, s.To-1))
+		if s.Inexact {
 			verb = "may have"
 		}
 	}

@@ -246,7 +246,8 @@ func ExplainHidden(ctx context.Context, problems []Problem, hidden HiddenTopics)
 	denied, _ := hidden(ctx, missing...) // after an error, the next topic discovery retries
 	for i := range problems {
 		if p := &problems[i]; p.Missing() && denied[p.Text] != nil {
-			p.Reason, p.Hint = "cannot be described: "+denied[p.Text].Error(), ""
+			p.Reason = "cannot be described: " + denied[p.Text].Error()
+			p.Hint = ""
 		}
 	}
 }

@@ -77,7 +77,8 @@ func nearest(name string, candidates []string) (best string) {
 			continue
 		}
 		if d := conf.Distance(name, candidate); d <= limit {
-			best, limit = candidate, d-1
+			best = candidate
+			limit = d - 1
 		}
 	}
 	return best

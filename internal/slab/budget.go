@@ -159,7 +159,8 @@ func (b *Budget) Return(n int64) {
 	}
 	b.limit.mu.Lock()
 	defer b.limit.mu.Unlock()
-	if b.addLocked(-n); b.used < 0 {
+	b.addLocked(-n)
+	if b.used < 0 {
 		panic("BUG: more memory returned than reserved")
 	}
 	b.limit.wakeLocked()

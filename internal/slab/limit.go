@@ -67,10 +67,12 @@ func (b *Budget) Leave() {
 func (l *Limit) divideLocked() {
 	n := max(len(l.budgets), 1)
 	l.size = l.sizeFor(n)
-	if l.guaranteed = l.size; n > 1 {
+	l.guaranteed = l.size
+	if n > 1 {
 		l.guaranteed = l.size / guaranteedDivisor / int64(n)
 	}
-	l.used, l.borrowed = 0, 0
+	l.used = 0
+	l.borrowed = 0
 	for _, b := range l.budgets {
 		l.used += b.used
 		l.borrowed += b.borrowedLocked()
@@ -91,7 +93,8 @@ func (b *Budget) maxLocked() int64 {
 // addLocked adds n, which may be negative, to the bytes that the budget uses.
 func (b *Budget) addLocked(n int64) {
 	before := b.borrowedLocked()
-	if b.used += n; !b.left {
+	b.used += n
+	if !b.left {
 		b.limit.used += n
 		b.limit.borrowed += b.borrowedLocked() - before
 	}

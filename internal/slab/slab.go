@@ -45,7 +45,8 @@ func Copy[B ~[]byte](s *Slab, parts []B) *Slab {
 	rest := c.full
 	for i, p := range parts {
 		n = copy(rest, p)
-		parts[i], rest = rest[:n:n], rest[n:]
+		parts[i] = rest[:n:n]
+		rest = rest[n:]
 	}
 	return c
 }
@@ -170,6 +171,7 @@ func class(n int) int {
 
 // size returns the buffer size of a class in bytes.
 func size(c int) int {
-	bit, step := c/stepsPerBit+minClassBits, c%stepsPerBit
+	bit := c/stepsPerBit + minClassBits
+	step := c % stepsPerBit
 	return 1<<bit + step<<(bit-2)
 }

@@ -95,9 +95,15 @@ func (m *Manager) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return m.store.Run(ctx) })
 	for range workers {
-		g.Go(func() error { m.work(ctx); return nil })
+		g.Go(func() error {
+			m.work(ctx)
+			return nil
+		})
 	}
-	g.Go(func() error { m.poll(ctx); return nil })
+	g.Go(func() error {
+		m.poll(ctx)
+		return nil
+	})
 	return g.Wait()
 }
 
@@ -249,7 +255,8 @@ func (m *Manager) notify(n queue.Notice) {
 	case queue.Corrupt:
 		e = events.Of(n.Partition, events.SpillCorrupt, events.Error, "spilled batches are corrupt and will be fetched again; file: "+n.Path)
 	}
-	first, next := n.First, n.Next
+	first := n.First
+	next := n.Next
 	if first < 0 {
 		first = next
 	}

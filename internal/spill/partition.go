@@ -168,12 +168,14 @@ func (p *Partition) Open(at route.Position) {
 	}
 	if err != nil { // keep retrying the disk, because it may have the only copy of some records
 		p.mu.Lock()
-		p.spilling, p.next = true, at
+		p.spilling = true
+		p.next = at
 		p.mu.Unlock()
 		p.failed(err)
 	} else if !held && !p.diskOnly() {
 		p.mu.Lock()
-		p.spilling, p.next = false, route.Position{}
+		p.spilling = false
+		p.next = route.Position{}
 		p.mu.Unlock()
 	}
 }
@@ -215,7 +217,9 @@ func (p *Partition) spill(at route.Position) error {
 	}
 	p.mu.Lock()
 	p.dropLocked() // discard batches that are waiting to be written; they may not start at the new position
-	p.spilling, p.next, p.hole = true, at, 0
+	p.spilling = true
+	p.next = at
+	p.hole = 0
 	p.generation++
 	p.mu.Unlock()
 	p.wake()
@@ -340,7 +344,8 @@ func (p *Partition) Append(generation uint32, s *slab.Slab, batches []batch.Batc
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.logOffsets = x
-	kind, generation := generation&(1<<kinds-1), generation>>kinds
+	kind := generation & (1<<kinds - 1)
+	generation = generation >> kinds
 	switch {
 	case kind == forDisk:
 		if p.spilling && generation == p.generation&(1<<(32-kinds)-1) && !p.closed {
@@ -372,10 +377,12 @@ func before(end route.Offset, batches []batch.Batch, next route.Position) ([]bat
 		if b.BaseOffset() < end {
 			continue
 		}
-		batches, next = batches[:i], route.Position{Offset: end, LeaderEpoch: -1}
+		batches = batches[:i]
+		next = route.Position{Offset: end, LeaderEpoch: -1}
 		break
 	}
-	if n := len(batches); next.Offset > end {
+	n := len(batches)
+	if next.Offset > end {
 		next = route.Position{Offset: end, LeaderEpoch: -1}
 		if n > 0 && batches[n-1].NextOffset() > end {
 			next.Offset = batches[n-1].NextOffset()
@@ -387,13 +394,15 @@ func before(end route.Offset, batches []batch.Batch, next route.Position) ([]bat
 // bufferLocked queues batches to be written to disk.
 func (p *Partition) bufferLocked(s *slab.Slab, batches []batch.Batch, next route.Position) {
 	fetched := put{first: p.next.Offset, next: next}
-	records, bytes := int64(0), p.bytes
+	var records int64
+	bytes := p.bytes
 	for _, b := range batches {
 		if b.NextOffset() <= p.next.Offset {
 			continue // a fetch response can start before the requested offset
 		}
 		fetched.batches = append(fetched.batches, b)
-		records, p.bytes = records+int64(b.Records()), p.bytes+int64(len(b))
+		records = records + int64(b.Records())
+		p.bytes = p.bytes + int64(len(b))
 		p.next = route.Position{Offset: b.NextOffset(), LeaderEpoch: b.LeaderEpoch()}
 	}
 	if len(fetched.batches) > 0 {
@@ -426,14 +435,16 @@ func (p *Partition) Extent(x route.LogOffsets) {
 func (p *Partition) Fail(generation uint32, f *route.PartitionError) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	kind, generation := generation&(1<<kinds-1), generation>>kinds
+	kind := generation & (1<<kinds - 1)
+	generation = generation >> kinds
 	gap := f.Code == mirror.CodeOutOfRange && f.LogOffsets.Start > p.next.Offset
 	changed := f.Class == route.SourceChanged && !gap
 	switch {
 	case kind == forDisk && gap:
 		end := route.Position{Offset: f.LogOffsets.Start, LeaderEpoch: -1}
 		p.waiting = append(p.waiting, put{first: p.next.Offset, next: end, gap: true})
-		p.next, p.withheld = end, true
+		p.next = end
+		p.withheld = true
 		p.generation++
 		p.manager.enqueue(p)
 	case kind == forDisk:
@@ -475,7 +486,8 @@ func (p *Partition) unsentLocked() bool { return p.lane.Flow().Found < p.next.Of
 
 // postponeLocked retries a failed fetch after Config.Retry.
 func (p *Partition) postponeLocked(f *route.PartitionError) {
-	p.retryAt, p.withheld = time.Now().Add(p.manager.cfg.Retry), true
+	p.retryAt = time.Now().Add(p.manager.cfg.Retry)
+	p.withheld = true
 	p.manager.deps.Log.Warn("failed to fetch the source records that follow the spilled records; retrying", "topic", p.partition.Topic,
 		"partition", p.partition.Partition, "offset", int64(p.next.Offset), "error", f)
 }
@@ -487,17 +499,21 @@ func (p *Partition) Close() error {
 	p.stepMu.Lock()
 	defer p.stepMu.Unlock()
 	p.mu.Lock()
-	lane, changedAt := p.lane, p.changedAt
-	p.closed, p.lane = true, nil
+	lane := p.lane
+	changedAt := p.changedAt
+	p.closed = true
+	p.lane = nil
 	p.mu.Unlock()
 	var err error
 	p.drop()
 	p.closeTake()
 	switch q := p.queue; {
 	case q != nil && lane != nil && lane.Flow().Stored >= q.Stats().Next:
-		p.queue, err = nil, q.Discard()
+		p.queue = nil
+		err = q.Discard()
 	case q != nil && changedAt > 0 && changedAt == q.Stats().Next: // after a restart, the partition must read the new source log, not these spill files
-		p.queue, err = nil, q.SetAside("the source log has changed, and the target already has the spilled records")
+		p.queue = nil
+		err = q.SetAside("the source log has changed, and the target already has the spilled records")
 	default:
 		err = p.closeQueue()
 	}
@@ -523,5 +539,6 @@ func (p *Partition) dropLocked() {
 			fetched.slab.Release()
 		}
 	}
-	p.waiting, p.bytes = nil, 0
+	p.waiting = nil
+	p.bytes = 0
 }

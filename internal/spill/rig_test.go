@@ -149,7 +149,9 @@ func (l *fakeLane) setSourceError(on bool) {
 // targetDown makes the target unavailable. The lane discards its unacknowledged batches.
 func (l *fakeLane) targetDown() {
 	l.mu.Lock()
-	l.capacity, l.at, l.stalled = 0, l.acked, time.Now().Add(-time.Hour)
+	l.capacity = 0
+	l.at = l.acked
+	l.stalled = time.Now().Add(-time.Hour)
 	l.generation++
 	l.mu.Unlock()
 	l.wake()
@@ -208,7 +210,9 @@ var partition = route.Partition{Topic: "orders", Partition: 3}
 func (r *rig) open(origin string) {
 	r.t.Helper()
 	cfg := Config{Spill: queue.DefaultConfig(), Retry: 10 * time.Millisecond}
-	cfg.Spill.Dir, cfg.Spill.MaxBytes, cfg.Spill.SegmentBytes = r.dir, 1<<30, 20*batchBytes
+	cfg.Spill.Dir = r.dir
+	cfg.Spill.MaxBytes = 1 << 30
+	cfg.Spill.SegmentBytes = 20 * batchBytes
 	cfg.Spill.Limits.OverflowTimeout = time.Millisecond
 	if r.change != nil {
 		r.change(&cfg)

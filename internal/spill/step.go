@@ -19,7 +19,9 @@ func (p *Partition) step(ctx context.Context) {
 	p.stepMu.Lock()
 	defer p.stepMu.Unlock()
 	p.mu.Lock()
-	lane, spilling, closed := p.lane, p.spilling, p.closed
+	lane := p.lane
+	spilling := p.spilling
+	closed := p.closed
 	p.mu.Unlock()
 	if closed {
 		return
@@ -114,7 +116,8 @@ func (p *Partition) closeQueue() error {
 func (p *Partition) closeTake() {
 	if p.take != nil {
 		p.take.Rollback()
-		p.take, p.handed = nil, nil
+		p.take = nil
+		p.handed = nil
 	}
 }
 
@@ -207,7 +210,8 @@ func (p *Partition) refetch() {
 // reopen opens the queue after a failure.
 func (p *Partition) reopen() error {
 	p.mu.Lock()
-	lane, waiting := p.lane, time.Now().Before(p.retryAt)
+	lane := p.lane
+	waiting := time.Now().Before(p.retryAt)
 	p.mu.Unlock()
 	if waiting {
 		return nil
@@ -227,14 +231,16 @@ func (p *Partition) put(ctx context.Context, fetched *put) error {
 		fetched.slab.Release()
 		fetched.slab = own
 	}
-	at, size := fetched.first, 0
+	at := fetched.first
+	size := 0
 	t := p.queue.Put()
 	flush := func() error {
 		if err := t.Commit(ctx); err != nil {
 			t.Rollback()
 			return err
 		}
-		t, size = p.queue.Put(), 0
+		t = p.queue.Put()
+		size = 0
 		return nil
 	}
 	for _, b := range fetched.batches {
@@ -245,7 +251,8 @@ func (p *Partition) put(ctx context.Context, fetched *put) error {
 		}
 		fetched.slab.Retain(1)
 		t.Add(queue.Item{First: at, Next: b.NextOffset(), Data: b, Hold: fetched.slab})
-		at, size = b.NextOffset(), size+len(b)
+		at = b.NextOffset()
+		size = size + len(b)
 	}
 	if fetched.gap {
 		t.Add(queue.Item{First: at, Next: fetched.next.Offset, Data: make([]byte, gapBytes)})
@@ -302,7 +309,8 @@ func (p *Partition) retake(generation uint32) error {
 	if err != nil {
 		return err
 	}
-	p.take, p.served = take, generation
+	p.take = take
+	p.served = generation
 	return nil
 }
 
@@ -389,8 +397,10 @@ func (d *drainedBatches) add(item queue.Item) {
 		d.deliver()
 	}
 	b := batch.Batch(item.Data)
-	d.in, d.batches = held, append(d.batches, b)
-	d.records, d.bytes = d.records+int64(b.Records()), d.bytes+int64(len(b))
+	d.in = held
+	d.batches = append(d.batches, b)
+	d.records = d.records + int64(b.Records())
+	d.bytes = d.bytes + int64(len(b))
 	d.next = route.Position{Offset: item.Next, LeaderEpoch: b.LeaderEpoch()}
 }
 
@@ -408,7 +418,10 @@ func (d *drainedBatches) deliver() {
 		defer d.in.Release()
 	}
 	d.lane.Append(d.generation, d.in, d.batches, d.next, d.part.sourceOffsets())
-	d.in, d.batches, d.records, d.bytes = nil, d.batches[:0], 0, 0
+	d.in = nil
+	d.batches = d.batches[:0]
+	d.records = 0
+	d.bytes = 0
 }
 
 // sourceOffsets returns the latest known log offsets of the source.
@@ -425,7 +438,8 @@ func (p *Partition) markHole(next, at route.Offset) {
 		return
 	}
 	p.mu.Lock()
-	p.hole, p.holeGeneration = next, p.served
+	p.hole = next
+	p.holeGeneration = p.served
 	p.mu.Unlock()
 	p.wake()
 }

@@ -103,14 +103,18 @@ func Group(conditions []Condition, now time.Time) []Condition {
 		c := &conditions[i]
 		at := slices.IndexFunc(grouped, func(g Condition) bool { return g.Code == c.Code && g.Scope == c.Scope })
 		if at < 0 {
-			at, grouped = len(grouped), append(grouped, Condition{Code: c.Code, Severity: c.Code.Entry().Severity, Scope: c.Scope})
+			at = len(grouped)
+			grouped = append(grouped, Condition{Code: c.Code, Severity: c.Code.Entry().Severity, Scope: c.Scope})
 		}
 		grouped[at].add(c)
 	}
 	slices.SortStableFunc(grouped, func(a, b Condition) int { return cmp.Compare(a.Code.Entry().rank, b.Code.Entry().rank) })
 	for i := range grouped {
-		c, e := &grouped[i], grouped[i].Code.Entry()
-		c.Summary, c.Remedy, c.Failover = c.summary(now), e.Remedy, e.Failover
+		c := &grouped[i]
+		e := grouped[i].Code.Entry()
+		c.Summary = c.summary(now)
+		c.Remedy = e.Remedy
+		c.Failover = e.Failover
 	}
 	return grouped
 }
@@ -126,7 +130,8 @@ func (c *Condition) add(other *Condition) {
 	}
 	c.Workers = append(c.Workers, other.Workers...)
 	slices.Sort(c.Workers)
-	c.Workers, c.Message = slices.Compact(c.Workers), cmp.Or(c.Message, other.Message)
+	c.Workers = slices.Compact(c.Workers)
+	c.Message = cmp.Or(c.Message, other.Message)
 	if c.Since.IsZero() || !other.Since.IsZero() && other.Since.Before(c.Since) {
 		c.Since = other.Since
 	}
@@ -169,7 +174,8 @@ func (t *Tracker) Stamp(now time.Time, conditions []Condition, parts []Partition
 	next := make(map[trackerKey]time.Time, len(t.first))
 	stamp := func(conditions []Condition) {
 		for i := range conditions {
-			c, key := &conditions[i], trackerKey{code: conditions[i].Code}
+			c := &conditions[i]
+			key := trackerKey{code: conditions[i].Code}
 			if len(c.Subjects) > 0 {
 				key.subject = c.Subjects[0]
 			}

@@ -74,7 +74,8 @@ func (r *Report) Expected(worker string) []Partition {
 	all := make([]Partition, len(r.Partitions))
 	for i := range all {
 		all[i] = UnknownPartition(r.Partitions[i].Source())
-		all[i].Worker, all[i].RecoveryPointSeconds = worker, r.Partitions[i].RecoveryPointSeconds
+		all[i].Worker = worker
+		all[i].RecoveryPointSeconds = r.Partitions[i].RecoveryPointSeconds
 	}
 	return all
 }

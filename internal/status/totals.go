@@ -40,11 +40,13 @@ func Sum(parts []Partition) Totals {
 		p := &parts[i]
 		t.Partitions[p.State]++
 		if !p.Promoted() {
-			hasPoint, pointUnknown = true, pointUnknown || p.RecoveryPointSeconds < 0
+			hasPoint = true
+			pointUnknown = pointUnknown || p.RecoveryPointSeconds < 0
 			t.RecoveryPointSeconds = max(t.RecoveryPointSeconds, p.RecoveryPointSeconds)
 		}
 		if !p.Promoted() || Has(p.Conditions, FailedOver) {
-			hasLag, lagUnknown = true, lagUnknown || p.LagRecords < 0
+			hasLag = true
+			lagUnknown = lagUnknown || p.LagRecords < 0
 			t.LagRecords += p.LagRecords
 		}
 		t.LagSeconds = max(t.LagSeconds, p.LagSeconds)
@@ -67,7 +69,8 @@ func Sum(parts []Partition) Totals {
 		}
 	}
 	if !hasLag || lagUnknown {
-		t.LagRecords, t.LagSeconds = -1, cmp.Or(t.LagSeconds, -1)
+		t.LagRecords = -1
+		t.LagSeconds = cmp.Or(t.LagSeconds, -1)
 	}
 	if !hasPoint || pointUnknown {
 		t.RecoveryPointSeconds = -1

@@ -79,7 +79,8 @@ func Evaluate(f *Facts, now time.Time) *Status {
 	reachedBy := f.sourceReachedBy(now)
 	dataPath, sync := f.conditions(now, reachedBy != "")
 	s := &Status{Partitions: make([]Partition, len(f.Expected)), SourceReachedBy: reachedBy, dataPath: dataPath}
-	all, ofWorker := slices.Concat(dataPath, sync), make(map[string][]Condition, len(f.Reports))
+	all := slices.Concat(dataPath, sync)
+	ofWorker := make(map[string][]Condition, len(f.Reports))
 	ofRoute := ofWholeRoute(dataPath)
 	for _, id := range slices.Sorted(maps.Keys(f.Reports)) {
 		reported := f.workerConditions(id, now)
@@ -189,7 +190,8 @@ func (f *Facts) conditions(now time.Time, sourceIsUp bool) (dataPath, sync []Con
 	}
 	// Nothing can be read from an unreachable source. What was current when the outage began is the best evidence that a
 	// failover can have, so it does not expire during the outage.
-	source, sourceReadAt := slices.Clone(f.Source.Current(now, SourceUnknown)), now
+	source := slices.Clone(f.Source.Current(now, SourceUnknown))
+	sourceReadAt := now
 	for i := range source {
 		if c := &source[i]; c.Code == SourceUnreachable && sourceIsUp {
 			c.Workers = []string{f.Self}
@@ -217,7 +219,8 @@ func (f *Facts) partialRecoveryPoint(s *Status, now time.Time) float64 {
 
 // partition combines what the controller knows about a partition with the report of its owner.
 func (f *Facts) partition(expected *Partition, now time.Time) Partition {
-	p, report := *expected, f.Reports[expected.Worker]
+	p := *expected
+	report := f.Reports[expected.Worker]
 	current := report != nil && !now.After(report.ValidUntil)
 	var reported *Partition
 	if report != nil {
@@ -231,10 +234,13 @@ func (f *Facts) partition(expected *Partition, now time.Time) Partition {
 	}
 	if reported != nil {
 		p = *reported
-		p.Worker, p.TargetTopic, p.TopicOrigin = expected.Worker, cmp.Or(p.TargetTopic, expected.TargetTopic), expected.TopicOrigin
+		p.Worker = expected.Worker
+		p.TargetTopic = cmp.Or(p.TargetTopic, expected.TargetTopic)
+		p.TopicOrigin = expected.TopicOrigin
 		p.RecoveryPointSeconds = expected.RecoveryPointSeconds
 	}
-	p.Copying, p.Conditions = reported != nil && reported.Copying, slices.Clone(p.Conditions)
+	p.Copying = reported != nil && reported.Copying
+	p.Conditions = slices.Clone(p.Conditions)
 	for _, c := range expected.Conditions {
 		p.promoted = p.promoted || isPromotion(c.Code)
 		if !Has(p.Conditions, c.Code) {
@@ -244,8 +250,13 @@ func (f *Facts) partition(expected *Partition, now time.Time) Partition {
 	// A partition that is not being fetched has an old log end offset, so its lag may be too low. Only the controller's
 	// measurement can show that the lag is 0.
 	if !p.Copying && (expected.LagRecords > p.LagRecords || p.LagRecords == 0) {
-		p.SourceEnd, p.SourceLastStable, p.Committed = expected.SourceEnd, expected.SourceLastStable, expected.Committed
-		p.LagRecords, p.LagBytes, p.LagSeconds, p.HeldBackRecords = expected.LagRecords, expected.LagBytes, expected.LagSeconds, expected.HeldBackRecords
+		p.SourceEnd = expected.SourceEnd
+		p.SourceLastStable = expected.SourceLastStable
+		p.Committed = expected.Committed
+		p.LagRecords = expected.LagRecords
+		p.LagBytes = expected.LagBytes
+		p.LagSeconds = expected.LagSeconds
+		p.HeldBackRecords = expected.HeldBackRecords
 	}
 	switch {
 	case !current && p.Worker != "":
@@ -280,15 +291,20 @@ func (r *Report) Derive() {
 
 // derive sets the fields that follow from the conditions of a partition and of its worker.
 func (p *Partition) derive(ofWorker []Condition) {
-	p.State, p.Reason, p.Risk, p.Throttled = StateMirroring, "", "", ""
-	outage, own := first(ofWorker, concernsRecords), first(p.Conditions, changesState)
+	p.State = StateMirroring
+	p.Reason = ""
+	p.Risk = ""
+	p.Throttled = ""
+	outage := first(ofWorker, concernsRecords)
+	own := first(p.Conditions, changesState)
 	shown := cmp.Or(own, outage, first(p.Conditions, func(*Entry) bool { return true }))
 	if own != nil && outage != nil && outage.explains(own) {
 		shown = outage
 	}
 	if shown != nil {
 		e := shown.Code.Entry()
-		p.State, p.Reason = cmp.Or(e.State, StateMirroring), cmp.Or(shown.Message, e.Summary)
+		p.State = cmp.Or(e.State, StateMirroring)
+		p.Reason = cmp.Or(shown.Message, e.Summary)
 	}
 	risk := first(p.Conditions, concernsRecords)
 	if risk != nil && p.Copying {
@@ -300,10 +316,13 @@ func (p *Partition) derive(ofWorker []Condition) {
 	// During an outage, the offsets are old. The checkpoint of a partition that is not being copied may belong to another
 	// target or to a deleted topic, so it does not prove that the lag is 0.
 	if outage != nil || risk != nil && !p.Copying && p.LagRecords == 0 {
-		p.LagRecords, p.LagBytes = -1, -1
+		p.LagRecords = -1
+		p.LagBytes = -1
 	}
 	if p.TargetLost() {
-		p.LagRecords, p.LagBytes, p.RecoveryPointSeconds = -1, -1, -1
+		p.LagRecords = -1
+		p.LagBytes = -1
+		p.RecoveryPointSeconds = -1
 	}
 	if p.LagRecords < 0 && p.LagSeconds == 0 { // a time above 0 was measured, even if the lag in records is unknown
 		p.LagSeconds = -1
@@ -355,9 +374,13 @@ func (c *Condition) explains(other *Condition) bool {
 // setVerdict sets the verdict from the route's conditions.
 func (s *Status) setVerdict() {
 	r := &s.Route
-	r.Healthy, r.Failover, r.State, r.Warnings = true, Ready, StateMirroring, []string{}
+	r.Healthy = true
+	r.Failover = Ready
+	r.State = StateMirroring
+	r.Warnings = []string{}
 	for i := range r.Conditions {
-		c, e := &r.Conditions[i], r.Conditions[i].Code.Entry()
+		c := &r.Conditions[i]
+		e := r.Conditions[i].Code.Entry()
 		if e.Failover != "" && r.Failover != NotReady {
 			r.Failover = e.Failover
 		}

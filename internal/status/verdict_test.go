@@ -133,7 +133,10 @@ func (f *Facts) loseLeader(at time.Time) {
 		f.Last = &Evaluate(f, now).Route
 		f.CompleteAt = at
 	}
-	f.Self, f.Topics, f.Groups, f.Inventory = "a", Observation{}, Observation{}, Observation{}
+	f.Self = "a"
+	f.Topics = Observation{}
+	f.Groups = Observation{}
+	f.Inventory = Observation{}
 	f.Expected = slices.DeleteFunc(f.Expected, func(p Partition) bool { return p.Worker != "a" })
 	delete(f.Reports, "b")
 }

@@ -132,7 +132,8 @@ func (c *comparison) compareCleanup() {
 	if _, ok := c.have[CleanupPolicy]; !ok || !known {
 		return
 	}
-	want, have := parseCleanup(policy), parseCleanup(c.have[CleanupPolicy])
+	want := parseCleanup(policy)
+	have := parseCleanup(c.have[CleanupPolicy])
 	expires := min(limitOrUnlimited(c.have, RetentionMs), limitOrUnlimited(c.have, RetentionBytes)) < unlimited
 	switch {
 	case have.compacts && !want.compacts:
@@ -172,7 +173,8 @@ func (c *comparison) compareTimestampBounds(sources []Source) {
 		}
 		past = max(past, age)
 	}
-	before, after := activeBound(c.have, TimestampBeforeMaxMs), activeBound(c.have, TimestampAfterMaxMs)
+	before := activeBound(c.have, TimestampBeforeMaxMs)
+	after := activeBound(c.have, TimestampAfterMaxMs)
 	if before == after {
 		c.atLeast(before, max(past, future), RejectsSome, "rejects timestamps that the source topic can contain")
 		return

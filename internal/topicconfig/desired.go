@@ -129,7 +129,8 @@ func commonCleanup(sources []Source) (common cleanup, known bool) {
 	for _, s := range sources {
 		if text, ok := s.Configs[CleanupPolicy]; ok {
 			policy := parseCleanup(text)
-			common, known = cleanup{common.compacts && policy.compacts, common.deletes && policy.deletes}, true
+			common = cleanup{common.compacts && policy.compacts, common.deletes && policy.deletes}
+			known = true
 		}
 	}
 	return common, known
@@ -181,7 +182,8 @@ func (p Policy) Agrees(sources []Source, target Target, key string) bool {
 // "min.insync.replicas=2 on the source and 1 on the target". It omits the differences that the mirror needs or that the
 // policy asks for.
 func (p Policy) Differences(set map[string]string, sources []Source, target Target) (found []string) {
-	changes, set := p.Changes(sources, target), forTarget(set, target)
+	changes := p.Changes(sources, target)
+	set = forTarget(set, target)
 	for _, key := range slices.Sorted(maps.Keys(set)) {
 		have := target.Configs[key]
 		switch {
@@ -200,10 +202,12 @@ func (p Policy) Differences(set map[string]string, sources []Source, target Targ
 // disagree. The result ignores the overrides, except for that of max.message.bytes.
 func (p Policy) Remaining(sources []Source, target Target) map[string]string {
 	sources = slices.Clone(sources)
-	keys, replicas := []string{TimestampType}, int64(0)
+	keys := []string{TimestampType}
+	var replicas int64
 	for i, s := range sources {
 		set := forTarget(s.Set, target)
-		keys, sources[i].Configs = slices.AppendSeq(keys, maps.Keys(set)), With(s.Configs, set)
+		keys = slices.AppendSeq(keys, maps.Keys(set))
+		sources[i].Configs = With(s.Configs, set)
 		n, _ := limit(s.Configs, MinInsyncReplicas)
 		replicas = max(replicas, n)
 	}
@@ -287,7 +291,8 @@ func Destructive(current, changes map[string]string) (keys []string) {
 	// reverse order of the keys tries a longer retention before the cleanup.policy that may need it.
 	safe := map[string]string{}
 	for _, key := range slices.Backward(slices.Sorted(maps.Keys(changes))) {
-		if safe[key] = changes[key]; deletes(safe) {
+		safe[key] = changes[key]
+		if deletes(safe) {
 			delete(safe, key)
 			keys = append(keys, key)
 		}

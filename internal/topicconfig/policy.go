@@ -133,7 +133,8 @@ func (p Policy) NeedsSource() bool {
 // The timestamp is 0 if all records must be kept. The boolean result is false if the policy or the configs allow the
 // target to delete all records.
 func (p Policy) RetainedSince(source map[string]string, now time.Time) (timestamp int64, known bool) {
-	policy, override := source[CleanupPolicy], p.Overrides[CleanupPolicy]
+	policy := source[CleanupPolicy]
+	override := p.Overrides[CleanupPolicy]
 	switch {
 	case policy == "", override != "" && parseCleanup(override) != parseCleanup(policy):
 		return 0, false

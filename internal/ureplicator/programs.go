@@ -89,15 +89,19 @@ func (c *command) load(path string) (*config.File, error) {
 
 // serve runs the process until ctx ends.
 func (c *command) serve(ctx context.Context, parsed options.Result, stderr io.Writer) (err error) {
-	f, prog, queue := parsed.File, c.program, program.NewOutputQueue()
+	f := parsed.File
+	prog := c.program
+	queue := program.NewOutputQueue()
 	defer queue.Serve()(program.LogFlushTimeout)
 	log := f.Logger("causeway", queue.To(stderr))
 	for _, warning := range parsed.Warnings {
 		log.Warn("legacy option ignored or overridden", "warning", warning)
 	}
 	message := "serving"
-	if prog.ID = f.ControllerID("controller"); prog.Worker {
-		message, prog.ID = "starting worker", f.WorkerID("worker")
+	prog.ID = f.ControllerID("controller")
+	if prog.Worker {
+		message = "starting worker"
+		prog.ID = f.WorkerID("worker")
 		worker.LimitMemory(f)
 	}
 	prog.Log, prog.Hangups = log, program.HostOf(ctx).Hangups()
@@ -107,7 +111,8 @@ func (c *command) serve(ctx context.Context, parsed options.Result, stderr io.Wr
 		log.Info(message, "api", p.Address(), "cluster", f.ClusterName(), "id", prog.ID, "version", program.Version())
 	}
 	onZooKeeper := &backend{}
-	if prog.OpenBackend = app.OpenState; f.OnZooKeeper() {
+	prog.OpenBackend = app.OpenState
+	if f.OnZooKeeper() {
 		prog.OpenBackend = onZooKeeper.open
 	}
 	if fed := parsed.Federation; fed != nil {
@@ -119,7 +124,8 @@ func (c *command) serve(ctx context.Context, parsed options.Result, stderr io.Wr
 		defer func() { err = errors.Join(err, fed.Close()) }()
 		federate(&prog, fed, routes)
 	}
-	if err = app.Run(ctx, f, prog); !started {
+	err = app.Run(ctx, f, prog)
+	if !started {
 		return config.StripFlagNames(err) // these programs do not have the flags of `causeway run`
 	}
 	return err

@@ -188,7 +188,9 @@ func startWorker(t *testing.T, f *config.File) (p *app.Process, stop func() erro
 	t.Helper()
 	started, ended := make(chan *app.Process, 1), make(chan error, 1)
 	prog := workerCommand().program
-	prog.ID, prog.Log, prog.OpenBackend = "w1", hclog.NewNullLogger(), new(backend).open
+	prog.ID = "w1"
+	prog.Log = hclog.NewNullLogger()
+	prog.OpenBackend = new(backend).open
 	prog.Started = func(_ context.Context, p *app.Process) { started <- p }
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() { ended <- app.Run(ctx, f, prog) }() // stop waits for this goroutine

@@ -30,14 +30,20 @@ func Config(f *config.File, now time.Time) (connector.Config, error) {
 		cfg.Timers.MissingTopicAfter /= 10
 		cfg.DataLossGracePeriod /= 10
 	}
-	cfg.Streams, cfg.Fetchers, cfg.MemoryBytes = f.Worker.Streams, f.Worker.Fetchers, int64(f.Worker.Memory)
+	cfg.Streams = f.Worker.Streams
+	cfg.Fetchers = f.Worker.Fetchers
+	cfg.MemoryBytes = int64(f.Worker.Memory)
 	cfg.InFlightBytes = inFlight
 	cfg.MaxRequestBytes = int(f.Worker.MaxRequestSize)
-	cfg.Merge, cfg.Linger = f.Worker.MergeBatches, f.Worker.Linger.Duration()
-	cfg.CommitInterval, cfg.ShutdownTimeout = f.Worker.CommitInterval.Duration(), f.Worker.ShutdownTimeout.Duration()
-	cfg.Isolation, cfg.CreateTopics = f.Route.Isolation, f.Route.Topics.Create
+	cfg.Merge = f.Worker.MergeBatches
+	cfg.Linger = f.Worker.Linger.Duration()
+	cfg.CommitInterval = f.Worker.CommitInterval.Duration()
+	cfg.ShutdownTimeout = f.Worker.ShutdownTimeout.Duration()
+	cfg.Isolation = f.Route.Isolation
+	cfg.CreateTopics = f.Route.Topics.Create
 	cfg.AddPartitions = f.Route.Topics.AddsPartitions()
-	cfg.ReplicationFactor, cfg.TopicConfigs = int16(f.Route.Topics.ReplicationFactor), f.Route.Sync.Configs
+	cfg.ReplicationFactor = int16(f.Route.Topics.ReplicationFactor)
+	cfg.TopicConfigs = f.Route.Sync.Configs
 	cfg.Limits = mirror.Limits{RecordsPerSecond: f.Route.Limits.RecordsPerSecond, BytesPerSecond: float64(f.Route.Limits.BytesPerSecond)}
 	cfg.Selection = Selection(f)
 	cfg.DropLoops = f.Route.Loops == config.LoopsDrop
@@ -46,7 +52,8 @@ func Config(f *config.File, now time.Time) (connector.Config, error) {
 	cfg.On = mirror.PoliciesOf(f.Route.On)
 	cfg.Spill = f.Spill()
 	cfg.DeadLetter = f.Route.DeadLetter.Topic
-	cfg.Start, cfg.PreserveOffsets = f.Route.Start, f.Route.PreserveOffsets
+	cfg.Start = f.Route.Start
+	cfg.PreserveOffsets = f.Route.PreserveOffsets
 	if back, err := time.ParseDuration(f.Route.Start); err == nil {
 		cfg.Start = now.Add(-back).UTC().Format(time.RFC3339)
 	}

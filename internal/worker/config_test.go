@@ -37,7 +37,9 @@ func TestConnectorConfig(t *testing.T) {
 	t.Parallel()
 	f := config.Default()
 	f.Route.On["diverged"], f.Route.On["refused"] = "recopy", "skip"
-	f.Route.Start, f.Worker.InFlight, f.Worker.Memory = "24h", "4MiB", conf.Bytes(1<<30)
+	f.Route.Start = "24h"
+	f.Worker.InFlight = "4MiB"
+	f.Worker.Memory = conf.Bytes(1 << 30)
 	c, err := Config(&f, time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))
 	require.NoError(t, err)
 	require.Equal(t, "2026-01-01T03:04:05Z", c.Start)

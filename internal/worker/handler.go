@@ -87,7 +87,8 @@ func (h *clusterHandler) ServeCommands(ctx context.Context, commands coordinatio
 	defer work.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	running, ended := map[route.Partition]bool{}, make(chan route.Partition)
+	running := map[route.Partition]bool{}
+	ended := make(chan route.Partition)
 	for {
 		select {
 		case <-commands.Changed():
@@ -123,7 +124,8 @@ func (h *clusterHandler) run(ctx context.Context, commands coordination.Commands
 	rejection := ""
 	err := h.execute(ctx, commands, &c)
 	if connector.ResetRejected(err) { // the connector has already reported the rejection as an event
-		rejection, err = err.Error(), nil
+		rejection = err.Error()
+		err = nil
 	}
 	if err == nil {
 		err = commands.Complete(ctx, c, rejection)

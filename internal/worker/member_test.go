@@ -63,7 +63,8 @@ func (r *recorder) Resume()  { r.hold(false) }
 func (r *recorder) hold(on bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.suspended = on; !on {
+	r.suspended = on
+	if !on {
 		r.resumed++
 	}
 }

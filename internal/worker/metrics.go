@@ -45,7 +45,8 @@ func (m *reportMetrics) Collect(ch chan<- prometheus.Metric) {
 		desc         *prometheus.Desc
 		topic, label string
 	}
-	r, values := m.report(), map[series]int64{}
+	r := m.report()
+	values := map[series]int64{}
 	r.Derive()
 	states := map[status.State]int{
 		status.StateStarting: 0, status.StatePadding: 0, status.StateMirroring: 0, status.StatePaused: 0, status.StateSuspended: 0,

@@ -42,7 +42,8 @@ const outageTick = time.Second
 // last one ends. It returns whether the worker is degraded now.
 func announce(log *events.Log, wasDegraded bool, conditions []status.Condition) (degraded bool) {
 	outages := slices.DeleteFunc(conditions, func(c status.Condition) bool { return c.Code.Entry().State != status.StateDegraded })
-	switch degraded = len(outages) > 0; {
+	degraded = len(outages) > 0
+	switch {
 	case degraded && !wasDegraded:
 		cause := status.Group(outages, time.Time{})[0]
 		log.Emit(events.Event{Type: events.RouteDegraded, Severity: events.Error, Message: "route degraded: " + cause.Summary, Reason: cause.Message})

@@ -70,7 +70,9 @@ const exhaustedAfter = time.Minute
 func memoryConditions() []status.Condition {
 	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/goal:bytes"}}
 	metrics.Read(heap)
-	if live, goal := heap[0].Value.Uint64(), heap[1].Value.Uint64(); goal < live+live/10 {
+	live := heap[0].Value.Uint64()
+	goal := heap[1].Value.Uint64()
+	if goal < live+live/10 {
 		return []status.Condition{status.MemoryExhausted.OfRoute("")}
 	}
 	return nil

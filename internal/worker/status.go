@@ -38,7 +38,8 @@ const storeFailingAfter = 7 * time.Second
 
 // conditions returns the conditions that do not belong to a partition. Its cost does not depend on the number of partitions.
 func (w *Worker) conditions(now time.Time) []status.Condition {
-	source, target := w.deps.Source.Status(), w.deps.Target.Status()
+	source := w.deps.Source.Status()
+	target := w.deps.Target.Status()
 	all := slices.Concat(source.Current(now, status.SourceUnknown), target.Current(now, status.TargetUnknown),
 		w.data.BrokerConditions(), w.mappings.Conditions(), w.expiry.conditions(), memoryConditions(), offsets.Conditions(w.deps.Store))
 	membership := w.deps.Member.Status()

@@ -57,7 +57,9 @@ func idleWorker(t testing.TB, store *failingStore) (*Worker, map[string]*kfake.C
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, dir.Close()) })
 	store.Store = dir
-	f, log, fakes := config.Default(), hclog.NewNullLogger(), map[string]*kfake.Cluster{}
+	f := config.Default()
+	log := hclog.NewNullLogger()
+	fakes := map[string]*kfake.Cluster{}
 	connect := func(role string) *clients.Set {
 		fakes[role] = kfaketest.NewCluster(t, kfake.ClusterID(role), kfake.SeedTopics(1, "idle"))
 		set, newErr := clients.New(role, cluster.Config{Bootstrap: fakes[role].ListenAddrs()}, log)

@@ -80,9 +80,11 @@ func New(f *config.File, deps Deps) (*Worker, error) {
 	if cfg.DropLoops {
 		deps.Log.Warn("route.loops is drop: " + config.LoopsDropWarning)
 	}
-	w, name := &Worker{deps: deps, comparison: comparison{own: f}}, f.RouteName()
+	w := &Worker{deps: deps, comparison: comparison{own: f}}
+	name := f.RouteName()
 	w.reload = config.Hooks(config.InWorker, w.reloadHooks()...)
-	w.expiry.log, w.expiry.clusters = deps.Events, []cluster.Config{f.Route.Source, f.Route.Target}
+	w.expiry.log = deps.Events
+	w.expiry.clusters = []cluster.Config{f.Route.Source, f.Route.Target}
 	w.file.Store(f)
 	w.readMappingFile(f)
 	if w.share, err = deps.Resources.join(); err != nil {

@@ -162,8 +162,10 @@ func (m *Machine) QueryAt(now time.Time) time.Time {
 // Take returns the markers of the step Fill, without a producer ID. hasBatch is true if a batch starts at want, and the
 // takeover allows the lane to pipeline it.
 func (m *Machine) Take(want route.Offset, hasBatch bool) offsets.Markers {
-	m.unconfirmed, m.follows = min(int64(want-m.end), MarkersPerRequest), route.NoOffset
-	m.expected, m.rechecked = m.end+route.Offset(m.unconfirmed), false
+	m.unconfirmed = min(int64(want-m.end), MarkersPerRequest)
+	m.follows = route.NoOffset
+	m.expected = m.end + route.Offset(m.unconfirmed)
+	m.rechecked = false
 	if hasBatch && m.state == filling && m.expected == want {
 		m.follows = want
 	}
@@ -182,10 +184,14 @@ func (m *Machine) Observe(at route.Offset) (markers route.Range, ok bool) {
 	if m.unconfirmed == 0 {
 		return markers, at <= m.end // a duplicate has a lower offset
 	}
-	if m.unconfirmed = 0; at != markers.To {
+	m.unconfirmed = 0
+	if at != markers.To {
 		return route.Range{}, false
 	}
-	m.end, m.state, m.failures, m.refusal = at, filling, 0, ""
+	m.end = at
+	m.state = filling
+	m.failures = 0
+	m.refusal = ""
 	return markers, true
 }
 
@@ -196,7 +202,8 @@ func (m *Machine) Stored(now time.Time, end route.Offset, duplicate bool) {
 	case end < 0, end > m.end && duplicate:
 		m.OtherOwnerDetected()
 	case end > m.end:
-		m.state, m.seen = max(m.state, starting), now
+		m.state = max(m.state, starting)
+		m.seen = now
 	}
 	m.end = max(m.end, end)
 }
@@ -213,7 +220,8 @@ func (m *Machine) Failed(now time.Time, err *route.PartitionError) {
 	if err.Class == route.Moved || err.Class == route.Busy || err.Class == route.Unreachable {
 		return // no marker is still in flight, so the next query shows all that were appended
 	}
-	if m.failures++; err.Class == route.Rejected || m.failures >= maxFailures {
+	m.failures++
+	if err.Class == route.Rejected || m.failures >= maxFailures {
 		m.turnOff(now, "the target does not accept the abort markers that fill offset gaps: "+err.Error())
 	}
 	m.OtherOwnerDetected()
@@ -233,11 +241,18 @@ func (m *Machine) Queried(now time.Time, r *offsets.QueryResult) {
 	case m.state == filling, m.state == waiting && !now.Before(m.until):
 		m.state = starting
 	}
-	m.end, m.logEnd, m.expected, m.unconfirmed, m.follows, m.seen = r.End, logEnd, logEnd, 0, route.NoOffset, now
+	m.end = r.End
+	m.logEnd = logEnd
+	m.expected = logEnd
+	m.unconfirmed = 0
+	m.follows = route.NoOffset
+	m.seen = now
 	// The clock orders the owners that have not written a marker yet, and those on a broker without DescribeProducers.
 	m.epoch = int32(min(max(int64(r.CoordinatorEpoch)+1, int64(m.epoch)+1, now.Unix()-epochOrigin), math.MaxInt32))
 }
 
 func (m *Machine) turnOff(now time.Time, reason string) {
-	m.state, m.until, m.refusal = off, now.Add(RetryAfter), reason
+	m.state = off
+	m.until = now.Add(RetryAfter)
+	m.refusal = reason
 }

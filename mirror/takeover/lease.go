@@ -47,12 +47,17 @@ func (l *Lease) within(now time.Time, age time.Duration, bytes int) bool {
 }
 
 // BeginCommit records that a checkpoint with all acknowledged batches is about to be committed.
-func (l *Lease) BeginCommit(now time.Time) { l.commitBegan, l.commitBytes = now, l.uncommitted }
+func (l *Lease) BeginCommit(now time.Time) {
+	l.commitBegan = now
+	l.commitBytes = l.uncommitted
+}
 
 // Accepted records that the store has accepted that commit. The term counts from the beginning of the commit, because
 // the process may have been paused after the store had processed it.
 func (l *Lease) Accepted() {
-	l.renewed, l.uncommitted, l.commitBytes = l.commitBegan, l.uncommitted-l.commitBytes, 0
+	l.renewed = l.commitBegan
+	l.uncommitted = l.uncommitted - l.commitBytes
+	l.commitBytes = 0
 	l.blockedSince = time.Time{}
 }
 

@@ -64,7 +64,9 @@ type View struct {
 // discard notes that the lane must discard its queued batches and fetch them again (Decision.Refetch). It also updates
 // the view to show an empty queue.
 func (v *View) discard() {
-	v.Head, v.Incomplete, v.discarded = v.Checkpoint.Sequence, false, true
+	v.Head = v.Checkpoint.Sequence
+	v.Incomplete = false
+	v.discarded = true
 }
 
 // Action is what the lane must do after a transition.
@@ -181,7 +183,10 @@ func (m *Machine) Halt(now time.Time) { m.enter(now, Halted) }
 // Retry moves a halted partition to the state Querying.
 func (m *Machine) Retry() { m.state = Querying }
 
-func (m *Machine) enter(now time.Time, s State) { m.state, m.entered = s, now }
+func (m *Machine) enter(now time.Time, s State) {
+	m.state = s
+	m.entered = now
+}
 
 func (m *Machine) halt(now time.Time, err *route.PartitionError) Decision {
 	m.Halt(now)

@@ -22,7 +22,9 @@ func (m *Machine) BeginConfirm(now time.Time) Decision {
 // Acknowledged processes a successful acks=all response. The argument is the batch's maximum timestamp in ms. The
 // response proves that all earlier records are replicated, so the partition may now have several batches in flight.
 func (m *Machine) Acknowledged(now time.Time, timestamp int64) {
-	m.contact, m.timestamp, m.errs = now, timestamp, errorState{}
+	m.contact = now
+	m.timestamp = timestamp
+	m.errs = errorState{}
 	if m.state == Confirming {
 		m.enter(now, Replicating)
 		m.noResend = false
@@ -39,7 +41,8 @@ func (m *Machine) BatchFailed(now time.Time, err *route.PartitionError, resent b
 		// A broker recognizes a duplicate only if its first and last sequence match one of the producer's last five
 		// batches (KIP-98). Reading the target's log shows those sequences, unless another worker has produced in the
 		// meantime.
-		m.noResend, m.readLog = true, !m.logDenied
+		m.noResend = true
+		m.readLog = !m.logDenied
 	}
 	m.noteRejection(now, err)
 	m.enter(now, Failing)
@@ -169,7 +172,9 @@ func (m *Machine) noteRejection(now time.Time, err *route.PartitionError) {
 	if !r.verified || r.sequence != m.expected {
 		*r = rejection{sequence: m.expected, since: now}
 	}
-	r.lasted, r.unknownID, r.verified = now.Sub(r.since), err.Code == CodeUnknownProducer, false
+	r.lasted = now.Sub(r.since)
+	r.unknownID = err.Code == CodeUnknownProducer
+	r.verified = false
 }
 
 func (r *rejection) verify(result *offsets.QueryResult) {

@@ -38,7 +38,8 @@ func (m *Machine) NextQuery(now time.Time, c *offsets.Checkpoint) (q offsets.Que
 	if m.AwaitsLateWrites(now, c) {
 		return q, m.lateUntil
 	}
-	m.queryInFlight, m.queryStarted = true, now
+	m.queryInFlight = true
+	m.queryStarted = now
 	if !c.Idempotent() {
 		return offsets.Query{Kind: offsets.QueryEnd, ProducerID: c.ProducerID}, due
 	}
@@ -90,7 +91,8 @@ func (m *Machine) queryFailed(now time.Time, v *View, err *route.PartitionError)
 		return m.suspectLoss(now, CodeUnknownTopic, fmt.Sprintf("target partition %s does not exist", m.cfg.Target))
 	}
 	t := &m.errs
-	t.err, t.lossSince = err, time.Time{}
+	t.err = err
+	t.lossSince = time.Time{}
 	if err.Code != CodeLogLong || t.failures == 0 { // reading a long log takes several queries, which must not increase the backoff
 		t.failures++
 	}
@@ -111,8 +113,10 @@ func (m *Machine) queryFailed(now time.Time, v *View, err *route.PartitionError)
 // querySucceeded compares the target's producer state with the checkpoint. The cases that can show data loss come first,
 // because the sequence alone can look right on a target that has lost records (see storedBeforeCheckpoint).
 func (m *Machine) querySucceeded(now time.Time, v *View, r *offsets.QueryResult) Decision {
-	c, fromLog := &v.Checkpoint, m.readLog
-	m.readLog, m.contact = false, m.queryStarted
+	c := &v.Checkpoint
+	fromLog := m.readLog
+	m.readLog = false
+	m.contact = m.queryStarted
 	m.errs.rejected.verify(r)
 	if r.Known {
 		m.timestamp = r.Timestamp
@@ -176,14 +180,17 @@ func storedBeforeCheckpoint(c *offsets.Checkpoint, r *offsets.QueryResult) bool 
 
 // sequenceFound handles a result that has the last sequence of the checkpoint's producer epoch.
 func (m *Machine) sequenceFound(now time.Time, v *View, r *offsets.QueryResult) Decision {
-	c, next := &v.Checkpoint, offsets.Plus(r.Last, 1)
+	c := &v.Checkpoint
+	next := offsets.Plus(r.Last, 1)
 	if offsets.Ahead(c.Sequence, next) < 0 {
 		return m.suspectLoss(now, CodeTargetLost, fmt.Sprintf(
 			"the target expects sequence number %d next, but it had already acknowledged all sequence numbers below %d", next, c.Sequence))
 	}
 	m.errs.lossSince = time.Time{}
 	if next != m.expected { // the target has another last batch, so the attempts with the previous one no longer count
-		m.expected, m.noResend, m.errs.logReads = next, false, 0
+		m.expected = next
+		m.noResend = false
+		m.errs.logReads = 0
 	}
 	// If only the log shows the producer ID, the broker has no state for it and cannot recognize a duplicate. Resending the
 	// last batch would then store it twice. The same is true if the ID may expire before the resent batch arrives.

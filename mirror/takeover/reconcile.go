@@ -156,7 +156,8 @@ func (m *Machine) awaitLastBatch(now time.Time, c *offsets.Checkpoint) Decision 
 // already has.
 func (m *Machine) SourceExhausted(now time.Time, end route.Offset) {
 	if t := &m.errs; t.shortSince.IsZero() || t.shortAt != end {
-		t.shortSince, t.shortAt = now, end
+		t.shortSince = now
+		t.shortAt = end
 	}
 }
 

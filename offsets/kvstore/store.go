@@ -137,7 +137,8 @@ func (s *Store) write(ctx context.Context, all []offsets.Checkpoint, decide func
 		for _, i := range byKey[key] {
 			var next offsets.Checkpoint
 			if next, reasons[i] = decide(i, stored); reasons[i] == nil {
-				stored, changed = &next, true
+				stored = &next
+				changed = true
 			}
 		}
 		if !changed {
@@ -316,7 +317,8 @@ func (s *Store) EventsAfter(ctx context.Context, cursor string) (events [][]byte
 		if err := s.decode(key, entries[key].Value, &stored); err != nil {
 			return nil, "", err
 		}
-		events, after = append(events, stored.Event), entries[key].Revision
+		events = append(events, stored.Event)
+		after = entries[key].Revision
 	}
 	return events, strconv.FormatInt(after, 10), nil
 }

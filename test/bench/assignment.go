@@ -145,7 +145,9 @@ func startLeader(ctx context.Context, f *fleet, source simulatedSource) (*largeL
 	self := coordination.DefaultNodeConfig()
 	self.ID, self.Candidate = "controller", true
 	node := coordination.NewNode(ctx, self, state, f.group, log)
-	large, registry, name := node.Route(largeRoute), prometheus.NewRegistry(), route.Route{Source: "source", Target: "target"}
+	large := node.Route(largeRoute)
+	registry := prometheus.NewRegistry()
+	name := route.Route{Source: "source", Target: "target"}
 	cfg := controller.DefaultConfig()
 	cfg.Rebalance.SettleTime, cfg.Discovery.SkipReason = 0, func(string) string { return "" } // as in `causeway run`
 	c, err := controller.New(cfg, controller.Deps{

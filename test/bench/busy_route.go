@@ -43,7 +43,9 @@ func (l *testEnv) amongRoutes(name string, routes int, quiet string) candidate {
 		fmt.Fprintf(&b, "clusters:\n  src: {bootstrap: [%s]}\n  dst: {bootstrap: [%s]}\n  dead: {bootstrap: [\"127.0.0.1:1\"]}\nroutes:\n",
 			strings.Join(r.from, ", "), strings.Join(r.to, ", "))
 		for n := range routes {
-			target, topic, rename := "dst", quiet, fmt.Sprintf("{topic}.%d", n)
+			target := "dst"
+			topic := quiet
+			rename := fmt.Sprintf("{topic}.%d", n)
 			switch n {
 			case 0:
 				topic, rename = r.topic, r.name+".{topic}"

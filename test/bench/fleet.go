@@ -74,7 +74,9 @@ func (f *fleet) join(ctx context.Context, n int) error {
 	for range n {
 		f.started++
 		cfg := coordination.DefaultNodeConfig()
-		cfg.ID, cfg.Worker, cfg.Address = fmt.Sprintf("worker-%03d", f.started), true, "http://simulated"
+		cfg.ID = fmt.Sprintf("worker-%03d", f.started)
+		cfg.Worker = true
+		cfg.Address = "http://simulated"
 		node := coordination.NewNode(ctx, cfg, f.state, f.group, hclog.NewNullLogger())
 		lobby := node.Route(lobbyRoute)
 		member := lobby.Member()

@@ -269,7 +269,10 @@ func (s stopwatch) send(ctx context.Context, n int, a *arrivals, fail context.Ca
 	}
 	defer producer.Close()
 	const every = time.Second / latencyRate
-	startTime, size, producers, open := time.Now(), s.load.value, s.load.producers(), -1
+	startTime := time.Now()
+	size := s.load.value
+	producers := s.load.producers()
+	open := -1
 	for i := n; ctx.Err() == nil; i += producers {
 		if wait := time.Until(startTime.Add(time.Duration(i) * every)); wait > 0 && pause(ctx, wait) != nil {
 			break

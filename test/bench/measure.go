@@ -86,11 +86,15 @@ func (s *kafkaCluster) cpuSeconds() float64 {
 
 // between computes the result for the period from sample a to sample b.
 func between(a, b sample) result {
-	seconds, cpu, records := b.at.Sub(a.at).Seconds(), b.cpu-a.cpu, float64(b.records-a.records)
+	seconds := b.at.Sub(a.at).Seconds()
+	cpu := b.cpu - a.cpu
+	records := float64(b.records - a.records)
 	r := result{rate: records / seconds, perCPU: records / cpu, resident: b.resident, peak: b.peak}
 	r.sourceCost, r.targetCost = 1e6*(b.sourceCPU-a.sourceCPU)/records, 1e6*(b.targetCPU-a.targetCPU)/records
 	if records <= 0 {
-		r.rate, r.perCPU, r.note = math.NaN(), math.NaN(), "finished too quickly to be measured"
+		r.rate = math.NaN()
+		r.perCPU = math.NaN()
+		r.note = "finished too quickly to be measured"
 	} else if cpu <= 0 {
 		r.perCPU, r.note = math.NaN(), "used less CPU time than can be measured"
 	}

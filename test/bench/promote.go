@@ -130,7 +130,10 @@ func (l *testEnv) cutOverOnce(ctx context.Context, c cutoverCase, name string, t
 	})
 	if err = errors.Join(err, l.commitOwnTopics(ctx, name, topics, promoteRecords/2)); err == nil && c.lose != nil {
 		// Without the source, it is unknown whether the logs have grown and whether the groups have advanced.
-		want.Missing, want.UnknownPartitions, want.ExactGroups, want.Repeats = -1, want.Partitions, 0, -1
+		want.Missing = -1
+		want.UnknownPartitions = want.Partitions
+		want.ExactGroups = 0
+		want.Repeats = -1
 		err = l.loseSource(ctx, c, m, name+"-"+topics[0])
 	}
 	if err != nil {
@@ -152,7 +155,8 @@ func (l *testEnv) cutOverOnce(ctx context.Context, c cutoverCase, name string, t
 // loseSource runs a last round of group sync, for which it needs the name of any synced group, and cuts the link to the source.
 func (l *testEnv) loseSource(ctx context.Context, c cutoverCase, m syncedMirror, group string) error {
 	_, err := m.request(ctx, http.MethodPost, "/api/v1/groups/"+group+"/sync")
-	if c.lose(l.source.Broker(0).Proxy()); err != nil || !c.crash {
+	c.lose(l.source.Broker(0).Proxy())
+	if err != nil || !c.crash {
 		return err
 	}
 	if err = errors.Join(m.Kill(), m.Launch()); err != nil {

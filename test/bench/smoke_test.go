@@ -80,7 +80,9 @@ func TestClusterOnRealBroker(t *testing.T) {
 	t.Log("\n" + rep.String())
 	events := map[string]bool{}
 	for _, row := range rep.results.rows {
-		event, metric, largest := row[0], row[1], row[3]
+		event := row[0]
+		metric := row[1]
+		largest := row[3]
 		events[event] = true
 		switch metric {
 		case figureLost, metricDuplicates, figureDuplicates:

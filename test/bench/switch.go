@@ -92,7 +92,9 @@ func (l *testEnv) switchPauses(ctx context.Context) (rep *report, err error) {
 		return nil, err
 	}
 	bootstrap, err := r.StartBalanced(ctx, r.upstreams...)
-	apps, figures, rate := &st.Applications{Dir: r.Dir}, newMetricLog(), int(l.records(5000, 500))
+	apps := &st.Applications{Dir: r.Dir}
+	figures := newMetricLog()
+	rate := int(l.records(5000, 500))
 	defer apps.Close()
 	start := func(library, kind string, partitions, rate int) {
 		err = errors.Join(err, apps.Start(ctx, &st.Client{

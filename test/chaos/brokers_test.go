@@ -80,7 +80,8 @@ func brokerWithRole(ctx context.Context, c *kafkatest.Cluster, role string) (id 
 		if role == coordinator {
 			groups, err := adm.ListGroups(ctx)
 			for _, g := range groups {
-				if id = g.Coordinator; g.ProtocolType == "causeway" {
+				id = g.Coordinator
+				if g.ProtocolType == "causeway" {
 					return nil
 				}
 			}

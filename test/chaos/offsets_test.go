@@ -53,7 +53,10 @@ func (s *environment) verifyOffsets(t *testing.T) {
 		}
 		var records, different, inRanges int
 		err := kafkad.Poll(t.Context(), testkit.Timeout, func(context.Context) (wrong error) {
-			list.Items, records, different, inRanges = nil, 0, 0, 0
+			list.Items = nil
+			records = 0
+			different = 0
+			inRanges = 0
 			s.controllers[0].api.Read("/api/v1/partitions?topic="+topic, &list)
 			require.Len(t, list.Items, partitions)
 			for _, p := range list.Items {
@@ -61,7 +64,8 @@ func (s *environment) verifyOffsets(t *testing.T) {
 					offset := sourceOffsets[string(r.Value[:12])]
 					i := slices.IndexFunc(p.Shifted, func(s shiftedRange) bool { return s.From <= offset && offset < s.To })
 					differs, reported := offset != r.Offset, i >= 0
-					if records++; differs {
+					records++
+					if differs {
 						different++
 					}
 					if reported {

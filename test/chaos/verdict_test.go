@@ -116,7 +116,8 @@ func (j *judge) checkStatus(ctx context.Context, p *actor, r chaosRoute) {
 	usable := v.Route.Failover == "ready" || v.Route.FailoverPossible
 	for cluster, contradicted := range map[int]bool{r.source: v.Route.Healthy || v.Route.CaughtUp, r.target: v.Route.Healthy || v.Route.CaughtUp || usable} {
 		if since := j.outages[cluster].Load(); since != nil && asked.Sub(*since) > noticedWithin {
-			if j.count("during a long outage"); contradicted {
+			j.count("during a long outage")
+			if contradicted {
 				j.fail(r, "%s, but cluster %s has been down for %v", claim, clusterName(cluster), asked.Sub(*since))
 			}
 		}

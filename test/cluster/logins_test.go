@@ -186,7 +186,10 @@ func (l *loginLab) testFailures(t *testing.T) {
 	sasl := func(name string, options ...string) cluster.SASL {
 		return l.kerberos(name, l.kdc.Add(t, name+"@"+kafkatest.Realm, options...))
 	}
-	deleted, rekeyed, rekeyedPreauth, wrongService := sasl("deleted"), sasl("rekeyed"), sasl("preauth", "+requires_preauth"), sasl("lost")
+	deleted := sasl("deleted")
+	rekeyed := sasl("rekeyed")
+	rekeyedPreauth := sasl("preauth", "+requires_preauth")
+	wrongService := sasl("lost")
 	l.kdc.Admin(t, "deleted@"+kafkatest.Realm, "delete_principal", "-force")
 	l.kdc.Admin(t, "rekeyed@"+kafkatest.Realm, "change_password", "-randkey")
 	l.kdc.Admin(t, "preauth@"+kafkatest.Realm, "change_password", "-randkey")

@@ -42,7 +42,10 @@ func NewLocal(tb testing.TB, store kv.Store) Nodes {
 
 func (n Nodes) start(id, address string, worker bool) (r *coordination.RouteClient, stop func()) {
 	cfg := n.Config
-	cfg.ID, cfg.Address, cfg.Worker, cfg.Candidate = id, address, worker, !worker
+	cfg.ID = id
+	cfg.Address = address
+	cfg.Worker = worker
+	cfg.Candidate = !worker
 	node := coordination.NewNode(n.TB.Context(), cfg, n.Store(), n.Group, hclog.NewNullLogger())
 	node.Join()
 	r = node.Route(RouteName)

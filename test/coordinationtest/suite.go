@@ -247,7 +247,9 @@ func commands(t *testing.T, b Backend) {
 
 func rejection(t *testing.T, b Backend) {
 	t.Helper()
-	c, ctx, command := lead(t, b), t.Context(), resetTo(t, "5")
+	c := lead(t, b)
+	ctx := t.Context()
+	command := resetTo(t, "5")
 	queue := testkit.Receive(t, join(t, b, "w1", nil).commands)
 	for _, reason := range []string{"out of range", ""} { // after a rejected command is sent again, the old rejection must not be reported
 		require.NoError(t, c.Command(ctx, orders(0), command))
@@ -393,7 +395,9 @@ func activity(t *testing.T, b Backend) {
 
 func restart(t *testing.T, open func() Backend) {
 	t.Helper()
-	b, ctx, from := open(), t.Context(), control.Epoch{ProducerID: 7}
+	b := open()
+	ctx := t.Context()
+	from := control.Epoch{ProducerID: 7}
 	c := lead(t, b)
 	w := join(t, b, "w1", nil)
 	require.NoError(t, c.Create(ctx, newTopic("orders", 2)))

@@ -60,8 +60,12 @@ func (g *scripted) report(ctx context.Context, r *clientswitch.Report) {
 	defer cancel()
 	g.mu.Lock()
 	api, d := g.api, g.directive
-	if g.interrupt = cancel; d != nil {
-		r.Applied, r.OnTarget, r.SurveyID, r.Confirmed = new(d.Version), d.OnTarget, d.SurveyID, d.Hold != nil
+	g.interrupt = cancel
+	if d != nil {
+		r.Applied = new(d.Version)
+		r.OnTarget = d.OnTarget
+		r.SurveyID = d.SurveyID
+		r.Confirmed = d.Hold != nil
 		r.Survey = &clientswitch.Survey{ID: d.SurveyID, Generation: d.Generation, Standby: clientswitch.Upstream{ClusterID: d.Standby.Name}}
 		if g.script != nil {
 			g.script(cmp.Or(d.Hold, &clientswitch.Hold{}).Phase, r)
@@ -94,7 +98,9 @@ func (g *scripted) follows(script func(clientswitch.Phase, *clientswitch.Report)
 
 // serves makes the surveys list one connected client.
 func (g *scripted) serves(c clientswitch.Client) {
-	c.ClientID, c.Host, c.Connections = "app", "host", 1
+	c.ClientID = "app"
+	c.Host = "host"
+	c.Connections = 1
 	g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { r.Survey.Clients = []clientswitch.Client{c} })
 }
 
@@ -407,7 +413,8 @@ func TestGatewayGetsNoDirectiveWithoutTheStateOfAPromotion(t *testing.T) {
 			simulate(t, func(t *testing.T, w *world) {
 				m, g := w.withGateway()
 				m.do(failover.Promote)
-				if g.stop(); tc.newState {
+				g.stop()
+				if tc.newState {
 					w.extra = ""
 				}
 				restart := func(topics string) {
@@ -419,7 +426,8 @@ func TestGatewayGetsNoDirectiveWithoutTheStateOfAPromotion(t *testing.T) {
 				for _, stored := range []*clientswitch.Version{{}, nil} {
 					testkit.Await(t, func() error {
 						_, err := m.ReportGateway(m.ctx(), &clientswitch.Report{ID: "new", Instance: "new", Applied: stored})
-						if require.Error(t, err); strings.Contains(err.Error(), "orders") {
+						require.Error(t, err)
+						if strings.Contains(err.Error(), "orders") {
 							return nil
 						}
 						return err

@@ -226,7 +226,8 @@ func TestApplicationThatPurgesMovesBackAndForth(t *testing.T) {
 			mirrored := move == 0 || move == 3
 			for topic, n := range map[string]int{repartition: 6, subscribers: all} {
 				if move != 1 { // otherwise the direction mirrors no record before the next move
-					if written[topic] = append(written[topic], s.transact(topic)...); mirrored {
+					written[topic] = append(written[topic], s.transact(topic)...)
+					if mirrored {
 						m.caughtUp() // a skip would bump the producer epoch, which kfake does not track by partition
 					}
 					read[topic] = append(read[topic], s.process(topic, n)...)
@@ -245,7 +246,8 @@ func TestApplicationThatPurgesMovesBackAndForth(t *testing.T) {
 			requireOnlyStateWarning(t, plan.Warnings)
 			require.Equal(t, 1, plan.Totals.ExactGroups, move)
 			work(to, move)
-			if work(to, move); !reversed {
+			work(to, move)
+			if !reversed {
 				w.verify(m)
 				require.Empty(t, m.do(failover.Failback).Warnings, move)
 			}

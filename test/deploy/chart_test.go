@@ -127,7 +127,9 @@ func TestChartCommandsMirrorRecords(t *testing.T) {
 func TestChartPodsUseTheirZoneAndNamedTokens(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
-	c, l, tokens := newRenderedChart(t, "platform"), newLab(t, "platform"), t.TempDir()
+	c := newRenderedChart(t, "platform")
+	l := newLab(t, "platform")
+	tokens := t.TempDir()
 	operator, viewer := write(t, tokens, "on-call", "operator-token"), write(t, tokens, "prometheus", "viewer-token")
 	pod := func(name, zone string) host {
 		h := c.localHost(t, l, name, "/etc/causeway/auth/named", tokens)
@@ -210,7 +212,9 @@ func TestChartGatewayRestartsWithoutTheMirror(t *testing.T) {
 func TestChartOnlyWorkersNeedTheSpillVolume(t *testing.T) {
 	testkit.Integration(t)
 	t.Parallel()
-	c, l, volume := newRenderedChart(t, "spill"), newLab(t, "spill"), t.TempDir()
+	c := newRenderedChart(t, "spill")
+	l := newLab(t, "spill")
+	volume := t.TempDir()
 	pod := func(name, dir string) host {
 		return c.localHost(t, l, name+"-0", "/var/lib/causeway", dir)
 	}

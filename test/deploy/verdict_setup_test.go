@@ -114,7 +114,9 @@ func (d *mirrorDeployment) reload(config []byte) {
 func createTopic(t *testing.T, c *kafkatest.Cluster, name string) {
 	t.Helper()
 	topic := kmsg.NewCreateTopicsRequestTopic()
-	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, -1, -1
+	topic.Topic = name
+	topic.NumPartitions = -1
+	topic.ReplicationFactor = -1
 	for p := range int32(topicPartitions) {
 		replicas := []int32{p % int32(len(c.Brokers()))}
 		topic.ReplicaAssignment = append(topic.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: replicas})

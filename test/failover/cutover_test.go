@@ -109,7 +109,8 @@ func (tr *trip) produce(t *testing.T, on *kafkatest.Cluster) {
 	var all []javaclient.Transaction
 	for i := range abortEvery {
 		txn := javaclient.Transaction{Records: numbered(tr.transactional, tr.next, tr.next+txnRecords), Abort: i == 1}
-		if all, tr.next = append(all, txn), tr.next+txnRecords; !txn.Abort {
+		all, tr.next = append(all, txn), tr.next+txnRecords
+		if !txn.Abort {
 			tr.committed = append(tr.committed, txn.Records...)
 		}
 	}

@@ -83,7 +83,8 @@ func (s *scenario) produceCompacted(t *testing.T, count int) {
 	records, keys := numbered(s.compacted, 0, count), map[string]bool{}
 	for i := range records {
 		r := &records[i]
-		if r.Time = time.Now().Add(-time.Hour); i/partitions%3 == 0 {
+		r.Time = time.Now().Add(-time.Hour)
+		if i/partitions%3 == 0 {
 			r.Key = fmt.Sprint("hot-", r.Partition)
 		}
 		keys[r.Key] = true

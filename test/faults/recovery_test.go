@@ -145,7 +145,9 @@ func TestSourceIsCompactedBeforeTheRestart(t *testing.T) {
 	k.CreateTopic(t, to, 1, map[string]string{"retention.ms": "-1"})
 	m := mirrorWithin(t, k, topic, "--commit-interval", "1h")
 	m.Start()
-	w, others, rolling := newNumberedProducer(t, k, topic, "a", "b", "c", "d"), newNumberedProducer(t, k, topic, "e", "f"), newNumberedProducer(t, k, topic, "rolling")
+	w := newNumberedProducer(t, k, topic, "a", "b", "c", "d")
+	others := newNumberedProducer(t, k, topic, "e", "f")
+	rolling := newNumberedProducer(t, k, topic, "rolling")
 	copied, count := []numberedRecord{}, func(of *numberedProducer, n int) {
 		of.mustWrite(t, n)
 		w.next, others.next, rolling.next = of.next, of.next, of.next
@@ -168,7 +170,9 @@ func TestSourceIsCompactedBeforeTheRestart(t *testing.T) {
 	}
 	require.Empty(t, m.API().Events("range_skipped"))
 	m.Stop()
-	all, seen, last := readAll(t, k, to), map[int]int{}, -1
+	all := readAll(t, k, to)
+	seen := map[int]int{}
+	last := -1
 	require.Equal(t, copied, all[:len(copied)], "the records mirrored before the kill must be unchanged")
 	for _, r := range all {
 		seen[r.number]++

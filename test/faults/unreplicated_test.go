@@ -30,7 +30,9 @@ func wrapSoon(t *testing.T, m *harness.Process, topic string, parts int) {
 		at := known[key]
 		next := at
 		next.ProducerEpoch++
-		next.Sequence, next.Opened, next.Clean = 2147483000, false, false
+		next.Sequence = 2147483000
+		next.Opened = false
+		next.Clean = false
 		require.NoError(t, s.Begin(t.Context(), &at, next))
 	}
 }

@@ -163,7 +163,9 @@ func TestClientsContinueAfterABrokerRestart(t *testing.T) {
 func clients(t *testing.T, c *kafkatest.Cluster, disturb func(topic string)) {
 	t.Helper()
 	const each = 500
-	g, version, brokers := startGateway(t, c), c.Version(), len(c.Brokers())
+	g := startGateway(t, c)
+	version := c.Version()
+	brokers := len(c.Brokers())
 	topic, group := kafkatest.Name(t, "words"), kafkatest.Name(t, "readers")
 	run := func(stdin, class string, args ...string) []string {
 		return strings.Fields(harness.Command{Line: g.tool(t, version, class, args...), Stdin: stdin}.Run(t).OK(t))
@@ -201,8 +203,9 @@ func newGroups(t *testing.T, g *gatewayProcess, topic string, want []string) {
 	earliest := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 	earliest.Name, earliest.Value = "share.auto.offset.reset", new("earliest")
 	group := kmsg.NewIncrementalAlterConfigsRequestResource()
-	group.ResourceType, group.ResourceName, group.Configs = kmsg.ConfigResourceTypeGroupConfig, sharers,
-		[]kmsg.IncrementalAlterConfigsRequestResourceConfig{earliest}
+	group.ResourceType = kmsg.ConfigResourceTypeGroupConfig
+	group.ResourceName = sharers
+	group.Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{earliest}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Resources = append(req.Resources, group)
 	resp, err := req.RequestWith(t.Context(), cl)
@@ -225,7 +228,9 @@ func TestMirrorReachesBothClustersThroughGateways(t *testing.T) {
 	t.Parallel()
 	const records, size = 20000, 500
 	source, target := kafkatest.Shared(t, kafkatest.Kafka3), kafkatest.Shared(t, kafkatest.Kafka4)
-	from, to, topic := startGateway(t, source), startGateway(t, target), kafkatest.Name(t, "orders")
+	from := startGateway(t, source)
+	to := startGateway(t, target)
+	topic := kafkatest.Name(t, "orders")
 	source.CreateTopic(t, topic, 4, nil)
 	kafkatest.Load(t, source.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: records, ValueBytes: size, Codec: "none"})
 

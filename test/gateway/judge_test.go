@@ -148,7 +148,8 @@ func (s *site) judgeCounts(c *st.Client, stored storedRecords) {
 		wrong = nil
 		for _, r := range kafkatest.Records(s.t, s.active.Bootstrap(), c.Name+"-output")[0] {
 			count, input, _ := strings.Cut(string(r.Value), " ")
-			if counts[string(r.Key)]++; seen[input] || count != strconv.Itoa(counts[string(r.Key)]) {
+			counts[string(r.Key)]++
+			if seen[input] || count != strconv.Itoa(counts[string(r.Key)]) {
 				wrong = append(wrong, fmt.Sprintf("%q at offset %d", r.Value, r.Offset))
 			}
 			seen[input] = true
@@ -202,7 +203,9 @@ func (s *site) summary() string {
 	fmt.Fprintf(&b, "\n%-30s %8s %8s %8s\n", "client", "records", actSwitch, actFailover)
 	digits := regexp.MustCompile(`\d{2,}|\b\d\b`)
 	for _, c := range s.apps.Clients {
-		history, pauses, messages := s.apps.History(c), map[string]time.Duration{}, map[string]int{}
+		history := s.apps.History(c)
+		pauses := map[string]time.Duration{}
+		messages := map[string]int{}
 		for i, a := range s.acts[:len(s.acts)-1] {
 			end := s.acts[i+1].start
 			if len(history.Records) > 0 && history.Records[0].At.Before(a.start) {

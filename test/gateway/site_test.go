@@ -115,7 +115,8 @@ func (s *site) startClusters() {
 	}
 	wg.Wait()
 	for i := range clusters {
-		if c := &clusters[i]; errs[i] == nil {
+		c := &clusters[i]
+		if errs[i] == nil {
 			s.t.Cleanup(func() {
 				require.NoError(s.t, c.Close())
 			})
@@ -179,7 +180,10 @@ func (s *site) startApplications(pattern string) {
 		}
 		for _, kind := range []string{st.Idempotent, st.Eager} {
 			c := s.newClient(library, kind, "-sasl")
-			c.Bootstrap, c.CAFile, c.User, c.Password = secure, caFile, s.active.Secure().User, s.active.Secure().Password
+			c.Bootstrap = secure
+			c.CAFile = caFile
+			c.User = s.active.Secure().User
+			c.Password = s.active.Secure().Password
 			all = append(all, c)
 		}
 	}

@@ -39,9 +39,13 @@ const (
 // TestRunningClientsMove moves all clients to the other cluster and back, kills the source, and fails over.
 func TestRunningClientsMove(t *testing.T) {
 	testkit.Alone(t) // four brokers and dozens of clients with default timeouts
-	switches, pattern, variants := 2, sampleClients, []string{"planned"}
+	switches := 2
+	pattern := sampleClients
+	variants := []string{"planned"}
 	if testkit.Long() {
-		switches, pattern, variants = 20, ".", append(variants, "faults")
+		switches = 20
+		pattern = "."
+		variants = append(variants, "faults")
 	}
 	switches, pattern = cmp.Or(*switchCount, switches), cmp.Or(*clientPattern, pattern)
 	require.Zero(t, switches%2, "the failover needs the clients on the source, because the target has the mirror's state")
@@ -54,7 +58,8 @@ func TestRunningClientsMove(t *testing.T) {
 			s.requireUnusedStandby()
 			s.thereAndBack()
 			for s.generation < switches {
-				if s.awaitReady(); variant == "faults" {
+				s.awaitReady()
+				if variant == "faults" {
 					s.promoteWithFault()
 				} else {
 					s.promote(actSwitch)
@@ -74,7 +79,8 @@ func (s *site) awaitReady() {
 	var report failover.Plan
 	testkit.Await(s.t, func() error {
 		err := s.cli("wait", "--timeout", "30s").Err()
-		if err = errors.Join(err, s.command(&report, "promote", "--reverse", "--dry-run")); len(report.Blockers) > 0 {
+		err = errors.Join(err, s.command(&report, "promote", "--reverse", "--dry-run"))
+		if len(report.Blockers) > 0 {
 			err = fmt.Errorf("blockers: %+v", report.Blockers)
 			s.t.Logf("%.600v", err)
 			testkit.Sleep(s.t.Context(), 2*time.Second) // a dry run costs too much for the usual poll interval
@@ -145,7 +151,8 @@ func (s *site) promote(name string) {
 		s.begin(name)
 		var plan failover.Plan
 		// A hold has a fixed time limit, which a busy machine can exceed. The clients must then continue on the old cluster.
-		if err := s.command(&plan, "promote", "--reverse", "--yes", "--timeout", "2m"); plan.State != failover.TimedOut || attempt == 3 {
+		err := s.command(&plan, "promote", "--reverse", "--yes", "--timeout", "2m")
+		if plan.State != failover.TimedOut || attempt == 3 {
 			require.NoError(s.t, err)
 		}
 		s.finish(&plan)
@@ -273,7 +280,8 @@ func (s *site) promoteWithFault() {
 	if plan.State != failover.Done {
 		require.Error(s.t, err)
 	}
-	if s.finish(&plan); s.generation == generation {
+	s.finish(&plan)
+	if s.generation == generation {
 		s.awaitReady()
 		s.promote(actSwitch)
 	}

@@ -71,7 +71,9 @@ func OpenDocument(t testing.TB, path string, replacements ...string) *Document {
 	require.NoError(t, err)
 	d := &Document{Text: string(text), Files: map[string]string{}, Dir: t.TempDir(), t: t}
 	for _, match := range codeBlock.FindAllStringSubmatch(d.Text, -1) {
-		language, label, content := match[1], match[2], match[3]
+		language := match[1]
+		label := match[2]
+		content := match[3]
 		switch {
 		case language == "sh":
 			d.blocks = append(d.blocks, shellBlock{tag: label, text: content})

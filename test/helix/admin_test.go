@@ -14,7 +14,9 @@ import (
 // config returns the Go client configuration for reaching the test cluster through addr.
 func (l *testEnv) config(addr string, session time.Duration) helix.Config {
 	cfg := helix.DefaultConfig()
-	cfg.ZooKeeper, cfg.Cluster, cfg.SessionTimeout = addr, helix.Cluster(l.cluster), session
+	cfg.ZooKeeper = addr
+	cfg.Cluster = helix.Cluster(l.cluster)
+	cfg.SessionTimeout = session
 	return cfg
 }
 

@@ -47,7 +47,9 @@ func (p *Process) Launch() error {
 		return fmt.Errorf("start %s: %w", p.Name, err)
 	}
 	done := make(chan struct{})
-	p.cmd, p.done, p.paused = cmd, done, false
+	p.cmd = cmd
+	p.done = done
+	p.paused = false
 	p.running = true
 	go func() { // exits with the process; Kill and Stop wait for it
 		defer close(done)

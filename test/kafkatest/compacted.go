@@ -48,9 +48,16 @@ func dropEmpty(ctx context.Context, connect func(...kgo.Opt) (*kgo.Client, error
 // hasRecordsFrom reports whether the leader has any record between the given offset and the last stable offset.
 func hasRecordsFrom(ctx context.Context, leader *kgo.Broker, topic string, p int32, from int64) (bool, error) {
 	req := kmsg.NewPtrFetchRequest()
-	req.MinBytes, req.MaxWaitMillis, req.MaxBytes, req.IsolationLevel, req.SessionEpoch = 1, 100, 1<<20, 1, -1
+	req.MinBytes = 1
+	req.MaxWaitMillis = 100
+	req.MaxBytes = 1 << 20
+	req.IsolationLevel = 1
+	req.SessionEpoch = -1
 	t, part := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
-	t.Topic, part.Partition, part.FetchOffset, part.PartitionMaxBytes = topic, p, from, 1<<20
+	t.Topic = topic
+	part.Partition = p
+	part.FetchOffset = from
+	part.PartitionMaxBytes = 1 << 20
 	t.Partitions = append(t.Partitions, part)
 	req.Topics = append(req.Topics, t)
 	response, err := leader.RetriableRequest(ctx, req)

@@ -27,7 +27,9 @@ func (l CompactedLog) Write(ctx context.Context, bootstrap []string) error {
 		return fmt.Errorf("create client: %w", err)
 	}
 	defer cl.Close()
-	old, shared, produced := time.Now().Add(-2*24*time.Hour), []byte("k"), kgo.AbortingFirstErrPromise(cl)
+	old := time.Now().Add(-2 * 24 * time.Hour)
+	shared := []byte("k")
+	produced := kgo.AbortingFirstErrPromise(cl)
 	oldest := &kgo.Record{Topic: l.Topic, Partition: l.Partition, Key: shared, Value: shared, Timestamp: old.Add(-6 * 24 * time.Hour)}
 	if err = cl.ProduceSync(ctx, oldest).FirstErr(); err != nil {
 		return fmt.Errorf("write compacted topic %s: %w", l.Topic, err)
@@ -37,7 +39,8 @@ func (l CompactedLog) Write(ctx context.Context, bootstrap []string) error {
 		if l.Live(offset) {
 			r.Key, r.Value = strconv.AppendInt(nil, offset, 10), make([]byte, l.ValueBytes)
 			r.Timestamp, r.Headers = old.Add(time.Duration(offset)*time.Millisecond), []kgo.RecordHeader{{Key: "h", Value: r.Key}}
-			if _, _ = rand.Read(r.Value); offset%101 == 0 {
+			_, _ = rand.Read(r.Value)
+			if offset%101 == 0 {
 				r.Value = nil
 			}
 		}
@@ -51,7 +54,8 @@ func (l CompactedLog) Write(ctx context.Context, bootstrap []string) error {
 	for ; err == nil; <-poll.C {
 		cl.AddConsumePartitions(map[string]map[int32]kgo.Offset{l.Topic: {l.Partition: kgo.NewOffset().AtStart()}})
 		first := cl.PollRecords(ctx, 1)
-		if err = first.Err(); first.NumRecords() > 0 && first.Records()[0].Offset > 0 {
+		err = first.Err()
+		if first.NumRecords() > 0 && first.Records()[0].Offset > 0 {
 			return nil
 		}
 		cl.RemoveConsumePartitions(map[string][]int32{l.Topic: {l.Partition}})

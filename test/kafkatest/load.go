@@ -172,7 +172,8 @@ func (g *generator) batch(ctx context.Context, start time.Time, low, high int, a
 	}
 	g.acked.Store(0)
 	err := g.produce(ctx, start, low, high)
-	if errFlush := g.cl.Flush(ctx); err == nil {
+	errFlush := g.cl.Flush(ctx)
+	if err == nil {
 		err = errFlush
 	}
 	if failed := g.failed.Load(); err == nil && failed != nil {

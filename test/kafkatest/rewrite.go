@@ -85,7 +85,8 @@ func (p *Proxy) rewriting(l *link, client, server net.Conn) (c, s net.Conn) {
 		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if l.requests++; key == kmsg.ApiVersions {
+		l.requests++
+		if key == kmsg.ApiVersions {
 			l.pings++
 		}
 		if p.dropAt != nil && *p.dropAt == key {

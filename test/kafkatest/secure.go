@@ -157,7 +157,11 @@ func (c *Cluster) issue(name string, ca *identity) (*identity, error) {
 	}
 	parent := &identity{cert: cert, key: key}
 	if ca == nil {
-		cert.IsCA, cert.KeyUsage, cert.ExtKeyUsage, cert.DNSNames, cert.IPAddresses = true, x509.KeyUsageCertSign, nil, nil, nil
+		cert.IsCA = true
+		cert.KeyUsage = x509.KeyUsageCertSign
+		cert.ExtKeyUsage = nil
+		cert.DNSNames = nil
+		cert.IPAddresses = nil
 	} else {
 		parent = ca
 	}

@@ -119,7 +119,8 @@ func changeUsesTheStore(t *testing.T, open func() kv.Store) {
 	s := open()
 	var seen []string
 	require.NoError(t, s.Update(t.Context(), []string{"n/a"}, func(_ string, old []byte) ([]byte, error) {
-		if seen = append(seen, string(old)); old == nil {
+		seen = append(seen, string(old))
+		if old == nil {
 			return []byte("stale"), Increment(t.Context(), s, "n/a") // a competing write
 		}
 		return []byte("after " + string(old)), nil

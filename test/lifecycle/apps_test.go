@@ -134,7 +134,8 @@ func (w *world) produceAs(t *topic, s *site, count int, adjust func(*record)) (w
 		defer client.Close()
 		written = w.write(client, t, s, count, adjust)
 		t.noteWritten(s, written)
-		if acknowledge(t, written); s != t.active {
+		acknowledge(t, written)
+		if s != t.active {
 			t.note("written", s)
 		}
 		if tx := w.transaction; tx != nil && tx.topic == t && tx.site == s {
@@ -155,13 +156,15 @@ type transaction struct {
 
 // transact writes a transaction. If end is "open", the next transaction or heal commits it.
 func (w *world) transact(t *topic, end string) {
-	if w.endTransaction("commit"); w.transaction != nil || !usable(t, t.active) {
+	w.endTransaction("commit")
+	if w.transaction != nil || !usable(t, t.active) {
 		return
 	}
 	client := w.newClient(t.active, kgo.TransactionalID(w.unique("tx")), kgo.TransactionTimeout(15*time.Minute))
 	require.NoError(w.t, client.BeginTransaction())
 	w.transaction = &transaction{client, t, t.active, w.write(client, t, t.active, 2, nil), nil}
-	if t.transactional = true; end != "open" {
+	t.transactional = true
+	if end != "open" {
 		w.endTransaction(end)
 	}
 }
@@ -175,7 +178,8 @@ func (w *world) endTransaction(end string) {
 	defer tx.client.Close()
 	commit := end == "commit" && tx.site == tx.topic.active && !tx.topic.moving // the producer does not survive a cutover
 	require.NoError(w.t, tx.client.EndTransaction(w.t.Context(), kgo.TransactionEndTry(commit)))
-	if w.lastBypass = time.Now(); commit {
+	w.lastBypass = time.Now()
+	if commit {
 		acknowledge(tx.topic, tx.written)
 	}
 	w.await(tx.topic, tx.site, func(r *replica) bool {
@@ -190,7 +194,9 @@ func (w *world) consume(t *topic, s *site, name, partitions string, count int) {
 	if !usable(t, s) || processes && (!usable(output, s) || output.active != s) {
 		return
 	}
-	g, right, started := t.groups[name], s == t.active, t.groups[name].started
+	g := t.groups[name]
+	right := s == t.active
+	started := t.groups[name].started
 	if !started && (len(t.history) > 0 || w.hasHistory()) { // a new group may need records that the standby lacks
 		t.ready = false
 	}
@@ -201,7 +207,8 @@ func (w *world) consume(t *topic, s *site, name, partitions string, count int) {
 			}
 		}
 		from, committed := p.commits[name]
-		if first := slices.IndexFunc(p.entries, func(e entry) bool { return g.unread[e.record] }); right && !committed {
+		first := slices.IndexFunc(p.entries, func(e entry) bool { return g.unread[e.record] })
+		if right && !committed {
 			if from = p.end; first >= 0 { // the running consumer has its position in memory
 				from = p.entries[first].offset
 			}
@@ -217,7 +224,8 @@ func (w *world) consume(t *topic, s *site, name, partitions string, count int) {
 		if processes {
 			w.process(batch, output)
 		}
-		if w.commit(t, s, name, i, batch[len(batch)-1].offset+1); !right {
+		w.commit(t, s, name, i, batch[len(batch)-1].offset+1)
+		if !right {
 			t.note("consumed", s)
 		}
 		g.started = g.started || right
@@ -332,7 +340,8 @@ func (w *world) deleteTopic(t *topic, s *site) bool {
 	require.NoError(w.t, err)
 	w.await(t, s, func(r *replica) bool { return !r.exists() })
 	t.noteDeleted(s)
-	if t.note("deleted", s); s == t.active {
+	t.note("deleted", s)
+	if s == t.active {
 		t.groups = newGroups()
 	}
 	w.readAfterLoss(t, s)

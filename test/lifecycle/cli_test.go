@@ -222,7 +222,8 @@ func (w *world) command(args ...string) func() output {
 
 func (w *world) causeway(args ...string) output {
 	out := w.command(args...)()
-	if w.logf("%s", out.text); !out.ok {
+	w.logf("%s", out.text)
+	if !out.ok {
 		w.lastRefusal = out.text
 	}
 	return out
@@ -250,7 +251,8 @@ func (w *world) selectionFlags(s selection) (flags []string) {
 	if s.route != s.topic.route || slices.ContainsFunc(w.topics, func(t *topic) bool { return t.route != s.route || t.removed }) || !w.settled {
 		flags = []string{"--route", s.route}
 	}
-	if source := w.sites[slices.Index([]string{forward, backward}, s.route)]; !s.whole {
+	source := w.sites[slices.Index([]string{forward, backward}, s.route)]
+	if !s.whole {
 		flags = append(flags, "--topics", w.nameOn(source, s.topic))
 	}
 	return flags
@@ -558,7 +560,8 @@ func (w *world) cutoverCommand(kind string, s selection, accept []string) func()
 			result.acceptable = result.codes
 		}
 		result.stopped = strings.Contains(out.text, "may not be mirrored until")
-		if result.purged = strings.Contains(out.text, "has already deleted"); out.ok {
+		result.purged = strings.Contains(out.text, "has already deleted")
+		if out.ok {
 			result.exported = readExport(export)
 		}
 		return result
@@ -811,7 +814,8 @@ func (w *world) remediesOf(route string, c condition) (all []remedy) {
 	if r.intent == "" {
 		return nil
 	}
-	if position := resetPosition.FindStringSubmatch(text); r.intent == reset {
+	position := resetPosition.FindStringSubmatch(text)
+	if r.intent == reset {
 		r.position = "earliest"
 		if position != nil {
 			r.position = position[1]

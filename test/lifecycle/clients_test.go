@@ -100,7 +100,8 @@ func (w *world) startClients() {
 		topics: w.topics[:1], producers: []string{fastClient, slowClient}, consumers: []string{memberClient}, cancel: map[string]context.CancelFunc{},
 		byValue: map[string]*message{}, wake: make(chan struct{}), lastError: map[string]error{}, failures: map[string]string{},
 	}
-	if w.clients = c; w.has("both-topics") {
+	w.clients = c
+	if w.has("both-topics") {
 		c.topics = w.topics[:2]
 	}
 	w.tap.clients.Store(c)
@@ -240,7 +241,8 @@ func (c *runningClients) newMessage(producer string, turn int) (*message, *kgo.R
 func (c *runningClients) end(err error, messages ...*message) {
 	c.locked(func() {
 		for _, m := range messages {
-			if m.ended, m.acknowledged = time.Now(), err == nil && !m.aborted; err != nil {
+			m.ended, m.acknowledged = time.Now(), err == nil && !m.aborted
+			if err != nil {
 				c.lastError[m.producer] = err
 			}
 		}
@@ -252,7 +254,8 @@ func (c *runningClients) produce(ctx context.Context, name string, client *kgo.C
 	for turn := 0; c.pace(ctx); turn++ {
 		m, r := c.newMessage(name, turn)
 		client.Produce(ctx, r, func(_ *kgo.Record, err error) {
-			if c.end(err, m); err != nil && ctx.Err() == nil {
+			c.end(err, m)
+			if err != nil && ctx.Err() == nil {
 				c.fail("producer-error", "%v has failed: %v", m, err)
 			}
 		})
@@ -290,7 +293,8 @@ func (c *runningClients) transact(ctx context.Context, name string, client *kgo.
 			}
 		})
 		endErr := client.EndTransaction(ctx, kgo.TransactionEndTry(commit))
-		if c.end(errors.Join(err, endErr), all...); endErr != nil && client.EndTransaction(ctx, kgo.TryAbort) != nil {
+		c.end(errors.Join(err, endErr), all...)
+		if endErr != nil && client.EndTransaction(ctx, kgo.TryAbort) != nil {
 			return
 		}
 	}
@@ -308,7 +312,8 @@ func (c *runningClients) consume(ctx context.Context, name string, client *kgo.C
 			}
 		})
 		client.MarkCommitRecords(fetches.Records()...)
-		if client.AllowRebalance(); fetches.Err() != nil {
+		client.AllowRebalance()
+		if fetches.Err() != nil {
 			time.Sleep(100 * time.Millisecond)
 		}
 	}

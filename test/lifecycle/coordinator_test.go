@@ -66,7 +66,8 @@ func (e *embedded) initProducer(request *kmsg.InitProducerIDRequest) kmsg.Respon
 		return &kmsg.InitProducerIDResponse{ProducerID: tx.producer, ProducerEpoch: tx.epoch}
 	}
 	id := e.nextProducer
-	if e.nextProducer++; request.TransactionalID != nil {
+	e.nextProducer++
+	if request.TransactionalID != nil {
 		e.transactions[*request.TransactionalID] = &transactionState{
 			producer: id, lastEpoch: -1, timeout: time.Duration(request.TransactionTimeoutMillis) * time.Millisecond,
 		}
@@ -112,7 +113,10 @@ func (e *embedded) finish(tx *transactionState, commit, bump bool) {
 	if tx.open != nil {
 		tx.open.Stop()
 	}
-	if tx.open, tx.committed, tx.lastEpoch = nil, commit, tx.epoch; bump {
+	tx.open = nil
+	tx.committed = commit
+	tx.lastEpoch = tx.epoch
+	if bump {
 		tx.epoch++
 	}
 	e.appendMarkers(tx.producer, tx.epoch, commit)

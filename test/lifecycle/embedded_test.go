@@ -366,7 +366,11 @@ func (e *embedded) fetch(request *kmsg.FetchRequest) (response *kmsg.FetchRespon
 		for _, p := range t.Partitions {
 			out := kmsg.NewFetchResponseTopicPartition()
 			l, code := e.logLocked(t.Topic, t.TopicID, p.Partition, p.CurrentLeaderEpoch)
-			if out.Partition, out.ErrorCode, out.HighWatermark, out.RecordBatches = p.Partition, code, -1, []byte{}; code == 0 {
+			out.Partition = p.Partition
+			out.ErrorCode = code
+			out.HighWatermark = -1
+			out.RecordBatches = []byte{}
+			if code == 0 {
 				l.fetch(&p, request.IsolationLevel == 1, &out)
 			}
 			ready = ready || out.ErrorCode != 0 || len(out.RecordBatches) > 0 || out.DivergingEpoch.EndOffset >= 0
@@ -379,7 +383,9 @@ func (e *embedded) fetch(request *kmsg.FetchRequest) (response *kmsg.FetchRespon
 
 func (l *partitionLog) fetch(p *kmsg.FetchRequestTopicPartition, committed bool, out *kmsg.FetchResponseTopicPartition) {
 	stable := l.lastStable()
-	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = l.end, stable, l.start
+	out.HighWatermark = l.end
+	out.LastStableOffset = stable
+	out.LogStartOffset = l.start
 	switch {
 	case p.LastFetchedEpoch >= 0 && p.FetchOffset >= l.start && l.endOfEpoch(p.LastFetchedEpoch) < p.FetchOffset:
 		out.DivergingEpoch.Epoch, out.DivergingEpoch.EndOffset = p.LastFetchedEpoch, l.endOfEpoch(p.LastFetchedEpoch)

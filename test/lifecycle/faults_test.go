@@ -68,7 +68,8 @@ var failingRequests = map[string]kmsg.Key{
 
 // freeze holds all bytes from and to a process. Its timers still run, unlike those of a process that has got SIGSTOP.
 func (w *world) freeze(p *process) {
-	if host := p.host; p.stop != nil {
+	host := p.host
+	if p.stop != nil {
 		p.frozen = true
 		w.net.Set(host, "*", simulation.Hanging)
 		w.addFault("freeze", func() {
@@ -86,7 +87,8 @@ func (w *world) kill(p *process, restart bool) {
 		return
 	}
 	p.Kill()
-	if p.stop, w.crashed = nil, true; restart {
+	p.stop, w.crashed = nil, true
+	if restart {
 		w.launch(p)
 	} else {
 		w.addFault("kill", func() { w.launch(p) })

@@ -79,7 +79,9 @@ func (w *world) addGateway(stateful bool) {
 }
 
 func (w *world) launchGateway(g *gateway) {
-	g.host, g.frozen, w.mayWait = w.unique(g.id+"-"), false, w.mayWait || !g.stateful
+	g.host = w.unique(g.id + "-")
+	g.frozen = false
+	w.mayWait = w.mayWait || !g.stateful
 	host := w.net.Host(g.host)
 	host.Dial = w.gatewayDialer(g)
 	g.Process = w.startProcess(host, w.gatewayArgs(g)...)
@@ -112,7 +114,9 @@ func (w *world) apiAddresses() (all []string) {
 }
 
 func (w *world) gatewayDialer(g *gateway) func(context.Context, string, string) (net.Conn, error) {
-	host, apiHost, processes := g.host, g.apiHost(), w.apiAddresses()
+	host := g.host
+	apiHost := g.apiHost()
+	processes := w.apiAddresses()
 	var turn atomic.Int32
 	return func(_ context.Context, _, address string) (net.Conn, error) {
 		if address == apiService {
@@ -135,7 +139,8 @@ func (w *world) gatewayDialer(g *gateway) func(context.Context, string, string) 
 // clientDialer is the load balancer of the gateways. A client prefers one gateway, unless the scenario has "round-robin".
 func (w *world) clientDialer(name string) func(context.Context, string, string) (net.Conn, error) {
 	turn, step := new(atomic.Int32), int32(0)
-	if turn.Store(int32(slices.Index(clientNames, name))); w.has("round-robin") {
+	turn.Store(int32(slices.Index(clientNames, name)))
+	if w.has("round-robin") {
 		step = 1
 	}
 	return func(_ context.Context, _, address string) (net.Conn, error) {
@@ -146,7 +151,8 @@ func (w *world) clientDialer(name string) func(context.Context, string, string) 
 		var backends []string
 		for i := range maxGateways {
 			backend := gatewayAddress(i)
-			if ip, _, _ := net.SplitHostPort(backend); port != bootstrapPort {
+			ip, _, _ := net.SplitHostPort(backend)
+			if port != bootstrapPort {
 				backend = net.JoinHostPort(ip, port)
 			}
 			backends = append(backends, backend)
@@ -221,7 +227,8 @@ func (w *world) endGateway(g *gateway, stop func(), restart bool) {
 		w.violate(5, "gateway-does-not-stop", nil, "%s still runs %v after SIGTERM", g.id, commandTimeout)
 	}
 	g.stop = nil
-	if w.applyLinks(g); restart {
+	w.applyLinks(g)
+	if restart {
 		w.launchGateway(g)
 	} else {
 		w.addFault("gateway-down", func() { w.launchGateway(g) })

@@ -192,7 +192,8 @@ func (l *partitionLog) append(b kmsg.RecordBatch) (offset int64, code int16) {
 func (l *partitionLog) findRecent(b *kmsg.RecordBatch) (offset int64, found bool) {
 	for i, recent := len(l.batches)-1, 0; i >= 0 && recent < 5; i-- {
 		if old := &l.batches[i]; old.ProducerID == b.ProducerID && old.ProducerEpoch == b.ProducerEpoch {
-			if recent++; old.FirstSequence == b.FirstSequence && old.LastOffsetDelta == b.LastOffsetDelta {
+			recent++
+			if old.FirstSequence == b.FirstSequence && old.LastOffsetDelta == b.LastOffsetDelta {
 				return old.FirstOffset, true
 			}
 		}
@@ -234,7 +235,8 @@ func (l *partitionLog) compact() {
 			}
 			keys[string(r.Key)] = true
 		}
-		if l.batches[i] = withRecords(b, kept); len(kept) == 0 && producers[b.ProducerID] {
+		l.batches[i] = withRecords(b, kept)
+		if len(kept) == 0 && producers[b.ProducerID] {
 			l.batches = slices.Delete(l.batches, i, i+1)
 		}
 		producers[b.ProducerID] = true
@@ -245,7 +247,9 @@ func (l *partitionLog) compact() {
 // withRecords returns the batch with other records, without compression.
 func withRecords(b kmsg.RecordBatch, records []kmsg.Record) kmsg.RecordBatch {
 	const lengthEnd, crcEnd = 12, 21
-	b.Attributes, b.NumRecords, b.Records = b.Attributes&^codecBits, int32(len(records)), nil
+	b.Attributes = b.Attributes &^ codecBits
+	b.NumRecords = int32(len(records))
+	b.Records = nil
 	for _, r := range records {
 		b.Records = r.AppendTo(b.Records)
 	}

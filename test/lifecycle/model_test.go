@@ -325,7 +325,10 @@ func (w *world) readPartition(ctx context.Context, s *site, name string, id [16]
 	p.start = earliest.Topics[0].Partitions[0].Offset
 	for next := p.start; ; {
 		request, from := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-		from.Partition, from.FetchOffset, from.PartitionMaxBytes, request.IsolationLevel = number, next, 1<<20, 1
+		from.Partition = number
+		from.FetchOffset = next
+		from.PartitionMaxBytes = 1 << 20
+		request.IsolationLevel = 1
 		request.Topics = []kmsg.FetchRequestTopic{{Topic: name, TopicID: id, Partitions: []kmsg.FetchRequestTopicPartition{from}}}
 		response, err := request.RequestWith(ctx, broker)
 		if err != nil || len(response.Topics) == 0 {

@@ -57,7 +57,9 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 		time.Sleep(15 * time.Second) // nobody decides on a failover at once
 		w.observe()
 	}
-	expected, source, mirrored := w.mustSucceed(kind, s), s.topic.active, s.topic.phase == mirroring
+	expected := w.mustSucceed(kind, s)
+	source := s.topic.active
+	mirrored := s.topic.phase == mirroring
 	w.accepted = nil
 	w.withoutExport = kind == rebuild && w.has("no-export")
 	check := w.expectBlockers(kind, s)
@@ -73,7 +75,8 @@ func (w *world) cutOver(kind string, s selection, accept bool) (result cutoverRe
 	}
 	if accept && len(result.acceptable) > 0 {
 		expected = expected && !result.disturbed // the fault may still last
-		if w.accepted = result.acceptable; w.hasAccepted(gapBlockers) {
+		w.accepted = result.acceptable
+		if w.hasAccepted(gapBlockers) {
 			giveUpGaps(w.selected(s))
 		}
 		for _, t := range w.selected(s) {
@@ -221,7 +224,8 @@ func (w *world) attempt(kind string, s selection, accept []string, synced bool) 
 		w.interrupt(kind)
 	}
 	<-finished
-	if w.logf("%s", result.output); !result.done {
+	w.logf("%s", result.output)
+	if !result.done {
 		w.lastRefusal = result.output
 	}
 	for _, t := range w.selected(s) {
@@ -336,7 +340,8 @@ func (w *world) learnCutovers() {
 		for _, e := range w.unmirrored(future) {
 			e.stray = true
 		}
-		if future.move(mirroring); givenUp {
+		future.move(mirroring)
+		if givenUp {
 			future.note("created", future.active.other)
 		}
 	}
@@ -537,7 +542,8 @@ func (w *world) follow(r remedy, nested bool) {
 		case alignConfig:
 			w.setRetention(t, t.active.other, t.on[t.active].configs[retentionMs])
 		case createTopic:
-			if w.create(t, t.active); t.removed {
+			w.create(t, t.active)
+			if t.removed {
 				w.addTopic(t)
 			}
 		case forceSync:

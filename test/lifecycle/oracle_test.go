@@ -177,7 +177,9 @@ func (w *world) unmirrored(t *topic) (missing []entry) {
 
 // resume returns the records that a group would skip and repeat in a partition if it moved to the standby now.
 func (w *world) resume(t *topic, name string, i int) (skipped, repeated []entry, committed bool) {
-	from, to, g := t.on[t.active].partition(i), t.on[t.active.other].partition(i), t.groups[name]
+	from := t.on[t.active].partition(i)
+	to := t.on[t.active.other].partition(i)
+	g := t.groups[name]
 	position, committed := to.commits[name]
 	if (!committed || position < to.start || position > to.end) && w.has("latest") {
 		position = to.end
@@ -295,7 +297,9 @@ func stopsClients(r *replica, access string) bool {
 
 // move moves the applications to the other cluster.
 func (t *topic) move(next phase) {
-	t.active, t.phase, t.generation = t.active.other, next, t.generation+1
+	t.active = t.active.other
+	t.phase = next
+	t.generation = t.generation + 1
 	t.ready = false
 	for name := range t.groups {
 		if !slices.ContainsFunc(t.on[t.active].partitions, func(p *partition) bool { _, ok := p.commits[name]; return ok }) {
@@ -636,7 +640,8 @@ func (w *world) checkPromotedOffsets(t *topic, c *cutover) {
 // checkRecovery ends the faults and follows the remedies. The mirror must then be healthy.
 func (w *world) checkRecovery() {
 	w.logf("== the faults end")
-	if w.heal(); w.clients != nil {
+	w.heal()
+	if w.clients != nil {
 		w.clients.setIdle(false)
 	}
 	w.observe()
@@ -659,7 +664,8 @@ func (w *world) checkRecovery() {
 			w.violate(5, "no-way-out/"+strings.Join(status.problems(), "+"), w.mostEventful(), "%s\n%s", status, w.lastRefusal)
 			return
 		}
-		if w.followRemedies(); round == 2 {
+		w.followRemedies()
+		if round == 2 {
 			w.restart() // the runbook's repair after the loss of a state topic
 		}
 	}

@@ -150,7 +150,8 @@ func generate(seed uint64) scenario {
 	}
 	for range 1 + g.IntN(6) {
 		a := unusual[g.IntN(len(unusual))]
-		if g.enabled = append(g.enabled, a); needs[a.name] != "" && !g.has(needs[a.name]) {
+		g.enabled = append(g.enabled, a)
+		if needs[a.name] != "" && !g.has(needs[a.name]) {
 			g.options = append(g.options, needs[a.name])
 		}
 	}
@@ -159,7 +160,8 @@ func generate(seed uint64) scenario {
 	g.add("produce", g.focus)
 	if g.has("same-offsets") { // offset gaps are frequent
 		g.enabled = append(g.enabled, actionNamed("transact"), actionNamed("transact"))
-		if g.maybe(70, "transact", g.focus); g.has("compacted") {
+		g.maybe(70, "transact", g.focus)
+		if g.has("compacted") {
 			g.enabled = append(g.enabled, actionNamed("compact"))
 		}
 	}
@@ -255,7 +257,8 @@ func (g *generator) clientSwitch(faults []string) {
 	if kind != "reverse" {
 		g.maybe(50, "settle")
 		g.maybeInterrupt(nil)
-		if g.add(back, topics, "accept"); back == "undo" {
+		g.add(back, topics, "accept")
+		if back == "undo" {
 			g.add("traffic", "on")
 		}
 	}

@@ -49,7 +49,8 @@ func (w *world) openGateways() {
 			t.active.cluster.setOffline(t.name, int32(i), false)
 		}
 	}
-	if w.addGateway(w.has("state")); w.has("second-gateway") {
+	w.addGateway(w.has("state"))
+	if w.has("second-gateway") {
 		w.addGateway(w.has("second-state"))
 	}
 	time.Sleep(time.Second)
@@ -294,7 +295,8 @@ func (w *world) checkProgress() {
 	}
 	defer c.setIdle(c.setIdle(false))
 	for stalled := c.stalled(since); len(stalled) > 0; stalled = c.stalled(since) {
-		if time.Sleep(stepPause); time.Since(since) > progressTimeout {
+		time.Sleep(stepPause)
+		if time.Since(since) > progressTimeout {
 			listed, _ := w.listGateways()
 			c.locked(func() {
 				w.violate(9, "stalled/"+stalled[0], w.topics[0], "%v make no progress with the faults %v; last errors: %v; gateways: %+v", stalled, w.faults, c.lastError, listed)
@@ -304,7 +306,9 @@ func (w *world) checkProgress() {
 	}
 	w.observe()
 	w.checkMessages(since)
-	w.mayWait, w.steadySince, w.memberSeen = false, time.Now(), true
+	w.mayWait = false
+	w.steadySince = time.Now()
+	w.memberSeen = true
 	for _, g := range w.gateways {
 		g.abandoned = false
 	}
@@ -368,7 +372,8 @@ func (w *world) checkGatewayList() {
 		}
 	}
 	running := slices.Sorted(slices.Values(slices.Concat(w.clients.producers, w.clients.consumers)))
-	if slices.Sort(clients); !slices.Equal(slices.Compact(clients), running) {
+	slices.Sort(clients)
+	if !slices.Equal(slices.Compact(clients), running) {
 		w.violate(9, "client-list-wrong", nil, "%v are running, but the list is %+v", running, listed)
 	}
 }
@@ -379,7 +384,8 @@ func (w *world) checkLastSwitch() {
 	time.Sleep(time.Until(w.lastBypass.Add(time.Minute))) // a write that bypasses the gateways is a blocker for that long
 	// Until the member's old session has expired, the group has members on the standby, which is a blocker too.
 	time.Sleep(time.Until(w.failedOver.Add(memberExpiry)))
-	if w.checkGatewayList(); t.replicated() {
+	w.checkGatewayList()
+	if t.replicated() {
 		result := w.cutOver(reverse, t.selection(true), true)
 		blockers := slices.DeleteFunc(slices.Concat(w.accepted, result.codes), func(code string) bool {
 			return offsetBlockers.MatchString(code) && (!w.has("same-offsets") || slices.ContainsFunc(w.topics, w.offsetsMayDiffer))
@@ -387,7 +393,8 @@ func (w *world) checkLastSwitch() {
 		if !result.done || len(blockers) > 0 {
 			w.violate(9, "correct-but-no-switch/"+strings.Join(slices.Compact(blockers), "+"), t, "%s", w.lastRefusal)
 		}
-		if w.settle(); !w.over() {
+		w.settle()
+		if !w.over() {
 			w.checkGatewayList()
 		}
 	}

@@ -194,7 +194,8 @@ func (w *world) open() {
 	if w.has("second-deployment") {
 		w.startSecondDeployment()
 	}
-	if w.observe(); w.has("gateway") {
+	w.observe()
+	if w.has("gateway") {
 		w.openGateways()
 	}
 }

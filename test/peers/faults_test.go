@@ -58,7 +58,9 @@ func tooLarge(t *testing.T, s *caseRun) {
 // tooLargeCopied checks the target topic after the test of oversized records.
 func (s *caseRun) tooLargeCopied(t *testing.T) {
 	t.Helper()
-	got, small, zeros := kafkatest.Records(t, s.target.Bootstrap(), s.topic("t"))[0], 0, false
+	got := kafkatest.Records(t, s.target.Bootstrap(), s.topic("t"))[0]
+	small := 0
+	zeros := false
 	for _, r := range got {
 		if len(r.Value) == 100 {
 			small++

@@ -106,7 +106,9 @@ func table(all []result) string {
 	var b strings.Builder
 	b.WriteString("| case | mirror | passes | lost | duplicated | unexpected | reordered | longest pause | event | observations |\n|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, r := range all {
-		holds, pause, event := "yes", "–", "no"
+		holds := "yes"
+		pause := "–"
+		event := "no"
 		if len(r.Flaws) > 0 {
 			holds = "**no**"
 		}

@@ -51,7 +51,9 @@ func testBeginAll(t *testing.T, open Open) {
 func testSaveSome(t *testing.T, open Open) {
 	t.Helper()
 	s := opened(t, open)
-	a, b, c := Checkpoint("a", 0, 10), Checkpoint("b", 1, 10), Checkpoint("c", 2, 10)
+	a := Checkpoint("a", 0, 10)
+	b := Checkpoint("b", 1, 10)
+	c := Checkpoint("c", 2, 10)
 	for _, first := range []offsets.Checkpoint{a, b, c} {
 		require.NoError(t, s.Begin(t.Context(), nil, first))
 	}
@@ -135,7 +137,9 @@ func testRoute(t *testing.T, open Open) {
 // testFirstDiscovery stores more topics than fit into one record or znode.
 func testFirstDiscovery(t *testing.T, open Open) {
 	t.Helper()
-	s, r, first := opened(t, open), offsets.NoRoute(), map[string]int32{"x": 2}
+	s := opened(t, open)
+	r := offsets.NoRoute()
+	first := map[string]int32{"x": 2}
 	for i := range 20_000 {
 		first[fmt.Sprintf("%050d", i)] = 1
 	}
@@ -335,7 +339,9 @@ func testOwners(t *testing.T, open Open) {
 	}
 
 	old := load(t, s, c.Partition)
-	c.ProducerEpoch, c.Opened, c.Owners = old.ProducerEpoch+1, false, old.Owners
+	c.ProducerEpoch = old.ProducerEpoch + 1
+	c.Opened = false
+	c.Owners = old.Owners
 	require.NoError(t, s.Begin(t.Context(), old, c))
 	require.Len(t, save("new", false), 2, "the target has not seen the new epoch")
 	c.Opened = true

@@ -126,7 +126,10 @@ func testBegin(t *testing.T, open Open) {
 	requireStored(t, s, first)
 
 	reset := first
-	reset.ProducerEpoch, reset.SourceOffset, reset.Sequence, reset.Opened = 4, 2, 0, false
+	reset.ProducerEpoch = 4
+	reset.SourceOffset = 2
+	reset.Sequence = 0
+	reset.Opened = false
 	require.ErrorIs(t, s.Begin(t.Context(), &conflicting, reset), offsets.ErrConflict)
 	require.NoError(t, s.Begin(t.Context(), load(t, s, first.Partition), reset), "a new epoch may have a lower offset")
 	requireStored(t, s, reset)
@@ -142,7 +145,9 @@ func testSave(t *testing.T, open Open) {
 	require.NoError(t, s.Begin(t.Context(), nil, c))
 
 	forward := c
-	forward.SourceOffset, forward.Sequence, forward.Writer = 20, 20, "w2"
+	forward.SourceOffset = 20
+	forward.Sequence = 20
+	forward.Writer = "w2"
 	forward.AckedAt = c.AckedAt.Add(time.Second)
 	require.NoError(t, s.Save(t.Context(), []offsets.Checkpoint{forward}))
 	requireStored(t, s, forward)
@@ -156,7 +161,9 @@ func testSave(t *testing.T, open Open) {
 	requireStored(t, s, forward)
 
 	stale := forward
-	stale.Opened, stale.AckedAt, stale.Clean = false, c.AckedAt, true
+	stale.Opened = false
+	stale.AckedAt = c.AckedAt
+	stale.Clean = true
 	require.NoError(t, s.Save(t.Context(), []offsets.Checkpoint{stale}), "saving the same offset is allowed")
 	stale.Opened, stale.AckedAt = true, forward.AckedAt
 	requireStored(t, s, stale)

@@ -104,7 +104,8 @@ func (a *Applications) Start(ctx context.Context, c *Client) error {
 	a.mu.Lock()
 	for range max(1, c.Members) {
 		id := c.Name
-		if c.started++; c.started > 1 {
+		c.started++
+		if c.started > 1 {
 			id += "." + strconv.Itoa(c.started)
 		}
 		a.byID[id], c.running = c, append(c.running, id)

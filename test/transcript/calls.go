@@ -70,7 +70,8 @@ func (c Call) Do(client *http.Client, base string) (Response, error) {
 	if err != nil {
 		return Response{}, err
 	}
-	if req.Header.Set("Accept", "*/*"); c.Accept != "" {
+	req.Header.Set("Accept", "*/*")
+	if c.Accept != "" {
 		req.Header.Set("Accept", c.Accept)
 	}
 	if c.BodyType != "" {

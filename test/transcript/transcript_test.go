@@ -29,7 +29,9 @@ func (worker) Resume()                                            {}
 func join(t *testing.T, zookeeper, cluster, name string) {
 	t.Helper()
 	cfg := helix.DefaultParticipantConfig()
-	cfg.ZooKeeper, cfg.Cluster, cfg.Instance = zookeeper, helix.Cluster(cluster), name
+	cfg.ZooKeeper = zookeeper
+	cfg.Cluster = helix.Cluster(cluster)
+	cfg.Instance = name
 	p := helix.NewParticipant(cfg, helix.ParticipantDeps{Handler: worker{}, Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)

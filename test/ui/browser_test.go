@@ -18,7 +18,9 @@ func TestMain(m *testing.M) { testkit.Main(m) }
 // TestWebUIInBrowser runs browser.mjs against several servers and reports each of its checks as a subtest.
 func TestWebUIInBrowser(t *testing.T) {
 	path := testkit.Browser(t)
-	modified, unhealthy, remote := newFakeCluster(8, 6, true), newFakeCluster(8, 6, true), newFakeCluster(1, 1, false)
+	modified := newFakeCluster(8, 6, true)
+	unhealthy := newFakeCluster(8, 6, true)
+	remote := newFakeCluster(1, 1, false)
 	leaderless := newFakeCluster(1, 2, false)
 	leaderless.partial, leaderless.process = true, []status.Condition{status.TargetUnreachable.OfRoute("connection refused")}
 	routes := severalRoutes(t)

@@ -231,19 +231,29 @@ func newFakeCluster(topics, partitions int, unhealthy bool) *fakeCluster {
 			switch {
 			case unhealthy && t == 1 && n == 2:
 				p.Add(status.RecordTooLarge, "MESSAGE_TOO_LARGE: a batch of 1204331 bytes exceeds the target's limit of 1048588")
-				p.Copying, p.LagRecords, p.LagSeconds = false, 45_000, 340
-				p.Acked, p.RecordsPerSecond, p.BytesPerSecond = 955_000, 0, 0
+				p.Copying = false
+				p.LagRecords = 45_000
+				p.LagSeconds = 340
+				p.Acked = 955_000
+				p.RecordsPerSecond = 0
+				p.BytesPerSecond = 0
 			case unhealthy && t == 3 && n < 2:
 				p.Add(status.TargetFailing, "target broker 2: connection refused")
 				p.Copying, p.LagSeconds = false, 95
-				p.Acked, p.LagRecords, p.RecordsPerSecond, p.BytesPerSecond = 991_000, 9000, 0, 0
+				p.Acked = 991_000
+				p.LagRecords = 9000
+				p.RecordsPerSecond = 0
+				p.BytesPerSecond = 0
 			case unhealthy && t == 5:
 				paused(true)(&p)
 				p.RecordsPerSecond, p.BytesPerSecond = 0, 0
 			case unhealthy && t == 6 && n == 0:
-				p.SourceEnd, p.LagRecords, p.LagSeconds = -1, -1, 0
+				p.SourceEnd = -1
+				p.LagRecords = -1
+				p.LagSeconds = 0
 			}
-			if p.RecoveryPointSeconds = p.LagSeconds; p.LagRecords < 0 {
+			p.RecoveryPointSeconds = p.LagSeconds
+			if p.LagRecords < 0 {
 				p.RecoveryPointSeconds = -1
 			}
 			c.parts = append(c.parts, p)

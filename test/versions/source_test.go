@@ -34,7 +34,9 @@ func TestRecreatedSourceIsNotSkipped(t *testing.T) {
 			t.Parallel()
 			onVersions(t, withoutTopicIDs(), func(r *rig) {
 				if tc.spill { // all batches are spilled to disk before they are sent
-					r.cfg.Spill.Dir, r.cfg.Spill.MaxBytes, r.cfg.Spill.Limits.MemoryCapacity = r.t.TempDir(), 1<<30, 0
+					r.cfg.Spill.Dir = r.t.TempDir()
+					r.cfg.Spill.MaxBytes = 1 << 30
+					r.cfg.Spill.Limits.MemoryCapacity = 0
 				}
 				r.produce(0, 50)
 				r.start()

@@ -84,7 +84,9 @@ func TestResetDoesNotResumeAfterABatchInARecreatedTarget(t *testing.T) {
 func TestContinueDoesNotDuplicateTheFirstBatchAfterRecreation(t *testing.T) {
 	t.Parallel()
 	onVersions(t, withAndWithoutTopicIDs(), func(r *rig) {
-		r.cfg.On.TargetLost, r.cfg.LoopInterval, r.cfg.TargetRecheckAfter = mirror.Continue, time.Hour, time.Millisecond
+		r.cfg.On.TargetLost = mirror.Continue
+		r.cfg.LoopInterval = time.Hour
+		r.cfg.TargetRecheckAfter = time.Millisecond
 		r.produce(0, 100)
 		r.start()
 		r.awaitCopied(100)

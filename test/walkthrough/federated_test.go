@@ -82,7 +82,9 @@ func TestFederatedUReplicatorIsReplaced(t *testing.T) {
 		r.Map["1"] = map[string]string{"fedWorker_02": "OFFLINE"} // blacklisted
 		return nil
 	}))
-	managerSteps, workerStart, controllerStart := s.Blocks("manager", 2), s.Block("worker")[0], s.Block("controller")[0]
+	managerSteps := s.Blocks("manager", 2)
+	workerStart := s.Block("worker")[0]
+	controllerStart := s.Block("controller")[0]
 	managerStart := managerSteps[0][0]
 
 	for _, c := range []harness.Step{managerStart, workerStart, controllerStart} {

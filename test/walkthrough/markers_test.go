@@ -80,7 +80,9 @@ func TestConsumersReadTheSameOffsets(t *testing.T) { //nolint:tparallel // two m
 func compareConsumers(t *testing.T, source, target *kafkatest.Cluster) {
 	t.Helper()
 	const partitions = 2
-	transactional, compacted, filtered := kafkatest.Name(t, "txn"), kafkatest.Name(t, "compacted"), kafkatest.Name(t, "filtered")
+	transactional := kafkatest.Name(t, "txn")
+	compacted := kafkatest.Name(t, "compacted")
+	filtered := kafkatest.Name(t, "filtered")
 	topics := []string{transactional, compacted, filtered}
 	source.CreateTopic(t, transactional, partitions, nil)
 	source.CreateTopic(t, filtered, partitions, nil)
@@ -94,7 +96,8 @@ func compareConsumers(t *testing.T, source, target *kafkatest.Cluster) {
 				txn := javaclient.Transaction{Abort: n%3 == 0}
 				for i := range 5 * partitions {
 					r := javaclient.Record{Topic: topic, Partition: int32(i % partitions), Time: at, Value: fmt.Sprintf("%s-%d-%d", round, n, i)}
-					if r.Key = "keep-" + r.Value; txn.Abort && topic != compacted {
+					r.Key = "keep-" + r.Value
+					if txn.Abort && topic != compacted {
 						r.Key = "drop"
 					} else if txn.Abort && round == "old" {
 						r.Key = "keep-latest"

@@ -36,7 +36,9 @@ func TestUReplicatorIsReplaced(t *testing.T) {
 	peers.Require(t)
 	kafka := kafkatest.Shared(t, kafkatest.Kafka3)
 	zookeeper := kafka.ZooKeeper().Addr()
-	first, second, controller := harness.FreeAddress(t), harness.FreeAddress(t), harness.FreeAddress(t)
+	first := harness.FreeAddress(t)
+	second := harness.FreeAddress(t)
+	controller := harness.FreeAddress(t)
 	s := newSite(t, "guides/migrate-from-ureplicator.md",
 		"zk1:2181", zookeeper, "kafka-a:9092", kafka.Bootstrap()[0], "kafka-b:9092", kafka.Bootstrap()[0],
 		"mirror-1:8090", first, "mirror-2:8090", second, "controller-1:9000", controller,

@@ -100,7 +100,9 @@ func runChangeExamples(t *testing.T, s *site) {
 // TestGatewayExamples starts the gateways in docs/guides/gateway.md and sends a request to the broker through each.
 func TestGatewayExamples(t *testing.T) {
 	t.Parallel()
-	broker, plain, secure := inMemory(t, "behind", "orders"), harness.FreeAddress(t), harness.FreeAddress(t)
+	broker := inMemory(t, "behind", "orders")
+	plain := harness.FreeAddress(t)
+	secure := harness.FreeAddress(t)
 	authority := testkit.NewAuthority(t)
 	cert, key := authority.Files(t, "gateway")
 	s := newSite(t, "guides/gateway.md", "kafka-1:9092", broker, "kafka-2:9092", broker, ":9092", plain, ":9093", secure,

@@ -26,7 +26,9 @@ func emptyCluster(t *testing.T, id string) *kfake.Cluster {
 
 func TestReadmeMovesARunningClient(t *testing.T) {
 	t.Parallel()
-	source, target, front := emptyCluster(t, "a"), emptyCluster(t, "b"), harness.FreeAddress(t)
+	source := emptyCluster(t, "a")
+	target := emptyCluster(t, "b")
+	front := harness.FreeAddress(t)
 	s := newSite(t, "../README.md", "kafka-a:9092", source.ListenAddrs()[0], "kafka-b:9092", target.ListenAddrs()[0],
 		"localhost:9099", front, "9100-9119", freePortRange(t))
 	start := s.Block("gateway")
@@ -47,7 +49,9 @@ func TestReadmeMovesARunningClient(t *testing.T) {
 // One producer runs through all steps of the guide.
 func TestClientSwitchGuide(t *testing.T) {
 	t.Parallel()
-	sjc1, dca1, front := emptyCluster(t, "a"), emptyCluster(t, "b"), harness.FreeAddress(t)
+	sjc1 := emptyCluster(t, "a")
+	dca1 := emptyCluster(t, "b")
+	front := harness.FreeAddress(t)
 	host, err := os.Hostname()
 	require.NoError(t, err)
 	s := newSite(t, "guides/client-switch.md", "kafka-a:9092", sjc1.ListenAddrs()[0], "kafka-b:9092", dca1.ListenAddrs()[0],

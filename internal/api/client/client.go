@@ -93,7 +93,8 @@ func (c *Client) Waiting(d time.Duration) *Client {
 // ForRoute returns a copy of the client whose requests refer to the named route. The copy shares the connections.
 func (c *Client) ForRoute(name string) *Client {
 	other := *c
-	other.Route, other.partial = name, &atomic.Bool{}
+	other.Route = name
+	other.partial = &atomic.Bool{}
 	return &other
 }
 

@@ -105,7 +105,8 @@ func (m *migration) readOld(ctx context.Context) error {
 			return fmt.Errorf("%s: %w", at, err)
 		}
 		own := routesIn(stored, m.from, at) // a route that is stored on another cluster than its target never runs
-		m.stored.Routes, m.stored.Removed = append(m.stored.Routes, own.Routes...), append(m.stored.Removed, own.Removed...)
+		m.stored.Routes = append(m.stored.Routes, own.Routes...)
+		m.stored.Removed = append(m.stored.Removed, own.Removed...)
 		names, err := d.storedRoutes(ctx)
 		if err != nil {
 			return fmt.Errorf("%s: %w", at, err)
@@ -161,7 +162,8 @@ func pairRoute(from, to *config.File, spec control.RouteSpec) (pair, error) {
 		return pair{}, errors.New("the route is missing from --to; a route keeps its state only under the same name")
 	}
 	// The state of a route that is not allowed moves too. No route runs here, and the new processes check it again.
-	from, to = new(*from), new(*to)
+	from = new(*from)
+	to = new(*to)
 	from.Compat.Unrestricted, to.Compat.Unrestricted = true, true
 	old, fromErr := from.ForRoute(&spec)
 	next, toErr := to.ForRoute(new(forBackend(spec, to)))
@@ -318,7 +320,8 @@ func forBackend(spec control.RouteSpec, f *config.File) control.RouteSpec {
 // routesIn returns the routes whose state is at a location, according to f.
 func routesIn(all coordination.StoredRoutes, f *config.File, at string) coordination.StoredRoutes {
 	elsewhere := func(spec control.RouteSpec) bool { return location(f, spec.Target) != at }
-	all.Routes, all.Removed = slices.DeleteFunc(slices.Clone(all.Routes), elsewhere), slices.DeleteFunc(slices.Clone(all.Removed), elsewhere)
+	all.Routes = slices.DeleteFunc(slices.Clone(all.Routes), elsewhere)
+	all.Removed = slices.DeleteFunc(slices.Clone(all.Removed), elsewhere)
 	return all
 }
 
@@ -343,7 +346,8 @@ func copyCatalog(ctx context.Context, all coordination.StoredRoutes, to coordina
 	if len(all.Routes)+len(all.Removed) == 0 {
 		return nil
 	}
-	known, own := slices.Concat(all.Routes, all.Removed), routesIn(all, f, at)
+	known := slices.Concat(all.Routes, all.Removed)
+	own := routesIn(all, f, at)
 	for _, specs := range [][]control.RouteSpec{known, own.Routes, own.Removed} {
 		for i := range specs {
 			specs[i] = forBackend(specs[i], f)
@@ -355,7 +359,8 @@ func copyCatalog(ctx context.Context, all coordination.StoredRoutes, to coordina
 				return fmt.Errorf("it already stores another route called %s: %w", spec.Name, control.ErrConflict)
 			}
 		}
-		stored.Routes, stored.Removed = own.Routes, own.Removed
+		stored.Routes = own.Routes
+		stored.Removed = own.Removed
 		return nil
 	})
 }

@@ -85,7 +85,10 @@ func TestEverythingSurvivesARoundTripThroughKafkaAndAnInterruption(t *testing.T)
 	c, err := kfake.NewCluster(kfake.NumBrokers(1))
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
-	first, kafka, last, log := directory(t), config.Default(), directory(t), hclog.NewNullLogger()
+	first := directory(t)
+	kafka := config.Default()
+	last := directory(t)
+	log := hclog.NewNullLogger()
 	kafka.UseKafka()
 	kafka.Route.Target.Bootstrap = c.ListenAddrs()
 	fill(t, first, exampleWithOwners(t))
@@ -107,7 +110,9 @@ func TestEverythingSurvivesARoundTripThroughKafkaAndAnInterruption(t *testing.T)
 
 func TestRoutesThatWereAddedAtRunTimeAreMigratedToo(t *testing.T) {
 	t.Parallel()
-	from, to, log := directory(t), directory(t), hclog.NewNullLogger()
+	from := directory(t)
+	to := directory(t)
+	log := hclog.NewNullLogger()
 	back := &control.RouteSpec{Name: "default.reverse", Source: "target", Target: "source"}
 	writeCatalog(t, from, map[string]any{"v": 1, "routes": []any{back}})
 	old, err := from.ForRoute(back)
@@ -203,7 +208,9 @@ func stateOf(t *testing.T, f *config.File, spec *control.RouteSpec) (got *state)
 
 func TestRouteWithoutCheckpointsKeepsItsTopicsAndItsPause(t *testing.T) {
 	t.Parallel()
-	from, to, paused := directory(t), directory(t), example(t)
+	from := directory(t)
+	to := directory(t)
+	paused := example(t)
 	spec := &control.RouteSpec{Name: "default.reverse", Source: "target", Target: "source"}
 	paused.checkpoints = nil
 	storeRoutes(t, from, "routes", map[*control.RouteSpec]*state{spec: paused})
@@ -305,7 +312,9 @@ func TestEachRouteMovesToTheStoreOfItsTarget(t *testing.T) {
 		return &f
 	}
 	onDisk := func() *config.File { return file("offsets: {dir: " + t.TempDir() + "}") }
-	first, last, onTargets := onDisk(), onDisk(), file("")
+	first := onDisk()
+	last := onDisk()
+	onTargets := file("")
 	added, states := control.RouteSpec{Name: "ac", Source: "a", Target: "c"}, map[string]*state{}
 	specs := append(first.RouteSpecs(), added)
 	for _, spec := range specs {

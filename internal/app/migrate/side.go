@@ -73,7 +73,8 @@ func fileTargets(f *config.File) (names []string) {
 
 // locations describes the stores of the routes of a file.
 func locations(f *config.File) string {
-	targets, all := fileTargets(f), []string{}
+	targets := fileTargets(f)
+	all := []string{}
 	if len(targets) == 0 {
 		targets = f.RuntimeTargets()
 	}
@@ -130,7 +131,9 @@ func connect(ctx context.Context, f *config.File, target string, log hclog.Logge
 		if err != nil {
 			return nil, err
 		}
-		d.zk, d.catalog, d.close = zk, zk.Catalog, zk.Close
+		d.zk = zk
+		d.catalog = zk.Catalog
+		d.close = zk.Close
 		return d, nil
 	}
 	state, err := app.OpenState(ctx, f, coordination.NodeConfig{ID: d.id, Candidate: true}, log)
@@ -140,7 +143,9 @@ func connect(ctx context.Context, f *config.File, target string, log hclog.Logge
 	if err != nil {
 		return nil, err
 	}
-	d.state, d.catalog, d.close = state, state.Catalogs()[f.StateLocation(target)], state.Close
+	d.state = state
+	d.catalog = state.Catalogs()[f.StateLocation(target)]
+	d.close = state.Close
 	return d, nil
 }
 
@@ -162,7 +167,10 @@ func (d *deployment) open(ctx context.Context, f *config.File) (*side, error) {
 		if err != nil {
 			return nil, err
 		}
-		s.store, s.coordinator, s.problem, s.close = stored.Store, stored.Coordinator, stored.Health.Problem, stored.Close
+		s.store = stored.Store
+		s.coordinator = stored.Coordinator
+		s.problem = stored.Health.Problem
+		s.close = stored.Close
 		s.shared = stored.Shared
 		return s, nil
 	}
@@ -170,7 +178,10 @@ func (d *deployment) open(ctx context.Context, f *config.File) (*side, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.store, s.coordinator, s.problem, s.close = stored.Store, stored.Alone, func() error { return nil }, stored.Close
+	s.store = stored.Store
+	s.coordinator = stored.Alone
+	s.problem = func() error { return nil }
+	s.close = stored.Close
 	s.shared = stored.Shared
 	return s, nil
 }

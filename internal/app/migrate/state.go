@@ -38,7 +38,10 @@ var errReadOnly = errors.New("read only")
 
 func (s *side) read(ctx context.Context, c coordination.Cluster) (*state, error) {
 	all := &state{}
-	err := s.coordinator.UpdateRoute(ctx, func(r *coordination.Route) error { all.record = *r; return errReadOnly })
+	err := s.coordinator.UpdateRoute(ctx, func(r *coordination.Route) error {
+		all.record = *r
+		return errReadOnly
+	})
 	if !errors.Is(err, errReadOnly) {
 		return nil, err
 	}
@@ -54,7 +57,9 @@ func (s *state) readCluster(ctx context.Context, c coordination.Cluster) error {
 	for name := range now.Unreadable {
 		return now.CheckTopic(name)
 	}
-	s.topics, s.settings, s.excluded = map[string]coordination.Topic{}, map[string]control.Topic{}, maps.Clone(now.Excluded)
+	s.topics = map[string]coordination.Topic{}
+	s.settings = map[string]control.Topic{}
+	s.excluded = maps.Clone(now.Excluded)
 	for name, settings := range now.Settings {
 		if !settings.IsZero() && !control.IsFingerprint(name) { // the next leader publishes its own
 			s.settings[name] = settings.Clone()
@@ -82,7 +87,9 @@ func (s *state) readStore(ctx context.Context, from store) error {
 	if err != nil {
 		return err
 	}
-	s.route, s.documents, s.checkpoints = contents.Route, contents.Documents, map[route.Partition]offsets.Checkpoint{}
+	s.route = contents.Route
+	s.documents = contents.Documents
+	s.checkpoints = map[route.Partition]offsets.Checkpoint{}
 	for _, c := range contents.Checkpoints {
 		s.checkpoints[c.Partition] = c
 	}
@@ -104,7 +111,10 @@ func (s *state) dropForeign() error {
 // without removes the entries that the new side already has. It returns ErrDifferentState if the new side has any other
 // entry.
 func (s *state) without(existing *state) error {
-	sameRoute := func(a, b offsets.Route) bool { a.Version = b.Version; return reflect.DeepEqual(a, b) }
+	sameRoute := func(a, b offsets.Route) bool {
+		a.Version = b.Version
+		return reflect.DeepEqual(a, b)
+	}
 	if existing.route.Version > 0 && !sameRoute(s.route, existing.route) {
 		return fmt.Errorf("route state: %w", ErrDifferentState)
 	}

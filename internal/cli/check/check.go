@@ -36,7 +36,8 @@ type checker struct {
 // Run runs all checks, but skips the checks of a cluster that is unreachable. If ctx interrupts a request, that is
 // listed in the report. An error means that the configuration is invalid.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
-	p, r := &checker{file: cfg.File, transactionWait: cfg.TransactionWait}, &cfg.File.Route
+	p := &checker{file: cfg.File, transactionWait: cfg.TransactionWait}
+	r := &cfg.File.Route
 	var err error
 	if p.handler, err = handler.New(r.Topics.Config, r.Source.Name, r.Target.Name); err != nil {
 		return nil, config.TopicErrors(err)
@@ -83,7 +84,10 @@ func concurrently[T, R any](items []T, f func(T) R) []R {
 	var calls errgroup.Group
 	calls.SetLimit(maxConcurrentRequests)
 	for i, item := range items {
-		calls.Go(func() error { results[i] = f(item); return nil })
+		calls.Go(func() error {
+			results[i] = f(item)
+			return nil
+		})
 	}
 	_ = calls.Wait() // the calls return no error
 	return results

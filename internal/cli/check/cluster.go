@@ -105,7 +105,8 @@ func (s *clusterInfo) tryAddress(ctx context.Context, address string) result {
 	}
 	at.Reason = "connected to a cluster of " + human.Plural(len(metadata.Brokers), "broker")
 	if !ends.IsZero() && time.Until(ends) < certificateWarning {
-		at.Severity, at.Fix = Warning, "renew the broker's certificate"
+		at.Severity = Warning
+		at.Fix = "renew the broker's certificate"
 		at.Reason = "the broker's certificate expires at " + ends.UTC().Format(time.RFC3339)
 	}
 	return at
@@ -140,7 +141,8 @@ func (s *clusterInfo) checkOwnCertificate(r *Report) {
 func (s *clusterInfo) failure(at result, err error) result {
 	at.Severity, at.Reason, at.Fix = Error, cause(err), "check the broker's log"
 	if login, ok := errors.AsType[*auth.Error](err); ok { // the broker was not involved
-		at.Reason, at.Fix = login.Reason, login.Fix
+		at.Reason = login.Reason
+		at.Fix = login.Fix
 		return at
 	}
 	switch cluster.Classify(err) {
@@ -181,7 +183,9 @@ func (s *clusterInfo) connectBrokers(ctx context.Context, r *Report) {
 		s.reachable = false
 		return
 	}
-	s.id, s.brokers, s.operations = metadata.ClusterID, len(metadata.Brokers), metadata.Operations
+	s.id = metadata.ClusterID
+	s.brokers = len(metadata.Brokers)
+	s.operations = metadata.Operations
 	var mu sync.Mutex // guards s.versions
 	ids := slices.Sorted(maps.Keys(metadata.Brokers))
 	errs := concurrently(ids, func(id int32) error {

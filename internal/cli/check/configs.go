@@ -72,7 +72,9 @@ func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, t *
 			found.Severity = Error
 			found.Reason = fmt.Sprintf("the topic would not be created: the target rejects some of its configs, and without them the topic could lose data: %v", r.Err)
 		} else if policy.Overrides[r.Key] != "" {
-			found.Severity, found.Key, found.Fix = Error, "route.sync.configs.overrides."+r.Key, "correct or remove the override"
+			found.Severity = Error
+			found.Key = "route.sync.configs.overrides." + r.Key
+			found.Fix = "correct or remove the override"
 		}
 		p.add(found, t.Target)
 	}
@@ -102,7 +104,8 @@ func (p *checker) checkConflicts(t *topicPair) {
 		case c.Effect == topicconfig.DeletesEarlier:
 			level = Error
 		case c.Effect == topicconfig.RejectsAll && !p.file.AtLeastOnce():
-			level, hint = Error, route.AtLeastOnceHint
+			level = Error
+			hint = route.AtLeastOnceHint
 		}
 		p.add(result{level, "target " + c.Key, c.Value, "the target topic " + c.Reason, "set it to " + c.Want + "; " + hint}, t.Target)
 	}

@@ -63,7 +63,8 @@ func (p *checker) addDeniedGroups(c *clusterInfo, operation string, names []stri
 	if len(names) == 0 {
 		return
 	}
-	key, reason := sourceACLKey, p.denial(c.role, cluster.GroupACL(operation, names[0]))
+	key := sourceACLKey
+	reason := p.denial(c.role, cluster.GroupACL(operation, names[0]))
 	if c.role == cluster.RoleTarget {
 		key = targetACLKey
 	}
@@ -78,7 +79,8 @@ func (p *checker) addDeniedGroups(c *clusterInfo, operation string, names []stri
 func (s *clusterInfo) unreadableGroups(ctx context.Context, names []string) (unreadable []string) {
 	denied := concurrently(names, func(name string) bool {
 		req := kmsg.NewPtrHeartbeatRequest()
-		req.Group, req.MemberID = name, "causeway-check"
+		req.Group = name
+		req.MemberID = "causeway-check"
 		r, _ := s.Control.Request(ctx, -1, req) // other checks report an unreachable cluster
 		resp, ok := r.(*kmsg.HeartbeatResponse)
 		return ok && resp.ErrorCode == kerr.GroupAuthorizationFailed.Code

@@ -71,18 +71,23 @@ func sampleGaps(ctx context.Context, log logscan.Log, t *topicPair, from, ranges
 				if r.Offset > next {
 					gaps++
 				}
-				copied, s.longest, next = copied+1, max(s.longest, int64(r.Offset-next)), r.Offset+1
+				copied = copied + 1
+				s.longest = max(s.longest, int64(r.Offset-next))
+				next = r.Offset + 1
 			}
-			if read++; read == sampledRecords {
+			read++
+			if read == sampledRecords {
 				reached = r.Offset + 1
 			}
 			return read < sampledRecords
 		})
-		if s.longest = max(s.longest, int64(reached-next)); reached < to {
+		s.longest = max(s.longest, int64(reached-next))
+		if reached < to {
 			next = to
 		}
 		scale := float64(to-from) / float64(reached-from)
-		s.missing, s.gaps = s.missing+(float64(reached-from)-copied)*scale, s.gaps+gaps*scale
+		s.missing = s.missing + (float64(reached-from)-copied)*scale
+		s.gaps = s.gaps + gaps*scale
 	}
 	return s, err
 }
@@ -146,10 +151,13 @@ func (p *checker) checkMarkers(ctx context.Context, source, target *clusterInfo,
 		default:
 			missing := found.backlog.missingIn(t, logs)
 			if p.checkFillers(target, t, found.backlog, missing) {
-				found.backlog, missing = gapSample{}, 0
+				found.backlog = gapSample{}
+				missing = 0
 			}
 			p.checkGapLimits(t, found, logs, gapTime)
-			markers, gaps, filled = markers+missing, max(gaps, found.backlog.gaps), append(filled, t.Source)
+			markers = markers + missing
+			gaps = max(gaps, found.backlog.gaps)
+			filled = append(filled, t.Source)
 		}
 	}
 	if len(filled) == 0 {
@@ -199,7 +207,9 @@ func (p *checker) checkGapLimits(t *topicPair, found topicGaps, logs logRanges, 
 		scale = max(scale, logs.after(logs.recent, part)/ratePeriod.Seconds()/max(1, found.newest.offsets))
 	}
 	// The warning starts at half the limit, because replication adds to the round trip, and a mirror must also catch up.
-	if gaps, markers := scale*found.newest.gaps, scale*found.newest.missing; gaps*gapTime.Seconds()+markers/markersPerSecond > 0.5 {
+	gaps := scale * found.newest.gaps
+	markers := scale * found.newest.missing
+	if gaps*gapTime.Seconds()+markers/markersPerSecond > 0.5 {
 		p.add(result{
 			Warning, preserveKey, "true",
 			fmt.Sprintf("in the last minute, a partition had about %.0f gaps and %.0f missing offsets per second; the limits are about %.0f and %s, so the lag may grow",

@@ -113,7 +113,8 @@ func (p *checker) countFillers(t *topicPair, logs logRanges) (fillers int64) {
 	used := false
 	for part := range t.source.leaders {
 		to := route.Partition{Topic: t.Target, Partition: part.Partition}
-		start, end := logs.starts[part].Offset, logs.targetEnds[to].Offset
+		start := logs.starts[part].Offset
+		end := logs.targetEnds[to].Offset
 		if end > start || end > logs.targetStarts[to].Offset {
 			used = true
 		} else {

@@ -45,16 +45,21 @@ func (p *checker) checkSpill() {
 	case missing && !p.file.OnDisk():
 		at.Reason = "does not exist on this host; run the check on a worker's host to check the free space"
 	case err != nil && !missing:
-		at.Severity, at.Reason, at.Fix = Error, err.Error(), "set it to a directory that the mirror's user can read and write"
+		at.Severity = Error
+		at.Reason = err.Error()
+		at.Fix = "set it to a directory that the mirror's user can read and write"
 	case err == nil && !info.IsDir():
-		at.Severity, at.Reason, at.Fix = Error, "is not a directory", "set it to a directory"
+		at.Severity = Error
+		at.Reason = "is not a directory"
+		at.Fix = "set it to a directory"
 	default:
 		available, availableErr := availableBytes(cfg.Dir)
 		at.Reason = fmt.Sprintf("%s are available on the spill directory's disk, and worker.spill.max_bytes is %s", human.Bytes(available), human.Bytes(cfg.MaxBytes))
 		if availableErr != nil {
 			at.Reason = "failed to read the free disk space: " + availableErr.Error()
 		} else if available < float64(cfg.MaxBytes)+minFreeBytes { // checkpoints may be on the same disk
-			at.Severity, at.Fix = Warning, "free up disk space or lower worker.spill.max_bytes, so that 100 MB remain free"
+			at.Severity = Warning
+			at.Fix = "free up disk space or lower worker.spill.max_bytes, so that 100 MB remain free"
 		}
 	}
 	p.add(at)
@@ -89,13 +94,18 @@ func (p *checker) checkStateDir(dir string) {
 	case errors.Is(err, os.ErrNotExist):
 		at.Reason = "does not exist yet; the mirror will start at route.start (" + p.file.Route.Start + ")"
 	case err != nil:
-		at.Severity, at.Reason, at.Fix = Error, err.Error(), "give the mirror's user read and write permission on the directory"
+		at.Severity = Error
+		at.Reason = err.Error()
+		at.Fix = "give the mirror's user read and write permission on the directory"
 	case !info.IsDir():
-		at.Severity, at.Reason, at.Fix = Error, "is not a directory", "set it to a directory for the checkpoints"
+		at.Severity = Error
+		at.Reason = "is not a directory"
+		at.Fix = "set it to a directory for the checkpoints"
 	default:
 		at.Reason = "exists; the mirror will resume from the checkpoints in it"
 		if free, freeErr := worker.FreeBytes(dir); freeErr == nil && free < minFreeBytes {
-			at.Severity, at.Reason = Warning, fmt.Sprintf("only %s are free on the state directory's disk", human.Bytes(free))
+			at.Severity = Warning
+			at.Reason = fmt.Sprintf("only %s are free on the state directory's disk", human.Bytes(free))
 			at.Fix = "free up disk space; the mirror stops if it cannot write checkpoints"
 		}
 	}

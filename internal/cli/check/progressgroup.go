@@ -28,14 +28,16 @@ func (p *checker) checkProgressGroup(ctx context.Context, source, target *cluste
 	}
 	switch {
 	case cluster.Classify(err) == cluster.Authorization:
-		found.Severity, found.Reason = Error, err.Error()
+		found.Severity = Error
+		found.Reason = err.Error()
 		found.Fix = "grant Read and Delete on the group on the source, or remove this setting"
 	case err != nil:
 		found = source.failure(found, err)
 	default:
 		// The broker checks the ACL before it looks for the group, and a request without partitions deletes nothing.
 		if err = source.Groups.DeleteGroupOffsets(ctx, group, nil); cluster.Classify(err) == cluster.Authorization {
-			found.Severity, found.Reason = Warning, err.Error()
+			found.Severity = Warning
+			found.Reason = err.Error()
 			found.Fix = "grant Delete on the group; otherwise topics that are no longer mirrored show lag until their offsets expire"
 		}
 	}

@@ -68,7 +68,8 @@ func (r *Report) add(res result, topics ...string) {
 	f, ok := r.byResult[res]
 	if !ok {
 		f = &Finding{result: res, Topics: []string{}}
-		r.byResult[res], r.Findings = f, append(r.Findings, f)
+		r.byResult[res] = f
+		r.Findings = append(r.Findings, f)
 	}
 	f.Topics = append(f.Topics, topics...)
 }

@@ -22,7 +22,8 @@ const failbackKey = "state topic for a failback"
 
 // checkState checks the cluster that will hold the state of the route. That may be a third cluster.
 func (p *checker) checkState(ctx context.Context, source, target *clusterInfo) error {
-	cfg, c := p.file.StateCluster(), target
+	cfg := p.file.StateCluster()
+	c := target
 	switch {
 	case p.file.StateOnSource():
 		c = source
@@ -99,11 +100,14 @@ func (p *checker) checkStateTopic(ctx context.Context, c *clusterInfo) {
 			denied(cluster.TopicACL(operation, name))
 		}
 	}
-	if err = topic.err; err == nil {
+	err = topic.err
+	if err == nil {
 		err = statelog.CheckTopic(ctx, c.Admin, name, int(topic.partitions))
 	}
 	if err != nil {
-		at.Severity, at.Reason, at.Fix = Error, err.Error(), "see docs/guides/backup.md#repair-the-state-topic"
+		at.Severity = Error
+		at.Reason = err.Error()
+		at.Fix = "see docs/guides/backup.md#repair-the-state-topic"
 	}
 	p.add(at)
 }
@@ -113,7 +117,8 @@ func (p *checker) checkNewStateTopic(ctx context.Context, c *clusterInfo, at res
 	cfg := statelog.Config{Topic: at.Value, ReplicationFactor: p.file.Coordination.Kafka.ReplicationFactor}
 	at.Reason = fmt.Sprintf("does not exist yet; the mirror will create it on the %s cluster, and then needs Read, Write and DescribeConfigs on it", c.role)
 	if err := c.Admin.TryTopics(ctx, cfg.Spec(c.brokers))[at.Value]; err != nil {
-		at.Severity, at.Reason = Error, "does not exist and cannot be created: "+err.Error()
+		at.Severity = Error
+		at.Reason = "does not exist and cannot be created: " + err.Error()
 		at.Fix = "correct that, or create the topic with one partition and cleanup.policy=compact"
 	}
 	p.add(at)

@@ -62,7 +62,8 @@ type topicPair struct {
 // sides returns the source topics and the target topics of the pairs.
 func sides(pairs []*topicPair) (sources, targets []*topicInfo) {
 	for _, t := range pairs {
-		sources, targets = append(sources, &t.source), append(targets, &t.target)
+		sources = append(sources, &t.source)
+		targets = append(targets, &t.target)
 	}
 	return sources, targets
 }
@@ -173,10 +174,12 @@ func (p *checker) checkLoops(ctx context.Context, source, target *clusterInfo, p
 
 // selected returns the topics that would be mirrored. It reports the selected topics that have no valid target.
 func (p *checker) selected(ctx context.Context, source *clusterInfo, topics map[string]wire.TopicMetadata) []*topicPair {
-	names, reasons := slices.Sorted(maps.Keys(topics)), map[string]string{}
+	names := slices.Sorted(maps.Keys(topics))
+	reasons := map[string]string{}
 	var pairs []*topicPair
 	for _, name := range names {
-		if reasons[name] = p.filter.SkipReason(name, topics[name].Internal); reasons[name] != "" {
+		reasons[name] = p.filter.SkipReason(name, topics[name].Internal)
+		if reasons[name] != "" {
 			continue
 		}
 		t, err := p.handler.Topic(name)
@@ -267,7 +270,8 @@ func (s *clusterInfo) readConfigs(ctx context.Context, infos map[string]*topicIn
 	configs, failed := s.Admin.DescribeTopicConfigs(ctx, nil, slices.Collect(maps.Keys(infos))...)
 	for name, f := range infos {
 		err := failed[name]
-		f.configs, f.configsUnsupported = configs[name], errors.Is(err, cluster.ErrUnsupported)
+		f.configs = configs[name]
+		f.configsUnsupported = errors.Is(err, cluster.ErrUnsupported)
 		if f.err == nil && err != nil && !f.configsUnsupported && cluster.Classify(err) != cluster.Authorization {
 			return err
 		}
@@ -363,10 +367,14 @@ func (p *checker) checkDefaults(target *clusterInfo, t *topicPair) {
 	}
 	// Problems with the default replication factor are only warnings. A dedicated KRaft controller uses its own
 	// default.replication.factor, which can differ from the broker's value that is checked here.
-	key, fix := "target default.replication.factor", "increase the default replication factor, set route.topics.replication_factor, or create the topic manually"
+	key := "target default.replication.factor"
+	fix := "increase the default replication factor, set route.topics.replication_factor, or create the topic manually"
 	replicas, err := strconv.ParseInt(target.configs["default.replication.factor"], 10, 64)
 	if n := p.file.Route.Topics.ReplicationFactor; n > 0 {
-		key, fix, replicas, err = "route.topics.replication_factor", "increase it", int64(n), nil
+		key = "route.topics.replication_factor"
+		fix = "increase it"
+		replicas = int64(n)
+		err = nil
 	}
 	switch least, _ := t.target.intConfig("min.insync.replicas"); {
 	case err != nil:
@@ -396,7 +404,8 @@ func (s *clusterInfo) creationRejected(at result, err error, acl string) result 
 
 // checkGrowth checks that each source partition has, or would get, a target partition.
 func (p *checker) checkGrowth(ctx context.Context, target *clusterInfo, t *topicPair) {
-	want, have := t.source.partitions, t.target.partitions
+	want := t.source.partitions
+	have := t.target.partitions
 	if have >= want || want == 0 {
 		return
 	}
@@ -404,7 +413,8 @@ func (p *checker) checkGrowth(ctx context.Context, target *clusterInfo, t *topic
 	at := result{Key: "target partitions", Value: strconv.Itoa(int(have))}
 	if !p.file.Route.Topics.AddsPartitions() {
 		if alignErr != nil {
-			at.Severity, at.Reason = Error, fmt.Sprintf("the source topic has %d partitions, and route.topics.create is false", want)
+			at.Severity = Error
+			at.Reason = fmt.Sprintf("the source topic has %d partitions, and route.topics.create is false", want)
 			at.Fix = "add partitions, enable route.topics.create, or set route.topics.partition_mismatch to " + handler.Modulo
 			p.add(at, t.Target)
 		}
@@ -453,8 +463,11 @@ func (p *checker) checkLimits(target *clusterInfo, t *topicPair) {
 		p.add(result{Warning, sourceACLKey, "no DescribeConfigs", "retention and limits cannot be compared", "grant DescribeConfigs on the topic"}, t.Source)
 		return
 	}
-	from, to := &t.source, &t.target
-	if s, d := from.configs["compression.type"], to.configs["compression.type"]; d != "" && d != "producer" && d != s {
+	from := &t.source
+	to := &t.target
+	s := from.configs["compression.type"]
+	d := to.configs["compression.type"]
+	if d != "" && d != "producer" && d != s {
 		p.add(result{Warning, "target compression.type", d, "the target brokers recompress every batch, which costs CPU", "set compression.type=producer on the target topic"}, t.Target)
 	}
 	if from.configs["compression.type"] == "zstd" && target.versions[kmsg.Produce] < zstdVersion {

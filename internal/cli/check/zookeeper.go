@@ -59,7 +59,8 @@ func (p *checker) checkZooKeeperTrees(ctx context.Context) {
 		p.add(result{Error, "coordination.zookeeper", p.file.Coordination.ZooKeeper, err.Error(), "correct the setting"})
 		return
 	}
-	coordination, offsets := trees.Coordination, trees.Offsets
+	coordination := trees.Coordination
+	offsets := trees.Offsets
 	reachable := p.checkZooKeeper(ctx, "coordination.zookeeper", coordination.Address, coordination.Security)
 	if reachable {
 		p.checkZooKeeperSecurity(ctx, coordination, coordinationExposure)
@@ -86,7 +87,8 @@ func (p *checker) checkZooKeeperSecurity(ctx context.Context, tree zkconn.Tree, 
 	}
 	switch {
 	case zkconn.AccessDenied(err):
-		at.Severity, at.Reason = Error, err.Error()
+		at.Severity = Error
+		at.Reason = err.Error()
 		at.Fix = "see the ZooKeeper section of docs/guides/security.md"
 	case security.Digest == nil:
 		at.Reason = fmt.Sprintf("is not set, so the nodes in %s are open to everyone: %s", tree.Path, exposure)
@@ -98,7 +100,8 @@ func (p *checker) checkZooKeeperSecurity(ctx context.Context, tree zkconn.Tree, 
 		at.Reason = fmt.Sprintf("failed to check the ACLs in %s: %v", tree.Path, err)
 		at.Fix = "run the check again"
 	default:
-		at.Severity, at.Reason = OK, fmt.Sprintf("can write to %s, and none of its nodes is open to everyone", tree.Path)
+		at.Severity = OK
+		at.Reason = fmt.Sprintf("can write to %s, and none of its nodes is open to everyone", tree.Path)
 	}
 	p.add(at)
 	if security.Digest != nil && security.TLS == nil {

@@ -127,7 +127,10 @@ func inBackground(ctx context.Context, job func(context.Context)) (stop func()) 
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	running.Go(func() { job(ctx) })
-	return func() { cancel(); running.Wait() }
+	return func() {
+		cancel()
+		running.Wait()
+	}
 }
 
 // playMirror produces records. If the demo has a duration, it then compares the clusters.
@@ -180,7 +183,8 @@ func (c Config) compare(ctx context.Context, f *config.File, sent int64, out Con
 	// Check the record count only if the demo has no data directory (Dir). Clusters that are stored in a data directory
 	// also hold the records of earlier demos.
 	if found.Equal && c.Dir == "" && found.Records != sent {
-		found.Equal, found.Difference = false, fmt.Sprintf("%d records were produced, but %d were compared", sent, found.Records)
+		found.Equal = false
+		found.Difference = fmt.Sprintf("%d records were produced, but %d were compared", sent, found.Records)
 	}
 	out.Printf("verdict: %s", found)
 	if !found.Equal {

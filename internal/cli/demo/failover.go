@@ -42,7 +42,8 @@ func (c *Config) prepareCutover(f *config.File) {
 		f.Route.Source.Name, f.Route.Target.Name, f.Route.PreserveOffsets = east, west, true
 	}
 	f.Route.Topics.Include = []string{failoverTopic}
-	f.Route.Sync.Groups.Include, f.Route.Sync.Groups.Interval = []string{failoverGroup}, conf.Duration(time.Second)
+	f.Route.Sync.Groups.Include = []string{failoverGroup}
+	f.Route.Sync.Groups.Interval = conf.Duration(time.Second)
 }
 
 // failoverDemo is an application with a producer and a consumer group that loses its cluster.
@@ -82,7 +83,8 @@ func (c Config) playFailover(parent context.Context, kafka embeddedClusters, api
 		return err
 	}
 	verdict, ok := judge(stored, d.processed)
-	if out.Printf("verdict: %s", verdict); !ok {
+	out.Printf("verdict: %s", verdict)
+	if !ok {
 		return errors.New("the failover was not correct")
 	}
 	if c.KeepRunning {

@@ -89,7 +89,8 @@ func (g *Generator) Close() {
 // Run produces records until ctx ends, and then waits until all of them are acknowledged.
 func (g *Generator) Run(ctx context.Context) error {
 	const tick = 100 * time.Millisecond // each tick makes one batch for each partition
-	startTime, made := time.Now(), 0
+	startTime := time.Now()
+	made := 0
 	last := context.WithoutCancel(ctx) // do not abort records that are already buffered
 	for ctx.Err() == nil {
 		// Compute the number of records to produce from the elapsed time, because a busy machine wakes up late.

@@ -108,7 +108,8 @@ func (d *switchDemo) forwards(ctx context.Context, generation int32) bool {
 
 // report waits until the readers have records that were produced after a switch, and prints the counts.
 func (d *switchDemo) report(ctx context.Context) error {
-	acked, cluster := d.producer.snapshot().acked, d.stored[d.gateway.Cluster]
+	acked := d.producer.snapshot().acked
+	cluster := d.stored[d.gateway.Cluster]
 	err := await(ctx, "new records in every partition", func() bool {
 		now := d.producer.snapshot().acked
 		return now > acked && d.group.snapshot().passed(acked) && cluster.snapshot().passed(acked)
@@ -116,7 +117,8 @@ func (d *switchDemo) report(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	stored, group := cluster.snapshot(), d.group.snapshot()
+	stored := cluster.snapshot()
+	group := d.group.snapshot()
 	d.out.Printf("   switch %d: the clients use %s. Longest pause: producer %s, group %s.",
 		d.gateway.Generation, d.gateway.Cluster, d.producer.takePause(), d.group.takePause())
 	d.out.Printf("   %s acknowledged so far: %d lost, %d stored twice; the group missed %d and repeated %d.",
@@ -175,10 +177,13 @@ func (t *tally) read(value string) {
 		return // the user's own producer has written the record
 	}
 	t.update(func(c *counts) {
-		if next, index := &c.next[n%failoverPartitions], n/failoverPartitions; index < *next {
+		next := &c.next[n%failoverPartitions]
+		index := n / failoverPartitions
+		if index < *next {
 			c.repeated++
 		} else {
-			c.missed, *next = c.missed+index-*next, index+1
+			c.missed = c.missed + index - *next
+			*next = index + 1
 		}
 	})
 }
@@ -193,6 +198,7 @@ func (t *tally) snapshot() counts {
 func (t *tally) takePause() (pause time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	pause, t.pause = t.pause, 0
+	pause = t.pause
+	t.pause = 0
 	return pause.Round(10 * time.Millisecond)
 }

@@ -62,10 +62,12 @@ func (s *side) listTopics(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("failed to list topics on the %s: %w", s.name, err)
 	}
-	s.partitions, s.ids = map[string]int32{}, map[string]route.TopicID{}
+	s.partitions = map[string]int32{}
+	s.ids = map[string]route.TopicID{}
 	for name, t := range topics {
 		if t.Err == nil {
-			s.partitions[name], s.ids[name] = int32(len(t.Partitions)), route.TopicID(t.ID)
+			s.partitions[name] = int32(len(t.Partitions))
+			s.ids[name] = route.TopicID(t.ID)
 		}
 	}
 	return nil

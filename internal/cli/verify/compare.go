@@ -217,7 +217,8 @@ func (l *lockstep) awaitSource(ctx context.Context) (rec *kgo.Record, optional b
 // postpone passes an optional source record whose copy may still follow on the target.
 func (l *lockstep) postpone(want *kgo.Record) error {
 	l.out.unchecked++
-	if l.postponed[l.hash(want)]++; len(l.postponed) > maxPostponed {
+	l.postponed[l.hash(want)]++
+	if len(l.postponed) > maxPostponed {
 		return fmt.Errorf("cannot compare %s: too many records of an inexact gap have no known place on the target", l.source)
 	}
 	return nil
@@ -308,7 +309,8 @@ func (l *lockstep) misaligned(want, got *kgo.Record, diff string) (older, newer 
 	case skipSource:
 		newer = diff != ""
 	case sameOffset:
-		older, newer = got.Offset < min(want.Offset, l.sourceFrom), want.Offset < min(got.Offset, l.targetFrom)
+		older = got.Offset < min(want.Offset, l.sourceFrom)
+		newer = want.Offset < min(got.Offset, l.targetFrom)
 	}
 	// The target cannot have deleted more records than its log start offset, so do not skip more source records than
 	// that.
@@ -316,7 +318,8 @@ func (l *lockstep) misaligned(want, got *kgo.Record, diff string) (older, newer 
 }
 
 func (l *lockstep) skipSource(want *kgo.Record) {
-	if l.out.expired++; l.purged {
+	l.out.expired++
+	if l.purged {
 		return
 	}
 	l.skipped = cmp.Or(l.skipped, want)

@@ -125,7 +125,8 @@ func (r *partitionReader) stalled(end int64) error {
 func (r *partitionReader) poll(ctx context.Context, timeout time.Duration) error {
 	limited, cancel := context.WithTimeout(ctx, timeout+readTimeout)
 	defer cancel()
-	start, from := time.Now(), r.next
+	start := time.Now()
+	from := r.next
 	for empty := 0; ; {
 		p, err := r.fetch(limited)
 		if err != nil {
@@ -150,7 +151,8 @@ func (r *partitionReader) poll(ctx context.Context, timeout time.Duration) error
 		case r.end > r.next && r.compacted && len(p.RecordBatches) == 0:
 			// Old brokers do not keep an empty batch when the log cleaner removes all records of an offset range, even
 			// at the end of the log.
-			if empty++; empty == emptyFetches {
+			empty++
+			if empty == emptyFetches {
 				r.next = r.end
 				return nil
 			}
@@ -193,12 +195,17 @@ func (r *partitionReader) fetch(ctx context.Context) (*kmsg.FetchResponseTopicPa
 		}
 		r.leader = r.side.client.Broker(int(p.Leader))
 	}
-	req, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(min(fetchWait, r.side.idle).Milliseconds()), 1, fetchBytes
+	req := kmsg.NewPtrFetchRequest()
+	part := kmsg.NewFetchRequestTopicPartition()
+	req.MaxWaitMillis = int32(min(fetchWait, r.side.idle).Milliseconds())
+	req.MinBytes = 1
+	req.MaxBytes = fetchBytes
 	if r.side.committed {
 		req.IsolationLevel = 1
 	}
-	part.Partition, part.FetchOffset, part.PartitionMaxBytes = r.at.Partition, r.next, fetchBytes
+	part.Partition = r.at.Partition
+	part.FetchOffset = r.next
+	part.PartitionMaxBytes = fetchBytes
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: r.at.Topic, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
 	resp, err := req.RequestWith(ctx, r.leader)
 	if err == nil {
@@ -218,7 +225,8 @@ func (r *partitionReader) fetch(ctx context.Context) (*kmsg.FetchResponseTopicPa
 func (r *partitionReader) decode(p *kmsg.FetchResponseTopicPartition) error {
 	opts := kgo.ProcessFetchPartitionOpts{Offset: r.next, Topic: r.at.Topic, Partition: r.at.Partition, IsolationLevel: kgo.ReadUncommitted()}
 	if r.end = p.HighWatermark; r.side.committed && p.LastStableOffset >= 0 { // Kafka 0.10 has no last stable offset
-		r.end, opts.IsolationLevel = p.LastStableOffset, kgo.ReadCommitted()
+		r.end = p.LastStableOffset
+		opts.IsolationLevel = kgo.ReadCommitted()
 	}
 	decoded, next := kgo.ProcessFetchPartition(opts, p, &fetchDecompressor{codecs: r.side.codecs}, nil)
 	if decoded.Err != nil && !errors.Is(decoded.Err, errFetchFull) {
@@ -233,13 +241,15 @@ func (r *partitionReader) decode(p *kmsg.FetchResponseTopicPartition) error {
 // inspect reads the headers of the batches that end before the given end offset. It detects offset gaps left by the log
 // cleaner, and sets the timestamps of format 0 and 1 records to the values that a Java consumer reports.
 func (r *partitionReader) inspect(data []byte, end int64) {
-	records, from := r.buffer, r.next
+	records := r.buffer
+	from := r.next
 	for {
 		h, ok := readBatchHeader(data)
 		if !ok || h.last >= end {
 			return
 		}
-		if data = data[h.size:]; h.last < from {
+		data = data[h.size:]
+		if h.last < from {
 			continue
 		}
 		n := 0
@@ -249,11 +259,13 @@ func (r *partitionReader) inspect(data []byte, end int64) {
 			}
 		}
 		if h.legacy {
-			h.first, h.count = from, int64(n)
+			h.first = from
+			h.count = int64(n)
 		}
 		r.cleaned = r.cleaned || h.first > from || h.count <= h.last-h.first
 		r.bytes += int64(h.size)
-		records, from = records[n:], h.last+1
+		records = records[n:]
+		from = h.last + 1
 	}
 }
 
@@ -274,7 +286,8 @@ func readBatchHeader(data []byte) (h batchHeader, ok bool) {
 	if len(data) <= magicAt {
 		return h, false
 	}
-	if h.size = prefix + int(binary.BigEndian.Uint32(data[lengthAt:])); h.size > len(data) {
+	h.size = prefix + int(binary.BigEndian.Uint32(data[lengthAt:]))
+	if h.size > len(data) {
 		return h, false
 	}
 	switch data[magicAt] {

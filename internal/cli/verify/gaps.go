@@ -49,10 +49,16 @@ func (v *verification) promotionOf(sourceTopic string) Promotion {
 func (v *verification) applyHistory(source, target *side, p *pair, found *Result) {
 	p.sourceGaps = source.gapsOf(v.Gaps, p.source, p.sourceEnd, found)
 	p.targetGaps = target.gapsOf(v.Gaps, p.target, p.targetEnd, found)
-	standby, from, end, gaps := p.target, p.targetFrom, &p.targetEnd, &p.targetGaps
+	standby := p.target
+	from := p.targetFrom
+	end := &p.targetEnd
+	gaps := &p.targetGaps
 	latest := v.promotionOf(p.source.Topic)
 	if latest.Reversed {
-		standby, from, end, gaps = p.source, p.sourceFrom, &p.sourceEnd, &p.sourceGaps
+		standby = p.source
+		from = p.sourceFrom
+		end = &p.sourceEnd
+		gaps = &p.sourceGaps
 	}
 	switch ends := latest.Offsets; {
 	case ends == nil:

@@ -30,7 +30,9 @@ func runWith(t *testing.T, clusters [2]*kfake.Cluster, topic string, cfg Config)
 	f := config.Default()
 	f.Route.Source.Bootstrap, f.Route.Target.Bootstrap = clusters[0].ListenAddrs(), clusters[1].ListenAddrs()
 	f.Route.Source.Name, f.Route.Target.Name, f.Route.Topics.Include = clusterNames[0], clusterNames[1], []string{topic}
-	cfg.File, cfg.Sample, cfg.Timeout = &f, 1, max(cfg.Timeout, 20*time.Millisecond)
+	cfg.File = &f
+	cfg.Sample = 1
+	cfg.Timeout = max(cfg.Timeout, 20*time.Millisecond)
 	found, err := Run(t.Context(), cfg)
 	require.NoError(t, err)
 	return found
@@ -100,7 +102,9 @@ func TestVerifyFindsEveryDifferenceOutsideGeneratedGaps(t *testing.T) {
 	}
 	for seed := range uint64(80) {
 		r, topic := rand.New(rand.NewPCG(seed, 1)), fmt.Sprint("seed", seed)
-		logs, compacted, cfg := generateLogs(r), r.IntN(4) == 0, Config{Reversed: r.IntN(2) == 0}
+		logs := generateLogs(r)
+		compacted := r.IntN(4) == 0
+		cfg := Config{Reversed: r.IntN(2) == 0}
 		damaged := seed%2 == 1
 		for intact := damaged; intact; {
 			intact = !damage(r, &logs, compacted)

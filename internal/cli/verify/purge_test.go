@@ -25,7 +25,9 @@ func TestVerifyAllowsAPurgeOnTheTargetOnlyAfterACutover(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			source, target, copies := embedded(t), embedded(t, topic), sampleRecords()[:4]
+			source := embedded(t)
+			target := embedded(t, topic)
+			copies := sampleRecords()[:4]
 			require.NoError(t, source.CreateTopic(topic, 2, map[string]string{"retention.ms": "-1"}))
 			if row.wrong {
 				copies[3].Value = []byte("wrong")

@@ -91,7 +91,9 @@ func applyFilter(r *kgo.Record, filter func(*batch.Record) (batch.Verdict, error
 		return nil, false, err
 	}
 	out := *r
-	out.Key, out.Value, out.Headers = in.Key, in.Value, nil
+	out.Key = in.Key
+	out.Value = in.Value
+	out.Headers = nil
 	if in.Timestamp != r.Timestamp.UnixMilli() { // convert only a modified timestamp, because kgo cannot represent every timestamp exactly
 		out.Timestamp = time.UnixMilli(in.Timestamp)
 	}

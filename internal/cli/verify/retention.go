@@ -77,10 +77,12 @@ func (v *verification) checkRetention(ctx context.Context, source, target *side,
 	for _, name := range slices.Sorted(maps.Keys(source.partitions)) {
 		t, err := v.handler.Topic(name)
 		if _, exists := target.partitions[t.Target]; err == nil && exists && v.topics.SkipReason(name, false) == "" {
-			names, sourcesOf[t.Target] = append(names, name), append(sourcesOf[t.Target], name)
+			names = append(names, name)
+			sourcesOf[t.Target] = append(sourcesOf[t.Target], name)
 		}
 	}
-	policy, targets := v.File.Route.Sync.Configs, slices.Sorted(maps.Keys(sourcesOf))
+	policy := v.File.Route.Sync.Configs
+	targets := slices.Sorted(maps.Keys(sourcesOf))
 	sourceConfigs, sourceErrs := source.explain.Admin.DescribeTopicConfigs(ctx, topicconfig.Keys(), names...)
 	targetConfigs, targetErrs := target.explain.Admin.DescribeTopicConfigs(ctx, topicconfig.Keys(), targets...)
 	for _, name := range targets {

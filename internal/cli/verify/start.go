@@ -41,7 +41,8 @@ func (v *verification) findStarts(ctx context.Context, source, target *side, pai
 	group.SetLimit(maxConcurrentPartitions)
 	for i := range pairs {
 		p := &pairs[i]
-		p.since, p.located = v.Since, true
+		p.since = v.Since
+		p.located = true
 		group.Go(func() (err error) {
 			if v.MirrorStart {
 				return p.findMirrorStart(ctx, source, target)
@@ -61,7 +62,8 @@ func (v *verification) listStarts(ctx context.Context, source, target *side, pai
 	}
 	var sourceTopics, targetTopics []string
 	for i := range pairs {
-		sourceTopics, targetTopics = append(sourceTopics, pairs[i].source.Topic), append(targetTopics, pairs[i].target.Topic)
+		sourceTopics = append(sourceTopics, pairs[i].source.Topic)
+		targetTopics = append(targetTopics, pairs[i].target.Topic)
 	}
 	at := max(0, v.Since.UnixMilli()) // negative timestamps have special meanings in ListOffsets
 	sources, sourceErr := source.admin.ListOffsetsAfterMilli(ctx, at, slices.Compact(sourceTopics)...)
@@ -114,7 +116,8 @@ func (p *pair) findMirrorStart(ctx context.Context, source, target *side) error 
 	first, _, err := r.peekShared(ctx, p.targetEnd)
 	if err != nil {
 		expected, sourceErr := p.firstSource(ctx, source, func(*kgo.Record) bool { return true })
-		p.sourceStart, p.startUnknown = p.sourceEnd, expected < p.sourceEnd
+		p.sourceStart = p.sourceEnd
+		p.startUnknown = expected < p.sourceEnd
 		return cmp.Or(r.unlessEnd(err, p.targetEnd), sourceErr)
 	}
 	start, err := p.firstSource(ctx, source, func(want *kgo.Record) bool { return difference(want, first) == "" })
@@ -131,10 +134,12 @@ func (p *pair) findMirrorStart(ctx context.Context, source, target *side) error 
 func (p *pair) fromStart() pair {
 	rest := *p
 	if p.sourceStart > p.sourceFrom {
-		rest.sourceFrom, rest.olderAllowed = p.sourceStart, false
+		rest.sourceFrom = p.sourceStart
+		rest.olderAllowed = false
 	}
 	if p.targetStart > p.targetFrom {
-		rest.targetFrom, rest.targetDeleted = p.targetStart, false
+		rest.targetFrom = p.targetStart
+		rest.targetDeleted = false
 	}
 	return rest
 }

@@ -37,7 +37,8 @@ type row struct {
 // equal reports whether a consumer that keeps the latest value per key gets the same value from the source and the
 // target. A tombstone counts as no record, because the two log cleaners remove tombstones at different times.
 func (r *row) equal() bool {
-	s, t := r.source, r.target
+	s := r.source
+	t := r.target
 	switch {
 	case !s.present:
 		return !t.live || r.unverifiable
@@ -95,7 +96,8 @@ func (t *tableComparison) addSource(rec *kgo.Record) error {
 	}
 	r := t.row(want)
 	r.source = t.state(want)
-	if r.source.inGap, _ = t.from.inGap(rec.Offset); !r.source.inGap && rec.Offset >= t.sourceStart {
+	r.source.inGap, _ = t.from.inGap(rec.Offset)
+	if !r.source.inGap && rec.Offset >= t.sourceStart {
 		t.out.records++
 		t.out.bytes += int64(len(want.Key) + len(want.Value))
 	}
@@ -105,7 +107,8 @@ func (t *tableComparison) addSource(rec *kgo.Record) error {
 func (t *tableComparison) setTarget(r *row, rec *kgo.Record) error {
 	r.target = t.state(rec)
 	r.target.inGap, _ = t.to.inGap(rec.Offset)
-	if r.unverifiable = rec.Key == nil; r.source.present || r.unverifiable || t.filter == nil {
+	r.unverifiable = rec.Key == nil
+	if r.source.present || r.unverifiable || t.filter == nil {
 		// A record without a key is unverifiable, because the log cleaner removes all such records.
 		return nil
 	}
@@ -127,14 +130,16 @@ func (t *tableComparison) setTarget(r *row, rec *kgo.Record) error {
 //
 // A key whose latest record is in a known gap cannot be checked, because compaction may have removed the record before it.
 func (t *tableComparison) keepDifferences() {
-	firstSource, firstTarget := int64(noEnd), int64(noEnd)
+	firstSource := int64(noEnd)
+	firstTarget := int64(noEnd)
 	for key, r := range t.rows {
 		if !r.equal() {
 			continue
 		}
 		if r.source.live {
 			t.compareOffsets(&t.out, r.source.offset, r.target.offset)
-			firstSource, firstTarget = min(firstSource, r.source.offset), min(firstTarget, r.target.offset)
+			firstSource = min(firstSource, r.source.offset)
+			firstTarget = min(firstTarget, r.target.offset)
 		}
 		delete(t.rows, key)
 	}
@@ -172,7 +177,8 @@ func (t *tableComparison) updated(from *partitionReader, rec *kgo.Record) (key k
 			return key, nil, err
 		}
 	}
-	if key = t.key(rec); t.rows[key] == nil {
+	key = t.key(rec)
+	if t.rows[key] == nil {
 		return key, nil, nil
 	}
 	r := *t.rows[key]

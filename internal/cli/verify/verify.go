@@ -114,7 +114,8 @@ func (v Result) String() string {
 	case v.Difference != "":
 		text = "different: " + v.Difference
 	case v.Equal:
-		if text = "equal"; len(v.Gaps) > 0 {
+		text = "equal"
+		if len(v.Gaps) > 0 {
 			text += " apart from " + human.Plural(len(v.Gaps), "known gap")
 		}
 		if v.IdenticalOffsets {
@@ -334,7 +335,8 @@ func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, 
 // selected returns the topics to compare. It skips topics that cannot be compared or are missing on the target, and
 // lists them in the result. It returns an error if there are neither topics to compare nor missing topics to report.
 func (v *verification) selected(ctx context.Context, source, target *side) (map[string]handler.Topic, Result, error) {
-	topics, sharing := map[string]handler.Topic{}, map[string][]string{}
+	topics := map[string]handler.Topic{}
+	sharing := map[string][]string{}
 	found := Result{NotCompared: []string{}}
 	for _, name := range slices.Sorted(maps.Keys(source.partitions)) {
 		if v.topics.SkipReason(name, false) != "" {
@@ -391,7 +393,8 @@ func (v *verification) pairs(t handler.Topic, n, m int32, sources, targets map[r
 		if shared && n > m {
 			return nil, fmt.Errorf("cannot compare topic %s: several of its partitions are interleaved in one target partition", t.Source)
 		}
-		s, d := route.Partition{Topic: t.Source, Partition: p}, route.Partition{Topic: t.Target, Partition: q}
+		s := route.Partition{Topic: t.Source, Partition: p}
+		d := route.Partition{Topic: t.Target, Partition: q}
 		all = append(all, pair{
 			source: s, target: d, filter: t.Records, sameOffsets: v.File.Route.PreserveOffsets,
 			sourceFrom: sources[s].start, sourceEnd: sources[s].end, targetFrom: targets[d].start, targetEnd: targets[d].end,
@@ -409,7 +412,8 @@ func (v *verification) pairs(t handler.Topic, n, m int32, sources, targets map[r
 // empty source, so its records are reported as a difference.
 func (v *verification) extraTargetPartitions(t handler.Topic, n, m int32, targets map[route.Partition]logOffsets) (all []pair) {
 	for q := n; q < m && v.Checkpoints == nil; q++ {
-		s, d := route.Partition{Topic: t.Source, Partition: q}, route.Partition{Topic: t.Target, Partition: q}
+		s := route.Partition{Topic: t.Source, Partition: q}
+		d := route.Partition{Topic: t.Target, Partition: q}
 		if x := targets[d]; x.end > x.start {
 			all = append(all, pair{source: s, target: d, targetFrom: x.start, targetEnd: x.end})
 		}
@@ -437,8 +441,11 @@ func (v *verification) fromCheckpoints(ctx context.Context, pairs []pair, found 
 			return fmt.Errorf("%s has no checkpoint with a target offset", pairs[i].source)
 		}
 		found.omit(pairs[i].source, pairs[i].sourceFrom, int64(c.SourceOffset))
-		pairs[i].sourceFrom, pairs[i].targetFrom, pairs[i].olderAllowed = int64(c.SourceOffset), int64(c.TargetOffset), false
-		pairs[i].targetDeleted, pairs[i].located = false, true
+		pairs[i].sourceFrom = int64(c.SourceOffset)
+		pairs[i].targetFrom = int64(c.TargetOffset)
+		pairs[i].olderAllowed = false
+		pairs[i].targetDeleted = false
+		pairs[i].located = true
 	}
 	return nil
 }

@@ -101,7 +101,8 @@ func (c *checker) pairs(n *yaml.Node, key string, value func(name, value *yaml.N
 		c.addError(n, key, "expected a mapping, got %s", c.show(n, key))
 		return false
 	}
-	first, duplicate := map[string]*yaml.Node{}, map[string]bool{}
+	first := map[string]*yaml.Node{}
+	duplicate := map[string]bool{}
 	for i := 0; i < len(n.Content); i += 2 {
 		name := n.Content[i]
 		if other := first[name.Value]; other != nil {

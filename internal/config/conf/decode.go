@@ -118,14 +118,16 @@ func (c *checker) expand(n *yaml.Node) {
 
 // split returns the items that an expanded list item stands for.
 func (c *checker) split(item *yaml.Node) (items []*yaml.Node) {
-	before, parts := c.expanded[item], Split(item.Value, ',')
+	before := c.expanded[item]
+	parts := Split(item.Value, ',')
 	if len(parts) == 1 || !strings.HasPrefix(before, "${") || placeholder().FindString(before) != before {
 		return []*yaml.Node{item}
 	}
 	for _, part := range parts {
 		one := *item
 		one.Value = strings.TrimSpace(part)
-		items, c.expanded[&one] = append(items, &one), before
+		items = append(items, &one)
+		c.expanded[&one] = before
 	}
 	return items
 }

@@ -43,7 +43,8 @@ func nearest(name string, known []string) (best string, near bool) {
 // adjacent characters. It ignores case and treats - and _ as equal.
 func Distance(a, b string) int {
 	plain := strings.NewReplacer("-", "_")
-	a, b = plain.Replace(strings.ToLower(a)), plain.Replace(strings.ToLower(b))
+	a = plain.Replace(strings.ToLower(a))
+	b = plain.Replace(strings.ToLower(b))
 	rows := make([][]int, len(a)+1)
 	for i := range rows {
 		rows[i] = make([]int, len(b)+1)

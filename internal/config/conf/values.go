@@ -46,10 +46,12 @@ func units() []unit {
 
 // UnmarshalText parses an integer with an optional unit.
 func (b *Bytes) UnmarshalText(text []byte) error {
-	number, size := strings.TrimSpace(string(text)), int64(1)
+	number := strings.TrimSpace(string(text))
+	size := int64(1)
 	for _, u := range units() {
 		if head, ok := strings.CutSuffix(number, u.name); ok {
-			number, size = strings.TrimSpace(head), u.size
+			number = strings.TrimSpace(head)
+			size = u.size
 			break
 		}
 	}
@@ -176,7 +178,8 @@ func Split(text string, separator byte) (parts []string) {
 			depth--
 		case separator:
 			if depth == 0 {
-				parts, start = append(parts, text[start:i]), i+1
+				parts = append(parts, text[start:i])
+				start = i + 1
 			}
 		}
 	}

@@ -38,7 +38,8 @@ func (s *source) addPod(namespace, spec element) {
 	} else if namespace.text() != s.chart.namespace {
 		s.add(Note{Unconverted, namespace.path, "differs from that of the first resource; import each namespace separately"})
 	}
-	external, container := spec.get("externalConfiguration"), spec.get("template", "connectContainer")
+	external := spec.get("externalConfiguration")
+	container := spec.get("template", "connectContainer")
 	for _, env := range append(external.get("env").items(), container.get("env").items()...) {
 		if variable := env.object(); variable["valueFrom"] == nil {
 			s.add(Note{Difference, env.path, "the value of " + env.get("name").text() + " is not copied to extraEnv, because it may be a secret"})
@@ -109,10 +110,13 @@ func (s *source) keepVolumes() {
 		case !slices.ContainsFunc(s.values, func(value string) bool { return strings.HasPrefix(value+"/", dir) }):
 			s.add(Note{Difference, m.origin, "is not mounted, because the configuration refers to none of its files"})
 		case i < 0:
-			m.volume["name"], m.mount["name"] = name, name
-			c.ExtraVolumes, c.ExtraVolumeMounts = append(c.ExtraVolumes, m.volume), append(c.ExtraVolumeMounts, m.mount)
+			m.volume["name"] = name
+			m.mount["name"] = name
+			c.ExtraVolumes = append(c.ExtraVolumes, m.volume)
+			c.ExtraVolumeMounts = append(c.ExtraVolumeMounts, m.mount)
 		default:
-			if m.volume["name"] = c.ExtraVolumes[i]["name"]; !reflect.DeepEqual(m.volume, c.ExtraVolumes[i]) {
+			m.volume["name"] = c.ExtraVolumes[i]["name"]
+			if !reflect.DeepEqual(m.volume, c.ExtraVolumes[i]) {
 				s.add(Note{Unconverted, m.origin, "another resource mounts another volume at this path; import the resources separately"})
 			}
 		}

@@ -60,11 +60,14 @@ func (c *clusters) add(alias string, prefixes []string) string {
 
 // client returns the connection properties of a client, and the key in the file that each property comes from.
 func (c *clusters) client(prefixes []string) (values, origins map[string]string) {
-	values, origins = map[string]string{}, map[string]string{}
+	values = map[string]string{}
+	origins = map[string]string{}
 	for _, prefix := range slices.Backward(prefixes) {
 		for key, value := range c.properties {
 			if name, ok := strings.CutPrefix(key, prefix); ok && connectionKey.MatchString(name) {
-				values[name], origins[name], c.used[key] = value, key, true
+				values[name] = value
+				origins[name] = key
+				c.used[key] = true
 			}
 		}
 	}
@@ -121,7 +124,8 @@ func (c *clusters) parse(alias string, values, origins map[string]string) cluste
 // certificates are renewed.
 func (c *clusters) useFiles(tls *cluster.TLS) {
 	if trust := tls.TrustStore; c.isFile(trust.Certificates) {
-		tls.CAFile, tls.TrustStore = c.file(trust.Certificates), cluster.Store{}
+		tls.CAFile = c.file(trust.Certificates)
+		tls.TrustStore = cluster.Store{}
 	}
 	if keys := tls.KeyStore; c.isFile(keys.Certificates) && c.isFile(keys.Key.Reveal()) {
 		tls.CertFile, tls.KeyFile, tls.KeyStore = c.file(keys.Certificates), c.file(keys.Key.Reveal()), cluster.Store{}

@@ -109,7 +109,8 @@ func (s *source) connectorFlows() (flows []flow, err error) {
 	}
 	slices.Sort(aliases)
 	aliases = slices.Compact(aliases)
-	merged, pairs := map[int]bool{}, map[[2]string]int{}
+	merged := map[int]bool{}
+	pairs := map[[2]string]int{}
 	for _, c := range s.connectors {
 		if c.class != sourceClass {
 			continue
@@ -117,7 +118,8 @@ func (s *source) connectorFlows() (flows []flow, err error) {
 		f := flow{source: s, aliases: aliases}
 		f.from, f.to = c.config.aliases()
 		pair := [2]string{f.from, f.to}
-		if pairs[pair]++; pairs[pair] > 1 {
+		pairs[pair]++
+		if pairs[pair] > 1 {
 			f.suffix = "-" + strconv.Itoa(pairs[pair])
 		}
 		for name, value := range s.merge(c, merged) {
@@ -166,7 +168,8 @@ func (s *source) merge(main connector, merged map[int]bool) connectorConfig {
 	members := []connector{main}
 	for i, c := range s.connectors {
 		if f, t := c.config.aliases(); c.class != sourceClass && c.mirror == main.mirror && f == from && t == to {
-			members, merged[i] = append(members, c), true
+			members = append(members, c)
+			merged[i] = true
 		}
 	}
 	config := connectorConfig{}
@@ -192,7 +195,9 @@ func (s *source) merge(main connector, merged map[int]bool) connectorConfig {
 // noteOmitted adds a note for each property of a connector that has another value in the merged properties.
 func (s *source) noteOmitted(c connector, merged connectorConfig) {
 	for _, name := range slices.Sorted(maps.Keys(c.config)) {
-		switch value, class := c.config[name], classOf(name); {
+		value := c.config[name]
+		class := classOf(name)
+		switch {
 		case merged[name].set && merged[name].value == value.value:
 		case unneeded.MatchString(name):
 			s.add(Note{Unneeded, value.key, ""})

@@ -86,11 +86,13 @@ func (s *source) convert(flows []flow, disabled func(key string) bool) (Result, 
 	}
 	out.Clusters = clusters.node()
 	s.noteUnused(disabled)
-	document, title := any(out), "Converted from the configuration of MirrorMaker 2."
+	document := any(out)
+	title := "Converted from the configuration of MirrorMaker 2."
 	if s.chart != nil {
 		s.keepVolumes()
 		s.chart.Config = out
-		document, title = s.chart, "Values for the Helm chart of Causeway. Install it in the namespace of the Secrets."
+		document = s.chart
+		title = "Values for the Helm chart of Causeway. Install it in the namespace of the Secrets."
 	}
 	slices.SortStableFunc(s.notes, func(a, b Note) int { return cmp.Compare(a.Kind, b.Kind) })
 

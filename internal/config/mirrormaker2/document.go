@@ -25,7 +25,8 @@ var (
 // decodeDocuments parses a sequence of JSON or YAML documents. Its errors contain only a position, because the errors of
 // both libraries can quote a secret.
 func decodeDocuments(text []byte) (documents []any, err error) {
-	decode, isJSON := yaml.NewDecoder(bytes.NewReader(text)).Decode, jsonStart.Match(text)
+	decode := yaml.NewDecoder(bytes.NewReader(text)).Decode
+	isJSON := jsonStart.Match(text)
 	if isJSON {
 		decoder := json.NewDecoder(bytes.NewReader(text))
 		decoder.UseNumber()
@@ -33,7 +34,8 @@ func decodeDocuments(text []byte) (documents []any, err error) {
 	}
 	for {
 		var document any
-		switch err = decode(&document); {
+		err = decode(&document)
+		switch {
 		case err == nil:
 			documents = append(documents, document)
 		case errors.Is(err, io.EOF):

@@ -178,7 +178,8 @@ func (f flow) policy(source string) (rename string, exclude []string) {
 		f.note(Difference, heartbeats.key, noHeartbeats)
 	}
 
-	from, to := f.get(f.from, "source.cluster.alias").value, f.get(f.to, "target.cluster.alias").value
+	from := f.get(f.from, "source.cluster.alias").value
+	to := f.get(f.to, "target.cluster.alias").value
 	switch class := f.get("DefaultReplicationPolicy", "replication.policy.class"); cluster.SimpleName(class.value) {
 	case "DefaultReplicationPolicy":
 		if separator != "" { // a name with the target's alias as a prefix, also after other prefixes, has come from the target
@@ -215,8 +216,10 @@ func (f flow) configSync() configSync {
 }
 
 func (f flow) groupSync() groupSync {
-	checkpoints, sync := f.get("true", "emit.checkpoints.enabled"), f.get("false", "sync.group.offsets.enabled")
-	include, exclude := f.get(".*", "groups"), f.get(`console-consumer-.*, connect-.*, __.*`, "groups.exclude", "groups.blacklist")
+	checkpoints := f.get("true", "emit.checkpoints.enabled")
+	sync := f.get("false", "sync.group.offsets.enabled")
+	include := f.get(".*", "groups")
+	exclude := f.get(`console-consumer-.*, connect-.*, __.*`, "groups.exclude", "groups.blacklist")
 	interval := f.interval("sync.group.offsets.interval.seconds")
 	if !checkpoints.isTrue() || include.value == "" {
 		return groupSync{}

@@ -67,7 +67,8 @@ func (s *source) encode(v reflect.Value, keys []string) *yaml.Node {
 	case cluster.Secret:
 		return quoted(s.text(value.Reveal(), keys, true))
 	case []string:
-		n.Kind, n.Style = yaml.SequenceNode, yaml.FlowStyle
+		n.Kind = yaml.SequenceNode
+		n.Style = yaml.FlowStyle
 		for _, item := range s.texts(value, keys) {
 			n.Content = append(n.Content, quoted(item))
 		}
@@ -85,7 +86,8 @@ func (s *source) encode(v reflect.Value, keys []string) *yaml.Node {
 
 // field returns the key and the value of a struct field, or nothing if the field is empty or has no key.
 func (s *source) field(parent reflect.Value, i int, keys []string) []*yaml.Node {
-	field, v := parent.Type().Field(i), parent.Field(i)
+	field := parent.Type().Field(i)
+	v := parent.Field(i)
 	name, _, _ := strings.Cut(field.Tag.Get("yaml"), ",")
 	if name == "" || name == "-" || v.IsZero() {
 		return nil

@@ -37,13 +37,15 @@ func (s *source) addResource(resource element) {
 		return found
 	}
 	for _, mirror := range spec.get("mirrors").items() {
-		target, workers := find(spec.get("target"), mirror.get("targetCluster")), find(spec.get("target"), spec.get("connectCluster"))
+		target := find(spec.get("target"), mirror.get("targetCluster"))
+		workers := find(spec.get("target"), spec.get("connectCluster"))
 		if workers.get("bootstrapServers").text() != target.get("bootstrapServers").text() {
 			s.add(Note{Unconverted, spec.get("connectCluster").path, "is not the target of " + mirror.path + ", but Kafka Connect writes the records to it"})
 		}
 		shared := connectorConfig{}
 		for _, name := range workers.get("config").keys() {
-			if value := workers.get("config", name); strings.HasSuffix(name, ".converter") {
+			value := workers.get("config", name)
+			if strings.HasSuffix(name, ".converter") {
 				shared.set(name, value)
 			} else if provider, ok := strings.CutPrefix(name, "config.providers."); ok {
 				s.providers[strings.TrimSuffix(provider, ".class")] = value.text()
@@ -95,7 +97,8 @@ func (s *source) addMirror(mirror element, shared connectorConfig) {
 func (s *source) addCluster(config connectorConfig, prefix string, spec element) {
 	config.set(prefix+"alias", spec.get("alias"))
 	config.set(prefix+"bootstrap.servers", spec.get("bootstrapServers"))
-	tls, auth := spec.get("tls"), spec.get("authentication")
+	tls := spec.get("tls")
+	auth := spec.get("authentication")
 	client, sasl := s.login(auth)
 	protocol := "PLAINTEXT"
 	if tls.exists() {
@@ -139,7 +142,8 @@ func (s *source) trustedCertificates(brokers, endpoint element) string {
 	var references []string
 	for _, item := range items {
 		key := item.get("certificate").text()
-		if pattern := item.get("pattern"); key == "" {
+		pattern := item.get("pattern")
+		if key == "" {
 			// Only the keys of the Secrets that Strimzi creates for its own CAs are known.
 			if matched, _ := path.Match(pattern.text(), "ca.crt"); matched && strings.HasSuffix(item.get("secretName").text(), "-ca-cert") {
 				key = "ca.crt"

@@ -76,7 +76,8 @@ func (g Groups) Decide(req kmsg.Request, plan string) Decision {
 // join handles JoinGroup. An eager member has already revoked its partitions. A cooperative member (KIP-429) still owns them,
 // and needs an empty assignment first. It keeps its generation, so that the coordinator accepts its commit.
 func (m *member) join(req *kmsg.JoinGroupRequest, plan string) Decision {
-	if m.released = false; plan == "" {
+	m.released = false
+	if plan == "" {
 		return Decision{}
 	}
 	subscription := kmsg.NewConsumerMemberMetadata()
@@ -88,7 +89,8 @@ func (m *member) join(req *kmsg.JoinGroupRequest, plan string) Decision {
 		m.released = true
 		return Decision{Leave: &kmsg.LeaveGroupRequest{Version: 1, Group: req.Group, MemberID: m.id}}
 	}
-	m.joined, m.assignor = plan, req.Protocols[0].Name
+	m.joined = plan
+	m.assignor = req.Protocols[0].Name
 	return Decision{Response: &kmsg.JoinGroupResponse{
 		Version: req.Version, Generation: generation, MemberID: m.id, LeaderID: "causeway-gateway",
 		ProtocolType: &req.ProtocolType, Protocol: &req.Protocols[0].Name,
@@ -96,7 +98,8 @@ func (m *member) join(req *kmsg.JoinGroupRequest, plan string) Decision {
 }
 
 func (m *member) sync(req *kmsg.SyncGroupRequest, plan string) Decision {
-	if m.generation = req.Generation; plan == "" {
+	m.generation = req.Generation
+	if plan == "" {
 		return Decision{}
 	}
 	resp := &kmsg.SyncGroupResponse{Version: req.Version, ProtocolType: req.ProtocolType, Protocol: req.Protocol}
@@ -108,7 +111,8 @@ func (m *member) sync(req *kmsg.SyncGroupRequest, plan string) Decision {
 	if m.assignor == "stream" { // Kafka Streams fails without an AssignmentInfo: version 1, no active tasks, no standby tasks
 		empty.UserData = []byte{0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0}
 	}
-	m.emptied, resp.MemberAssignment = plan, empty.AppendTo(nil)
+	m.emptied = plan
+	resp.MemberAssignment = empty.AppendTo(nil)
 	return Decision{Response: resp}
 }
 
@@ -118,7 +122,8 @@ func (m *member) consumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest, plan
 		m.ownsPartitions = slices.ContainsFunc(req.Topics, func(t kmsg.ConsumerGroupHeartbeatRequestTopic) bool { return len(t.Partitions) > 0 })
 	}
 	ownsNothing := m.ownershipKnown && !m.ownsPartitions
-	m.released, m.assigned = plan != "" && (req.MemberEpoch == 0 || req.MemberEpoch > 0 && m.emptied == plan && ownsNothing), nil
+	m.released = plan != "" && (req.MemberEpoch == 0 || req.MemberEpoch > 0 && m.emptied == plan && ownsNothing)
+	m.assigned = nil
 	// After a canceled switch, the coordinator does not send the assignment again, because it has never revoked the partitions.
 	// The empty assignment may have come over another connection, and the member may have acknowledged it there. Every report of no
 	// partitions is therefore checked, and so is a connection's first heartbeat that lists nothing.
@@ -147,7 +152,8 @@ func (g Groups) Described(resp *kmsg.ConsumerGroupDescribeResponse) {
 				m.assigned = append(m.assigned, kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: t.TopicID, Partitions: t.Partitions})
 			}
 			if !m.ownershipKnown {
-				m.ownershipKnown, m.ownsPartitions = true, len(m.assigned) > 0
+				m.ownershipKnown = true
+				m.ownsPartitions = len(m.assigned) > 0
 			}
 		}
 	}
@@ -160,7 +166,8 @@ func (g Groups) Described(resp *kmsg.ConsumerGroupDescribeResponse) {
 func (g Groups) Observe(req kmsg.Request, resp kmsg.Response, plan string, now time.Time) {
 	alive := func(group, id, protocol string, accepted bool) *member {
 		m := g.member(group, id, protocol)
-		if m.heartbeat = now; !accepted {
+		m.heartbeat = now
+		if !accepted {
 			delete(g, group)
 		}
 		return m
@@ -179,12 +186,14 @@ func (g Groups) Observe(req kmsg.Request, resp kmsg.Response, plan string, now t
 	case *kmsg.LeaveGroupRequest:
 		delete(g, req.Group)
 	case *kmsg.ConsumerGroupHeartbeatRequest:
-		resp, id := resp.(*kmsg.ConsumerGroupHeartbeatResponse), req.MemberID
+		resp := resp.(*kmsg.ConsumerGroupHeartbeatResponse)
+		id := req.MemberID
 		if id == "" && resp.MemberID != nil { // in version 0, the coordinator chooses the ID
 			id = *resp.MemberID
 		}
 		accepted := resp.ErrorCode == 0 && req.MemberEpoch >= 0
-		if m := alive(req.Group, id, clientswitch.ProtocolConsumer, accepted); accepted {
+		m := alive(req.Group, id, clientswitch.ProtocolConsumer, accepted)
+		if accepted {
 			m.assign(resp, plan)
 		}
 	case *kmsg.StreamsGroupHeartbeatRequest:
@@ -196,8 +205,10 @@ func (g Groups) Observe(req kmsg.Request, resp kmsg.Response, plan string, now t
 
 // assign sets the assignment that a KIP-848 member gets.
 func (m *member) assign(resp *kmsg.ConsumerGroupHeartbeatResponse, plan string) {
-	if m.emptied = plan; plan != "" {
-		resp.Assignment, resp.HeartbeatIntervalMillis = &kmsg.ConsumerGroupHeartbeatResponseAssignment{}, handoffHeartbeatMillis
+	m.emptied = plan
+	if plan != "" {
+		resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{}
+		resp.HeartbeatIntervalMillis = handoffHeartbeatMillis
 	} else if resp.Assignment == nil && len(m.assigned) > 0 {
 		resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{Topics: m.assigned}
 	}

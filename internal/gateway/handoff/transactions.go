@@ -26,11 +26,17 @@ func TransactionOf(req kmsg.Request) *clientswitch.Transaction {
 	var t clientswitch.Transaction
 	switch req := req.(type) {
 	case *kmsg.AddPartitionsToTxnRequest:
-		t.TransactionalID, t.ID, t.Epoch = req.TransactionalID, req.ProducerID, req.ProducerEpoch
+		t.TransactionalID = req.TransactionalID
+		t.ID = req.ProducerID
+		t.Epoch = req.ProducerEpoch
 	case *kmsg.AddOffsetsToTxnRequest:
-		t.TransactionalID, t.ID, t.Epoch = req.TransactionalID, req.ProducerID, req.ProducerEpoch
+		t.TransactionalID = req.TransactionalID
+		t.ID = req.ProducerID
+		t.Epoch = req.ProducerEpoch
 	case *kmsg.TxnOffsetCommitRequest:
-		t.TransactionalID, t.ID, t.Epoch = req.TransactionalID, req.ProducerID, req.ProducerEpoch
+		t.TransactionalID = req.TransactionalID
+		t.ID = req.ProducerID
+		t.Epoch = req.ProducerEpoch
 	default:
 		return nil
 	}

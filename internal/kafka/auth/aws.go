@@ -99,7 +99,8 @@ func (a AWS) fetch(ctx context.Context) (awsIdentity, time.Time, error) {
 	provider := cfg.Credentials
 	if a.RoleARN != "" {
 		provider = stscreds.NewAssumeRoleProvider(sts.NewFromConfig(cfg), a.RoleARN, func(o *stscreds.AssumeRoleOptions) {
-			o.RoleSessionName, o.Duration = cmp.Or(a.SessionName, defaultSessionName), roleDuration
+			o.RoleSessionName = cmp.Or(a.SessionName, defaultSessionName)
+			o.Duration = roleDuration
 			if a.ExternalID != "" {
 				o.ExternalID = &a.ExternalID
 			}
@@ -151,7 +152,8 @@ func explainAWS(err error) *Error {
 	if !ok {
 		return &Error{IssuerUnavailable, operation + describe(err), "check sasl.region, the AWS environment variables and the network"}
 	}
-	code, message := api.ErrorCode(), api.ErrorMessage()
+	code := api.ErrorCode()
+	message := api.ErrorMessage()
 	switch {
 	case code == "RequestExpired", strings.HasPrefix(message, "Signature expired"), strings.HasPrefix(message, "Signature not yet current"):
 		return &Error{ClockSkew, operation + code + ": the clocks of this host and of AWS differ too much", fixClock}

@@ -50,7 +50,8 @@ func (c *cache[T]) get(ctx context.Context) (T, error) {
 	c.mu.Lock()
 	now := time.Now()
 	if c.running == nil && !now.Before(c.nextFetch) {
-		c.running, c.started = make(chan struct{}), now
+		c.running = make(chan struct{})
+		c.started = now
 		go c.renew(context.WithoutCancel(ctx)) // other logins wait for the result too; see the package documentation
 	}
 	running := c.running
@@ -91,11 +92,15 @@ func (c *cache[T]) renew(ctx context.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	close(c.running)
-	c.running, c.err = nil, err
+	c.running = nil
+	c.err = err
 	if err == nil {
 		// Connections re-authenticate after 80% of a session that ends with the token. Renewing at 75% gives each of
 		// them the new token at its first attempt.
-		c.value, c.fetched, c.expires, c.retryDelay = value, now, expires, 0
+		c.value = value
+		c.fetched = now
+		c.expires = expires
+		c.retryDelay = 0
 		c.nextFetch = now.Add(max(expires.Sub(now), 0) / 4 * 3)
 		return
 	}

@@ -91,9 +91,11 @@ func describeRejection(response *http.Response, secret string, now time.Time) *E
 	case response.StatusCode/100 == 3:
 		e.Fix = "redirects are not followed; configure the final URL as the token endpoint"
 	case response.StatusCode >= http.StatusInternalServerError, response.StatusCode == http.StatusTooManyRequests:
-		e.Problem, e.Fix = IssuerUnavailable, "check the status of the issuer"
+		e.Problem = IssuerUnavailable
+		e.Fix = "check the status of the issuer"
 	case err == nil && skew > maxClockSkew:
-		e.Problem, e.Fix = ClockSkew, fixClock
+		e.Problem = ClockSkew
+		e.Fix = fixClock
 		e.Reason += fmt.Sprintf("; the clocks of this host and of the issuer differ by %s", skew.Round(time.Second))
 	}
 	return e

@@ -136,7 +136,8 @@ func (k Kerberos) fetch(_ context.Context, host string) (ticket, time.Time, erro
 		return ticket{}, time.Time{}, err
 	}
 	defer cl.Destroy() // stops the goroutine that the library starts after a referral
-	name, realm := cl.Credentials.CName(), cl.Credentials.Domain()
+	name := cl.Credentials.CName()
+	realm := cl.Credentials.Domain()
 	services := []string{cmp.Or(k.ServiceName, "kafka") + "/" + host}
 	serviceRealm := cmp.Or(cl.Config.ResolveRealm(host), realm)
 	explain := func(err error) *Error {
@@ -153,14 +154,16 @@ func (k Kerberos) fetch(_ context.Context, host string) (ticket, time.Time, erro
 	if serviceRealm != realm {
 		services = slices.Insert(services, 0, "krbtgt/"+serviceRealm) // cross-realm trust (RFC 4120 §1.2)
 	}
-	last, kdcRealm := login.KDCRepFields, realm
+	last := login.KDCRepFields
+	kdcRealm := realm
 	for _, service := range services {
 		principal := types.NewPrincipalName(nametype.KRB_NT_PRINCIPAL, service)
 		_, response, err := cl.TGSREQGenerateAndExchange(principal, kdcRealm, last.Ticket, last.DecryptedEncPart.Key, false)
 		if err != nil {
 			return ticket{}, time.Time{}, explain(err)
 		}
-		last, kdcRealm = response.KDCRepFields, serviceRealm
+		last = response.KDCRepFields
+		kdcRealm = serviceRealm
 	}
 	return ticket{last.Ticket, last.DecryptedEncPart.Key, name, realm}, last.DecryptedEncPart.EndTime, nil
 }

@@ -271,7 +271,9 @@ func (b Batch) Check() error {
 
 // checkCounts checks the record count and the last offset delta of a v2 batch against each other and the payload size.
 func (b Batch) checkCounts() error {
-	count, last, payload := b.Records(), b.LastOffsetDelta(), len(b)-HeaderSize
+	count := b.Records()
+	last := b.LastOffsetDelta()
+	payload := len(b) - HeaderSize
 	switch {
 	case last < 0:
 		return corrupt(b, "lastOffsetDelta", last, "negative")

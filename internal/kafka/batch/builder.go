@@ -18,11 +18,14 @@ func (b *Builder) Size() int { return b.pending.buffered() }
 // Flush returns the pending records as batches, and empties the Builder. maxBytes is like Options.MaxBytes. Piece.Next
 // is not set. Flush waits for its share of the memory budget.
 func (b *Builder) Flush(codec Codec, maxBytes int) ([]Piece, error) {
-	w, p := processBudget().acquire(0), &b.pending
+	w := processBudget().acquire(0)
+	p := &b.pending
 	defer w.release()
 	w.reader.reserve(b.Size())
-	w.raw, w.marks = append(w.raw, p.raw...), append(w.marks, p.marks...)
-	p.raw, p.marks = p.raw[:0], p.marks[:0]
+	w.raw = append(w.raw, p.raw...)
+	w.marks = append(w.marks, p.marks...)
+	p.raw = p.raw[:0]
+	p.marks = p.marks[:0]
 	return w.flush(nil, &Options{Codec: &codec, MaxBytes: maxBytes})
 }
 

@@ -114,7 +114,8 @@ func (c *compressor) lz4Frame(src []byte) error {
 		}
 		size := uint32(n)
 		if n == 0 || n >= len(block) { // write an incompressible block uncompressed; a size of 0 would end the frame
-			n, size = len(block), uint32(len(block))|lz4Stored
+			n = len(block)
+			size = uint32(len(block)) | lz4Stored
 			copy(out[at:at+n], block)
 		}
 		out = binary.LittleEndian.AppendUint32(out, size)[:at+n]

@@ -111,7 +111,8 @@ func nextXerialBlock(src []byte) (block, rest []byte, err error) {
 		return nil, nil, errSnappy
 	}
 	size := int64(binary.BigEndian.Uint32(src))
-	if src = src[4:]; size > int64(len(src)) {
+	src = src[4:]
+	if size > int64(len(src)) {
 		return nil, nil, errSnappy
 	}
 	return src[:size], src[size:], nil
@@ -180,7 +181,8 @@ func (f lz4Frame) decodeBlock(dst, src []byte, limit int) (out, rest []byte, err
 	if f.flags&lz4BlockSums != 0 {
 		end += 4
 	}
-	if src = src[4:]; end > int64(len(src)) {
+	src = src[4:]
+	if end > int64(len(src)) {
 		return nil, nil, errLz4
 	}
 	free := limit - len(dst)
@@ -236,7 +238,8 @@ func unlz4Block(dst, block []byte, how lz4Block) ([]byte, error) {
 	for capacity := max(lz4MinBuffer, lz4Growth*len(block), cap(dst)-len(dst)); ; capacity *= lz4Growth {
 		capacity = min(capacity, how.capacity)
 		dst = slices.Grow(dst, capacity)
-		out, before := dst[len(dst):len(dst)+capacity], dst[:0]
+		out := dst[len(dst) : len(dst)+capacity]
+		before := dst[:0]
 		if how.linked {
 			before = dst[max(0, len(dst)-lz4Window):]
 		}

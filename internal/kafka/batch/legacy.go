@@ -76,7 +76,9 @@ func legacyBytes(b []byte) (field, rest []byte, ok bool) {
 
 // resetLegacy prepares to read a legacy entry, or the nested message set if the entry is compressed.
 func (r *Reader) resetLegacy() error {
-	r.rest, r.shift, r.last = r.batch, 0, route.NoOffset
+	r.rest = r.batch
+	r.shift = 0
+	r.last = route.NoOffset
 	if r.batch.Codec() == None {
 		return nil
 	}
@@ -92,17 +94,20 @@ func (r *Reader) resetLegacy() error {
 	}
 	// In format 1, the inner offsets are relative and the wrapper has the absolute offset of the last record (KIP-31).
 	// Converting them requires the last inner offset, so read to the end first.
-	whole, streamed := r.rest, r.stream != nil
+	whole := r.rest
+	streamed := r.stream != nil
 	last, err := r.lastInnerOffset()
 	if err != nil {
 		return err
 	}
-	if r.rest = whole; streamed {
+	r.rest = whole
+	if streamed {
 		if err = r.openStream(value); err != nil {
 			return err
 		}
 	}
-	if r.shift = r.batch.BaseOffset() - last; r.shift < 0 {
+	r.shift = r.batch.BaseOffset() - last
+	if r.shift < 0 {
 		return r.fail("offset", last, "the inner offset exceeds the wrapper's offset")
 	}
 	return nil

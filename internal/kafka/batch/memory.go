@@ -81,7 +81,8 @@ func (b *budget) acquire(maxDecoded int) *workspace {
 	defer b.mu.Unlock()
 	var w *workspace
 	if n := len(b.idle); n > 0 {
-		w, b.idle = b.idle[n-1], b.idle[:n-1]
+		w = b.idle[n-1]
+		b.idle = b.idle[:n-1]
 	} else {
 		w = &workspace{reader: Reader{budget: b}}
 	}
@@ -91,9 +92,11 @@ func (b *budget) acquire(maxDecoded int) *workspace {
 
 // release makes the decoding buffers available to other callers.
 func (w *workspace) release() {
-	r, b := &w.reader, w.reader.budget
+	r := &w.reader
+	b := w.reader.budget
 	r.forget()
-	w.raw, w.marks = w.raw[:0], w.marks[:0]
+	w.raw = w.raw[:0]
+	w.marks = w.marks[:0]
 	if r.large {
 		*w = workspace{reader: Reader{budget: b}}
 		<-b.large

@@ -124,7 +124,10 @@ func TestLargeMessageSetsAreStreamed(t *testing.T) {
 func TestHostileBatchesFailWithoutLargeAllocations(t *testing.T) {
 	testkit.SkipUnderRace(t)
 	one := dense(0, Gzip, 1, 10)
-	large, headers, distant, long := dense(0, Gzip, 1, 10), dense(0, Gzip, 1, 10), dense(0, Zstd, 20, 10), dense(0, Gzip, 100, 10)
+	large := dense(0, Gzip, 1, 10)
+	headers := dense(0, Gzip, 1, 10)
+	distant := dense(0, Zstd, 20, 10)
+	long := dense(0, Gzip, 100, 10)
 	large.records[0].Value = make([]byte, tinyMemory)
 	headers.records[0].Headers = make([]Header, 200_000)
 	noise := make([]byte, 1<<20)

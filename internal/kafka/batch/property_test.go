@@ -86,7 +86,8 @@ func drawLegacy(tb testing.TB, t *rapid.T, next route.Offset) drawn {
 		r.Timestamp = e.MaxTimestamp()
 		out.records, inner = append(out.records, r), append(inner, e)
 	}
-	if out.batch = inner[0]; codec != None {
+	out.batch = inner[0]
+	if codec != None {
 		out.batch = wrapped(tb, magic, next+route.Offset(count-1), codec, inner...)
 	}
 	return out

@@ -71,7 +71,12 @@ func (r *Reader) each(b Batch, visit func(*Record) error) error {
 
 // forget drops all references to the last batch. They would keep its whole Fetch response in memory.
 func (r *Reader) forget() {
-	r.batch, r.rest, r.left, r.body, r.stream, r.record = nil, nil, 0, nil, nil, Record{}
+	r.batch = nil
+	r.rest = nil
+	r.left = 0
+	r.body = nil
+	r.stream = nil
+	r.record = Record{}
 	clear(r.headers[:cap(r.headers)])
 	r.codecs.source.Reset(nil)
 }
@@ -79,7 +84,11 @@ func (r *Reader) forget() {
 // Reset starts reading a batch. It validates the header, but not the CRC, and starts decompression. Records from the
 // previous batch become invalid. The batch must not be modified while it is being read.
 func (r *Reader) Reset(b Batch) error {
-	r.batch, r.rest, r.left, r.body, r.stream = b, nil, 0, nil, nil
+	r.batch = b
+	r.rest = nil
+	r.left = 0
+	r.body = nil
+	r.stream = nil
 	r.limits = cmp.Or(r.budget, processBudget()).limits
 	r.limits.decoded = cmp.Or(r.MaxDecoded, r.limits.decoded)
 	if cap(r.scratch) > 2*r.limits.buffer {
@@ -113,7 +122,8 @@ func (r *Reader) open(payload []byte) error {
 	case err != nil:
 		return r.failCodec(err)
 	}
-	r.scratch, r.rest = out, out
+	r.scratch = out
+	r.rest = out
 	return nil
 }
 
@@ -163,7 +173,9 @@ func (r *Reader) nextRecord() (*Record, error) {
 		return nil, err
 	}
 	r.headers = r.record.Headers // keep the buffer for reuse, because a handler may replace record.Headers
-	r.rest, r.last, r.left = r.rest[end:], offset, r.left-1
+	r.rest = r.rest[end:]
+	r.last = offset
+	r.left = r.left - 1
 	return &r.record, nil
 }
 

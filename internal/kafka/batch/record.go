@@ -105,10 +105,12 @@ func sized(b []byte, i int) (field []byte, next int) {
 // first header. invalid is the name of the invalid field, or "".
 func (r *Record) decodeKeyValue(body []byte) (headers, next int, invalid string) {
 	var i int
-	if r.Key, i = sized(body, 0); i < 0 {
+	r.Key, i = sized(body, 0)
+	if i < 0 {
 		return 0, 0, "key"
 	}
-	if r.Value, i = sized(body, i); i < 0 {
+	r.Value, i = sized(body, i)
+	if i < 0 {
 		return 0, 0, "value"
 	}
 	count, i := varint(body, i)
@@ -125,10 +127,12 @@ func (r *Record) decodeHeaders(body []byte, count int, headers []Header) (invali
 	headers = headers[:0]
 	for range count {
 		var key, value []byte
-		if key, i = sized(body, i); i < 0 || key == nil {
+		key, i = sized(body, i)
+		if i < 0 || key == nil {
 			return "header key"
 		}
-		if value, i = sized(body, i); i < 0 {
+		value, i = sized(body, i)
+		if i < 0 {
 			return "header value"
 		}
 		name := unsafe.String(unsafe.SliceData(key), len(key)) //nolint:gosec // avoids an allocation per header; Header documents the lifetime

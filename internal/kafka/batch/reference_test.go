@@ -87,7 +87,9 @@ func (d refBatch) encode(t testing.TB) Batch {
 func (d refBatch) encodeRaw(t testing.TB, raw []byte, count int32) Batch {
 	t.Helper()
 	h := d.header
-	h.Magic, h.NumRecords, h.Attributes = 2, count, h.Attributes|int16(d.codec)
+	h.Magic = 2
+	h.NumRecords = count
+	h.Attributes = h.Attributes | int16(d.codec)
 	h.Records = refCompress(t, d.codec, raw)
 	h.Length = int32(HeaderSize - prefixSize + len(h.Records))
 	b := h.AppendTo(nil)

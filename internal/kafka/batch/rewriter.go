@@ -109,7 +109,8 @@ func (rw *Rewriter) Rewrite(in []Batch, o Options) ([]Piece, error) {
 		return nil, err
 	}
 	for i := range slices.Backward(pieces) {
-		pieces[i].Next, next = next, pieces[i].First
+		pieces[i].Next = next
+		next = pieces[i].First
 	}
 	return pieces, nil
 }
@@ -130,7 +131,8 @@ func (w *workspace) rewrite(in []Batch, o *Options) (pieces []Piece, next route.
 	}
 	output := 0
 	for _, b := range in {
-		if next = b.NextOffset(); b.Control() || b.Records() == 0 {
+		next = b.NextOffset()
+		if b.Control() || b.Records() == 0 {
 			continue
 		}
 		err = w.read(b, o, func(offset route.Offset) (err error) {
@@ -167,9 +169,11 @@ func (w *workspace) read(b Batch, o *Options, flush func(next route.Offset) erro
 		if err != nil || verdict == Drop {
 			return err
 		}
-		body, size := r.body, len(r.body)
+		body := r.body
+		size := len(r.body)
 		if verdict == Changed || body == nil {
-			body, size = nil, record.bodySize()
+			body = nil
+			size = record.bodySize()
 		}
 		full := o.MaxBytes > 0 && w.buffered()+size > min(r.limits.buffer, maxSplit*min(o.MaxBytes, r.limits.buffer))
 		if n := len(w.marks); n > 0 && (full || o.SplitAtGaps && offset != w.marks[n-1].offset+1) {
@@ -228,7 +232,8 @@ func (w *workspace) flush(pieces []Piece, o *Options) ([]Piece, error) {
 	if len(w.marks) == 0 {
 		return pieces, nil
 	}
-	codec, maxBytes := *o.Codec, o.MaxBytes
+	codec := *o.Codec
+	maxBytes := o.MaxBytes
 	if maxBytes <= 0 {
 		maxBytes = math.MaxInt32
 	}
@@ -241,7 +246,8 @@ func (w *workspace) flush(pieces []Piece, o *Options) ([]Piece, error) {
 	} else {
 		pieces, err = w.split(pieces, codec, maxBytes, len(payload))
 	}
-	w.raw, w.marks = w.raw[:0], w.marks[:0]
+	w.raw = w.raw[:0]
+	w.marks = w.marks[:0]
 	return pieces, err
 }
 

@@ -25,7 +25,10 @@ func TestRewriteFields(t *testing.T) {
 			t.Parallel()
 			d := dense(1000, codec, 3, 100)
 			d.header.Attributes = appendTimeBit | transactionalBit | deleteHorizonBit
-			d.header.ProducerID, d.header.ProducerEpoch, d.header.FirstSequence, d.header.LastOffsetDelta = 55, 3, 17, 9
+			d.header.ProducerID = 55
+			d.header.ProducerEpoch = 3
+			d.header.FirstSequence = 17
+			d.header.LastOffsetDelta = 9
 			d.records[0].Timestamp, d.records[1].Timestamp, d.records[2].Timestamp = 500, -1, 2000
 			d.records[1].Offset, d.records[2].Offset = 1004, 1009
 			pieces, err := new(Rewriter).Rewrite([]Batch{d.encode(t)}, Options{})
@@ -108,7 +111,9 @@ func TestRewriteMap(t *testing.T) {
 		case 100, 103:
 			return Drop, nil
 		case 101:
-			r.Key, r.Value, r.Timestamp = nil, []byte{}, -1
+			r.Key = nil
+			r.Value = []byte{}
+			r.Timestamp = -1
 			r.Headers = append(r.Headers, Header{Key: "new", Value: nil})
 			return Changed, nil
 		case 102:

@@ -28,7 +28,9 @@ type stream interface {
 
 // openStream starts to decompress the payload from its beginning.
 func (r *Reader) openStream(payload []byte) error {
-	r.scratch, r.rest, r.decoded = r.scratch[:0], nil, 0
+	r.scratch = r.scratch[:0]
+	r.rest = nil
+	r.decoded = 0
 	var err error
 	switch r.batch.Codec() {
 	case Gzip:
@@ -72,7 +74,8 @@ func (r *Reader) fill(n int) error {
 		}
 		added := len(out) - len(r.scratch)
 		r.scratch, r.rest = out, out[len(r.scratch)-len(r.rest):]
-		if r.decoded += added; r.decoded > r.limits.decoded {
+		r.decoded += added
+		if r.decoded > r.limits.decoded {
 			return r.tooLarge("the decompressed batch", r.decoded, r.limits.decoded)
 		}
 	}
@@ -130,7 +133,8 @@ func (r *Reader) failCodec(err error) error {
 		return r.tooLarge("the zstd window", window.size, window.limit)
 	}
 	e := corrupt(r.batch, "records", nil, "cannot be decompressed ("+r.batch.Codec().String()+")")
-	e.Err, r.batch = err, nil
+	e.Err = err
+	r.batch = nil
 	return e
 }
 
@@ -150,7 +154,8 @@ func (s *readerStream) peek() (int, error) {
 
 func (s *readerStream) step(dst []byte) ([]byte, error) {
 	n, err := s.from.Read(dst[len(dst) : len(dst)+chunkSize])
-	if s.done = errors.Is(err, io.EOF); s.done {
+	s.done = errors.Is(err, io.EOF)
+	if s.done {
 		err = nil
 	}
 	if err != nil && s.explain != nil {
@@ -182,12 +187,15 @@ func (r *Reader) openZstd(payload []byte) (stream, error) {
 	if err := header.Decode(payload); err != nil {
 		return nil, err
 	}
-	declared, rest := header.WindowSize, payload[min(len(payload), zstdDescriptorAt+2):]
+	declared := header.WindowSize
+	rest := payload[min(len(payload), zstdDescriptorAt+2):]
 	if header.SingleSegment {
-		declared, rest = header.FrameContentSize, payload[zstdDescriptorAt+1:]
+		declared = header.FrameContentSize
+		rest = payload[zstdDescriptorAt+1:]
 	}
 	limit := r.limits.record
-	window, source := max(int(min(declared, math.MaxInt32)), r.limits.buffer), io.Reader(bytes.NewReader(payload))
+	window := max(int(min(declared, math.MaxInt32)), r.limits.buffer)
+	source := io.Reader(bytes.NewReader(payload))
 	explain := func(err error) error {
 		if errors.Is(err, zstd.ErrWindowSizeExceeded) || errors.Is(err, zstd.ErrDecoderSizeExceeded) { // a later frame needs a larger window
 			return &windowError{size: limit + 1, limit: limit}
@@ -199,7 +207,9 @@ func (r *Reader) openZstd(payload []byte) (stream, error) {
 		log := bits.Len(uint(limit)) - 1
 		start := append(bytes.Clone(payload[:zstdDescriptorAt]), payload[zstdDescriptorAt]&^zstdSingleSegment, byte(log-zstdMinWindowLog)<<3)
 		tooLarge := &windowError{size: window, limit: limit}
-		window, source, explain = limit, io.MultiReader(bytes.NewReader(start), bytes.NewReader(rest)), func(error) error { return tooLarge }
+		window = limit
+		source = io.MultiReader(bytes.NewReader(start), bytes.NewReader(rest))
+		explain = func(error) error { return tooLarge }
 	case header.Skippable:
 		window = limit
 	}
@@ -223,7 +233,8 @@ func (s *snappyStream) peek() (int, error) {
 	case len(s.rest) == 0:
 		err = io.EOF
 	default:
-		s.block, s.rest = s.rest, nil
+		s.block = s.rest
+		s.rest = nil
 	}
 	if err != nil {
 		return 0, err

@@ -61,16 +61,21 @@ type Set struct {
 // New validates the connection settings and returns the clients. It does no network I/O. role is cluster.RoleSource or
 // cluster.RoleTarget; errors and log lines include it.
 func New(role string, cfg cluster.Config, log hclog.Logger) (*Set, error) {
-	cfg, log = cfg.WithRole(role), log.Named(role)
+	cfg = cfg.WithRole(role)
+	log = log.Named(role)
 	s := &Set{Config: cfg, DataAdmin: cluster.NewAdmin(cfg, log), Admin: cluster.NewAdmin(cfg, log)}
-	if s.unreachable = status.TargetUnreachable; role == cluster.RoleSource {
+	s.unreachable = status.TargetUnreachable
+	if role == cluster.RoleSource {
 		s.unreachable = status.SourceUnreachable
 	}
 	data := wire.DefaultConfig()
 	data.RequestTimeout = DataTimeout
-	probe, unbound := data, wire.DefaultConfig()
-	unbound.AnyCluster, unbound.RedialLimit = true, probeRetry
-	probe.ProbeTimeout, probe.RedialLimit = probeTimeout, probeInterval
+	probe := data
+	unbound := wire.DefaultConfig()
+	unbound.AnyCluster = true
+	unbound.RedialLimit = probeRetry
+	probe.ProbeTimeout = probeTimeout
+	probe.RedialLimit = probeInterval
 	var err error
 	if s.Data, err = wire.New(cfg, data, log); err == nil {
 		s.Control, err = wire.NewClient(cfg, log)

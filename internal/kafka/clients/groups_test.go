@@ -20,7 +20,9 @@ func TestLoopMarkersAreReadFromACoordinatorThatIsTooSlowForGroupSync(t *testing.
 		s, err := New(cluster.RoleTarget, cluster.Config{Bootstrap: fake.ListenAddrs()}, hclog.NewNullLogger())
 		require.NoError(t, err)
 		t.Cleanup(s.Close)
-		received, respond, read := make(chan struct{}), make(chan struct{}), make(chan error, 1)
+		received := make(chan struct{})
+		respond := make(chan struct{})
+		read := make(chan error, 1)
 		onReceived := sync.OnceFunc(func() { close(received) })
 		fake.ControlKey(int16(kmsg.OffsetFetch), func(kmsg.Request) (kmsg.Response, error, bool) {
 			fake.KeepControl()

@@ -125,7 +125,9 @@ func TestAdminFailures(t *testing.T) {
 		fake.ControlKey(int16(kmsg.CreateTopics), func(request kmsg.Request) (kmsg.Response, error, bool) {
 			response, _ := request.ResponseKind().(*kmsg.CreateTopicsResponse)
 			topic := kmsg.NewCreateTopicsResponseTopic()
-			topic.Topic, topic.ErrorCode, topic.ErrorMessage = "x", code.Code, new("message from the broker")
+			topic.Topic = "x"
+			topic.ErrorCode = code.Code
+			topic.ErrorMessage = new("message from the broker")
 			response.Topics = append(response.Topics, topic)
 			return response, nil, true
 		})

@@ -33,7 +33,8 @@ type Binding struct {
 
 // String returns text such as "ALLOW User:alice READ on TOPIC prefix orders from host *".
 func (b Binding) String() string {
-	permission, pattern := "ALLOW", ""
+	permission := "ALLOW"
+	pattern := ""
 	if b.Deny {
 		permission = "DENY"
 	}

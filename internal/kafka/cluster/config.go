@@ -56,7 +56,8 @@ func (c Config) Known() bool { return len(c.Bootstrap) > 0 || c.Lookup != nil }
 
 // Describe returns the role, the name and the address of the cluster, such as "source sjc1 (kafka-a:9092)".
 func (c Config) Describe() string {
-	name, address := c.Name, strings.Join(c.Bootstrap, ",")
+	name := c.Name
+	address := strings.Join(c.Bootstrap, ",")
 	if c.role != "" && name != c.role {
 		name = c.role + " " + name
 	}

@@ -105,7 +105,8 @@ func unquoteJAAS(text string, quote byte) (value, rest string, closed bool) {
 		case quote:
 			return b.String(), text[i+1:], true
 		case '\\':
-			if i++; i == len(text) {
+			i++
+			if i == len(text) {
 				return "", "", false
 			}
 			switch text[i] {
@@ -132,18 +133,24 @@ func (l *loginModule) apply(s *SASL) error {
 	var read func(*SASL, option) bool
 	switch class {
 	case "PlainLoginModule":
-		matches, read = s.Mechanism == mechanismPlain, readPlain
+		matches = s.Mechanism == mechanismPlain
+		read = readPlain
 	case "ScramLoginModule":
-		matches, read = s.Mechanism == mechanismScram256 || s.Mechanism == mechanismScram512, readScram
+		matches = s.Mechanism == mechanismScram256 || s.Mechanism == mechanismScram512
+		read = readScram
 	case "OAuthBearerLoginModule":
-		matches, read = s.Mechanism == mechanismOAuth, readOAuth
+		matches = s.Mechanism == mechanismOAuth
+		read = readOAuth
 		if s.Mechanism == mechanismMSK { // selected by the callback handler class
-			matches, read = true, readAWS
+			matches = true
+			read = readAWS
 		}
 	case "Krb5LoginModule":
-		matches, read = s.Mechanism == mechanismKerberos, readKerberos
+		matches = s.Mechanism == mechanismKerberos
+		read = readKerberos
 	case "IAMLoginModule":
-		matches, read = s.Mechanism == mechanismMSK, readAWS
+		matches = s.Mechanism == mechanismMSK
+		read = readAWS
 	default:
 		return fmt.Errorf("the login module %s is not supported", class)
 	}

@@ -31,7 +31,9 @@ func TestKeytoolStores(t *testing.T) {
 				out, err := exec.CommandContext(t.Context(), keytool, args...).CombinedOutput()
 				require.NoError(t, err, string(out))
 			}
-			keys, trust, cert := filepath.Join(dir, "keys"), filepath.Join(dir, "trust"), filepath.Join(dir, "cert")
+			keys := filepath.Join(dir, "keys")
+			trust := filepath.Join(dir, "trust")
+			cert := filepath.Join(dir, "cert")
 			run("-genkeypair", "-keyalg", "EC", "-alias", "me", "-dname", "CN=me", "-keystore", keys, "-keypass", row.keyPassword, "-ext", "san=dns:broker")
 			run("-exportcert", "-rfc", "-alias", "me", "-keystore", keys, "-file", cert)
 			run("-importcert", "-alias", "ca", "-keystore", trust, "-file", cert)

@@ -80,7 +80,8 @@ func (r *javaReader) addError(key, value, reason, hint string) {
 
 // rejectKey records an error for an unsupported security key. The value is omitted because it may be a secret.
 func (r *javaReader) rejectKey(key string) {
-	reason, hint := "this security setting is not supported", "remove it; docs/guides/security.md lists the supported settings"
+	reason := "this security setting is not supported"
+	hint := "remove it; docs/guides/security.md lists the supported settings"
 	for prefix, why := range map[string]string{
 		"sasl.login.class":                 "Java classes cannot be loaded",
 		"sasl.login.refresh.":              "tokens are always renewed after 75% of their lifetime",
@@ -142,7 +143,8 @@ func (r *javaReader) secret(key string) Secret { return Secret(r.given[key]) }
 func SplitList(value string) []string {
 	var out []string
 	for item := range strings.SplitSeq(value, ",") {
-		if item = strings.TrimSpace(item); item != "" {
+		item = strings.TrimSpace(item)
+		if item != "" {
 			out = append(out, item)
 		}
 	}
@@ -158,7 +160,8 @@ func (r *javaReader) protocol(key, value string) {
 	case "SASL_PLAINTEXT":
 		r.authenticated = true
 	case "SASL_SSL":
-		r.encrypted, r.authenticated = true, true
+		r.encrypted = true
+		r.authenticated = true
 	default:
 		r.unknownProtocol = true
 		r.addError(key, value, "is not a known protocol", "use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")

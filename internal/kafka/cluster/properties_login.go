@@ -115,7 +115,8 @@ func (r *javaReader) finishLogin() {
 	// An assertion file takes precedence over a private key, and both over a client secret (KIP-1258).
 	switch a := s.Assertion; {
 	case a.File != "":
-		s.Assertion, s.ClientSecret = Assertion{File: a.File, BearerGrant: a.BearerGrant}, ""
+		s.Assertion = Assertion{File: a.File, BearerGrant: a.BearerGrant}
+		s.ClientSecret = ""
 	case a.KeyFile != "":
 		s.ClientSecret = ""
 	case s.ClientSecret != "" && !a.BearerGrant:

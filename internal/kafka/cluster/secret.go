@@ -63,7 +63,8 @@ type (
 
 func (s SASL) masked() maskedSASL {
 	out := maskedSASL(s)
-	out.TokenEndpoint, out.Unsecured = redact.URL(s.TokenEndpoint), nil
+	out.TokenEndpoint = redact.URL(s.TokenEndpoint)
+	out.Unsecured = nil
 	out.Extensions = make(map[string]string, len(s.Extensions))
 	for name := range s.Extensions {
 		out.Extensions[name] = redact.Mask

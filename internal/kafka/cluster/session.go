@@ -48,7 +48,10 @@ func newSaramaClient(bootstrap []string, settings *sarama.Config, topic string) 
 	}
 	normal := settings.Metadata
 	// The topic may have been deleted or denied when sarama looks for a new controller, so that lookup lists all topics.
-	defer func() { settings.Metadata.Full, settings.Metadata.Retry.Max = normal.Full, normal.Retry.Max }()
+	defer func() {
+		settings.Metadata.Full = normal.Full
+		settings.Metadata.Retry.Max = normal.Retry.Max
+	}()
 	settings.Metadata.Full, settings.Metadata.Retry.Max = false, 0 // a missing topic is no reason to wait and retry
 	client, err := sarama.NewClient(bootstrap, settings)
 	if err != nil {

@@ -67,7 +67,8 @@ func loadStore(s Store, key string) (*loadedStore, error) {
 	if o.data, err = os.ReadFile(s.Location); err != nil {
 		return nil, o.configError("location", "cannot be read", "", err)
 	}
-	if o.kind = detectFormat(o.data); o.kind == "" {
+	o.kind = detectFormat(o.data)
+	if o.kind == "" {
 		return nil, o.configError("location", "is neither JKS nor PKCS12 nor PEM", "convert it with keytool -importkeystore -deststoretype PKCS12", nil)
 	}
 	if declared := strings.ToUpper(s.Type); declared != "" && (declared == storePEM) != (o.kind == storePEM) {
@@ -250,9 +251,11 @@ func (o *loadedStore) keysJKS(keyPassword string) ([]tls.Certificate, error) {
 // keysPEM returns the private key and the chain of a PEM store.
 func (o *loadedStore) keysPEM(keyPassword string) ([]tls.Certificate, error) {
 	text, setting := o.pemText()
-	keyText, keySetting := text, setting
+	keyText := text
+	keySetting := setting
 	if o.store.Location == "" {
-		keyText, keySetting = o.store.Key.Reveal(), "key"
+		keyText = o.store.Key.Reveal()
+		keySetting = "key"
 	}
 	private, err := parseKey(keyText, keyPassword)
 	if errors.Is(err, errKeyPassword) {

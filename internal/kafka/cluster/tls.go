@@ -93,7 +93,8 @@ func (c Config) CertificateExpiry() (time.Time, error) {
 func (c Config) ExpiringCertificate(now time.Time, notice time.Duration) (end time.Time, found bool) {
 	keys, _ := c.clientCertificates()
 	for _, key := range keys {
-		if end = key.Leaf.NotAfter; end.Sub(now) < min(notice, end.Sub(key.Leaf.NotBefore)/4) {
+		end = key.Leaf.NotAfter
+		if end.Sub(now) < min(notice, end.Sub(key.Leaf.NotBefore)/4) {
 			return end, true
 		}
 	}

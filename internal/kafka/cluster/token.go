@@ -59,7 +59,8 @@ func (c Config) tokenSource() auth.TokenSource {
 		Secret: func() (string, error) { return s.ClientSecret.orFile(s.ClientSecretFile) },
 	}
 	if s.Assertion != (Assertion{}) {
-		endpoint.Assertion, endpoint.BearerGrant = s.assertion, s.Assertion.BearerGrant
+		endpoint.Assertion = s.assertion
+		endpoint.BearerGrant = s.Assertion.BearerGrant
 	}
 	return endpoint.Source()
 }

@@ -40,7 +40,8 @@ func (a *Admin) DescribeTopicConfigs(ctx context.Context, names []string, topics
 func (a *Admin) DescribeTopicSettings(ctx context.Context, names []string, topics ...string) (
 	configs map[string]TopicSettings, failed map[string]error,
 ) {
-	configs, failed = map[string]TopicSettings{}, map[string]error{}
+	configs = map[string]TopicSettings{}
+	failed = map[string]error{}
 	for chunk := range slices.Chunk(topics, maxTopicsPerDescribe) {
 		a.describeTopicSettings(ctx, names, chunk, configs, failed)
 	}
@@ -138,7 +139,8 @@ func (s *session) alterTopicConfigs(topics []string, changes map[string]map[stri
 	if err != nil {
 		return nil, err
 	}
-	request, failed := &sarama.IncrementalAlterConfigsRequest{Version: 1, ValidateOnly: validateOnly}, map[string]error{}
+	request := &sarama.IncrementalAlterConfigsRequest{Version: 1, ValidateOnly: validateOnly}
+	failed := map[string]error{}
 	for _, topic := range topics {
 		entries := map[string]sarama.IncrementalAlterConfigsEntry{}
 		for key, value := range changes[topic] {
@@ -165,7 +167,8 @@ func (s *session) alterTopicConfigs(topics []string, changes map[string]map[stri
 		return nil, err
 	}
 	for _, r := range response.Resources {
-		if failed[r.Name] = nil; r.ErrorCode != 0 {
+		failed[r.Name] = nil
+		if r.ErrorCode != 0 {
 			failed[r.Name] = &sarama.AlterConfigError{Err: sarama.KError(r.ErrorCode), ErrMsg: r.ErrorMsg}
 		}
 	}

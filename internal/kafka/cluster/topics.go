@@ -58,9 +58,11 @@ const (
 func (a *Admin) createTopics(ctx context.Context, operation string, specs []TopicSpec, validateOnly bool) map[string]error {
 	failed := map[string]error{}
 	for len(specs) > 0 {
-		details, partitions := map[string]*sarama.TopicDetail{}, int32(0)
+		details := map[string]*sarama.TopicDetail{}
+		var partitions int32
 		for len(specs) > 0 && len(details) < maxTopicsPerRequest {
-			if partitions += max(specs[0].Partitions, 1); len(details) > 0 && partitions > maxPartitionsPerRequest {
+			partitions += max(specs[0].Partitions, 1)
+			if len(details) > 0 && partitions > maxPartitionsPerRequest {
 				break
 			}
 			details[specs[0].Name] = specs[0].detail()

@@ -57,7 +57,8 @@ func NewCluster(ctx context.Context, opts ...kfake.Opt) (*kfake.Cluster, error) 
 func limitByPartition(req kmsg.Request) (kmsg.Response, error, bool) { //nolint:revive // kfake's signature
 	if f, ok := req.(*kmsg.FetchRequest); ok && f.SessionEpoch < 0 && len(f.Topics) == 1 && len(f.Topics[0].Partitions) == 1 {
 		p := &f.Topics[0].Partitions[0]
-		p.PartitionMaxBytes, f.MaxBytes = min(p.PartitionMaxBytes, f.MaxBytes), math.MaxInt32
+		p.PartitionMaxBytes = min(p.PartitionMaxBytes, f.MaxBytes)
+		f.MaxBytes = math.MaxInt32
 	}
 	return nil, nil, false
 }
@@ -207,7 +208,9 @@ func (s *scannedLogs) producersLocked(ctx context.Context, logs *logscan.Set, p 
 	}
 	log.Skipped = func(marker batch.Batch) {
 		scanned.next = marker.NextOffset()
-		if id, epoch := marker.ProducerID(), int32(marker.ProducerEpoch()); epoch > scanned.last[id].ProducerEpoch {
+		id := marker.ProducerID()
+		epoch := int32(marker.ProducerEpoch())
+		if epoch > scanned.last[id].ProducerEpoch {
 			scanned.last[id] = activeProducer{
 				ProducerID: id, ProducerEpoch: epoch, LastSequence: -1, LastTimestamp: marker.MaxTimestamp(), CurrentTxnStartOffset: -1,
 			}
@@ -217,10 +220,15 @@ func (s *scannedLogs) producersLocked(ctx context.Context, logs *logscan.Set, p 
 		}
 	}
 	err = log.Each(ctx, max(scanned.next, log.Start), log.End, func(b batch.Batch) (bool, error) {
-		if scanned.next = b.NextOffset(); b.ProducerID() >= 0 {
+		scanned.next = b.NextOffset()
+		if b.ProducerID() >= 0 {
 			one := kmsg.NewDescribeProducersResponseTopicPartitionActiveProducer()
-			one.ProducerID, one.ProducerEpoch, one.LastTimestamp = b.ProducerID(), int32(b.ProducerEpoch()), b.MaxTimestamp()
-			one.LastSequence, one.CoordinatorEpoch, one.CurrentTxnStartOffset = offsets.Plus(b.BaseSequence(), b.LastOffsetDelta()), -1, -1
+			one.ProducerID = b.ProducerID()
+			one.ProducerEpoch = int32(b.ProducerEpoch())
+			one.LastTimestamp = b.MaxTimestamp()
+			one.LastSequence = offsets.Plus(b.BaseSequence(), b.LastOffsetDelta())
+			one.CoordinatorEpoch = -1
+			one.CurrentTxnStartOffset = -1
 			if b.Transactional() { // the start of the latest batch is enough to show an open transaction
 				one.CurrentTxnStartOffset = int64(b.BaseOffset())
 			}

@@ -39,7 +39,8 @@ func (c *Client) Members(ctx context.Context, listing Listing) (members map[stri
 		broker  int32
 		classic bool
 	}
-	batches, members := map[batch][]string{}, map[string][]Member{}
+	batches := map[batch][]string{}
+	members = map[string][]Member{}
 	for name, l := range listing.Groups {
 		if (l.ProtocolType == "consumer" || l.Type == "consumer") && (l.Active() || l.State == "") {
 			key := batch{l.Coordinator, l.Type != "consumer"}

@@ -39,7 +39,9 @@ type Client struct {
 // NewClient returns a client that waits up to timeout for each response. It opens no connections.
 func NewClient(cfg cluster.Config, timeout time.Duration, log hclog.Logger) (*Client, error) {
 	limits := wire.DefaultConfig()
-	limits.RequestTimeout, limits.DialTimeout, limits.ProbeTimeout = timeout, timeout, timeout/2
+	limits.RequestTimeout = timeout
+	limits.DialTimeout = timeout
+	limits.ProbeTimeout = timeout / 2
 	limits.RedialLimit = limits.RedialBackoff // the caller retries at its own interval
 	client, err := wire.New(cfg, limits, log)
 	if err != nil {
@@ -59,7 +61,8 @@ func (c *Client) Close() {
 	c.wire.Close()
 	c.mu.Lock()
 	idle := c.idle
-	c.closed, c.idle = true, map[int32][]*wire.Conn{}
+	c.closed = true
+	c.idle = map[int32][]*wire.Conn{}
 	c.mu.Unlock()
 	c.probes.Wait()
 	for _, conns := range idle {
@@ -72,11 +75,13 @@ func (c *Client) Close() {
 // acquire returns a connection that no other call is using. The caller must pass it to release.
 func (c *Client) acquire(ctx context.Context, broker int32) (*wire.Conn, error) {
 	c.mu.Lock()
-	err, idle := c.unresponsive[broker], c.idle[broker]
+	err := c.unresponsive[broker]
+	idle := c.idle[broker]
 	idle = slices.DeleteFunc(idle, func(conn *wire.Conn) bool { return conn.Err() != nil })
 	var conn *wire.Conn
 	if last := len(idle) - 1; err == nil && last >= 0 {
-		conn, idle = idle[last], idle[:last]
+		conn = idle[last]
+		idle = idle[:last]
 	}
 	c.idle[broker] = idle
 	c.mu.Unlock()
@@ -192,7 +197,8 @@ func (c *Client) Topics(ctx context.Context, names []string) (map[string]Topic, 
 	if err != nil {
 		return nil, err
 	}
-	leaders, logs := m.Leaders(names), map[route.Partition]wire.LogOffsets{}
+	leaders := m.Leaders(names)
+	logs := map[route.Partition]wire.LogOffsets{}
 	for p, err := range c.removeUnresponsive(leaders) {
 		logs[p] = wire.LogOffsets{Err: err}
 	}
@@ -243,7 +249,8 @@ func (c *Client) TopicNames(ctx context.Context) ([]string, error) {
 // Producers returns the IDs of the idempotent producers that have recently written each topic, and the errors that a retry may
 // fix. A topic has no IDs and no error if the brokers are older than Kafka 2.8, or if the principal may not read it.
 func (c *Client) Producers(ctx context.Context, topics []string) (ids map[string][]int64, failed map[string]error) {
-	ids, failed = map[string][]int64{}, map[string]error{}
+	ids = map[string][]int64{}
+	failed = map[string]error{}
 	m, err := c.metadata(ctx, topics)
 	if err != nil {
 		for _, topic := range topics {

@@ -54,7 +54,10 @@ func (c *Client) List(ctx context.Context) (Listing, error) {
 	defer c.mu.Unlock()
 	// Short-lived groups would otherwise stay in the cache for ever. It also has groups that are fetched but do not exist.
 	if err == nil && len(c.coordinators) > 3*len(listing.Groups) {
-		maps.DeleteFunc(c.coordinators, func(group string, _ int32) bool { _, listed := listing.Groups[group]; return !listed })
+		maps.DeleteFunc(c.coordinators, func(group string, _ int32) bool {
+			_, listed := listing.Groups[group]
+			return !listed
+		})
 	}
 	return listing, err
 }
@@ -90,7 +93,8 @@ func (c *Client) list(ctx context.Context, coordinators map[string]int32) (Listi
 	if err != nil {
 		return Listing{}, err
 	}
-	out, responded := Listing{ClusterID: m.ClusterID, Groups: map[string]Listed{}}, false
+	out := Listing{ClusterID: m.ClusterID, Groups: map[string]Listed{}}
+	responded := false
 	var brokers sync.WaitGroup
 	for broker := range m.Brokers {
 		brokers.Go(func() {
@@ -101,7 +105,8 @@ func (c *Client) list(ctx context.Context, coordinators map[string]int32) (Listi
 				out.Err = err
 				return
 			}
-			c.responsive, responded = broker, true
+			c.responsive = broker
+			responded = true
 			for _, g := range listed {
 				out.Groups[g.Group] = Listed{ProtocolType: g.ProtocolType, State: g.GroupState, Type: g.GroupType, Coordinator: broker}
 				coordinators[g.Group] = broker
@@ -166,7 +171,8 @@ func (c *Client) locate(ctx context.Context, operation string, names []string, f
 			}
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			c.coordinators[name], byBroker[broker] = broker, append(byBroker[broker], name)
+			c.coordinators[name] = broker
+			byBroker[broker] = append(byBroker[broker], name)
 			return nil
 		})
 	}
@@ -203,7 +209,8 @@ func (c *Client) findCoordinator(ctx context.Context, keyType int8, key string) 
 		return 0, err
 	}
 	if len(resp.Coordinators) > 0 {
-		resp.NodeID, resp.ErrorCode = resp.Coordinators[0].NodeID, resp.Coordinators[0].ErrorCode
+		resp.NodeID = resp.Coordinators[0].NodeID
+		resp.ErrorCode = resp.Coordinators[0].ErrorCode
 	}
 	return resp.NodeID, kerr.ErrorForCode(resp.ErrorCode)
 }

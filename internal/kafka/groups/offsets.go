@@ -113,7 +113,8 @@ func (c *Client) fetch(ctx context.Context, conn *wire.Conn, groups []string, st
 // sendFetch sends one OffsetFetch request.
 func sendFetch(ctx context.Context, conn *wire.Conn, groups []string, stable bool) (map[string]Fetched, error) {
 	req := kmsg.NewPtrOffsetFetchRequest()
-	req.Group, req.RequireStable = groups[0], stable
+	req.Group = groups[0]
+	req.RequireStable = stable
 	for _, group := range groups {
 		g := kmsg.NewOffsetFetchRequestGroup()
 		g.Group = group
@@ -258,7 +259,8 @@ func commitRequests(group string, offsets Offsets) (requests []*kmsg.OffsetCommi
 	for _, p := range slices.SortedFunc(maps.Keys(offsets), route.Partition.Compare) {
 		size := len(group) + len(p.Topic) + len(offsets[p].Metadata) + overhead
 		if size > remaining {
-			req, remaining = kmsg.NewPtrOffsetCommitRequest(), maxCommitBytes
+			req = kmsg.NewPtrOffsetCommitRequest()
+			remaining = maxCommitBytes
 			req.Group = group
 			requests = append(requests, req)
 		}
@@ -269,7 +271,9 @@ func commitRequests(group string, offsets Offsets) (requests []*kmsg.OffsetCommi
 		// The leader epoch keeps its default of -1. With an epoch of the source cluster, a consumer would report log
 		// truncation, or wait for metadata with that epoch (KIP-320).
 		one := kmsg.NewOffsetCommitRequestTopicPartition()
-		one.Partition, one.Offset, one.Metadata = p.Partition, int64(offsets[p].Offset), new(offsets[p].Metadata)
+		one.Partition = p.Partition
+		one.Offset = int64(offsets[p].Offset)
+		one.Metadata = new(offsets[p].Metadata)
 		topic := &req.Topics[len(req.Topics)-1]
 		topic.Partitions = append(topic.Partitions, one)
 	}

@@ -44,7 +44,8 @@ func (c *Client) onCoordinator(ctx context.Context, action, operation, group str
 
 // awaitCoordinator repeats a request for up to coordinatorWait while a group coordinator is moving or loading.
 func awaitCoordinator(ctx context.Context, try func() error) error {
-	wait, deadline := backoff.New(100*time.Millisecond, time.Second), time.Now().Add(coordinatorWait)
+	wait := backoff.New(100*time.Millisecond, time.Second)
+	deadline := time.Now().Add(coordinatorWait)
 	for {
 		err := try()
 		retriable := errors.Is(err, kerr.NotCoordinator) || errors.Is(err, kerr.CoordinatorNotAvailable) ||
@@ -88,10 +89,12 @@ func (c *Client) ShareTopics(ctx context.Context, group string) (topics []string
 func (c *Client) CommitGroup(ctx context.Context, group string, offsets Offsets, skipUnknown bool) error {
 	return c.onCoordinator(ctx, "commit offsets", "Read", group, func(conn *wire.Conn) error {
 		failures, err := c.commit(ctx, conn, group, offsets)
-		errs, seen := []error{err}, map[*kerr.Error]bool{kerr.UnknownTopicOrPartition: skipUnknown}
+		errs := []error{err}
+		seen := map[*kerr.Error]bool{kerr.UnknownTopicOrPartition: skipUnknown}
 		for _, p := range slices.SortedFunc(maps.Keys(failures), route.Partition.Compare) {
 			if code, _ := errors.AsType[*kerr.Error](failures[p]); !seen[code] {
-				seen[code], errs = true, append(errs, fmt.Errorf("%s: %w", p, failures[p]))
+				seen[code] = true
+				errs = append(errs, fmt.Errorf("%s: %w", p, failures[p]))
 			}
 		}
 		return errors.Join(errs...)

@@ -157,7 +157,9 @@ func TestSingleGroupOnRealBrokers(t *testing.T) {
 			if version == kafkatest.Kafka0 {
 				testkit.LongOnly(t)
 			}
-			kafka, topic, group := kafkatest.Shared(t, version), kafkatest.Name(t, "orders"), kafkatest.Name(t, "progress")
+			kafka := kafkatest.Shared(t, version)
+			topic := kafkatest.Name(t, "orders")
+			group := kafkatest.Name(t, "progress")
 			kafka.CreateTopic(t, topic, 2, nil)
 			c, ctx := newClient(t, kafka.Bootstrap()), t.Context()
 			testkit.AwaitTrue(t, func() bool { // a new broker must create __consumer_offsets first

@@ -92,7 +92,8 @@ func firstRecordsAt(ctx context.Context, client *wire.Client, broker int32, rang
 	pool := slab.NewPool(slab.NewBudget(fetchBytes), fetchBytes)
 	var firstErr error
 	for p, r := range ranges {
-		first, err := First{}, cmp.Or(ctx.Err(), starts[p].Err)
+		first := First{}
+		err := cmp.Or(ctx.Err(), starts[p].Err)
 		if err == nil {
 			first, err = firstRecord(ctx, conn, wire.SingleFetch{Partition: p, At: max(r.From, starts[p].Offset), Pool: pool, Bytes: firstFetchBytes}, r.To)
 		}
@@ -101,7 +102,8 @@ func firstRecordsAt(ctx context.Context, client *wire.Client, broker int32, rang
 			continue
 		}
 		if r.From < starts[p].Offset && !r.SkipDeleted {
-			first.Offset, first.Found = r.From, true
+			first.Offset = r.From
+			first.Found = true
 		}
 		found(p, first)
 	}
@@ -112,7 +114,8 @@ func firstRecordsAt(ctx context.Context, client *wire.Client, broker int32, rang
 func firstRecord(ctx context.Context, conn *wire.Conn, fetch wire.SingleFetch, to route.Offset) (First, error) {
 	var first First
 	r := scanner{to: to, visit: func(b batch.Batch) (bool, error) {
-		first.Found, first.Time = true, b.FirstTime()
+		first.Found = true
+		first.Time = b.FirstTime()
 		return false, nil
 	}}
 	for fetch.At < to && !first.Found {

@@ -90,7 +90,8 @@ func (l Log) Each(ctx context.Context, from, to route.Offset, visit func(batch.B
 // walk is like Each. It also reports whether the scanned offset range is complete. A range is complete if compaction
 // and retention have removed no records from it.
 func (l Log) walk(ctx context.Context, from, to route.Offset, visit func(batch.Batch) (more bool, err error)) (whole bool, err error) {
-	at, to := max(from, l.Start), min(to, l.End)
+	at := max(from, l.Start)
+	to = min(to, l.End)
 	if at >= to {
 		return from >= l.Start, nil
 	}
@@ -171,7 +172,8 @@ func (r *scanner) scan(records []byte, at route.Offset) (route.Offset, error) {
 			r.log.Skipped(b)
 		case keep && b.Records() > 0:
 			more, err := r.visit(b)
-			if r.stopped = !more; err != nil || r.stopped {
+			r.stopped = !more
+			if err != nil || r.stopped {
 				return at, err
 			}
 		}

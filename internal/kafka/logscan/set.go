@@ -74,7 +74,8 @@ func (s *Set) take(broker int32) (conn *wire.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if idle := s.idle[broker]; len(idle) > 0 {
-		conn, s.idle[broker] = idle[len(idle)-1], idle[:len(idle)-1]
+		conn = idle[len(idle)-1]
+		s.idle[broker] = idle[:len(idle)-1]
 	}
 	return conn
 }

@@ -46,7 +46,8 @@ func (s *Source) nth(b batch.Batch, from route.Offset, n int64) (at route.Offset
 			return
 		}
 		if n == 0 {
-			at, digest = r.Offset, r.Digest()
+			at = r.Offset
+			digest = r.Digest()
 		}
 		n--
 	})
@@ -120,7 +121,8 @@ func (s *Source) Back(ctx context.Context, end route.Offset, n int64) (Back, err
 	if s.End < end {
 		return Back{}, fmt.Errorf("%s ends at offset %d, before the expected offset %d", s.partition, s.End, end) //nolint:err113 // never matched
 	}
-	have, from := int64(0), end
+	var have int64
+	from := end
 	for have <= n {
 		if from <= s.Start {
 			return Back{First: s.Start}, nil
@@ -133,7 +135,8 @@ func (s *Source) Back(ctx context.Context, end route.Offset, n int64) (Back, err
 		}
 		have += more
 	}
-	b, skip := Back{First: end}, have-n-1
+	b := Back{First: end}
+	skip := have - n - 1
 	err := s.forwarded(ctx, from, end, func(in batch.Batch, some int64) (more bool, err error) {
 		if skip >= 0 && skip < some {
 			if _, b.Before, err = s.nth(in, from, skip); err != nil {

@@ -41,8 +41,10 @@ type Tail struct {
 func (l Log) Tail(ctx context.Context, accept func(producerID int64) bool, limit int64) (Tail, error) {
 	first, last := route.NoOffset, route.NoOffset // offset range of the last batch from one of the selected producers
 	err := l.scanBackward(ctx, l.End, func(b batch.Batch) (bool, error) {
-		if limit -= int64(b.Len()); accept(b.ProducerID()) {
-			first, last = b.BaseOffset(), b.LastOffset()
+		limit -= int64(b.Len())
+		if accept(b.ProducerID()) {
+			first = b.BaseOffset()
+			last = b.LastOffset()
 		}
 		return true, nil
 	}, func() bool { return last >= 0 || limit <= 0 })
@@ -73,9 +75,13 @@ func (t *Tail) add(b batch.Batch, r *batch.Record) {
 		t.earlier[t.digest] = true
 		t.timestampsVary = t.timestampsVary || timestamp != t.Timestamp
 	}
-	t.Found, t.ProducerID, t.ProducerEpoch = true, b.ProducerID(), b.ProducerEpoch()
+	t.Found = true
+	t.ProducerID = b.ProducerID()
+	t.ProducerEpoch = b.ProducerEpoch()
 	t.Sequence = offsets.Plus(b.BaseSequence(), int32(r.Offset-b.BaseOffset()))
-	t.Offset, t.Timestamp, t.digest = r.Offset, timestamp, r.Digest()
+	t.Offset = r.Offset
+	t.Timestamp = timestamp
+	t.digest = r.Digest()
 }
 
 // confirmedBy checks a source record that has the same contents as the target's last record. It reports whether the
@@ -121,7 +127,8 @@ func (s *Source) Locate(ctx context.Context, t Tail, limit int64) (Match, error)
 			return limit > 0, nil
 		}
 		err := s.decode(b, func(r *batch.Record) {
-			timestamp, digest := r.Timestamp, r.Digest()
+			timestamp := r.Timestamp
+			digest := r.Digest()
 			if b.AppendTime() {
 				timestamp = b.MaxTimestamp()
 			}
@@ -129,7 +136,8 @@ func (s *Source) Locate(ctx context.Context, t Tail, limit int64) (Match, error)
 				return
 			}
 			if digest == t.digest && (t.Timestamp < 0 || timestamp == t.Timestamp) {
-				if m.Count++; m.Count == 1 {
+				m.Count++
+				if m.Count == 1 {
 					m.After = r.Offset + 1
 				}
 				m.Confirmed = m.Confirmed || t.confirmedBy(previous)

@@ -37,9 +37,13 @@ const maxTrailingMarkers = 1 << 18
 // returns end if there are none.
 func (l Log) StartOfMarkers(ctx context.Context, end route.Offset) (route.Offset, error) {
 	markers := map[route.Offset]bool{}
-	l.Start, l.Skipped = max(l.Start, end-maxTrailingMarkers), func(b batch.Batch) { markers[b.BaseOffset()] = b.Control() }
+	l.Start = max(l.Start, end-maxTrailingMarkers)
+	l.Skipped = func(b batch.Batch) { markers[b.BaseOffset()] = b.Control() }
 	found := false
-	err := l.scanBackward(ctx, end, func(batch.Batch) (bool, error) { found = true; return true, nil }, func() bool { return found })
+	err := l.scanBackward(ctx, end, func(batch.Batch) (bool, error) {
+		found = true
+		return true, nil
+	}, func() bool { return found })
 	for markers[end-1] {
 		end--
 	}
@@ -95,7 +99,8 @@ func (l Log) DigestsAfter(ctx context.Context, at offsets.Checkpoint, n int64) (
 		whole = whole && ahead <= int64(len(digests)) && b.Dense()
 		known := int64(len(digests)) - ahead // number of records in this batch that precede the checkpoint
 		return whole, batch.Each(b, func(r *batch.Record) error {
-			if known--; known < 0 {
+			known--
+			if known < 0 {
 				digests = append(digests, r.Digest())
 			}
 			return nil
@@ -122,7 +127,8 @@ func (l Log) MatchDigests(ctx context.Context, from route.Position, digests []ui
 		left -= int64(b.Len())
 		err := batch.Each(b, func(r *batch.Record) error {
 			if r.Offset >= from.Offset && len(digests) > 0 && r.Digest() == digests[0] {
-				digests, left = digests[1:], maxGap
+				digests = digests[1:]
+				left = maxGap
 				after = route.Position{Offset: r.Offset + 1, LeaderEpoch: b.LeaderEpoch()}
 			}
 			return nil

@@ -19,7 +19,9 @@ type Aborted struct {
 // Reset prepares for the batches of another partition in a Fetch response. It sorts list, the response's aborted
 // transactions, in place. If the argument on is false, batches of aborted transactions are kept.
 func (a *Aborted) Reset(list []kmsg.FetchResponseTopicPartitionAbortedTransaction, on bool) {
-	a.on, a.list, a.active = on, list, a.active[:0]
+	a.on = on
+	a.list = list
+	a.active = a.active[:0]
 	slices.SortFunc(list, func(x, y kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
 		return cmp.Compare(x.FirstOffset, y.FirstOffset)
 	})

@@ -291,7 +291,10 @@ func (c *Client) Bind(id string) {
 	var stale map[string]*control
 	c.mu.Lock()
 	if id != "" && c.id != "" && id != c.id {
-		stale, c.controls, c.brokers, c.order = c.controls, map[string]*control{}, nil, nil
+		stale = c.controls
+		c.controls = map[string]*control{}
+		c.brokers = nil
+		c.order = nil
 	}
 	c.id = cmp.Or(id, c.id)
 	c.mu.Unlock()
@@ -312,7 +315,8 @@ func (c *Client) setBrokers(order []int32, brokers map[int32]Broker) {
 	for _, addr := range c.bootstrap {
 		wanted[addr] = true
 	}
-	c.brokers, c.order = brokers, order
+	c.brokers = brokers
+	c.order = order
 	for addr, ctl := range c.controls {
 		if !wanted[addr] {
 			unused = append(unused, ctl)

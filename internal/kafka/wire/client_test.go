@@ -22,7 +22,9 @@ import (
 // fetchRequest builds a request for offset 0 of one partition.
 func fetchRequest(topic string, id route.TopicID, partition int32) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = 100, 1, 1<<20
+	req.MaxWaitMillis = 100
+	req.MinBytes = 1
+	req.MaxBytes = 1 << 20
 	rt := kmsg.NewFetchRequestTopic()
 	rt.Topic, rt.TopicID = topic, id
 	rp := kmsg.NewFetchRequestTopicPartition()
@@ -136,7 +138,9 @@ func idempotent(b []byte, id int64, epoch int16, sequence int32) []byte {
 	if err := patched.ReadFrom(b); err != nil {
 		panic(err)
 	}
-	patched.ProducerID, patched.ProducerEpoch, patched.FirstSequence = id, epoch, sequence
+	patched.ProducerID = id
+	patched.ProducerEpoch = epoch
+	patched.FirstSequence = sequence
 	return withCRC(patched.AppendTo(nil))
 }
 
@@ -179,7 +183,9 @@ func TestListOffsetsFailsPerPartition(t *testing.T) {
 	t.Parallel()
 	kc := kfaketest.NewCluster(t, kfake.SeedTopics(1, "a"))
 	c := newClient(t, cluster.Config{Bootstrap: kc.ListenAddrs()}, quick())
-	good, leaderless, unknown := route.Partition{Topic: "a"}, route.Partition{Topic: "a", Partition: 1}, route.Partition{Topic: "a", Partition: 2}
+	good := route.Partition{Topic: "a"}
+	leaderless := route.Partition{Topic: "a", Partition: 1}
+	unknown := route.Partition{Topic: "a", Partition: 2}
 	got, err := c.ListOffsets(t.Context(), map[route.Partition]int32{good: 0, leaderless: -1, unknown: 77}, AtEnd, false)
 	require.NoError(t, err)
 	require.NoError(t, got[good].Err)

@@ -101,7 +101,8 @@ func (q *queue) push(w *waiter) {
 
 func (q *queue) pop() {
 	w := q.head
-	q.head, w.next = w.next, nil
+	q.head = w.next
+	w.next = nil
 	if q.head == nil {
 		q.tail = nil
 	}

@@ -69,7 +69,8 @@ func (c *Client) control(ctx context.Context, b Broker, timeout time.Duration) (
 	case errors.Is(err, ErrClosed):
 		return nil, &LinkError{Op: opConnect, Cluster: c.cluster.Label(), Broker: b.ID, Addr: b.Addr, Err: ErrClosed}
 	case !errors.Is(err, network.ErrSilent):
-		ctl.last, ctl.until = err, time.Now().Add(ctl.wait.Next())
+		ctl.last = err
+		ctl.until = time.Now().Add(ctl.wait.Next())
 		c.log.Debug("failed to connect to broker", "broker", b.ID, "addr", b.Addr, "error", err, "failures", ctl.wait.Failures())
 	}
 	return conn, err

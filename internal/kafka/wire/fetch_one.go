@@ -30,13 +30,20 @@ type SingleFetch struct {
 // top-level or partition error code is returned as an error that matches the kerr value.
 func (c *Conn) FetchOne(ctx context.Context, o SingleFetch) (*kmsg.FetchResponseTopicPartition, *slab.Slab, error) {
 	req := kmsg.NewPtrFetchRequest()
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = singleFetchWaitMillis, 1, o.Bytes, -1
+	req.MaxWaitMillis = singleFetchWaitMillis
+	req.MinBytes = 1
+	req.MaxBytes = o.Bytes
+	req.SessionEpoch = -1
 	if o.ReadCommitted {
 		req.IsolationLevel = 1
 	}
-	t, part := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
+	t := kmsg.NewFetchRequestTopic()
+	part := kmsg.NewFetchRequestTopicPartition()
 	t.Topic = o.Partition.Topic
-	part.Partition, part.FetchOffset, part.PartitionMaxBytes, part.CurrentLeaderEpoch = o.Partition.Partition, int64(o.At), o.Bytes, -1
+	part.Partition = o.Partition.Partition
+	part.FetchOffset = int64(o.At)
+	part.PartitionMaxBytes = o.Bytes
+	part.CurrentLeaderEpoch = -1
 	if o.LeaderEpoch != nil {
 		part.CurrentLeaderEpoch = *o.LeaderEpoch
 	}

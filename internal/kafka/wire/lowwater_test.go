@@ -29,7 +29,9 @@ func TestResponsesThatArriveInPiecesAreReadCompletely(t *testing.T) {
 	c := &Conn{in: bufio.NewReaderSize(client, readBufferBytes), socket: plainSocket(client)}
 	for i := range 20 {
 		for _, size := range []int{maxLowWater, 8, minLowWater, 3 * maxLowWater, 5000, 1} {
-			want, got, written := bytes.Repeat([]byte{byte(i)}, size), make([]byte, size), make(chan struct{})
+			want := bytes.Repeat([]byte{byte(i)}, size)
+			got := make([]byte, size)
+			written := make(chan struct{})
 			go func() {
 				defer close(written)
 				for piece := range slices.Chunk(want, 200+rand.IntN(2000)) {

@@ -52,13 +52,16 @@ func (c *Conn) WriteMarkers(ctx context.Context, markers []Marker, list []route.
 	req := kmsg.NewPtrWriteTxnMarkersRequest()
 	for _, m := range markers {
 		one := kmsg.NewWriteTxnMarkersRequestMarker()
-		one.ProducerID, one.ProducerEpoch, one.CoordinatorEpoch = m.ProducerID, m.ProducerEpoch, m.CoordinatorEpoch
+		one.ProducerID = m.ProducerID
+		one.ProducerEpoch = m.ProducerEpoch
+		one.CoordinatorEpoch = m.CoordinatorEpoch
 		one.Topics = []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: m.Partition.Topic, Partitions: []int32{m.Partition.Partition}}}
 		req.Markers = append(req.Markers, one)
 	}
 	var failed map[route.Partition]error // only the reader goroutine uses it
 	err := pipeline(ctx, c, req, func(resp *kmsg.WriteTxnMarkersResponse, err error) {
-		if failed = c.client.markerErrors(markers, resp, err); len(list) == 0 {
+		failed = c.client.markerErrors(markers, resp, err)
+		if len(list) == 0 {
 			done(failed, nil)
 		}
 	})
@@ -82,12 +85,14 @@ func (c *Conn) WriteMarkers(ctx context.Context, markers []Marker, list []route.
 
 // markerErrors returns the error of each partition that has failed. If err is not nil, all partitions have failed.
 func (c *Client) markerErrors(markers []Marker, resp *kmsg.WriteTxnMarkersResponse, err error) map[route.Partition]error {
-	failed, answered := map[route.Partition]error{}, map[route.Partition]bool{}
+	failed := map[route.Partition]error{}
+	answered := map[route.Partition]bool{}
 	for i := 0; err == nil && i < len(resp.Markers); i++ {
 		for _, t := range resp.Markers[i].Topics {
 			for _, result := range t.Partitions {
 				p := route.Partition{Topic: t.Topic, Partition: result.Partition}
-				if answered[p] = true; result.ErrorCode != 0 {
+				answered[p] = true
+				if result.ErrorCode != 0 {
 					failed[p] = c.Denied(cluster.ACLOnCluster("ClusterAction"), kerr.ErrorForCode(result.ErrorCode))
 				}
 			}

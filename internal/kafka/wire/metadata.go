@@ -74,7 +74,8 @@ func (c *Client) ClusterID(ctx context.Context) (string, error) {
 // That costs the broker an ACL check for each operation on each topic. Without topics, it requests none.
 func (c *Client) MetadataWithOperations(ctx context.Context, topics ...string) (*Metadata, error) {
 	req := kmsg.NewPtrMetadataRequest()
-	req.IncludeClusterAuthorizedOperations, req.IncludeTopicAuthorizedOperations = true, true
+	req.IncludeClusterAuthorizedOperations = true
+	req.IncludeTopicAuthorizedOperations = true
 	return c.sendMetadata(ctx, req, append([]string{}, topics...))
 }
 
@@ -112,7 +113,8 @@ func (c *Client) sendMetadata(ctx context.Context, req *kmsg.MetadataRequest, to
 	var resp *kmsg.MetadataResponse
 	_, err := c.requestAny(ctx, req, func(r kmsg.Response) error {
 		var ok bool
-		if resp, ok = r.(*kmsg.MetadataResponse); !ok {
+		resp, ok = r.(*kmsg.MetadataResponse)
+		if !ok {
 			panic("BUG: unexpected response type for Metadata")
 		}
 		if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
@@ -127,7 +129,8 @@ func (c *Client) sendMetadata(ctx context.Context, req *kmsg.MetadataRequest, to
 		return nil, withRequestName(req, err)
 	}
 	m := &Metadata{Brokers: make(map[int32]Broker, len(resp.Brokers)), Topics: make(map[string]TopicMetadata, len(resp.Topics))}
-	m.version, m.Operations = resp.Version, Operations(resp.AuthorizedOperations)
+	m.version = resp.Version
+	m.Operations = Operations(resp.AuthorizedOperations)
 	if resp.ClusterID != nil {
 		m.ClusterID = *resp.ClusterID
 	}

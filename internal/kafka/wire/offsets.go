@@ -28,7 +28,9 @@ func (c *Client) LogOffsets(ctx context.Context, leaders map[route.Partition]int
 		maps.DeleteFunc(remaining, func(p route.Partition, _ int32) bool { return listed[p].Err != nil })
 		return listed
 	}
-	starts, stable, ends := list(AtStart, false), list(AtEnd, true), list(AtEnd, false)
+	starts := list(AtStart, false)
+	stable := list(AtEnd, true)
+	ends := list(AtEnd, false)
 	out := make(map[route.Partition]LogOffsets, len(leaders))
 	for p := range leaders {
 		log := route.LogOffsets{Start: starts[p].Offset, LastStable: stable[p].Offset, End: ends[p].Offset}
@@ -49,7 +51,8 @@ func (c *Client) FindLeaders(ctx context.Context, parts []route.Partition) (map[
 	if err != nil {
 		return nil, nil, err
 	}
-	all, leaders := m.Leaders(topics), make(map[route.Partition]int32, len(parts))
+	all := m.Leaders(topics)
+	leaders := make(map[route.Partition]int32, len(parts))
 	for _, p := range parts {
 		if leader, exists := all[p]; exists && leader >= 0 {
 			leaders[p] = leader

@@ -75,7 +75,8 @@ func (c *Client) listOffsetsRequest(parts []route.Partition, at int64, committed
 	const debuggingReplica = -2
 	req := kmsg.NewPtrListOffsetsRequest()
 	if at == AtLogEnd {
-		req.ReplicaID, at = debuggingReplica, AtEnd
+		req.ReplicaID = debuggingReplica
+		at = AtEnd
 	}
 	req.TimeoutMillis = clampMillis(c.cfg.RequestTimeout) // applies to lookups in tiered storage
 	if committed {
@@ -86,7 +87,8 @@ func (c *Client) listOffsetsRequest(parts []route.Partition, at int64, committed
 		t.Topic = topic
 		for _, p := range parts {
 			rp := kmsg.NewListOffsetsRequestTopicPartition()
-			rp.Partition, rp.Timestamp = p, at
+			rp.Partition = p
+			rp.Timestamp = at
 			t.Partitions = append(t.Partitions, rp)
 		}
 		req.Topics = append(req.Topics, t)
@@ -124,7 +126,9 @@ func (c *Client) OffsetsForLeaderEpoch(ctx context.Context, broker int32, querie
 			req.Topics = append(req.Topics, t)
 		}
 		p := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
-		p.Partition, p.CurrentLeaderEpoch, p.LeaderEpoch = a.Partition.Partition, a.CurrentLeaderEpoch, a.LeaderEpoch
+		p.Partition = a.Partition.Partition
+		p.CurrentLeaderEpoch = a.CurrentLeaderEpoch
+		p.LeaderEpoch = a.LeaderEpoch
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
 	}
 	resp, err := request[*kmsg.OffsetForLeaderEpochResponse](ctx, c, broker, req)
@@ -155,7 +159,8 @@ func (c *Client) DescribeProducers(ctx context.Context, broker int32, parts []ro
 	req := kmsg.NewPtrDescribeProducersRequest()
 	for topic, parts := range byTopic(parts) {
 		t := kmsg.NewDescribeProducersRequestTopic()
-		t.Topic, t.Partitions = topic, parts
+		t.Topic = topic
+		t.Partitions = parts
 		req.Topics = append(req.Topics, t)
 	}
 	resp, err := request[*kmsg.DescribeProducersResponse](ctx, c, broker, req)
@@ -231,7 +236,8 @@ var errPartitionMissing = errors.New("the partition is missing from the response
 // ErrRejected, a *LinkError or a retriable kerr value.
 func (c *Client) Write(ctx context.Context, broker int32, p route.Partition, records []byte) error {
 	req := kmsg.NewPtrProduceRequest()
-	req.Acks, req.TimeoutMillis = -1, int32(c.cfg.RequestTimeout.Milliseconds())
+	req.Acks = -1
+	req.TimeoutMillis = int32(c.cfg.RequestTimeout.Milliseconds())
 	req.Topics = []kmsg.ProduceRequestTopic{{
 		Topic: p.Topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.Partition, Records: records}},
 	}}

@@ -48,7 +48,8 @@ func (c *Conn) readResponse() (op string, err error) {
 	if err != nil {
 		return c.readFailureOp(), explainReadError(err)
 	}
-	size, corr := int64(binary.BigEndian.Uint32(h)), int32(binary.BigEndian.Uint32(h[4:]))
+	size := int64(binary.BigEndian.Uint32(h))
+	corr := int32(binary.BigEndian.Uint32(h[4:]))
 	if _, err = c.in.Discard(8); err != nil {
 		return c.readFailureOp(), err
 	}
@@ -127,7 +128,8 @@ func (c *Conn) readFull(b []byte, timeout time.Duration) error {
 		if err := c.fill(b[:n]); err != nil {
 			return err
 		}
-		if b = b[n:]; len(b) == 0 {
+		b = b[n:]
+		if len(b) == 0 {
 			return nil
 		}
 		if err := c.nc.SetReadDeadline(time.Now().Add(timeout)); err != nil {
@@ -175,7 +177,8 @@ func decode(w *waiter, b []byte) error {
 		}
 	} else if w.resp.IsFlexible() {
 		header := kbin.Reader{Src: b}
-		if kmsg.SkipTags(&header); !header.Ok() {
+		kmsg.SkipTags(&header)
+		if !header.Ok() {
 			return errors.New("the response header is truncated")
 		}
 		b = header.Src
@@ -201,7 +204,8 @@ func (c *Conn) finish(w *waiter, err error) {
 		return
 	}
 	c.mu.Lock()
-	w.err, w.finished = err, true
+	w.err = err
+	w.finished = true
 	drop := w.body != nil && (w.abandoned || err != nil)
 	returnReservation := w.pool != nil && err != nil && !w.taken && !w.abandoned
 	c.mu.Unlock()

@@ -17,7 +17,8 @@ func (c *Conn) PingOverdue() bool { return c.watched.PingOverdue() }
 // ResponseDue implements network.Owner.
 func (c *Conn) ResponseDue() time.Time {
 	c.mu.Lock()
-	w, due := c.waiting.head, c.waiting.since
+	w := c.waiting.head
+	due := c.waiting.since
 	if c.throttledUntil.After(due) {
 		due = c.throttledUntil
 	}

@@ -45,7 +45,8 @@ func (t *throttleLog) record(broker int32, reported time.Duration, until time.Ti
 		t.until = map[int32]time.Time{}
 	}
 	t.total += reported
-	if until = until.Add(throttleMemory); until.After(t.until[broker]) {
+	until = until.Add(throttleMemory)
+	if until.After(t.until[broker]) {
 		t.until[broker] = until
 	}
 }
@@ -67,10 +68,13 @@ func (c *Client) ThrottleTime() time.Duration {
 func (c *Client) ThrottleReason() string {
 	c.throttles.mu.Lock()
 	defer c.throttles.mu.Unlock()
-	lowest, found, now := int32(0), false, time.Now()
+	var lowest int32
+	found := false
+	now := time.Now()
 	for broker, until := range c.throttles.until {
 		if now.Before(until) && (!found || broker < lowest) {
-			lowest, found = broker, true
+			lowest = broker
+			found = true
 		}
 	}
 	if !found {
@@ -90,7 +94,8 @@ func (c *Conn) throttle(resp kmsg.Response) {
 	if ms <= 0 {
 		return
 	}
-	reported, until := time.Duration(ms)*time.Millisecond, time.Now()
+	reported := time.Duration(ms) * time.Millisecond
+	until := time.Now()
 	if clientSide { // otherwise the broker has already delayed the response for that long
 		until = until.Add(reported)
 	}

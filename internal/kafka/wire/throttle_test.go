@@ -21,7 +21,9 @@ func TestWaitForADelayedResponseIsLimited(t *testing.T) {
 	kc := kfaketest.NewCluster(t, kfake.MaxVersions(kversion.V1_1_0()))
 	kc.ControlKey(keyFetch, func(kmsg.Request) (kmsg.Response, error, bool) { return nil, nil, true })
 	cfg := quick()
-	cfg.ProbeTimeout, cfg.RequestTimeout, cfg.MaxResponseDelay = 100*time.Millisecond, 100*time.Millisecond, 500*time.Millisecond
+	cfg.ProbeTimeout = 100 * time.Millisecond
+	cfg.RequestTimeout = 100 * time.Millisecond
+	cfg.MaxResponseDelay = 500 * time.Millisecond
 	c := newClient(t, cluster.Config{Bootstrap: kc.ListenAddrs()}, cfg)
 	var conn *Conn
 	testkit.AwaitTrue(t, func() bool { // the short timeouts can expire on a busy machine

@@ -54,7 +54,8 @@ func (c *Client) Quotas(ctx context.Context) (all []Quota, err error) {
 	for _, entry := range resp.Entries {
 		names := map[string]string{}
 		for _, part := range entry.Entity {
-			if names[part.Type] = "<default>"; part.Name != nil {
+			names[part.Type] = "<default>"
+			if part.Name != nil {
 				names[part.Type] = *part.Name
 			}
 		}

@@ -28,7 +28,8 @@ func (v *versions) update(keys []kmsg.ApiVersionsResponseApiKey) {
 			continue
 		}
 		oldest, newest := clientVersions(k.ApiKey)
-		if newest = min(newest, k.MaxVersion); newest >= max(oldest, k.MinVersion) {
+		newest = min(newest, k.MaxVersion)
+		if newest >= max(oldest, k.MinVersion) {
 			v.newest[k.ApiKey] = newest + 1
 		}
 	}
@@ -55,7 +56,8 @@ func clientVersions(key int16) (oldest, newest int16) {
 // not support version 3 returns UNSUPPORTED_VERSION (KIP-511), and negotiate falls back to version 0.
 func (c *Conn) negotiate(ctx context.Context) error {
 	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "causeway", "1"
+	req.ClientSoftwareName = "causeway"
+	req.ClientSoftwareVersion = "1"
 	for _, req.Version = range []int16{3, 0} {
 		r, err := c.call(ctx, req)
 		if err != nil {

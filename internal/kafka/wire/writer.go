@@ -147,7 +147,8 @@ func (w *writer) flush() error {
 
 func (w *writer) reset() {
 	clear(w.pieces)
-	w.pieces, w.out = w.pieces[:0], nil
+	w.pieces = w.pieces[:0]
+	w.out = nil
 	if cap(w.head) > keepBufferBytes {
 		w.head = nil
 	}

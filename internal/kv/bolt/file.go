@@ -107,7 +107,8 @@ func lockDirectory(dir string) (*os.File, error) {
 	retry := time.NewTicker(lockRetryInterval)
 	defer retry.Stop()
 	for deadline := time.Now().Add(LockTimeout); ; <-retry.C {
-		switch err = syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); {
+		err = syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		switch {
 		case err == nil:
 			return lock, nil
 		case !errors.Is(err, syscall.EWOULDBLOCK):
@@ -195,10 +196,12 @@ func (f *file) readAll(b *bbolt.Bucket) (map[string]kv.Entry, error) {
 		entries[string(key)], err = decodeEntry(key, b.Get(key))
 		return err
 	})
-	if delete(entries, summaryKey); err == nil && len(entries) != expected.Keys {
+	delete(entries, summaryKey)
+	if err == nil && len(entries) != expected.Keys {
 		err = fmt.Errorf("found %d keys, expected %d", len(entries), expected.Keys)
 	}
-	f.keys, f.revision = expected.Keys, last.Revision
+	f.keys = expected.Keys
+	f.revision = last.Revision
 	return entries, err
 }
 

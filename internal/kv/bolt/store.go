@@ -159,7 +159,8 @@ func (s *Store) Update(ctx context.Context, keys []string, change kv.Change) err
 				return changeErr
 			}
 			if !bytes.Equal(next, old) {
-				w.values[key], w.expected[key] = next, old
+				w.values[key] = next
+				w.expected[key] = old
 			}
 		}
 		if keys, err = s.submit(ctx, w); err != nil {
@@ -195,7 +196,8 @@ func (s *Store) submit(ctx context.Context, w *write) (conflicts []string, err e
 // commitQueue stores all waiting writes in one transaction. The caller must hold s.committing.
 func (s *Store) commitQueue() {
 	s.mu.Lock()
-	batch, err := s.queue, s.failure
+	batch := s.queue
+	err := s.failure
 	s.queue = nil
 	s.mu.Unlock()
 
@@ -207,16 +209,19 @@ func (s *Store) commitQueue() {
 		}
 	}
 	for _, w := range batch {
-		w.done, w.err = true, err
+		w.done = true
+		w.err = err
 	}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.failure = err; err != nil {
+	s.failure = err
+	if err != nil {
 		return
 	}
 	for key, entry := range changes {
-		if s.entries[key] = entry; entry.Value == nil {
+		s.entries[key] = entry
+		if entry.Value == nil {
 			delete(s.entries, key)
 		}
 		for w := range s.watches {

@@ -33,7 +33,8 @@ type cleanerCheck struct {
 
 func (c *cleanerCheck) noteReplaced(offset int64) {
 	if c.replaced == 0 {
-		c.replaced, c.appended = offset, 0
+		c.replaced = offset
+		c.appended = 0
 	}
 }
 
@@ -50,13 +51,15 @@ func (r *reader) checkCleaner(ctx context.Context, conn *wire.Conn, fetch wire.S
 	}
 	settings := r.settings
 	r.mu.Unlock()
-	c.checked, c.live = time.Now(), max(c.live, live)
+	c.checked = time.Now()
+	c.live = max(c.live, live)
 	// The cleaner ignores the active segment, and waits until the other new segments reach min.cleanable.dirty.ratio. The
 	// second segment is a margin for tombstones.
 	if settings.segmentBytes == 0 || float64(c.appended) <= 2*settings.segmentBytes+float64(c.live)/(1-settings.dirtyRatio) {
 		return nil
 	}
-	fetch.At, fetch.Bytes = route.Offset(c.replaced), 1
+	fetch.At = route.Offset(c.replaced)
+	fetch.Bytes = 1
 	p, buffer, err := conn.FetchOne(ctx, fetch)
 	if err != nil {
 		return unlessThrottled(err)
@@ -68,8 +71,10 @@ func (r *reader) checkCleaner(ctx context.Context, conn *wire.Conn, fetch wire.S
 		return nil // the response is no evidence
 	}
 	var behind error
-	if c.overdue++; !found {
-		c.replaced, c.overdue = 0, 0
+	c.overdue++
+	if !found {
+		c.replaced = 0
+		c.overdue = 0
 	} else if c.overdue >= cleanerChecks {
 		behind = fmt.Errorf("%s: the record at offset %d was replaced, but is still there after %s bytes of later records",
 			r, c.replaced, human.Count(c.appended))

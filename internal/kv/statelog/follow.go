@@ -36,7 +36,10 @@ func (l *Log) read(ctx context.Context) {
 	for retry := backoff.New(50*time.Millisecond, 5*time.Second); ; {
 		err := l.prepare(ctx)
 		if !errors.Is(err, errCreated) { // creating the topic is part of a normal first start
-			l.update(func() { l.prepared, l.problem = err == nil, err })
+			l.update(func() {
+				l.prepared = err == nil
+				l.problem = err
+			})
 		}
 		if err == nil {
 			break
@@ -99,7 +102,8 @@ func (r *reader) follow(ctx context.Context) error {
 			break
 		}
 		r.retry.Reset()
-		r.fetched, fetch.Bytes = time.Now(), fetchBytes
+		r.fetched = time.Now()
+		fetch.Bytes = fetchBytes
 		if throttle := conn.Throttled(); throttle > 0 {
 			r.throttle.add(throttle)
 			fetch.Bytes = throttledFetchBytes
@@ -121,13 +125,15 @@ func (r *reader) findLeader(ctx context.Context, p route.Partition) (leader wire
 	if !r.acceptID(topic.ID) {
 		return leader, r.lost(wasRecreated)
 	}
-	if leader = topic.Partitions[0]; r.epoch < 0 {
+	leader = topic.Partitions[0]
+	if r.epoch < 0 {
 		return leader, nil
 	}
 	query := wire.EpochQuery{Partition: p, CurrentLeaderEpoch: leader.LeaderEpoch, LeaderEpoch: r.epoch}
 	ends, err := r.wire.OffsetsForLeaderEpoch(ctx, leader.Leader, []wire.EpochQuery{query})
 	end, found := ends[p]
-	switch err = cmp.Or(err, end.Err); {
+	err = cmp.Or(err, end.Err)
+	switch {
 	case errors.Is(err, wire.ErrUnsupported), errors.Is(err, kerr.ClusterAuthorizationFailed): // before Kafka 2.3
 		return leader, nil
 	case err == nil && found && end.End >= 0 && int64(end.End) < r.position:
@@ -215,7 +221,8 @@ func (r *reader) apply(decoder *batch.Reader, b batch.Batch, highWatermark int64
 		return err
 	}
 	r.skipToLocked(int64(b.NextOffset()))
-	r.epoch, r.complete = b.LeaderEpoch(), r.complete || r.position >= highWatermark
+	r.epoch = b.LeaderEpoch()
+	r.complete = r.complete || r.position >= highWatermark
 	r.cleaner.appended += int64(b.Len())
 	return nil
 }
@@ -223,7 +230,8 @@ func (r *reader) apply(decoder *batch.Reader, b batch.Batch, highWatermark int64
 // skipToLocked records that the topic has no record between the position and an offset.
 func (r *reader) skipToLocked(offset int64) {
 	if offset > r.position {
-		r.position, r.complete = offset, false
+		r.position = offset
+		r.complete = false
 		r.gaps++
 	}
 }
@@ -266,7 +274,8 @@ func (r *reader) applyRecordLocked(k *batch.Record) {
 
 // remember adds an error to a map, unless the map is full.
 func remember(errs map[string]error, name string, err error) (added bool) {
-	if added = len(errs) < maxForeign; added {
+	added = len(errs) < maxForeign
+	if added {
 		errs[name] = err
 	}
 	return added

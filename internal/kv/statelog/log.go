@@ -121,7 +121,8 @@ func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Log, error) {
 		return nil, fmt.Errorf("state topic %s: %w", cfg.Topic, err)
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	l.admin, l.stop = cluster.NewAdmin(cfg.Cluster, log), cancel
+	l.admin = cluster.NewAdmin(cfg.Cluster, log)
+	l.stop = cancel
 	l.admin.SetBootstrapTopic(cfg.Topic)
 	l.running.Go(func() { l.read(ctx) })
 	return l, nil
@@ -210,7 +211,9 @@ func (l *Log) await(ctx context.Context, done func() bool) error {
 	defer timeout.Stop()
 	for {
 		l.mu.Lock()
-		err, progress, problem := l.damageLocked(), l.progress, l.problem
+		err := l.damageLocked()
+		progress := l.progress
+		problem := l.problem
 		finished := err != nil || done()
 		l.mu.Unlock()
 		if finished {
@@ -225,7 +228,8 @@ func (l *Log) await(ctx context.Context, done func() bool) error {
 			return ctx.Err()
 		case <-timeout.C:
 			total, _ = l.throttle.read()
-			if left = l.cfg.Timeout + min(total-before, maxThrottleWait) - time.Since(started); left > 0 {
+			left = l.cfg.Timeout + min(total-before, maxThrottleWait) - time.Since(started)
+			if left > 0 {
 				timeout.Reset(left)
 				continue
 			}

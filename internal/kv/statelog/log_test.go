@@ -148,7 +148,9 @@ func TestConformance(t *testing.T) {
 func TestWatchSeesWritesAndDeletionsOfAnotherProcess(t *testing.T) {
 	t.Parallel()
 	cfg := config(t, kafkatest.Shared(t, kafkatest.Kafka3).Bootstrap())
-	writer, reader, ctx := open(t, cfg), open(t, cfg), t.Context()
+	writer := open(t, cfg)
+	reader := open(t, cfg)
+	ctx := t.Context()
 	require.NoError(t, kvtest.Increment(ctx, writer, "r/versioned", "other"))
 	require.NoError(t, writer.Put(ctx, map[string][]byte{"r/plain": []byte("x")}))
 	require.NoError(t, synchronize(t, reader))

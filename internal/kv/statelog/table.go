@@ -119,7 +119,8 @@ func (t *table) setObsolete(key, slot string, obsolete bool) {
 	if obsolete {
 		slots = append(slots, slot)
 	}
-	if t.obsolete[key] = slots; len(slots) == 0 {
+	t.obsolete[key] = slots
+	if len(slots) == 0 {
 		delete(t.obsolete, key)
 	}
 }

@@ -62,7 +62,8 @@ func (p *modelProcess) read(t require.TestingT, m *modelTopic) (more bool) {
 	accepted := p.table.apply(r)
 	if own := p.proposal; own != nil && r.value != nil && r.slot == own.slot && r.version == own.version {
 		require.Equal(t, m.winners[r.version] == string(r.value), accepted, "the writer misjudged its compare-and-set")
-		if p.proposal = nil; accepted {
+		p.proposal = nil
+		if accepted {
 			p.writer.accepted(r)
 		}
 	}

@@ -180,7 +180,9 @@ func (l *Log) inspect(ctx context.Context) {
 		l.update(func() { l.damage = l.lost(wasRecreated) }) // a write may have taken it for a truncation
 	default:
 		// A leader that hangs does not reject the pending fetch when it is replaced.
-		if conn, leader := l.conn.Load(), metadata.Brokers[topic.Partitions[0].Leader]; conn != nil && leader.Addr != "" && leader.Addr != conn.Addr() {
+		conn := l.conn.Load()
+		leader := metadata.Brokers[topic.Partitions[0].Leader]
+		if conn != nil && leader.Addr != "" && leader.Addr != conn.Addr() {
 			conn.Abort()
 		}
 		if configs, err := checkedConfigs(ctx, l.admin, l.cfg.Topic, len(topic.Partitions)); errors.Is(err, errUnsafe) {

@@ -68,7 +68,10 @@ func (l *Log) pass(ctx context.Context, b *barrier) {
 // roundTrip appends records and waits until this process has read them back.
 func (l *Log) roundTrip(ctx context.Context, records []record) error {
 	var position int64
-	if err := l.await(ctx, func() bool { position = l.position; return l.prepared }); err != nil {
+	if err := l.await(ctx, func() bool {
+		position = l.position
+		return l.prepared
+	}); err != nil {
 		return err
 	}
 	last, err := l.produce(ctx, records, false)
@@ -151,16 +154,19 @@ func (l *Log) send(ctx context.Context, records []record, alone bool) (outcome, 
 		return outcome{}, err
 	}
 	var result outcome // guarded by l.mu until left is 0
-	left, started := len(records), time.Now()
+	left := len(records)
+	started := time.Now()
 	for _, r := range records {
 		// When the context of one record ends, franz-go fails all buffered records, also those of other callers.
 		l.client.TryProduce(context.WithoutCancel(ctx), r.encode(), func(k *kgo.Record, err error) {
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			if result.last = max(result.last, k.Offset); err != nil {
+			result.last = max(result.last, k.Offset)
+			if err != nil {
 				result.failed, result.cause = append(result.failed, r), cmp.Or(result.cause, l.explain("Write", err))
 			}
-			if left--; left == 0 {
+			left--
+			if left == 0 {
 				l.buffered -= size
 				l.wakeLocked()
 			}
@@ -267,7 +273,8 @@ func (l *Log) propose(before map[string]record, values map[string][]byte) (propo
 	for key, value := range values {
 		next := l.writer.propose(l.table, key, value)
 		id := proposal{next[0].slot, next[0].version}
-		proposed[id], l.pending[id] = next[0], false
+		proposed[id] = next[0]
+		l.pending[id] = false
 		records = append(records, next...)
 	}
 	return proposed, records, l.gaps

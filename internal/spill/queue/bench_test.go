@@ -31,7 +31,9 @@ func BenchmarkSpill(b *testing.B) {
 func benchmark(b *testing.B, cold bool) {
 	b.Helper()
 	cfg := DefaultConfig()
-	cfg.Dir, cfg.MaxBytes, cfg.Limits.MemoryCapacity = b.TempDir(), 1<<40, 0
+	cfg.Dir = b.TempDir()
+	cfg.MaxBytes = 1 << 40
+	cfg.Limits.MemoryCapacity = 0
 	pool := slab.NewPool(slab.NewBudget(1<<40), 64<<20)
 	s, err := Open(cfg, Deps{Alloc: func(n int) ([]byte, Holder) {
 		pool.Budget().Force(int64(n))

@@ -94,7 +94,8 @@ func killAfter(t *testing.T, dir string, enough int) (spilled route.Offset, line
 		n, err := strconv.ParseInt(position, 10, 64)
 		require.NoError(t, err)
 		spilled = max(spilled, route.Offset(n))
-		if lines++; lines == enough {
+		lines++
+		if lines == enough {
 			require.NoError(t, child.Process.Kill())
 		}
 	}

@@ -75,9 +75,11 @@ func (d *disk) asidePath(path string) (string, error) {
 	if err := os.MkdirAll(d.aside, 0o700); err != nil {
 		return "", err
 	}
-	partition, ending := filepath.Base(path), ""
+	partition := filepath.Base(path)
+	ending := ""
 	if filepath.Ext(path) == suffix {
-		partition, ending = filepath.Base(filepath.Dir(path)), "."+filepath.Base(path)
+		partition = filepath.Base(filepath.Dir(path))
+		ending = "." + filepath.Base(path)
 	}
 	for n := 1; ; n++ {
 		name := filepath.Join(d.aside, fmt.Sprintf("%s.%d%s", partition, n, ending))

@@ -145,9 +145,11 @@ func (l *log) append(items []Item, segmentBytes int64) error {
 		return err
 	}
 	*scratch = b
-	first, next := items[0].First, items[len(items)-1].Next
+	first := items[0].First
+	next := items[len(items)-1].Next
 	l.mu.Lock()
-	broken, file := l.broken, l.file
+	broken := l.broken
+	file := l.file
 	var last segment
 	if n := len(l.segments); n > 0 {
 		last = l.segments[n-1]
@@ -170,7 +172,9 @@ func (l *log) append(items []Item, segmentBytes int64) error {
 		return err
 	}
 	s := &l.segments[len(l.segments)-1]
-	s.end, s.next, s.items = end, next, s.items+int64(len(items))
+	s.end = end
+	s.next = next
+	s.items = s.items + int64(len(items))
 	l.written = next
 	l.dirtyLocked(file)
 	return nil
@@ -178,7 +182,8 @@ func (l *log) append(items []Item, segmentBytes int64) error {
 
 // startSegment writes a frame to a new segment.
 func (l *log) startSegment(b []byte, items []Item) error {
-	base, next := items[0].First, items[len(items)-1].Next
+	base := items[0].First
+	next := items[len(items)-1].Next
 	if err := os.MkdirAll(l.dir, 0o700); err != nil {
 		return wrapFull(err)
 	}
@@ -194,7 +199,9 @@ func (l *log) startSegment(b []byte, items []Item) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.retireFileLocked()
-	l.file, l.newNames, l.written = file, true, next
+	l.file = file
+	l.newNames = true
+	l.written = next
 	l.segments = append(l.segments, segment{base: base, next: next, items: int64(len(items)), end: int64(len(head) + len(b))})
 	l.dirtyLocked(file)
 	return nil
@@ -247,8 +254,11 @@ func (l *log) sync() error {
 	l.syncing.Lock()
 	defer l.syncing.Unlock()
 	l.mu.Lock()
-	files, names, written := l.unsynced, l.newNames, l.written
-	l.unsynced, l.newNames = nil, false
+	files := l.unsynced
+	names := l.newNames
+	written := l.written
+	l.unsynced = nil
+	l.newNames = false
 	l.mu.Unlock()
 	var errs []error
 	for _, f := range files {
@@ -382,7 +392,8 @@ func (l *log) stats() (items, bytes int64, safe route.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range l.segments {
-		items, bytes = items+s.items, bytes+s.end
+		items = items + s.items
+		bytes = bytes + s.end
 	}
 	return items, bytes, l.safe
 }
@@ -398,6 +409,7 @@ func (l *log) close() error {
 	for _, f := range l.unsynced {
 		errs = append(errs, f.Close())
 	}
-	l.unsynced, l.broken = nil, ErrClosed
+	l.unsynced = nil
+	l.broken = ErrClosed
 	return errors.Join(errs...)
 }

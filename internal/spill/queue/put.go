@@ -34,7 +34,8 @@ func (p *Put) Commit(ctx context.Context) error {
 	if err := p.q.commitPut(ctx, p.items); err != nil {
 		return err
 	}
-	p.ended, p.items = true, nil
+	p.ended = true
+	p.items = nil
 	return nil
 }
 
@@ -46,7 +47,8 @@ func (p *Put) Rollback() {
 	for _, i := range p.items {
 		i.release()
 	}
-	p.ended, p.items = true, nil
+	p.ended = true
+	p.items = nil
 	p.q.store.metrics.putRollbacks.Inc()
 }
 
@@ -91,7 +93,8 @@ func (q *Queue) toMemory(items []Item) (stored bool) {
 	if q.closed || q.overflowing || !q.limits.fits(len(q.memory)+len(items), slots) {
 		return false // toDisk reports a closed queue
 	}
-	q.memory, q.slots = append(q.memory, items...), slots
+	q.memory = append(q.memory, items...)
+	q.slots = slots
 	q.order.fresh += len(items)
 	q.largestMemory = max(q.largestMemory, len(q.memory))
 	return true
@@ -177,7 +180,8 @@ func (q *Queue) writtenLocked(chunk []Item) {
 func (q *Queue) append(ctx context.Context, items []Item) error {
 	first := items[0].First
 	q.mu.Lock()
-	closed, committed := q.closed, q.committed
+	closed := q.closed
+	committed := q.committed
 	full := int64(q.order.cached+q.order.disk+len(items)) > q.limits.OverflowCapacity
 	q.mu.Unlock()
 	switch {
@@ -202,7 +206,8 @@ func (q *Queue) append(ctx context.Context, items []Item) error {
 	}
 	q.mu.Lock()
 	started := !q.started
-	q.overflowing, q.started = true, true
+	q.overflowing = true
+	q.started = true
 	q.mu.Unlock()
 	if started {
 		q.notify(Started, first, route.NoOffset, "", "")

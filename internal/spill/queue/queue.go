@@ -158,7 +158,8 @@ func (q *Queue) Close() error {
 	for _, i := range q.memory {
 		i.release()
 	}
-	q.memory, q.slots = nil, 0
+	q.memory = nil
+	q.slots = 0
 	q.order = order{disk: q.order.cached + q.order.disk}
 	q.mu.Unlock()
 	err := errors.Join(q.log.sync(), q.log.close())

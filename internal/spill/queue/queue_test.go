@@ -122,7 +122,9 @@ func TestCapacities(t *testing.T) {
 		{"items on disk", func(c *Config) { c.Limits.OverflowCapacity = 6 }, []int{1, 1, 1, 1, 1, 1, 1, 1}, 4, 6, 2},
 		{"bytes, by slots", func(c *Config) { c.Limits.ByteCapacity, c.Limits.AvgItemSize = 500, 100 }, []int{100, 101, 1, 1}, 3, 4, 0},
 		{"the buffer is kept free", func(c *Config) {
-			c.Limits.ByteCapacity, c.Limits.AvgItemSize, c.Limits.ByteCapacityBufferPercentage = 500, 100, 60
+			c.Limits.ByteCapacity = 500
+			c.Limits.AvgItemSize = 100
+			c.Limits.ByteCapacityBufferPercentage = 60
 		}, []int{1, 1, 1}, 2, 3, 0},
 		{"larger than memory", func(c *Config) { c.Limits.ByteCapacity, c.Limits.AvgItemSize = 500, 100 }, []int{401, 1}, 0, 2, 0},
 		{"max_bytes", func(c *Config) { c.MaxBytes = 700 }, []int{100, 100, 100, 100, 100, 100}, 4, 4, 2},

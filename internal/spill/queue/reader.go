@@ -62,8 +62,11 @@ func (r *reader) enter(s segment) error {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	r.in, r.base = true, s.base
-	r.off, r.next, r.seen = int64(headerFixed+len(r.log.origin)+4), s.base, 0
+	r.in = true
+	r.base = s.base
+	r.off = int64(headerFixed + len(r.log.origin) + 4)
+	r.next = s.base
+	r.seen = 0
 	if err != nil {
 		return r.skipRest(s, err)
 	}
@@ -76,12 +79,16 @@ func (r *reader) enter(s segment) error {
 func (r *reader) skipRest(s segment, reason error) *Corruption {
 	s = r.log.markCorrupt(s, r.off)
 	c := r.corruption(s.next, s.items-r.seen, reason)
-	r.off, r.next, r.seen = s.end, s.next, s.items
+	r.off = s.end
+	r.next = s.next
+	r.seen = s.items
 	return c
 }
 
 func (r *reader) pass(fr frame) {
-	r.off, r.next, r.seen = r.off+fr.length(), fr.next, r.seen+int64(fr.items)
+	r.off = r.off + fr.length()
+	r.next = fr.next
+	r.seen = r.seen + int64(fr.items)
 }
 
 // read returns the next item, with a reference that the caller must release. It returns io.EOF if there is no item yet.
@@ -147,7 +154,8 @@ func (r *reader) load() error {
 	case err != nil:
 		return fmt.Errorf("read %s: %w", r.file.Name(), err)
 	}
-	r.items, r.hold = items, hold
+	r.items = items
+	r.hold = hold
 	r.pass(fr)
 	return nil
 }
@@ -165,7 +173,8 @@ func (r *reader) advance(following segment) error {
 	case hole == nil && err == nil:
 		return r.load()
 	case hole != nil && errors.As(err, &gone):
-		hole.Next, hole.items = gone.Next, gone.items
+		hole.Next = gone.Next
+		hole.items = gone.items
 		return hole
 	case hole != nil && err == nil:
 		return hole
@@ -208,7 +217,8 @@ func (r *reader) corruption(next route.Offset, items int64, reason error) *Corru
 // drop releases the buffer of the frame that was read last.
 func (r *reader) drop() {
 	Item{Hold: r.hold}.release()
-	r.items, r.hold = nil, nil
+	r.items = nil
+	r.hold = nil
 }
 
 // close closes the current segment.
@@ -217,5 +227,6 @@ func (r *reader) close() {
 	if r.file != nil {
 		_ = r.file.Close() // the file was only read
 	}
-	r.in, r.file = false, nil
+	r.in = false
+	r.file = nil
 }

@@ -69,7 +69,9 @@ const origin = "cluster-1/AQAAAAAAAAAAAAAAAAAAAA"
 // small returns limits that tests can reach: 4 items in memory, and plenty of disk.
 func small(dir string) Config {
 	cfg := DefaultConfig()
-	cfg.Dir, cfg.MaxBytes, cfg.SegmentBytes = dir, 1<<30, 600
+	cfg.Dir = dir
+	cfg.MaxBytes = 1 << 30
+	cfg.SegmentBytes = 600
 	cfg.Limits.MemoryCapacity, cfg.Limits.OverflowDeactivationThreshold = 4, 50
 	return cfg
 }

@@ -197,7 +197,8 @@ func parseBody(fr frame, body []byte) ([]Item, error) {
 		return nil, errBody
 	}
 	items := make([]Item, fr.items)
-	index, data := body[:fr.items*indexEntry], body[fr.items*indexEntry:]
+	index := body[:fr.items*indexEntry]
+	data := body[fr.items*indexEntry:]
 	first := fr.first
 	for i := range items {
 		next := route.Offset(binary.BigEndian.Uint64(index[i*indexEntry:]))
@@ -206,7 +207,8 @@ func parseBody(fr frame, body []byte) ([]Item, error) {
 			return nil, errIndex
 		}
 		items[i] = Item{First: first, Next: next, Data: data[:size:size]}
-		first, data = next, data[size:]
+		first = next
+		data = data[size:]
 	}
 	if first != fr.next || len(data) > 0 {
 		return nil, errIndex
@@ -245,7 +247,9 @@ func scanSegment(path, origin string, base route.Offset, bodies bool) (segment, 
 			}
 			ok = err == nil
 		}
-		s.end, s.next, s.items = s.end+fr.length(), fr.next, s.items+int64(fr.items)
+		s.end = s.end + fr.length()
+		s.next = fr.next
+		s.items = s.items + int64(fr.items)
 		if ok {
 			valid = s
 		}

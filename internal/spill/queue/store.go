@@ -175,7 +175,8 @@ func (s *Store) measure(p route.Partition) {
 	bytes, _ := dirBytes(s.dir(p)) // an I/O error is reported when the queue is opened
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if delete(s.closed, p); bytes > 0 && s.queues[p] == nil {
+	delete(s.closed, p)
+	if bytes > 0 && s.queues[p] == nil {
 		s.closed[p] = bytes
 	}
 }
@@ -263,7 +264,9 @@ func (q *Queue) open(origin string, from route.Offset) error {
 			return err
 		}
 		q.order.disk = int(r.remaining())
-		q.next, q.overflowing, q.started = next, true, true
+		q.next = next
+		q.overflowing = true
+		q.started = true
 	}
 	q.mu.Lock() // from now on, Run may sync the log
 	q.log = l

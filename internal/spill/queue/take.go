@@ -130,7 +130,8 @@ func (t *Take) Drop() {
 		}
 		if _, inMemory := t.q.order.locate(i); !inMemory {
 			t.held[i].release()
-			t.held[i].Data, t.held[i].Hold = nil, nil
+			t.held[i].Data = nil
+			t.held[i].Hold = nil
 		}
 	}
 }
@@ -166,7 +167,8 @@ func (t *Take) Commit(n int) error {
 	clear(t.held[:n])
 	t.held = t.held[n:]
 	q.maybeEndOverflowLocked()
-	committed, drained := q.committed, q.drainedLocked()
+	committed := q.committed
+	drained := q.drainedLocked()
 	q.mu.Unlock()
 	q.store.metrics.takenItems.Add(float64(n))
 	if drained {
@@ -189,6 +191,8 @@ func (t *Take) Rollback() {
 	for _, item := range t.held {
 		item.release()
 	}
-	t.held, t.ended, t.q.take = nil, true, nil
+	t.held = nil
+	t.ended = true
+	t.q.take = nil
 	t.q.store.metrics.takeRollbacks.Inc()
 }

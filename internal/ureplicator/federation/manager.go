@@ -56,7 +56,9 @@ func NewManager(cfg Config) *Manager { return &Manager{cfg: cfg, importErr: errI
 
 // Open implements Process.
 func (m *Manager) Open(ctx context.Context, f *config.File, routes Routes, log hclog.Logger) error {
-	m.file, m.routes, m.log = f, routes, log.Named("manager")
+	m.file = f
+	m.routes = routes
+	m.log = log.Named("manager")
 	names := slices.Concat(m.cfg.API.Sources, m.cfg.API.Targets)
 	err := m.cfg.Clusters.lookUpServers(ctx, names, f)
 	if err != nil {
@@ -83,7 +85,8 @@ func (m *Manager) Open(ctx context.Context, f *config.File, routes Routes, log h
 // pipeline, and the configs of its target topics are not changed.
 func (*Manager) AdaptRoute(f *config.File) error {
 	if isPipeline(f) {
-		f.Route.Sync.Configs.Enabled, f.Compat.MappingUnknown = false, true
+		f.Route.Sync.Configs.Enabled = false
+		f.Compat.MappingUnknown = true
 	}
 	return nil
 }

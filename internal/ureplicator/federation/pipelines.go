@@ -94,7 +94,8 @@ func (ps *pipelines) change(ctx context.Context, p rest.Pipeline, do func(*contr
 	if err != nil {
 		return err
 	}
-	if err = do(term); isNew && len(term.Topics()) == 0 {
+	err = do(term)
+	if isNew && len(term.Topics()) == 0 {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 		defer cancel()
 		err = errors.Join(err, ps.routes.Remove(ctx, routeName(p)))

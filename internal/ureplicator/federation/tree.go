@@ -153,7 +153,8 @@ func (s topicSet) merge(p rest.Pipeline, name string, ideal *helix.Record) {
 		for worker, state := range ideal.Map[strconv.Itoa(int(partition))] {
 			if state == coordination.Offline && !slices.Contains(topic.Off, partition) {
 				// The blacklisting is stored in the owner's entry, so the partition needs an owner before a worker joins.
-				topic.Off, topic.Owners[partition] = append(topic.Off, partition), worker
+				topic.Off = append(topic.Off, partition)
+				topic.Owners[partition] = worker
 			}
 		}
 	}

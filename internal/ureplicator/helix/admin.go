@@ -218,14 +218,16 @@ type Instance struct {
 func newInstance(name string) Instance {
 	in := Instance{Name: name, Host: name, Port: "0", Enabled: true}
 	if at := strings.LastIndexByte(name, '_'); at > 0 && at < len(name)-1 {
-		in.Host, in.Port = name[:at], name[at+1:]
+		in.Host = name[:at]
+		in.Port = name[at+1:]
 	}
 	return in
 }
 
 // newInstanceRecord returns the config of newInstance as a record.
 func newInstanceRecord(name string) *Record {
-	in, r := newInstance(name), NewRecord(name)
+	in := newInstance(name)
+	r := NewRecord(name)
 	r.Simple[keyHost], r.Simple[keyPort], r.Simple[keyEnabled] = in.Host, in.Port, configTrue
 	return r
 }
@@ -349,7 +351,8 @@ func (a *Admin) DropResource(ctx context.Context, resource string) error {
 
 // ResourcesInUse returns the resources that have an ideal state, and those for which a live instance has a current state.
 func (a *Admin) ResourcesInUse(ctx context.Context) (assigned, running map[string]bool, err error) {
-	assigned, running = map[string]bool{}, map[string]bool{}
+	assigned = map[string]bool{}
+	running = map[string]bool{}
 	add := func(to map[string]bool, dir string) error {
 		names, err := a.session.ChildrenIfExists(ctx, dir)
 		for _, name := range names {

@@ -239,7 +239,8 @@ func (c Cluster) epochPath() string { return c.Property(epochDir, epochNode) }
 // elect blocks until this session owns the LEADER znode. It both watches and polls that znode, and never has more than
 // one watch on it.
 func (c *Controller) elect(ctx context.Context, s *Session) (Guard, error) {
-	changed, watched := make(chan struct{}, 1), false
+	changed := make(chan struct{}, 1)
+	watched := false
 	for {
 		var notify Notify
 		if !watched {
@@ -372,7 +373,8 @@ func (c *Controller) readEpoch(ctx context.Context, s *Session) (epoch int64, ve
 // install does what every newly elected Helix controller must do. It adds an entry to the controller history and
 // overwrites the state model definition.
 func (t *Term) install(ctx context.Context) error {
-	name, now := t.c.cfg.Name, time.Now()
+	name := t.c.cfg.Name
+	now := time.Now()
 	cluster := string(t.c.cfg.Cluster)
 	err := t.admin.update(ctx, updateTarget{path: t.c.cfg.Cluster.controllerHistory(), id: keyHistory}, func(r *Record) error {
 		entry := fmt.Sprintf("{DATE=%s, CONTROLLER=%s, TIME=%d}", now.Format(historyDate), name, now.UnixMilli())

@@ -100,7 +100,8 @@ func (a *trackingHandler) ownLocked(p Partition, owns bool) {
 	if !owns {
 		return
 	}
-	if a.owners[p][a.name] = true; len(a.owners[p]) > 1 {
+	a.owners[p][a.name] = true
+	if len(a.owners[p]) > 1 {
 		a.multiplyOwned = append(a.multiplyOwned, p.String())
 	}
 }

@@ -106,7 +106,8 @@ func (t *Term) Resources() []string {
 func (t *Term) Resource(name string) (Resource, bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	ideal, reported := t.snap.ideals[name], t.snap.reported[name]
+	ideal := t.snap.ideals[name]
+	reported := t.snap.reported[name]
 	if ideal == nil && reported == nil {
 		return Resource{}, false
 	}
@@ -435,7 +436,8 @@ func (t *Term) applyMessage(r readResult, instance, id string) []znodeRef {
 // connection loss. With an outdated copy, the controller could treat an ONLINE partition as OFFLINE and give the
 // partition a second owner.
 func (t *Term) messageDeleted(instance, id string) []znodeRef {
-	m, live := t.snap.queues[instance][id], t.snap.live[instance]
+	m := t.snap.queues[instance][id]
+	live := t.snap.live[instance]
 	t.snap.setQueued(instance, id, nil, true)
 	if m == nil || m.TargetSession != live.session {
 		return nil

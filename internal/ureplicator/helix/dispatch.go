@@ -65,7 +65,10 @@ func (d *dispatcher) compose(transitions []transition) []*Message {
 		m := newTransition(Message{
 			Source: d.t.c.cfg.Name, Target: t.instance, TargetSession: t.session, Resource: t.resource, From: t.from, To: t.to, Created: now,
 		}, t.partition)
-		m.SourceSession, m.Factory, m.Timeout, m.Batch = d.t.session.ID(), t.factory, t.timeout, t.batch
+		m.SourceSession = d.t.session.ID()
+		m.Factory = t.factory
+		m.Timeout = t.timeout
+		m.Batch = t.batch
 		messages = append(messages, m)
 		last = t
 	}
@@ -115,7 +118,8 @@ func (d *dispatcher) write(ctx context.Context, messages []*Message) error {
 			d.t.log.Error("failed to encode Helix message; skipping it", "resource", m.Resource, "instance", m.Target, "error", err)
 			continue
 		}
-		ops, encodable = append(ops, zkconn.CreateOp(d.t.cluster().message(m.Target, m.ID), data)), append(encodable, m)
+		ops = append(ops, zkconn.CreateOp(d.t.cluster().message(m.Target, m.ID), data))
+		encodable = append(encodable, m)
 	}
 	chunks := zkconn.Chunks(ops, messagesPerTransaction)
 	starts := make([]int, len(chunks))

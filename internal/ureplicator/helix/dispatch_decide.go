@@ -58,7 +58,8 @@ func precedence(from, to State) int {
 
 // decide returns the transitions that a resource needs now, in sending order.
 func (s *snapshot) decide(resource string) []transition {
-	ideal, holders := s.ideals[resource], s.reported[resource]
+	ideal := s.ideals[resource]
+	holders := s.reported[resource]
 	if ideal != nil && !ideal.usable || ideal == nil && len(holders) == 0 {
 		return nil
 	}
@@ -147,12 +148,15 @@ func (s *snapshot) decidePartition(resource, partition string, busy inFlightMess
 
 // setMessageOptions sets the factory, batch mode and timeout of a transition from the resource's records.
 func (s *snapshot) setMessageOptions(t *transition) {
-	ideal, reported := s.ideals[t.resource], s.reported[t.resource][t.instance]
+	ideal := s.ideals[t.resource]
+	reported := s.reported[t.resource][t.instance]
 	if reported != nil {
-		t.factory, t.batch = reported.factory, reported.batch
+		t.factory = reported.factory
+		t.batch = reported.batch
 	}
 	if ideal != nil {
-		t.factory, t.batch = ideal.factory, ideal.batch
+		t.factory = ideal.factory
+		t.batch = ideal.batch
 		t.timeout = millis(ideal.record.Simple[string(t.from)+"-"+string(t.to)+"_TIMEOUT"])
 	}
 	// Transitions to DROPPED are not batched, because Java participants remove only one partition of a batch from their
@@ -162,7 +166,8 @@ func (s *snapshot) setMessageOptions(t *transition) {
 
 // desired returns the target state of a partition on a live instance, or "" if its state should not change.
 func (s *snapshot) desired(resource, partition, instance string) State {
-	ideal, config := s.ideals[resource], s.configs[instance]
+	ideal := s.ideals[resource]
+	config := s.configs[instance]
 	current, reported := s.state(resource, partition, instance)
 	if ideal == nil {
 		return Dropped
@@ -197,7 +202,8 @@ func (s *snapshot) limitReplicas(wanted []transition, partition string, busy inF
 	resource := wanted[0].resource
 	bound := -1
 	if ideal := s.ideals[resource]; ideal != nil {
-		if bound = ideal.replicas; ideal.anyLive {
+		bound = ideal.replicas
+		if ideal.anyLive {
 			bound = len(s.live)
 		}
 	}
@@ -237,7 +243,8 @@ func (s *snapshot) limitReplicas(wanted []transition, partition string, busy inF
 // view computes the external view of a resource, or returns nil if the resource should have no view. before is the
 // currently stored view. If the ideal state has been deleted, the new view keeps the simple fields of the stored view.
 func (s *snapshot) view(resource string, before *Record) *Record {
-	ideal, holders := s.ideals[resource], s.reported[resource]
+	ideal := s.ideals[resource]
+	holders := s.reported[resource]
 	switch {
 	case ideal != nil && !ideal.usable:
 		return before // this controller does not manage the resource

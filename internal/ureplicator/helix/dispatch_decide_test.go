@@ -29,7 +29,8 @@ func (w snapshotBuilder) ideal(text string, fields ...string) snapshotBuilder {
 	is := NewIdealState("t", 2, 1)
 	for _, field := range fields {
 		key, value, _ := strings.Cut(field, "=")
-		if is.Record.Simple[key] = value; value == "" {
+		is.Record.Simple[key] = value
+		if value == "" {
 			delete(is.Record.Simple, key)
 		}
 	}

@@ -43,8 +43,13 @@ func newMessageID() string {
 // newTransition completes m as a state transition message. The caller must already have set the source, target,
 // resource, states and creation time.
 func newTransition(m Message, partitions ...string) *Message {
-	m.ID, m.Type, m.Status, m.StateModel, m.Factory = newMessageID(), msgTransition, msgNew, OnlineOffline, DefaultFactory
-	m.Partitions, m.Batch = partitions, len(partitions) > 1
+	m.ID = newMessageID()
+	m.Type = msgTransition
+	m.Status = msgNew
+	m.StateModel = OnlineOffline
+	m.Factory = DefaultFactory
+	m.Partitions = partitions
+	m.Batch = len(partitions) > 1
 	return &m
 }
 

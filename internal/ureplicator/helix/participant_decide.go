@@ -92,7 +92,9 @@ func (b participantState) decideTransition(m *Message) decision {
 		}
 	}
 	if len(d.valid)+len(d.invalid) > 0 { // the current states are written after the transition anyway
-		d.verdict, d.reason, d.resendStates = run, "", false
+		d.verdict = run
+		d.reason = ""
+		d.resendStates = false
 	}
 	return d
 }

@@ -193,7 +193,8 @@ func (t *participantSession) awaitName(ctx context.Context) error {
 				// In those cases the elapsed time does not prove that the other session should have expired. In
 				// particular, a restarted ZooKeeper server restarts the timeout of every session.
 				if t.session.Silence() > t.session.SilenceLimit() || now.Sub(last) > t.session.SilenceLimit() || t.session.ConnectionCount() != connections {
-					startedAt, connections = now, t.session.ConnectionCount()
+					startedAt = now
+					connections = t.session.ConnectionCount()
 				}
 				last = now
 				timedOut = now.Sub(startedAt) >= timeout
@@ -260,7 +261,8 @@ func (t *participantSession) carryOver(ctx context.Context) ([]Op, error) {
 		if err != nil {
 			return nil, err
 		}
-		ops, r.stored = append(ops, op), true
+		ops = append(ops, op)
+		r.stored = true
 	}
 	return ops, nil
 }
@@ -305,7 +307,8 @@ func (t *participantSession) deleteOldSessions(ctx context.Context) {
 func (t *participantSession) recordHistory(ctx context.Context, now time.Time, online bool) error {
 	at := strconv.FormatInt(now.UnixMilli(), 10)
 	return t.session.Update(ctx, t.cluster.history(t.instance), t.instance, func(r *Record) error {
-		if r.Simple[keyLastOffline] = at; online {
+		r.Simple[keyLastOffline] = at
+		if online {
 			r.Simple[keyLastOffline] = "-1"
 			entry := fmt.Sprintf("{DATE=%s, SESSION=%s, TIME=%s}", javaDate(now), t.session.ID(), at)
 			if list := r.List[keyHistory]; !slices.Contains(list, entry) {

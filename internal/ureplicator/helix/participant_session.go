@@ -118,7 +118,8 @@ func (p Partition) compare(o Partition) int {
 
 // messageLoop watches the message queue and the live instance znode, and retries partitions that are in ERROR.
 func (t *participantSession) messageLoop(ctx context.Context) error {
-	queue, live := make(chan struct{}, 1), make(chan struct{}, 1)
+	queue := make(chan struct{}, 1)
+	live := make(chan struct{}, 1)
 	backoff.Wake(queue)
 	backoff.Wake(live)
 	ticker := time.NewTicker(rescanInterval)
@@ -217,9 +218,11 @@ func (t *participantSession) scan(ctx context.Context, notify Notify) error {
 func (t *participantSession) newMessages(names []string) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	known, fresh := make(map[string]bool, len(names)), []string{}
+	known := make(map[string]bool, len(names))
+	fresh := []string{}
 	for _, name := range names {
-		if known[name] = true; !t.known[name] {
+		known[name] = true
+		if !t.known[name] {
 			fresh = append(fresh, name)
 		}
 	}
@@ -230,7 +233,8 @@ func (t *participantSession) newMessages(names []string) []string {
 // process handles new messages. It handles cancellation messages first. A cancellation then also works if it was read
 // from the queue together with its transition message.
 func (t *participantSession) process(ctx context.Context, messages []*Message) error {
-	now, newer := time.Now(), false
+	now := time.Now()
+	newer := false
 	var rest, cancels []*Message
 	t.mu.Lock()
 	state := t.participantStateLocked(now)

@@ -119,12 +119,14 @@ func (t *participantSession) finishJob(j *job, c *stateChange) {
 	delete(t.jobs, j.Partition)
 	if c != nil {
 		j.parent.changes = append(j.parent.changes, *c)
-		if t.states[j.Partition] = c.reached; c.reached == Dropped {
+		t.states[j.Partition] = c.reached
+		if c.reached == Dropped {
 			delete(t.states, j.Partition)
 		}
 		t.trackFailureLocked(j.Partition, c)
 	}
-	if j.parent.open--; j.parent.open == 0 {
+	j.parent.open--
+	if j.parent.open == 0 {
 		t.finishLocked(messageResult{message: j.parent.message, changes: j.parent.changes})
 	}
 }
@@ -225,7 +227,8 @@ func (t *participantSession) reportLoop(ctx context.Context) error {
 // reportOps applies the results of processed messages to the in-memory current states. It returns the ZooKeeper
 // operations that store those results, grouped by resource.
 func (t *participantSession) reportOps(finished []messageResult) []Op {
-	byResource, order := map[string][]messageResult{}, []string{}
+	byResource := map[string][]messageResult{}
+	order := []string{}
 	for _, o := range finished {
 		resource := o.message.Resource
 		if byResource[resource] == nil {

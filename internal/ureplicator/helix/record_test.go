@@ -67,7 +67,9 @@ func TestRecordsMatchJavaHelix(t *testing.T) {
 		delete(want.Simple, key)
 	}
 	require.Equal(t, want, m.record())
-	m.Batch, m.Partitions, m.Timeout = true, []string{"0", "1"}, time.Second
+	m.Batch = true
+	m.Partitions = []string{"0", "1"}
+	m.Timeout = time.Second
 	require.Equal(t, m, parseMessage(m.ID, m.record()))
 }
 
@@ -224,6 +226,8 @@ func TestValidateReportsAllErrors(t *testing.T) {
 	}
 	require.Regexp(t, `^cluster: "a/b": .*\nsession_timeout: 0s: .*\ninstance: "": .*$`, cfg.Validate())
 	cfg = DefaultParticipantConfig()
-	cfg.ZooKeeper, cfg.Cluster, cfg.Instance = "zk", "mirrors", "a_1"
+	cfg.ZooKeeper = "zk"
+	cfg.Cluster = "mirrors"
+	cfg.Instance = "a_1"
 	require.NoError(t, cfg.Validate())
 }

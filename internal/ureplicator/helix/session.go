@@ -78,7 +78,8 @@ func (s *Session) update(ctx context.Context, u updateTarget, write func(context
 		record, stat, err := s.GetRecord(ctx, u.path, nil)
 		absent := errors.Is(err, ErrNotFound) && !u.mustExist
 		if absent || errors.Is(err, ErrEmpty) {
-			record, err = NewRecord(u.id), nil
+			record = NewRecord(u.id)
+			err = nil
 		}
 		if err != nil {
 			return err

@@ -116,7 +116,8 @@ func newIdeal(r *Record, version int32) *idealNode {
 		disabled: !enabled(r), batch: r.flag(keyBatchMode), viewDisabled: r.flag(keyExternalViewOff), factory: factoryOf(r),
 	}
 	replicas := r.Simple[keyReplicas]
-	if n.anyLive = replicas == "ANY_LIVEINSTANCE"; n.anyLive {
+	n.anyLive = replicas == "ANY_LIVEINSTANCE"
+	if n.anyLive {
 		return n
 	}
 	var err error
@@ -286,7 +287,8 @@ func (s *snapshot) setQueued(instance, id string, m *Message, gone bool) {
 // state returns the state that an instance reports for a partition, or OFFLINE and false if it reports none.
 func (s *snapshot) state(resource, partition, instance string) (state State, reported bool) {
 	if h := s.reported[resource][instance]; h != nil {
-		if state, reported = h.states[partition]; reported {
+		state, reported = h.states[partition]
+		if reported {
 			return state, true
 		}
 	}

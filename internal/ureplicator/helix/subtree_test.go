@@ -64,7 +64,9 @@ func TestSubtreeTracksCreatesUpdatesAndDeletes(t *testing.T) {
 func TestCommandIsRemovedUnlessItWasReplaced(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
-	ctx, s, at := t.Context(), r.session(), r.cfg.Cluster.Property("app", "commands", "t", "0")
+	ctx := t.Context()
+	s := r.session()
+	at := r.cfg.Cluster.Property("app", "commands", "t", "0")
 	require.NoError(t, s.CreateAll(ctx, at, []byte("a")))
 	_, err := s.Set(ctx, at, []byte("b"), 0)
 	require.NoError(t, err)

@@ -248,7 +248,8 @@ func (t *Subtree) applyDir(r readResult) []znodeRef {
 		more = append(more, znodeRef{r.path + "/" + name, !leaves})
 	}
 	for _, name := range removed {
-		if gone := r.path + "/" + name; leaves {
+		gone := r.path + "/" + name
+		if leaves {
 			delete(t.records, t.relative(gone))
 		} else {
 			more = append(more, znodeRef{gone, true}) // listing the deleted directory reports its children as removed

@@ -142,10 +142,13 @@ func convertRouteController(v *values, f *config.File) error {
 
 // readCheckpoints reads the location of the committed offsets.
 func readCheckpoints(v *values, f *config.File) {
-	group, address := v.text("groupId"), cmp.Or(v.text("consumerCommitZkPath"), v.text("srcKafkaZkPath"))
-	switch f.Compat.NoCheckpoints = group == "" || address == ""; {
+	group := v.text("groupId")
+	address := cmp.Or(v.text("consumerCommitZkPath"), v.text("srcKafkaZkPath"))
+	f.Compat.NoCheckpoints = group == "" || address == ""
+	switch {
 	case !f.Compat.NoCheckpoints:
-		f.Offsets.Group, f.Offsets.ZooKeeper = group, address
+		f.Offsets.Group = group
+		f.Offsets.ZooKeeper = address
 	case group != "":
 		v.warn("-groupId %s: lag is not measured; set -consumerCommitZkPath or -srcKafkaZkPath to the ZooKeeper address of the committed offsets", group)
 	}
@@ -161,7 +164,8 @@ func readClusters(v *values, f *config.File) error {
 		c := cluster.Config{Name: clusterName(address, role), Bootstrap: v.list(brokers)}
 		if len(c.Bootstrap) == 0 && address != "" && err == nil {
 			resolved, resolveErr := own.Resolve(role, address, f.Coordination)
-			c.Lookup, errs = zkconn.BrokerLookup{Address: address, Security: resolved}, append(errs, resolveErr)
+			c.Lookup = zkconn.BrokerLookup{Address: address, Security: resolved}
+			errs = append(errs, resolveErr)
 		}
 		return c
 	}
@@ -194,7 +198,8 @@ func clusterName(zookeeper, fallback string) string {
 // readTuning reads the options for rebalancing, lag measurement, backups and topic discovery. It needs the clusters.
 func readTuning(v *values, f *config.File) error {
 	c := &f.Controller
-	c.Rebalance.Delay, c.Rebalance.SettleTime = conf.Duration(v.seconds("autoRebalanceDelayInSeconds")), 0
+	c.Rebalance.Delay = conf.Duration(v.seconds("autoRebalanceDelayInSeconds"))
+	c.Rebalance.SettleTime = 0
 	c.Rebalance.MinInterval = conf.Duration(v.seconds("autoRebalanceMinIntervalInSeconds"))
 	c.Rebalance.Threshold = v.number("autoRebalanceWorkloadRatioThreshold")
 	c.LagInterval = conf.Duration(v.seconds("offsetRefreshIntervalInSec"))
@@ -222,7 +227,8 @@ func readTuning(v *values, f *config.File) error {
 // the same region if their names start with the same three characters.
 func workerCapacity(v *values, source, target cluster.Config) float64 {
 	const region = 3
-	a, b := source.Name, target.Name
+	a := source.Name
+	b := target.Name
 	if source.Known() && target.Known() && len(a) >= region && len(b) >= region && a[:region] == b[:region] {
 		return v.number("maxWorkloadPerWorkerByteWithinRegion")
 	}

@@ -81,7 +81,8 @@ func convertManager(v *values, f *config.File, portOption, deploymentOption stri
 		errs = append(errs, err)
 	}
 	cfg.API = rest.ManagerConfig{ID: f.Controller.ID, Sources: v.list("srcClusters"), Targets: v.list("destClusters")}
-	f.Coordination.ZooKeeper, f.Coordination.Cluster = v.address("zookeeper"), string(cfg.Deployment.Cluster())
+	f.Coordination.ZooKeeper = v.address("zookeeper")
+	f.Coordination.Cluster = string(cfg.Deployment.Cluster())
 	f.Offsets.BySource = cfg.Clusters.ZooKeepers(slices.Concat(cfg.API.Sources, cfg.API.Targets))
 	for _, source := range cfg.API.Sources {
 		errs = append(errs, federation.RequireZooKeeper(f, source))

@@ -63,7 +63,8 @@ func parseArgs(args []string, options []option, flags ...string) (*values, error
 			if len(args) == 0 || isOption(args[0]) {
 				return nil, invalid(name, "", "requires a value")
 			}
-			value, args = args[0], args[1:]
+			value = args[0]
+			args = args[1:]
 		}
 		v.line[name] = value
 	}

@@ -112,9 +112,12 @@ func (r *workerReader) readFederated() (federation.Process, error) {
 		return nil, err
 	}
 	r.Coordination.Cluster = string(r.federated.Deployment.Cluster())
-	r.Offsets.ZooKeeper, r.Offsets.Group, r.Offsets.BySource = "", "", r.clusters.ZooKeepers(r.clusters.Names())
+	r.Offsets.ZooKeeper = ""
+	r.Offsets.Group = ""
+	r.Offsets.BySource = r.clusters.ZooKeepers(r.clusters.Names())
 	err := r.validate()
-	r.federated.Settings, r.Route = r.Route.RouteSettings, config.Default().Route
+	r.federated.Settings = r.Route.RouteSettings
+	r.Route = config.Default().Route
 	return r.federated, err
 }
 

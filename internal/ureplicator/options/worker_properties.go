@@ -79,7 +79,8 @@ func (r *workerReader) readHelix() error {
 		return fmt.Errorf("%s: zkServer is required", f.path) //nolint:err113 // only printed, never compared
 	}
 	if r.federated != nil {
-		if r.federated.Deployment = federation.Deployment(f.text(deploymentKey)); r.federated.Deployment == "" {
+		r.federated.Deployment = federation.Deployment(f.text(deploymentKey))
+		if r.federated.Deployment == "" {
 			return fmt.Errorf("%s: %s is required with -federated_enabled true", f.path, deploymentKey)
 		}
 	}
@@ -113,12 +114,14 @@ func (r *workerReader) readConsumer() error {
 	r.Worker.Fetchers = max(1, f.integer("num.consumer.fetchers"))
 	r.Route.Limits.RecordsPerSecond = max(0, f.number("consumer.num.of.messages.rate"))
 	r.Compat.FixedRate = r.Route.Limits.RecordsPerSecond == 0
-	switch r.Route.Start = f.text("auto.offset.reset"); r.Route.Start {
+	r.Route.Start = f.text("auto.offset.reset")
+	switch r.Route.Start {
 	case connector.StartEarliest, connector.StartLatest:
 	default:
 		errs = append(errs, fmt.Errorf("%s: auto.offset.reset %q: must be earliest or latest", f.path, r.Route.Start))
 	}
-	switch r.Route.Isolation = f.text("isolation.level"); r.Route.Isolation {
+	r.Route.Isolation = f.text("isolation.level")
+	switch r.Route.Isolation {
 	case connector.ReadCommitted, connector.ReadUncommitted:
 	default:
 		errs = append(errs, fmt.Errorf("%s: isolation.level %q: must be read_committed or read_uncommitted", f.path, r.Route.Isolation))

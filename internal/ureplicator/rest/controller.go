@@ -32,7 +32,9 @@ const minLagAge = 30 * time.Second
 func ConfigOf(f *config.File) Config {
 	cfg := Config{Cluster: f.ClusterName(), WorkerCapacity: workerCapacity, DedicatedRatio: dedicatedRatio, UseSource: true}
 	if t := f.Compat.Tuning; t != nil {
-		cfg.WorkerCapacity, cfg.DedicatedRatio, cfg.UseSource = t.WorkerCapacity, t.DedicatedRatio, t.UseSource
+		cfg.WorkerCapacity = t.WorkerCapacity
+		cfg.DedicatedRatio = t.DedicatedRatio
+		cfg.UseSource = t.UseSource
 	}
 	if interval := f.Controller.LagInterval.Duration(); interval > 0 && !f.Compat.NoCheckpoints && f.Route.Source.Known() {
 		cfg.MaxLagAge = max(2*interval, minLagAge)

@@ -42,7 +42,9 @@ func (*deposed) SetBalancing(context.Context, bool) error            { return co
 
 // uReplicator's clients retry after 503, but not after 500.
 func TestRequestToADeposedLeaderIsUnavailable(t *testing.T) {
-	d, log, reg := &deposed{}, hclog.NewNullLogger(), prometheus.NewRegistry()
+	d := &deposed{}
+	log := hclog.NewNullLogger()
+	reg := prometheus.NewRegistry()
 	d.state = &coordination.State{
 		Topics:  map[string]coordination.Topic{"a": {Name: "a", Partitions: 1, Assigned: coordination.Assignment{}}},
 		Workers: map[string]coordination.Worker{"w1": {ID: "w1", Live: true}}, Balancing: true,

@@ -347,7 +347,8 @@ func (m *Manager) deleteAdmin(w http.ResponseWriter, req request) {
 	}
 	found := false
 	s, err := m.federation.UpdateSettings(req.Context(), func(s *ManagerSettings) {
-		if _, found = s.WorkerNumbers[route]; found {
+		_, found = s.WorkerNumbers[route]
+		if found {
 			s.WorkerNumbers[route] = removedOverride
 		}
 	})

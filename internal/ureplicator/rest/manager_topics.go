@@ -56,7 +56,8 @@ func (m *Manager) listTopics(w http.ResponseWriter, terms map[Pipeline]*controll
 }
 
 func (m *Manager) describeTopic(w http.ResponseWriter, terms map[Pipeline]*controller.Term, name string) {
-	views, workers := map[string]any{}, map[string][]string{}
+	views := map[string]any{}
+	workers := map[string][]string{}
 	for p, term := range terms {
 		if topic, view, err := term.Topic(name); err == nil {
 			views[p.route()], workers[p.route()] = topicView(name, topic.Assigned, view), liveWorkers(term)
@@ -104,7 +105,8 @@ func liveWorkers(term *controller.Term) []string {
 }
 
 func (m *Manager) postTopic(w http.ResponseWriter, req request) {
-	topic, p := req.arg(0), req.pipeline()
+	topic := req.arg(0)
+	p := req.pipeline()
 	if topic == "" {
 		writeException(w, req, errNoTopic)
 		return
@@ -129,7 +131,9 @@ func (m *Manager) postTopic(w http.ResponseWriter, req request) {
 }
 
 func (m *Manager) putTopic(w http.ResponseWriter, req request) {
-	topic, p, count := cmp.Or(req.arg(0), "null"), req.pipeline(), req.param("partitions")
+	topic := cmp.Or(req.arg(0), "null")
+	p := req.pipeline()
+	count := req.param("partitions")
 	subject := fmt.Sprintf("the topic %s in pipeline %s to %s partitions", topic, p, count)
 	switch err := m.expand(req, topic, count); {
 	case err == nil:
@@ -168,7 +172,8 @@ func (m *Manager) expand(req request, name, count string) error {
 }
 
 func (m *Manager) deleteTopic(w http.ResponseWriter, req request) {
-	topic, p := req.arg(0), req.pipeline()
+	topic := req.arg(0)
+	p := req.pipeline()
 	if topic == "" {
 		writeException(w, req, errNoTopic)
 		return

@@ -39,7 +39,8 @@ func (*Controller) getTopics(w http.ResponseWriter, req request) {
 // topicView returns the response body of GET /topics/{topic}.
 func topicView(name string, ideal, external coordination.Assignment) map[string]any {
 	type states map[string]string
-	servers, online := map[string]states{}, map[string]int{}
+	servers := map[string]states{}
+	online := map[string]int{}
 	for p, workers := range external {
 		for worker, state := range workers {
 			if servers[worker] == nil {
@@ -189,7 +190,8 @@ func (c *Controller) getHealth(w http.ResponseWriter, req request) {
 
 func (c *Controller) getValidation(w http.ResponseWriter, req request) {
 	if req.arg(0) == "srcKafka" {
-		d, err := controller.Discrepancy{}, control.ErrNoSource
+		d := controller.Discrepancy{}
+		err := control.ErrNoSource
 		if c.cfg.UseSource {
 			d, err = req.term.Compare(req.Context())
 		}
@@ -286,7 +288,9 @@ func (*Controller) getBlacklist(w http.ResponseWriter, req request) {
 
 func (*Controller) postBlacklist(w http.ResponseWriter, req request) {
 	q := req.URL.Query()
-	topic, partition, opt := q.Get("topic"), q.Get("partition"), q.Get("opt")
+	topic := q.Get("topic")
+	partition := q.Get("partition")
+	opt := q.Get("opt")
 	if topic == "" || partition == "" || opt == "" {
 		writeText(w, http.StatusBadRequest, "Parameter topic, partition and opt are required.")
 		return
@@ -296,7 +300,8 @@ func (*Controller) postBlacklist(w http.ResponseWriter, req request) {
 		writeText(w, http.StatusBadRequest, "Parameter partition should be Integer")
 		return
 	}
-	off, state := opt == "blacklist", "OFFLINE"
+	off := opt == "blacklist"
+	state := "OFFLINE"
 	if !off {
 		state = "ONLINE"
 		if opt != "whitelist" {
@@ -304,7 +309,8 @@ func (*Controller) postBlacklist(w http.ResponseWriter, req request) {
 			return
 		}
 	}
-	switch err = req.term.Blacklist(req.Context(), route.Partition{Topic: topic, Partition: int32(n)}, off); {
+	err = req.term.Blacklist(req.Context(), route.Partition{Topic: topic, Partition: int32(n)}, off)
+	switch {
 	case err == nil:
 		writeText(w, http.StatusOK, "OK")
 	case errors.Is(err, control.ErrAlready):

@@ -32,7 +32,9 @@ func serving(w controller.Load) bool { return w.Live && !w.Draining && !w.Spare 
 
 func (*Controller) getInstances(w http.ResponseWriter, req request) {
 	only := req.arg(0)
-	all, draining, instances := []string{}, []string{}, map[string][]string{}
+	all := []string{}
+	draining := []string{}
+	instances := map[string][]string{}
 	for _, worker := range req.term.Loads() {
 		if worker.Live {
 			all = append(all, worker.ID)
@@ -143,9 +145,11 @@ func (l *load) add(r controller.Rate) {
 
 // body returns the load in the format of GET /admin/workloadinfo.
 func (l *load) body() map[string]any {
-	perBytes, perMessages := unmeasuredBytes, unmeasuredMessages
+	perBytes := unmeasuredBytes
+	perMessages := unmeasuredMessages
 	if l.partitions > 0 {
-		perBytes, perMessages = l.bytes/float64(l.partitions), l.messages/float64(l.partitions)
+		perBytes = l.bytes / float64(l.partitions)
+		perMessages = l.messages / float64(l.partitions)
 	}
 	return map[string]any{
 		"bytesPerSecond": l.bytes, "bytesPerSecondPerPartition": perBytes, "msgsPerSecond": l.messages, "msgsPerSecondPerPartition": perMessages,

@@ -298,7 +298,8 @@ func (s *Session) once(ctx context.Context, call func() error) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	result, start := make(chan error, 1), time.Now()
+	result := make(chan error, 1)
+	start := time.Now()
 	s.mu.Lock()
 	if s.err == nil { // The lock ensures that Close waits for this goroutine.
 		s.goroutines.Go(func() {

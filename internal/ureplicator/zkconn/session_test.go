@@ -56,7 +56,9 @@ func TestSessionReadsAndWritesBelowItsChroot(t *testing.T) {
 func TestTransactionErrorIdentifiesFailedOperation(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
-	s, ctx, root := r.direct, t.Context(), r.root
+	s := r.direct
+	ctx := t.Context()
+	root := r.root
 	err := s.Multi(ctx, CreateOp(root+"/a", nil), DeleteOp(root+"/absent", AnyVersion), CreateOp(root+"/b", nil))
 	var failed *MultiError
 	require.ErrorAs(t, err, &failed)

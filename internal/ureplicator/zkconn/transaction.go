@@ -77,7 +77,8 @@ func (s *Session) Multi(ctx context.Context, ops ...Op) error {
 	if len(ops) == 0 {
 		return nil
 	}
-	requests, size := make([]any, len(ops)), 0
+	requests := make([]any, len(ops))
+	size := 0
 	for i, op := range ops {
 		requests[i] = op.request(s)
 		size += op.Size() + len(s.chroot)
@@ -147,7 +148,8 @@ func (s *Session) DeleteTree(ctx context.Context, root string) error {
 func (s *Session) DeleteTreeOps(ctx context.Context, roots ...string) ([]Op, error) {
 	var ops []Op
 	for level := roots; len(level) > 0; {
-		found, children := make([][]Op, len(level)), make([][]string, len(level))
+		found := make([][]Op, len(level))
+		children := make([][]string, len(level))
 		err := s.Each(ctx, len(level), func(ctx context.Context, i int) error {
 			names, err := s.Children(ctx, level[i], nil)
 			if errors.Is(err, ErrNotFound) {

@@ -51,7 +51,8 @@ func OffsetsTree(address string, security Security, group string) Tree {
 // Link connects a route's two znode trees (Helix cluster and consumer group) by setting their Sibling fields. It does
 // nothing unless both trees use the same ensemble and credentials.
 func Link(a, b *Tree) {
-	x, y := a.Security.Digest, b.Security.Digest
+	x := a.Security.Digest
+	y := b.Security.Digest
 	if x != nil && y != nil && *x == *y && SameEnsemble(b.Address, a.Address) {
 		a.Sibling, b.Sibling = b.Path, a.Path
 	}
@@ -223,10 +224,12 @@ func (w *walker) visit(ctx context.Context, node string) error {
 		// often leave a chroot readable.
 		allowed |= zk.PermRead
 	}
-	open, changed := anonymousPermissions(acl)&^allowed != 0, false
+	open := anonymousPermissions(acl)&^allowed != 0
+	changed := false
 	if w.update {
 		next := w.secured(acl)
-		if changed = !slices.Equal(acl, next); changed {
+		changed = !slices.Equal(acl, next)
+		if changed {
 			err := w.session.do(ctx, "set the ACL of", node, true, func() error {
 				_, err := w.session.conn.SetACL(node, next, AnyVersion)
 				return err

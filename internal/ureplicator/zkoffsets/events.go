@@ -75,7 +75,8 @@ func (s *Store) Events(ctx context.Context) ([][]byte, error) {
 // empty cursor returns all events. Polling does not read earlier events again.
 func (s *Store) EventsAfter(ctx context.Context, cursor string) (found [][]byte, next string, err error) {
 	err = s.read(ctx, "load events", func(ctx context.Context) error {
-		found, next = nil, cursor
+		found = nil
+		next = cursor
 		if err := s.sync(ctx); err != nil {
 			return err
 		}

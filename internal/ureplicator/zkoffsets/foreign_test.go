@@ -126,7 +126,10 @@ func TestForeignOffsetWins(t *testing.T) {
 		}, got)
 
 		next := c
-		next.SourceOffset, next.Sequence, next.ProducerEpoch, next.Opened = got.SourceOffset, 0, got.ProducerEpoch+1, false
+		next.SourceOffset = got.SourceOffset
+		next.Sequence = 0
+		next.ProducerEpoch = got.ProducerEpoch + 1
+		next.Opened = false
 		require.NoError(t, s.Begin(t.Context(), &got, next))
 		requireStored(t, s, next)
 		require.NoError(t, s.Save(t.Context(), []offsets.Checkpoint{advanced(next, 1)}))
@@ -142,7 +145,9 @@ func requireNotSavedOver(t *testing.T, cfg Config, before offsets.Checkpoint) {
 	found, err := s.fetch(t.Context(), []route.Partition{before.Partition})
 	require.NoError(t, err)
 	e := found[before.Partition]
-	e.checkpoint, e.offset, e.offsetVersion = &before, before.SourceOffset, e.offsetVersion-1
+	e.checkpoint = &before
+	e.offset = before.SourceOffset
+	e.offsetVersion = e.offsetVersion - 1
 	s.cache.put(map[route.Partition]entry{before.Partition: e})
 	clean := before
 	clean.Clean = true
@@ -158,7 +163,9 @@ func TestUnreadableZnodeErrorIncludesPathAndReason(t *testing.T) {
 		require.NoError(t, s.BeginAll(t.Context(), []offsets.BeginRequest{{Next: good}, {Next: storetest.Checkpoint("t", 0, 10)}}))
 	}
 	begin()
-	offsetPath, checkpointPath, topic := o.offsetPath("t", 0), o.checkpointPath("t", 0), o.root+"/causeway/t"
+	offsetPath := o.offsetPath("t", 0)
+	checkpointPath := o.checkpointPath("t", 0)
+	topic := o.root + "/causeway/t"
 	right := map[string]string{offsetPath: o.get(offsetPath), checkpointPath: o.get(checkpointPath)}
 	tests := []struct {
 		name, path, value, reason string

@@ -307,7 +307,9 @@ func TestFailsOverFromUnresponsiveServer(t *testing.T) {
 	}
 	chroot := newChroot()
 	cfg := config(t, chroot)
-	cfg.Address, cfg.SessionTimeout, cfg.Timeout = strings.Join(append(silent, good), ",")+chroot, minSessionTimeout, 5*minSessionTimeout
+	cfg.Address = strings.Join(append(silent, good), ",") + chroot
+	cfg.SessionTimeout = minSessionTimeout
+	cfg.Timeout = 5 * minSessionTimeout
 	var stores sync.WaitGroup
 	var errs [4]error
 	for i := range errs {

@@ -56,7 +56,9 @@ func TestDeniedSaveIsReportedByLastError(t *testing.T) {
 func TestNodesAreSecuredUnderAReadOnlyParent(t *testing.T) {
 	t.Parallel()
 	s := openAs(t, config(t, newChroot()), "right", false)
-	conn, acl, consumers := newExternalClient(t, s.root).conn, zookeeper.DigestACL(zookeeper.PermAll, "mirror", "right"), s.root+"/consumers"
+	conn := newExternalClient(t, s.root).conn
+	acl := zookeeper.DigestACL(zookeeper.PermAll, "mirror", "right")
+	consumers := s.root + "/consumers"
 	require.NoError(t, conn.AddAuth("digest", []byte("mirror:right")))
 	require.NoError(t, s.retry(t.Context(), "prepare", func(ctx context.Context) error { return s.makeParents(ctx, consumers) }))
 	s.parents.Clear()

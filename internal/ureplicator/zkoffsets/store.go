@@ -261,7 +261,8 @@ type recentError struct {
 func (r *recentError) set(err error, lifetime time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.err, r.expires = err, time.Now().Add(lifetime)
+	r.err = err
+	r.expires = time.Now().Add(lifetime)
 }
 
 func (r *recentError) get() error {

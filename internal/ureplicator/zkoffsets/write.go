@@ -92,7 +92,8 @@ func (s *Store) decide(ctx context.Context, todo []*change) ([]write, error) {
 	var writes []write
 	for _, c := range todo {
 		now := entries[c.next.Partition]
-		next, err := c.next, now.err
+		next := c.next
+		err := now.err
 		if err == nil || c.replacesMissing && errors.Is(err, offsets.ErrMissing) {
 			next, err = c.decide(now.checkpoint)
 		}
@@ -100,7 +101,8 @@ func (s *Store) decide(ctx context.Context, todo []*change) ([]write, error) {
 		case err != nil && now.cached:
 			s.cache.forget(c.next.Partition) // the next attempt reads this partition from ZooKeeper
 		case err != nil:
-			c.done, c.err = true, err
+			c.done = true
+			c.err = err
 		// An unchanged checkpoint without a producer ID is written if it was compared only with the cache. Its commit
 		// renews a lease, and only the write shows that no other worker has replaced the checkpoint.
 		case now.checkpoint != nil && now.checkpoint.Equal(next) && (next.Idempotent() || !now.cached):
@@ -176,7 +178,8 @@ func chunks(writes []write) [][]write {
 		if last := len(all) - 1; last >= 0 && len(all[last]) < maxPartitions && bytes <= maxBytes {
 			all[last] = append(all[last], w)
 		} else {
-			all, bytes = append(all, []write{w}), len(w.text)
+			all = append(all, []write{w})
+			bytes = len(w.text)
 		}
 	}
 	return all
@@ -193,7 +196,8 @@ func (s *Store) writeTopic(ctx context.Context, topic string, writes []write) er
 		}
 		if t.err != nil {
 			for _, w := range batch {
-				w.change.done, w.change.err = true, t.err
+				w.change.done = true
+				w.change.err = t.err
 			}
 			continue
 		}
@@ -255,7 +259,8 @@ func (s *Store) transactDenied(ctx context.Context, extra []zkconn.Op, batch []w
 		if err != nil {
 			return err
 		}
-		w.change.done, w.change.err = true, e.err
+		w.change.done = true
+		w.change.err = e.err
 		s.denied.set(cause, errorLifetime*s.cfg.Timeout)
 	}
 	return nil

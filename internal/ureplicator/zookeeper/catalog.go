@@ -69,7 +69,10 @@ func (c *Catalog) watch(s *helix.Session) zkconn.Notify {
 	defer c.mu.Unlock()
 	if c.watched != s {
 		c.watched = s
-		c.watching.Go(func() { <-s.Done(); backoff.Wake(c.changed) })
+		c.watching.Go(func() {
+			<-s.Done()
+			backoff.Wake(c.changed)
+		})
 	}
 	if s.Watches(c.path) > 0 {
 		return nil

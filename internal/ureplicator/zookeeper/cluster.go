@@ -267,7 +267,10 @@ func (c *cluster) publish(change func()) {
 
 // publishLocked adds this leader's own writes to a state snapshot, and makes that snapshot current.
 func (c *cluster) publishLocked(s *coordination.State) {
-	s.Balancing, s.Excluded, s.Pins, s.Settings = c.balance, c.excluded, c.pins, c.settings
+	s.Balancing = c.balance
+	s.Excluded = c.excluded
+	s.Pins = c.pins
+	s.Settings = c.settings
 	if len(c.wrote) > 0 {
 		s.Topics = maps.Clone(s.Topics) // readers of an earlier state may share the map
 	}
@@ -449,7 +452,8 @@ func (c *cluster) reread(ctx context.Context, rejected *helix.IdealState) {
 		c.unreadable[topic] = rejected.Version
 		delete(c.wrote, topic)
 		next := *c.state
-		next.Topics, next.Unreadable = maps.Clone(next.Topics), maps.Clone(next.Unreadable)
+		next.Topics = maps.Clone(next.Topics)
+		next.Unreadable = maps.Clone(next.Unreadable)
 		delete(next.Topics, topic)
 		c.markUnreadableLocked(&next, topic)
 		c.publishLocked(&next)
@@ -603,7 +607,8 @@ func translate(err error) error {
 // deleted otherwise.
 func withEntry[K comparable, V any](m map[K]V, key K, value V, present bool) map[K]V {
 	m = maps.Clone(m)
-	if m[key] = value; !present {
+	m[key] = value
+	if !present {
 		delete(m, key)
 	}
 	return m

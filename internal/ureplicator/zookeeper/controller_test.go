@@ -57,7 +57,9 @@ func newFixture(t *testing.T) *fixture {
 func (r *fixture) start(t *testing.T) *controller.Term {
 	t.Helper()
 	cfg := helix.DefaultControllerConfig()
-	cfg.ZooKeeper, cfg.Cluster, cfg.Name = r.zookeeper, r.cluster, "c1"
+	cfg.ZooKeeper = r.zookeeper
+	cfg.Cluster = r.cluster
+	cfg.Name = "c1"
 	h := NewCoordinator(cfg, "http://c1", hclog.NewNullLogger(), prometheus.NewRegistry())
 	t.Cleanup(h.Close)
 	r.backend = &spy{Coordinator: h}
@@ -88,7 +90,9 @@ func (r *fixture) start(t *testing.T) *controller.Term {
 func (r *fixture) join(t *testing.T, name string) {
 	t.Helper()
 	cfg := helix.DefaultParticipantConfig()
-	cfg.ZooKeeper, cfg.Cluster, cfg.Instance = r.zookeeper, r.cluster, name
+	cfg.ZooKeeper = r.zookeeper
+	cfg.Cluster = r.cluster
+	cfg.Instance = name
 	p := helix.NewParticipant(cfg, helix.ParticipantDeps{Handler: idle{}, Log: hclog.NewNullLogger(), Registerer: prometheus.NewRegistry()})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
@@ -263,7 +267,9 @@ func TestFormerLeaderCannotExcludeTopics(t *testing.T) {
 // expire.
 func TestLeaderLookupHonorsItsTimeoutWithoutZooKeeper(t *testing.T) {
 	cfg := helix.DefaultControllerConfig()
-	cfg.ZooKeeper, cfg.Cluster, cfg.Name = "127.0.0.1:1", "mirrors", "c1"
+	cfg.ZooKeeper = "127.0.0.1:1"
+	cfg.Cluster = "mirrors"
+	cfg.Name = "c1"
 	h := NewCoordinator(cfg, "http://c1", hclog.NewNullLogger(), prometheus.NewRegistry())
 	<-h.connecting // simulates another caller that is connecting
 	short, stop := context.WithTimeout(t.Context(), 10*time.Millisecond)
@@ -412,7 +418,9 @@ func TestAddingATopicDoesNotDisturbManyRunningTopics(t *testing.T) {
 func TestRecreatedSettingsAreWatched(t *testing.T) {
 	t.Parallel()
 	r := newFixture(t)
-	ctx, term, settings := t.Context(), r.start(t), r.cluster.Root()+"/CONFIGS/CLUSTER/mirrors"
+	ctx := t.Context()
+	term := r.start(t)
+	settings := r.cluster.Root() + "/CONFIGS/CLUSTER/mirrors"
 	require.NoError(t, r.session.CreateAll(ctx, r.cluster.Root()+"/BLACKLISTED_TOPICS/before", nil))
 	testkit.AwaitTrue(t, func() bool { return term.State().Excluded["before"] })
 	require.NoError(t, r.session.DeleteTree(ctx, settings))
@@ -500,7 +508,9 @@ func (s *spy) Campaign(ctx context.Context, lead func(context.Context, coordinat
 func TestCoordinatorCampaignsAgain(t *testing.T) {
 	t.Parallel()
 	r, cfg := newFixture(t), helix.DefaultControllerConfig()
-	cfg.ZooKeeper, cfg.Cluster, cfg.Name = r.zookeeper, r.cluster, "c1"
+	cfg.ZooKeeper = r.zookeeper
+	cfg.Cluster = r.cluster
+	cfg.Name = "c1"
 	h := NewCoordinator(cfg, "http://c1", hclog.NewNullLogger(), prometheus.NewRegistry())
 	t.Cleanup(h.Close)
 	var terms []int

@@ -170,7 +170,8 @@ func (h *Coordinator) auxSession(ctx context.Context) (*helix.Session, error) {
 	if h.session != nil {
 		h.session.Close()
 	}
-	h.session, h.connErr = s, nil
+	h.session = s
+	h.connErr = nil
 	return s, nil
 }
 
@@ -231,7 +232,8 @@ func (h *Coordinator) Leader(ctx context.Context) (coordination.Leader, error) {
 
 func (h *Coordinator) lookUpLeader(ctx context.Context) (coordination.Leader, error) {
 	h.mu.Lock()
-	c, connErr := h.controller, h.connErr
+	c := h.controller
+	connErr := h.connErr
 	h.mu.Unlock()
 	if c == nil {
 		return coordination.Leader{}, connErr

@@ -59,7 +59,8 @@ func NewDeployment(f *config.File, p Process, log hclog.Logger) (*Deployment, er
 	if err != nil {
 		return nil, err
 	}
-	d, cfg := &Deployment{main: helix.Cluster(f.Coordination.Cluster), process: p, log: log}, helixConfig(f, trees)
+	d := &Deployment{main: helix.Cluster(f.Coordination.Cluster), process: p, log: log}
+	cfg := helixConfig(f, trees)
 	if p.Controller {
 		d.Election = NewElection()
 	}
@@ -68,11 +69,13 @@ func NewDeployment(f *config.File, p Process, log hclog.Logger) (*Deployment, er
 		if err != nil {
 			return nil, err
 		}
-		d.idle, d.closers = d.Main(coordinator), append(d.closers, coordinator.Close)
+		d.idle = d.Main(coordinator)
+		d.closers = append(d.closers, coordinator.Close)
 	}
 	if !f.Compat.NoCatalog {
 		catalog := NewCatalog(cfg, log.Named("routes"))
-		d.Catalog, d.closers = catalog, append(d.closers, catalog.Close)
+		d.Catalog = catalog
+		d.closers = append(d.closers, catalog.Close)
 	}
 	return d, nil
 }
@@ -98,7 +101,10 @@ func (d *Deployment) newCoordinator(common helix.Config, reg prometheus.Register
 // Run takes part in the election of the deployment's leader until ctx ends. It returns at once in a worker, and if the
 // controller of the default route takes part instead.
 func (d *Deployment) Run(ctx context.Context) {
-	lead := func(term context.Context, _ coordination.Cluster) error { <-term.Done(); return nil }
+	lead := func(term context.Context, _ coordination.Cluster) error {
+		<-term.Done()
+		return nil
+	}
 	for again := d.idle != nil; again; again = backoff.Sleep(ctx, campaignRetryDelay) {
 		if err := d.idle.Campaign(ctx, lead); err != nil && ctx.Err() == nil {
 			d.log.Error("leader election failed; retrying", "error", err, "backoff", campaignRetryDelay)
@@ -133,7 +139,8 @@ func (d *Deployment) Route(ctx context.Context, f *config.File, reg prometheus.R
 	if err != nil {
 		return nil, err
 	}
-	r, name := &Route{trees: trees, log: log}, f.RouteName()
+	r := &Route{trees: trees, log: log}
+	name := f.RouteName()
 	reg = prometheus.WrapRegistererWith(prometheus.Labels{"route": name.Key()}, reg)
 	common := shared{main: d.main, catalog: d.Catalog, open: func(ctx context.Context, group string) (offsets.Store, error) {
 		return openOffsets(ctx, f, trees, cmp.Or(group, f.Group()), log) // without a recorded group, there is nothing to inherit
@@ -142,7 +149,8 @@ func (d *Deployment) Route(ctx context.Context, f *config.File, reg prometheus.R
 		if r.Alone, err = d.newCoordinator(helixConfig(f, trees), reg, log); err != nil {
 			return nil, err
 		}
-		if r.Coordinator = d.Follow(r.Alone); name.Key() == route.DefaultName {
+		r.Coordinator = d.Follow(r.Alone)
+		if name.Key() == route.DefaultName {
 			r.Coordinator = d.Main(r.Alone)
 		}
 		common.session = r.Alone.withSession
@@ -153,9 +161,11 @@ func (d *Deployment) Route(ctx context.Context, f *config.File, reg prometheus.R
 			return nil, config.PrefixEach(err, "coordination: ")
 		}
 		member := NewMember(cfg, d.process.Address, log, reg)
-		r.Member, common.session = member, member.withSession
+		r.Member = member
+		common.session = member.withSession
 	}
-	if r.Shared = common; trees.Offsets.Address == "" {
+	r.Shared = common
+	if trees.Offsets.Address == "" {
 		return r, nil
 	}
 	if r.Store, err = openOffsets(ctx, f, trees, f.Group(), log); err != nil {
@@ -166,7 +176,9 @@ func (d *Deployment) Route(ctx context.Context, f *config.File, reg prometheus.R
 
 func openOffsets(ctx context.Context, f *config.File, trees config.ZooKeeperTrees, group string, log hclog.Logger) (*zkoffsets.Store, error) {
 	cfg := zkoffsets.DefaultConfig()
-	cfg.Address, cfg.Group, cfg.Security = trees.Offsets.Address, group, trees.Offsets.Security
+	cfg.Address = trees.Offsets.Address
+	cfg.Group = group
+	cfg.Security = trees.Offsets.Security
 	cfg.SessionTimeout = max(f.Coordination.SessionTimeout.Duration(), minStoreSession)
 	return zkoffsets.Open(ctx, cfg, log.Named("offsets"))
 }
@@ -212,13 +224,15 @@ func Secure(ctx context.Context, f *config.File, oldPassword string, secured fun
 	// The deployment's own tree comes first. It holds the routes that were added at run time, and after a password change
 	// it is unreadable until it has the new ACL.
 	specs := f.RouteSpecs()
-	if secure(trees.Coordination); len(errs) == 0 {
+	secure(trees.Coordination)
+	if len(errs) == 0 {
 		catalog := NewCatalog(helixConfig(f, trees), hclog.NewNullLogger())
 		defer catalog.Close()
 		readCtx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
 		stored, err := coordination.ReadRoutes(readCtx, catalog)
-		specs, errs = append(specs, stored.Routes...), append(errs, err)
+		specs = append(specs, stored.Routes...)
+		errs = append(errs, err)
 	}
 	for i := range specs {
 		one, err := f.ForRoute(&specs[i])
@@ -301,7 +315,8 @@ func (e *Election) Leader(ctx context.Context) (coordination.Leader, error) {
 func (e *Election) awaitTerm(ctx context.Context) <-chan struct{} {
 	for ctx.Err() == nil {
 		e.mu.Lock()
-		over, elected := e.over, e.elected
+		over := e.over
+		elected := e.elected
 		e.mu.Unlock()
 		select {
 		case <-over:
@@ -349,7 +364,8 @@ func (f follower) Campaign(ctx context.Context, lead func(context.Context, coord
 		err := f.Coordinator.Campaign(term, lead)
 		failed := term.Err() == nil
 		end()
-		if watching.Wait(); failed {
+		watching.Wait()
+		if failed {
 			return err
 		}
 	}

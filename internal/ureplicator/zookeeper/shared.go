@@ -62,7 +62,8 @@ func (s shared) swap(ctx context.Context, session *helix.Session, key string, ch
 		} else if next == nil {
 			op = zkconn.DeleteOp(path, stat.Version)
 		}
-		switch err = session.Multi(ctx, op); {
+		err = session.Multi(ctx, op)
+		switch {
 		case errors.Is(err, helix.ErrNotFound) && absent:
 			if err = session.CreateParents(ctx, path); err != nil {
 				return err

@@ -174,7 +174,10 @@ func (p *copier) fetch(broker int32, lanes map[int32]*lane) error {
 func (p *copier) fetchRequest(lanes map[int32]*lane) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.SetVersion(11)
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = 500, 1, 16<<20, -1
+	req.MaxWaitMillis = 500
+	req.MinBytes = 1
+	req.MaxBytes = 16 << 20
+	req.SessionEpoch = -1
 	topic := kmsg.NewFetchRequestTopic()
 	topic.Topic = p.topic
 	for {
@@ -183,7 +186,10 @@ func (p *copier) fetchRequest(lanes map[int32]*lane) *kmsg.FetchRequest {
 				continue
 			}
 			part := kmsg.NewFetchRequestTopicPartition()
-			part.Partition, part.FetchOffset, part.CurrentLeaderEpoch, part.PartitionMaxBytes = partition, l.next, -1, int32(p.laneBytes)
+			part.Partition = partition
+			part.FetchOffset = l.next
+			part.CurrentLeaderEpoch = -1
+			part.PartitionMaxBytes = int32(p.laneBytes)
 			topic.Partitions = append(topic.Partitions, part)
 		}
 		if len(topic.Partitions) > 0 {

@@ -81,7 +81,9 @@ func run(ctx context.Context, out io.Writer, repository string) error {
 // dependencies lists the packages that are linked into the programs for an operating system.
 func dependencies(ctx context.Context, repository, system string) ([]goPackage, error) {
 	list := exec.CommandContext(ctx, "go", "list", "-deps", "-buildvcs=false", "-json=Dir,Root,Goroot,Module", "./cmd/...")
-	list.Dir, list.Stderr, list.Env = repository, os.Stderr, append(os.Environ(), "GOOS="+system, "CGO_ENABLED=0")
+	list.Dir = repository
+	list.Stderr = os.Stderr
+	list.Env = append(os.Environ(), "GOOS="+system, "CGO_ENABLED=0")
 	text, err := list.Output()
 	if err != nil {
 		return nil, fmt.Errorf("go list for %s: %w", system, err)

@@ -98,7 +98,8 @@ func (c client) transact(ctx context.Context, open func() (*transactor, error)) 
 		if err = c.transaction(producer, n); err == nil {
 			continue
 		}
-		if c.emit("error", err); producer.abort() == nil {
+		c.emit("error", err)
+		if producer.abort() == nil {
 			c.emit("recovered", "abort")
 			time.Sleep(c.interval())
 			continue

@@ -17,12 +17,16 @@ func runSarama(ctx context.Context, c client) error {
 	config.ClientID = c["name"]
 	if c["mechanism"] != "" {
 		config.Net.TLS.Enable, config.Net.TLS.Config = true, c.tls()
-		config.Net.SASL.Enable, config.Net.SASL.User, config.Net.SASL.Password = true, c["user"], c["password"]
+		config.Net.SASL.Enable = true
+		config.Net.SASL.User = c["user"]
+		config.Net.SASL.Password = c["password"]
 	}
 	if c["kind"] != "idempotent" && c["kind"] != "transactional" {
 		return consumeSarama(ctx, c, config)
 	}
-	config.Producer.Idempotent, config.Producer.RequiredAcks, config.Net.MaxOpenRequests = true, sarama.WaitForAll, 1
+	config.Producer.Idempotent = true
+	config.Producer.RequiredAcks = sarama.WaitForAll
+	config.Net.MaxOpenRequests = 1
 	config.Producer.Partitioner, config.Producer.Return.Successes = sarama.NewManualPartitioner, true
 	open := func() (*transactor, error) {
 		producer, err := sarama.NewSyncProducer(bootstrap, config)
