@@ -99,8 +99,11 @@ type Config struct {
 // from a validated configuration file, which declares their defaults and their valid values.
 func DefaultConfig() Config {
 	return Config{
-		LoopWait: 10 * time.Second, DataLossGracePeriod: mirror.DefaultConfig().DataLossGracePeriod,
-		TargetRecheckAfter: 500 * time.Millisecond, Timers: DefaultTimers(), Padding: padding.DefaultConfig(),
+		LoopWait:            10 * time.Second,
+		DataLossGracePeriod: mirror.DefaultConfig().DataLossGracePeriod,
+		TargetRecheckAfter:  500 * time.Millisecond,
+		Timers:              DefaultTimers(),
+		Padding:             padding.DefaultConfig(),
 	}
 }
 
@@ -177,18 +180,32 @@ func (c Config) fetcher(rack string) fetcher.Config {
 func (c Config) topics() topics.Config {
 	c.TopicConfigs.TwoWay = c.TopicConfigs.TwoWay || c.DropLoops
 	return topics.Config{
-		Create: c.CreateTopics, ReplicationFactor: c.ReplicationFactor, Policy: c.TopicConfigs, Selection: c.Selection,
-		AddPartitions: c.AddPartitions, RequestTimeout: requestTimeout, JoinWait: 2 * requestTimeout,
+		Create:            c.CreateTopics,
+		ReplicationFactor: c.ReplicationFactor,
+		Policy:            c.TopicConfigs,
+		Selection:         c.Selection,
+		AddPartitions:     c.AddPartitions,
+		RequestTimeout:    requestTimeout,
+		JoinWait:          2 * requestTimeout,
 	}
 }
 
 func (c Config) recovery(deps Deps) recovery.Config {
 	startAt, _ := ParseStart(c.Start) // the configuration file has been validated
 	return recovery.Config{
-		Route: deps.Route.Key(), Worker: deps.Worker, SourceCluster: deps.Source.Config.Name,
-		StartAt: startAt, StartAtTarget: c.Start == StartTarget,
-		ReadCommitted: c.readCommitted(), AtLeastOnce: c.AtLeastOnce, DropLoops: c.DropLoops, On: c.On, DeadLetter: c.DeadLetter,
-		SearchValidity: c.LoopInterval, SearchRetry: c.Timers.RetryBackoffMax, PreserveOffsets: c.PreserveOffsets,
+		Route:           deps.Route.Key(),
+		Worker:          deps.Worker,
+		SourceCluster:   deps.Source.Config.Name,
+		StartAt:         startAt,
+		StartAtTarget:   c.Start == StartTarget,
+		ReadCommitted:   c.readCommitted(),
+		AtLeastOnce:     c.AtLeastOnce,
+		DropLoops:       c.DropLoops,
+		On:              c.On,
+		DeadLetter:      c.DeadLetter,
+		SearchValidity:  c.LoopInterval,
+		SearchRetry:     c.Timers.RetryBackoffMax,
+		PreserveOffsets: c.PreserveOffsets,
 	}
 }
 
@@ -231,9 +248,14 @@ type Timers struct {
 // DefaultTimers returns the timers for production.
 func DefaultTimers() Timers {
 	return Timers{
-		RestartInterval: time.Second, PollInterval: 2 * time.Second, RetryBackoffMax: 5 * time.Second,
-		HaltRetryInterval: 10 * time.Second, SpillRetryInterval: 3 * time.Second, MissingTopicAfter: 30 * time.Second,
-		RecreatedTopicAfter: 3 * time.Second, FailingAfter: mirror.DefaultConfig().FailingAfter,
-		ReloadInterval: 2 * time.Minute,
+		RestartInterval:     time.Second,
+		PollInterval:        2 * time.Second,
+		RetryBackoffMax:     5 * time.Second,
+		HaltRetryInterval:   10 * time.Second,
+		SpillRetryInterval:  3 * time.Second,
+		MissingTopicAfter:   30 * time.Second,
+		RecreatedTopicAfter: 3 * time.Second,
+		FailingAfter:        mirror.DefaultConfig().FailingAfter,
+		ReloadInterval:      2 * time.Minute,
 	}
 }

@@ -104,9 +104,13 @@ const requestTimeout = clients.DataTimeout
 // New builds a Connector. It does no I/O.
 func New(cfg Config, deps Deps) *Connector {
 	c := &Connector{
-		cfg: cfg, deps: deps, startRequests: make(chan struct{}, 1),
-		source: deps.Source.Data, target: deps.Target.Data,
-		parts: map[route.Partition]*partition{}, settings: map[string]control.Topic{},
+		cfg:           cfg,
+		deps:          deps,
+		startRequests: make(chan struct{}, 1),
+		source:        deps.Source.Data,
+		target:        deps.Target.Data,
+		parts:         map[route.Partition]*partition{},
+		settings:      map[string]control.Topic{},
 	}
 	c.buildDataPath()
 	c.buildComponents()
@@ -124,16 +128,30 @@ func (c *Connector) buildDataPath() {
 	}
 	c.waits = purgatory.New[string]("positions", label, registerer)
 	c.mirror = mirror.New(c.cfg.mirror(), mirror.Deps{
-		Saver: c.deps.Store, Events: c.deps.Events, Pool: c.pool, Log: log.Named("mirror"), Registerer: registerer, Route: label,
-		Worker: c.deps.Worker, Moved: func(p route.Partition) { c.waits.Signal(p.Topic) },
+		Saver:      c.deps.Store,
+		Events:     c.deps.Events,
+		Pool:       c.pool,
+		Log:        log.Named("mirror"),
+		Registerer: registerer,
+		Route:      label,
+		Worker:     c.deps.Worker,
+		Moved:      func(p route.Partition) { c.waits.Signal(p.Topic) },
 	})
 	c.mirror.SetLimits(c.cfg.Limits)
 	c.limitConfiguredTopics()
 	c.producer = producer.New(c.cfg.producer(), producer.Deps{
-		Client: c.target, Log: log.Named("producer"), Registerer: registerer, Route: label,
+		Client:     c.target,
+		Log:        log.Named("producer"),
+		Registerer: registerer,
+		Route:      label,
 	})
 	c.fetchers = fetcher.New(c.cfg.fetcher(c.deps.Source.Config.ClientRack), fetcher.Deps{
-		Client: c.source, Pool: c.pool, Log: log.Named("fetcher"), Registerer: registerer, Route: label, Purged: c.deps.Source.Groups.Purged,
+		Client:     c.source,
+		Pool:       c.pool,
+		Log:        log.Named("fetcher"),
+		Registerer: registerer,
+		Route:      label,
+		Purged:     c.deps.Source.Groups.Purged,
 	})
 }
 
@@ -144,26 +162,61 @@ func (c *Connector) buildComponents() {
 		deps.Source.Groups, deps.Target.Groups, deps.Log.Named("loops"), deps.Events)
 	c.claims = newClaims(deps.Store, deps.Worker)
 	c.topics = topics.NewManager(cfg.topics(), topics.Deps{
-		Log: deps.Log, Events: deps.Events, Handler: deps.Handler, Store: deps.Store,
-		Source: c.source, Target: c.target, SourceAdmin: deps.Source.DataAdmin, TargetAdmin: deps.Target.DataAdmin,
-		Writers: writers.NewRegistry(deps.Route, deps.Source.Config.Bootstrap, deps.Target.Groups, deps.Store),
+		Log:         deps.Log,
+		Events:      deps.Events,
+		Handler:     deps.Handler,
+		Store:       deps.Store,
+		Source:      c.source,
+		Target:      c.target,
+		SourceAdmin: deps.Source.DataAdmin,
+		TargetAdmin: deps.Target.DataAdmin,
+		Writers:     writers.NewRegistry(deps.Route, deps.Source.Config.Bootstrap, deps.Target.Groups, deps.Store),
 	})
 	c.conflicts = topics.NewConflictMonitor(c.topics, c.topicAssignment)
 	c.padder = padding.New(cfg.Padding, padding.Deps{
-		Log: deps.Log.Named("padding"), Source: c.source, Target: c.target, Policies: c.topics, Codecs: cfg.TargetCodecs,
-		Held: c.held, Wake: c.requestStart, Limiter: func(p route.Partition) padding.Limiter { return c.mirror.RateLimiter(p) },
+		Log:      deps.Log.Named("padding"),
+		Source:   c.source,
+		Target:   c.target,
+		Policies: c.topics,
+		Codecs:   cfg.TargetCodecs,
+		Held:     c.held,
+		Wake:     c.requestStart,
+		Limiter:  func(p route.Partition) padding.Limiter { return c.mirror.RateLimiter(p) },
 	})
 	c.recovery = recovery.New(cfg.recovery(deps), recovery.Deps{
-		Log: deps.Log, Events: deps.Events, Store: deps.Store, Source: c.source, Target: c.target, Topics: c.topics,
-		MarkedProducers: c.loops.Producers, DiscardSource: c.discardSource, Padder: c.padder, Wake: c.requestStart,
+		Log:             deps.Log,
+		Events:          deps.Events,
+		Store:           deps.Store,
+		Source:          c.source,
+		Target:          c.target,
+		Topics:          c.topics,
+		MarkedProducers: c.loops.Producers,
+		DiscardSource:   c.discardSource,
+		Padder:          c.padder,
+		Wake:            c.requestStart,
 	})
-	c.loopCheck = loops.NewChecker(loops.CheckerConfig{Interval: cfg.LoopInterval, Wait: cfg.LoopWait, Drop: cfg.DropLoops}, loops.CheckerDeps{
-		Watch: c.loops, Store: deps.Store, ProducerID: c.recovery.ProducerID,
-		Assigned: c.SourceTopics, StopRejected: c.stopLooping, Wake: c.requestStart,
+	c.loopCheck = loops.NewChecker(loops.CheckerConfig{
+		Interval: cfg.LoopInterval,
+		Wait:     cfg.LoopWait,
+		Drop:     cfg.DropLoops,
+	}, loops.CheckerDeps{
+		Watch:        c.loops,
+		Store:        deps.Store,
+		ProducerID:   c.recovery.ProducerID,
+		Assigned:     c.SourceTopics,
+		StopRejected: c.stopLooping,
+		Wake:         c.requestStart,
 	})
 	c.targetLoss = recovery.LossChecker{
-		Route: deps.Route.Key(), Source: c.source, Target: c.target, Store: deps.Store, Handler: deps.Handler, Topics: c.topics,
-		Replaced: c.recovery.Replaced, ReadCommitted: cfg.readCommitted(), DropLoops: cfg.DropLoops,
+		Route:         deps.Route.Key(),
+		Source:        c.source,
+		Target:        c.target,
+		Store:         deps.Store,
+		Handler:       deps.Handler,
+		Topics:        c.topics,
+		Replaced:      c.recovery.Replaced,
+		ReadCommitted: cfg.readCommitted(),
+		DropLoops:     cfg.DropLoops,
 	}
 	c.transactions = &transactionMonitor{stallTimeout: cfg.TransactionStallTimeout, events: deps.Events}
 }
@@ -176,8 +229,10 @@ func (c *Connector) Run(ctx context.Context) error {
 	}
 	if c.cfg.AtLeastOnce { // stored, because the controller lists only stored events
 		c.deps.Events.EmitStored(events.Event{
-			Type: events.DeliveryDegraded, Severity: events.Warning, Reason: "route.delivery is " + route.AtLeastOnce,
-			Message: "delivery is at least once: records can be stored twice after a lost connection or a crash",
+			Type:     events.DeliveryDegraded,
+			Severity: events.Warning,
+			Reason:   "route.delivery is " + route.AtLeastOnce,
+			Message:  "delivery is at least once: records can be stored twice after a lost connection or a crash",
 		})
 	}
 	// Fetching and producing continue after ctx ends, because the partitions must still be drained.

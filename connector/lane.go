@@ -17,9 +17,15 @@ import (
 // plan returns the settings with which a partition's lane copies records to the target topic.
 func (c *Connector) plan(pair *topics.Pair, target topics.Snapshot, p *partition, at offsets.Checkpoint) mirror.Plan {
 	plan := mirror.Plan{
-		Source: p.source, Target: pair.TargetOf(p.source), Shared: pair.SharesTarget(p.source), Records: pair.Mapping.Records,
-		IDExpiration: pair.IDExpiration, Codecs: c.cfg.TargetCodecs, On: c.cfg.On,
-		KeepAppendTime: target.KeepsTimestamps(), MaxBatchBytes: target.BatchLimit(),
+		Source:         p.source,
+		Target:         pair.TargetOf(p.source),
+		Shared:         pair.SharesTarget(p.source),
+		Records:        pair.Mapping.Records,
+		IDExpiration:   pair.IDExpiration,
+		Codecs:         c.cfg.TargetCodecs,
+		On:             c.cfg.On,
+		KeepAppendTime: target.KeepsTimestamps(),
+		MaxBatchBytes:  target.BatchLimit(),
 	}
 	plan.Align = c.cfg.PreserveOffsets && !plan.Shared
 	if pair.NoZstd {

@@ -60,7 +60,11 @@ func (c *Connector) lostTopics(ctx context.Context, due map[route.Partition]lane
 	}
 	claims := map[string]ownership.Claim{}
 	for source, p := range due {
-		pair := ownership.Pair{Target: c.deps.Handler.TargetName(source.Topic), SourceID: p.at.SourceTopicID, TargetID: p.at.TargetTopicID}
+		pair := ownership.Pair{
+			Target:   c.deps.Handler.TargetName(source.Topic),
+			SourceID: p.at.SourceTopicID,
+			TargetID: p.at.TargetTopicID,
+		}
 		claims[source.Topic] = ownership.Claim{Pair: pair}
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)

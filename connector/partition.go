@@ -77,8 +77,13 @@ const runLength = 10
 
 func newPartition(source route.Partition, removed chan struct{}) *partition {
 	return &partition{
-		source: source, target: route.Partition{Partition: source.Partition}, removed: removed, run: rand.Text()[:runLength],
-		resume: recovery.Partition{Source: source, Removed: removed}, since: time.Now(), reason: reasonStarting,
+		source:  source,
+		target:  route.Partition{Partition: source.Partition},
+		removed: removed,
+		run:     rand.Text()[:runLength],
+		resume:  recovery.Partition{Source: source, Removed: removed},
+		since:   time.Now(),
+		reason:  reasonStarting,
 	}
 }
 

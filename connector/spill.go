@@ -18,8 +18,12 @@ func (c *Connector) OpenSpill() error {
 		return nil
 	}
 	opened, err := spill.Open(spill.Config{Spill: c.cfg.Spill, Retry: c.cfg.Timers.SpillRetryInterval}, spill.Deps{
-		Events: c.deps.Events, Pool: c.pool, Space: c.deps.SpillSpace, Log: c.deps.Log.Named("spill"),
-		Registerer: c.deps.Registerer, Route: c.deps.Route.Key(),
+		Events:     c.deps.Events,
+		Pool:       c.pool,
+		Space:      c.deps.SpillSpace,
+		Log:        c.deps.Log.Named("spill"),
+		Registerer: c.deps.Registerer,
+		Route:      c.deps.Route.Key(),
 	})
 	c.mu.Lock() // Partitions may be called before Run
 	defer c.mu.Unlock()

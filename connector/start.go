@@ -457,8 +457,11 @@ func (c *Connector) markFailed(parts []*partition, err error) {
 		}
 	case loop: // one event for the whole topic
 		c.deps.Events.Emit(events.Event{
-			Type: events.LoopRejected, Severity: events.Error, Topic: parts[0].source.Topic,
-			Message: "the topic is not copied because of a replication loop", Reason: err.Error(),
+			Type:     events.LoopRejected,
+			Severity: events.Error,
+			Topic:    parts[0].source.Topic,
+			Message:  "the topic is not copied because of a replication loop",
+			Reason:   err.Error(),
 		})
 	default:
 		kind := events.PartitionHalted

@@ -171,8 +171,14 @@ func (p *partition) position() recovery.AckedPosition {
 	copied := p.lane.HasCopied() // read first, so that it is never true for older offsets
 	s := p.lane.Status()
 	return recovery.AckedPosition{
-		Source: p.source, Target: p.target, TargetID: p.planned.ID, SourceEnd: s.Acked, TargetEnd: s.TargetEnd, Copied: copied,
-		SourceStart: s.SourceStart, Expired: p.targetCheck.expired && p.targetCheck.targetEnd == s.TargetEnd,
+		Source:      p.source,
+		Target:      p.target,
+		TargetID:    p.planned.ID,
+		SourceEnd:   s.Acked,
+		TargetEnd:   s.TargetEnd,
+		Copied:      copied,
+		SourceStart: s.SourceStart,
+		Expired:     p.targetCheck.expired && p.targetCheck.targetEnd == s.TargetEnd,
 	}
 }
 

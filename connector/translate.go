@@ -224,7 +224,11 @@ func (l *lookup) sentBefore(ctx context.Context, n int64, digest uint64) (route.
 	if n >= maxDistance || latest < l.target.Start {
 		return route.NoOffset, nil
 	}
-	sent := logscan.Sent{ID: l.from.ProducerID, Epoch: l.from.ProducerEpoch, Sequence: offsets.Plus(l.from.Sequence, int32(-n))}
+	sent := logscan.Sent{
+		ID:       l.from.ProducerID,
+		Epoch:    l.from.ProducerEpoch,
+		Sequence: offsets.Plus(l.from.Sequence, int32(-n)),
+	}
 	at, found, err := l.target.Find(ctx, sent, latest)
 	if err != nil {
 		return route.NoOffset, fmt.Errorf("target: %w", err)

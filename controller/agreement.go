@@ -60,8 +60,10 @@ func (t *Term) reportChange(d *Discovery) {
 	published := publishedRoute(t.State())
 	if keys := d.Fingerprints[control.AllTopics].Differences(published); published != nil && len(keys) > 0 {
 		t.deps.Events.EmitStored(events.Event{
-			Type: events.ConfigChanged, Severity: events.Warning, Reason: strings.Join(keys, ", "),
-			Message: "the configuration of the new leader " + t.deps.ID + " differs from that of the previous leader",
+			Type:     events.ConfigChanged,
+			Severity: events.Warning,
+			Reason:   strings.Join(keys, ", "),
+			Message:  "the configuration of the new leader " + t.deps.ID + " differs from that of the previous leader",
 		})
 	}
 }

@@ -117,7 +117,15 @@ func (t *Term) readBackup(ctx context.Context) (saved Saved, s *coordination.Sta
 
 // save returns a backup without the checkpoint store. It does no I/O.
 func (t *Term) save(s *coordination.State) Saved {
-	out := Saved{Version: SavedVersion, Route: t.deps.Route.String(), Time: time.Now().UTC(), Topics: []SavedTopic{}, Excluded: []string{}, Draining: []string{}, BalancingOff: !s.Balancing}
+	out := Saved{
+		Version:      SavedVersion,
+		Route:        t.deps.Route.String(),
+		Time:         time.Now().UTC(),
+		Topics:       []SavedTopic{},
+		Excluded:     []string{},
+		Draining:     []string{},
+		BalancingOff: !s.Balancing,
+	}
 	out.Name = t.deps.Route.Key()
 	out.Settings = maps.Clone(s.Settings)
 	if t.deps.Definition != nil {
@@ -204,8 +212,12 @@ func (t *Term) Restore(ctx context.Context, saved Saved) (result Restored, err e
 	}
 	// The loop markers that show which promotions of the backup are still current are stored under its route name.
 	if saved.Store != nil && t.deps.RestoreContents != nil && saved.Name != t.deps.Route.Key() {
-		return result, &control.InvalidError{Key: "name", Value: saved.Name, Reason: "only a route with this name can use the checkpoints " +
-			"and promotions of the backup; give the route that name, restore the backup, and rename the route afterwards"}
+		return result, &control.InvalidError{
+			Key:   "name",
+			Value: saved.Name,
+			Reason: "only a route with this name can use the checkpoints " +
+				"and promotions of the backup; give the route that name, restore the backup, and rename the route afterwards",
+		}
 	}
 	if err = t.checkMarkers(ctx); err != nil && saved.Store != nil {
 		return result, err
@@ -362,7 +374,13 @@ func (t *Term) restoreTopics(ctx context.Context, topics []SavedTopic, result *R
 		if reason != "" {
 			result.Warnings = append(result.Warnings, message+": "+reason)
 			result.Skipped = append(result.Skipped, topic.Topic)
-			t.deps.Events.Emit(events.Event{Type: events.TopicDeselected, Severity: events.Warning, Topic: topic.Topic, Reason: reason, Message: message})
+			t.deps.Events.Emit(events.Event{
+				Type:     events.TopicDeselected,
+				Severity: events.Warning,
+				Topic:    topic.Topic,
+				Reason:   reason,
+				Message:  message,
+			})
 		} else if err := t.restoreTopic(ctx, topic); err != nil {
 			return fmt.Errorf("restore topic %s: %w", topic.Topic, err)
 		}
@@ -408,7 +426,11 @@ func (s SavedTopic) check() error {
 	}
 	for _, p := range slices.Concat(s.Off, slices.Collect(maps.Keys(s.Owners)), slices.Collect(maps.Keys(s.Pins))) {
 		if p < 0 || p >= s.Partitions {
-			return &control.InvalidError{Key: "partition", Value: p, Reason: fmt.Sprintf("topic %s has %d partitions", s.Topic, s.Partitions)}
+			return &control.InvalidError{
+				Key:    "partition",
+				Value:  p,
+				Reason: fmt.Sprintf("topic %s has %d partitions", s.Topic, s.Partitions),
+			}
 		}
 	}
 	for p, worker := range s.Pins {
@@ -469,7 +491,11 @@ func (t *Term) restored(s *coordination.State, topic coordination.Topic, saved S
 	for _, p := range saved.Off {
 		owner := cmp.Or(topic.Owner(p), saved.Owners[p])
 		if owner == "" {
-			return coordination.Topic{}, &control.InvalidError{Key: "partition", Value: p, Reason: "cannot be blacklisted, because the partition needs an owner and no worker is available"}
+			return coordination.Topic{}, &control.InvalidError{
+				Key:    "partition",
+				Value:  p,
+				Reason: "cannot be blacklisted, because the partition needs an owner and no worker is available",
+			}
 		}
 		topic.Assigned[p] = map[string]string{owner: coordination.Offline}
 	}
@@ -568,7 +594,9 @@ func (t *Term) backupFiles(saved Saved) map[string]any {
 		views = append(views, view{Topic: name, Ideal: s.Topics[name].Assigned, External: s.Views[name]})
 	}
 	return map[string]any{
-		t.backupName("causeway-backup") + ".json": saved, t.backupName("idealState-backup"): ideals, t.backupName("partitionAssgn-backup"): views,
+		t.backupName("causeway-backup") + ".json": saved,
+		t.backupName("idealState-backup"):         ideals,
+		t.backupName("partitionAssgn-backup"):     views,
 	}
 }
 

@@ -83,7 +83,11 @@ func (t *Term) Reset(ctx context.Context, p route.Partition, to control.OffsetSp
 			return fmt.Errorf("list the end offset of the source: %w", err)
 		}
 		if end, known := ends[p]; known && at > end {
-			return &control.InvalidError{Key: "to", Value: at, Reason: fmt.Sprintf("the source partition ends at offset %d", end)}
+			return &control.InvalidError{
+				Key:    "to",
+				Value:  at,
+				Reason: fmt.Sprintf("the source partition ends at offset %d", end),
+			}
 		}
 	}
 	command := control.Command{To: &to}

@@ -102,9 +102,19 @@ type Backup struct {
 // minutes long.
 func DefaultConfig() Config {
 	return Config{
-		Discovery:        Discovery{Interval: 30 * time.Second, Expand: true},
-		Rebalance:        Rebalance{SettleTime: 30 * time.Second, Period: time.Minute, MinInterval: 10 * time.Second, Threshold: assign.DefaultThreshold},
-		Lag:              lag.Config{Interval: 10 * time.Second, MinRecords: 100_000, MinTime: 15 * time.Minute, Valid: 30 * time.Minute},
+		Discovery: Discovery{Interval: 30 * time.Second, Expand: true},
+		Rebalance: Rebalance{
+			SettleTime:  30 * time.Second,
+			Period:      time.Minute,
+			MinInterval: 10 * time.Second,
+			Threshold:   assign.DefaultThreshold,
+		},
+		Lag: lag.Config{
+			Interval:   10 * time.Second,
+			MinRecords: 100_000,
+			MinTime:    15 * time.Minute,
+			Valid:      30 * time.Minute,
+		},
 		Stuck:            lag.StuckConfig{After: 20 * time.Minute, MaxMoves: 3},
 		Backup:           Backup{Interval: time.Minute},
 		WeighInterval:    10 * time.Second,

@@ -175,7 +175,11 @@ func (c *Controller) lead(ctx context.Context, cluster coordination.Cluster) err
 	c.first.Do(func() { close(c.elected) })
 	c.deps.Log.Info("elected as leader", "id", c.deps.ID)
 	defer c.deps.Log.Info("no longer the leader", "id", c.deps.ID)
-	c.deps.Events.Emit(events.Event{Type: events.LeaderChanged, Severity: events.Info, Message: c.deps.ID + " is now the leading controller of the route"})
+	c.deps.Events.Emit(events.Event{
+		Type:     events.LeaderChanged,
+		Severity: events.Info,
+		Message:  c.deps.ID + " is now the leading controller of the route",
+	})
 	t.run(ctx)
 	c.term.Store(nil)
 	c.metrics.forget()
@@ -205,11 +209,16 @@ type Term struct {
 func newTerm(c *Controller, cluster coordination.Cluster) *Term {
 	now := time.Now()
 	t := &Term{
-		cfg: c.cfg, deps: c.deps, metrics: c.metrics, cluster: cluster, start: now,
+		cfg:       c.cfg,
+		deps:      c.deps,
+		metrics:   c.metrics,
+		cluster:   cluster,
+		start:     now,
 		kick:      make(chan struct{}, 1),
 		discovery: discoveryState{config: &c.discovery, wake: make(chan struct{}, 1)},
-		schedule:  &schedule{cfg: c.cfg.Rebalance}, loads: newLoadTable(c.cfg),
-		lag: lag.NewTable(c.cfg.Lag, c.cfg.Stuck, c.deps.Log),
+		schedule:  &schedule{cfg: c.cfg.Rebalance},
+		loads:     newLoadTable(c.cfg),
+		lag:       lag.NewTable(c.cfg.Lag, c.cfg.Stuck, c.deps.Log),
 	}
 	t.loads.distort(now.Add(warmUpTime)) // The previous leader may just have moved partitions.
 	t.discovery.report.Store(&discoveryReport{})

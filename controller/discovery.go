@@ -133,7 +133,11 @@ func (t *Term) discover(ctx context.Context) error {
 	case err == nil:
 		t.discovery.validUntil.Store(new(time.Now().Add(max(d.Interval, d.First, backoffFactor*time.Since(start)) + discoveryGrace)))
 		if t.discovery.failure.Swap(nil) != nil {
-			t.deps.Events.Emit(events.Event{Type: events.RouteRecovered, Severity: events.Info, Message: "topic discovery has recovered"})
+			t.deps.Events.Emit(events.Event{
+				Type:     events.RouteRecovered,
+				Severity: events.Info,
+				Message:  "topic discovery has recovered",
+			})
 		}
 	case ctx.Err() == nil:
 		t.metrics.jobErrors.WithLabelValues("discovery").Inc()
@@ -144,7 +148,12 @@ func (t *Term) discover(ctx context.Context) error {
 			message = "no topic is mirrored"
 		}
 		if previous := t.discovery.failure.Swap(&failure); previous == nil || previous.Code != failure.Code {
-			t.deps.Events.Emit(events.Event{Type: events.RouteDegraded, Severity: events.Error, Message: message, Reason: err.Error()})
+			t.deps.Events.Emit(events.Event{
+				Type:     events.RouteDegraded,
+				Severity: events.Error,
+				Message:  message,
+				Reason:   err.Error(),
+			})
 		}
 	}
 	return err
@@ -181,7 +190,11 @@ func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
 		} else if reason := d.skipReason(s, name, target, report.sources[name]); reason != "" {
 			report.excluded[name] = reason
 		} else {
-			found = append(found, coordination.Topic{Name: name, Partitions: source[name], Origin: coordination.OriginDiscovered})
+			found = append(found, coordination.Topic{
+				Name:       name,
+				Partitions: source[name],
+				Origin:     coordination.OriginDiscovered,
+			})
 		}
 	}
 	if found, err = t.withoutPromoted(ctx, found, report); err == nil {
@@ -215,7 +228,10 @@ func listTopics(ctx context.Context, cluster Kafka) (map[string]int32, error) {
 func (t *Term) newReport(ctx context.Context, d *Discovery, s *coordination.State, source map[string]int32) *discoveryReport {
 	before := t.discovery.report.Load()
 	report := &discoveryReport{
-		excluded: map[string]string{}, missing: map[string]bool{}, sources: map[string][]string{}, listed: source,
+		excluded: map[string]string{},
+		missing:  map[string]bool{},
+		sources:  map[string][]string{},
+		listed:   source,
 	}
 	for _, name := range slices.Sorted(maps.Keys(source)) {
 		if _, mirrored := s.Topics[name]; d.TargetName != nil && (mirrored || d.SkipReason != nil && d.SkipReason(name) == "") {
@@ -243,7 +259,10 @@ func (t *Term) newReport(ctx context.Context, d *Discovery, s *coordination.Stat
 		// the missing permission.
 		if hidden, _ := t.deps.Source.HiddenTopics(ctx, name); hidden[name] == nil {
 			t.deps.Events.Emit(events.Event{
-				Type: events.TopicDeleted, Severity: events.Warning, Topic: name, Message: "topic " + name + " is mirrored, but the source does not list it",
+				Type:     events.TopicDeleted,
+				Severity: events.Warning,
+				Topic:    name,
+				Message:  "topic " + name + " is mirrored, but the source does not list it",
 			})
 		}
 	}
@@ -318,8 +337,11 @@ func (t *Term) stopDeselected(ctx context.Context, d *Discovery) error {
 				return err
 			}
 			t.deps.Events.Emit(events.Event{
-				Type: events.TopicDeselected, Severity: events.Warning, Topic: name, Reason: reason,
-				Message: "topic " + name + " is no longer mirrored; its checkpoints are kept",
+				Type:     events.TopicDeselected,
+				Severity: events.Warning,
+				Topic:    name,
+				Reason:   reason,
+				Message:  "topic " + name + " is no longer mirrored; its checkpoints are kept",
 			})
 			return nil
 		})

@@ -45,7 +45,11 @@ type load struct {
 }
 
 func newLoadTable(cfg Config) *loadTable {
-	return &loadTable{maxSamples: max(1, int(loadWindow/cfg.WeighInterval)), maxAge: cfg.Lag.Valid, loads: map[route.Partition]load{}}
+	return &loadTable{
+		maxSamples: max(1, int(loadWindow/cfg.WeighInterval)),
+		maxAge:     cfg.Lag.Valid,
+		loads:      map[route.Partition]load{},
+	}
 }
 
 // distort marks the rates that are measured before the given time as unreliable. They are not included in the mean

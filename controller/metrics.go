@@ -28,24 +28,36 @@ func newMetrics(reg prometheus.Registerer, route string, term *atomic.Pointer[Te
 	}
 	return &metrics{
 		workers: with.NewGauge(prometheus.GaugeOpts{
-			Name: "causeway_workers", Help: "Number of live workers, as seen by the leader.", ConstLabels: labels,
+			Name:        "causeway_workers",
+			Help:        "Number of live workers, as seen by the leader.",
+			ConstLabels: labels,
 		}),
 		moves: with.NewCounterVec(prometheus.CounterOpts{
-			Name: "causeway_rebalance_moves_total", Help: "Reassigned partitions. Absent until the first move.", ConstLabels: labels,
+			Name:        "causeway_rebalance_moves_total",
+			Help:        "Reassigned partitions. Absent until the first move.",
+			ConstLabels: labels,
 		}, []string{"reason"}),
 		rebalanceSeconds: with.NewHistogram(prometheus.HistogramOpts{
-			Name: "causeway_rebalance_seconds", Help: "Time to write the assignment of a rebalance that moves partitions.", ConstLabels: labels,
-			Buckets: prometheus.ExponentialBuckets(0.005, 2, 12),
+			Name:        "causeway_rebalance_seconds",
+			Help:        "Time to write the assignment of a rebalance that moves partitions.",
+			ConstLabels: labels,
+			Buckets:     prometheus.ExponentialBuckets(0.005, 2, 12),
 		}),
 		lagRecords: lagRecords,
 		jobErrors: with.NewCounterVec(prometheus.CounterOpts{
-			Name: "causeway_controller_job_errors_total", Help: "Failed runs of the leader's periodic jobs, by task.", ConstLabels: labels,
+			Name:        "causeway_controller_job_errors_total",
+			Help:        "Failed runs of the leader's periodic jobs, by task.",
+			ConstLabels: labels,
 		}, []string{"task"}), // Prometheus reserves the label "job"
 		topics: with.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "causeway_controller_topics", Help: "Mirrored topics: all, or error if the workers do not report all partitions.", ConstLabels: labels,
+			Name:        "causeway_controller_topics",
+			Help:        "Mirrored topics: all, or error if the workers do not report all partitions.",
+			ConstLabels: labels,
 		}, []string{"state"}),
 		partitions: with.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "causeway_controller_partitions", Help: "Number of partitions, by the state that the workers report.", ConstLabels: labels,
+			Name:        "causeway_controller_partitions",
+			Help:        "Number of partitions, by the state that the workers report.",
+			ConstLabels: labels,
 		}, []string{"state"}),
 	}
 }

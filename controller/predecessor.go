@@ -54,7 +54,11 @@ func (t *Term) inherit(ctx context.Context, found []coordination.Topic) (bool, e
 		d := t.discovery.config.Load()
 		for topic, partitions := range a.Manual {
 			if owners[topic].Route == name && d.unselected(topic) != "" && d.stopReason(topic, coordination.OriginManual) == "" {
-				manual = append(manual, coordination.Topic{Name: topic, Partitions: partitions, Origin: coordination.OriginManual})
+				manual = append(manual, coordination.Topic{
+					Name:       topic,
+					Partitions: partitions,
+					Origin:     coordination.OriginManual,
+				})
 			}
 		}
 		if err = t.adopt(ctx, manual); err != nil {

@@ -82,7 +82,11 @@ func (t *Term) checkMarkers(ctx context.Context) error {
 		unrecorded[name] = true
 		if !t.markers.onlyMarked(name) {
 			t.deps.Events.Emit(events.Event{
-				Type: events.TopicDeselected, Severity: events.Warning, Topic: name, Reason: reasonMarked, Message: "topic " + name + " is not mirrored",
+				Type:     events.TopicDeselected,
+				Severity: events.Warning,
+				Topic:    name,
+				Reason:   reasonMarked,
+				Message:  "topic " + name + " is not mirrored",
 			})
 		}
 	}

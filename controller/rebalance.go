@@ -70,11 +70,19 @@ func (t *Term) watch(ctx context.Context) {
 // reportMembership emits events for the workers that joined or left, and updates the worker count.
 func (t *Term) reportMembership(joined, lost []string) {
 	for _, id := range joined {
-		t.deps.Events.Emit(events.Event{Type: events.WorkerJoined, Severity: events.Info, Message: "worker " + id + " joined"})
+		t.deps.Events.Emit(events.Event{
+			Type:     events.WorkerJoined,
+			Severity: events.Info,
+			Message:  "worker " + id + " joined",
+		})
 	}
 	for _, id := range lost {
 		if id != t.cfg.LocalWorker {
-			t.deps.Events.Emit(events.Event{Type: events.WorkerLost, Severity: events.Warning, Message: "worker " + id + " left or was lost"})
+			t.deps.Events.Emit(events.Event{
+				Type:     events.WorkerLost,
+				Severity: events.Warning,
+				Message:  "worker " + id + " left or was lost",
+			})
 		}
 	}
 	live := 0
@@ -143,8 +151,10 @@ func (t *Term) rebalance(ctx context.Context, cause trigger) (int, error) {
 			return nil
 		}
 		t.deps.Events.Emit(events.Event{
-			Type: events.RebalanceStarted, Severity: events.Info, Message: "reassigning " + human.Plural(len(plan.Moves), "partition"),
-			Reason: summary(plan.Moves),
+			Type:     events.RebalanceStarted,
+			Severity: events.Info,
+			Message:  "reassigning " + human.Plural(len(plan.Moves), "partition"),
+			Reason:   summary(plan.Moves),
 		})
 		if err := t.cluster.Write(ctx, applied(s, plan.Moves)); err != nil {
 			return err
@@ -158,7 +168,11 @@ func (t *Term) rebalance(ctx context.Context, cause trigger) (int, error) {
 	}
 	if moved > 0 {
 		t.metrics.rebalanceSeconds.Observe(time.Since(start).Seconds())
-		t.deps.Events.Emit(events.Event{Type: events.RebalanceFinished, Severity: events.Info, Message: human.Plural(moved, "partition") + " reassigned"})
+		t.deps.Events.Emit(events.Event{
+			Type:     events.RebalanceFinished,
+			Severity: events.Info,
+			Message:  human.Plural(moved, "partition") + " reassigned",
+		})
 	}
 	return moved, nil
 }
@@ -258,7 +272,11 @@ func (t *Term) workers(s *coordination.State, immediate bool) ([]assign.Worker, 
 	for i := range out {
 		out[i].Silent = out[i].Silent || avoided[out[i].ID]
 	}
-	o := assign.Options{Threshold: t.cfg.Rebalance.Threshold, CatchUp: t.cfg.Lag.MinTime, MaxActive: t.cfg.Rebalance.MaxActive}
+	o := assign.Options{
+		Threshold: t.cfg.Rebalance.Threshold,
+		CatchUp:   t.cfg.Lag.MinTime,
+		MaxActive: t.cfg.Rebalance.MaxActive,
+	}
 	if t.cfg.Rebalance.Spares > 0 && o.MaxActive == 0 {
 		o.MaxActive = max(1, usable-t.cfg.Rebalance.Spares)
 	}
@@ -314,8 +332,12 @@ func (t *Term) weightedPartitions(s *coordination.State) []assign.Partition {
 	for _, p := range parts {
 		topic := s.Topics[p.Topic]
 		part := assign.Partition{
-			Partition: p, Weight: assign.UnknownWeight, Owner: topic.Owner(p.Partition), Pin: s.Pins[p],
-			Blacklisted: topic.Blacklisted(p.Partition), Stuck: !s.Paused(p.Topic) && t.lag.Stuck(p, now),
+			Partition:   p,
+			Weight:      assign.UnknownWeight,
+			Owner:       topic.Owner(p.Partition),
+			Pin:         s.Pins[p],
+			Blacklisted: topic.Blacklisted(p.Partition),
+			Stuck:       !s.Paused(p.Topic) && t.lag.Stuck(p, now),
 		}
 		if known, ok := t.loads.get(p); ok {
 			part.Weight = max(known.mean, idleWeight)

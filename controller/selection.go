@@ -27,7 +27,10 @@ func (t *Term) checkSelection(ctx context.Context, source map[string]int32, foun
 	var incomplete []selection.Problem
 	report := func(topic, reason, hint string) {
 		incomplete = append(incomplete, selection.Problem{
-			Entry: selection.Entry{Key: mirroredKey, Text: topic}, Reason: reason, Hint: hint, Blocking: true,
+			Entry:    selection.Entry{Key: mirroredKey, Text: topic},
+			Reason:   reason,
+			Hint:     hint,
+			Blocking: true,
 		})
 	}
 	for _, name := range names {
@@ -52,7 +55,10 @@ func (t *Term) checkSelection(ctx context.Context, source map[string]int32, foun
 	lists.Added = selection.Entries(mirroredKey, s.TopicNames()...)
 	// A promoted topic counts as mirrored, even after it has been deleted on the source.
 	known := slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(names), maps.Keys(found.promoted)))))
-	problems := lists.Check(selection.Source{Topics: known, SkipReason: func(topic string) string { return excluded[topic] }})
+	problems := lists.Check(selection.Source{
+		Topics:     known,
+		SkipReason: func(topic string) string { return excluded[topic] },
+	})
 	selection.ExplainHidden(ctx, problems, t.deps.Source.HiddenTopics)
 	for i := range problems {
 		p := &problems[i]

@@ -57,7 +57,11 @@ func (t *Term) Add(ctx context.Context, name string, partitions int32) error {
 	}
 	if d := t.discovery.config.Load(); d.TargetName != nil {
 		if d.TargetName(name) == "" {
-			return &control.InvalidError{Key: "topic", Value: name, Reason: "the name of its target topic is invalid, or " + selection.ReasonInternalTarget}
+			return &control.InvalidError{
+				Key:    "topic",
+				Value:  name,
+				Reason: "the name of its target topic is invalid, or " + selection.ReasonInternalTarget,
+			}
 		}
 		if err := d.permit(name, d.TargetName(name)); err != nil {
 			return fmt.Errorf("%w: %w", control.ErrInvalid, err)
@@ -163,7 +167,11 @@ func (t *Term) place(s *coordination.State, topics []coordination.Topic) []coord
 	for _, topic := range topics {
 		now[topic.Name] = topic.Clone()
 	}
-	merged := &coordination.State{Topics: make(map[string]coordination.Topic, len(s.Topics)+len(now)), Workers: s.Workers, Pins: s.Pins}
+	merged := &coordination.State{
+		Topics:  make(map[string]coordination.Topic, len(s.Topics)+len(now)),
+		Workers: s.Workers,
+		Pins:    s.Pins,
+	}
 	maps.Copy(merged.Topics, s.Topics)
 	maps.Copy(merged.Topics, now)
 	workers, options := t.workers(merged, true)
@@ -258,7 +266,11 @@ func (t *Term) Blacklist(ctx context.Context, p route.Partition, off bool) error
 		topic = t.place(s, []coordination.Topic{topic})[0]
 		owner = topic.Owner(p.Partition)
 		if owner == "" {
-			return &control.InvalidError{Key: "partition", Value: p.String(), Reason: "no worker is available to own the partition"}
+			return &control.InvalidError{
+				Key:    "partition",
+				Value:  p.String(),
+				Reason: "no worker is available to own the partition",
+			}
 		}
 		topic.Assigned[p.Partition] = map[string]string{owner: state}
 		return t.cluster.Write(ctx, []coordination.Topic{topic})
@@ -301,13 +313,21 @@ func (t *Term) Move(ctx context.Context, p route.Partition, worker string) error
 		case !ok:
 			return &control.NotFoundError{What: "worker", Name: worker}
 		case !w.Usable():
-			return &control.InvalidError{Key: "worker", Value: worker, Reason: "cannot take partitions because it is down, draining or disabled"}
+			return &control.InvalidError{
+				Key:    "worker",
+				Value:  worker,
+				Reason: "cannot take partitions because it is down, draining or disabled",
+			}
 		case !t.silent()[worker].IsZero():
 			return &control.InvalidError{Key: "worker", Value: worker, Reason: "is not responding"}
 		}
 		if owner := topic.Owner(p.Partition); owner != worker && t.hasSpilled(owner, p) {
-			return &control.InvalidError{Key: "worker", Value: worker, Reason: "worker " + owner + " has spilled records of " + p.String() +
-				" on its disk that the source may have deleted; retry after they have been written to the target"}
+			return &control.InvalidError{
+				Key:   "worker",
+				Value: worker,
+				Reason: "worker " + owner + " has spilled records of " + p.String() +
+					" on its disk that the source may have deleted; retry after they have been written to the target",
+			}
 		}
 		if err := t.cluster.Pin(ctx, p, worker); err != nil {
 			return err

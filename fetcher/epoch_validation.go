@@ -62,7 +62,11 @@ func (f *Fetchers) validate(ctx context.Context, leader int32, checks []epochChe
 	defer cancel()
 	queries := make([]wire.EpochQuery, 0, len(checks))
 	for _, d := range checks {
-		queries = append(queries, wire.EpochQuery{Partition: d.m.p, CurrentLeaderEpoch: d.validation.epoch, LeaderEpoch: d.at.LeaderEpoch})
+		queries = append(queries, wire.EpochQuery{
+			Partition:          d.m.p,
+			CurrentLeaderEpoch: d.validation.epoch,
+			LeaderEpoch:        d.at.LeaderEpoch,
+		})
 	}
 	ends, err := f.deps.Client.OffsetsForLeaderEpoch(ctx, leader, queries)
 	for _, d := range checks {
@@ -78,7 +82,12 @@ func (f *Fetchers) validate(ctx context.Context, leader int32, checks []epochChe
 			d.m.recordFailure(errName(checkErr))
 		case end.End >= 0 && end.End < d.at.Offset:
 			e := &DivergedError{end.LeaderEpoch, end.End}
-			failure := &route.PartitionError{Class: route.SourceChanged, Code: codeDiverged, Err: e, LogOffsets: noLogOffsets}
+			failure := &route.PartitionError{
+				Class:      route.SourceChanged,
+				Code:       codeDiverged,
+				Err:        e,
+				LogOffsets: noLogOffsets,
+			}
 			if d.m.fail(nil, d.validation.generation, failure) != outdated {
 				continue
 			}

@@ -44,7 +44,9 @@ type Fetchers struct {
 // New returns Fetchers that are idle until Run is called. It does not validate cfg.
 func New(cfg Config, d Deps) *Fetchers {
 	f := &Fetchers{
-		cfg: cfg, deps: d, created: time.Now(),
+		cfg:     cfg,
+		deps:    d,
+		created: time.Now(),
 		metrics: newMetrics(d.Registerer, d.Route),
 		members: make(map[route.Partition]*member),
 	}

@@ -39,7 +39,10 @@ func (l *loop) filter(from route.Offset, rp *kmsg.FetchResponseTopicPartition) (
 		// Gaps between batches are normal, for example after compaction. Overlapping batches are corrupt.
 		if end.Offset > from && b.BaseOffset() < end.Offset {
 			return end, &batch.CorruptError{
-				Offset: b.BaseOffset(), Field: "baseOffset", Value: int64(b.BaseOffset()), Reason: "overlaps the previous batch",
+				Offset: b.BaseOffset(),
+				Field:  "baseOffset",
+				Value:  int64(b.BaseOffset()),
+				Reason: "overlaps the previous batch",
 			}
 		}
 		end = route.Position{Offset: b.NextOffset(), LeaderEpoch: b.LeaderEpoch()}

@@ -61,7 +61,9 @@ type loop struct {
 
 func newLoop(p *pair, hot bool) *loop {
 	return &loop{
-		pair: p, f: p.f, hot: hot,
+		pair:     p,
+		f:        p.f,
+		hot:      hot,
 		box:      mailbox{signal: make(chan struct{}, 1)},
 		backoff:  newBackoff(p.f.cfg.RetryMax),
 		slots:    make(map[route.Partition]*slot),

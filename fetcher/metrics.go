@@ -12,11 +12,14 @@ type metrics struct {
 
 // newMetrics registers the package's metrics; reg may be nil.
 func newMetrics(reg prometheus.Registerer, routeName string) *metrics {
-	m := &metrics{reg: reg, errors: prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name:        "causeway_fetch_errors_total",
-		Help:        "Fetch errors by Kafka error name. LINK is a connection failure. Absent until the first error.",
-		ConstLabels: prometheus.Labels{"route": routeName},
-	}, []string{"error"})}
+	m := &metrics{
+		reg: reg,
+		errors: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name:        "causeway_fetch_errors_total",
+			Help:        "Fetch errors by Kafka error name. LINK is a connection failure. Absent until the first error.",
+			ConstLabels: prometheus.Labels{"route": routeName},
+		}, []string{"error"}),
+	}
 	if reg != nil {
 		reg.MustRegister(m.errors)
 	}

@@ -48,7 +48,13 @@ func (f *Fetchers) checkOutOfRange(ctx context.Context, ranges []outOfRange) {
 			r.m.recordFailure(undecided[r.m.p].Message)
 		case err == nil && known && (r.at.Offset < x.Start || r.at.Offset > x.End):
 			cause := kerr.OffsetOutOfRange
-			failure := r.resolve(x, &route.PartitionError{Class: route.SourceChanged, Code: cause.Message, Err: cause, LogOffsets: x, Purged: purged[r.m.p]})
+			failure := r.resolve(x, &route.PartitionError{
+				Class:      route.SourceChanged,
+				Code:       cause.Message,
+				Err:        cause,
+				LogOffsets: x,
+				Purged:     purged[r.m.p],
+			})
 			if failure != nil && r.m.fail(nil, r.generation, failure) != outdated {
 				continue
 			}

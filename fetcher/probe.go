@@ -18,7 +18,12 @@ import (
 var errRecreated = errors.New("the source topic was probably recreated: it no longer contains the fetched batches (the broker has no topic IDs)")
 
 func recreatedError() *route.PartitionError {
-	return &route.PartitionError{Class: route.SourceChanged, Code: route.CodeTopicRecreated, Err: errRecreated, LogOffsets: noLogOffsets}
+	return &route.PartitionError{
+		Class:      route.SourceChanged,
+		Code:       route.CodeTopicRecreated,
+		Err:        errRecreated,
+		LogOffsets: noLogOffsets,
+	}
 }
 
 // planProbe decides whether the partition must be checked for a recreated topic. If so, it sets the fetch offset in w

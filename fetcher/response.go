@@ -83,7 +83,9 @@ func (l *loop) handlePartition(s *slot, rp *kmsg.FetchResponseTopicPartition, sl
 		return
 	}
 	x := route.LogOffsets{
-		Start: route.Offset(rp.LogStartOffset), LastStable: route.Offset(rp.LastStableOffset), End: route.Offset(rp.HighWatermark),
+		Start:      route.Offset(rp.LogStartOffset),
+		LastStable: route.Offset(rp.LastStableOffset),
+		End:        route.Offset(rp.HighWatermark),
 	}
 	if d := rp.DivergingEpoch; d.EndOffset >= 0 {
 		l.diverged(s, &DivergedError{d.Epoch, route.Offset(d.EndOffset)}, x)
@@ -159,7 +161,13 @@ func (l *loop) handlePartitionError(s *slot, code int16) {
 		l.report(s, &route.PartitionError{Class: class, Code: name, Err: err, LogOffsets: noLogOffsets})
 	case actionCheckRange:
 		if s.m.park(l) {
-			l.ranges = append(l.ranges, outOfRange{m: s.m, broker: l.pair.broker, at: s.sent.at, generation: s.generation, probe: s.probe})
+			l.ranges = append(l.ranges, outOfRange{
+				m:          s.m,
+				broker:     l.pair.broker,
+				at:         s.sent.at,
+				generation: s.generation,
+				probe:      s.probe,
+			})
 		}
 		l.drop(s)
 	default:

@@ -135,16 +135,25 @@ func (c Config) Validate() error {
 	switch c.PartitionMismatch {
 	case "", Halt, Modulo:
 	default:
-		errs = append(errs, &ConfigError{Key: "partition_mismatch", Value: c.PartitionMismatch, Reason: "must be " + Halt + " or " + Modulo})
+		errs = append(errs, &ConfigError{
+			Key:    "partition_mismatch",
+			Value:  c.PartitionMismatch,
+			Reason: "must be " + Halt + " or " + Modulo,
+		})
 	}
 	errs = append(errs, validateMapping("mapping", c.Mapping))
 	for _, topic := range slices.Sorted(maps.Keys(c.Overrides)) {
 		if reason := invalidNameReason(topic); reason != "" {
-			errs = append(errs, &ConfigError{Key: "overrides", Value: topic, Reason: "must be the exact name of one topic: the name " + reason})
+			errs = append(errs, &ConfigError{
+				Key:    "overrides",
+				Value:  topic,
+				Reason: "must be the exact name of one topic: the name " + reason,
+			})
 		}
 		if rate := c.Overrides[topic].Limits.RecordsPerSecond; rate < 0 || math.IsNaN(rate) || math.IsInf(rate, 1) {
 			errs = append(errs, &ConfigError{
-				Key: "overrides." + topic + ".limits.records_per_second", Value: strconv.FormatFloat(rate, 'f', -1, 64),
+				Key:    "overrides." + topic + ".limits.records_per_second",
+				Value:  strconv.FormatFloat(rate, 'f', -1, 64),
 				Reason: "must be a non-negative number; 0 = no limit",
 			})
 		}
@@ -186,11 +195,20 @@ func validateMapping(configKey string, table map[string]string) error {
 	var errs []error
 	for _, source := range slices.Sorted(maps.Keys(table)) {
 		if reason := invalidNameReason(source); reason != "" {
-			errs = append(errs, &ConfigError{Key: configKey, Value: source, Reason: "is not a valid source topic name: the name " + reason})
+			errs = append(errs, &ConfigError{
+				Key:    configKey,
+				Value:  source,
+				Reason: "is not a valid source topic name: the name " + reason,
+			})
 		}
 		// A mapping file of uReplicator may list all topics of a cluster. The entry of an internal topic is never used.
 		if reason := invalidTargetReason(table[source]); reason != "" && !selection.Internal(source) {
-			errs = append(errs, &MappingError{Topic: source, Key: configKey + "." + source, Value: table[source], Reason: reason})
+			errs = append(errs, &MappingError{
+				Topic:  source,
+				Key:    configKey + "." + source,
+				Value:  table[source],
+				Reason: reason,
+			})
 		}
 	}
 	return errors.Join(errs...)

@@ -55,7 +55,12 @@ func New(cfg Config, source, target string) (*Handler, error) {
 	if err = errors.Join(cfg.Validate(), err); err != nil {
 		return nil, err
 	}
-	r := &rules{mapping: m, modulo: cfg.PartitionMismatch == Modulo, topics: map[string]processing{}, limits: map[string]Limits{}}
+	r := &rules{
+		mapping: m,
+		modulo:  cfg.PartitionMismatch == Modulo,
+		topics:  map[string]processing{},
+		limits:  map[string]Limits{},
+	}
 	for topic, tc := range cfg.Overrides {
 		if tc.Limits != (Limits{}) {
 			r.limits[topic] = tc.Limits

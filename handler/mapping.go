@@ -75,8 +75,10 @@ func newMapping(cfg Config, source, target string) (*mapping, error) {
 		source, target = target, source
 	}
 	m := &mapping{
-		table: map[string]string{}, origin: map[string]string{}, sources: map[string][]string{},
-		rename: strings.NewReplacer("{source}", source, "{target}", target).Replace(pattern),
+		table:   map[string]string{},
+		origin:  map[string]string{},
+		sources: map[string][]string{},
+		rename:  strings.NewReplacer("{source}", source, "{target}", target).Replace(pattern),
 	}
 	m.prefix, _, _ = strings.Cut(m.rename, "{topic}")
 	var errs []error
@@ -263,7 +265,12 @@ func (h *Handler) Align(topic string, sourcePartitions, targetPartitions int32) 
 		return Alignment{}, err
 	}
 	if sourcePartitions <= 0 || targetPartitions <= 0 || (targetPartitions < sourcePartitions && !r.modulo) {
-		return Alignment{}, &AlignmentError{Topic: topic, Target: target, SourcePartitions: sourcePartitions, TargetPartitions: targetPartitions}
+		return Alignment{}, &AlignmentError{
+			Topic:            topic,
+			Target:           target,
+			SourcePartitions: sourcePartitions,
+			TargetPartitions: targetPartitions,
+		}
 	}
 	return Alignment{source: sourcePartitions, target: targetPartitions, topicShared: r.mapping.shared(topic, target)}, nil
 }

@@ -60,7 +60,12 @@ func newFilter(configKey string, cfg FilterConfig) (*filter, error) {
 		}
 		r, err := regexp.Compile(text)
 		if err != nil {
-			errs = append(errs, &ConfigError{Key: configKey + "." + key + ".matches", Value: text, Reason: "is not a valid RE2 expression", Err: err})
+			errs = append(errs, &ConfigError{
+				Key:    configKey + "." + key + ".matches",
+				Value:  text,
+				Reason: "is not a valid RE2 expression",
+				Err:    err,
+			})
 		}
 		return r
 	}
@@ -76,10 +81,17 @@ func newFilter(configKey string, cfg FilterConfig) (*filter, error) {
 	switch cfg.Tombstones {
 	case "", KeepTombstones, DropTombstones:
 	default:
-		errs = append(errs, &ConfigError{Key: configKey + ".tombstones", Value: cfg.Tombstones, Reason: "must be " + KeepTombstones + " or " + DropTombstones})
+		errs = append(errs, &ConfigError{
+			Key:    configKey + ".tombstones",
+			Value:  cfg.Tombstones,
+			Reason: "must be " + KeepTombstones + " or " + DropTombstones,
+		})
 	}
 	if cfg.Header == nil && cfg.Key == nil && cfg.Tombstones != DropTombstones {
-		errs = append(errs, &ConfigError{Key: configKey, Reason: "must set \"header\" or \"key\", or set \"tombstones\" to " + DropTombstones})
+		errs = append(errs, &ConfigError{
+			Key:    configKey,
+			Reason: "must set \"header\" or \"key\", or set \"tombstones\" to " + DropTombstones,
+		})
 	}
 	return f, errors.Join(errs...)
 }

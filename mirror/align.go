@@ -32,7 +32,9 @@ const maxLogReads = 2
 
 // errUnexpectedOffset starts a takeover. Only the log shows whether the cause is a marker or another producer's record.
 var errUnexpectedOffset = &route.PartitionError{
-	Class: route.Order, Code: "UNEXPECTED_OFFSET", Err: errors.New("the target's log does not end at the expected offset; reading the log"),
+	Class: route.Order,
+	Code:  "UNEXPECTED_OFFSET",
+	Err:   errors.New("the target's log does not end at the expected offset; reading the log"),
 }
 
 // keepsGapsLocked reports whether no batch may span an offset gap. That no longer matters once refused markers have

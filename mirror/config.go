@@ -39,9 +39,14 @@ type Config struct {
 // DefaultConfig returns the default settings.
 func DefaultConfig() Config {
 	return Config{
-		Streams: 4, LaneBytes: 32 << 20, CommitInterval: 5 * time.Second, HoldFor: 2 * time.Second,
-		RetryInterval: 10 * time.Second, FailingAfter: 7 * time.Second,
-		DataLossGracePeriod: takeover.StaleViewTimeout, LateWriteWindow: 5 * time.Second,
+		Streams:             4,
+		LaneBytes:           32 << 20,
+		CommitInterval:      5 * time.Second,
+		HoldFor:             2 * time.Second,
+		RetryInterval:       10 * time.Second,
+		FailingAfter:        7 * time.Second,
+		DataLossGracePeriod: takeover.StaleViewTimeout,
+		LateWriteWindow:     5 * time.Second,
 	}
 }
 

@@ -82,8 +82,13 @@ type fetchSide struct {
 
 func newFetchSide(mem *laneMemory, at *offsets.Checkpoint, readUncommitted bool) fetchSide {
 	in := fetchSide{
-		mem: mem, readUncommitted: readUncommitted, epochs: leaderEpochs{{at.LeaderEpoch, route.NoOffset}},
-		position: at.SourceOffset, epoch: at.LeaderEpoch, handled: at.SourceOffset, handledEpoch: at.LeaderEpoch,
+		mem:             mem,
+		readUncommitted: readUncommitted,
+		epochs:          leaderEpochs{{at.LeaderEpoch, route.NoOffset}},
+		position:        at.SourceOffset,
+		epoch:           at.LeaderEpoch,
+		handled:         at.SourceOffset,
+		handledEpoch:    at.LeaderEpoch,
 	}
 	in.forgetOffsets()
 	return in
@@ -109,7 +114,14 @@ func (in *fetchSide) append(now time.Time, s *slab.Slab, batches []batch.Batch, 
 		}
 		s.Retain(1)
 		end := in.rejected.clamp(b.NextOffset())
-		in.entries = append(in.entries, entry{batch: b, slab: s, first: b.BaseOffset(), next: end, epoch: b.LeaderEpoch(), fetched: now})
+		in.entries = append(in.entries, entry{
+			batch:   b,
+			slab:    s,
+			first:   b.BaseOffset(),
+			next:    end,
+			epoch:   b.LeaderEpoch(),
+			fetched: now,
+		})
 		in.position = end
 		in.epoch = b.LeaderEpoch()
 		bytes += int64(len(b))

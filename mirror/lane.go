@@ -133,7 +133,10 @@ const (
 // could not find the records that were already copied.
 func newLane(s *Stream, plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 	l := &Lane{
-		plan: plan, stream: s, wake: wake, active: true,
+		plan:    plan,
+		stream:  s,
+		wake:    wake,
+		active:  true,
 		pos:     newProgress(s, plan.Source, at),
 		mem:     laneMemory{rewritten: s.budget()},
 		report:  reporter{source: plan.Source, log: s.deps.Events, note: plan.Skipped.note(), interrupted: s.now()},
@@ -142,7 +145,13 @@ func newLane(s *Stream, plan Plan, at offsets.Checkpoint, wake Wakers) *Lane {
 	l.in = newFetchSide(&l.mem, &at, s.cfg.ReadUncommitted)
 	l.out = newSendSide(&l.mem, s, &plan, &at)
 	// Another source partition may have written to the target partition since the checkpoint.
-	l.check = offsetChecker{plan: &l.plan, checkpoint: &l.pos.checkpoint, markers: &l.pos.offsets.markers, report: &l.report, shifted: true}
+	l.check = offsetChecker{
+		plan:       &l.plan,
+		checkpoint: &l.pos.checkpoint,
+		markers:    &l.pos.offsets.markers,
+		report:     &l.report,
+		shifted:    true,
+	}
 	if plan.Align {
 		l.align = newAligner(s, &plan, &at)
 	}

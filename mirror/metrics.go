@@ -57,12 +57,15 @@ func newMetrics(reg prometheus.Registerer, route string, lanes func() []*Lane) *
 		skipped:  counter("causeway_skipped_records_total", "Source offsets that were not copied: source_truncated, oversized or refused.", "topic", "reason"),
 		returned: counter("causeway_returned_records_total", "Records dropped because they came from the target, counted at every fetch.", "topic"),
 		avoided: f.NewCounter(prometheus.CounterOpts{
-			Name: "causeway_duplicates_avoided_total", ConstLabels: labels,
-			Help: "Records that were not stored again, because a takeover found them on the target.",
+			Name:        "causeway_duplicates_avoided_total",
+			ConstLabels: labels,
+			Help:        "Records that were not stored again, because a takeover found them on the target.",
 		}),
 		latency: f.NewHistogram(prometheus.HistogramOpts{
-			Name: "causeway_replication_latency_seconds", Help: "Time from the fetch response to the target's acknowledgement of a batch.", ConstLabels: labels,
-			Buckets: []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30},
+			Name:        "causeway_replication_latency_seconds",
+			Help:        "Time from the fetch response to the target's acknowledgement of a batch.",
+			ConstLabels: labels,
+			Buckets:     []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30},
 		}),
 		topics: map[string]*counts{},
 	}
@@ -81,11 +84,16 @@ func (m *metrics) countsLocked(topic string) *counts {
 	c := m.topics[topic]
 	if c == nil {
 		c = &counts{
-			records: m.records.WithLabelValues(topic), bytes: m.bytes.WithLabelValues(topic),
-			raw: m.batches.WithLabelValues(topic, "raw"), rewritten: m.batches.WithLabelValues(topic, "rewrite"),
-			truncated: m.skipped.WithLabelValues(topic, string(events.SourceTruncated)), returned: m.returned.WithLabelValues(topic),
-			avoided: m.avoided, latency: m.latency,
-			lanes: map[*Lane]bool{}, reasons: map[string]bool{string(events.SourceTruncated): true},
+			records:   m.records.WithLabelValues(topic),
+			bytes:     m.bytes.WithLabelValues(topic),
+			raw:       m.batches.WithLabelValues(topic, "raw"),
+			rewritten: m.batches.WithLabelValues(topic, "rewrite"),
+			truncated: m.skipped.WithLabelValues(topic, string(events.SourceTruncated)),
+			returned:  m.returned.WithLabelValues(topic),
+			avoided:   m.avoided,
+			latency:   m.latency,
+			lanes:     map[*Lane]bool{},
+			reasons:   map[string]bool{string(events.SourceTruncated): true},
 		}
 		m.topics[topic] = c
 	}

@@ -48,7 +48,9 @@ const (
 // newMapTracker continues from the map of a stored checkpoint.
 func newMapTracker(c *offsets.Checkpoint) mapTracker {
 	return mapTracker{
-		placed: c.MapBuilder(), next: c.SourceOffset, bumped: !c.Opened && c.ProducerEpoch > 0,
+		placed:   c.MapBuilder(),
+		next:     c.SourceOffset,
+		bumped:   !c.Opened && c.ProducerEpoch > 0,
 		unlisted: unlistedRange{next: c.SourceOffset}, // the map ends before a checkpoint that has no target offset
 	}
 }

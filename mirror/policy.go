@@ -64,8 +64,14 @@ func (p Policies) forRejection(code string) (Policy, string) {
 // byKey maps the keys of route.Policies to the fields of p.
 func (p *Policies) byKey() map[string]*Policy {
 	return map[string]*Policy{
-		"truncated": &p.Truncated, "recreated": &p.Recreated, "diverged": &p.Diverged, "deleted": &p.Deleted,
-		"target_lost": &p.TargetLost, "foreign_writer": &p.ForeignWriter, "oversized": &p.Oversized, "refused": &p.Refused,
+		"truncated":      &p.Truncated,
+		"recreated":      &p.Recreated,
+		"diverged":       &p.Diverged,
+		"deleted":        &p.Deleted,
+		"target_lost":    &p.TargetLost,
+		"foreign_writer": &p.ForeignWriter,
+		"oversized":      &p.Oversized,
+		"refused":        &p.Refused,
 	}
 }
 

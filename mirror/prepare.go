@@ -173,7 +173,12 @@ func (h *preparer) run(merge mergeRule) ([]entry, *route.PartitionError) {
 func (h *preparer) step(es []entry) error {
 	e := &es[0]
 	b := e.batch
-	o := batch.Options{From: h.from, MaxBytes: cmp.Or(h.maxBytes, math.MaxInt32), Map: h.plan.Records, SplitAtGaps: h.keepGaps}
+	o := batch.Options{
+		From:        h.from,
+		MaxBytes:    cmp.Or(h.maxBytes, math.MaxInt32),
+		Map:         h.plan.Records,
+		SplitAtGaps: h.keepGaps,
+	}
 	switch {
 	case len(b) == 0:
 		h.skip(e.first, e)
@@ -284,7 +289,15 @@ func (h *preparer) rewrite(es []entry, o batch.Options) error {
 		for es[from].next <= p.Last() && from < len(es)-1 {
 			from++ // the last record of this output batch comes from a later source batch
 		}
-		e := entry{batch: p.Batch, first: p.First, next: p.Next, epoch: es[from].epoch, fetched: fetched, charged: int64(p.Size()), runs: p.Runs}
+		e := entry{
+			batch:   p.Batch,
+			first:   p.First,
+			next:    p.Next,
+			epoch:   es[from].epoch,
+			fetched: fetched,
+			charged: int64(p.Size()),
+			runs:    p.Runs,
+		}
 		e.next = min(e.next, es[from].next) // the leader epoch of the offsets between two source batches is unknown
 		if h.keepGaps {                     // the checkpoint must not pass a gap with the acknowledgement of the batch before it
 			e.next = p.Last() + 1

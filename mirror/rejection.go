@@ -141,7 +141,14 @@ func (l *Lane) skipRejectedLocked() {
 		*a = rejectedRange{}
 		l.resetLocked()
 	case c.SourceOffset == a.first && o.queue.len() == 0 && l.out.inSync(l.pos.checkpoint.Sequence):
-		l.pos.requestBump(EpochBump{Cause: RecordSkipped, At: a.first, LeaderEpoch: a.epoch, Kind: a.kind, Record: a.record, Reason: a.err.Error()})
+		l.pos.requestBump(EpochBump{
+			Cause:       RecordSkipped,
+			At:          a.first,
+			LeaderEpoch: a.epoch,
+			Kind:        a.kind,
+			Record:      a.record,
+			Reason:      a.err.Error(),
+		})
 	}
 }
 

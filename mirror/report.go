@@ -52,7 +52,9 @@ type halt struct {
 func haltCode(f *route.PartitionError) status.Code {
 	// Both clusters return the same errors for a missing or recreated topic. Only the class shows the cluster.
 	fallback := map[route.ErrorClass]status.Code{
-		route.SourceChanged: status.SourceTopicRecreated, route.Order: status.TargetLostRecords, route.Corrupt: status.BatchCorrupt,
+		route.SourceChanged: status.SourceTopicRecreated,
+		route.Order:         status.TargetLostRecords,
+		route.Corrupt:       status.BatchCorrupt,
 	}
 	return status.CodeOfError(f.Code, cmp.Or(fallback[f.Class], status.PartitionHalted))
 }
@@ -140,7 +142,13 @@ func (r *reporter) truncated(gap span) {
 // before A has produced those records, they are lost too.
 func (r *reporter) gapSkipped(topic route.TopicID, gap span, stored int64) {
 	if !r.purged {
-		r.log.AddGap(r.source, offsets.Gap{Kind: offsets.GapTruncated, TopicID: topic, From: gap.from + route.Offset(stored), To: gap.to, Inexact: stored > 0})
+		r.log.AddGap(r.source, offsets.Gap{
+			Kind:    offsets.GapTruncated,
+			TopicID: topic,
+			From:    gap.from + route.Offset(stored),
+			To:      gap.to,
+			Inexact: stored > 0,
+		})
 		r.log.Emit(events.Of(r.source, events.RangeSkipped, events.Error, "skipped deleted records and resumed at the source's log start offset").
 			Range(gap.from, gap.to-1).Because(string(events.SourceTruncated)))
 	}

@@ -56,9 +56,17 @@ type sendSide struct {
 func newSendSide(mem *laneMemory, s *Stream, plan *Plan, at *offsets.Checkpoint) sendSide {
 	o := sendSide{mem: mem, now: s.now, ready: at.Sequence, sentEnd: at.Sequence}
 	cfg := takeover.Config{
-		Route: s.deps.Route, Target: plan.Target, CreateTime: plan.KeepAppendTime, IDExpiration: plan.IDExpiration, RecheckAfter: plan.RecheckAfter,
-		HoldFor: s.cfg.HoldFor, RetryInterval: s.cfg.RetryInterval, DataLossGracePeriod: s.cfg.DataLossGracePeriod,
-		LateWriteWindow: s.cfg.LateWriteWindow, Jitter: s.deps.Jitter, Markers: plan.Align,
+		Route:               s.deps.Route,
+		Target:              plan.Target,
+		CreateTime:          plan.KeepAppendTime,
+		IDExpiration:        plan.IDExpiration,
+		RecheckAfter:        plan.RecheckAfter,
+		HoldFor:             s.cfg.HoldFor,
+		RetryInterval:       s.cfg.RetryInterval,
+		DataLossGracePeriod: s.cfg.DataLossGracePeriod,
+		LateWriteWindow:     s.cfg.LateWriteWindow,
+		Jitter:              s.deps.Jitter,
+		Markers:             plan.Align,
 	}
 	if !at.Idempotent() {
 		o.lease, cfg.IDExpiration = &takeover.Lease{}, 0 // there is no producer ID that could expire

@@ -234,8 +234,12 @@ func (l *Lane) Flow() Flow {
 	c := &l.pos.checkpoint
 	limit := l.meter.limit(now, l.stream.cfg.LaneBytes)
 	f := Flow{
-		Acked: route.Position{Offset: c.SourceOffset, LeaderEpoch: c.LeaderEpoch}, Stored: l.pos.committed, Held: l.stoppedLocked(),
-		Faulted: l.in.state == fetchFailed, Found: c.SourceOffset, Free: int(max(0, 100-100*l.mem.held/limit)),
+		Acked:   route.Position{Offset: c.SourceOffset, LeaderEpoch: c.LeaderEpoch},
+		Stored:  l.pos.committed,
+		Held:    l.stoppedLocked(),
+		Faulted: l.in.state == fetchFailed,
+		Found:   c.SourceOffset,
+		Free:    int(max(0, 100-100*l.mem.held/limit)),
 	}
 	if l.out.allStored() {
 		f.Found = l.in.handled

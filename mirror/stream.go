@@ -68,9 +68,18 @@ func New(cfg Config, deps Deps) *Mirror {
 	m.metrics = newMetrics(deps.Registerer, deps.Route, m.Lanes)
 	for range cfg.Streams {
 		s := &Stream{
-			cfg: cfg, deps: deps, now: deps.Now, wake: make(chan struct{}, 1), backlogs: backlogs, limits: m.limits,
-			lanes: map[route.Partition]*Lane{}, active: map[*Lane]struct{}{}, commitNow: make(chan chan<- struct{}), largeMaps: largeMaps,
-			leaseDue: make(chan struct{}, 1), tickDue: make(chan struct{}, 1),
+			cfg:       cfg,
+			deps:      deps,
+			now:       deps.Now,
+			wake:      make(chan struct{}, 1),
+			backlogs:  backlogs,
+			limits:    m.limits,
+			lanes:     map[route.Partition]*Lane{},
+			active:    map[*Lane]struct{}{},
+			commitNow: make(chan chan<- struct{}),
+			largeMaps: largeMaps,
+			leaseDue:  make(chan struct{}, 1),
+			tickDue:   make(chan struct{}, 1),
 		}
 		s.preparer.output = output
 		m.streams = append(m.streams, s)

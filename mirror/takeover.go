@@ -14,8 +14,10 @@ import (
 
 func (l *Lane) viewLocked() takeover.View {
 	return takeover.View{
-		Checkpoint: l.pos.checkpoint, Head: l.out.headSequence(), Incomplete: l.out.incomplete,
-		Large: l.mem.held > minFetch,
+		Checkpoint: l.pos.checkpoint,
+		Head:       l.out.headSequence(),
+		Incomplete: l.out.incomplete,
+		Large:      l.mem.held > minFetch,
 	}
 }
 
@@ -164,7 +166,11 @@ func (l *Lane) targetChangedLocked(base route.Offset) *route.PartitionError {
 	err := fmt.Errorf( //nolint:err113 // only displayed
 		"the target may have lost records: it stored a new batch at offset %d, although it had already acknowledged all records before offset %d", base, c.TargetOffset)
 	l.report.targetChanged(c.SourceOffset, c.SourceOffset, messageTargetLost, err.Error())
-	return l.applyTargetLostPolicyLocked(route.PartitionError{Class: route.Rejected, Code: codeTargetChanged, Err: err}, err.Error(), base)
+	return l.applyTargetLostPolicyLocked(route.PartitionError{
+		Class: route.Rejected,
+		Code:  codeTargetChanged,
+		Err:   err,
+	}, err.Error(), base)
 }
 
 // After a restart or a failure, the target may already have some of the queued source records. The following

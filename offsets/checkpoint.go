@@ -295,8 +295,13 @@ func (c Checkpoint) IsSeed() bool { return strings.HasPrefix(c.Fingerprint, Seed
 // NotStarted returns a checkpoint without offsets and without a producer ID.
 func NotStarted(p route.Partition) Checkpoint {
 	return Checkpoint{
-		Partition: p, SourceOffset: route.NoOffset, TargetOffset: route.NoOffset, ProducerID: -1, ProducerEpoch: -1,
-		LeaderEpoch: -1, Clean: true,
+		Partition:     p,
+		SourceOffset:  route.NoOffset,
+		TargetOffset:  route.NoOffset,
+		ProducerID:    -1,
+		ProducerEpoch: -1,
+		LeaderEpoch:   -1,
+		Clean:         true,
 	}
 }
 

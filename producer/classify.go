@@ -15,7 +15,10 @@ func classify(err error) *route.PartitionError {
 	if err == nil || errors.Is(err, kerr.DuplicateSequenceNumber) {
 		return nil // for a duplicate batch, old brokers return this error and newer brokers return success
 	}
-	f := &route.PartitionError{Err: err, LogOffsets: route.LogOffsets{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset}}
+	f := &route.PartitionError{
+		Err:        err,
+		LogOffsets: route.LogOffsets{Start: route.NoOffset, LastStable: route.NoOffset, End: route.NoOffset},
+	}
 	var k *kerr.Error
 	if !errors.As(err, &k) {
 		return classifyLinkError(f, err)

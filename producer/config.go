@@ -28,7 +28,10 @@ type Config struct {
 // DefaultConfig returns values that suit most routes.
 func DefaultConfig() Config {
 	return Config{
-		MaxRequestBytes: 1 << 20, RequestTimeout: 30 * time.Second, Linger: time.Millisecond, Late: time.Second,
+		MaxRequestBytes:   1 << 20,
+		RequestTimeout:    30 * time.Second,
+		Linger:            time.Millisecond,
+		Late:              time.Second,
 		UnresponsiveAfter: 5 * time.Second,
 	}
 }

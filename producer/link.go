@@ -42,7 +42,10 @@ type link struct {
 
 func newLink(p *Producer, broker int32) *link {
 	return &link{
-		p: p, broker: broker, kick: make(chan struct{}, 1), reads: make(chan struct{}, maxReads),
+		p:      p,
+		broker: broker,
+		kick:   make(chan struct{}, 1),
+		reads:  make(chan struct{}, maxReads),
 		limit: sizeLimit{
 			dial: func(ctx context.Context) (*wire.Conn, error) { return p.client.Dial(ctx, broker) },
 			log:  p.log.With("broker", broker),

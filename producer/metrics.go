@@ -17,10 +17,13 @@ func newMetrics(reg prometheus.Registerer, route string) *metrics {
 	labels := prometheus.Labels{"route": route}
 	return &metrics{
 		errors: f.NewCounterVec(prometheus.CounterOpts{
-			Name: "causeway_produce_errors_total", Help: "Batches that the target did not acknowledge. Absent until the first error.", ConstLabels: labels,
+			Name:        "causeway_produce_errors_total",
+			Help:        "Batches that the target did not acknowledge. Absent until the first error.",
+			ConstLabels: labels,
 		}, []string{"error"}),
 		dedicated: f.NewCounter(prometheus.CounterOpts{
-			Name: "causeway_slow_partitions_total", Help: "Times a partition was moved to a dedicated connection because its Produce responses were slow.",
+			Name:        "causeway_slow_partitions_total",
+			Help:        "Times a partition was moved to a dedicated connection because its Produce responses were slow.",
 			ConstLabels: labels,
 		}),
 	}

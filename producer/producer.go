@@ -72,9 +72,16 @@ const maxDedicated = 16
 // New returns a Producer that is idle until Run is called.
 func New(cfg Config, deps Deps) *Producer {
 	p := &Producer{
-		cfg: cfg, client: deps.Client, log: deps.Log, metrics: newMetrics(deps.Registerer, deps.Route), kick: make(chan struct{}, 1),
-		scanLimit: scanTimeLimit,
-		slotCount: map[route.Partition]*atomic.Int32{}, shared: map[linkKey]*link{}, dedicated: map[int32][]*link{}, failedDials: map[int32]dialFailures{},
+		cfg:         cfg,
+		client:      deps.Client,
+		log:         deps.Log,
+		metrics:     newMetrics(deps.Registerer, deps.Route),
+		kick:        make(chan struct{}, 1),
+		scanLimit:   scanTimeLimit,
+		slotCount:   map[route.Partition]*atomic.Int32{},
+		shared:      map[linkKey]*link{},
+		dedicated:   map[int32][]*link{},
+		failedDials: map[int32]dialFailures{},
 	}
 	if deps.Registerer != nil {
 		deps.Registerer.MustRegister(newInFlight(p, deps.Route))

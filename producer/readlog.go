@@ -171,7 +171,12 @@ func (p *Producer) continueScan(ctx context.Context, q *logQuery, f *scanState) 
 		return err
 	}
 	defer conn.Close()
-	r := &logReader{conn: conn, target: q.slot.target, pool: slab.NewPool(slab.NewBudget(readLogBytes), readLogBytes), state: f}
+	r := &logReader{
+		conn:   conn,
+		target: q.slot.target,
+		pool:   slab.NewPool(slab.NewBudget(readLogBytes), readLogBytes),
+		state:  f,
+	}
 	for f.at < q.result.End {
 		fetching, cancel := context.WithTimeout(ctx, p.cfg.RequestTimeout)
 		next, err := r.read(fetching, f.at)

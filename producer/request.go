@@ -121,7 +121,11 @@ func (r *request) sendMarkers(ctx context.Context, conn *wire.Conn) {
 	var list []route.Partition
 	for _, it := range r.items {
 		for range it.markers.Count {
-			all = append(all, wire.Marker{Partition: it.slot.target, ProducerID: it.markers.ProducerID, CoordinatorEpoch: it.markers.CoordinatorEpoch})
+			all = append(all, wire.Marker{
+				Partition:        it.slot.target,
+				ProducerID:       it.markers.ProducerID,
+				CoordinatorEpoch: it.markers.CoordinatorEpoch,
+			})
 		}
 		if it.markers.ListEnd {
 			list = append(list, it.slot.target)

@@ -206,8 +206,13 @@ func (l *link) rejectTooLarge(conn *wire.Conn, s *Slot) {
 		return
 	}
 	err := &RequestTooLargeError{
-		Cluster: l.p.client.Label(), Broker: l.broker, Addr: conn.Addr(), BatchBytes: len(b), Limit: l.limit.bytes(),
-		Overhead: l.p.client.ProduceOverhead() + wire.BatchOverhead(s.target.Topic), Probed: l.limit.bytes() != l.limit.configured,
+		Cluster:    l.p.client.Label(),
+		Broker:     l.broker,
+		Addr:       conn.Addr(),
+		BatchBytes: len(b),
+		Limit:      l.limit.bytes(),
+		Overhead:   l.p.client.ProduceOverhead() + wire.BatchOverhead(s.target.Topic),
+		Probed:     l.limit.bytes() != l.limit.configured,
 	}
 	f := classify(err)
 	// The lane's next batch has changed since its size was checked, and now fits. Make the error retriable, so that the

@@ -145,7 +145,8 @@ func (m *Model) Reset(ctx context.Context, parts []route.Partition) {
 	wg.Wait()
 	if n := undrained.Load(); n > 0 {
 		m.deps.Events.Emit(events.Event{
-			Type: events.DrainIncomplete, Severity: events.Warning,
+			Type:     events.DrainIncomplete,
+			Severity: events.Warning,
 			Message: fmt.Sprintf("%d of %d partitions are still draining and may be reassigned; "+
 				"their new owners will check which records the target already has", n, len(parts)),
 			Reason: "no partition finished draining for " + resetTimeout.String(),
@@ -245,8 +246,9 @@ func (m *Model) Suspend() {
 	}
 	m.deps.Partitions.Suspend() // suspend first, because that is more urgent than publishing the event
 	m.deps.Events.Emit(events.Event{
-		Type: events.LeaseLost, Severity: events.Warning,
-		Message: "the coordinator is not responding; partitions are suspended until their ownership is confirmed",
+		Type:     events.LeaseLost,
+		Severity: events.Warning,
+		Message:  "the coordinator is not responding; partitions are suspended until their ownership is confirmed",
 	})
 }
 

@@ -39,7 +39,11 @@ func codecFor(compression string, accepted []batch.Codec, noZstd bool) batch.Cod
 // compacted topic rejects a null key.
 func (f format) build(n int32) (batch.Batch, error) {
 	var fillers batch.Builder
-	filler := batch.Record{Timestamp: f.timestamp, Key: []byte{}, Headers: []batch.Header{{Key: fillerName, Value: []byte{}}}}
+	filler := batch.Record{
+		Timestamp: f.timestamp,
+		Key:       []byte{},
+		Headers:   []batch.Header{{Key: fillerName, Value: []byte{}}},
+	}
 	for range n {
 		fillers.Add(&filler)
 		filler.Offset = filler.Offset + 1

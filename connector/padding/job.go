@@ -289,7 +289,14 @@ func (j *job) setReached(offset route.Offset) {
 func (j *job) progress(now time.Time) Progress {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	p := Progress{From: j.From, Reached: j.reached, To: max(j.To, j.CopyTo), Remaining: -1, Err: j.err, FailingSince: j.failingSince}
+	p := Progress{
+		From:         j.From,
+		Reached:      j.reached,
+		To:           max(j.To, j.CopyTo),
+		Remaining:    -1,
+		Err:          j.err,
+		FailingSince: j.failingSince,
+	}
 	p.Surveying = j.CopyTo < 0
 	p.Cleaning = j.cleaning.Load()
 	p.Postponed = j.postponed.Load()

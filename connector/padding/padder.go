@@ -37,8 +37,14 @@ type Config struct {
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config {
 	return Config{
-		Concurrency: 4, BatchRecords: 100_000, RoundBatches: 400, RoundBytes: 32 << 20,
-		MaxOffsetAge: 5 * time.Second, SequenceTimeout: time.Minute, CleanerTimeout: 2 * time.Minute, RetryBackoffMax: 5 * time.Second,
+		Concurrency:     4,
+		BatchRecords:    100_000,
+		RoundBatches:    400,
+		RoundBytes:      32 << 20,
+		MaxOffsetAge:    5 * time.Second,
+		SequenceTimeout: time.Minute,
+		CleanerTimeout:  2 * time.Minute,
+		RetryBackoffMax: 5 * time.Second,
 	}
 }
 

@@ -38,9 +38,14 @@ type writer struct {
 }
 
 func newWriter(j *job) writer {
-	return writer{job: j, rejectedAt: route.NoOffset, format: format{
-		records: j.cfg.BatchRecords, codec: codecFor(j.Configs[topicconfig.CompressionType], j.deps.Codecs, j.NoZstd),
-	}}
+	return writer{
+		job:        j,
+		rejectedAt: route.NoOffset,
+		format: format{
+			records: j.cfg.BatchRecords,
+			codec:   codecFor(j.Configs[topicconfig.CompressionType], j.deps.Codecs, j.NoZstd),
+		},
+	}
 }
 
 // append appends the fillers of one round. The result has a Reason if the padding cannot continue.
@@ -157,7 +162,8 @@ func (w *writer) produce(ctx context.Context, conn *wire.Conn, b batch.Batch) (r
 	req.Acks = -1
 	req.TimeoutMillis = int32(produceTimeout.Milliseconds())
 	req.Topics = []kmsg.ProduceRequestTopic{{
-		Topic: target.Topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: target.Partition, Records: b}},
+		Topic:      target.Topic,
+		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: target.Partition, Records: b}},
 	}}
 	r, err := conn.Call(ctx, req)
 	if err != nil {

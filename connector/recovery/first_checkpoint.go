@@ -53,9 +53,14 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 			continue
 		}
 		first := offsets.Checkpoint{
-			Partition: p.Source, SourceOffset: p.start, TargetOffset: p.targetEnd, LeaderEpoch: -1,
-			SourceTopicID: a.pair.Source.ID, TargetTopicID: a.pair.Target.ID, Fingerprint: a.fingerprint(p.Source),
-			Writer: a.cfg.Worker, Clean: true, // nothing has been sent yet
+			Partition:     p.Source,
+			SourceOffset:  p.start,
+			TargetOffset:  p.targetEnd,
+			LeaderEpoch:   -1,
+			SourceTopicID: a.pair.Source.ID,
+			TargetTopicID: a.pair.Target.ID,
+			Fingerprint:   a.fingerprint(p.Source),
+			Writer:        a.cfg.Worker, Clean: true, // nothing has been sent yet
 		}
 		if first.ProducerID, err = a.firstProducerID(ctx, p.Source, p.targetEnd); err != nil {
 			return err
@@ -78,9 +83,11 @@ func (a *attempt) storeFirstCheckpoints(ctx context.Context) error {
 	// example because retention has deleted them.
 	if len(written) > 0 {
 		a.deps.Events.Emit(events.Event{
-			Type: events.DuplicatesPossible, Severity: events.Warning, Topic: a.pair.Mapping.Source,
-			Message: "partitions are starting without a checkpoint on a non-empty target; none of the target's records was found to come from this route",
-			Reason:  fmt.Sprintf("%d partitions, such as %s", len(written), written[0]),
+			Type:     events.DuplicatesPossible,
+			Severity: events.Warning,
+			Topic:    a.pair.Mapping.Source,
+			Message:  "partitions are starting without a checkpoint on a non-empty target; none of the target's records was found to come from this route",
+			Reason:   fmt.Sprintf("%d partitions, such as %s", len(written), written[0]),
 		})
 	}
 	return nil

@@ -20,17 +20,30 @@ func (d *decision) storeGap(ctx context.Context, g offsets.Gap) error {
 // the loss starts. The gap starts early if the offset map has no exact entry for that offset.
 func (d *decision) lostGap(kept route.Offset) offsets.Gap {
 	reversed := d.at.ReversedMap(d.at.SourceOffset, d.at.TargetOffset)
-	from := offsets.Checkpoint{SourceOffset: d.at.TargetOffset, TargetOffset: d.at.SourceOffset}.WithMap(&reversed).Translate(kept).Offset
+	from := offsets.Checkpoint{
+		SourceOffset: d.at.TargetOffset,
+		TargetOffset: d.at.SourceOffset,
+	}.WithMap(&reversed).Translate(kept).Offset
 	if kept <= 0 || kept >= d.at.TargetOffset { // a log that has grown again does not show where the loss starts
 		from = 0
 	}
-	return offsets.Gap{Kind: offsets.GapSkipped, From: max(0, from), To: min(d.at.SourceOffset, d.next.SourceOffset), Inexact: d.next.TargetOffset != 0}
+	return offsets.Gap{
+		Kind:    offsets.GapSkipped,
+		From:    max(0, from),
+		To:      min(d.at.SourceOffset, d.next.SourceOffset),
+		Inexact: d.next.TargetOffset != 0,
+	}
 }
 
 // storeResetGaps stores the ranges that a reset leaves without a copy. was is the source offset that copying had reached.
 func (d *decision) storeResetGaps(ctx context.Context, was route.Offset) error {
 	// Records that were in flight after the checkpoint may be on the target.
-	skipped := offsets.Gap{Kind: offsets.GapSkipped, From: was, To: d.next.SourceOffset, Inexact: !d.at.Clean || d.at.TargetOffset < d.next.TargetOffset}
+	skipped := offsets.Gap{
+		Kind:    offsets.GapSkipped,
+		From:    was,
+		To:      d.next.SourceOffset,
+		Inexact: !d.at.Clean || d.at.TargetOffset < d.next.TargetOffset,
+	}
 	var lost offsets.Gap
 	switch {
 	case d.missing[d.source] != nil: // nothing shows how far the partition was copied

@@ -140,7 +140,10 @@ func (d *decision) seekAfterTarget(ctx context.Context) (searchResult, error) {
 	seen, _, err := d.newestEpoch(ctx, d.next)
 	d.next.ProducerEpoch = max(result.tail.ProducerEpoch, seen)
 	d.next.Owners = d.next.Owners.With(offsets.Owner{
-		Worker: "the owner of a lost checkpoint", ProducerID: d.next.ProducerID, ProducerEpoch: d.next.ProducerEpoch, Partition: d.target.Partition,
+		Worker:        "the owner of a lost checkpoint",
+		ProducerID:    d.next.ProducerID,
+		ProducerEpoch: d.next.ProducerEpoch,
+		Partition:     d.target.Partition,
 	})
 	return result, err
 }

@@ -96,10 +96,19 @@ func (d *decision) resumeWithPadding(ctx context.Context) error {
 // awaitPadding returns the result of the stored padding, or ErrPadding. If cancel is not empty, the padding ends early.
 func (d *decision) awaitPadding(ctx context.Context, c offsets.Checkpoint, cancel string) (padding.Result, error) {
 	result, done := d.deps.Padder.Pad(ctx, padding.Task{
-		Padding: c.Padding, Source: d.source, Target: d.target, TargetID: c.TargetTopicID, Cancel: cancel,
-		Configs: d.pair.Configs, NoZstd: d.pair.NoZstd, Removed: d.part.Removed,
-		SourceID: c.SourceTopicID, ReadCommitted: d.cfg.ReadCommitted, Records: d.pair.Mapping.Records,
-		Fingerprint: d.pair.Mapping.Fingerprint, Lane: batch.Producer{ID: c.ProducerID, Epoch: c.ProducerEpoch},
+		Padding:       c.Padding,
+		Source:        d.source,
+		Target:        d.target,
+		TargetID:      c.TargetTopicID,
+		Cancel:        cancel,
+		Configs:       d.pair.Configs,
+		NoZstd:        d.pair.NoZstd,
+		Removed:       d.part.Removed,
+		SourceID:      c.SourceTopicID,
+		ReadCommitted: d.cfg.ReadCommitted,
+		Records:       d.pair.Mapping.Records,
+		Fingerprint:   d.pair.Mapping.Fingerprint,
+		Lane:          batch.Producer{ID: c.ProducerID, Epoch: c.ProducerEpoch},
 	})
 	if !done {
 		return result, ErrPadding

@@ -136,8 +136,13 @@ func (d *decision) locateTarget(ctx context.Context) error {
 	case recreated || int64(found.tail.Offset) < strays: // the target has none of the records before the checkpoint
 		d.repeatsStrays = true
 	default:
-		return &NoMatchError{Route: d.cfg.Route, Source: d.source, Target: d.target, Reason: fmt.Sprintf(
-			"the record at target offset %d was written after the target had lost records, so resuming after it would leave a gap", found.tail.Offset)}
+		return &NoMatchError{
+			Route:  d.cfg.Route,
+			Source: d.source,
+			Target: d.target,
+			Reason: fmt.Sprintf(
+				"the record at target offset %d was written after the target had lost records, so resuming after it would leave a gap", found.tail.Offset),
+		}
 	}
 	// Copy everything again, but never move forward. If the source has deleted records that follow the checkpoint, the
 	// spill files may still have them. Otherwise the lane reports them as lost.

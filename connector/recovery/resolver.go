@@ -120,8 +120,11 @@ type history struct {
 // New returns a Resolver. It does no I/O.
 func New(cfg Config, deps Deps) *Resolver {
 	return &Resolver{
-		cfg: cfg, deps: deps, searchSlots: make(chan struct{}, concurrentSearches),
-		replaced: map[route.TopicID]bool{}, histories: map[route.Partition]*history{},
+		cfg:         cfg,
+		deps:        deps,
+		searchSlots: make(chan struct{}, concurrentSearches),
+		replaced:    map[route.TopicID]bool{},
+		histories:   map[route.Partition]*history{},
 	}
 }
 

@@ -113,7 +113,11 @@ func (d *decision) writeDeadLetter(ctx context.Context, restart mirror.EpochBump
 		return nil
 	}
 	letter, err := deadletter.Make(restart.Record, deadletter.Origin{
-		Cluster: d.cfg.SourceCluster, Source: d.source, Offset: restart.At, Target: d.target, Reason: reason,
+		Cluster: d.cfg.SourceCluster,
+		Source:  d.source,
+		Offset:  restart.At,
+		Target:  d.target,
+		Reason:  reason,
 	})
 	if err == nil {
 		err = d.deps.Topics.WriteDeadLetter(ctx, d.pair, topic, d.source, letter)

@@ -191,7 +191,12 @@ func (a *attempt) newSearcher(ctx context.Context, p route.Partition) (*targetSe
 		return nil, err
 	}
 	s := &targetSearcher{
-		route: a.cfg.Route, from: p, to: a.pair.TargetOf(p), ours: map[int64]bool{}, producerLimit: producerSearchBytes, twoWay: a.cfg.DropLoops,
+		route:         a.cfg.Route,
+		from:          p,
+		to:            a.pair.TargetOf(p),
+		ours:          map[int64]bool{},
+		producerLimit: producerSearchBytes,
+		twoWay:        a.cfg.DropLoops,
 	}
 	if a.pair.SharesTarget(p) {
 		s.others = producers.stored

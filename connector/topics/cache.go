@@ -97,8 +97,11 @@ func (m *Manager) ReportChanges(ctx context.Context, target string, sources []st
 	}
 	if len(changes) > 0 {
 		m.deps.Events.Emit(events.Event{
-			Type: events.TargetChanged, Severity: events.Warning, Topic: sources[0], Message: "the target topic was changed",
-			Reason: "topic " + target + ": " + strings.Join(changes, "; "),
+			Type:     events.TargetChanged,
+			Severity: events.Warning,
+			Topic:    sources[0],
+			Message:  "the target topic was changed",
+			Reason:   "topic " + target + ": " + strings.Join(changes, "; "),
 		})
 	}
 }

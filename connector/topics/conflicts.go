@@ -281,7 +281,13 @@ func (v syncView) conflicts(
 }
 
 func conflictEvent(source, message, reason string) events.Event {
-	return events.Event{Type: events.ConfigConflict, Severity: events.Warning, Topic: source, Message: message, Reason: reason}
+	return events.Event{
+		Type:     events.ConfigConflict,
+		Severity: events.Warning,
+		Topic:    source,
+		Message:  message,
+		Reason:   reason,
+	}
 }
 
 // maxStoredConflicts limits how many config conflict events are stored at once. The store keeps only offsets.MaxEvents

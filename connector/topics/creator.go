@@ -82,10 +82,15 @@ func (c Creator) Create(ctx context.Context, topics []Topic) map[string]Result {
 	attempts := make([]*attempt, len(topics))
 	for i, t := range topics {
 		desired := c.Policy.Desired(t.Sources, topicconfig.Target{Partitions: t.Partitions, Configs: c.Defaults})
-		attempts[i] = &attempt{sources: t.Sources, spec: cluster.TopicSpec{
-			Name: t.Name, Partitions: t.Partitions, ReplicationFactor: cmp.Or(t.ReplicationFactor, c.ReplicationFactor, -1),
-			Configs: topicconfig.With(t.Configs, desired),
-		}}
+		attempts[i] = &attempt{
+			sources: t.Sources,
+			spec: cluster.TopicSpec{
+				Name:              t.Name,
+				Partitions:        t.Partitions,
+				ReplicationFactor: cmp.Or(t.ReplicationFactor, c.ReplicationFactor, -1),
+				Configs:           topicconfig.With(t.Configs, desired),
+			},
+		}
 	}
 	c.send(ctx, attempts)
 

@@ -13,7 +13,11 @@ import (
 // compactWithDeleteRecords returns the configs with which a topic retains the same records as with
 // cleanup.policy=compact, but accepts DeleteRecords. No record is lost if a crash leaves a topic with these configs.
 func compactWithDeleteRecords() map[string]string {
-	return map[string]string{topicconfig.CleanupPolicy: "compact,delete", topicconfig.RetentionMs: "-1", topicconfig.RetentionBytes: "-1"}
+	return map[string]string{
+		topicconfig.CleanupPolicy:  "compact,delete",
+		topicconfig.RetentionMs:    "-1",
+		topicconfig.RetentionBytes: "-1",
+	}
 }
 
 func cleanupConfigs() temporaryConfigs {

@@ -243,8 +243,10 @@ func (m *Manager) reportRaised(j *joiner) {
 		texts = append(texts, fmt.Sprintf("%s=%s (was %s)", key, j.changes[key], j.target.Configs[key]))
 	}
 	m.deps.Events.EmitStored(events.Event{
-		Type: events.ConfigSynced, Severity: events.Info, Topic: j.pairs[0].Mapping.Source,
-		Message: "a config of the target topic was changed",
-		Reason:  fmt.Sprintf("set %s on target topic %s before the route's first record", strings.Join(texts, ", "), j.name),
+		Type:     events.ConfigSynced,
+		Severity: events.Info,
+		Topic:    j.pairs[0].Mapping.Source,
+		Message:  "a config of the target topic was changed",
+		Reason:   fmt.Sprintf("set %s on target topic %s before the route's first record", strings.Join(texts, ", "), j.name),
 	})
 }

@@ -63,8 +63,11 @@ type Manager struct {
 // NewManager returns a Manager. It does no I/O.
 func NewManager(cfg Config, deps Deps) *Manager {
 	m := &Manager{
-		cfg: cfg, deps: deps,
-		cache: map[string]*cachedTopic{}, joiningSince: map[string]time.Time{}, unconfirmed: map[string]int32{},
+		cfg:          cfg,
+		deps:         deps,
+		cache:        map[string]*cachedTopic{},
+		joiningSince: map[string]time.Time{},
+		unconfirmed:  map[string]int32{},
 	}
 	m.SetSelection(&cfg.Selection)
 	return m

@@ -41,9 +41,11 @@ func (m *Manager) confirmGrowth(ctx context.Context, topic handler.Topic, count 
 	}
 
 	m.deps.Events.EmitStored(events.Event{
-		Type: events.PartitionsAdded, Severity: events.Warning, Topic: topic.Source,
-		Message: fmt.Sprintf("target topic %s was expanded from %d to %d partitions", topic.Target, before, count),
-		Reason:  "the source topic has more partitions; other producers of the target topic now map keys differently",
+		Type:     events.PartitionsAdded,
+		Severity: events.Warning,
+		Topic:    topic.Source,
+		Message:  fmt.Sprintf("target topic %s was expanded from %d to %d partitions", topic.Target, before, count),
+		Reason:   "the source topic has more partitions; other producers of the target topic now map keys differently",
 	})
 
 	// Flush now, because an idle topic has no checkpoint commit that would store the event.

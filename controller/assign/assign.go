@@ -144,7 +144,12 @@ func (p *pool) plan() Plan {
 			plan.Owners[part.Partition.Partition] = to
 		}
 		if to != part.Owner {
-			plan.Moves = append(plan.Moves, Move{Partition: part.Partition.Partition, From: part.Owner, To: to, Reason: part.reason})
+			plan.Moves = append(plan.Moves, Move{
+				Partition: part.Partition.Partition,
+				From:      part.Owner,
+				To:        to,
+				Reason:    part.reason,
+			})
 		}
 	}
 	return plan

@@ -794,8 +794,15 @@ func (b *boundary) reverseSeed(target route.Partition, targetStart, sourceEnd ro
 	c := &b.Checkpoint
 	built := c.ReversedMap(c.SourceOffset, c.TargetOffset)
 	seed := offsets.Checkpoint{
-		Partition: target, SourceOffset: max(c.TargetOffset, targetStart), TargetOffset: sourceEnd, ProducerID: -1, LeaderEpoch: -1,
-		SourceTopicID: c.TargetTopicID, TargetTopicID: c.SourceTopicID, Fingerprint: offsets.SeedFingerprint, Clean: true,
+		Partition:     target,
+		SourceOffset:  max(c.TargetOffset, targetStart),
+		TargetOffset:  sourceEnd,
+		ProducerID:    -1,
+		LeaderEpoch:   -1,
+		SourceTopicID: c.TargetTopicID,
+		TargetTopicID: c.SourceTopicID,
+		Fingerprint:   offsets.SeedFingerprint,
+		Clean:         true,
 	}
 	built.Add(seed.SourceOffset, seed.TargetOffset, 0) // the stranded tail has no mirrored record
 	return seed.WithMap(&built)

@@ -40,7 +40,12 @@ func targetMismatch(stored offsets.Route, id string) string {
 // checkClusters checks that both clusters are reachable. remedy is that of an unreachable source.
 func (f *findings) checkClusters(o *observation, remedy string) bool {
 	if o.source.err != nil {
-		f.add(rule{code: status.SourceUnreachable, effect: refuses, summary: "{source} is unreachable", remedy: remedy}, o.source.err.Error())
+		f.add(rule{
+			code:    status.SourceUnreachable,
+			effect:  refuses,
+			summary: "{source} is unreachable",
+			remedy:  remedy,
+		}, o.source.err.Error())
 	}
 	return f.checkTarget(o) && o.source.err == nil
 }
@@ -118,7 +123,11 @@ func promoteObstacle(o *observation, p route.Partition) (rule, string) {
 	case changed.code != "":
 		return changed, detail
 	case paused && (!started || c.SourceOffset < log.End):
-		r := rule{code: status.PartitionPaused, effect: refuses, summary: "paused partitions have records that are not mirrored"}
+		r := rule{
+			code:    status.PartitionPaused,
+			effect:  refuses,
+			summary: "paused partitions have records that are not mirrored",
+		}
 		if o.status.Route.Paused {
 			r.remedy = status.RoutePaused.Entry().Remedy
 		}
@@ -196,8 +205,10 @@ func checkFailover(o *observation, plan *Plan) *findings {
 	for _, name := range slices.Sorted(maps.Keys(o.topics)) {
 		if o.topics[name].Target == "" {
 			f.addTopic(rule{
-				code: status.FailoverBlocked, effect: refuses, summary: "the target topics are unknown",
-				remedy: "Give the controller the topic mapping file.",
+				code:    status.FailoverBlocked,
+				effect:  refuses,
+				summary: "the target topics are unknown",
+				remedy:  "Give the controller the topic mapping file.",
 			}, name, "")
 		}
 	}
@@ -223,7 +234,12 @@ func (a *activity) check(f *findings, o *observation, now time.Time, quiet time.
 		a.ends = map[route.Partition]route.Offset{}
 		a.grew = map[route.Partition]time.Time{}
 	}
-	written := rule{code: status.SourceStillWritten, effect: waits, acceptable: acceptable, summary: "producers still write to {source}"}
+	written := rule{
+		code:       status.SourceStillWritten,
+		effect:     waits,
+		acceptable: acceptable,
+		summary:    "producers still write to {source}",
+	}
 	for _, p := range o.parts {
 		log := o.source.of(p)
 		if log.Err != nil {
@@ -239,7 +255,11 @@ func (a *activity) check(f *findings, o *observation, now time.Time, quiet time.
 			f.addPartition(written, p, "")
 		}
 		if log.LastStable < log.End {
-			f.addPartition(rule{code: status.OpenTransaction, effect: waits, acceptable: acceptable}, p, fmt.Sprintf("from offset %d", log.LastStable))
+			f.addPartition(rule{
+				code:       status.OpenTransaction,
+				effect:     waits,
+				acceptable: acceptable,
+			}, p, fmt.Sprintf("from offset %d", log.LastStable))
 		}
 	}
 	return now.Sub(a.since) >= quiet
@@ -265,8 +285,11 @@ func (f *findings) checkGroups(synced *groupsync.Status, o *observation, kind Ki
 	}
 	f.checkLocalState(synced, o, kind)
 	failed := rule{
-		code: status.GroupNotSynced, effect: waits, acceptable: true, summary: "consumer groups cannot be synced",
-		remedy: "`causeway groups describe GROUP` shows the cause.",
+		code:       status.GroupNotSynced,
+		effect:     waits,
+		acceptable: true,
+		summary:    "consumer groups cannot be synced",
+		remedy:     "`causeway groups describe GROUP` shows the cause.",
 	}
 	if synced.Error != "" && kind == Promote {
 		f.add(failed, synced.Error)
@@ -291,7 +314,11 @@ func (f *findings) checkGroups(synced *groupsync.Status, o *observation, kind Ki
 		case g.State == groupsync.Failed && (kind == Promote || retriable):
 			f.addSubject(failed, status.ScopeGroup, g.Group, detail)
 		case kind == Promote && g.Held != "":
-			f.addSubject(rule{code: status.GroupRepeatsRecords, effect: waits, acceptable: true}, status.ScopeGroup, g.Group, g.Held)
+			f.addSubject(rule{
+				code:       status.GroupRepeatsRecords,
+				effect:     waits,
+				acceptable: true,
+			}, status.ScopeGroup, g.Group, g.Held)
 		case g.State != groupsync.Exact:
 			f.addSubject(rule{code: status.GroupRepeatsRecords, effect: warns}, status.ScopeGroup, g.Group, detail)
 		}
@@ -340,8 +367,11 @@ func (d *draft) checkApplications(synced *groupsync.Status, o *observation) {
 // the observation. The application could run on neither cluster if the promote then timed out.
 func (a *attempt) delayApplications(synced *groupsync.Status, o *observation) {
 	r := rule{
-		code: status.ApplicationSplit, effect: delays, acceptable: true,
-		summary: "topics wait for another topic of their application", remedy: "Resolve the finding about that topic.",
+		code:       status.ApplicationSplit,
+		effect:     delays,
+		acceptable: true,
+		summary:    "topics wait for another topic of their application",
+		remedy:     "Resolve the finding about that topic.",
 	}
 	delayed := func(name string) bool {
 		at, included := a.Progress[name]
@@ -397,7 +427,12 @@ func hasUnread(g *groupsync.Group, o *observation, ends map[route.Partition]endi
 }
 
 func notCompared() rule {
-	return rule{code: status.StrandedUnknown, effect: delays, summary: "the logs of {source} and {target} cannot be compared", remedy: "Resolve the error."}
+	return rule{
+		code:    status.StrandedUnknown,
+		effect:  delays,
+		summary: "the logs of {source} and {target} cannot be compared",
+		remedy:  "Resolve the error.",
+	}
 }
 
 // checkBoundaries checks that the cutover offsets of the observed partitions are proven.
@@ -410,8 +445,10 @@ func (f *findings) checkBoundaries(m *measurement, plan *Plan) {
 			f.addPartition(rule{code: status.CutoverInexact, effect: fails, acceptable: true}, p, b.Reason)
 		case b.Reason != "":
 			f.addPartition(rule{
-				code: status.LogTruncated, effect: warns, summary: "a cluster has lost mirrored records, so the cutover offsets are earlier than recorded",
-				remedy: "None. The records after these offsets are copied, or are listed by `causeway gaps list`.",
+				code:    status.LogTruncated,
+				effect:  warns,
+				summary: "a cluster has lost mirrored records, so the cutover offsets are earlier than recorded",
+				remedy:  "None. The records after these offsets are copied, or are listed by `causeway gaps list`.",
 			}, p, fmt.Sprintf("offset %d on {source}, and %d on {target}", b.Checkpoint.SourceOffset, b.Checkpoint.TargetOffset))
 		}
 	}

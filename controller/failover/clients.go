@@ -77,7 +77,9 @@ func (d *draft) checkOtherGateways(ctx context.Context, o *observation) {
 		old = o.route.TargetCluster
 	}
 	unknown := rule{
-		code: status.TopicNotMoved, summary: "the clients of another route's gateways are not all known", remedy: "Make sure that they do not use the topics.",
+		code:    status.TopicNotMoved,
+		summary: "the clients of another route's gateways are not all known",
+		remedy:  "Make sure that they do not use the topics.",
 	}
 	for _, m := range d.deps.Opposite.Others().Managers {
 		other := m.loadedTerm()
@@ -90,7 +92,8 @@ func (d *draft) checkOtherGateways(ctx context.Context, o *observation) {
 		}
 		v := other.gateways.View()
 		r := rule{
-			code: status.TopicNotMoved, remedy: "Stop these clients, or connect them to a gateway of this route.",
+			code:    status.TopicNotMoved,
+			remedy:  "Stop these clients, or connect them to a gateway of this route.",
 			summary: "clients use the topics through the gateways of route " + name + ", which do not move",
 		}
 		if d.plan.Kind != Failover {
@@ -113,7 +116,9 @@ func (d *draft) removeUnresponsive(ctx context.Context) (err error) {
 		for _, id := range d.gateways.View().Unresponsive() {
 			err = errors.Join(err, d.gateways.Remove(ctx, id))
 			d.notes.addSubject(rule{
-				code: status.GatewayUnresponsive, summary: "unresponsive gateways were removed", remedy: "Delete their `--state` before they start again.",
+				code:    status.GatewayUnresponsive,
+				summary: "unresponsive gateways were removed",
+				remedy:  "Delete their `--state` before they start again.",
 			}, status.ScopeResource, id, "")
 		}
 	}
@@ -127,8 +132,9 @@ func (t *term) surveyClients(ctx context.Context, a *attempt, o *observation, sy
 		var err error
 		if writes, err = t.recentWrites(ctx, o); err != nil {
 			a.add(rule{
-				code: status.GatewayBypassed, summary: "the producers of {source} cannot all be listed",
-				remedy: "Make sure that all producers use a gateway.",
+				code:    status.GatewayBypassed,
+				summary: "the producers of {source} cannot all be listed",
+				remedy:  "Make sure that all producers use a gateway.",
 			}, err.Error())
 		}
 	}
@@ -143,7 +149,13 @@ func (t *term) surveyClients(ctx context.Context, a *attempt, o *observation, sy
 
 // clientFactsOf returns the facts that need no further request.
 func (t *term) clientFactsOf(v *gateways.View, o *observation, kind Kind) *clientFacts {
-	return &clientFacts{observation: o, view: v, clients: withTopicNames(v.Clients(), o, kind), filled: t.deps.Target.Filled, deleted: map[string]bool{}}
+	return &clientFacts{
+		observation: o,
+		view:        v,
+		clients:     withTopicNames(v.Clients(), o, kind),
+		filled:      t.deps.Target.Filled,
+		deleted:     map[string]bool{},
+	}
 }
 
 // readClients waits for the requested surveys, and reads what the clusters know about their clients.

@@ -97,7 +97,12 @@ func (c *Cluster) describe(ctx context.Context, topics []string, timeout time.Du
 	if err != nil {
 		return &logs{err: err}
 	}
-	return &logs{clusterID: m.ClusterID, brokers: len(m.Brokers), topics: m.Topics, offsets: c.Client.LogOffsets(ctx, m.Leaders(topics))}
+	return &logs{
+		clusterID: m.ClusterID,
+		brokers:   len(m.Brokers),
+		topics:    m.Topics,
+		offsets:   c.Client.LogOffsets(ctx, m.Leaders(topics)),
+	}
 }
 
 func (c *Cluster) open(ctx context.Context, p route.Partition, committed bool) (logscan.Log, error) {
@@ -179,8 +184,14 @@ func (c *Cluster) read(ctx context.Context, p route.Partition, id route.TopicID,
 // add appends a copy of a record, and returns its size in bytes.
 func (page *GapPage) add(cluster string, p route.Partition, b batch.Batch, r *batch.Record) int {
 	one := GapRecord{
-		Cluster: cluster, Topic: p.Topic, Partition: p.Partition, Offset: r.Offset, Timestamp: r.Timestamp,
-		Key: slices.Clone(r.Key), Value: slices.Clone(r.Value), Headers: []Header{},
+		Cluster:   cluster,
+		Topic:     p.Topic,
+		Partition: p.Partition,
+		Offset:    r.Offset,
+		Timestamp: r.Timestamp,
+		Key:       slices.Clone(r.Key),
+		Value:     slices.Clone(r.Value),
+		Headers:   []Header{},
 	}
 	if b.AppendTime() {
 		one.Timestamp = b.MaxTimestamp()

@@ -40,7 +40,11 @@ func (t *term) includeNewTopics(ctx context.Context, a *attempt) error {
 	a.WholeRoute = a.WholeRoute || t.mirrorsNothing(s) // otherwise the cutover has ended early, and discovery stays in this direction
 	found, err := t.targetTopics(ctx, s)
 	if err != nil { // checkClusters describes an unreachable cluster
-		a.add(rule{code: status.TopicsUnknown, effect: waits, summary: "the topics that were created on {target} are unknown"}, err.Error())
+		a.add(rule{
+			code:    status.TopicsUnknown,
+			effect:  waits,
+			summary: "the topics that were created on {target} are unknown",
+		}, err.Error())
 		return nil
 	}
 	for _, name := range slices.Sorted(maps.Keys(found.created)) {
@@ -50,8 +54,9 @@ func (t *term) includeNewTopics(ctx context.Context, a *attempt) error {
 	}
 	for _, name := range found.clashing {
 		a.addTopic(rule{
-			code: status.RouteConflict, summary: "both clusters have topics that were never mirrored, so the route leaves them out",
-			remedy: "To mirror such a topic, delete it on {source}, and run `causeway topics add TOPIC`.",
+			code:    status.RouteConflict,
+			summary: "both clusters have topics that were never mirrored, so the route leaves them out",
+			remedy:  "To mirror such a topic, delete it on {source}, and run `causeway topics add TOPIC`.",
 		}, name, "")
 	}
 	return nil
@@ -109,8 +114,10 @@ func (t *term) checkFailback(ctx context.Context, a *attempt) (*failback, error)
 			b.inFull[name] = topic
 		} else if mirrored[name] {
 			a.addTopic(rule{
-				code: status.RouteConflict, effect: fails, summary: "the route mirrors the topics from {target} to {source} already",
-				remedy: "`causeway failback --rebuild --topics TOPIC` replaces that copy.",
+				code:    status.RouteConflict,
+				effect:  fails,
+				summary: "the route mirrors the topics from {target} to {source} already",
+				remedy:  "`causeway failback --rebuild --topics TOPIC` replaces that copy.",
 			}, name, "")
 		}
 	}
@@ -164,8 +171,9 @@ func (d *draft) checkPartitionCounts(o *observation) {
 	fewer := rule{code: status.PartitionsAdded}
 	if !d.cfg.AddsPartitions {
 		fewer = rule{
-			code: status.ConfigDiffers, summary: "topics need more partitions on {source}, and the route does not add any",
-			remedy: "Add them. Otherwise the topics halt, or share partitions if `route.topics.partition_mismatch` is `modulo`.",
+			code:    status.ConfigDiffers,
+			summary: "topics need more partitions on {source}, and the route does not add any",
+			remedy:  "Add them. Otherwise the topics halt, or share partitions if `route.topics.partition_mismatch` is `modulo`.",
 		}
 	}
 	topics := d.plan.topics()
@@ -203,19 +211,27 @@ func (t *term) checkTopics(a *attempt, b *failback) {
 			a.addTopic(cannotReverse(), name, "it shares its target topic with another topic")
 		case b.target.missing(route.Partition{Topic: target}):
 			b.inFull[name] = b.topics[name]
-			a.addTopic(rule{code: status.TopicMissing, summary: "{target} lacks topics, so they are not copied", remedy: "None. {source} keeps its records."}, name, "")
+			a.addTopic(rule{
+				code:    status.TopicMissing,
+				summary: "{target} lacks topics, so they are not copied",
+				remedy:  "None. {source} keeps its records.",
+			}, name, "")
 		case a.Rebuild || one == nil && b.source.empty(name):
 			b.inFull[name] = b.topics[name]
 		case one == nil || b.sourceRecreated(name):
 			a.addTopic(rule{
-				code: status.TopicRecreated, effect: fails, summary: "topics were deleted or recreated on {source}",
-				remedy: "Copy them in full with `causeway failback --rebuild --topics TOPIC`.",
+				code:    status.TopicRecreated,
+				effect:  fails,
+				summary: "topics were deleted or recreated on {source}",
+				remedy:  "Copy them in full with `causeway failback --rebuild --topics TOPIC`.",
 			}, name, "")
 		case b.target.recreated(target, one.TargetID):
 			a.addTopic(rule{
-				code: status.TopicRecreated, effect: fails, acceptable: true,
-				summary: "topics were recreated on {target}, so their records would follow those of the old topics on {source}",
-				remedy:  "Replace the old topics with `causeway failback --rebuild --topics TOPIC`.",
+				code:       status.TopicRecreated,
+				effect:     fails,
+				acceptable: true,
+				summary:    "topics were recreated on {target}, so their records would follow those of the old topics on {source}",
+				remedy:     "Replace the old topics with `causeway failback --rebuild --topics TOPIC`.",
 			}, name, "")
 			fallthrough
 		default:
@@ -254,13 +270,23 @@ func (t *term) checkPartitions(ctx context.Context, a *attempt, b *failback) err
 			continue
 		}
 		if from := b.boundaries[p].Checkpoint.TargetOffset; from < seed.SourceOffset && !purged[seed.Partition] {
-			g := offsets.Gap{Kind: offsets.GapTruncated, OnTarget: true, TopicID: seed.SourceTopicID, Partition: p.Partition, From: from, To: seed.SourceOffset}
+			g := offsets.Gap{
+				Kind:      offsets.GapTruncated,
+				OnTarget:  true,
+				TopicID:   seed.SourceTopicID,
+				Partition: p.Partition,
+				From:      from,
+				To:        seed.SourceOffset,
+			}
 			g.At = time.Now().UTC()
 			g.Accepted = time.Now().UTC()
 			b.deleted[p.Topic] = append(b.deleted[p.Topic], g)
 			a.addPartition(rule{
-				code: status.LogTruncated, effect: fails, acceptable: true, summary: "{target} has deleted records that {source} lacks",
-				remedy: "They cannot be copied.",
+				code:       status.LogTruncated,
+				effect:     fails,
+				acceptable: true,
+				summary:    "{target} has deleted records that {source} lacks",
+				remedy:     "They cannot be copied.",
 			}, p, fmt.Sprintf("offsets %d to %d", g.From, g.To-1))
 		}
 		t.checkSeed(a, p, &seed, b.target.of(seed.Partition).Start, "Group sync translates the offsets. "+t.realignHint())
@@ -311,15 +337,21 @@ func (t *term) checkRebuild(ctx context.Context, a *attempt, b *failback) error 
 	}
 	if b.replacement != nil && !t.mirrorsNothing(b.state) {
 		a.add(rule{
-			code: status.NotPromoted, effect: fails, summary: "{source} was replaced, but the route still has topics that are not promoted",
-			remedy: "Run `causeway failover` for them first.",
+			code:    status.NotPromoted,
+			effect:  fails,
+			summary: "{source} was replaced, but the route still has topics that are not promoted",
+			remedy:  "Run `causeway failover` for them first.",
 		}, "")
 	}
 	for _, name := range slices.Sorted(maps.Keys(b.inFull)) {
 		one := b.state.promoted[name]
 		target := b.inFull[name].Target
 		if one != nil && len(one.abandonedTails()) > 0 && b.source.recreated(name, one.SourceID) {
-			a.addTopic(rule{code: status.StrandedUnknown, summary: "the records that {source} had not mirrored are lost", remedy: "None."}, name, "")
+			a.addTopic(rule{
+				code:    status.StrandedUnknown,
+				summary: "the records that {source} had not mirrored are lost",
+				remedy:  "None.",
+			}, name, "")
 		}
 		switch {
 		case one != nil && t.promotedBack(target, one.At):
@@ -391,8 +423,10 @@ func (r *run) seedOpposite(ctx context.Context, a *attempt) error {
 			continue
 		} else if a.Rebuild && b.deletes(name) {
 			a.addTopic(rule{
-				code: status.SourceStillWritten, effect: fails, summary: "producers have written to {source} since the topics were deleted",
-				remedy: "Stop them, and run `causeway failback --rebuild --topics TOPIC`.",
+				code:    status.SourceStillWritten,
+				effect:  fails,
+				summary: "producers have written to {source} since the topics were deleted",
+				remedy:  "Stop them, and run `causeway failback --rebuild --topics TOPIC`.",
 			}, name, "")
 			return nil
 		}
@@ -480,7 +514,13 @@ func (r *run) startOpposite(ctx context.Context, a *attempt) error {
 		if s.promoted[name] == nil && s.patterns == patternsHere {
 			return refusal(rule{code: status.NotPromoted}, name)
 		}
-		next := cmp.Or(s.promoted[name], &promotion{Target: topic.Target, Kind: a.Kind, Plan: a.ID, At: a.Started, Recorded: true}).clone()
+		next := cmp.Or(s.promoted[name], &promotion{
+			Target:   topic.Target,
+			Kind:     a.Kind,
+			Plan:     a.ID,
+			At:       a.Started,
+			Recorded: true,
+		}).clone()
 		next.Failback = a.ID
 		next.Retired = time.Time{}
 		next.Rebuilt = nil

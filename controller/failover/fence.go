@@ -100,7 +100,11 @@ func fence(ctx context.Context, store checkpointStore, target *Cluster, parts ma
 func ownersOf(c *offsets.Checkpoint) []offsets.Owner {
 	owners := c.Owners.List()
 	if c.Padding.Active() {
-		owners = append(owners, offsets.Owner{Worker: c.Writer, ProducerID: c.Padding.ProducerID, Partition: c.TargetPartition()})
+		owners = append(owners, offsets.Owner{
+			Worker:     c.Writer,
+			ProducerID: c.Padding.ProducerID,
+			Partition:  c.TargetPartition(),
+		})
 	}
 	return owners
 }

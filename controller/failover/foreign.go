@@ -103,8 +103,12 @@ func (t *term) findForeign(ctx context.Context, target *Cluster, listed *logs, p
 		if failed[p] == nil && log.Err == nil {
 			gaps[p.Topic] = append(gaps[p.Topic], part.Ending.Gaps...)
 			gaps[p.Topic] = append(gaps[p.Topic], offsets.Gap{ // the records after the last copy
-				Kind: offsets.GapForeign, OnTarget: true, TopicID: listed.topics[part.Target.Topic].ID, Partition: p.Partition,
-				From: max(log.Start, part.Ending.Next), To: log.End,
+				Kind:      offsets.GapForeign,
+				OnTarget:  true,
+				TopicID:   listed.topics[part.Target.Topic].ID,
+				Partition: p.Partition,
+				From:      max(log.Start, part.Ending.Next),
+				To:        log.End,
 			})
 		}
 	}

@@ -72,7 +72,14 @@ func withoutCopied(gaps []offsets.Gap, seed *offsets.Checkpoint) []offsets.Gap {
 func (p *promotion) unknownTails() (gaps []offsets.Gap) {
 	for n := range p.Partitions {
 		if c := &p.Partitions[n]; !c.Measured {
-			g := offsets.Gap{Kind: offsets.GapStranded, TopicID: p.SourceID, Partition: int32(n), From: c.Source, To: route.NoOffset, At: p.At}
+			g := offsets.Gap{
+				Kind:      offsets.GapStranded,
+				TopicID:   p.SourceID,
+				Partition: int32(n),
+				From:      c.Source,
+				To:        route.NoOffset,
+				At:        p.At,
+			}
 			g.Inexact = !c.Proven
 			if c.Proven {
 				g.From = max(c.Source, c.End)
@@ -187,7 +194,10 @@ func contains(stored *offsets.Gap, listed *Gap) bool {
 }
 
 func notListed(g *Gap) error {
-	return &control.NotFoundError{What: "gap", Name: fmt.Sprintf("%s-%d from offset %d to %d", g.Topic, g.Partition, g.From, g.To)}
+	return &control.NotFoundError{
+		What: "gap",
+		Name: fmt.Sprintf("%s-%d from offset %d to %d", g.Topic, g.Partition, g.From, g.To),
+	}
 }
 
 // AcceptGaps accepts exactly the offsets of gaps that Gaps has returned, so it never accepts records that the operator has

@@ -41,7 +41,11 @@ func (t *term) checkOffsets(a *attempt, o *observation, proven map[route.Partiti
 func (t *term) checkSeed(a *attempt, p route.Partition, seed *offsets.Checkpoint, start route.Offset, remedy string) {
 	missing := seed.SourceOffset - seed.TargetOffset
 	if t.deps.Target.Filled {
-		r := rule{code: status.OffsetsDiffer, summary: "records get different offsets on {source} and {target}", remedy: remedy}
+		r := rule{
+			code:    status.OffsetsDiffer,
+			summary: "records get different offsets on {source} and {target}",
+			remedy:  remedy,
+		}
 		a.addShifts(r, p, seed, start, missing < 0 || missing > offsets.MaxMarkers)
 	}
 }
@@ -79,8 +83,9 @@ func (d *draft) checkMarkersOnSource(ctx context.Context) {
 	defer cancel()
 	if err := d.deps.Source.Client.CheckMarkers(ctx); wire.MarkersRefused(err) {
 		d.notes.add(rule{
-			code: status.OffsetsDiffer, summary: "{source} rejects abort markers, so the offsets will differ after a fence or another offset gap",
-			remedy: "Grant the mirror `ClusterAction` on {source} first.",
+			code:    status.OffsetsDiffer,
+			summary: "{source} rejects abort markers, so the offsets will differ after a fence or another offset gap",
+			remedy:  "Grant the mirror `ClusterAction` on {source} first.",
 		}, err.Error())
 	}
 }
@@ -150,7 +155,11 @@ func (f *findings) delayPadding(o *observation, plan *Plan) {
 		switch c := o.checkpointOf(p); {
 		case !c.Padding.Active():
 		case plan.Kind == Promote:
-			f.addPartition(rule{code: status.PartitionPadding, effect: delays, remedy: "`causeway status` shows the progress."}, p, o.reported(p).Reason)
+			f.addPartition(rule{
+				code:   status.PartitionPadding,
+				effect: delays,
+				remedy: "`causeway status` shows the progress.",
+			}, p, o.reported(p).Reason)
 		case o.fillers[p] != nil:
 			f.addPartition(readableFillers(c.Padding), p, fmt.Sprintf("offset %d: %v", o.target.of(o.targetOf(p)).End, o.fillers[p]))
 		}

@@ -56,8 +56,12 @@ type Config struct {
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config {
 	return Config{
-		Timeout: 5 * time.Minute, Quiet: 2 * time.Second, Poll: 100 * time.Millisecond, ReadTimeout: 5 * time.Second,
-		WatchInterval: 5 * time.Second, StopTimeout: 3 * time.Second,
+		Timeout:       5 * time.Minute,
+		Quiet:         2 * time.Second,
+		Poll:          100 * time.Millisecond,
+		ReadTimeout:   5 * time.Second,
+		WatchInterval: 5 * time.Second,
+		StopTimeout:   3 * time.Second,
 	}
 }
 

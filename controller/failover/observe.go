@@ -62,7 +62,13 @@ func (t *term) observeCommitted(ctx context.Context, a *attempt) (*observation, 
 
 // observeLogs is like observe, but does not query the workers.
 func (t *term) observeLogs(ctx context.Context, topics map[string]Topic, withSource bool) (o *observation, err error) {
-	o = &observation{topics: topics, status: &status.Status{}, source: &logs{err: errNotRead}, state: t.state.Load(), gaps: t.knownGaps()}
+	o = &observation{
+		topics: topics,
+		status: &status.Status{},
+		source: &logs{err: errNotRead},
+		state:  t.state.Load(),
+		gaps:   t.knownGaps(),
+	}
 	names := slices.Sorted(maps.Keys(topics))
 	for _, name := range names {
 		for n := range topics[name].Partitions {

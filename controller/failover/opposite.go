@@ -81,8 +81,10 @@ func (m *Manager) OppositeHas(target string) bool {
 
 func cannotReverse() rule {
 	return rule{
-		code: status.FailbackImpossible, effect: fails, summary: "the topics cannot be mirrored from {target} to {source}",
-		remedy: "Resolve the cause, or select the other topics with `--topics`.",
+		code:    status.FailbackImpossible,
+		effect:  fails,
+		summary: "the topics cannot be mirrored from {target} to {source}",
+		remedy:  "Resolve the cause, or select the other topics with `--topics`.",
 	}
 }
 
@@ -106,15 +108,17 @@ func (d *draft) checkOtherDirections(ctx context.Context) {
 	case a.Kind.promotes():
 		if err := d.deps.Opposite.Allows(a.topics()); err != nil {
 			d.notes.add(rule{
-				code: status.FailbackImpossible, summary: "a failback to {source} would be refused",
-				remedy: "If {source} is to become the standby, resolve the cause before the failback.",
+				code:    status.FailbackImpossible,
+				summary: "a failback to {source} would be refused",
+				remedy:  "If {source} is to become the standby, resolve the cause before the failback.",
 			}, err.Error())
 		}
 		if a.Kind == Failover && !a.WithSource {
 			for _, key := range d.deps.Opposite.Others().SameSource {
 				d.notes.add(rule{
-					code: status.SourceUnreachable, summary: "route " + route.NameOf(key) + " also mirrors from {source}, and is not part of this failover",
-					remedy: "To move its clients too, run `causeway failover --route " + route.Direction(key) + "`.",
+					code:    status.SourceUnreachable,
+					summary: "route " + route.NameOf(key) + " also mirrors from {source}, and is not part of this failover",
+					remedy:  "To move its clients too, run `causeway failover --route " + route.Direction(key) + "`.",
 				}, "")
 			}
 		}
@@ -126,8 +130,11 @@ func (d *draft) checkOtherDirections(ctx context.Context) {
 func (o *Others) targetWritten(target string) rule {
 	if key := o.Writers[target]; key != "" {
 		return rule{
-			code: status.TargetWritten, effect: fails, acceptable: true, summary: "route " + route.NameOf(key) + " or applications have written to {target}",
-			remedy: "Make sure that no application has written there, because its records would stay only on {target}.",
+			code:       status.TargetWritten,
+			effect:     fails,
+			acceptable: true,
+			summary:    "route " + route.NameOf(key) + " or applications have written to {target}",
+			remedy:     "Make sure that no application has written there, because its records would stay only on {target}.",
 		}
 	}
 	return rule{code: status.TargetWritten, effect: fails, summary: "applications have written to {target}"}
@@ -136,13 +143,20 @@ func (o *Others) targetWritten(target string) rule {
 // checkUndo adds the topics whose target topic has become the standby of another route. No client would read their records.
 func (o *Others) checkUndo(f *findings, topics map[string]Topic) {
 	if o.Unknown != nil {
-		f.add(rule{code: status.RoutesUnknown, effect: waits, summary: "the topics of another route are unknown", remedy: "Wait."}, o.Unknown.Error())
+		f.add(rule{
+			code:    status.RoutesUnknown,
+			effect:  waits,
+			summary: "the topics of another route are unknown",
+			remedy:  "Wait.",
+		}, o.Unknown.Error())
 	}
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
 		if key := o.Writers[topics[name].Target]; route.IsReverse(key) {
 			f.addTopic(rule{
-				code: status.RouteConflict, effect: fails, summary: "route " + route.NameOf(key) + " has made {target} the standby of the topics",
-				remedy: "First move their clients back to {target} with `causeway promote --reverse --route " + key + "`.",
+				code:    status.RouteConflict,
+				effect:  fails,
+				summary: "route " + route.NameOf(key) + " has made {target} the standby of the topics",
+				remedy:  "First move their clients back to {target} with `causeway promote --reverse --route " + key + "`.",
 			}, name, "")
 		}
 	}

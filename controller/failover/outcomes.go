@@ -155,7 +155,10 @@ func (f *findings) checkGateways(v *gateways.View, moves bool) {
 func (f *findings) checkSurveyed(v *gateways.View) {
 	for _, id := range v.Unsurveyed() {
 		f.addSubject(rule{
-			code: status.GatewayUnresponsive, effect: refuses, summary: "gateways have not listed their clients", remedy: "Check their logs.",
+			code:    status.GatewayUnresponsive,
+			effect:  refuses,
+			summary: "gateways have not listed their clients",
+			remedy:  "Check their logs.",
 		}, status.ScopeResource, id, "")
 	}
 }
@@ -167,14 +170,18 @@ func (f *findings) checkUnused(v *gateways.View, o *observation, kind Kind) {
 	f.checkSurveyed(v)
 	for _, id := range v.MayLackClients() {
 		f.addSubject(rule{
-			code: status.TopicNotMoved, effect: refuses, acceptable: true,
-			summary: "gateways may not know all their clients, because they have just started, have just switched, or have lost a connection",
-			remedy:  "Omit `--topics`, retry in 15 seconds, or make sure that no client of a gateway uses the topics.",
+			code:       status.TopicNotMoved,
+			effect:     refuses,
+			acceptable: true,
+			summary:    "gateways may not know all their clients, because they have just started, have just switched, or have lost a connection",
+			remedy:     "Omit `--topics`, retry in 15 seconds, or make sure that no client of a gateway uses the topics.",
 		}, status.ScopeResource, id, "")
 	}
 	f.addUsers(rule{
-		code: status.TopicNotMoved, effect: refuses, summary: "clients of gateways use the topics, and they move only with all topics",
-		remedy: "Omit `--topics`, or stop these clients. If some topics are promoted, run `causeway failback` first.",
+		code:    status.TopicNotMoved,
+		effect:  refuses,
+		summary: "clients of gateways use the topics, and they move only with all topics",
+		remedy:  "Omit `--topics`, or stop these clients. If some topics are promoted, run `causeway failback` first.",
 	}, v, o, kind)
 }
 
@@ -196,7 +203,9 @@ func (f *findings) checkBypass(facts *clientFacts, writes map[writer]write) {
 	known := producerIDs(facts.clients)
 	since := facts.view.ObservedSince()
 	unknown := rule{
-		code: status.GatewayBypassed, summary: "it is unknown whether some recent writes have used a gateway", remedy: "Make sure that all producers use a gateway.",
+		code:    status.GatewayBypassed,
+		summary: "it is unknown whether some recent writes have used a gateway",
+		remedy:  "Make sure that all producers use a gateway.",
 	}
 	for _, by := range slices.SortedFunc(maps.Keys(writes), func(a, b writer) int { return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.id, b.id)) }) {
 		w := writes[by]
@@ -228,8 +237,11 @@ func (f *findings) checkBypass(facts *clientFacts, writes map[writer]write) {
 		}
 	}
 	direct := rule{
-		code: status.GroupActive, effect: waits, acceptable: true, summary: "group members on {source} are not connected to a gateway",
-		remedy: "Connect them to a gateway, or stop them. A member that has crashed expires after its session timeout.",
+		code:       status.GroupActive,
+		effect:     waits,
+		acceptable: true,
+		summary:    "group members on {source} are not connected to a gateway",
+		remedy:     "Connect them to a gateway, or stop them. A member that has crashed expires after its session timeout.",
 	}
 	for _, m := range unreleased(connected, facts.members) {
 		f.addSubject(direct, status.ScopeGroup, m.Group, "member "+m.ID)
@@ -244,14 +256,16 @@ func (a *attempt) checkClients(f *clientFacts) {
 	a.checkGateways(f.view, true)
 	for _, id := range f.view.Unverified() {
 		a.addSubject(rule{
-			code: status.GatewayMisconfigured, summary: "gateways cannot read the cluster ID of the standby, because it requires SASL",
-			remedy: "Check their `--upstream` and `--target-upstream`.",
+			code:    status.GatewayMisconfigured,
+			summary: "gateways cannot read the cluster ID of the standby, because it requires SASL",
+			remedy:  "Check their `--upstream` and `--target-upstream`.",
 		}, status.ScopeResource, id, "")
 	}
 	for _, id := range f.view.SharedIDs() {
 		a.addSubject(rule{
-			code: status.GatewayMisconfigured, summary: "several gateways have the same ID, so their restarts cannot be recognized",
-			remedy: "Give each gateway its own host name or `--listen` port.",
+			code:    status.GatewayMisconfigured,
+			summary: "several gateways have the same ID, so their restarts cannot be recognized",
+			remedy:  "Give each gateway its own host name or `--listen` port.",
 		}, status.ScopeResource, id, "")
 	}
 	a.checkMoves(f)
@@ -263,8 +277,11 @@ func (a *attempt) checkMoves(f *clientFacts) {
 	for _, g := range groupsIn(f.synced, f.selects, false) {
 		if a.Kind == Promote && g.Problem == groupsync.ActiveOnTarget {
 			a.addSubject(rule{
-				code: status.GroupNotSynced, effect: waits, acceptable: true, summary: "consumer groups have members on {target}",
-				remedy: "Stop those members. The members from before the previous switch expire after their session timeout.",
+				code:       status.GroupNotSynced,
+				effect:     waits,
+				acceptable: true,
+				summary:    "consumer groups have members on {target}",
+				remedy:     "Stop those members. The members from before the previous switch expire after their session timeout.",
 			}, status.ScopeGroup, g.Group, "")
 		}
 	}
@@ -279,8 +296,11 @@ func (a *attempt) checkMoves(f *clientFacts) {
 			changed[p.Topic] = "has other partitions on " + a.Target
 		case started:
 			shifts.addShifts(rule{
-				code: status.OffsetsDiffer, effect: fails, acceptable: true, summary: "records have different offsets on {source} and {target}",
-				remedy: "Only group members can move safely. `route.preserve_offsets` keeps the offsets identical.",
+				code:       status.OffsetsDiffer,
+				effect:     fails,
+				acceptable: true,
+				summary:    "records have different offsets on {source} and {target}",
+				remedy:     "Only group members can move safely. `route.preserve_offsets` keeps the offsets identical.",
 			}, p, &c, f.source.of(p).Start, c.TargetOffset > c.SourceOffset || c.TargetOffset >= 0 && c.TargetOffset < c.SourceOffset && !f.filled)
 		}
 	}
@@ -354,9 +374,11 @@ func (m *move) checkTopics(f *clientFacts, changed map[string]string, shifted []
 		case member:
 		case slices.Contains(shifted, name):
 			m.block(rule{
-				code: status.OffsetsDiffer, effect: fails, acceptable: m.plan.Kind == Failover,
-				summary: "consumers outside a group read topics with different offsets, so they would skip or repeat records",
-				remedy:  "Stop them, and start them after the cutover at the offsets from `causeway offsets translate`.",
+				code:       status.OffsetsDiffer,
+				effect:     fails,
+				acceptable: m.plan.Kind == Failover,
+				summary:    "consumers outside a group read topics with different offsets, so they would skip or repeat records",
+				remedy:     "Stop them, and start them after the cutover at the offsets from `causeway offsets translate`.",
 			}, status.ScopeTopic, name, needsRestart, "It reads topic "+name+" outside a group, and the offsets differ.")
 		case m.plan.Kind == Failover && !validatesPosition.MatchString(m.Software):
 			m.note(needsRestart, "It reads outside a group and is not known to validate its position (KIP-320), so it can skip records.")
@@ -369,13 +391,19 @@ func (m *move) checkGroups(f *clientFacts) {
 		switch {
 		case member.Protocol == clientswitch.ProtocolShare || member.Protocol == clientswitch.ProtocolStreams:
 			m.block(rule{
-				code: status.GroupActive, effect: m.severity(), acceptable: true, summary: "share groups and streams groups (KIP-1071) are not handed off",
-				remedy: "Stop their members during the cutover.",
+				code:       status.GroupActive,
+				effect:     m.severity(),
+				acceptable: true,
+				summary:    "share groups and streams groups (KIP-1071) are not handed off",
+				remedy:     "Stop their members during the cutover.",
 			}, status.ScopeGroup, member.Group, needsRestart, "The "+member.Protocol+" group "+member.Group+" is not handed off.")
 		case member.Protocol == clientswitch.ProtocolConsumer && f.classicOnly:
 			m.block(rule{
-				code: status.GroupActive, effect: m.severity(), acceptable: true, summary: "the standby lacks the group protocol of KIP-848",
-				remedy: "Upgrade it to Kafka 4.0, or restart the members with `group.protocol=classic`.",
+				code:       status.GroupActive,
+				effect:     m.severity(),
+				acceptable: true,
+				summary:    "the standby lacks the group protocol of KIP-848",
+				remedy:     "Upgrade it to Kafka 4.0, or restart the members with `group.protocol=classic`.",
 			}, status.ScopeGroup, member.Group, needsRestart, "The standby lacks the protocol of group "+member.Group+".")
 		case m.plan.Kind == Promote && f.lacksCommit(member.Group):
 			m.note(mayRepeat, "Group "+member.Group+" has no committed offset in a partition with records, and would read it from the start.")
@@ -427,7 +455,9 @@ func (m *move) checkProducer() {
 	}
 	if m.NoAcks {
 		m.block(rule{
-			code: status.RecordsMissing, summary: "producers with acks=0 lose the records that they send during the hold", remedy: "Stop them, or set acks=all.",
+			code:    status.RecordsMissing,
+			summary: "producers with acks=0 lose the records that they send during the hold",
+			remedy:  "Stop them, or set acks=all.",
 		}, status.ScopeResource, m.Host, mayLose, "It uses acks=0, so it loses the records that it sends during the hold.")
 	}
 	if m.SASL {

@@ -88,7 +88,10 @@ func (d *draft) checkPromotion(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, d.cfg.ReadTimeout)
 		defer cancel()
 		if err := d.applyWithheld(ctx, a, metasync.Request{WithSource: a.WithSource, DryRun: true}); err != nil {
-			a.add(rule{code: status.SyncFailed, summary: "the changes of topic configs and ACLs cannot be listed"}, err.Error())
+			a.add(rule{
+				code:    status.SyncFailed,
+				summary: "the changes of topic configs and ACLs cannot be listed",
+			}, err.Error())
 		}
 	}
 	return nil
@@ -146,10 +149,17 @@ func (r *run) flush(ctx context.Context, a *attempt) error {
 			r.fetched[verdict.Partitions[i].Source()] = verdict.Partitions[i].Position
 		}
 	}
-	unwritten := rule{code: status.Lagging, effect: delays, summary: "workers hold records that {target} has not acknowledged"}
+	unwritten := rule{
+		code:    status.Lagging,
+		effect:  delays,
+		summary: "workers hold records that {target} has not acknowledged",
+	}
 	paused := rule{
-		code: status.PartitionPaused, effect: delays, acceptable: true, summary: "paused partitions have records in spill files",
-		remedy: "Resume them.",
+		code:       status.PartitionPaused,
+		effect:     delays,
+		acceptable: true,
+		summary:    "paused partitions have records in spill files",
+		remedy:     "Resume them.",
 	}
 	if time.Now().After(a.Deadline) {
 		unwritten.effect, paused.effect = warns, warns
@@ -168,7 +178,8 @@ func (r *run) flush(ctx context.Context, a *attempt) error {
 				f.addPartition(paused, partition, "")
 			case spilled || r.cfg.Spills && s.State != status.StatePaused: // a partition cannot start without the source, so waiting is useless
 				f.addPartition(rule{
-					code: status.RecordsMissing, effect: warns,
+					code:    status.RecordsMissing,
+					effect:  warns,
 					summary: "partitions are not running, so the records in their spill files were not written to the target",
 					remedy:  "Keep `worker.spill.dir`, because it may have the only copy of these records.",
 				}, partition, "")
@@ -340,7 +351,12 @@ func (t *term) promotedTopics(topics map[string]Topic) (map[string]Topic, error)
 
 // cannotRecord is the rule for a partition that delays its topic in a step that must be finished.
 func cannotRecord() rule {
-	return rule{code: status.TargetPartitionOffline, effect: delays, summary: "partitions cannot be read or fenced on {target}", remedy: "Repair {target}."}
+	return rule{
+		code:    status.TargetPartitionOffline,
+		effect:  delays,
+		summary: "partitions cannot be read or fenced on {target}",
+		remedy:  "Repair {target}.",
+	}
 }
 
 // fenceWorkers fences the observed partitions. It delays the topics for which that fails, and omits them from the observation.
@@ -370,7 +386,11 @@ func (t *term) fenceWorkers(ctx context.Context, a *attempt, o *observation) (pa
 		for _, worker := range result.Unfenced {
 			unfenced[worker] = result.Reason
 		}
-		parts = append(parts, cutPartition{Checkpoint: result.Checkpoint, Target: o.targetOf(p), Returned: o.state.returned[p.Topic]})
+		parts = append(parts, cutPartition{
+			Checkpoint: result.Checkpoint,
+			Target:     o.targetOf(p),
+			Returned:   o.state.returned[p.Topic],
+		})
 	}
 	if len(unfenced) > 0 { // the end of a worker's session is then the best evidence that it has stopped
 		if err = t.deps.Mirror.Stopped(ctx, a.names()); err != nil {
@@ -379,8 +399,9 @@ func (t *term) fenceWorkers(ctx context.Context, a *attempt, o *observation) (pa
 	}
 	for _, worker := range slices.Sorted(maps.Keys(unfenced)) {
 		a.add(rule{
-			code: status.FenceUnavailable, summary: "workers have not confirmed their stop and are not fenced, so they could still write to {target}",
-			remedy: "Make sure that these processes have exited before applications write to {target}.",
+			code:    status.FenceUnavailable,
+			summary: "workers have not confirmed their stop and are not fenced, so they could still write to {target}",
+			remedy:  "Make sure that these processes have exited before applications write to {target}.",
 		}, "worker "+worker+" ("+unfenced[worker]+")")
 	}
 	o.omit(a.delayed(&a.Plan))
@@ -422,8 +443,12 @@ func (t *term) recordEndings(ctx context.Context, a *attempt, o *observation, pa
 		}
 		c := &rows[keyPromoted+p.Topic].Promoted.Partitions[p.Partition]
 		*c = cutover{
-			Source: part.firstUnmirrored(), Target: part.Ending.Next, End: c.End, Reported: c.End,
-			TargetPartition: part.Target.Partition, Ending: part.Ending,
+			Source:          part.firstUnmirrored(),
+			Target:          part.Ending.Next,
+			End:             c.End,
+			Reported:        c.End,
+			TargetPartition: part.Target.Partition,
+			Ending:          part.Ending,
 		}
 		gaps[p.Topic] = append(gaps[p.Topic], part.Ending.Gaps...)
 	}
@@ -438,7 +463,11 @@ func (t *term) recordEndings(ctx context.Context, a *attempt, o *observation, pa
 const releaseAttempts = 5
 
 func unapplied() rule {
-	return rule{code: status.ConfigDiffers, summary: "topic configs or ACLs are not applied on {target}", remedy: "Apply them manually."}
+	return rule{
+		code:    status.ConfigDiffers,
+		summary: "topic configs or ACLs are not applied on {target}",
+		remedy:  "Apply them manually.",
+	}
 }
 
 // release applies the topic configs and ACLs that were withheld, and emits a topic_promoted event for each topic.
@@ -460,8 +489,11 @@ func (r *run) release(ctx context.Context, a *attempt) error {
 	topics := a.topics()
 	for i, name := range a.names() {
 		emitForTopic(r.deps.Events, i, events.Event{
-			Type: events.TopicPromoted, Severity: events.Info, Topic: name, Reason: "cutover " + a.ID,
-			Message: fmt.Sprintf("topic %s is no longer mirrored; applications may now write to topic %s on %s", name, topics[name].Target, a.Target),
+			Type:     events.TopicPromoted,
+			Severity: events.Info,
+			Topic:    name,
+			Reason:   "cutover " + a.ID,
+			Message:  fmt.Sprintf("topic %s is no longer mirrored; applications may now write to topic %s on %s", name, topics[name].Target, a.Target),
 		})
 	}
 	return nil
@@ -509,7 +541,11 @@ func (t *term) applyWithheld(ctx context.Context, a *attempt, req metasync.Reque
 		if err := t.deps.Mirror.Permit(name, topics[name].Target); err != nil {
 			a.add(unapplied(), err.Error())
 		} else {
-			req.Topics = append(req.Topics, metasync.Topic{Source: name, Target: topics[name].Target, Partitions: topics[name].Partitions})
+			req.Topics = append(req.Topics, metasync.Topic{
+				Source:     name,
+				Target:     topics[name].Target,
+				Partitions: topics[name].Partitions,
+			})
 		}
 	}
 	released, err := t.deps.Configs.Release(ctx, req)
@@ -548,8 +584,9 @@ func (r *run) reclaim(ctx context.Context, a *attempt, direction *term, counts m
 		return err
 	}
 	limits := rule{
-		code: status.ConfigDiffers, summary: "the timestamp configs of the new standby could not be reset, so it may reject mirrored records",
-		remedy: "`causeway sync plan` shows the configs that need a change.",
+		code:    status.ConfigDiffers,
+		summary: "the timestamp configs of the new standby could not be reset, so it may reject mirrored records",
+		remedy:  "`causeway sync plan` shows the configs that need a change.",
 	}
 	a.addUnapplied(limits, blocked)
 	if err != nil {

@@ -54,7 +54,12 @@ func (t *term) hasInterruptedRebuild() bool {
 }
 
 func (d *definition) spec(topic string) cluster.TopicSpec {
-	return cluster.TopicSpec{Name: topic, Partitions: d.Partitions, ReplicationFactor: d.ReplicationFactor, Configs: d.Configs}
+	return cluster.TopicSpec{
+		Name:              topic,
+		Partitions:        d.Partitions,
+		ReplicationFactor: d.ReplicationFactor,
+		Configs:           d.Configs,
+	}
 }
 
 func (d *definition) String() string {
@@ -116,8 +121,13 @@ func (d *definition) lostCopies(target *logs, topic string) (gaps []offsets.Gap)
 		log := target.of(route.Partition{Topic: topic, Partition: int32(n)})
 		if log.Err == nil && copies.From < min(log.Start, copies.To) {
 			gaps = append(gaps, offsets.Gap{
-				Kind: offsets.GapTruncated, OnTarget: true, TopicID: target.topics[topic].ID, Partition: int32(n),
-				From: copies.From, To: min(log.Start, copies.To), At: time.Now().UTC(),
+				Kind:      offsets.GapTruncated,
+				OnTarget:  true,
+				TopicID:   target.topics[topic].ID,
+				Partition: int32(n),
+				From:      copies.From,
+				To:        min(log.Start, copies.To),
+				At:        time.Now().UTC(),
 			})
 		}
 	}
@@ -142,8 +152,11 @@ func (t *term) describeDefinitions(ctx context.Context, source *logs, names []st
 			continue
 		}
 		found[name] = &definition{
-			ID: topic.ID, Partitions: int32(len(topic.Partitions)), ReplicationFactor: int16(topic.ReplicationFactor()),
-			Configs: settings.Overrides, effective: settings.Effective,
+			ID:                topic.ID,
+			Partitions:        int32(len(topic.Partitions)),
+			ReplicationFactor: int16(topic.ReplicationFactor()),
+			Configs:           settings.Overrides,
+			effective:         settings.Effective,
 		}
 	}
 	return found, failed
@@ -200,9 +213,11 @@ func (d *draft) checkDefinitions(ctx context.Context, b *failback) map[string]*d
 	for _, name := range b.topicsToDelete() {
 		if !d.cfg.SyncsConfigs && definitions[name].changesTimestamps() {
 			d.notes.addTopic(rule{
-				code: status.ConfigDiffers, effect: refuses, acceptable: true,
-				summary: "topics on {source} would reject old records or replace their timestamps",
-				remedy:  "First enable `route.sync.configs`, which lifts these configs until the topics are promoted, or change them on {source}.",
+				code:       status.ConfigDiffers,
+				effect:     refuses,
+				acceptable: true,
+				summary:    "topics on {source} would reject old records or replace their timestamps",
+				remedy:     "First enable `route.sync.configs`, which lifts these configs until the topics are promoted, or change them on {source}.",
 			}, name, "")
 		}
 	}
@@ -222,20 +237,25 @@ func (d *draft) checkTargetConfigs(ctx context.Context, b *failback, definitions
 	settings, failed := d.deps.TargetAdmin.DescribeTopicSettings(ctx, nil, targetsOf(b.inFull)...)
 
 	deletesEarlier := rule{
-		code: status.ConfigDiffers, summary: "{target} has the only copy until the rebuild has caught up, and may delete records earlier than {source}",
-		remedy: "If that can happen during the copy, raise these configs on {target} for that time.",
+		code:    status.ConfigDiffers,
+		summary: "{target} has the only copy until the rebuild has caught up, and may delete records earlier than {source}",
+		remedy:  "If that can happen during the copy, raise these configs on {target} for that time.",
 	}
 	rejects := rule{
-		code: status.ConfigDiffers, summary: "{source} may reject large records that {target} has",
-		remedy: "If a partition halts for that reason, raise the config on {source}.",
+		code:    status.ConfigDiffers,
+		summary: "{source} may reject large records that {target} has",
+		remedy:  "If a partition halts for that reason, raise the config on {source}.",
 	}
 	expiredBefore := map[string]int64{}
 	for _, name := range b.topicsToDelete() {
 		target := b.inFull[name].Target
 		if failed[target] != nil {
 			d.notes.addTopic(rule{
-				code: status.ConfigDiffers, effect: refuses, acceptable: true,
-				summary: "it is unknown how long {target} keeps the copies", remedy: "Resolve the error.",
+				code:       status.ConfigDiffers,
+				effect:     refuses,
+				acceptable: true,
+				summary:    "it is unknown how long {target} keeps the copies",
+				remedy:     "Resolve the error.",
 			}, name, failed[target].Error())
 			continue
 		}
@@ -317,7 +337,12 @@ func (r *run) replaceTopics(ctx context.Context, a *attempt) error {
 	remaining := b.topicsToDelete()
 	if len(remaining) < len(b.inFull) {
 		for _, name := range remaining {
-			a.addTopic(rule{code: status.ComparingRecords, effect: delays, summary: "topics are compared next", remedy: "Wait."}, name, "")
+			a.addTopic(rule{
+				code:    status.ComparingRecords,
+				effect:  delays,
+				summary: "topics are compared next",
+				remedy:  "Wait.",
+			}, name, "")
 		}
 		return nil
 	}
@@ -456,7 +481,12 @@ func (t *term) saveDefinitions(ctx context.Context, opposite *term, names []stri
 // The next attempt checks the result. A broker that is still deleting the topic responds that it exists.
 func (r *run) replaceTopic(ctx context.Context, a *attempt, name string, d *definition) {
 	if err := r.deps.SourceAdmin.DeleteTopic(ctx, name); err != nil {
-		a.addTopic(rule{code: status.TopicRebuilt, effect: delays, summary: "{source} cannot delete topics", remedy: "Resolve the error."}, name, err.Error())
+		a.addTopic(rule{
+			code:    status.TopicRebuilt,
+			effect:  delays,
+			summary: "{source} cannot delete topics",
+			remedy:  "Resolve the error.",
+		}, name, err.Error())
 		return
 	}
 	r.createTopic(ctx, a, name, d)

@@ -18,8 +18,14 @@ func partitionsOf(promoted map[string]*promotion) []Partition {
 		for n := range promoted[name].Partitions {
 			c := &promoted[name].Partitions[n]
 			p := Partition{
-				Topic: name, Partition: int32(n), TargetTopic: promoted[name].Target, TargetPartition: c.TargetPartition,
-				SourceOffset: c.Source, TargetOffset: c.Target, SourceEnd: route.NoOffset, Missing: -1,
+				Topic:           name,
+				Partition:       int32(n),
+				TargetTopic:     promoted[name].Target,
+				TargetPartition: c.TargetPartition,
+				SourceOffset:    c.Source,
+				TargetOffset:    c.Target,
+				SourceEnd:       route.NoOffset,
+				Missing:         -1,
 			}
 			if c.End >= 0 {
 				p.SourceEnd = max(c.End, p.SourceOffset)
@@ -105,8 +111,13 @@ func (r *Report) addGroups(added []groupsync.Group) {
 		for j := range g.Partitions {
 			row := &g.Partitions[j]
 			out.Partitions = append(out.Partitions, GroupPartition{
-				Topic: row.Topic, Partition: row.Partition, SourceOffset: row.SourceOffset, TargetOffset: row.TargetOffset,
-				State: string(row.State), Reason: row.Reason, Effect: row.Effect,
+				Topic:        row.Topic,
+				Partition:    row.Partition,
+				SourceOffset: row.SourceOffset,
+				TargetOffset: row.TargetOffset,
+				State:        string(row.State),
+				Reason:       row.Reason,
+				Effect:       row.Effect,
 			})
 		}
 		slices.SortStableFunc(out.Partitions, func(a, b GroupPartition) int { return cmp.Compare(a.Topic, b.Topic) })
@@ -135,8 +146,16 @@ func (s *state) promotions() []Promotion {
 		parts := append([]Partition{}, partitionsOf(map[string]*promotion{name: one})...)
 		totals.setPartitions(parts)
 		all = append(all, Promotion{
-			Topic: name, TargetTopic: one.Target, Kind: one.Kind, Plan: one.Plan, At: one.At, FailedBack: one.Failback != "",
-			Retired: one.Retired, Stranded: totals.Missing, Partitions: parts, written: one.written(),
+			Topic:       name,
+			TargetTopic: one.Target,
+			Kind:        one.Kind,
+			Plan:        one.Plan,
+			At:          one.At,
+			FailedBack:  one.Failback != "",
+			Retired:     one.Retired,
+			Stranded:    totals.Missing,
+			Partitions:  parts,
+			written:     one.written(),
 		})
 	}
 	return all

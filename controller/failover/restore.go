@@ -173,7 +173,12 @@ func (t *term) restoreCheckpoints(ctx context.Context, saved []offsets.Checkpoin
 		case to.End == 0, sameTopic && to.End <= c.TargetOffset: // nothing was copied after the backup
 		case sameTopic && uncompacted[p.Topic] && canTakeOver(&c, source.of(p), to, producers[targets[p]]):
 			c.Clean = false // and the worker that has written the later records may still be running
-			c.Owners = c.Owners.With(offsets.Owner{Worker: c.Writer, ProducerID: c.ProducerID, ProducerEpoch: c.ProducerEpoch, Partition: c.TargetPartition()})
+			c.Owners = c.Owners.With(offsets.Owner{
+				Worker:        c.Writer,
+				ProducerID:    c.ProducerID,
+				ProducerEpoch: c.ProducerEpoch,
+				Partition:     c.TargetPartition(),
+			})
 		default:
 			outdated = append(outdated, p)
 			continue

@@ -243,7 +243,13 @@ type wait struct {
 }
 
 func (t *term) newRun(id string) *run {
-	return &run{term: t, id: id, waiting: map[int]*wait{}, heldEnds: map[route.Partition]route.Offset{}, replaced: map[string]int{}}
+	return &run{
+		term:     t,
+		id:       id,
+		waiting:  map[int]*wait{},
+		heldEnds: map[route.Partition]route.Offset{},
+		replaced: map[string]int{},
+	}
 }
 
 // execute runs the plan until it is finished or ctx ends. The topics that are furthest come first, so a topic that is

@@ -73,8 +73,11 @@ type scan struct {
 // newScanner returns a scanner whose scans end with ctx.
 func newScanner(ctx context.Context, source, target *Cluster) *scanner {
 	s := &scanner{
-		source: source, target: target, slots: make(chan struct{}, concurrentScans),
-		scans: map[string]*scan{}, listed: map[string][]UniqueRange{},
+		source: source,
+		target: target,
+		slots:  make(chan struct{}, concurrentScans),
+		scans:  map[string]*scan{},
+		listed: map[string][]UniqueRange{},
 	}
 	s.start = func(scan func(context.Context)) context.CancelFunc {
 		ctx, cancel := context.WithCancel(ctx)
@@ -195,7 +198,12 @@ func (s *scanner) scanPartition(ctx context.Context, r *scanResult, progress fun
 
 	ranges := rangeBuilder{result: r}
 	search := logscan.CopySearch{
-		Log: readable, Other: other, AddedHeaders: r.addedHeaders, ExpiredBefore: r.expiredBefore, Window: scanWindow, Progress: progress,
+		Log:           readable,
+		Other:         other,
+		AddedHeaders:  r.addedHeaders,
+		ExpiredBefore: r.expiredBefore,
+		Window:        scanWindow,
+		Progress:      progress,
 	}
 	if err = search.Run(ctx, ranges.add); err != nil {
 		return err
@@ -229,7 +237,13 @@ func (b *rangeBuilder) add(offset, copyOffset route.Offset) {
 	gap := slices.IndexFunc(r.stranded, func(g offsets.Gap) bool { return g.From <= offset && offset < g.To })
 	startsRange := len(r.unique) == 0 || gap != b.gap || b.sawCopy && len(r.unique) < maxUniqueRanges
 	if startsRange {
-		next := UniqueRange{Topic: r.source.Topic, TopicID: r.sourceID, Partition: r.source.Partition, From: offset, Code: status.OnlyCopy}
+		next := UniqueRange{
+			Topic:     r.source.Topic,
+			TopicID:   r.sourceID,
+			Partition: r.source.Partition,
+			From:      offset,
+			Code:      status.OnlyCopy,
+		}
 		if gap >= 0 {
 			next.Code = status.StrandedRecords
 		}

@@ -26,7 +26,11 @@ func (r *Request) validate() error {
 	unknown := slices.IndexFunc(r.Accept, func(c status.Code) bool { return c.Entry().Code != c })
 	switch {
 	case r.steps() == nil:
-		return &control.InvalidError{Key: "kind", Value: r.Kind, Reason: "must be promote, failover, failback, undo or retire"}
+		return &control.InvalidError{
+			Key:    "kind",
+			Value:  r.Kind,
+			Reason: "must be promote, failover, failback, undo or retire",
+		}
 	case r.TimeoutSeconds < 0 || r.TimeoutSeconds > maxTimeout.Seconds():
 		return &control.InvalidError{Key: "timeout_seconds", Value: r.TimeoutSeconds, Reason: "must be from 0 to 86400"}
 	case r.Reverse && r.Kind != Promote:
@@ -34,11 +38,23 @@ func (r *Request) validate() error {
 	case r.Rebuild && r.Kind != Failback:
 		return &control.InvalidError{Key: "rebuild", Value: r.Rebuild, Reason: "applies only to a failback"}
 	case len(r.Discard) > 0 && !r.Rebuild:
-		return &control.InvalidError{Key: "discard", Value: human.Plural(len(r.Discard), "range"), Reason: "applies only to a rebuild"}
+		return &control.InvalidError{
+			Key:    "discard",
+			Value:  human.Plural(len(r.Discard), "range"),
+			Reason: "applies only to a rebuild",
+		}
 	case slices.ContainsFunc(r.Discard, func(u UniqueRange) bool { return !u.valid() }):
-		return &control.InvalidError{Key: "discard", Value: human.Plural(len(r.Discard), "range"), Reason: "must be unique_records of a dry run"}
+		return &control.InvalidError{
+			Key:    "discard",
+			Value:  human.Plural(len(r.Discard), "range"),
+			Reason: "must be unique_records of a dry run",
+		}
 	case unknown >= 0:
-		return &control.InvalidError{Key: "accept", Value: r.Accept[unknown], Reason: "is not the code of a blocker; a dry run lists the codes"}
+		return &control.InvalidError{
+			Key:    "accept",
+			Value:  r.Accept[unknown],
+			Reason: "is not the code of a blocker; a dry run lists the codes",
+		}
 	}
 	return nil
 }
@@ -57,7 +73,11 @@ func match(patterns, names []string) ([]string, error) {
 		}
 		found := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !re.MatchString(name) })
 		if len(found) == 0 {
-			return nil, &control.InvalidError{Key: "topics", Value: pattern, Reason: "matches no mirrored or promoted topic of this route"}
+			return nil, &control.InvalidError{
+				Key:    "topics",
+				Value:  pattern,
+				Reason: "matches no mirrored or promoted topic of this route",
+			}
 		}
 		selected = append(selected, found...)
 	}
@@ -145,9 +165,19 @@ type draft struct {
 }
 
 func (t *term) newPlan(req *Request) *storedPlan {
-	p := &storedPlan{Patterns: req.Topics, Progress: map[string]progress{}, activity: new(activity), Plan: Plan{
-		Options: req.Options, State: Planned, Source: t.deps.Route.Source, Target: t.deps.Route.Target, Blockers: []Finding{}, Warnings: []Finding{},
-	}}
+	p := &storedPlan{
+		Patterns: req.Topics,
+		Progress: map[string]progress{},
+		activity: new(activity),
+		Plan: Plan{
+			Options:  req.Options,
+			State:    Planned,
+			Source:   t.deps.Route.Source,
+			Target:   t.deps.Route.Target,
+			Blockers: []Finding{},
+			Warnings: []Finding{},
+		},
+	}
 	p.setSteps()
 	return p
 }
@@ -198,7 +228,10 @@ func (d *draft) selectTopics(ctx context.Context) (err error) {
 			d.notes.addTopic(rule{code: status.AlreadyDone, effect: warns}, name, "")
 		case d.req.Reverse:
 			d.notes.addTopic(rule{
-				code: status.AlreadyDone, effect: refuses, summary: "topics are promoted already", remedy: "Run `causeway failback` for them.",
+				code:    status.AlreadyDone,
+				effect:  refuses,
+				summary: "topics are promoted already",
+				remedy:  "Run `causeway failback` for them.",
 			}, name, "")
 		default:
 			d.plan.include(name, Topic{Target: one.Target, Partitions: int32(len(one.Partitions))})
@@ -233,8 +266,10 @@ func (d *draft) repeatsFailback(name string, one *promotion) bool {
 
 func (d *draft) returnedRule() rule {
 	r := rule{
-		code: status.RouteConflict, effect: refuses, summary: "topics were failed back, so they belong to the direction from {target} to {source}",
-		remedy: "Use `--route " + route.Direction(route.Opposite(d.deps.Route.Key())) + "`.",
+		code:    status.RouteConflict,
+		effect:  refuses,
+		summary: "topics were failed back, so they belong to the direction from {target} to {source}",
+		remedy:  "Use `--route " + route.Direction(route.Opposite(d.deps.Route.Key())) + "`.",
 	}
 	if _, exists := d.deps.Opposite.Manager(); !exists {
 		r.remedy = "That direction keeps its state on {source}, so repair that cluster. If it was replaced, run `causeway failback --rebuild --topics TOPIC`."
@@ -451,8 +486,9 @@ func (t *term) cancel(ctx context.Context, id, reason string) (plan Plan, err er
 			return map[string]row{}, nil
 		} else if !ended {
 			return nil, refusal(rule{
-				code: status.CutoverInProgress, summary: "the cutover has made changes, so it cannot be canceled",
-				remedy: "Let it finish. `causeway cutovers undo` ends a promotion.",
+				code:    status.CutoverInProgress,
+				summary: "the cutover has made changes, so it cannot be canceled",
+				remedy:  "Let it finish. `causeway cutovers undo` ends a promotion.",
 			}, id)
 		}
 		next.setStates(time.Now())

@@ -75,7 +75,11 @@ func (t *term) abortHold(ctx context.Context, old, next *storedPlan) error {
 	if next.Outcome == "" || !slices.ContainsFunc(old.activeSteps(), old.beforeSwitch) {
 		return nil
 	}
-	err := t.gateways.Abort(ctx, old.Generation, gateways.Abort{Plan: old.ID, Reason: "the cutover has ended early", TimedOut: next.Outcome == TimedOut})
+	err := t.gateways.Abort(ctx, old.Generation, gateways.Abort{
+		Plan:     old.ID,
+		Reason:   "the cutover has ended early",
+		TimedOut: next.Outcome == TimedOut,
+	})
 	if err == nil {
 		var f findings
 		t.awaitResumed(ctx, &f, clientswitch.PollTimeout)
@@ -186,7 +190,12 @@ func (r *run) hold(ctx context.Context, a *attempt, phase clientswitch.Phase, fi
 	if a.Kind == Failover { // its first step may last until the plan's deadline
 		deadline = time.Now().Add(gateways.HoldTimeout)
 	}
-	return r.gateways.Hold(ctx, a.Generation, clientswitch.Hold{Plan: a.ID, Phase: phase, Finishing: finishing, Forced: a.Kind == Failover}, deadline)
+	return r.gateways.Hold(ctx, a.Generation, clientswitch.Hold{
+		Plan:      a.ID,
+		Phase:     phase,
+		Finishing: finishing,
+		Forced:    a.Kind == Failover,
+	}, deadline)
 }
 
 var errUnconfirmed = errors.New("the gateways have not confirmed the hold")
@@ -202,7 +211,10 @@ func (r *run) confirmed(ctx context.Context, a *attempt, phase clientswitch.Phas
 	v := r.gateways.Await(ctx, confirmWait, func(v *gateways.View) bool { return len(v.Unconfirmed()) == 0 })
 	for _, id := range v.Unconfirmed() {
 		a.addSubject(rule{
-			code: status.GatewayUnresponsive, effect: waits, summary: "gateways have not confirmed the hold", remedy: "Check them with `causeway gateways list`.",
+			code:    status.GatewayUnresponsive,
+			effect:  waits,
+			summary: "gateways have not confirmed the hold",
+			remedy:  "Check them with `causeway gateways list`.",
 		}, status.ScopeResource, id, "")
 	}
 	if len(v.Unconfirmed()) > 0 || v.Phase(a.ID) == "" {
@@ -232,7 +244,9 @@ func (r *run) handOff(ctx context.Context, a *attempt) error {
 	}
 	open := map[clientswitch.Producer]bool{}
 	unfinished := rule{
-		code: status.OpenTransaction, effect: waits, remedy: "Let its producer commit or abort it, or restart the producer.",
+		code:   status.OpenTransaction,
+		effect: waits,
+		remedy: "Let its producer commit or abort it, or restart the producer.",
 	}
 	for _, p := range slices.SortedFunc(maps.Keys(producers), route.Partition.Compare) {
 		for _, one := range producers[p] {
@@ -271,8 +285,11 @@ func (r *run) awaitMembers(ctx context.Context, a *attempt, from *Cluster) error
 	described, _, err := from.members(ctx, groupsInUse(append(v.Clients(), clientswitch.Client{Members: reported}), r.lastSync(), a.active))
 	for _, m := range unreleased(reported, described) {
 		a.addSubject(rule{
-			code: status.GroupActive, effect: waits, acceptable: time.Since(r.waiting[a.position].since) > settleTime,
-			summary: "group members have not released their partitions", remedy: "Check that they use a gateway, and that they poll.",
+			code:       status.GroupActive,
+			effect:     waits,
+			acceptable: time.Since(r.waiting[a.position].since) > settleTime,
+			summary:    "group members have not released their partitions",
+			remedy:     "Check that they use a gateway, and that they poll.",
 		}, status.ScopeGroup, m.Group, "member "+m.ID)
 	}
 	return err
@@ -460,8 +477,10 @@ func (r *run) switchClients(ctx context.Context, a *attempt) error {
 		}
 		from, to := r.sides(a.Kind)
 		r.deps.Events.EmitStored(events.Event{
-			Type: events.ClientsSwitched, Severity: events.Info, Reason: "cutover " + a.ID,
-			Message: fmt.Sprintf("the gateways %s move their clients from %s to %s", strings.Join(a.Gateways, ", "), from.Name, to.Name),
+			Type:     events.ClientsSwitched,
+			Severity: events.Info,
+			Reason:   "cutover " + a.ID,
+			Message:  fmt.Sprintf("the gateways %s move their clients from %s to %s", strings.Join(a.Gateways, ", "), from.Name, to.Name),
 		})
 	}
 	r.awaitResumed(ctx, &a.findings, r.cfg.StopTimeout)

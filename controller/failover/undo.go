@@ -39,14 +39,18 @@ func (t *term) checkUndo(ctx context.Context, a *attempt) (*measurement, error) 
 	for _, name := range slices.Sorted(maps.Keys(m.topics)) {
 		if err := t.deps.Mirror.Permit(name, m.topics[name].Target); err != nil { // the next step would retry it without a limit
 			a.addTopic(rule{
-				code: status.RouteConflict, effect: fails, summary: "the configuration no longer allows mirroring the topics",
-				remedy: "Correct the configuration, or select the other topics with `--topics`.",
+				code:    status.RouteConflict,
+				effect:  fails,
+				summary: "the configuration no longer allows mirroring the topics",
+				remedy:  "Correct the configuration, or select the other topics with `--topics`.",
 			}, name, err.Error())
 		}
 		if m.promoted[name] == nil || m.sourceRecreated(name) {
 			a.addTopic(rule{
-				code: status.TopicRecreated, effect: fails, summary: "topics were deleted or recreated on {source}",
-				remedy: "Run `causeway failback --rebuild --topics TOPIC` or `causeway cutovers retire --topics TOPIC` for them.",
+				code:    status.TopicRecreated,
+				effect:  fails,
+				summary: "topics were deleted or recreated on {source}",
+				remedy:  "Run `causeway failback --rebuild --topics TOPIC` or `causeway cutovers retire --topics TOPIC` for them.",
 			}, name, "")
 		}
 		for _, p := range m.target.partitions(m.topics[name].Target) {
@@ -91,8 +95,11 @@ func (t *term) checkCreatedTopics(ctx context.Context, a *attempt, s *state) err
 	for _, name := range slices.Sorted(maps.Keys(found.created)) {
 		if !target.empty(found.created[name].Target) {
 			a.addTopic(rule{
-				code: status.TargetWritten, effect: fails, acceptable: true, summary: "topics that match the route's patterns exist only on {target}",
-				remedy: "If applications have created them since the cutover, run `causeway failback`, which copies them.",
+				code:       status.TargetWritten,
+				effect:     fails,
+				acceptable: true,
+				summary:    "topics that match the route's patterns exist only on {target}",
+				remedy:     "If applications have created them since the cutover, run `causeway failback`, which copies them.",
 			}, name, "")
 		}
 	}
@@ -118,8 +125,13 @@ func (r *run) seedOwn(ctx context.Context, a *attempt) error {
 		end := m.target.of(to).End
 		seeds = append(seeds, b.undoSeed(end))
 		gaps[p.Topic] = append(gaps[p.Topic], offsets.Gap{ // the copies of the records that the source has lost
-			Kind: offsets.GapStranded, OnTarget: true, TopicID: m.target.topics[to.Topic].ID, Partition: to.Partition,
-			From: b.Checkpoint.TargetOffset, To: min(end, one.Partitions[p.Partition].Ending.End), Inexact: b.Inexact,
+			Kind:      offsets.GapStranded,
+			OnTarget:  true,
+			TopicID:   m.target.topics[to.Topic].ID,
+			Partition: to.Partition,
+			From:      b.Checkpoint.TargetOffset,
+			To:        min(end, one.Partitions[p.Partition].Ending.End),
+			Inexact:   b.Inexact,
 		})
 	}
 	if err = r.addGaps(ctx, gaps); err != nil {
@@ -200,8 +212,10 @@ func (r *run) retire(ctx context.Context, a *attempt) error {
 	}
 	for i, name := range a.names() {
 		emitForTopic(r.deps.Events, i, events.Event{
-			Type: events.TopicRetired, Severity: events.Info, Topic: name,
-			Message: fmt.Sprintf("the move of topic %s to %s is final; the topic is no longer checked on %s", name, a.Target, a.Source),
+			Type:     events.TopicRetired,
+			Severity: events.Info,
+			Topic:    name,
+			Message:  fmt.Sprintf("the move of topic %s to %s is final; the topic is no longer checked on %s", name, a.Target, a.Source),
 		})
 	}
 	return nil

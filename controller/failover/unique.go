@@ -164,13 +164,20 @@ func uniqueRule(code status.Code) rule {
 		summary = "the rebuild would delete stranded records that only {source} has"
 	}
 	return rule{
-		code: code, effect: fails, acceptable: true, summary: summary,
-		remedy: "Save them first with `causeway failback --rebuild --topics TOPIC --export-stranded FILE`.",
+		code:       code,
+		effect:     fails,
+		acceptable: true,
+		summary:    summary,
+		remedy:     "Save them first with `causeway failback --rebuild --topics TOPIC --export-stranded FILE`.",
 	}
 }
 
 func discardedRule(code status.Code) rule {
-	return rule{code: code, summary: "the rebuild deletes exported or accepted records that only {source} has", remedy: "None."}
+	return rule{
+		code:    code,
+		summary: "the rebuild deletes exported or accepted records that only {source} has",
+		remedy:  "None.",
+	}
 }
 
 // blockUnlisted adds the unique records that have appeared since the listing. They cannot be accepted, because the operator has
@@ -181,7 +188,9 @@ func (f *findings) blockUnlisted(allowed discarded, found []UniqueRange) {
 			continue
 		}
 		f.addPartition(rule{
-			code: r.Code, effect: fails, summary: "only {source} has records that were neither exported nor accepted",
+			code:    r.Code,
+			effect:  fails,
+			summary: "only {source} has records that were neither exported nor accepted",
 			remedy: "Stop the producers on {source}. If {target} is deleting or compacting the copies, raise its retention or " +
 				"`min.compaction.lag.ms` for the time of the rebuild. Then run " +
 				"`causeway failback --rebuild --topics TOPIC --export-stranded FILE` with a new file.",

@@ -81,7 +81,10 @@ func (t *term) runWatcher(ctx context.Context) {
 			if written > last.written && time.Since(last.at) >= reportInterval && hasStranded(t.knownGaps()[name]) {
 				reported[one.Plan+name] = report{time.Now(), written}
 				t.deps.Events.Emit(events.Event{
-					Type: events.SourceWrittenAfterCutover, Severity: events.Error, Topic: name, Reason: "cutover " + one.Plan,
+					Type:     events.SourceWrittenAfterCutover,
+					Severity: events.Error,
+					Topic:    name,
+					Reason:   "cutover " + one.Plan,
 					Message: fmt.Sprintf("promoted topic %s has grown by %d offsets on cluster %s since the cutover; these records are not mirrored, "+
 						"so move their producers to %s", name, written, t.deps.Route.Source, t.deps.Route.Target),
 				})
@@ -162,7 +165,12 @@ func (t *term) promoteUnmirrored(ctx context.Context) error {
 		for _, name := range names {
 			if target := t.deps.TargetName(name); s.patterns == patternsPromoted && latest.Plan != "" && s.promoted[name] == nil && target != "" {
 				rows[keyPromoted+name] = row{Promoted: &promotion{
-					Target: target, Kind: latest.Kind, Plan: latest.Plan, At: latest.At, Recorded: true, Partitions: []cutover{{End: -1, Reported: -1}},
+					Target:     target,
+					Kind:       latest.Kind,
+					Plan:       latest.Plan,
+					At:         latest.At,
+					Recorded:   true,
+					Partitions: []cutover{{End: -1, Reported: -1}},
 				}}
 			}
 		}
@@ -249,7 +257,11 @@ func (m *measurement) prepare(name string, why purpose) (unproven []cutPartition
 		if !c.Measured || why == forGrowth && c.Proven && log.End >= c.End {
 			continue
 		}
-		part := cutPartition{Checkpoint: m.checkpointOf(p), Target: route.Partition{Topic: one.Target, Partition: c.TargetPartition}, Ending: c.Ending}
+		part := cutPartition{
+			Checkpoint: m.checkpointOf(p),
+			Target:     route.Partition{Topic: one.Target, Partition: c.TargetPartition},
+			Ending:     c.Ending,
+		}
 		part.Gaps = slices.DeleteFunc(slices.Clone(m.gaps[name]), func(g offsets.Gap) bool { return g.OnTarget || g.Partition != n || !g.At.Before(one.At) })
 		if end := part.Checkpoint.TargetOffset; !part.Checkpoint.Sealed && part.Checkpoint.IsSeed() && end >= 0 { // of an interrupted undo
 			part.Ending = ending{Checkpoint: end, End: end, Next: end}

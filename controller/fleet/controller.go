@@ -131,10 +131,21 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 		cfg.LocalWorker = deps.ID
 	}
 	inputs := controller.Deps{
-		Log: deps.Log.Named("controller"), Registerer: deps.Registry, Route: f.RouteName(), ID: deps.ID, Events: deps.Events,
-		Coordinator: deps.Coordinator, Workload: c.workers, Liveness: c.workers,
-		Source: controller.NewKafka(deps.Source, c.readCommitted()), Target: controller.NewKafka(deps.Target, c.readCommitted()),
-		Differences: deps.Differences, Pool: deps.Pool, Owners: deps.Owners, Definition: c.definition, CheckAuthority: c.checkAuthority,
+		Log:            deps.Log.Named("controller"),
+		Registerer:     deps.Registry,
+		Route:          f.RouteName(),
+		ID:             deps.ID,
+		Events:         deps.Events,
+		Coordinator:    deps.Coordinator,
+		Workload:       c.workers,
+		Liveness:       c.workers,
+		Source:         controller.NewKafka(deps.Source, c.readCommitted()),
+		Target:         controller.NewKafka(deps.Target, c.readCommitted()),
+		Differences:    deps.Differences,
+		Pool:           deps.Pool,
+		Owners:         deps.Owners,
+		Definition:     c.definition,
+		CheckAuthority: c.checkAuthority,
 	}
 	if deps.Store != nil {
 		inputs.Checkpoints = c.workers.withAcked(deps.Store)
@@ -233,10 +244,13 @@ func (c *Controller) Reconfigure(f *config.File) { c.reload(f) }
 // reloadHooks lists the keys that a running controller applies.
 func (c *Controller) reloadHooks() []config.Hook {
 	return []config.Hook{
-		{Keys: config.TopicKeys(), Apply: func(f *config.File) {
-			c.topicKeys.Store(&f.Route.Topics)
-			c.SetDiscovery(f.ControllerConfig(c.deps.Handler).Discovery)
-		}},
+		{
+			Keys: config.TopicKeys(),
+			Apply: func(f *config.File) {
+				c.topicKeys.Store(&f.Route.Topics)
+				c.SetDiscovery(f.ControllerConfig(c.deps.Handler).Discovery)
+			},
+		},
 		{Keys: []string{"route.readiness.ignore"}, Apply: c.ignoreItems},
 	}
 }
@@ -294,7 +308,14 @@ func (c *Controller) SetDraining() { c.draining.Store(true) }
 
 // API returns the controller's part of the API server's dependencies.
 func (c *Controller) API() api.Deps {
-	deps := api.Deps{Mirror: c, OnLeaderVerdict: c.remember, Leadership: api.Lead(c.Controller), DeadLetters: c, Translator: c, DescribeWorker: c.workers.describe}
+	deps := api.Deps{
+		Mirror:          c,
+		OnLeaderVerdict: c.remember,
+		Leadership:      api.Lead(c.Controller),
+		DeadLetters:     c,
+		Translator:      c,
+		DescribeWorker:  c.workers.describe,
+	}
 	// A nil pointer in an interface would not compare equal to nil.
 	if c.cutovers != nil {
 		deps.Cutovers = c.cutovers

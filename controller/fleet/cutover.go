@@ -31,13 +31,33 @@ func (c *Controller) newCutovers() *failover.Manager {
 	}
 	name := c.file.RouteName()
 	deps := failover.Deps{
-		Log: c.deps.Log.Named("cutover"), Registerer: c.deps.Registry, Events: c.deps.Events, Route: name, Store: c.deps.Store,
-		Source:    &failover.Cluster{Name: name.Source, Client: c.deps.Source.Unbound, ReadCommitted: c.readCommitted(), Records: records},
-		Target:    &failover.Cluster{Name: name.Target, Client: c.deps.Target.Control, ReadCommitted: c.readCommitted(), Filled: c.file.Route.PreserveOffsets},
-		Inventory: c.inventory, Mirror: &cutoverMirror{c}, Opposite: opposite{c}, Ignored: func() []status.Ignore { return *c.ignored.Load() },
-		TargetName: c.targetName, Uncompacted: c.uncompacted, PurgedOnTarget: c.deps.Target.Groups.Purged,
-		SourceAdmin: c.deps.Source.Admin, TargetAdmin: c.deps.Target.Admin,
-		AddedHeaders: func(topic string) []batch.Header { return mappingOf(c.deps.Handler, topic).AddedHeaders },
+		Log:        c.deps.Log.Named("cutover"),
+		Registerer: c.deps.Registry,
+		Events:     c.deps.Events,
+		Route:      name,
+		Store:      c.deps.Store,
+		Source: &failover.Cluster{
+			Name:          name.Source,
+			Client:        c.deps.Source.Unbound,
+			ReadCommitted: c.readCommitted(),
+			Records:       records,
+		},
+		Target: &failover.Cluster{
+			Name:          name.Target,
+			Client:        c.deps.Target.Control,
+			ReadCommitted: c.readCommitted(),
+			Filled:        c.file.Route.PreserveOffsets,
+		},
+		Inventory:      c.inventory,
+		Mirror:         &cutoverMirror{c},
+		Opposite:       opposite{c},
+		Ignored:        func() []status.Ignore { return *c.ignored.Load() },
+		TargetName:     c.targetName,
+		Uncompacted:    c.uncompacted,
+		PurgedOnTarget: c.deps.Target.Groups.Purged,
+		SourceAdmin:    c.deps.Source.Admin,
+		TargetAdmin:    c.deps.Target.Admin,
+		AddedHeaders:   func(topic string) []batch.Header { return mappingOf(c.deps.Handler, topic).AddedHeaders },
 	}
 	deps.Source.Groups, deps.Target.Groups = c.deps.Source.GroupSync, c.deps.Target.GroupSync
 	deps.SyncsGroup = new(c.file.Route.Sync.Groups.Selection()).Selects

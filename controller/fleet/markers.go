@@ -195,7 +195,9 @@ func (c *Controller) markedPromoted(ctx context.Context) (topics []string, err e
 	marks, err := c.marks(ctx, c.markerGroup())
 	if err != nil && ignoreDenial(err) == nil && c.file.Route.Start == connector.StartTarget {
 		c.deps.Events.Emit(events.Event{
-			Type: events.LoopsUnseen, Severity: events.Warning, Reason: err.Error(),
+			Type:     events.LoopsUnseen,
+			Severity: events.Warning,
+			Reason:   err.Error(),
 			Message: "cannot read this route's loop markers on the target, so `--start target` also resumes topics that were " +
 				"promoted before the state was lost; " + controller.ExcludeRemedy,
 		})

@@ -63,7 +63,12 @@ func (c *Controller) Rebind(ctx context.Context) error {
 	}
 	// The route record is last, because no process uses the new cluster until then.
 	if err = c.deps.Binding.Rebind(ctx, source, target); err == nil {
-		c.deps.Events.Emit(events.Event{Type: events.RouteRecovered, Severity: events.Info, Message: "the route now uses a replaced cluster", Reason: change})
+		c.deps.Events.Emit(events.Event{
+			Type:     events.RouteRecovered,
+			Severity: events.Info,
+			Message:  "the route now uses a replaced cluster",
+			Reason:   change,
+		})
 	}
 	return err
 }

@@ -125,7 +125,10 @@ func (c *Controller) groupState(ctx context.Context) (lag.GroupState, bool) {
 		c.deps.Log.Named("progress").Debug("the target's cluster ID is not known yet; the progress is not committed", "error", err)
 		return lag.GroupState{}, false
 	}
-	state := lag.GroupState{Tag: lag.Tag(c.file.RouteName(), stored.TargetCluster), Offsets: map[route.Partition]route.Offset{}}
+	state := lag.GroupState{
+		Tag:     lag.Tag(c.file.RouteName(), stored.TargetCluster),
+		Offsets: map[route.Partition]route.Offset{},
+	}
 	for _, p := range c.progressOf(ctx, t) {
 		state.Offsets[p.Partition] = p.Acked
 	}

@@ -32,9 +32,14 @@ func (c *Controller) newGroupSync() *groupsync.Syncer {
 	cfg.Groups = c.file.Route.Sync.Groups.Selection()
 	cfg.Interval = c.file.Route.Sync.Groups.Interval.Duration()
 	return groupsync.New(cfg, groupsync.Deps{
-		Log: c.deps.Log.Named("groups"), Registerer: c.deps.Registry, Route: c.file.RouteName(), Events: c.deps.Events,
-		Source: c.deps.Source.GroupSync, Target: c.deps.Target.GroupSync, Mirror: mirroredRoute{c.deps.Store, c},
-		Cutovers: func(ctx context.Context) (groupsync.Cutovers, error) { return c.cutovers.GroupRules(ctx) },
+		Log:        c.deps.Log.Named("groups"),
+		Registerer: c.deps.Registry,
+		Route:      c.file.RouteName(),
+		Events:     c.deps.Events,
+		Source:     c.deps.Source.GroupSync,
+		Target:     c.deps.Target.GroupSync,
+		Mirror:     mirroredRoute{c.deps.Store, c},
+		Cutovers:   func(ctx context.Context) (groupsync.Cutovers, error) { return c.cutovers.GroupRules(ctx) },
 
 		PurgeCopies: c.deps.Target.GroupSync.PurgeCopies,
 	})
@@ -66,7 +71,9 @@ func (m mirroredRoute) Topics(names []string, promoted map[string]bool) map[stri
 			continue
 		}
 		topic := groupsync.Topic{
-			Target: cmp.Or(reports.targetName(name), m.controller.targetName(name)), Partitions: assigned.Partitions, Suspended: map[int32]string{},
+			Target:     cmp.Or(reports.targetName(name), m.controller.targetName(name)),
+			Partitions: assigned.Partitions,
+			Suspended:  map[int32]string{},
 		}
 		if m.controller.Permit(name, topic.Target) != nil {
 			continue
@@ -131,9 +138,17 @@ const syncTimeout = 5 * time.Minute
 // newConfigSync builds config sync and ACL sync.
 func (c *Controller) newConfigSync() *metasync.Syncer {
 	deps := metasync.Deps{
-		Log: c.deps.Log.Named("sync"), Events: c.deps.Events, Registerer: c.deps.Registry, Route: c.file.RouteName(),
-		Source: c.deps.Source, Target: c.deps.Target, Store: c.deps.Store, TargetName: c.targetName, Topics: c.syncedTopics,
-		MirroredBack: func(target string) bool { return c.cutovers.MirroredBack(target) }, MayMirror: c.mayMirror,
+		Log:          c.deps.Log.Named("sync"),
+		Events:       c.deps.Events,
+		Registerer:   c.deps.Registry,
+		Route:        c.file.RouteName(),
+		Source:       c.deps.Source,
+		Target:       c.deps.Target,
+		Store:        c.deps.Store,
+		TargetName:   c.targetName,
+		Topics:       c.syncedTopics,
+		MirroredBack: func(target string) bool { return c.cutovers.MirroredBack(target) },
+		MayMirror:    c.mayMirror,
 	}
 	if route.IsReverse(deps.Route.Key()) {
 		deps.Forward = forwardDocuments{opposite{c}}
@@ -221,9 +236,12 @@ func (forwardDocuments) SwapDocument(context.Context, string, []byte, []byte) er
 
 func metaSyncConfig(f *config.File) metasync.Config {
 	return metasync.Config{
-		Configs: f.Route.Sync.Configs, ACLs: f.Route.Sync.ACLs.Enabled, Interval: f.Route.Topics.DiscoverInterval.Duration(),
-		Timeout: syncTimeout, RaisesSizeLimit: mirror.PoliciesOf(f.Route.On).Oversized == mirror.Raise,
-		DropLoops: f.Route.Loops == config.LoopsDrop,
+		Configs:         f.Route.Sync.Configs,
+		ACLs:            f.Route.Sync.ACLs.Enabled,
+		Interval:        f.Route.Topics.DiscoverInterval.Duration(),
+		Timeout:         syncTimeout,
+		RaisesSizeLimit: mirror.PoliciesOf(f.Route.On).Oversized == mirror.Raise,
+		DropLoops:       f.Route.Loops == config.LoopsDrop,
 	}
 }
 
@@ -241,7 +259,9 @@ func (c *Controller) newInventory() *inventory.Job {
 		deps.AfterFailover = c.configs.AfterFailover
 	}
 	return inventory.New(inventory.Config{
-		Groups: c.file.Route.Sync.Groups.Selection(), Configs: c.file.Route.Sync.Configs, AtLeastOnce: c.file.AtLeastOnce(),
+		Groups:      c.file.Route.Sync.Groups.Selection(),
+		Configs:     c.file.Route.Sync.Configs,
+		AtLeastOnce: c.file.AtLeastOnce(),
 	}, deps)
 }
 

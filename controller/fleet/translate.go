@@ -123,8 +123,13 @@ func (c *Controller) translateAll(ctx context.Context, s *coordination.State, wo
 	fail := func(i int, err error) {
 		p := parts[i]
 		all[i] = api.Translation{
-			Topic: p.Topic, Partition: p.Partition, Offset: int64(committed[p].Offset), TargetTopic: c.targetName(p.Topic),
-			TargetPartition: p.Partition, TargetOffset: -1, Reason: err.Error(),
+			Topic:           p.Topic,
+			Partition:       p.Partition,
+			Offset:          int64(committed[p].Offset),
+			TargetTopic:     c.targetName(p.Topic),
+			TargetPartition: p.Partition,
+			TargetOffset:    -1,
+			Reason:          err.Error(),
 		}
 	}
 	byWorker := map[string][]int{}

@@ -95,8 +95,11 @@ func (c *Controller) Status() *status.Status {
 	known := c.workers.current()
 	now := time.Now()
 	f := status.Facts{
-		Self: c.deps.ID, Process: status.Observed(now, c.processConditions()...), Reports: map[string]*status.Report{},
-		Source: reachability(c.deps.Source, now), Target: reachability(c.deps.Target, now),
+		Self:    c.deps.ID,
+		Process: status.Observed(now, c.processConditions()...),
+		Reports: map[string]*status.Report{},
+		Source:  reachability(c.deps.Source, now),
+		Target:  reachability(c.deps.Target, now),
 	}
 	if t, err := c.Term(); err == nil {
 		c.addLeaderFacts(&f, t, known, now)
@@ -135,7 +138,11 @@ func (c *Controller) processConditions() []status.Condition {
 	}
 	if c.deps.Routes != nil {
 		if err := c.deps.Routes.CatalogProblem(c.file.Route.Target.Name); err != nil {
-			all = append(all, status.Condition{Code: status.RoutesUnknown, Scope: status.ScopeDeployment, Message: err.Error()})
+			all = append(all, status.Condition{
+				Code:    status.RoutesUnknown,
+				Scope:   status.ScopeDeployment,
+				Message: err.Error(),
+			})
 		}
 	}
 	leader := c.leader.Load()

@@ -64,7 +64,12 @@ type httpClient struct {
 // Report implements workerClient.
 func (c *httpClient) Report(ctx context.Context) (status.Report, error) {
 	var next status.Report
-	tag, err := c.send(ctx, workerRequest{method: http.MethodGet, path: api.ReportPath, timeout: workerTimeout, unless: c.tag}, &next)
+	tag, err := c.send(ctx, workerRequest{
+		method:  http.MethodGet,
+		path:    api.ReportPath,
+		timeout: workerTimeout,
+		unless:  c.tag,
+	}, &next)
 	if err == nil && (tag == "" || tag != c.tag) {
 		c.tag = tag
 		c.last = next
@@ -74,7 +79,12 @@ func (c *httpClient) Report(ctx context.Context) (status.Report, error) {
 
 // ConfirmTarget implements workerClient.
 func (c *httpClient) ConfirmTarget(ctx context.Context, topic string) error {
-	_, err := c.send(ctx, workerRequest{method: http.MethodGet, path: api.ConfirmTargetPath, query: url.Values{"topic": {topic}}, timeout: workerTimeout}, nil)
+	_, err := c.send(ctx, workerRequest{
+		method:  http.MethodGet,
+		path:    api.ConfirmTargetPath,
+		query:   url.Values{"topic": {topic}},
+		timeout: workerTimeout,
+	}, nil)
 	return err
 }
 
@@ -85,9 +95,18 @@ func (c *httpClient) CommitCheckpoints(ctx context.Context) {
 
 // Translate implements workerClient.
 func (c *httpClient) Translate(ctx context.Context, p route.Partition, offset route.Offset) (api.Translation, error) {
-	query := url.Values{"topic": {p.Topic}, "partition": {strconv.Itoa(int(p.Partition))}, "offset": {strconv.FormatInt(int64(offset), 10)}}
+	query := url.Values{
+		"topic":     {p.Topic},
+		"partition": {strconv.Itoa(int(p.Partition))},
+		"offset":    {strconv.FormatInt(int64(offset), 10)},
+	}
 	var list struct{ Items [1]api.Translation }
-	_, err := c.send(ctx, workerRequest{method: http.MethodGet, path: api.WorkerTranslatePath, query: query, timeout: translateTimeout}, &list)
+	_, err := c.send(ctx, workerRequest{
+		method:  http.MethodGet,
+		path:    api.WorkerTranslatePath,
+		query:   query,
+		timeout: translateTimeout,
+	}, &list)
 	if err == nil && list.Items[0].Topic != p.Topic {
 		err = fmt.Errorf("the worker's response has no translated offset for %s", p)
 	}

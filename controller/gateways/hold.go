@@ -82,7 +82,10 @@ func (v *View) Overdue() *Abort {
 	switch {
 	case v.Hold == nil || v.Committed:
 	case len(v.Abandoned()) > 0:
-		return &Abort{Plan: v.Hold.Plan, Reason: "gateway " + v.Abandoned()[0] + " has lost contact with the leader and has ended its hold"}
+		return &Abort{
+			Plan:   v.Hold.Plan,
+			Reason: "gateway " + v.Abandoned()[0] + " has lost contact with the leader and has ended its hold",
+		}
 	case !v.now.Before(v.Deadline):
 		return &Abort{Plan: v.Hold.Plan, Reason: "timed out while the gateways held the clients", TimedOut: true}
 	}

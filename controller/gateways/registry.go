@@ -93,11 +93,15 @@ type Registry struct {
 // New returns a Registry. Call Load before the other methods.
 func New(store offsets.DocumentStore, direction route.Route) *Registry {
 	return &Registry{
-		name: route.NameOf(direction.Key()), records: offsets.Table[Record]{Store: store, Name: "gateways"},
+		name:     route.NameOf(direction.Key()),
+		records:  offsets.Table[Record]{Store: store, Name: "gateways"},
 		switches: offsets.Blobs{Store: store, Name: "gateway-switches"},
 		view: View{
-			reverse: route.IsReverse(direction.Key()), clusters: [2]clientswitch.Cluster{{Name: direction.Source}, {Name: direction.Target}},
-			contacts: map[string]*contact{}, surveyID: rand.Text(), replaced: make(chan struct{}),
+			reverse:  route.IsReverse(direction.Key()),
+			clusters: [2]clientswitch.Cluster{{Name: direction.Source}, {Name: direction.Target}},
+			contacts: map[string]*contact{},
+			surveyID: rand.Text(),
+			replaced: make(chan struct{}),
 		},
 	}
 }

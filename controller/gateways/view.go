@@ -330,8 +330,13 @@ func (v *View) List(route string) []clientswitch.Gateway {
 
 func (v *View) directive(route string, applied *clientswitch.Version) *clientswitch.Directive {
 	d := &clientswitch.Directive{
-		Version: v.Version, Route: route, Active: v.cluster(v.OnTarget), Standby: v.cluster(!v.OnTarget), OnTarget: v.OnTarget,
-		Hold: v.Hold, SurveyID: v.surveyID,
+		Version:  v.Version,
+		Route:    route,
+		Active:   v.cluster(v.OnTarget),
+		Standby:  v.cluster(!v.OnTarget),
+		OnTarget: v.OnTarget,
+		Hold:     v.Hold,
+		SurveyID: v.surveyID,
 	}
 	if v.Switch != nil && (applied == nil || applied.Generation != v.Generation) {
 		d.Switch = &clientswitch.Switch{At: v.SwitchedAt, EpochShift: v.EpochShift, Topics: v.Switch.Topics}

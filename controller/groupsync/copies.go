@@ -43,7 +43,10 @@ func (r *round) readLoopMarkers(ctx context.Context) {
 		for p, committed := range fetched.Offsets {
 			if m, err := loops.Parse(committed.Metadata); err == nil {
 				all := found[p.Topic]
-				found[p.Topic] = loops.Marker{Hops: append(all.Hops, m.Hops...), Promoted: append(all.Promoted, m.Promoted...)}
+				found[p.Topic] = loops.Marker{
+					Hops:     append(all.Hops, m.Hops...),
+					Promoted: append(all.Promoted, m.Promoted...),
+				}
 			}
 		}
 	}
@@ -133,10 +136,18 @@ func (r *round) addCopies(ctx context.Context, names map[string]bool) {
 			c.Partition.Topic != r.term.loops[p.Topic].Hops[0].Topic {
 			continue
 		}
-		r.topics[p.Topic] = Topic{Target: c.Partition.Topic, Partitions: max(r.topics[p.Topic].Partitions, p.Partition+1), reversed: true}
+		r.topics[p.Topic] = Topic{
+			Target:     c.Partition.Topic,
+			Partitions: max(r.topics[p.Topic].Partitions, p.Partition+1),
+			reversed:   true,
+		}
 		reversed := c.ReversedMap(c.SourceOffset, c.TargetOffset)
 		r.checkpoints[p] = offsets.Checkpoint{
-			Partition: p, SourceOffset: c.TargetOffset, TargetOffset: c.SourceOffset, SourceTopicID: c.TargetTopicID, TargetTopicID: c.SourceTopicID,
+			Partition:     p,
+			SourceOffset:  c.TargetOffset,
+			TargetOffset:  c.SourceOffset,
+			SourceTopicID: c.TargetTopicID,
+			TargetTopicID: c.SourceTopicID,
 		}.WithMap(&reversed)
 	}
 }

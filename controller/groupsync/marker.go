@@ -94,12 +94,24 @@ func parseMarker(c groups.Committed) *marker {
 		return n
 	}
 	m := &marker{
-		offset: c.Offset, id: fields[1], previous: fields[2], exact: fields[3] == "true", reversed: fields[4] == "true",
-		streams: fields[5] == "true", dropped: fields[6] == "true", at: time.Unix(number(fields[7], 64, 0), 0), cluster: fields[8], origin: fields[9],
+		offset:   c.Offset,
+		id:       fields[1],
+		previous: fields[2],
+		exact:    fields[3] == "true",
+		reversed: fields[4] == "true",
+		streams:  fields[5] == "true",
+		dropped:  fields[6] == "true",
+		at:       time.Unix(number(fields[7], 64, 0), 0),
+		cluster:  fields[8],
+		origin:   fields[9],
 	}
 	for f := range slices.Chunk(fields[markerFields:], sourceFields) {
 		p := route.Partition{Topic: f[0], Partition: int32(number(f[2], 32, 0))}
-		m.sources = append(m.sources, sourceOffset{partition: p, topicID: f[1], offset: route.Offset(number(f[3], 64, int64(route.NoOffset)))})
+		m.sources = append(m.sources, sourceOffset{
+			partition: p,
+			topicID:   f[1],
+			offset:    route.Offset(number(f[3], 64, int64(route.NoOffset))),
+		})
 	}
 	if !valid {
 		return nil

@@ -20,15 +20,20 @@ func newMetrics(reg prometheus.Registerer, route string, status func() *Status) 
 	labels := prometheus.Labels{"route": route}
 	m := &metrics{
 		commits: with.NewCounter(prometheus.CounterOpts{
-			Name: "causeway_group_sync_commits_total", Help: "Offsets that group sync has committed on the target.", ConstLabels: labels,
+			Name:        "causeway_group_sync_commits_total",
+			Help:        "Offsets that group sync has committed on the target.",
+			ConstLabels: labels,
 		}),
 		failures: with.NewCounterVec(prometheus.CounterOpts{
-			Name: "causeway_group_sync_failures_total", ConstLabels: labels,
-			Help: "Failures to sync a consumer group or to list the groups, by reason. They are counted in every round.",
+			Name:        "causeway_group_sync_failures_total",
+			ConstLabels: labels,
+			Help:        "Failures to sync a consumer group or to list the groups, by reason. They are counted in every round.",
 		}, []string{"reason"}),
 		roundSeconds: with.NewHistogram(prometheus.HistogramOpts{
-			Name: "causeway_group_sync_round_seconds", Help: "Duration of a round of group sync.", ConstLabels: labels,
-			Buckets: prometheus.ExponentialBuckets(0.01, 2, 12),
+			Name:        "causeway_group_sync_round_seconds",
+			Help:        "Duration of a round of group sync.",
+			ConstLabels: labels,
+			Buckets:     prometheus.ExponentialBuckets(0.01, 2, 12),
 		}),
 	}
 	for _, problem := range failures() {

@@ -45,8 +45,11 @@ func (r *round) partition(p route.Partition) *sourcePartition {
 		template: commit{cluster: digest(clusterID), topicID: topicDigest(id), origin: originOf(clusterID, p.Topic, id)},
 		target:   route.Partition{Topic: r.topics[p.Topic].Target, Partition: -1},
 
-		checkpoint: checkpoint, topicID: topicDigest(checkpoint.SourceTopicID), translations: map[route.Offset]offsets.Translation{},
-		unmapped: slices.Collect(checkpoint.Unmapped()), failedBack: r.cutovers.FailedBack[p.Topic],
+		checkpoint:   checkpoint,
+		topicID:      topicDigest(checkpoint.SourceTopicID),
+		translations: map[route.Offset]offsets.Translation{},
+		unmapped:     slices.Collect(checkpoint.Unmapped()),
+		failedBack:   r.cutovers.FailedBack[p.Topic],
 	}
 	s.obstacle = r.findTarget(p, s)
 	if s.obstacle.State == "" {

@@ -56,9 +56,16 @@ func (r *round) plan(name string) *plan {
 func (p *plan) addRow(source route.Partition, offset route.Offset, result Result, effect Effect) {
 	target := p.partition(source).target
 	p.rows = append(p.rows, Partition{
-		Topic: source.Topic, Partition: source.Partition, SourceOffset: p.memory.commits[source].offset,
-		TargetTopic: target.Topic, TargetPartition: target.Partition, TargetOffset: offset, Result: result, Effect: effect, before: effect,
-		reversed: p.topics[source.Topic].reversed,
+		Topic:           source.Topic,
+		Partition:       source.Partition,
+		SourceOffset:    p.memory.commits[source].offset,
+		TargetTopic:     target.Topic,
+		TargetPartition: target.Partition,
+		TargetOffset:    offset,
+		Result:          result,
+		Effect:          effect,
+		before:          effect,
+		reversed:        p.topics[source.Topic].reversed,
 	})
 }
 
@@ -137,7 +144,10 @@ func (p *plan) planTarget(target route.Partition, sources []route.Partition) {
 	switch {
 	case result.State != "":
 	case d.problem != "":
-		result = resultOf(d.problem, map[Problem]string{TargetOffsetWins: reasonTargetWins, OtherRoute: reasonOtherRoute}[d.problem])
+		result = resultOf(d.problem, map[Problem]string{
+			TargetOffsetWins: reasonTargetWins,
+			OtherRoute:       reasonOtherRoute,
+		}[d.problem])
 	default:
 		offset, dropped = d.result.offset, p.addCommit(target, sources, &d, s.written)
 	}

@@ -66,7 +66,13 @@ func (r *round) publish() *Status {
 func (r *round) summarize(name string) (Group, map[Problem]Result) {
 	m := r.term.groups[name]
 	rows := m.rows
-	g := Group{Group: name, Partitions: rows, Outputs: m.outputs, ActiveOnSource: r.source.listing.Groups[name].Active(), application: m.application}
+	g := Group{
+		Group:          name,
+		Partitions:     rows,
+		Outputs:        m.outputs,
+		ActiveOnSource: r.source.listing.Groups[name].Active(),
+		application:    m.application,
+	}
 	if m.stateful() {
 		g.Held = m.results.held
 	}
@@ -104,7 +110,10 @@ func (r *round) reportListing(news map[Problem][]Group) string {
 	}
 	if due := r.term.listing.update(problems, r.start, r.cfg.Grace); len(due) > 0 && news[result.Problem] == nil {
 		r.deps.Events.Emit(events.Event{
-			Type: events.GroupSyncFailed, Severity: events.Warning, Message: "failed to list the consumer groups", Reason: result.Reason,
+			Type:     events.GroupSyncFailed,
+			Severity: events.Warning,
+			Message:  "failed to list the consumer groups",
+			Reason:   result.Reason,
 		})
 	}
 	return result.Reason
@@ -118,8 +127,10 @@ func (r *round) emit(affected []Group) {
 		subject = fmt.Sprintf("consumer group %q and %s are", first.Group, human.Plural(len(affected)-1, "other group"))
 	}
 	r.deps.Events.Emit(events.Event{
-		Type: events.GroupSyncFailed, Severity: events.Warning,
-		Message: fmt.Sprintf("%s not fully synced (%s)", subject, first.Problem), Reason: first.Reason,
+		Type:     events.GroupSyncFailed,
+		Severity: events.Warning,
+		Message:  fmt.Sprintf("%s not fully synced (%s)", subject, first.Problem),
+		Reason:   first.Reason,
 	})
 }
 
@@ -136,8 +147,10 @@ func (r *round) checkPatterns() {
 	for _, problem := range problems {
 		if !slices.ContainsFunc(r.term.unmatched, func(known selection.Problem) bool { return known.Entry == problem.Entry }) {
 			r.deps.Events.Emit(events.Event{
-				Type: events.PatternMatchesNothing, Severity: events.Info,
-				Message: "a consumer group pattern matches nothing", Reason: problem.String(),
+				Type:     events.PatternMatchesNothing,
+				Severity: events.Info,
+				Message:  "a consumer group pattern matches nothing",
+				Reason:   problem.String(),
 			})
 		}
 	}

@@ -212,7 +212,11 @@ func (p *plan) stopAtResults(t offsets.Translation, sources []route.Partition, s
 	if limit >= t.Offset {
 		return t
 	}
-	t = offsets.Translation{Offset: limit, Precision: offsets.Earlier, Reason: "the latest commit of the group is held back, because " + res.held}
+	t = offsets.Translation{
+		Offset:    limit,
+		Precision: offsets.Earlier,
+		Reason:    "the latest commit of the group is held back, because " + res.held,
+	}
 	if p.start.Sub(res.advanced) < p.cfg.Grace { // a short delay is normal under load, and Clamped suppresses group_repeats_records
 		t.Precision = offsets.Clamped
 	}

@@ -298,8 +298,18 @@ func (r *round) restore(name string, m *memory, all bool) {
 			if m.commits == nil {
 				m.commits = map[route.Partition]commit{}
 			}
-			m.commits[s.partition] = commit{offset: s.offset, metadata: metadata, cluster: written.cluster, topicID: s.topicID, origin: written.origin}
-			m.rows = append(m.rows, Partition{Topic: s.partition.Topic, Partition: s.partition.Partition, LastSync: written.at})
+			m.commits[s.partition] = commit{
+				offset:   s.offset,
+				metadata: metadata,
+				cluster:  written.cluster,
+				topicID:  s.topicID,
+				origin:   written.origin,
+			}
+			m.rows = append(m.rows, Partition{
+				Topic:     s.partition.Topic,
+				Partition: s.partition.Partition,
+				LastSync:  written.at,
+			})
 		}
 	}
 	slices.SortFunc(m.rows, func(a, b Partition) int { return a.source().Compare(b.source()) })

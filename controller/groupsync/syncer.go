@@ -42,8 +42,12 @@ type Config struct {
 // DefaultConfig returns the defaults, which select no group.
 func DefaultConfig() Config {
 	return Config{
-		Interval: 5 * time.Second, Refresh: time.Hour, Grace: 30 * time.Second,
-		CheckpointTimeout: time.Second, LoadTimeout: 10 * time.Second, RefineTimeout: 30 * time.Second,
+		Interval:          5 * time.Second,
+		Refresh:           time.Hour,
+		Grace:             30 * time.Second,
+		CheckpointTimeout: time.Second,
+		LoadTimeout:       10 * time.Second,
+		RefineTimeout:     30 * time.Second,
 	}
 }
 
@@ -204,9 +208,13 @@ func (s *Syncer) begin(ctx context.Context) *term {
 	defer func() { <-s.turn }()
 	now := time.Now()
 	s.term = &term{
-		groups: map[string]*memory{}, listed: now, listing: reported{}, sourceStarts: map[route.Partition]route.Offset{},
-		producers: map[string][]int64{}, refiner: newRefiner(s.deps.Mirror, s.cfg.RefineTimeout),
-		atEnd: func(do func()) func() bool { return context.AfterFunc(ctx, do) },
+		groups:       map[string]*memory{},
+		listed:       now,
+		listing:      reported{},
+		sourceStarts: map[route.Partition]route.Offset{},
+		producers:    map[string][]int64{},
+		refiner:      newRefiner(s.deps.Mirror, s.cfg.RefineTimeout),
+		atEnd:        func(do func()) func() bool { return context.AfterFunc(ctx, do) },
 	}
 	s.status.Store(&Status{Interval: s.cfg.Interval, Current: now})
 	return s.term

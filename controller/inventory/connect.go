@@ -128,7 +128,10 @@ func (r *reader) readConnectClusters(ctx context.Context, workers []string) {
 		return
 	}
 	state, _ := readConnect(ctx, r.Source.Control, slices.Clone(names)) // the condition names the roles whose topics were not found
-	c := &connectCluster{topics: slices.Sorted(maps.Keys(state.roles)), notFound: []string{configRole, offsetsRole, statusRole}}
+	c := &connectCluster{
+		topics:   slices.Sorted(maps.Keys(state.roles)),
+		notFound: []string{configRole, offsetsRole, statusRole},
+	}
 	c.notFound = slices.DeleteFunc(c.notFound, func(role string) bool { return slices.Contains(slices.Collect(maps.Values(state.roles)), role) })
 	used := slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.topics, slices.Concat(slices.Collect(maps.Values(state.topics))...)))))
 	for _, topic := range used {

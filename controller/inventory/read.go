@@ -69,10 +69,16 @@ type reader struct {
 }
 
 func read(ctx context.Context, cfg Config, deps Deps, topics []metasync.Topic) (*facts, error) {
-	r := &reader{Deps: deps, facts: facts{
-		topics: topics, groups: map[string]group{}, unread: map[string]error{},
-		principal: deps.Source.Config.Identity().Principal, clientID: deps.Source.Config.EffectiveClientID(),
-	}}
+	r := &reader{
+		Deps: deps,
+		facts: facts{
+			topics:    topics,
+			groups:    map[string]group{},
+			unread:    map[string]error{},
+			principal: deps.Source.Config.Identity().Principal,
+			clientID:  deps.Source.Config.EffectiveClientID(),
+		},
+	}
 	readFence := func(ctx context.Context) { r.readFence(ctx, cfg.AtLeastOnce) }
 	for _, part := range []func(context.Context){r.readGroups, readFence, r.readConfigs, r.readACLs, r.readForecast, r.readUsers} {
 		if len(topics) > 0 && r.err == nil {

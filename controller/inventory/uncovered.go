@@ -74,7 +74,10 @@ func (f *facts) uncoveredConfigs(policy topicconfig.Policy) (found []status.Cond
 		}
 	}
 	for _, t := range f.topics {
-		target := topicconfig.Target{Partitions: f.target.partitions[t.Target], Configs: f.target.configs[t.Target].Effective}
+		target := topicconfig.Target{
+			Partitions: f.target.partitions[t.Target],
+			Configs:    f.target.configs[t.Target].Effective,
+		}
 		if target.Configs == nil { // the source topic has only defaults, or the part is incomplete
 			continue
 		}
@@ -157,7 +160,13 @@ func (f *facts) restrictsOpenTopic(target cluster.Index, topic string) bool {
 		return false
 	}
 	allowsAll := func(op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) bool {
-		return target.Covers(cluster.Binding{Resource: kind, Name: name, Principal: cluster.AnyPrincipal, Host: cluster.AnyHost, Operation: op})
+		return target.Covers(cluster.Binding{
+			Resource:  kind,
+			Name:      name,
+			Principal: cluster.AnyPrincipal,
+			Host:      cluster.AnyHost,
+			Operation: op,
+		})
 	}
 	return !allowsAll(kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, topic) || !allowsAll(kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic, topic) ||
 		f.source.noAuthorizer && !allowsAll(kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, "*")

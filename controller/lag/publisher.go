@@ -92,8 +92,10 @@ func (p *Publisher) Publish(ctx context.Context, s GroupState) {
 	if ctx.Err() == nil && !p.reported[kind] {
 		p.reported[kind] = true
 		p.events.Emit(events.Event{
-			Type: events.ProgressGroupFailed, Severity: events.Warning, Message: message,
-			Reason: "route.progress_group " + p.group + ": " + strings.ReplaceAll(err.Error(), "\n", "; "),
+			Type:     events.ProgressGroupFailed,
+			Severity: events.Warning,
+			Message:  message,
+			Reason:   "route.progress_group " + p.group + ": " + strings.ReplaceAll(err.Error(), "\n", "; "),
 		})
 	}
 }

@@ -20,8 +20,12 @@ const (
 
 func marker(clusterID string) cluster.Binding {
 	return cluster.Binding{
-		Resource: kmsg.ACLResourceTypeGroup, Name: markerPrefix + clusterID, Principal: "User:__causeway", Host: cluster.AnyHost,
-		Operation: kmsg.ACLOperationDescribe, Deny: true,
+		Resource:  kmsg.ACLResourceTypeGroup,
+		Name:      markerPrefix + clusterID,
+		Principal: "User:__causeway",
+		Host:      cluster.AnyHost,
+		Operation: kmsg.ACLOperationDescribe,
+		Deny:      true,
 	}
 }
 
@@ -115,8 +119,13 @@ func (set principals) overlaps(principal string) bool {
 // plan of a Release knows exactly.
 func planACLs(in *aclInput) []Change {
 	p := &aclPlanner{
-		aclInput: in, present: map[cluster.Binding]bool{}, wanted: map[cluster.Binding]Change{}, bySource: cluster.NewIndex(in.source),
-		prefixed: map[cluster.Binding]bool{}, planned: map[string]bool{}, moved: principals{},
+		aclInput: in,
+		present:  map[cluster.Binding]bool{},
+		wanted:   map[cluster.Binding]Change{},
+		bySource: cluster.NewIndex(in.source),
+		prefixed: map[cluster.Binding]bool{},
+		planned:  map[string]bool{},
+		moved:    principals{},
 	}
 	p.index()
 	var changes []Change
@@ -213,7 +222,11 @@ func (p *aclPlanner) reversedNotice() Change {
 		name = "all ACLs"
 	}
 	return Change{
-		Kind: ACLs, Action: Create, Name: name, Status: Skipped, warn: true,
+		Kind:   ACLs,
+		Action: Create,
+		Name:   name,
+		Status: Skipped,
+		warn:   true,
 		Reason: "another route copies ACLs from this route's target to its source, so revoked ACLs would be copied back; " +
 			"if that route no longer exists, delete this ACL on the source: " + marker(p.targetID).String(),
 	}
@@ -222,8 +235,14 @@ func (p *aclPlanner) reversedNotice() Change {
 // want adds an ACL to the plan. Several source ACLs can lead to the same target ACL, with the same status.
 func (p *aclPlanner) want(b cluster.Binding, status Status, reason string) {
 	p.wanted[b] = Change{
-		Kind: ACLs, Action: Create, Name: b.String(), Status: status, Reason: reason, binding: b,
-		warn: status == Skipped || status == Blocked, Marker: isMarker(b),
+		Kind:    ACLs,
+		Action:  Create,
+		Name:    b.String(),
+		Status:  status,
+		Reason:  reason,
+		binding: b,
+		warn:    status == Skipped || status == Blocked,
+		Marker:  isMarker(b),
 	}
 }
 

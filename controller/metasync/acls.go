@@ -111,9 +111,18 @@ func (s *Syncer) newACLRound(ctx context.Context, now *snapshot, source *sourceA
 		return nil, err
 	}
 	r.in = &aclInput{
-		target: target.All, sourceID: now.sourceID, targetID: now.target.ClusterID, owned: owned, literalOnly: target.LiteralOnly,
-		topics: now.topics, origins: now.origins(s.deps.TargetName), released: map[string]bool{}, reverse: s.deps.Forward != nil,
-		principal: s.deps.Target.Config.Identity().Principal, dropLoops: s.cfg.DropLoops, sourceHasACLs: r.history.hasACLs(),
+		target:        target.All,
+		sourceID:      now.sourceID,
+		targetID:      now.target.ClusterID,
+		owned:         owned,
+		literalOnly:   target.LiteralOnly,
+		topics:        now.topics,
+		origins:       now.origins(s.deps.TargetName),
+		released:      map[string]bool{},
+		reverse:       s.deps.Forward != nil,
+		principal:     s.deps.Target.Config.Identity().Principal,
+		dropLoops:     s.cfg.DropLoops,
+		sourceHasACLs: r.history.hasACLs(),
 	}
 	for name := range r.history.releases {
 		r.in.released[name] = true

@@ -89,7 +89,15 @@ func (t *topicConfigs) protectsOldRecords(policy topicconfig.Policy) bool {
 const notCreated = "the mirror did not create the target topic; set route.sync.configs.existing_topics to change it"
 
 func (m *mirrored) change(key string, status Status, reason string) Change {
-	return Change{Kind: Configs, Action: Set, Topic: m.name, Name: key, Status: status, Reason: reason, source: m.sources[0].Source}
+	return Change{
+		Kind:   Configs,
+		Action: Set,
+		Topic:  m.name,
+		Name:   key,
+		Status: status,
+		Reason: reason,
+		source: m.sources[0].Source,
+	}
 }
 
 // desired returns the configs that should change for mirroring.

@@ -113,9 +113,12 @@ func (s *Syncer) planConfigRound(ctx context.Context) (*configRound, error) {
 func (r *configRound) input(m *mirrored, from, to described) *topicConfigs {
 	target := r.now.target.Topics[m.name]
 	t := &topicConfigs{
-		mirrored: m, record: r.now.records[m.name], sourceIDs: map[string]route.TopicID{},
-		target:   topicconfig.Target{Partitions: int32(len(target.Partitions)), Configs: to.settings[m.name].Effective},
-		targetID: target.ID, overrides: to.settings[m.name].Overrides,
+		mirrored:  m,
+		record:    r.now.records[m.name],
+		sourceIDs: map[string]route.TopicID{},
+		target:    topicconfig.Target{Partitions: int32(len(target.Partitions)), Configs: to.settings[m.name].Effective},
+		targetID:  target.ID,
+		overrides: to.settings[m.name].Overrides,
 	}
 	if len(target.Partitions) == 0 {
 		r.changes = append(r.changes, m.change("*", Waiting, "the target topic does not exist yet, or the principal may not describe it"))
@@ -138,8 +141,10 @@ func (r *configRound) input(m *mirrored, from, to described) *topicConfigs {
 		t.sourceIDs[topic.Source] = source.ID
 		t.sourceReplicas = source.ReplicationFactor()
 		found := topicconfig.Source{
-			Partitions: int32(len(source.Partitions)), Rewritten: topic.Rewritten,
-			Configs: from.settings[topic.Source].Effective, Set: from.settings[topic.Source].Overrides,
+			Partitions: int32(len(source.Partitions)),
+			Rewritten:  topic.Rewritten,
+			Configs:    from.settings[topic.Source].Effective,
+			Set:        from.settings[topic.Source].Overrides,
 		}
 		t.from = append(t.from, r.cfg.Configs.WithoutStandbySettings(found, r.originals[topic.Source], t.target.Configs))
 	}

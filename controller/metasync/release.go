@@ -352,9 +352,14 @@ type choice struct {
 // choose returns the choice for the round's topics. at returns the time that counts for a target topic.
 func (r *aclRound) choose(at func(target string) time.Time) *choice {
 	c := &choice{
-		aclRound: r, clients: principals{}, foreign: r.in.foreign(), byPrincipal: map[string][]cluster.Binding{},
-		originals:  map[cluster.Binding]bool{},
-		clientACLs: map[cluster.Binding]bool{}, topicACLs: map[string][]cluster.Binding{}, topicClients: map[string]principals{},
+		aclRound:     r,
+		clients:      principals{},
+		foreign:      r.in.foreign(),
+		byPrincipal:  map[string][]cluster.Binding{},
+		originals:    map[cluster.Binding]bool{},
+		clientACLs:   map[cluster.Binding]bool{},
+		topicACLs:    map[string][]cluster.Binding{},
+		topicClients: map[string]principals{},
 	}
 	all := slices.Collect(maps.Keys(r.history.spans))
 	for _, b := range all {

@@ -22,7 +22,11 @@ const maxEvents = 100
 // eventTemplates returns the event for an applied change and the event for a problem.
 func eventTemplates(kind Kind) (synced, failed events.Event) {
 	if kind == Configs {
-		return events.Event{Type: events.ConfigSynced, Severity: events.Info, Message: "a config of the target topic was changed"},
+		return events.Event{
+				Type:     events.ConfigSynced,
+				Severity: events.Info,
+				Message:  "a config of the target topic was changed",
+			},
 			events.Event{Type: events.ConfigConflict, Severity: events.Warning, Message: "topic configs cannot be synced"}
 	}
 	return events.Event{Type: events.ACLSynced, Severity: events.Info, Message: "an ACL on the target was changed"},
@@ -143,10 +147,14 @@ func newMetrics(s *Syncer) *metrics {
 	labels := prometheus.Labels{"route": s.deps.Route.Key()}
 	m := &metrics{
 		changes: with.NewCounterVec(prometheus.CounterOpts{
-			Name: "causeway_sync_changes_total", Help: "Topic configs and ACLs that were changed on the target.", ConstLabels: labels,
+			Name:        "causeway_sync_changes_total",
+			Help:        "Topic configs and ACLs that were changed on the target.",
+			ConstLabels: labels,
 		}, []string{"kind"}),
 		failures: with.NewCounterVec(prometheus.CounterOpts{
-			Name: "causeway_sync_failures_total", Help: "Failed rounds of topic config sync and ACL sync.", ConstLabels: labels,
+			Name:        "causeway_sync_failures_total",
+			Help:        "Failed rounds of topic config sync and ACL sync.",
+			ConstLabels: labels,
 		}, []string{"kind"}),
 	}
 	for _, kind := range []Kind{Configs, ACLs} { // create the counters at 0, so that increase() detects the first change

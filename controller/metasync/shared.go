@@ -166,7 +166,9 @@ func (r *configRound) publish(ctx context.Context) error {
 	if needsOperator(err) && !r.publication.reported {
 		r.publication.reported = true
 		r.deps.Events.Emit(events.Event{
-			Type: events.LoopsUnseen, Severity: events.Warning, Reason: err.Error(),
+			Type:     events.LoopsUnseen,
+			Severity: events.Warning,
+			Reason:   err.Error(),
 			Message: "cannot publish the topic configs that this route needs; " +
 				"another route that writes the same target topic may shorten its retention",
 		})

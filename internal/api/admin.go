@@ -97,7 +97,13 @@ const (
 
 // workerOf converts the controller's view of a worker to the API type.
 func workerOf(w controller.Load) Worker {
-	out := Worker{ID: w.ID, State: WorkerActive, Partitions: len(w.Partitions), RecordsPerSecond: w.Rate.Messages, BytesPerSecond: w.Rate.Bytes}
+	out := Worker{
+		ID:               w.ID,
+		State:            WorkerActive,
+		Partitions:       len(w.Partitions),
+		RecordsPerSecond: w.Rate.Messages,
+		BytesPerSecond:   w.Rate.Bytes,
+	}
 	switch {
 	case !w.Live:
 		out.State = WorkerGone
@@ -435,7 +441,10 @@ func readLimits(r *http.Request) (control.Limits, error) {
 	if body.Records == nil && body.Bytes == nil {
 		return control.Limits{}, fmt.Errorf("%w: set records_per_second or bytes_per_second; 0 means unlimited", control.ErrInvalid)
 	}
-	limits := control.Limits{RecordsPerSecond: *cmp.Or(body.Records, new(0.0)), BytesPerSecond: *cmp.Or(body.Bytes, new(0.0))}
+	limits := control.Limits{
+		RecordsPerSecond: *cmp.Or(body.Records, new(0.0)),
+		BytesPerSecond:   *cmp.Or(body.Bytes, new(0.0)),
+	}
 	return limits, limits.Validate()
 }
 

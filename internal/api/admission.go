@@ -25,9 +25,11 @@ type scans chan struct{}
 func newAdmission(cfg Config, deps Deps) *admission {
 	name := deps.Identity.Route.Key()
 	return &admission{
-		requests: network.NewPool(cfg.MaxRequests, "requests", name, deps.Registry),
-		waits:    network.NewPool(cfg.MaxWaits, "waits", name, deps.Registry),
-		scans:    make(scans, maxScans), workerScans: make(scans, maxScans), verdicts: make(scans, maxScans),
+		requests:    network.NewPool(cfg.MaxRequests, "requests", name, deps.Registry),
+		waits:       network.NewPool(cfg.MaxWaits, "waits", name, deps.Registry),
+		scans:       make(scans, maxScans),
+		workerScans: make(scans, maxScans),
+		verdicts:    make(scans, maxScans),
 	}
 }
 

@@ -99,8 +99,12 @@ func (s *Server) emitCommand(r *http.Request, body string) {
 	query.Del(RouteParameter) // the event names the route
 	target.RawQuery = query.Encode()
 	owner.deps.Events.Emit(events.Event{
-		Type: events.CommandAccepted, Severity: events.Info, Actor: state.caller.Name, Topic: loggable(r.PathValue("topic")),
-		Message: state.caller.Name + " ran " + loggable(r.Method+" "+target.RequestURI()), Reason: body,
+		Type:     events.CommandAccepted,
+		Severity: events.Info,
+		Actor:    state.caller.Name,
+		Topic:    loggable(r.PathValue("topic")),
+		Message:  state.caller.Name + " ran " + loggable(r.Method+" "+target.RequestURI()),
+		Reason:   body,
 	})
 }
 

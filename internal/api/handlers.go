@@ -81,9 +81,16 @@ func totalsOfTopics(parts []status.Partition) (topics []Topic) {
 		}
 		t := status.Sum(parts[:n])
 		topics = append(topics, Topic{
-			Topic: parts[0].Topic, TargetTopic: parts[0].TargetTopic, Origin: parts[0].TopicOrigin, PartitionCount: n, States: t.Partitions,
-			LagRecords: t.LagRecords, LagSeconds: t.LagSeconds, RecoveryPointSeconds: t.RecoveryPointSeconds,
-			RecordsPerSecond: t.RecordsPerSecond, BytesPerSecond: t.BytesPerSecond,
+			Topic:                parts[0].Topic,
+			TargetTopic:          parts[0].TargetTopic,
+			Origin:               parts[0].TopicOrigin,
+			PartitionCount:       n,
+			States:               t.Partitions,
+			LagRecords:           t.LagRecords,
+			LagSeconds:           t.LagSeconds,
+			RecoveryPointSeconds: t.RecoveryPointSeconds,
+			RecordsPerSecond:     t.RecordsPerSecond,
+			BytesPerSecond:       t.BytesPerSecond,
 		})
 	}
 	return topics

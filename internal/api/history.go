@@ -232,7 +232,13 @@ func (s *Server) getHistory(w http.ResponseWriter, r *http.Request) {
 	items, found := s.history.read(topic, metric, since)
 	switch {
 	case found:
-		respond(w, http.StatusOK, History{Metric: name, Topic: topic, IntervalSeconds: historyInterval.Seconds(), Items: items, Partial: s.partial()})
+		respond(w, http.StatusOK, History{
+			Metric:          name,
+			Topic:           topic,
+			IntervalSeconds: historyInterval.Seconds(),
+			Items:           items,
+			Partial:         s.partial(),
+		})
 	case s.partitionsOrNotFound(w, topic) != nil:
 		message := fmt.Sprintf("topic %q has no samples yet, or history is not recorded for it (the limit is %d topics for all routes together)",
 			topic, historyTopics)

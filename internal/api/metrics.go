@@ -22,7 +22,9 @@ func newMetrics(reg prometheus.Registerer, id Identity) *metrics {
 	auto := promauto.With(reg)
 	return &metrics{
 		requests: auto.NewCounterVec(prometheus.CounterOpts{
-			Name: "causeway_http_requests_total", Help: "Completed HTTP requests. Absent until the first request.", ConstLabels: labels,
+			Name:        "causeway_http_requests_total",
+			Help:        "Completed HTTP requests. Absent until the first request.",
+			ConstLabels: labels,
 		}, []string{"pattern", "code"}),
 		listener: network.NewMetrics("api", id.Route.Key(), reg),
 	}
@@ -30,14 +32,17 @@ func newMetrics(reg prometheus.Registerer, id Identity) *metrics {
 
 func exportBuildInfo(reg prometheus.Registerer, id Identity) {
 	promauto.With(reg).NewGaugeVec(prometheus.GaugeOpts{
-		Name: "causeway_build_info", Help: "Always 1. The labels identify the build.", ConstLabels: prometheus.Labels{"route": id.Route.Key()},
+		Name:        "causeway_build_info",
+		Help:        "Always 1. The labels identify the build.",
+		ConstLabels: prometheus.Labels{"route": id.Route.Key()},
 	}, []string{"version", "revision", "goversion"}).WithLabelValues(id.Version, id.Revision, runtime.Version()).Set(1)
 }
 
 // watchCertificate exports the time until the server certificate expires.
 func watchCertificate(reg prometheus.Registerer, id Identity, c *certificate) {
 	promauto.With(reg).NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "causeway_server_certificate_expiry_seconds", Help: "Seconds until the API's certificate expires, or negative. Absent unless one is configured.",
+		Name:        "causeway_server_certificate_expiry_seconds",
+		Help:        "Seconds until the API's certificate expires, or negative. Absent unless one is configured.",
 		ConstLabels: prometheus.Labels{"route": id.Route.Key()},
 	}, c.secondsLeft)
 }

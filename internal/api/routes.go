@@ -289,9 +289,17 @@ func checkDirection(r *http.Request, spec *control.RouteSpec) error {
 		return fmt.Errorf("%w: %w", control.ErrInvalid, err)
 	case restore && route.IsReverse(spec.Name):
 	case route.IsReverse(spec.Name) || strings.HasSuffix(spec.Name, route.ForwardSuffix):
-		return &control.InvalidError{Key: "name", Value: spec.Name, Reason: "must not end with " + route.ForwardSuffix + " or " + route.ReverseSuffix}
+		return &control.InvalidError{
+			Key:    "name",
+			Value:  spec.Name,
+			Reason: "must not end with " + route.ForwardSuffix + " or " + route.ReverseSuffix,
+		}
 	case spec.Share != control.ShareNone:
-		return &control.InvalidError{Key: "share", Value: spec.Share, Reason: "must be omitted, because only a failback sets it"}
+		return &control.InvalidError{
+			Key:    "share",
+			Value:  spec.Share,
+			Reason: "must be omitted, because only a failback sets it",
+		}
 	}
 	return nil
 }

@@ -52,9 +52,15 @@ type Config struct {
 // DefaultConfig returns limits that suit browsers, Prometheus and scripts.
 func DefaultConfig() Config {
 	return Config{
-		HeaderTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second, IdleTimeout: 5 * time.Minute,
-		MaxWait: 10 * time.Minute, DrainTimeout: 2 * time.Second, LeaderTimeout: 3 * time.Second,
-		Connections: network.Quotas{PerAddress: 100, Total: 1000}, MaxRequests: 200, MaxWaits: 1000,
+		HeaderTimeout: 10 * time.Second,
+		WriteTimeout:  30 * time.Second,
+		IdleTimeout:   5 * time.Minute,
+		MaxWait:       10 * time.Minute,
+		DrainTimeout:  2 * time.Second,
+		LeaderTimeout: 3 * time.Second,
+		Connections:   network.Quotas{PerAddress: 100, Total: 1000},
+		MaxRequests:   200,
+		MaxWaits:      1000,
 	}
 }
 
@@ -128,9 +134,14 @@ type Server struct {
 func New(cfg Config, deps Deps) (*Server, error) {
 	deps.Peers = cmp.Or(deps.Peers, http.DefaultTransport)
 	s := &Server{
-		cfg: cfg, deps: deps, metrics: newMetrics(deps.Registry, deps.Identity), admission: newAdmission(cfg, deps),
-		guard: newGuard(cfg, deps.Log),
-		audit: &audit{log: deps.Log.Named("audit")}, verifier: &PeerVerifier{}, toLeader: WithToken(deps.Peers, cfg),
+		cfg:       cfg,
+		deps:      deps,
+		metrics:   newMetrics(deps.Registry, deps.Identity),
+		admission: newAdmission(cfg, deps),
+		guard:     newGuard(cfg, deps.Log),
+		audit:     &audit{log: deps.Log.Named("audit")},
+		verifier:  &PeerVerifier{},
+		toLeader:  WithToken(deps.Peers, cfg),
 	}
 	if cfg.CertFile != "" {
 		var err error

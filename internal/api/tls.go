@@ -103,8 +103,10 @@ func NewPeerTransport(caFile, name string) *http.Transport {
 	plain := peerDialer{monitor: monitor}
 	secure := peerDialer{monitor: monitor, tls: true, caFile: caFile, name: name}
 	return &http.Transport{
-		DialContext: plain.dial, DialTLSContext: secure.dial,
-		MaxIdleConnsPerHost: peerMaxIdleConns, IdleConnTimeout: monitor.Config().MaxIdle,
+		DialContext:         plain.dial,
+		DialTLSContext:      secure.dial,
+		MaxIdleConnsPerHost: peerMaxIdleConns,
+		IdleConnTimeout:     monitor.Config().MaxIdle,
 	}
 }
 

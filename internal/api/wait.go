@@ -53,9 +53,18 @@ func (s *Server) wait(w http.ResponseWriter, r *http.Request) {
 	}
 	switch {
 	case ok && current.Route.Failover == "": // the route has ended, whatever it has left behind
-		respond(w, http.StatusOK, WaitResponse{Topic: topic, LagRecords: -1, Message: "nothing to wait for: " + current.Route.Summary})
+		respond(w, http.StatusOK, WaitResponse{
+			Topic:      topic,
+			LagRecords: -1,
+			Message:    "nothing to wait for: " + current.Route.Summary,
+		})
 	case ok:
-		respond(w, http.StatusOK, WaitResponse{Topic: topic, LagRecords: lag, Warnings: current.Route.Problems(), Partial: current.Route.Partial})
+		respond(w, http.StatusOK, WaitResponse{
+			Topic:      topic,
+			LagRecords: lag,
+			Warnings:   current.Route.Problems(),
+			Partial:    current.Route.Partial,
+		})
 	case err != nil && ctx.Err() == nil:
 		writeError(w, http.StatusServiceUnavailable, "unavailable", whyNotCaughtUp(current, topic, err.Error()))
 	default:
@@ -65,7 +74,12 @@ func (s *Server) wait(w http.ResponseWriter, r *http.Request) {
 		} else if lag < 0 && err != nil {
 			finding = err.Error()
 		}
-		respond(w, http.StatusRequestTimeout, WaitResponse{Code: "timeout", Message: whyNotCaughtUp(current, topic, finding), Topic: topic, LagRecords: lag})
+		respond(w, http.StatusRequestTimeout, WaitResponse{
+			Code:       "timeout",
+			Message:    whyNotCaughtUp(current, topic, finding),
+			Topic:      topic,
+			LagRecords: lag,
+		})
 	}
 }
 

@@ -109,7 +109,11 @@ func deploymentAt(ctx context.Context, s config.Server) string {
 func apiConfig(s config.Server) api.Config {
 	cfg := api.DefaultConfig()
 	cfg.IdleTimeout = s.IdleTimeout.Duration()
-	cfg.Connections = network.Quotas{PerAddress: s.MaxConnectionsPerAddress, Overrides: map[string]int{}, Total: s.MaxConnections}
+	cfg.Connections = network.Quotas{
+		PerAddress: s.MaxConnectionsPerAddress,
+		Overrides:  map[string]int{},
+		Total:      s.MaxConnections,
+	}
 	for text, n := range s.MaxConnectionsOf {
 		if address, err := netip.ParseAddr(text); err == nil { // validation has already rejected invalid addresses
 			cfg.Connections.Overrides[address.String()] = n // canonical form, to match the addresses of connections

@@ -18,9 +18,13 @@ import (
 // owners returns the access of a route to the owner records.
 func (p *Process) owners(r *Route, scope func(context.Context) (ownership.Scope, error)) *ownership.Table {
 	return &ownership.Table{
-		Route: r.initial.RouteName().Key(), Store: r.backend.Shared, Checkpoints: r.backend.Store, Scope: scope,
-		Source: topicIDs(r.source), Target: topicIDs(r.target),
-		InFile: func(name string) bool { return p.routes.listed.Load().file.HasRoute(name) },
+		Route:       r.initial.RouteName().Key(),
+		Store:       r.backend.Shared,
+		Checkpoints: r.backend.Store,
+		Scope:       scope,
+		Source:      topicIDs(r.source),
+		Target:      topicIDs(r.target),
+		InFile:      func(name string) bool { return p.routes.listed.Load().file.HasRoute(name) },
 	}
 }
 

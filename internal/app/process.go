@@ -85,8 +85,14 @@ type Process struct {
 // newProcess does no I/O.
 func newProcess(f *config.File, prog Program) *Process {
 	p := &Process{
-		program: prog, initial: f, log: prog.Log, registry: prometheus.NewRegistry(), started: time.Now(), self: coordination.NewProcess(),
-		peers: api.NewPeerTransport(f.Server.TLS.CAFile, f.Server.TLS.PeerName), resources: worker.NewResources(f),
+		program:   prog,
+		initial:   f,
+		log:       prog.Log,
+		registry:  prometheus.NewRegistry(),
+		started:   time.Now(),
+		self:      coordination.NewProcess(),
+		peers:     api.NewPeerTransport(f.Server.TLS.CAFile, f.Server.TLS.PeerName),
+		resources: worker.NewResources(f),
 	}
 	p.monitor = network.NewMonitor(network.DefaultMonitorConfig(), p.log.Named("network"))
 	p.starting.Store(new("the process is starting"))
@@ -103,7 +109,12 @@ func newProcess(f *config.File, prog Program) *Process {
 func (p *Process) Routes() *Routes { return p.routes }
 
 func (p *Process) openBackend(ctx context.Context) error {
-	self := coordination.NodeConfig{ID: p.program.ID, Address: p.Address(), Worker: p.program.Worker, Candidate: p.program.Controller}
+	self := coordination.NodeConfig{
+		ID:        p.program.ID,
+		Address:   p.Address(),
+		Worker:    p.program.Worker,
+		Candidate: p.program.Controller,
+	}
 	self.Process = p.self
 	backend, err := p.program.OpenBackend(ctx, p.initial, self, p.log)
 	if err == nil {
@@ -138,7 +149,14 @@ func (p *Process) identity(r route.Route) api.Identity {
 	if p.program.Controller { // a process with both roles has the API of a controller
 		role = "controller"
 	}
-	return api.Identity{Role: role, Version: program.Version(), Revision: program.Revision(), Worker: p.program.ID, Route: r, Started: p.started}
+	return api.Identity{
+		Role:     role,
+		Version:  program.Version(),
+		Revision: program.Revision(),
+		Worker:   p.program.ID,
+		Route:    r,
+		Started:  p.started,
+	}
 }
 
 // serve serves the API until ctx ends.

@@ -54,9 +54,10 @@ func (p *Process) reloadOnHangup(ctx context.Context) {
 		if err != nil {
 			p.reloaded.Set(0)
 			p.routes.emit(events.Event{
-				Type: events.ConfigReloadFailed, Severity: events.Error,
-				Message: "configuration reload rejected; the previous configuration stays in effect",
-				Reason:  redact.Text(strings.ReplaceAll(err.Error(), "\n", "; ")),
+				Type:     events.ConfigReloadFailed,
+				Severity: events.Error,
+				Message:  "configuration reload rejected; the previous configuration stays in effect",
+				Reason:   redact.Text(strings.ReplaceAll(err.Error(), "\n", "; ")),
 			})
 			continue
 		}
@@ -67,8 +68,9 @@ func (p *Process) reloadOnHangup(ctx context.Context) {
 
 func newReloadedGauge(reg prometheus.Registerer, label route.Route) prometheus.Gauge {
 	g := promauto.With(reg).NewGauge(prometheus.GaugeOpts{
-		Name: "causeway_config_last_reload_successful", ConstLabels: prometheus.Labels{"route": label.Key()},
-		Help: "0 if the last configuration reload was rejected, otherwise 1.",
+		Name:        "causeway_config_last_reload_successful",
+		ConstLabels: prometheus.Labels{"route": label.Key()},
+		Help:        "0 if the last configuration reload was rejected, otherwise 1.",
 	})
 	g.Set(1)
 	return g
@@ -135,12 +137,15 @@ func (rs *Routes) reloadHooks() []config.Hook {
 	return []config.Hook{
 		{Keys: []string{"log.level"}, Apply: func(f *config.File) { p.log.SetLevel(hclog.LevelFromString(f.Log.Level)) }},
 		{Keys: []string{"routes", "route.topics.include"}, Apply: func(f *config.File) { p.backend.Reconfigure(f) }},
-		{Keys: []string{"routes", "runtime_routes.allow"}, Apply: func(f *config.File) {
-			rs.reauthorizeLocked(f)
-			rs.file = f
-			backoff.Wake(rs.wake)
-			rs.rereadCatalogs()
-		}},
+		{
+			Keys: []string{"routes", "runtime_routes.allow"},
+			Apply: func(f *config.File) {
+				rs.reauthorizeLocked(f)
+				rs.file = f
+				backoff.Wake(rs.wake)
+				rs.rereadCatalogs()
+			},
+		},
 	}
 }
 
@@ -213,10 +218,13 @@ func (r *Route) reconfigure(next *config.File, mapping *handler.Handler) {
 func (r *Route) reloadHooks() []config.Hook {
 	return []config.Hook{
 		{Keys: []string{"log.level"}, Apply: func(f *config.File) { r.Log.SetLevel(hclog.LevelFromString(f.Log.Level)) }},
-		{Keys: []string{"route.topics.mapping", "route.topics.mapping_file", "route.topics.overrides"}, Apply: func(*config.File) {
-			if r.handler != nil {
-				r.handler.Replace(r.nextMapping) // before the worker, which reads the limits of the topics from the handler
-			}
-		}},
+		{
+			Keys: []string{"route.topics.mapping", "route.topics.mapping_file", "route.topics.overrides"},
+			Apply: func(*config.File) {
+				if r.handler != nil {
+					r.handler.Replace(r.nextMapping) // before the worker, which reads the limits of the topics from the handler
+				}
+			},
+		},
 	}
 }

@@ -87,8 +87,18 @@ func (p *Process) buildRoute(ctx context.Context, f *config.File) (_ *Route, err
 
 	if p.program.Worker {
 		r.Worker, err = worker.New(f, worker.Deps{ //nolint:contextcheck // a reload has no context
-			Log: r.Log, Registry: r.registry, Events: r.events.Log, ID: p.program.ID, Handler: r.handler, Source: r.source, Target: r.target,
-			Store: r.backend.Store, Member: r.backend.Member, Admit: p.routes.admit(r), Owners: r.check.Owners, Resources: p.resources,
+			Log:       r.Log,
+			Registry:  r.registry,
+			Events:    r.events.Log,
+			ID:        p.program.ID,
+			Handler:   r.handler,
+			Source:    r.source,
+			Target:    r.target,
+			Store:     r.backend.Store,
+			Member:    r.backend.Member,
+			Admit:     p.routes.admit(r),
+			Owners:    r.check.Owners,
+			Resources: p.resources,
 		})
 		if err != nil {
 			return nil, err
@@ -109,7 +119,12 @@ func (p *Process) buildRoute(ctx context.Context, f *config.File) (_ *Route, err
 // newRoute returns a route that has only its log, its metrics and its events.
 func (p *Process) newRoute(f *config.File) *Route {
 	name := f.RouteName()
-	r := &Route{Log: p.log.With("route", name.Key()), initial: f, registry: prometheus.NewRegistry(), checked: make(chan struct{})}
+	r := &Route{
+		Log:      p.log.With("route", name.Key()),
+		initial:  f,
+		registry: prometheus.NewRegistry(),
+		checked:  make(chan struct{}),
+	}
 	r.file.Store(f)
 	r.reload = config.Hooks(config.InRoute, r.reloadHooks()...)
 	r.events = events.NewHistory(events.NewLog(name, p.program.ID, maxEventsInMemory, p.log.Named("events"), r.registry))
@@ -160,10 +175,24 @@ func (r *Route) verify(ctx context.Context) error {
 func (p *Process) buildController(r *Route) (*fleet.Controller, error) {
 	f := r.initial
 	deps := fleet.Deps{
-		Log: r.Log, Registry: r.registry, Events: r.events.Log, ID: p.program.ID, Handler: r.handler, Source: r.source, Target: r.target,
-		Coordinator: r.backend.Coordinator, Store: r.backend.Store, Backend: r.backend.Health, Differences: r.backend.Differences,
-		State: r.backend.State, Binding: r.check.Binding,
-		Transport: p.toWorkers, Routes: p.routes, Pool: &p.pool, ResetError: p.program.ResetError, Owners: r.check.Owners,
+		Log:         r.Log,
+		Registry:    r.registry,
+		Events:      r.events.Log,
+		ID:          p.program.ID,
+		Handler:     r.handler,
+		Source:      r.source,
+		Target:      r.target,
+		Coordinator: r.backend.Coordinator,
+		Store:       r.backend.Store,
+		Backend:     r.backend.Health,
+		Differences: r.backend.Differences,
+		State:       r.backend.State,
+		Binding:     r.check.Binding,
+		Transport:   p.toWorkers,
+		Routes:      p.routes,
+		Pool:        &p.pool,
+		ResetError:  p.program.ResetError,
+		Owners:      r.check.Owners,
 	}
 	if r.Worker != nil { // a nil pointer in an interface would not compare equal to nil
 		deps.Worker = r.Worker

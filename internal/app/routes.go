@@ -72,7 +72,13 @@ type listing struct {
 }
 
 func newRoutes(p *Process, catalogs map[string]coordination.Catalog) *Routes {
-	rs := &Routes{process: p, file: p.initial, slots: map[string]*slot{}, wake: make(chan struct{}, 1), release: make(chan struct{})}
+	rs := &Routes{
+		process: p,
+		file:    p.initial,
+		slots:   map[string]*slot{},
+		wake:    make(chan struct{}, 1),
+		release: make(chan struct{}),
+	}
 	rs.applyLocked = config.Hooks(config.InProcess, rs.reloadHooks()...)
 	for _, location := range slices.Sorted(maps.Keys(catalogs)) {
 		rs.catalogs = append(rs.catalogs, newCatalog(location, catalogs[location]))

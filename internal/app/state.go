@@ -133,12 +133,20 @@ func (s *state) OpenRoute(ctx context.Context, f *config.File, _ prometheus.Regi
 	name := f.RouteName().Key()
 	client := c.node.Route(name)
 	return &RouteBackend{
-		Store: kvstore.New(c.store, name), Member: client.Member(), Coordinator: client, Close: func() error {
+		Store:       kvstore.New(c.store, name),
+		Member:      client.Member(),
+		Coordinator: client,
+		Close: func() error {
 			client.Close()
 			return nil
 		},
-		Health: c.node, HoldUntil: client.HoldUntil, Differences: client.Differences, State: client.State,
-		Admit: func(ctx context.Context) error { return l.admit(ctx, c.node) }, Shared: client.Shared(), Lost: c.lost,
+		Health:      c.node,
+		HoldUntil:   client.HoldUntil,
+		Differences: client.Differences,
+		State:       client.State,
+		Admit:       func(ctx context.Context) error { return l.admit(ctx, c.node) },
+		Shared:      client.Shared(),
+		Lost:        c.lost,
 	}, nil
 }
 
@@ -217,8 +225,11 @@ func (l *location) open(ctx context.Context, acceptNew bool) (*connection, error
 		return nil, err
 	}
 	c := &connection{
-		store: store, node: coordination.NewNode(ctx, l.state.node, store, group, l.log), routes: coordination.NewCatalog(store),
-		replaced: replaced, lost: make(chan struct{}),
+		store:    store,
+		node:     coordination.NewNode(ctx, l.state.node, store, group, l.log),
+		routes:   coordination.NewCatalog(store),
+		replaced: replaced,
+		lost:     make(chan struct{}),
 	}
 	c.node.Describe(l.state.file.Load().RouteDigests(l.name))
 	l.current.Store(c)

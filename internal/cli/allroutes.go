@@ -262,7 +262,9 @@ func (q routeQuery[T]) command() (cmd *cobra.Command) {
 		q.table = sections(q.object)
 	}
 	cmd = query[routeResults[T]]{
-		use: q.use, short: q.short, flags: q.flags,
+		use:   q.use,
+		short: q.short,
+		flags: q.flags,
 		get: func(ctx context.Context, c *client.Client, args []string) (routeResults[T], error) {
 			found, err := readRoutes(ctx, c, func(c *client.Client) ([]T, error) { return q.get(ctx, c, args) })
 			if err == nil && found.err == nil && q.check != nil {

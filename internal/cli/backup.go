@@ -81,7 +81,9 @@ func summarizeBackup(all []routeBackup) string {
 func newBackup() *cobra.Command {
 	var file outputFile
 	return coversAllRoutes(mutation{
-		use: "backup", short: "Save the routes with their topics, settings, checkpoints and promotions", flags: file.flag,
+		use:   "backup",
+		short: "Save the routes with their topics, settings, checkpoints and promotions",
+		flags: file.flag,
 		do: func(ctx context.Context, c *client.Client, _ []string) (string, error) {
 			list, err := selectedRoutes(ctx, c)
 			if err != nil {
@@ -169,7 +171,8 @@ func compareWithFile(file *outputFile, all []routeBackup) (controller.Replacemen
 
 func newRestore() (cmd *cobra.Command) {
 	cmd = mutation{
-		use: "restore FILE", short: "Restore what the routes lack from a backup (never replaces or deletes)",
+		use:   "restore FILE",
+		short: "Restore what the routes lack from a backup (never replaces or deletes)",
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			text, err := os.ReadFile(args[0])
 			if err != nil {

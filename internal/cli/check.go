@@ -30,8 +30,10 @@ type checkCommand struct {
 func newCheck(stdout, stderr io.Writer) *cobra.Command {
 	c := &checkCommand{stdout: stdout, stderr: stderr}
 	cmd := &cobra.Command{
-		Use: "check", Short: "Check both clusters for problems that would stop a mirror", Args: argsFromUsage,
-		RunE: action(c.run),
+		Use:   "check",
+		Short: "Check both clusters for problems that would stop a mirror",
+		Args:  argsFromUsage,
+		RunE:  action(c.run),
 	}
 	c.flags.registerAll(cmd) // `causeway check` accepts the same flags as `causeway run`
 	c.routes.register(cmd)

@@ -24,7 +24,12 @@ var completionTimeout = time.Second
 
 // flagLists names the list of the API that has the values of a flag.
 var flagLists = map[string]string{
-	"route": "routes", "like": "routes", "topic": "topics", "topics": "topics", "group": "groups", "worker": "workers",
+	"route":  "routes",
+	"like":   "routes",
+	"topic":  "topics",
+	"topics": "topics",
+	"group":  "groups",
+	"worker": "workers",
 }
 
 // argumentLists names the list that has the argument of a command, unless that list has the name of the command's parent.
@@ -86,8 +91,12 @@ func flagChoices(cmd *cobra.Command, f *pflag.Flag) []string {
 // namesInMirror returns the names in a list of the selected routes. It ignores errors, because a shell cannot show them.
 func namesInMirror(cmd *cobra.Command, list string) []string {
 	flags := apiFlags{
-		cmd: cmd, url: flagText(cmd, "api"), config: flagText(cmd, "config"), route: flagText(cmd, "route"),
-		tokenFile: flagText(cmd, "token-file"), caFile: flagText(cmd, "api-ca"),
+		cmd:       cmd,
+		url:       flagText(cmd, "api"),
+		config:    flagText(cmd, "config"),
+		route:     flagText(cmd, "route"),
+		tokenFile: flagText(cmd, "token-file"),
+		caFile:    flagText(cmd, "api-ca"),
 	}
 	c, err := flags.open()
 	if err != nil {

@@ -21,7 +21,9 @@ func newConfigValidate(stdout io.Writer) *cobra.Command {
 	var f settingFlags
 	var out output
 	cmd := &cobra.Command{
-		Use: "validate", Short: "Validate the configuration file and flags without connecting to any cluster", Args: argsFromUsage,
+		Use:   "validate",
+		Short: "Validate the configuration file and flags without connecting to any cluster",
+		Args:  argsFromUsage,
 		RunE: action(func(context.Context) error {
 			if _, err := f.loadAny(); err != nil {
 				return err
@@ -41,7 +43,9 @@ func newConfigShow(stdout io.Writer) *cobra.Command {
 		out    output
 	)
 	cmd := &cobra.Command{
-		Use: "show", Short: "Print the effective configuration, including defaults, with secrets masked", Args: argsFromUsage,
+		Use:   "show",
+		Short: "Print the effective configuration, including defaults, with secrets masked",
+		Args:  argsFromUsage,
 		RunE: action(func(ctx context.Context) error {
 			s, err := f.loadAny()
 			if err != nil {
@@ -78,9 +82,10 @@ func newConfigShow(stdout io.Writer) *cobra.Command {
 func newConfigImport(stdout io.Writer) *cobra.Command {
 	var path string
 	cmd := &cobra.Command{
-		Use: "import", Short: "Print the configuration that is equivalent to that of MirrorMaker 2",
-		Args: requireFlags(argsFromUsage, "mirrormaker2"),
-		RunE: action(func(context.Context) error { return importMirrorMaker(stdout, path) }),
+		Use:   "import",
+		Short: "Print the configuration that is equivalent to that of MirrorMaker 2",
+		Args:  requireFlags(argsFromUsage, "mirrormaker2"),
+		RunE:  action(func(context.Context) error { return importMirrorMaker(stdout, path) }),
 	}
 	cmd.Flags().StringVar(&path, "mirrormaker2", "", "`FILE` with properties, connectors (JSON) or KafkaMirrorMaker2 resources (YAML or JSON)")
 	return cmd

@@ -596,7 +596,8 @@ func findingErrors(findings []failover.Finding) error {
 
 func newCutovers(stdout, stderr io.Writer) *cobra.Command {
 	list := routeQuery[failover.Plan]{
-		use: "list", short: "List the recent cutovers",
+		use:   "list",
+		short: "List the recent cutovers",
 		get: func(ctx context.Context, c *client.Client, _ []string) ([]failover.Plan, error) {
 			return c.Cutovers(ctx)
 		},
@@ -609,7 +610,8 @@ func newCutovers(stdout, stderr io.Writer) *cobra.Command {
 		},
 	}
 	describe := routeQuery[failover.Plan]{
-		use: "describe ID", short: "Show the progress or the report of a cutover",
+		use:   "describe ID",
+		short: "Show the progress or the report of a cutover",
 		get: func(ctx context.Context, c *client.Client, args []string) ([]failover.Plan, error) {
 			plan, err := c.Cutover(ctx, args[0])
 			return []failover.Plan{plan}, err
@@ -617,7 +619,8 @@ func newCutovers(stdout, stderr io.Writer) *cobra.Command {
 		object: func(t *table, plan *failover.Plan) { (&cutoverReport{Plan: *plan}).rows(t) },
 	}
 	cancel := mutation{
-		use: "cancel ID", short: "Cancel a cutover that has changed nothing yet",
+		use:   "cancel ID",
+		short: "Cancel a cutover that has changed nothing yet",
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			plan, err := c.CancelCutover(ctx, args[0])
 			return fmt.Sprintf("%s: %s", plan.ID, plan.State), err

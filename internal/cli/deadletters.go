@@ -26,7 +26,8 @@ func newDeadLetters() *cobra.Command {
 func newDeadLettersList() *cobra.Command {
 	var filter string
 	return routeQuery[deadletter.Letter]{
-		use: "list TOPIC", short: "List the dead letters of a topic that have not been replayed",
+		use:   "list TOPIC",
+		short: "List the dead letters of a topic that have not been replayed",
 		flags: func(set *pflag.FlagSet) {
 			set.StringVar(&filter, "filter", "", "show only dead letters whose reason or target topic contains this `TEXT`")
 		},
@@ -48,7 +49,8 @@ func newDeadLettersList() *cobra.Command {
 
 func newDeadLettersRetry() *cobra.Command {
 	return mutation{
-		use: "retry TOPIC", short: "Replay the dead letters of a topic to their target partitions",
+		use:   "retry TOPIC",
+		short: "Replay the dead letters of a topic to their target partitions",
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			var result api.DeadLetters
 			err := c.Waiting(logScanTimeout).Send(ctx, http.MethodPost, "/api/v1/dead-letters/"+url.PathEscape(args[0])+"/retry", nil, &result)

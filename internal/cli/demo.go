@@ -22,7 +22,9 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 		flags  settingFlags // only the log flags are registered
 	)
 	cmd := &cobra.Command{
-		Use: "demo", Short: "Run a self-contained demo: two small clusters, a record generator and a mirror", Args: argsFromUsage,
+		Use:   "demo",
+		Short: "Run a self-contained demo: two small clusters, a record generator and a mirror",
+		Args:  argsFromUsage,
 		RunE: action(func(ctx context.Context) error {
 			s := demoSettings(listen, &flags)
 			if (cfg.Failover || cfg.Switch) && !flags.set.Changed("log-level") { // expected errors and the audit log would hide the steps
@@ -42,7 +44,8 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 				return gateway.ExecuteContext(ctx)
 			}
 			return program.WithLogFormat(s.Log.Format, demo.Run(ctx, cfg, &s, demo.Console{
-				Log: s.Logger("causeway", logs), Printf: screen.printf,
+				Log:      s.Logger("causeway", logs),
+				Printf:   screen.printf,
 				Progress: func(ctx context.Context, snapshot func() []status.Route) { showProgress(ctx, screen, snapshot) },
 			}))
 		}),

@@ -33,7 +33,8 @@ func newSupportBundle() (cmd *cobra.Command) {
 		cpuTime time.Duration
 	)
 	cmd = mutation{
-		use: "support-bundle", short: "Save the status, events, masked configuration and profiles to one file",
+		use:   "support-bundle",
+		short: "Save the status, events, masked configuration and profiles to one file",
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().StringVar(&path, "file", "", "the tar.gz `FILE` to write, or - for standard output (default: causeway-support-TIME.tar.gz)")
 			cmd.Flags().DurationVar(&cpuTime, "cpu-profile", 5*time.Second, "how long to record the CPU profile if server.pprof is set; 0 omits that profile")
@@ -231,7 +232,12 @@ func (b *supportBundle) archive(dir string, now time.Time) ([]byte, error) {
 	archive := tar.NewWriter(compressed)
 	var errs []error
 	for _, f := range b.files {
-		errs = append(errs, archive.WriteHeader(&tar.Header{Name: dir + "/" + f.name, Mode: 0o600, Size: int64(len(f.content)), ModTime: now}))
+		errs = append(errs, archive.WriteHeader(&tar.Header{
+			Name:    dir + "/" + f.name,
+			Mode:    0o600,
+			Size:    int64(len(f.content)),
+			ModTime: now,
+		}))
 		_, err := archive.Write(f.content)
 		errs = append(errs, err)
 	}
@@ -243,7 +249,8 @@ func (b *supportBundle) archive(dir string, now time.Time) ([]byte, error) {
 
 func newLogLevel() *cobra.Command {
 	get := query[api.LogLevel]{
-		use: "get", short: "Show the log level of the process at --api",
+		use:   "get",
+		short: "Show the log level of the process at --api",
 		get: func(ctx context.Context, c *client.Client, _ []string) (level api.LogLevel, err error) {
 			err = c.Get(ctx, api.LogLevelPath, nil, &level)
 			return level, err
@@ -254,7 +261,8 @@ func newLogLevel() *cobra.Command {
 		},
 	}.command()
 	set := mutation{
-		use: "set LEVEL", short: "Set the log level of the process at --api until its next restart or reload",
+		use:   "set LEVEL",
+		short: "Set the log level of the process at --api until its next restart or reload",
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			var level api.LogLevel
 			err := c.Send(ctx, http.MethodPut, api.LogLevelPath, map[string]string{"level": args[0]}, &level)
@@ -274,7 +282,9 @@ type versionView struct {
 func newVersion(stdout io.Writer) *cobra.Command {
 	var out output
 	cmd := &cobra.Command{
-		Use: "version", Short: "Print the version", Args: argsFromUsage,
+		Use:   "version",
+		Short: "Print the version",
+		Args:  argsFromUsage,
 		RunE: action(func(context.Context) error {
 			v := versionView{Version: program.Version(), Revision: program.Revision(), GoVersion: runtime.Version()}
 			return out.print(stdout, v, func(t *table) { t.row("causeway "+v.Version, v.Revision, v.GoVersion) })

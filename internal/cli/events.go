@@ -36,7 +36,9 @@ type eventsCommand struct {
 
 func newEvents() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "events", Short: "List events, such as halted partitions, skipped offsets and truncated logs", Args: argsFromUsage,
+		Use:   "events",
+		Short: "List events, such as halted partitions, skipped offsets and truncated logs",
+		Args:  argsFromUsage,
 	}
 	e := &eventsCommand{cmd: cmd, lastID: map[string]int64{}}
 	withClient(cmd, e.run)

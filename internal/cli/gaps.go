@@ -70,8 +70,11 @@ func readGaps(ctx context.Context, c *client.Client, directions []string, select
 func newGaps(stderr io.Writer) *cobra.Command {
 	s := gapSelection{accepted: true}
 	list := routeQuery[failover.Gap]{
-		use: "list", short: "List the known gaps, including the accepted ones", table: gapRows,
-		flags: s.topics.flag, check: s.checkPatterns,
+		use:   "list",
+		short: "List the known gaps, including the accepted ones",
+		table: gapRows,
+		flags: s.topics.flag,
+		check: s.checkPatterns,
 		get: func(ctx context.Context, c *client.Client, _ []string) ([]failover.Gap, error) {
 			gaps, err := c.Gaps(ctx)
 			return slices.DeleteFunc(gaps, func(g failover.Gap) bool { return !s.selects(&g) }), err
@@ -107,7 +110,8 @@ func gapPartition(g *failover.Gap) string { return fmt.Sprintf("%s-%d", g.Cluste
 func newGapsExport(stderr io.Writer) *cobra.Command {
 	var s gapSelection
 	return mutation{
-		use: "export FILE", short: "Write the records of the known gaps to a file, as JSON lines",
+		use:   "export FILE",
+		short: "Write the records of the known gaps to a file, as JSON lines",
 		flags: func(cmd *cobra.Command) {
 			s.topics.flag(cmd.Flags())
 			cmd.Flags().BoolVar(&s.accepted, "all", false, "also export the gaps that are accepted")
@@ -129,7 +133,8 @@ func newGapsAccept(stderr io.Writer) *cobra.Command {
 	var s gapSelection
 	var p prompt
 	return mutation{
-		use: "accept", short: "Accept that the records of the known gaps are not mirrored",
+		use:   "accept",
+		short: "Accept that the records of the known gaps are not mirrored",
 		flags: func(cmd *cobra.Command) {
 			s.topics.flag(cmd.Flags())
 			p.register(cmd)
@@ -239,7 +244,13 @@ func exportUniqueRecords(ctx context.Context, c *client.Client, plan *failover.P
 	var ranges []routed[failover.Gap]
 	for i := range plan.UniqueRecords {
 		r := &plan.UniqueRecords[i]
-		gap := failover.Gap{Gap: r.Gap(), Topic: r.Topic, Cluster: plan.Source, ClusterTopic: r.Topic, Code: status.StrandedRecords}
+		gap := failover.Gap{
+			Gap:          r.Gap(),
+			Topic:        r.Topic,
+			Cluster:      plan.Source,
+			ClusterTopic: r.Topic,
+			Code:         status.StrandedRecords,
+		}
 		ranges = append(ranges, routed[failover.Gap]{route: c.Route, item: gap})
 	}
 	// The ranges come from the present logs, so offsets without a record are no loss. A compacted topic has many of them.

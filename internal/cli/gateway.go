@@ -47,7 +47,9 @@ type gatewayCommand struct {
 func newGateway(stdout, stderr io.Writer) *cobra.Command {
 	c := &gatewayCommand{cfg: gatewayConfig{Proxy: gateway.DefaultConfig(), Listen: ":9092"}}
 	cmd := &cobra.Command{
-		Use: "gateway", Short: "Proxy a Kafka cluster through one host, and move its clients at each cutover of a route", Args: argsFromUsage,
+		Use:   "gateway",
+		Short: "Proxy a Kafka cluster through one host, and move its clients at each cutover of a route",
+		Args:  argsFromUsage,
 	}
 	cmd.RunE = action(func(ctx context.Context) error {
 		err := c.run(ctx, stdout, stderr) // this call may set --log-format from the configuration file
@@ -300,8 +302,10 @@ func serveGatewayMetrics(ctx context.Context, l net.Listener, reg *prometheus.Re
 		_, _ = io.WriteString(w, "ok\n")
 	})
 	server := &http.Server{
-		Handler: mux, ReadHeaderTimeout: timeout, WriteTimeout: timeout,
-		ErrorLog: log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
+		Handler:           mux,
+		ReadHeaderTimeout: timeout,
+		WriteTimeout:      timeout,
+		ErrorLog:          log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 	}
 	closing := context.AfterFunc(ctx, func() { _ = server.Close() })
 	defer closing()

@@ -21,7 +21,8 @@ from its --state directory. Otherwise its clients may write to the old cluster a
 
 func newGateways() *cobra.Command {
 	list := routeQuery[clientswitch.Gateway]{
-		use: "list", short: "List the gateways that follow each route, their active cluster and their clients",
+		use:   "list",
+		short: "List the gateways that follow each route, their active cluster and their clients",
 		get: func(ctx context.Context, c *client.Client, _ []string) ([]clientswitch.Gateway, error) {
 			return c.Gateways(ctx)
 		},
@@ -35,7 +36,8 @@ func newGateways() *cobra.Command {
 		table: gatewayRows,
 	}
 	remove := mutation{
-		use: "remove ID", short: "End the registration of a gateway that has stopped permanently",
+		use:     "remove ID",
+		short:   "End the registration of a gateway that has stopped permanently",
 		warning: removeGatewayWarning,
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			return args[0] + ": removed; delete its --state directory before you start it again", c.RemoveGateway(ctx, args[0])

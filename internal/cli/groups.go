@@ -31,7 +31,8 @@ func newGroupsList(stderr io.Writer) *cobra.Command {
 	var filter string
 	var printing sync.Mutex
 	return routeQuery[groupsync.Group]{
-		use: "list", short: "List the selected consumer groups with their sync state",
+		use:   "list",
+		short: "List the selected consumer groups with their sync state",
 		flags: func(set *pflag.FlagSet) {
 			set.StringVar(&filter, "filter", "", "show only groups whose name, state, problem or topics contain this `TEXT`")
 		},
@@ -63,7 +64,8 @@ func newGroupsList(stderr io.Writer) *cobra.Command {
 
 func newGroupsDescribe() *cobra.Command {
 	return routeQuery[groupsync.Group]{
-		use: "describe GROUP", short: "Show the source and target offsets of a consumer group in each partition",
+		use:   "describe GROUP",
+		short: "Show the source and target offsets of a consumer group in each partition",
 		get: func(ctx context.Context, c *client.Client, args []string) ([]groupsync.Group, error) {
 			found := make([]groupsync.Group, 1)
 			err := c.Get(ctx, groupPath(args[0]), nil, &found[0])
@@ -97,7 +99,8 @@ func newGroupsSync() *cobra.Command {
 	var force bool
 	var topics []string
 	return mutation{
-		use: "sync GROUP", short: "Sync a consumer group now",
+		use:   "sync GROUP",
+		short: "Sync a consumer group now",
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().BoolVar(&force, "force", false, "replace offsets that a consumer or another route has committed on the target, also in promoted topics")
 			cmd.Flags().StringSliceVar(&topics, "topics", nil, "limit --force to the source topics with these names, as `TOPIC,...`")

@@ -18,7 +18,9 @@ import (
 func newRun(stdout, stderr io.Writer) *cobra.Command {
 	var f settingFlags
 	cmd := &cobra.Command{
-		Use: "run", Short: "Run a mirror, with its state in Kafka or in a local directory", Args: argsFromUsage,
+		Use:   "run",
+		Short: "Run a mirror, with its state in Kafka or in a local directory",
+		Args:  argsFromUsage,
 		RunE: action(func(ctx context.Context) error {
 			load := func() (*config.File, error) {
 				s, err := f.load()

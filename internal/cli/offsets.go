@@ -63,7 +63,8 @@ func newOffsetsExport() *cobra.Command {
 		file   outputFile
 	)
 	return mutation{
-		use: "export", short: "Export the committed offsets as JSON, for use with offsets import",
+		use:   "export",
+		short: "Export the committed offsets as JSON, for use with offsets import",
 		flags: func(cmd *cobra.Command) {
 			topics.flag(cmd.Flags())
 			file.flag(cmd)
@@ -118,7 +119,12 @@ func export(ctx context.Context, c *client.Client, topics *topicPatterns) (saved
 	if c.Partial() { // an import would leave out the other partitions without an error
 		return saved, 0, errors.New("no offsets were exported: " + partialView)
 	}
-	saved = exportFile{Version: exportVersion, Route: current.Route.Name, Time: time.Now().UTC().Truncate(time.Second), Offsets: []committedOffset{}}
+	saved = exportFile{
+		Version: exportVersion,
+		Route:   current.Route.Name,
+		Time:    time.Now().UTC().Truncate(time.Second),
+		Offsets: []committedOffset{},
+	}
 	names := make([]string, len(parts))
 	for i := range parts {
 		p := &parts[i]
@@ -136,7 +142,9 @@ func export(ctx context.Context, c *client.Client, topics *topicPatterns) (saved
 
 func newOffsetsImport() *cobra.Command {
 	return mutation{
-		use: "import FILE", short: "Reset partitions to the offsets in an exported file", warning: resetWarning,
+		use:     "import FILE",
+		short:   "Reset partitions to the offsets in an exported file",
+		warning: resetWarning,
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			saved, err := readExportFile(args[0])
 			if err != nil {
@@ -274,7 +282,9 @@ type translation struct {
 func newOffsetsTranslate() *cobra.Command {
 	var t translation
 	cmd := &cobra.Command{
-		Use: "translate", Short: "Translate a source offset or a consumer group's offsets to target offsets", Args: groupOrOffset,
+		Use:   "translate",
+		Short: "Translate a source offset or a consumer group's offsets to target offsets",
+		Args:  groupOrOffset,
 	}
 	withClient(cmd, func(ctx context.Context, c *client.Client, _ []string) error { return t.run(ctx, c, cmd) })
 	t.out.flag(coversAllRoutes(cmd))

@@ -37,7 +37,8 @@ func newPartitionsList() *cobra.Command {
 	var topics topicPatterns
 	var filter string
 	return routeQuery[status.Partition]{
-		use: "list", short: "List partitions with their state, offsets and lag",
+		use:   "list",
+		short: "List partitions with their state, offsets and lag",
 		flags: func(set *pflag.FlagSet) {
 			topics.flag(set)
 			set.StringVar(&filter, "filter", "", "show only partitions whose name or state contains this `TEXT`")
@@ -93,7 +94,9 @@ func (v partitionMutation) command() *cobra.Command {
 		v.args = argsFromUsage
 	}
 	return mutation{
-		use: v.use, short: v.short, args: requireFlags(v.args, "topic", "partition"),
+		use:   v.use,
+		short: v.short,
+		args:  requireFlags(v.args, "topic", "partition"),
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().StringVar(&p.Topic, "topic", "", "`NAME` of the topic")
 			cmd.Flags().Func("partition", "`NUMBER` of the partition", number(&p.Partition, 0))
@@ -116,7 +119,8 @@ func partitionPath(p route.Partition, subpath string) string {
 // partitionAction returns a command that posts an action on a partition, without a request body.
 func partitionAction(use, short, done string) partitionMutation {
 	return partitionMutation{
-		use: use, short: short,
+		use:   use,
+		short: short,
 		do: func(ctx context.Context, c *client.Client, p route.Partition) (string, error) {
 			return done, c.Send(ctx, http.MethodPost, partitionPath(p, use), nil, nil)
 		},
@@ -128,7 +132,9 @@ func newPartitionsMove() *cobra.Command {
 		Worker string `json:"worker"`
 	}
 	return partitionMutation{
-		use: "move", short: "Move a partition to a worker and pin it there", args: requireFlags(argsFromUsage, "worker"),
+		use:   "move",
+		short: "Move a partition to a worker and pin it there",
+		args:  requireFlags(argsFromUsage, "worker"),
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().StringVar(&to.Worker, "worker", "", "`ID` of the worker; an empty value unpins the partition")
 		},
@@ -145,7 +151,10 @@ func newPartitionsMove() *cobra.Command {
 func newPartitionsLimit() *cobra.Command {
 	var l limits
 	return partitionMutation{
-		use: "limit", short: "Set the rate limit of a partition", args: requireAnyFlag(argsFromUsage, limitFlags()...), flags: l.flag,
+		use:   "limit",
+		short: "Set the rate limit of a partition",
+		args:  requireAnyFlag(argsFromUsage, limitFlags()...),
+		flags: l.flag,
 		do: func(ctx context.Context, c *client.Client, p route.Partition) (string, error) {
 			return l.String(), c.Send(ctx, http.MethodPut, partitionPath(p, "limits"), l, nil)
 		},
@@ -159,7 +168,9 @@ func newPartitionsReset() *cobra.Command {
 	var p route.Partition
 	var wholeTopic bool
 	return mutation{
-		use: "reset", short: "Reset a partition to a source offset", warning: resetWarning,
+		use:     "reset",
+		short:   "Reset a partition to a source offset",
+		warning: resetWarning,
 		args: func(cmd *cobra.Command, positional []string) error {
 			// Any other position could skip or repeat the records of a whole topic because of one forgotten flag.
 			if to == control.Target {

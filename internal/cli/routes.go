@@ -28,17 +28,20 @@ func newRoutes() *cobra.Command {
 	cmd := group("routes", "List, add, remove, pause and resume the routes of a deployment",
 		newRoutesList(), newRoutesDescribe(), newRoutesAdd(),
 		mutation{
-			use: "remove NAME", short: "Stop and remove a route that was added at run time",
+			use:     "remove NAME",
+			short:   "Stop and remove a route that was added at run time",
 			warning: "New records of the route's topics are no longer copied. The checkpoints are kept.",
 			do:      plainRequest(http.MethodDelete, "/api/v1/routes/%s", "removed; its checkpoints are kept"),
 		}.command(),
 		mutation{
-			use: "pause NAME", short: "Stop mirroring all topics of a route until it is resumed",
-			do: inEachDirection("pause", "paused"),
+			use:   "pause NAME",
+			short: "Stop mirroring all topics of a route until it is resumed",
+			do:    inEachDirection("pause", "paused"),
 		}.command(),
 		mutation{
-			use: "resume NAME", short: "Resume a paused route",
-			do: inEachDirection("resume", "resumed"),
+			use:   "resume NAME",
+			short: "Resume a paused route",
+			do:    inEachDirection("resume", "resumed"),
 		}.command(),
 	)
 	for _, child := range cmd.Commands() {
@@ -75,7 +78,8 @@ func inEachDirection(action, done string) func(context.Context, *client.Client, 
 
 func newRoutesList() (cmd *cobra.Command) {
 	cmd = query[[]api.RouteInfo]{
-		use: "list", short: "List the routes with their state, failover readiness, lag and recovery point",
+		use:   "list",
+		short: "List the routes with their state, failover readiness, lag and recovery point",
 		get: func(ctx context.Context, c *client.Client, _ []string) ([]api.RouteInfo, error) {
 			list, err := selectedRoutes(ctx, c)
 			if problem := incomplete(&list); problem != nil {
@@ -108,7 +112,8 @@ func partitionCount(r *status.Route) (n int) {
 
 func newRoutesDescribe() *cobra.Command {
 	return query[api.RouteInfo]{
-		use: "describe NAME", short: "Show the definition and the state of a route",
+		use:   "describe NAME",
+		short: "Show the definition and the state of a route",
 		get: func(ctx context.Context, c *client.Client, args []string) (info api.RouteInfo, err error) {
 			err = c.Get(ctx, routePath(args[0]), nil, &info)
 			return info, err
@@ -147,7 +152,9 @@ func describeRoute(t *table, r api.RouteInfo) {
 func newRoutesAdd() *cobra.Command {
 	var spec control.RouteSpec
 	return mutation{
-		use: "add NAME", short: "Start a route between two clusters of the configuration", args: requireFlags(argsFromUsage, "source", "target"),
+		use:   "add NAME",
+		short: "Start a route between two clusters of the configuration",
+		args:  requireFlags(argsFromUsage, "source", "target"),
 		flags: func(cmd *cobra.Command) {
 			set := cmd.Flags()
 			set.StringVar(&spec.Source, "source", "", "name of the `CLUSTER` to read from (required)")

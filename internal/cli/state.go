@@ -30,8 +30,9 @@ func newStateMigrate(stdout, stderr io.Writer) *cobra.Command {
 		out              output
 	)
 	cmd := &cobra.Command{
-		Use: "migrate", Short: "Copy the checkpoints and settings of a stopped mirror between a directory, ZooKeeper and Kafka",
-		Args: requireFlags(argsFromUsage, "from", "to"),
+		Use:   "migrate",
+		Short: "Copy the checkpoints and settings of a stopped mirror between a directory, ZooKeeper and Kafka",
+		Args:  requireFlags(argsFromUsage, "from", "to"),
 		RunE: action(func(ctx context.Context) error {
 			from, fromErr := loadFile(fromPath)
 			to, toErr := loadFile(toPath)
@@ -68,7 +69,9 @@ func newZooKeeperSecure(stdout io.Writer) *cobra.Command {
 	var path, oldPasswordFile string
 	var out output
 	cmd := &cobra.Command{
-		Use: "secure", Short: "Apply the configured ACL to the existing ZooKeeper nodes of a deployment", Args: requireFlags(argsFromUsage, "config"),
+		Use:   "secure",
+		Short: "Apply the configured ACL to the existing ZooKeeper nodes of a deployment",
+		Args:  requireFlags(argsFromUsage, "config"),
 		RunE: action(func(ctx context.Context) error {
 			return secureZooKeeper(ctx, stdout, out, path, oldPasswordFile)
 		}),

@@ -39,8 +39,11 @@ type statusView struct {
 
 func newStatus() *cobra.Command {
 	cmd := query[*statusView]{
-		use: "status", short: "Show the health and the failover readiness of all routes",
-		get: getStatus, table: statusRows, verdict: (*statusView).verdict,
+		use:     "status",
+		short:   "Show the health and the failover readiness of all routes",
+		get:     getStatus,
+		table:   statusRows,
+		verdict: (*statusView).verdict,
 	}.command()
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -25,7 +25,9 @@ func newSync() *cobra.Command {
 
 func newSyncPlan() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "plan", Short: "List the config and ACL changes that sync would make", Args: argsFromUsage,
+		Use:   "plan",
+		Short: "List the config and ACL changes that sync would make",
+		Args:  argsFromUsage,
 	}
 	var out output
 	out.flag(cmd)
@@ -63,7 +65,10 @@ func planOffline(ctx context.Context, c *client.Client, path string) (none route
 	var selected api.RouteList
 	for _, spec := range f.RouteSpecs() {
 		if c.Route == "" || c.Route == spec.Name {
-			selected.Routes = append(selected.Routes, api.RouteInfo{RouteEntry: control.RouteEntry{RouteSpec: spec}, Label: spec.Name})
+			selected.Routes = append(selected.Routes, api.RouteInfo{
+				RouteEntry: control.RouteEntry{RouteSpec: spec},
+				Label:      spec.Name,
+			})
 		}
 	}
 	if len(selected.Routes) == 0 {

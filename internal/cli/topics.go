@@ -22,17 +22,20 @@ func newTopics() *cobra.Command {
 		newTopicsList(), newTopicsDescribe(), newTopicsAdd(), newTopicsExpand(),
 		newTopicsLimit(),
 		mutation{
-			use: "remove TOPIC", short: "Stop mirroring a topic until it is added again",
+			use:     "remove TOPIC",
+			short:   "Stop mirroring a topic until it is added again",
 			warning: "New records of the topic are no longer copied. The checkpoints and the target topic are kept.",
 			do:      removeTopic,
 		}.inEitherDirection(),
 		mutation{
-			use: "pause TOPIC", short: "Pause mirroring of a topic",
-			do: plainRequest(http.MethodPost, "/api/v1/topics/%s/pause", "paused"),
+			use:   "pause TOPIC",
+			short: "Pause mirroring of a topic",
+			do:    plainRequest(http.MethodPost, "/api/v1/topics/%s/pause", "paused"),
 		}.inEitherDirection(),
 		mutation{
-			use: "resume TOPIC", short: "Resume mirroring of a paused topic",
-			do: plainRequest(http.MethodPost, "/api/v1/topics/%s/resume", "resumed"),
+			use:   "resume TOPIC",
+			short: "Resume mirroring of a paused topic",
+			do:    plainRequest(http.MethodPost, "/api/v1/topics/%s/resume", "resumed"),
 		}.inEitherDirection(),
 	)
 }
@@ -52,7 +55,8 @@ func newTopicsList() *cobra.Command {
 		excluded bool
 	)
 	return routeQuery[any]{
-		use: "list", short: "List mirrored topics with their lag and throughput",
+		use:   "list",
+		short: "List mirrored topics with their lag and throughput",
 		flags: func(set *pflag.FlagSet) {
 			set.StringVar(&filter, "filter", "", "show only topics whose name or state contains this `TEXT`")
 			set.BoolVar(&excluded, "excluded", false, "list the topics that are not mirrored, with the reason")
@@ -96,7 +100,8 @@ func topicRows(t *table, topics []routed[any], excluded bool) {
 
 func newTopicsDescribe() *cobra.Command {
 	return routeQuery[api.Topic]{
-		use: "describe TOPIC", short: "Show one topic and its partitions",
+		use:   "describe TOPIC",
+		short: "Show one topic and its partitions",
 		get: func(ctx context.Context, c *client.Client, args []string) ([]api.Topic, error) {
 			// Only lists state whether they are partial, so the topic is put together from two lists.
 			parts, err := partitionsOf(ctx, c, args[0])
@@ -135,7 +140,8 @@ type topicPartitions struct {
 func newTopicsAdd() *cobra.Command {
 	var partitions int32
 	return mutation{
-		use: "add TOPIC", short: "Start mirroring a topic, including one that was removed",
+		use:   "add TOPIC",
+		short: "Start mirroring a topic, including one that was removed",
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().Func("partitions", "mirror `N` partitions (default: all partitions of the source topic)", number(&partitions, 1))
 		},
@@ -150,7 +156,9 @@ func newTopicsAdd() *cobra.Command {
 func newTopicsExpand() *cobra.Command {
 	var partitions int32
 	return mutation{
-		use: "expand TOPIC", short: "Increase the number of mirrored partitions of a topic", args: requireFlags(argsFromUsage, "partitions"),
+		use:   "expand TOPIC",
+		short: "Increase the number of mirrored partitions of a topic",
+		args:  requireFlags(argsFromUsage, "partitions"),
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().Func("partitions", "new total of `N` partitions; cannot be less than the current number", number(&partitions, 1))
 		},
@@ -164,7 +172,9 @@ func newTopicsExpand() *cobra.Command {
 func newTopicsLimit() *cobra.Command {
 	var l limits
 	return mutation{
-		use: "limit TOPIC", short: "Set the rate limit of a topic", args: requireAnyFlag(argsFromUsage, limitFlags()...),
+		use:   "limit TOPIC",
+		short: "Set the rate limit of a topic",
+		args:  requireAnyFlag(argsFromUsage, limitFlags()...),
 		flags: l.flag,
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			return args[0] + ": " + l.String(), c.Send(ctx, http.MethodPut, topicPath(args[0])+"/limits", l, nil)

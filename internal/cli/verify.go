@@ -44,8 +44,10 @@ type verifyCommand struct {
 func newVerify(stdout, stderr io.Writer) *cobra.Command {
 	v := &verifyCommand{stdout: stdout, stderr: stderr}
 	cmd := &cobra.Command{
-		Use: "verify", Short: "Compare both clusters record by record", Args: argsFromUsage,
-		RunE: action(v.run),
+		Use:   "verify",
+		Short: "Compare both clusters record by record",
+		Args:  argsFromUsage,
+		RunE:  action(v.run),
 	}
 	v.flags.clusterFlags(cmd)
 	v.flags.register(cmd, "rename", "state")
@@ -265,7 +267,13 @@ func rangeNotes(t *table, found *verify.Result) {
 }
 
 func (v *verifyCommand) compare(ctx context.Context, s *config.File) (found verify.Result, err error) {
-	cfg := verify.Config{File: s, Timeout: v.timeout, Sample: v.sample, Since: v.since, MirrorStart: v.from == "mirror-start"}
+	cfg := verify.Config{
+		File:        s,
+		Timeout:     v.timeout,
+		Sample:      v.sample,
+		Since:       v.since,
+		MirrorStart: v.from == "mirror-start",
+	}
 	v.history(ctx, &cfg)
 	if v.from == "checkpoint" {
 		if !bolt.Exists(s.Offsets.Dir) {

@@ -54,7 +54,9 @@ type caughtUp struct {
 
 func newWait() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "wait", Short: "Wait until the target has all records that the source has now", Args: argsFromUsage,
+		Use:   "wait",
+		Short: "Wait until the target has all records that the source has now",
+		Args:  argsFromUsage,
 	}
 	w := &waitCommand{cmd: cmd}
 	withClient(cmd, w.run)

@@ -20,8 +20,9 @@ func newWorkers() *cobra.Command {
 	return group("workers", "List, drain and enable the workers of a deployment",
 		newWorkersList(), newWorkersDrain(),
 		mutation{
-			use: "enable ID", short: "Allow a drained worker to receive partitions again",
-			do: plainRequest(http.MethodPost, "/api/v1/workers/%s/enable", "enabled; it can receive partitions again"),
+			use:   "enable ID",
+			short: "Allow a drained worker to receive partitions again",
+			do:    plainRequest(http.MethodPost, "/api/v1/workers/%s/enable", "enabled; it can receive partitions again"),
 		}.command(),
 	)
 }
@@ -29,7 +30,8 @@ func newWorkers() *cobra.Command {
 func newWorkersList() *cobra.Command {
 	var filter string
 	return routeQuery[api.Worker]{
-		use: "list", short: "List workers with their state, partition count and throughput",
+		use:   "list",
+		short: "List workers with their state, partition count and throughput",
 		flags: func(set *pflag.FlagSet) {
 			set.StringVar(&filter, "filter", "", "show only workers whose name or state contains this `TEXT`")
 		},
@@ -76,7 +78,8 @@ func mergeWorkers(workers []routed[api.Worker]) []routed[api.Worker] {
 
 func newWorkersDrain() *cobra.Command {
 	return mutation{
-		use: "drain ID", short: "Move the partitions of all routes off a worker and assign no new ones to it",
+		use:   "drain ID",
+		short: "Move the partitions of all routes off a worker and assign no new ones to it",
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
 			if err := c.Send(ctx, http.MethodPost, "/api/v1/workers/"+url.PathEscape(args[0])+"/drain", nil, nil); err != nil {
 				return "", err

@@ -371,8 +371,12 @@ func (f *File) Spill() queue.Config {
 		c.Dir = filepath.Join(routeDir(f.Offsets.Dir, f.routeName), "spill")
 	}
 	c.Limits = queue.Limits{
-		MemoryCapacity: w.MemoryCapacity, ByteCapacity: int64(w.ByteCapacity), ByteCapacityBufferPercentage: w.ByteCapacityBufferPercentage,
-		AvgItemSize: int64(w.AvgItemSize), OverflowCapacity: w.OverflowCapacity, OverflowTimeout: w.OverflowTimeout.Duration(),
+		MemoryCapacity:                w.MemoryCapacity,
+		ByteCapacity:                  int64(w.ByteCapacity),
+		ByteCapacityBufferPercentage:  w.ByteCapacityBufferPercentage,
+		AvgItemSize:                   int64(w.AvgItemSize),
+		OverflowCapacity:              w.OverflowCapacity,
+		OverflowTimeout:               w.OverflowTimeout.Duration(),
 		OverflowDeactivationThreshold: w.OverflowDeactivationThreshold,
 	}
 	return c

@@ -40,8 +40,11 @@ func (f *File) Filter() (Filter, error) {
 	include, includeErr := compilePatterns("route.topics.include", "topics", f.Route.Topics.Include)
 	exclude, excludeErr := compilePatterns("route.topics.exclude", "topics", f.Route.Topics.Exclude)
 	filter := Filter{
-		include: include, exclude: exclude, lists: f.topicLists(),
-		unrestricted: f.Compat.Unrestricted, stored: f.stored,
+		include:      include,
+		exclude:      exclude,
+		lists:        f.topicLists(),
+		unrestricted: f.Compat.Unrestricted,
+		stored:       f.stored,
 		selectedOnly: len(include) > 0 && (f.Server.ReadOnly || f.NeedsPromotion()),
 	}
 	if f.Route.Topics.Reversed && f.UniformRenamePattern() != "{topic}" {

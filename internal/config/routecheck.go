@@ -12,7 +12,9 @@ func (f *File) RouteCheck(h *handler.Handler) *coordination.RouteCheck {
 		return &coordination.RouteCheck{}
 	}
 	c := &coordination.RouteCheck{
-		Route: coordination.Route{Rename: f.RenamePattern()}, SourceBootstrap: f.Route.Source.Bootstrap, TargetBootstrap: f.Route.Target.Bootstrap,
+		Route:           coordination.Route{Rename: f.RenamePattern()},
+		SourceBootstrap: f.Route.Source.Bootstrap,
+		TargetBootstrap: f.Route.Target.Bootstrap,
 	}
 	switch {
 	case f.OnZooKeeper():

@@ -78,7 +78,11 @@ func (f *File) expand() expansion {
 	}
 	e.clusters[source.Name], e.clusters[target.Name] = source, target
 	e.routes = slices.Concat([]NamedRoute{{
-		Name: f.RouteName().Key(), Source: source.Name, Target: target.Name, RouteSettings: f.Route.RouteSettings, shorthand: true,
+		Name:          f.RouteName().Key(),
+		Source:        source.Name,
+		Target:        target.Name,
+		RouteSettings: f.Route.RouteSettings,
+		shorthand:     true,
 	}}, f.Routes)
 	switch stateName { // the words source and target take precedence over the names of the clusters
 	case "":
@@ -120,9 +124,18 @@ func (f *File) RouteSpecs() []control.RouteSpec {
 	for i := range all {
 		r := &all[i]
 		specs[i] = control.RouteSpec{
-			Name: r.Name, Source: r.Source, Target: r.Target, Topics: r.Topics.Include, ExcludeTopics: r.Topics.Exclude,
-			Groups: r.Sync.Groups.Include, Rename: r.Topics.Rename, Mapping: r.Topics.Mapping, Start: r.Start,
-			SyncACLs: r.Sync.ACLs.Enabled, PreserveOffsets: r.PreserveOffsets, OffsetsGroup: r.OffsetsGroup,
+			Name:            r.Name,
+			Source:          r.Source,
+			Target:          r.Target,
+			Topics:          r.Topics.Include,
+			ExcludeTopics:   r.Topics.Exclude,
+			Groups:          r.Sync.Groups.Include,
+			Rename:          r.Topics.Rename,
+			Mapping:         r.Topics.Mapping,
+			Start:           r.Start,
+			SyncACLs:        r.Sync.ACLs.Enabled,
+			PreserveOffsets: r.PreserveOffsets,
+			OffsetsGroup:    r.OffsetsGroup,
 		}
 	}
 	return specs
@@ -186,7 +199,13 @@ func (f *File) routeOf(spec *control.RouteSpec) (NamedRoute, error) {
 		s.Sync.Groups.Include = spec.Groups
 		s.Sync.Groups.Exclude = nil
 	}
-	return NamedRoute{Name: spec.Name, Source: spec.Source, Target: spec.Target, OffsetsGroup: spec.OffsetsGroup, RouteSettings: s}, nil
+	return NamedRoute{
+		Name:          spec.Name,
+		Source:        spec.Source,
+		Target:        spec.Target,
+		OffsetsGroup:  spec.OffsetsGroup,
+		RouteSettings: s,
+	}, nil
 }
 
 // reverseOf returns the reverse direction of a route. It has the settings of the route, so that a round trip changes

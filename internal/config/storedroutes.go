@@ -45,7 +45,12 @@ func (f *File) RemoveRoute(c *coordination.StoredRoutes, name string) (control.R
 	spec := c.Routes[i]
 	c.Routes = slices.Delete(c.Routes, i, i+1)
 	c.Removed = append(c.Removed, control.RouteSpec{
-		Name: name, Source: spec.Source, Target: spec.Target, Rename: spec.Rename, Like: spec.Like, OffsetsGroup: spec.OffsetsGroup,
+		Name:         name,
+		Source:       spec.Source,
+		Target:       spec.Target,
+		Rename:       spec.Rename,
+		Like:         spec.Like,
+		OffsetsGroup: spec.OffsetsGroup,
 	})
 	return spec, nil
 }

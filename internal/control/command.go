@@ -50,7 +50,11 @@ func parseEpoch(text string) (Epoch, error) {
 	n, err := strconv.ParseInt(id, 10, 64)
 	m, err2 := strconv.ParseInt(epoch, 10, 16)
 	if err = errors.Join(err, err2); err != nil {
-		return Epoch{}, &InvalidError{Key: fieldFrom, Value: text, Reason: "must be a producer ID and an epoch, such as 4001/0"}
+		return Epoch{}, &InvalidError{
+			Key:    fieldFrom,
+			Value:  text,
+			Reason: "must be a producer ID and an epoch, such as 4001/0",
+		}
 	}
 	return Epoch{ProducerID: n, Epoch: int16(m)}, nil
 }
@@ -136,7 +140,11 @@ func ParseOffsetSpec(text string) (OffsetSpec, error) {
 	}
 	at, err := time.Parse(time.RFC3339, text)
 	if err != nil {
-		return OffsetSpec{}, &InvalidError{Key: "to", Value: text, Reason: "must be earliest, latest, target, an offset, or a time such as 2006-01-02T15:04:05Z"}
+		return OffsetSpec{}, &InvalidError{
+			Key:    "to",
+			Value:  text,
+			Reason: "must be earliest, latest, target, an offset, or a time such as 2006-01-02T15:04:05Z",
+		}
 	}
 	return OffsetSpec{at.Format(time.RFC3339Nano)}, nil
 }

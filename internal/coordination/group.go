@@ -184,7 +184,10 @@ func (m *groupMember) rebalance(ctx context.Context) (int32, error) {
 	request.ProtocolType = new(protocolType)
 	request.Protocol = new(protocolName)
 	for _, member := range joined.Members { // the broker logs a warning for each empty assignment
-		request.GroupAssignment = append(request.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: member.MemberID, MemberAssignment: []byte{0}})
+		request.GroupAssignment = append(request.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{
+			MemberID:         member.MemberID,
+			MemberAssignment: []byte{0},
+		})
 	}
 	synced, err := request.RequestWith(ctx, m.client)
 	if err == nil {

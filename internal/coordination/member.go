@@ -23,7 +23,11 @@ type member struct {
 
 // Member returns the connection of the node's worker to the route. Call its Run method once.
 func (r *RouteClient) Member() Member {
-	return &member{RouteClient: r, partitions: newPartitions(r.node.cfg.ID, r.node.session), commandsChanged: make(chan struct{}, 1)}
+	return &member{
+		RouteClient:     r,
+		partitions:      newPartitions(r.node.cfg.ID, r.node.session),
+		commandsChanged: make(chan struct{}, 1),
+	}
 }
 
 // HoldUntil keeps the worker of a leading node from starting partitions until the node's controller closes elected. A

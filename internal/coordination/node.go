@@ -113,8 +113,14 @@ func NewNode(ctx context.Context, cfg NodeConfig, state kv.Store, group Group, l
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	cfg.Process = cmp.Or(cfg.Process, NewProcess())
 	n := &Node{
-		cfg: cfg, state: state, group: group, log: log, session: cfg.Process.session, stop: cancel,
-		status: &status{members: new([]string), roster: &roster{}, expired: true}, changed: make(chan struct{}),
+		cfg:     cfg,
+		state:   state,
+		group:   group,
+		log:     log,
+		session: cfg.Process.session,
+		stop:    cancel,
+		status:  &status{members: new([]string), roster: &roster{}, expired: true},
+		changed: make(chan struct{}),
 		altered: make(chan struct{}, 1),
 	}
 	n.Describe(nil)
@@ -216,8 +222,14 @@ func (n *Node) decide(reason error) bool {
 // describe returns the record of the node.
 func (n *Node) describe() participant {
 	return participant{
-		ID: n.cfg.ID, Session: n.session, Started: n.cfg.Process.started, Address: n.cfg.Address, Host: n.cfg.Host,
-		Routes: *n.routes.Load(),
-		Worker: n.cfg.Worker, Candidate: n.cfg.Candidate, Admitted: n.cfg.Process.admitted(),
+		ID:        n.cfg.ID,
+		Session:   n.session,
+		Started:   n.cfg.Process.started,
+		Address:   n.cfg.Address,
+		Host:      n.cfg.Host,
+		Routes:    *n.routes.Load(),
+		Worker:    n.cfg.Worker,
+		Candidate: n.cfg.Candidate,
+		Admitted:  n.cfg.Process.admitted(),
 	}
 }

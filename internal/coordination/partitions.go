@@ -47,8 +47,11 @@ type transition struct {
 
 func newPartitions(worker, session string) *partitions {
 	return &partitions{
-		worker: worker, session: session,
-		finished: make(chan struct{}, 1), unreported: make(chan struct{}, 1), states: map[route.Partition]*partition{},
+		worker:     worker,
+		session:    session,
+		finished:   make(chan struct{}, 1),
+		unreported: make(chan struct{}, 1),
+		states:     map[route.Partition]*partition{},
 	}
 }
 

@@ -44,7 +44,12 @@ type storedTopic struct {
 }
 
 func storeTopic(t Topic) *storedTopic {
-	s := &storedTopic{Version: t.Version, Partitions: t.Partitions, Origin: t.Origin, Assigned: map[string]map[string][]int32{}}
+	s := &storedTopic{
+		Version:    t.Version,
+		Partitions: t.Partitions,
+		Origin:     t.Origin,
+		Assigned:   map[string]map[string][]int32{},
+	}
 	for _, p := range slices.Sorted(maps.Keys(t.Assigned)) {
 		for worker, state := range t.Assigned[p] {
 			if s.Assigned[worker] == nil {
@@ -58,8 +63,11 @@ func storeTopic(t Topic) *storedTopic {
 
 func (s storedTopic) topic(name string, shared singles) (Topic, error) {
 	t := Topic{
-		Name: name, Partitions: s.Partitions, Origin: s.Origin, Version: s.Version,
-		Assigned: Assignment{},
+		Name:       name,
+		Partitions: s.Partitions,
+		Origin:     s.Origin,
+		Version:    s.Version,
+		Assigned:   Assignment{},
 	}
 	if s.Partitions < 0 || s.Partitions > MaxPartitions {
 		return t, fmt.Errorf("partitions: %d: must be 0 to %d", s.Partitions, MaxPartitions)

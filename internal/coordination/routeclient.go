@@ -59,8 +59,14 @@ func (n *Node) Route(name string) *RouteClient {
 	prefix := "routes/" + name + "/"
 	stopped := make(chan struct{})
 	r := &RouteClient{
-		node: n, name: name, prefix: prefix, log: n.log.With("route", name), watch: n.state.Watch(prefix),
-		stop: sync.OnceFunc(func() { close(stopped) }), current: emptySnapshot(), changed: make(chan struct{}),
+		node:    n,
+		name:    name,
+		prefix:  prefix,
+		log:     n.log.With("route", name),
+		watch:   n.state.Watch(prefix),
+		stop:    sync.OnceFunc(func() { close(stopped) }),
+		current: emptySnapshot(),
+		changed: make(chan struct{}),
 	}
 	r.running.Go(func() { r.follow(stopped) })
 	return r

@@ -30,13 +30,22 @@ type snapshot struct {
 func emptySnapshot() *snapshot {
 	return &snapshot{
 		State: State{
-			Topics: map[string]Topic{}, Unreadable: map[string]bool{}, Workers: map[string]Worker{},
-			Views: map[string]Assignment{}, Balancing: true, Excluded: map[string]bool{},
-			Pins: map[route.Partition]string{}, Settings: map[string]control.Topic{},
+			Topics:     map[string]Topic{},
+			Unreadable: map[string]bool{},
+			Workers:    map[string]Worker{},
+			Views:      map[string]Assignment{},
+			Balancing:  true,
+			Excluded:   map[string]bool{},
+			Pins:       map[route.Partition]string{},
+			Settings:   map[string]control.Topic{},
 		},
-		roster: &roster{}, sessions: map[string]string{}, draining: map[string]bool{}, views: map[string]map[string]storedView{},
-		resets: map[string]map[string][]int32{}, commands: map[route.Partition]*storedCommand{},
-		holders: map[string]Assignment{},
+		roster:   &roster{},
+		sessions: map[string]string{},
+		draining: map[string]bool{},
+		views:    map[string]map[string]storedView{},
+		resets:   map[string]map[string][]int32{},
+		commands: map[route.Partition]*storedCommand{},
+		holders:  map[string]Assignment{},
 	}
 }
 

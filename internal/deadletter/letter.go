@@ -167,9 +167,18 @@ func (q *Queue) List(ctx context.Context, source, topic string) (all []Letter, e
 				return fmt.Errorf("cannot list the dead letters: the total size of their rejection reasons exceeds %d bytes", maxListText) //nolint:err113 // only displayed
 			}
 			all = append(all, Letter{
-				DeadLetterTopic: p.Topic, DeadLetterPartition: p.Partition, DeadLetterOffset: int64(record.First),
-				Topic: source, Partition: l.partition, Offset: int64(l.offset), TargetTopic: l.target.Topic, TargetPartition: l.target.Partition,
-				Reason: l.reason, Time: time.UnixMilli(r.Timestamp).UTC(), Timestamp: time.UnixMilli(l.timestamp).UTC(), Bytes: len(r.Key) + len(r.Value),
+				DeadLetterTopic:     p.Topic,
+				DeadLetterPartition: p.Partition,
+				DeadLetterOffset:    int64(record.First),
+				Topic:               source,
+				Partition:           l.partition,
+				Offset:              int64(l.offset),
+				TargetTopic:         l.target.Topic,
+				TargetPartition:     l.target.Partition,
+				Reason:              l.reason,
+				Time:                time.UnixMilli(r.Timestamp).UTC(),
+				Timestamp:           time.UnixMilli(l.timestamp).UTC(),
+				Bytes:               len(r.Key) + len(r.Value),
 			})
 			return nil
 		})

@@ -58,7 +58,13 @@ type Queue struct {
 // NewQueue returns a Queue. It does no I/O. The optional callback announce receives the producer ID of each replay
 // before any record is written. If announce returns an error, the replay is canceled.
 func NewQueue(routeName string, client *wire.Client, notes ProgressStore, announce func(ctx context.Context, source string, id int64) error) *Queue {
-	return &Queue{group: GroupPrefix + routeName, client: client, store: notes, announce: announce, replaying: make(chan struct{}, 1)}
+	return &Queue{
+		group:     GroupPrefix + routeName,
+		client:    client,
+		store:     notes,
+		announce:  announce,
+		replaying: make(chan struct{}, 1),
+	}
 }
 
 const (

@@ -34,7 +34,14 @@ type incident struct {
 }
 
 func (e *Event) incident() incident {
-	key := incident{kind: e.Type, severity: e.Severity, topic: e.Topic, message: e.Message, reason: e.Reason, first: route.NoOffset}
+	key := incident{
+		kind:     e.Type,
+		severity: e.Severity,
+		topic:    e.Topic,
+		message:  e.Message,
+		reason:   e.Reason,
+		first:    route.NoOffset,
+	}
 	// An event with offsets may be the only record of a loss, so each range keeps its own entry. The offset of a halt is
 	// only a position, which the status of the partition shows too.
 	if e.FirstOffset != nil && e.LastOffset != nil && e.Type != PartitionHalted {

@@ -261,12 +261,19 @@ type Log struct {
 // memory.
 func NewLog(r route.Route, worker string, keep int, log hclog.Logger, reg prometheus.Registerer) *Log {
 	l := &Log{
-		route: route.NameOf(r.Key()), worker: worker, keep: func() int { return keep }, log: log,
+		route:  route.NameOf(r.Key()),
+		worker: worker,
+		keep:   func() int { return keep },
+		log:    log,
 		total: promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
-			Name: "causeway_events_total", Help: "Events by type.", ConstLabels: prometheus.Labels{"route": r.Key()},
+			Name:        "causeway_events_total",
+			Help:        "Events by type.",
+			ConstLabels: prometheus.Labels{"route": r.Key()},
 		}, []string{"type"}),
 		errors: promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
-			Name: "causeway_error_events_total", Help: "Events whose severity is error, by event type.", ConstLabels: prometheus.Labels{"route": r.Key()},
+			Name:        "causeway_error_events_total",
+			Help:        "Events whose severity is error, by event type.",
+			ConstLabels: prometheus.Labels{"route": r.Key()},
 		}, []string{"type"}),
 		waits:  purgatory.New[Type]("events", r.Key(), reg),
 		nextID: time.Now().UnixMicro(),

@@ -86,7 +86,12 @@ func DefaultConfig() Config {
 		IdleTimeout:      10 * time.Minute, // connections.max.idle.ms
 		FrameTimeout:     30 * time.Second,
 		DrainTimeout:     30 * time.Second,
-		Follow:           Follow{MaxHeldBytes: 64 << 20, HoldTimeout: 30 * time.Second, AbandonTimeout: 20 * time.Second, LateWriteWindow: time.Second},
+		Follow: Follow{
+			MaxHeldBytes:    64 << 20,
+			HoldTimeout:     30 * time.Second,
+			AbandonTimeout:  20 * time.Second,
+			LateWriteWindow: time.Second,
+		},
 	}
 }
 

@@ -40,8 +40,14 @@ type directory struct {
 
 func newDirectory(cfg Config, front int32, ports []int32, log hclog.Logger, m *metrics) *directory {
 	return &directory{
-		host: cfg.Advertise, names: cfg.Names, front: front, ports: ports, log: log, metrics: m,
-		endpoints: map[int32]*endpoint{}, indexByBroker: map[int32]int32{},
+		host:          cfg.Advertise,
+		names:         cfg.Names,
+		front:         front,
+		ports:         ports,
+		log:           log,
+		metrics:       m,
+		endpoints:     map[int32]*endpoint{},
+		indexByBroker: map[int32]int32{},
 	}
 }
 

@@ -68,11 +68,18 @@ type follower struct {
 
 func newFollower(g *Gateway, deps Deps) *follower {
 	return &follower{
-		gateway: g, cfg: g.cfg.Follow, deps: deps, log: g.log, metrics: newFollowerMetrics(deps.Route, deps.Reg),
-		source: side{Config: g.cfg.Upstream}, target: side{Config: g.cfg.Follow.Target},
-		held:  purgatory.New[struct{}]("gateway", deps.Route, deps.Reg),
-		small: semaphore.NewWeighted(g.cfg.Follow.MaxHeldBytes / 2), large: semaphore.NewWeighted(g.cfg.Follow.MaxHeldBytes / 2),
-		surveyWanted: make(chan struct{}, 1), surveyed: make(chan struct{}, 1),
+		gateway:      g,
+		cfg:          g.cfg.Follow,
+		deps:         deps,
+		log:          g.log,
+		metrics:      newFollowerMetrics(deps.Route, deps.Reg),
+		source:       side{Config: g.cfg.Upstream},
+		target:       side{Config: g.cfg.Follow.Target},
+		held:         purgatory.New[struct{}]("gateway", deps.Route, deps.Reg),
+		small:        semaphore.NewWeighted(g.cfg.Follow.MaxHeldBytes / 2),
+		large:        semaphore.NewWeighted(g.cfg.Follow.MaxHeldBytes / 2),
+		surveyWanted: make(chan struct{}, 1),
+		surveyed:     make(chan struct{}, 1),
 	}
 }
 
@@ -317,8 +324,12 @@ func (f *follower) begin(p *policy) {
 	active := f.side(p.directive.OnTarget)
 	old := f.current.Load()
 	g := &generation{
-		upstream: f.gateway.newUpstream(active.Config), mapping: newMapping(p.directive), started: time.Now(),
-		sessions: map[*session]bool{}, topicNames: map[route.TopicID]string{}, clusterID: p.directive.Active.ID,
+		upstream:   f.gateway.newUpstream(active.Config),
+		mapping:    newMapping(p.directive),
+		started:    time.Now(),
+		sessions:   map[*session]bool{},
+		topicNames: map[route.TopicID]string{},
+		clusterID:  p.directive.Active.ID,
 	}
 	g.policy.Store(p)
 	for name, t := range g.mapping.Topics {

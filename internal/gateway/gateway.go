@@ -61,8 +61,12 @@ func (g *Gateway) newUpstream(c cluster.Config) upstream {
 // New returns a gateway for a valid configuration. Call Run to start it.
 func New(cfg Config, deps Deps) *Gateway {
 	g := &Gateway{
-		cfg: cfg, log: deps.Log, metrics: newMetrics(deps.Route, deps.Reg),
-		connections: network.NewMetrics("gateway", deps.Route, deps.Reg), allowed: allowedVersions(), bufferBudget: semaphore.NewWeighted(cfg.MaxResponseBytes),
+		cfg:          cfg,
+		log:          deps.Log,
+		metrics:      newMetrics(deps.Route, deps.Reg),
+		connections:  network.NewMetrics("gateway", deps.Route, deps.Reg),
+		allowed:      allowedVersions(),
+		bufferBudget: semaphore.NewWeighted(cfg.MaxResponseBytes),
 	}
 	if deps.Report != nil {
 		g.follower = newFollower(g, deps)
@@ -163,8 +167,15 @@ func (g *Gateway) serve(ctx, stop context.Context, w origin) {
 		w.index = id
 	}
 	p := &pipe{
-		gateway: g, origin: w, log: log, cancel: cancel,
-		client: network.NewFrames(conn, network.Limits{Frame: g.cfg.MaxRequest, ReadTimeout: g.cfg.FrameTimeout, WriteTimeout: g.cfg.IdleTimeout}),
+		gateway: g,
+		origin:  w,
+		log:     log,
+		cancel:  cancel,
+		client: network.NewFrames(conn, network.Limits{
+			Frame:        g.cfg.MaxRequest,
+			ReadTimeout:  g.cfg.FrameTimeout,
+			WriteTimeout: g.cfg.IdleTimeout,
+		}),
 		window: network.NewWindow[pendingRequest](g.cfg.MaxInFlight, func(idle bool) { w.listener.SetIdle(w.raw, idle) }),
 	}
 	defer context.AfterFunc(stop, p.client.Stop)()

@@ -44,8 +44,13 @@ func newMapping(d *clientswitch.Directive) *mapping {
 		return &mapping{}
 	}
 	m := &mapping{
-		Switch: *d.Switch, switched: true, toBroker: topicIDs{}, toClient: topicIDs{}, earlierRanges: map[int64]bool{},
-		producerMask: clientswitch.MapProducerID(0, d.Generation), lastSequences: map[producerPartition]int32{},
+		Switch:        *d.Switch,
+		switched:      true,
+		toBroker:      topicIDs{},
+		toClient:      topicIDs{},
+		earlierRanges: map[int64]bool{},
+		producerMask:  clientswitch.MapProducerID(0, d.Generation),
+		lastSequences: map[producerPartition]int32{},
 	}
 	for earlier := range d.Generation {
 		m.earlierRanges[clientswitch.MapProducerID(0, earlier)>>clientswitch.ProducerRangeBits] = true

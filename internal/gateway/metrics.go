@@ -18,22 +18,32 @@ func newMetrics(route string, reg prometheus.Registerer) *metrics {
 	labels := prometheus.Labels{"route": route}
 	auto := promauto.With(reg)
 	bytes := auto.NewCounterVec(prometheus.CounterOpts{
-		Name: "causeway_gateway_bytes_total", Help: "Bytes forwarded to brokers (in) and to clients (out).", ConstLabels: labels,
+		Name:        "causeway_gateway_bytes_total",
+		Help:        "Bytes forwarded to brokers (in) and to clients (out).",
+		ConstLabels: labels,
 	}, []string{"direction"})
 	return &metrics{
 		requests: auto.NewCounterVec(prometheus.CounterOpts{
-			Name: "causeway_gateway_requests_total", Help: "Requests forwarded to brokers, by API.", ConstLabels: labels,
+			Name:        "causeway_gateway_requests_total",
+			Help:        "Requests forwarded to brokers, by API.",
+			ConstLabels: labels,
 		}, []string{"request"}),
 		rejected: auto.NewCounter(prometheus.CounterOpts{
-			Name: "causeway_gateway_requests_refused_total", Help: "Connections closed because of a disallowed or malformed request.",
+			Name:        "causeway_gateway_requests_refused_total",
+			Help:        "Connections closed because of a disallowed or malformed request.",
 			ConstLabels: labels,
 		}),
-		in: bytes.WithLabelValues("in"), out: bytes.WithLabelValues("out"),
+		in:  bytes.WithLabelValues("in"),
+		out: bytes.WithLabelValues("out"),
 		dialErrors: auto.NewCounter(prometheus.CounterOpts{
-			Name: "causeway_gateway_dial_errors_total", Help: "Failed connection attempts to brokers.", ConstLabels: labels,
+			Name:        "causeway_gateway_dial_errors_total",
+			Help:        "Failed connection attempts to brokers.",
+			ConstLabels: labels,
 		}),
 		brokers: auto.NewGauge(prometheus.GaugeOpts{
-			Name: "causeway_gateway_brokers", Help: "Brokers whose address the gateway knows.", ConstLabels: labels,
+			Name:        "causeway_gateway_brokers",
+			Help:        "Brokers whose address the gateway knows.",
+			ConstLabels: labels,
 		}),
 	}
 }
@@ -52,19 +62,28 @@ func newFollowerMetrics(route string, reg prometheus.Registerer) *followerMetric
 	auto := promauto.With(reg)
 	return &followerMetrics{
 		generation: auto.NewGauge(prometheus.GaugeOpts{
-			Name: "causeway_gateway_generation", Help: "Number of switches of the route that the gateway knows.", ConstLabels: labels,
+			Name:        "causeway_gateway_generation",
+			Help:        "Number of switches of the route that the gateway knows.",
+			ConstLabels: labels,
 		}),
 		holding: auto.NewGauge(prometheus.GaugeOpts{
-			Name: "causeway_gateway_holding", Help: "1 while the gateway holds requests for a cutover.", ConstLabels: labels,
+			Name:        "causeway_gateway_holding",
+			Help:        "1 while the gateway holds requests for a cutover.",
+			ConstLabels: labels,
 		}),
 		contact: auto.NewGauge(prometheus.GaugeOpts{
-			Name: "causeway_gateway_last_contact_timestamp_seconds", Help: "Time of the leader's last valid response, or 0.", ConstLabels: labels,
+			Name:        "causeway_gateway_last_contact_timestamp_seconds",
+			Help:        "Time of the leader's last valid response, or 0.",
+			ConstLabels: labels,
 		}),
 		active: auto.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "causeway_gateway_active_cluster", Help: "1 for the cluster to which the gateway forwards, and 0 for the standby.", ConstLabels: labels,
+			Name:        "causeway_gateway_active_cluster",
+			Help:        "1 for the cluster to which the gateway forwards, and 0 for the standby.",
+			ConstLabels: labels,
 		}, []string{"cluster"}),
 		duplicates: auto.NewCounter(prometheus.CounterOpts{
-			Name: "causeway_gateway_duplicate_batches_total", Help: "Retried batches that were acknowledged because the mirror had copied them.",
+			Name:        "causeway_gateway_duplicate_batches_total",
+			Help:        "Retried batches that were acknowledged because the mirror had copied them.",
 			ConstLabels: labels,
 		}),
 	}

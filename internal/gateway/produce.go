@@ -69,7 +69,10 @@ func (m *mapping) moved(key producerPartition) bool {
 
 // check decides on a batch with a producer ID, after a switch. It returns false if the batch needs no attention.
 func (all firstBatches) check(m *mapping, at partitionRef, header batch.Batch) (checkedBatch, bool) {
-	b := checkedBatch{producer: clientswitch.Producer{ID: header.ProducerID(), Epoch: header.ProducerEpoch()}, sequence: header.BaseSequence()}
+	b := checkedBatch{
+		producer: clientswitch.Producer{ID: header.ProducerID(), Epoch: header.ProducerEpoch()},
+		sequence: header.BaseSequence(),
+	}
 	if header.Transactional() { // before KIP-890, a broker would store the batch, and no coordinator would end the transaction
 		b.diverted = true
 		b.code = kerr.InvalidProducerIDMapping.Code

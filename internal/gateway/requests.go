@@ -30,7 +30,8 @@ func (e *RequestError) Error() string {
 // parseRequest decodes a request header. It returns a *RequestError if the API or its version is not allowed.
 func parseRequest(head []byte, allowed map[int16]versionRange) (pendingRequest, error) {
 	a := pendingRequest{
-		key: int16(binary.BigEndian.Uint16(head[4:])), version: int16(binary.BigEndian.Uint16(head[6:])),
+		key:         int16(binary.BigEndian.Uint16(head[4:])),
+		version:     int16(binary.BigEndian.Uint16(head[6:])),
 		correlation: int32(binary.BigEndian.Uint32(head[8:])),
 	}
 	s, ok := allowed[a.key]

@@ -58,8 +58,13 @@ func (f *follower) serve(ctx context.Context, p *pipe) error {
 	}
 	g := f.current.Load()
 	s := &session{
-		pipe: p, follower: f, generation: g, mapping: g.mapping,
-		firstBatches: firstBatches{}, groups: handoff.Groups{}, transactions: handoff.Transactions{},
+		pipe:         p,
+		follower:     f,
+		generation:   g,
+		mapping:      g.mapping,
+		firstBatches: firstBatches{},
+		groups:       handoff.Groups{},
+		transactions: handoff.Transactions{},
 	}
 	s.usage.host, _, _ = net.SplitHostPort(p.origin.raw.RemoteAddr().String())
 	g.mu.Lock()

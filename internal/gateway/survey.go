@@ -147,9 +147,17 @@ func (g *generation) clients() []clientswitch.Client {
 	all := make([]clientswitch.Client, 0, len(merged))
 	for _, c := range merged {
 		all = append(all, clientswitch.Client{
-			ClientID: c.clientID, Host: c.host, Software: c.software, Connections: c.connections, SASL: c.sasl, NoAcks: c.noAcks,
-			Produces: names(c.produces), Consumes: names(c.consumes), Members: mergeMembers(c.members),
-			ProducerIDs: slices.Sorted(maps.Keys(c.producerIDs)), Commits: slices.Sorted(maps.Keys(c.commits)),
+			ClientID:         c.clientID,
+			Host:             c.host,
+			Software:         c.software,
+			Connections:      c.connections,
+			SASL:             c.sasl,
+			NoAcks:           c.noAcks,
+			Produces:         names(c.produces),
+			Consumes:         names(c.consumes),
+			Members:          mergeMembers(c.members),
+			ProducerIDs:      slices.Sorted(maps.Keys(c.producerIDs)),
+			Commits:          slices.Sorted(maps.Keys(c.commits)),
 			TransactionalIDs: slices.Sorted(maps.Keys(c.transactionalIDs)),
 		})
 	}

@@ -78,7 +78,11 @@ type Checker struct {
 // NewChecker returns a Checker. It does no I/O.
 func NewChecker(cfg CheckerConfig, deps CheckerDeps) *Checker {
 	return &Checker{
-		cfg: cfg, deps: deps, queued: make(chan struct{}, 1), newIDs: make(chan struct{}, 1), topics: map[string]*progress{},
+		cfg:    cfg,
+		deps:   deps,
+		queued: make(chan struct{}, 1),
+		newIDs: make(chan struct{}, 1),
+		topics: map[string]*progress{},
 	}
 }
 

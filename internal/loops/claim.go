@@ -46,7 +46,10 @@ func (c claim) group() string {
 // text encodes the stored producer ID as a loop marker without timestamps. Omitting the timestamps has two effects.
 // Every worker writes the same text. Also, loop detection treats this loop marker as expired and ignores it.
 func (c claim) text() string {
-	return encode(Marker{Version: version, Hops: []Hop{{Route: c.route, Cluster: c.from.Cluster, Topic: c.from.Topic, Producers: ids{c.id}, Drop: true}}})
+	return encode(Marker{
+		Version: version,
+		Hops:    []Hop{{Route: c.route, Cluster: c.from.Cluster, Topic: c.from.Topic, Producers: ids{c.id}, Drop: true}},
+	})
 }
 
 func (c claim) store(ctx context.Context, target MarkerStore) error {

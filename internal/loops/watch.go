@@ -129,10 +129,21 @@ type failure struct {
 // NewWatch returns a Watch. It does no I/O.
 func NewWatch(cfg Config, source, target MarkerStore, log hclog.Logger, eventLog *events.Log) *Watch {
 	w := &Watch{
-		cfg: cfg, source: timeoutStore{source}, target: timeoutStore{target}, events: eventLog, log: log,
-		topics: map[string]*watchedTopic{}, upstream: map[string][]Hop{},
-		stored: map[string]Marker{}, texts: map[string]string{}, failures: map[string]*failure{}, truncated: map[string]bool{}, rejected: map[string]*LoopError{},
-		filters: map[string]*Filter{}, lookups: make(chan struct{}, 1), announced: map[string]ids{},
+		cfg:       cfg,
+		source:    timeoutStore{source},
+		target:    timeoutStore{target},
+		events:    eventLog,
+		log:       log,
+		topics:    map[string]*watchedTopic{},
+		upstream:  map[string][]Hop{},
+		stored:    map[string]Marker{},
+		texts:     map[string]string{},
+		failures:  map[string]*failure{},
+		truncated: map[string]bool{},
+		rejected:  map[string]*LoopError{},
+		filters:   map[string]*Filter{},
+		lookups:   make(chan struct{}, 1),
+		announced: map[string]ids{},
 	}
 	w.SetSelection(cfg.Selection)
 	return w
@@ -397,8 +408,16 @@ func Fresh(hops []Hop) []Hop {
 // ownHop returns the loop marker entry that describes how this route copies a topic.
 func (w *Watch) ownHop(topic string, c *watchedTopic) Hop {
 	h := Hop{
-		Route: w.cfg.Route, Cluster: w.ends.Source, Topic: topic, Since: c.since, Selection: w.currentSelection.Load(), Renewed: time.Now().UnixMilli(),
-		CannotReadSource: w.failures[msgSourceRead] != nil, Drop: w.cfg.Drop, Producers: c.ids.with(), DroppedIDs: c.droppedIDs.with(),
+		Route:            w.cfg.Route,
+		Cluster:          w.ends.Source,
+		Topic:            topic,
+		Since:            c.since,
+		Selection:        w.currentSelection.Load(),
+		Renewed:          time.Now().UnixMilli(),
+		CannotReadSource: w.failures[msgSourceRead] != nil,
+		Drop:             w.cfg.Drop,
+		Producers:        c.ids.with(),
+		DroppedIDs:       c.droppedIDs.with(),
 	}
 	if w.ends.Producer >= 0 {
 		h.Producers = c.ids.with(w.ends.Producer)
@@ -558,7 +577,12 @@ func (w *Watch) recordResult(operation string, err error) bool {
 	class := cluster.Classify(err)
 	if retriable := class == cluster.Unreachable || class == cluster.NotFound; !was.reported && (!retriable || time.Since(was.since) > reportAfter) {
 		was.reported = true
-		w.events.Emit(events.Event{Type: events.LoopsUnseen, Severity: events.Warning, Message: operation, Reason: err.Error()})
+		w.events.Emit(events.Event{
+			Type:     events.LoopsUnseen,
+			Severity: events.Warning,
+			Message:  operation,
+			Reason:   err.Error(),
+		})
 	}
 	return false
 }

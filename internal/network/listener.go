@@ -228,14 +228,19 @@ func NewMetrics(name, route string, reg prometheus.Registerer) *Metrics {
 	auto := promauto.With(reg)
 	return &Metrics{
 		connections: auto.NewGauge(prometheus.GaugeOpts{
-			Name: "causeway_network_connections", Help: "Open connections.", ConstLabels: labels,
+			Name:        "causeway_network_connections",
+			Help:        "Open connections.",
+			ConstLabels: labels,
 		}),
 		rejected: auto.NewCounter(prometheus.CounterOpts{
-			Name: "causeway_network_connections_refused_total", Help: "Connections rejected because the per-address or total quota was reached.",
+			Name:        "causeway_network_connections_refused_total",
+			Help:        "Connections rejected because the per-address or total quota was reached.",
 			ConstLabels: labels,
 		}),
 		evicted: auto.NewCounter(prometheus.CounterOpts{
-			Name: "causeway_network_connections_evicted_total", Help: "Idle connections closed to admit new connections.", ConstLabels: labels,
+			Name:        "causeway_network_connections_evicted_total",
+			Help:        "Idle connections closed to admit new connections.",
+			ConstLabels: labels,
 		}),
 	}
 }

@@ -35,7 +35,10 @@ type MonitorConfig struct {
 // DefaultMonitorConfig returns the production values.
 func DefaultMonitorConfig() MonitorConfig {
 	return MonitorConfig{
-		Interval: 500 * time.Millisecond, PingTimeout: 250 * time.Millisecond, ResponseTimeout: time.Second, MaxIdle: 8 * time.Second,
+		Interval:        500 * time.Millisecond,
+		PingTimeout:     250 * time.Millisecond,
+		ResponseTimeout: time.Second,
+		MaxIdle:         8 * time.Second,
 	}
 }
 

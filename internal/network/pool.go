@@ -16,11 +16,18 @@ type Pool struct {
 func NewPool(slots int, name, route string, reg prometheus.Registerer) *Pool {
 	labels := prometheus.Labels{"route": route, "pool": name}
 	auto := promauto.With(reg)
-	p := &Pool{slots: make(chan struct{}, slots), rejected: auto.NewCounter(prometheus.CounterOpts{
-		Name: "causeway_network_requests_refused_total", Help: "Requests rejected because the limit on concurrent requests was reached.", ConstLabels: labels,
-	})}
+	p := &Pool{
+		slots: make(chan struct{}, slots),
+		rejected: auto.NewCounter(prometheus.CounterOpts{
+			Name:        "causeway_network_requests_refused_total",
+			Help:        "Requests rejected because the limit on concurrent requests was reached.",
+			ConstLabels: labels,
+		}),
+	}
 	auto.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "causeway_network_idle_ratio", Help: "Unused fraction of the limit on concurrent requests.", ConstLabels: labels,
+		Name:        "causeway_network_idle_ratio",
+		Help:        "Unused fraction of the limit on concurrent requests.",
+		ConstLabels: labels,
 	}, p.idle)
 	return p
 }

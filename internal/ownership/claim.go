@@ -88,7 +88,13 @@ func (t *Table) own(s Scope, r *record, c Claim) Claim {
 	rival := r.rivalOf(t.Route, c.Pair)
 	own := r.find(func(o owner) bool { return o.Route == t.Route && o.Target == c.Target })
 	// A partition may still be starting when its topic is promoted, so the owner's own claim keeps the promotion.
-	next := owner{Pair: c.Pair, Route: t.Route, Record: s.Record, Version: max(own.Version, rival.Version), Promoted: own.Promoted && !c.failback}
+	next := owner{
+		Pair:     c.Pair,
+		Route:    t.Route,
+		Record:   s.Record,
+		Version:  max(own.Version, rival.Version),
+		Promoted: own.Promoted && !c.failback,
+	}
 	if !cmp.Or(own.Wanted, rival.Wanted).IsZero() {
 		next.Version++
 	}

@@ -15,7 +15,11 @@ import (
 func NewLogger(name, level, format string, w io.Writer) hclog.Logger {
 	seen := &repeats{counts: map[kind]int{}}
 	options := hclog.LoggerOptions{
-		Name: name, Level: hclog.LevelFromString(level), JSONFormat: format == "json", Output: w, Mutex: &sync.Mutex{},
+		Name:       name,
+		Level:      hclog.LevelFromString(level),
+		JSONFormat: format == "json",
+		Output:     w,
+		Mutex:      &sync.Mutex{},
 	}
 	audit := options
 	audit.Level = hclog.Info

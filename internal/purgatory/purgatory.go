@@ -328,13 +328,18 @@ func newMetrics(name, route string, reg prometheus.Registerer, pending func() fl
 	labels := prometheus.Labels{"route": route, "purgatory": name}
 	auto := promauto.With(reg)
 	auto.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "causeway_purgatory_operations", Help: "Delayed operations that are waiting for an event or a timeout.", ConstLabels: labels,
+		Name:        "causeway_purgatory_operations",
+		Help:        "Delayed operations that are waiting for an event or a timeout.",
+		ConstLabels: labels,
 	}, pending)
 	ended := auto.NewCounterVec(prometheus.CounterOpts{
-		Name: "causeway_purgatory_ended_total", Help: "Operations that have ended, by outcome: completed, expired or cancelled.", ConstLabels: labels,
+		Name:        "causeway_purgatory_ended_total",
+		Help:        "Operations that have ended, by outcome: completed, expired or cancelled.",
+		ConstLabels: labels,
 	}, []string{"outcome"})
 	return &metrics{
-		completed: ended.WithLabelValues(string(Completed)), expired: ended.WithLabelValues(string(Expired)),
+		completed: ended.WithLabelValues(string(Completed)),
+		expired:   ended.WithLabelValues(string(Expired)),
 		cancelled: ended.WithLabelValues(string(Cancelled)),
 	}
 }

@@ -280,8 +280,10 @@ func (r *Reporter) Update(log *events.Log, problems []Problem) {
 		}
 		emitted++
 		e := events.Event{
-			Type: events.PatternMatchesNothing, Severity: events.Warning,
-			Message: "a topic or pattern is ignored, or does not match as intended", Reason: p.String(),
+			Type:     events.PatternMatchesNothing,
+			Severity: events.Warning,
+			Message:  "a topic or pattern is ignored, or does not match as intended",
+			Reason:   p.String(),
 		}
 		if p.Blocking {
 			e.Topic = p.Text

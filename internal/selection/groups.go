@@ -78,7 +78,10 @@ func (g Groups) Check(groups []string) (problems []Problem) {
 		if slices.ContainsFunc(found, g.Selects) {
 			continue
 		}
-		problem := Problem{Entry: Entry{Key: GroupsKey, Text: pattern}, Reason: "matches only consumer groups that are excluded"}
+		problem := Problem{
+			Entry:  Entry{Key: GroupsKey, Text: pattern},
+			Reason: "matches only consumer groups that are excluded",
+		}
 		if i >= len(g.patterns) {
 			problem.Key = "route.sync.groups.outputs"
 		}

@@ -58,7 +58,13 @@ const pollInterval = 250 * time.Millisecond
 // Open opens the spill directory. It fails if another process is using it. Call Run once, and Close after Run has
 // returned.
 func Open(cfg Config, d Deps) (*Manager, error) {
-	m := &Manager{cfg: cfg, deps: d, wake: make(chan struct{}, workers), pollEvery: pollInterval, partitions: map[route.Partition]*Partition{}}
+	m := &Manager{
+		cfg:        cfg,
+		deps:       d,
+		wake:       make(chan struct{}, workers),
+		pollEvery:  pollInterval,
+		partitions: map[route.Partition]*Partition{},
+	}
 	disk := cfg.Spill
 	if !disk.MemoryFirst {
 		disk.Limits.MemoryCapacity = 0
@@ -68,8 +74,12 @@ func Open(cfg Config, d Deps) (*Manager, error) {
 	}
 	var err error
 	m.store, err = queue.Open(disk, queue.Deps{
-		Registerer: d.Registerer, Route: d.Route, Space: d.Space, Notify: m.notify, CommitCheckpoint: m.commitCheckpoint,
-		MemoryFull: func() bool { return d.Pool.Budget().Used() > d.Pool.Budget().Max()/memoryShare },
+		Registerer:       d.Registerer,
+		Route:            d.Route,
+		Space:            d.Space,
+		Notify:           m.notify,
+		CommitCheckpoint: m.commitCheckpoint,
+		MemoryFull:       func() bool { return d.Pool.Budget().Used() > d.Pool.Budget().Max()/memoryShare },
 		Alloc: func(n int) ([]byte, queue.Holder) {
 			held := d.Pool.Get(n, 0)
 			b := held.Bytes()
@@ -218,8 +228,10 @@ func (m *Manager) setFull(full bool, why string) {
 	m.mu.Unlock()
 	if changed && full {
 		m.deps.Events.Emit(events.Event{
-			Type: events.DiskFull, Severity: events.Warning, Reason: why,
-			Message: "no space left for spilling batches to disk, so fetching has stopped for partitions whose target is stalled; free disk space or raise the worker.spill limit that was reached",
+			Type:     events.DiskFull,
+			Severity: events.Warning,
+			Reason:   why,
+			Message:  "no space left for spilling batches to disk, so fetching has stopped for partitions whose target is stalled; free disk space or raise the worker.spill limit that was reached",
 		})
 	}
 }

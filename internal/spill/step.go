@@ -257,7 +257,11 @@ func (p *Partition) put(ctx context.Context, fetched *put) error {
 	if fetched.gap {
 		t.Add(queue.Item{First: at, Next: fetched.next.Offset, Data: make([]byte, gapBytes)})
 	} else if fetched.next.Offset > at {
-		t.Add(queue.Item{First: at, Next: fetched.next.Offset, Data: binary.BigEndian.AppendUint32(nil, uint32(fetched.next.LeaderEpoch))})
+		t.Add(queue.Item{
+			First: at,
+			Next:  fetched.next.Offset,
+			Data:  binary.BigEndian.AppendUint32(nil, uint32(fetched.next.LeaderEpoch)),
+		})
 	}
 	return flush()
 }

@@ -58,7 +58,14 @@ func (c Code) OfRoute(message string) Condition {
 
 // Of returns a condition of one subject.
 func (c Code) Of(scope Scope, subject, message string) Condition {
-	return Condition{Code: c, Severity: c.Entry().Severity, Scope: scope, Subjects: []string{subject}, Count: 1, Message: message}
+	return Condition{
+		Code:     c,
+		Severity: c.Entry().Severity,
+		Scope:    scope,
+		Subjects: []string{subject},
+		Count:    1,
+		Message:  message,
+	}
 }
 
 // OfPartition returns a condition of a source partition.

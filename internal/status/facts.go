@@ -148,9 +148,20 @@ type Partition struct {
 func UnknownPartition(p route.Partition) Partition {
 	const none = route.NoOffset
 	return Partition{
-		Topic: p.Topic, Partition: p.Partition, TargetPartition: p.Partition, Path: "raw",
-		SourceStart: none, SourceEnd: none, SourceLastStable: none, Position: none, Acked: none, Committed: none, TargetEnd: none,
-		LagRecords: -1, LagBytes: -1, RecoveryPointSeconds: -1,
+		Topic:                p.Topic,
+		Partition:            p.Partition,
+		TargetPartition:      p.Partition,
+		Path:                 "raw",
+		SourceStart:          none,
+		SourceEnd:            none,
+		SourceLastStable:     none,
+		Position:             none,
+		Acked:                none,
+		Committed:            none,
+		TargetEnd:            none,
+		LagRecords:           -1,
+		LagBytes:             -1,
+		RecoveryPointSeconds: -1,
 	}
 }
 

@@ -156,8 +156,16 @@ func OfWorker(id string, report *Report, now time.Time) *Status {
 	good := Observed(now) // the report has the conditions of the clusters, and the rest is for the leader to check
 	report.ValidUntil = now
 	return Evaluate(&Facts{
-		Process: Observed(now, WorkerView.OfRoute("")), Source: good, Target: good, Topics: good, Groups: good, Inventory: good,
-		Self: id, Expected: report.Expected(id), CompleteAt: now, Reports: map[string]*Report{id: report},
+		Process:    Observed(now, WorkerView.OfRoute("")),
+		Source:     good,
+		Target:     good,
+		Topics:     good,
+		Groups:     good,
+		Inventory:  good,
+		Self:       id,
+		Expected:   report.Expected(id),
+		CompleteAt: now,
+		Reports:    map[string]*Report{id: report},
 	}, now)
 }
 

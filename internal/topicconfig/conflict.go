@@ -90,7 +90,11 @@ func (p Policy) Conflicts(sources []Source, target Target) []Conflict {
 // worst possible value.
 func (p Policy) LosesData(sources []Source, target Target, defaults map[string]string) bool {
 	configs := map[string]string{
-		CleanupPolicy: "compact,delete", RetentionMs: "0", RetentionBytes: "0", DeleteRetentionMs: "0", MinCompactionLagMs: "0",
+		CleanupPolicy:      "compact,delete",
+		RetentionMs:        "0",
+		RetentionBytes:     "0",
+		DeleteRetentionMs:  "0",
+		MinCompactionLagMs: "0",
 	}
 	maps.Copy(configs, defaults)
 	maps.Copy(configs, target.Configs)

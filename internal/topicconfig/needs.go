@@ -39,7 +39,12 @@ type Need struct {
 
 // Need returns what a route with this policy needs on a target topic. The caller identifies the route and the topic.
 func (p Policy) Need(sources []Source, target Target) Need {
-	return Need{Configs: p.desiredAlone(sources, target), ExistingTopics: p.ExistingTopics, Hold: !p.Enabled, TwoWay: p.TwoWay}
+	return Need{
+		Configs:        p.desiredAlone(sources, target),
+		ExistingTopics: p.ExistingTopics,
+		Hold:           !p.Enabled,
+		TwoWay:         p.TwoWay,
+	}
 }
 
 // SharedWith returns the policy for one target topic that other routes write too. Its results respect their needs.

@@ -154,7 +154,8 @@ func (p Policy) Restored(source Source, original Original) (configs map[string]s
 	}
 	const century = 100 * 365 * 24 * 60 * 60 * 1000 // a broker adds this config to a timestamp, so Unlimited would overflow
 	keepAll := With(Unknown(), map[string]string{
-		DeleteRetentionMs: strconv.FormatInt(century, 10), MaxCompactionLagMs: Unlimited,
+		DeleteRetentionMs:  strconv.FormatInt(century, 10),
+		MaxCompactionLagMs: Unlimited,
 	})
 
 	configs = map[string]string{}

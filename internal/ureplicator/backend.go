@@ -20,7 +20,12 @@ type backend struct{ *zookeeper.Deployment }
 
 // open is an app.Program.OpenBackend.
 func (b *backend) open(_ context.Context, f *config.File, self coordination.NodeConfig, log hclog.Logger) (_ app.Backend, err error) {
-	process := zookeeper.Process{ID: self.ID, Address: self.Address, Session: self.Process.Session(), Controller: self.Candidate}
+	process := zookeeper.Process{
+		ID:         self.ID,
+		Address:    self.Address,
+		Session:    self.Process.Session(),
+		Controller: self.Candidate,
+	}
 	b.Deployment, err = zookeeper.NewDeployment(f, process, log)
 	return b, err
 }
@@ -39,7 +44,13 @@ func (b *backend) OpenRoute(ctx context.Context, f *config.File, reg prometheus.
 	if err != nil {
 		return nil, err
 	}
-	opened := &app.RouteBackend{Member: r.Member, Coordinator: r.Coordinator, Shared: r.Shared, Monitor: r.Run, Close: r.Close}
+	opened := &app.RouteBackend{
+		Member:      r.Member,
+		Coordinator: r.Coordinator,
+		Shared:      r.Shared,
+		Monitor:     r.Run,
+		Close:       r.Close,
+	}
 	if r.Store != nil { // a nil pointer in an interface would not compare equal to nil
 		opened.Store = r.Store
 	}

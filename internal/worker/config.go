@@ -44,7 +44,10 @@ func Config(f *config.File, now time.Time) (connector.Config, error) {
 	cfg.AddPartitions = f.Route.Topics.AddsPartitions()
 	cfg.ReplicationFactor = int16(f.Route.Topics.ReplicationFactor)
 	cfg.TopicConfigs = f.Route.Sync.Configs
-	cfg.Limits = mirror.Limits{RecordsPerSecond: f.Route.Limits.RecordsPerSecond, BytesPerSecond: float64(f.Route.Limits.BytesPerSecond)}
+	cfg.Limits = mirror.Limits{
+		RecordsPerSecond: f.Route.Limits.RecordsPerSecond,
+		BytesPerSecond:   float64(f.Route.Limits.BytesPerSecond),
+	}
 	cfg.Selection = Selection(f)
 	cfg.DropLoops = f.Route.Loops == config.LoopsDrop
 	cfg.LoopInterval = f.Route.Topics.DiscoverInterval.Duration()
@@ -62,5 +65,9 @@ func Config(f *config.File, now time.Time) (connector.Config, error) {
 
 // Selection returns the topic patterns and the rename rule of the route.
 func Selection(f *config.File) loops.Selection {
-	return loops.Selection{Include: f.Route.Topics.Include, Exclude: f.Route.Topics.Exclude, Rename: f.UniformRenamePattern()}
+	return loops.Selection{
+		Include: f.Route.Topics.Include,
+		Exclude: f.Route.Topics.Exclude,
+		Rename:  f.UniformRenamePattern(),
+	}
 }

@@ -49,8 +49,15 @@ func (m *reportMetrics) Collect(ch chan<- prometheus.Metric) {
 	values := map[series]int64{}
 	r.Derive()
 	states := map[status.State]int{
-		status.StateStarting: 0, status.StatePadding: 0, status.StateMirroring: 0, status.StatePaused: 0, status.StateSuspended: 0,
-		status.StateDraining: 0, status.StateHalted: 0, status.StateDegraded: 0, status.StateStopped: 0,
+		status.StateStarting:  0,
+		status.StatePadding:   0,
+		status.StateMirroring: 0,
+		status.StatePaused:    0,
+		status.StateSuspended: 0,
+		status.StateDraining:  0,
+		status.StateHalted:    0,
+		status.StateDegraded:  0,
+		status.StateStopped:   0,
 	}
 	for i := range r.Partitions {
 		p := &r.Partitions[i]

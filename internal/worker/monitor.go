@@ -46,9 +46,18 @@ func announce(log *events.Log, wasDegraded bool, conditions []status.Condition) 
 	switch {
 	case degraded && !wasDegraded:
 		cause := status.Group(outages, time.Time{})[0]
-		log.Emit(events.Event{Type: events.RouteDegraded, Severity: events.Error, Message: "route degraded: " + cause.Summary, Reason: cause.Message})
+		log.Emit(events.Event{
+			Type:     events.RouteDegraded,
+			Severity: events.Error,
+			Message:  "route degraded: " + cause.Summary,
+			Reason:   cause.Message,
+		})
 	case wasDegraded && !degraded:
-		log.Emit(events.Event{Type: events.RouteRecovered, Severity: events.Info, Message: "route recovered: both clusters and the stored state are reachable"})
+		log.Emit(events.Event{
+			Type:     events.RouteRecovered,
+			Severity: events.Info,
+			Message:  "route recovered: both clusters and the stored state are reachable",
+		})
 	}
 	return degraded
 }
@@ -61,7 +70,8 @@ func (w *Worker) checkMappingFile(ctx context.Context) {
 		w.mappings.Update(w.deps.Events, nil)
 	} else if found, err := w.deps.Source.Control.Metadata(ctx); err == nil { // the data path reports an unreachable source
 		w.mappings.Update(w.deps.Events, lists.Check(selection.Source{
-			Topics: slices.Sorted(maps.Keys(found.Topics)), SkipReason: func(string) string { return "" },
+			Topics:     slices.Sorted(maps.Keys(found.Topics)),
+			SkipReason: func(string) string { return "" },
 		}))
 	}
 }
@@ -120,8 +130,10 @@ func (m *expiryMonitor) check(now time.Time) {
 	m.emitted = now
 	for i := range found {
 		m.log.Emit(events.Event{
-			Type: events.CertificateExpiring, Severity: events.Warning, Message: "a client certificate has expired or expires soon; renew it",
-			Reason: found[i].Message,
+			Type:     events.CertificateExpiring,
+			Severity: events.Warning,
+			Message:  "a client certificate has expired or expires soon; renew it",
+			Reason:   found[i].Message,
 		})
 	}
 }

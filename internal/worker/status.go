@@ -20,7 +20,11 @@ import (
 // result. While nothing changes, all reports are equal.
 func (w *Worker) Report() *status.Report {
 	now := time.Now()
-	r := &status.Report{Observation: status.Observation{Conditions: w.conditions(now)}, Partitions: w.data.Partitions(), Excluded: w.data.Excluded()}
+	r := &status.Report{
+		Observation: status.Observation{Conditions: w.conditions(now)},
+		Partitions:  w.data.Partitions(),
+		Excluded:    w.data.Excluded(),
+	}
 	w.partitionsSince.Stamp(now, nil, r.Partitions)
 	// During an outage the log end offsets are out of date, so a lag of 0 proves nothing.
 	outage := slices.ContainsFunc(r.Conditions, func(c status.Condition) bool { return c.Scope == status.ScopeRoute && c.Code.Entry().Records })
@@ -105,7 +109,13 @@ func (w *Worker) TranslateGroup(ctx context.Context, group string) (all []api.Tr
 
 func translated(t connector.Translation) api.Translation {
 	return api.Translation{
-		Topic: t.Source.Topic, Partition: t.Source.Partition, Offset: int64(t.Offset), TargetTopic: t.Target.Topic,
-		TargetPartition: t.Target.Partition, TargetOffset: int64(t.TargetOffset), Exact: t.Exact, Reason: t.Reason,
+		Topic:           t.Source.Topic,
+		Partition:       t.Source.Partition,
+		Offset:          int64(t.Offset),
+		TargetTopic:     t.Target.Topic,
+		TargetPartition: t.Target.Partition,
+		TargetOffset:    int64(t.TargetOffset),
+		Exact:           t.Exact,
+		Reason:          t.Reason,
 	}
 }

@@ -91,9 +91,19 @@ func New(f *config.File, deps Deps) (*Worker, error) {
 		return nil, err
 	}
 	w.data = connector.New(cfg, connector.Deps{
-		Log: deps.Log, Registerer: deps.Registry, Route: name, Worker: deps.ID, Source: deps.Source, Target: deps.Target,
-		Store: deps.Store, Events: deps.Events, Handler: deps.Handler, Admit: deps.Admit, Owners: deps.Owners,
-		Buffers: w.share.buffers, SpillSpace: w.share.spill,
+		Log:        deps.Log,
+		Registerer: deps.Registry,
+		Route:      name,
+		Worker:     deps.ID,
+		Source:     deps.Source,
+		Target:     deps.Target,
+		Store:      deps.Store,
+		Events:     deps.Events,
+		Handler:    deps.Handler,
+		Admit:      deps.Admit,
+		Owners:     deps.Owners,
+		Buffers:    w.share.buffers,
+		SpillSpace: w.share.spill,
 	})
 	w.model = statemodel.New(statemodel.Deps{Partitions: w.data, Events: deps.Events, Log: deps.Log.Named("states")})
 	deps.Registry.MustRegister(newCertificates(name.Key(), w.expiry.clusters...), newReportMetrics(name.Key(), w.Report))
@@ -181,24 +191,36 @@ func (w *Worker) Reconfigure(f *config.File) { w.reload(f) }
 func (w *Worker) reloadHooks() []config.Hook {
 	return []config.Hook{
 		{Keys: config.TopicKeys(), Apply: func(f *config.File) { w.data.Reconfigure(Selection(f)) }},
-		{Keys: config.TopicKeys(), Apply: func(f *config.File) {
-			w.compare(context.Background(), func(c *comparison) { c.own = f }) //nolint:forbidigo // a drain has its own deadline
-		}},
+		{
+			Keys: config.TopicKeys(),
+			Apply: func(f *config.File) {
+				w.compare(context.Background(), func(c *comparison) { c.own = f }) //nolint:forbidigo // a drain has its own deadline
+			},
+		},
 		{Keys: []string{"route.topics.mapping_file"}, Apply: w.readMappingFile},
-		{Keys: []string{"route.transaction_stall_timeout"}, Apply: func(f *config.File) {
-			w.data.SetTransactionStallTimeout(f.Route.TransactionStallTimeout.Duration())
-		}},
-		{Keys: []string{"route.limits.records_per_second", "route.limits.bytes_per_second"}, Apply: func(f *config.File) {
-			if w.file.Swap(f).Route.Limits != f.Route.Limits { // otherwise a limit from SetRecordRate stays in effect
-				w.SetRecordRate(f.Route.Limits.RecordsPerSecond)
-			}
-		}},
+		{
+			Keys: []string{"route.transaction_stall_timeout"},
+			Apply: func(f *config.File) {
+				w.data.SetTransactionStallTimeout(f.Route.TransactionStallTimeout.Duration())
+			},
+		},
+		{
+			Keys: []string{"route.limits.records_per_second", "route.limits.bytes_per_second"},
+			Apply: func(f *config.File) {
+				if w.file.Swap(f).Route.Limits != f.Route.Limits { // otherwise a limit from SetRecordRate stays in effect
+					w.SetRecordRate(f.Route.Limits.RecordsPerSecond)
+				}
+			},
+		},
 	}
 }
 
 // SetRecordRate overrides the configured rate limit route.limits.records_per_second.
 func (w *Worker) SetRecordRate(perSecond float64) {
-	w.data.SetLimits(mirror.Limits{RecordsPerSecond: perSecond, BytesPerSecond: float64(w.file.Load().Route.Limits.BytesPerSecond)})
+	w.data.SetLimits(mirror.Limits{
+		RecordsPerSecond: perSecond,
+		BytesPerSecond:   float64(w.file.Load().Route.Limits.BytesPerSecond),
+	})
 }
 
 // CommitCheckpoints commits the changed checkpoints now, and waits until that has been attempted or ctx ends.

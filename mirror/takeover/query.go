@@ -44,8 +44,12 @@ func (m *Machine) NextQuery(now time.Time, c *offsets.Checkpoint) (q offsets.Que
 		return offsets.Query{Kind: offsets.QueryEnd, ProducerID: c.ProducerID}, due
 	}
 	q = offsets.Query{
-		Kind: offsets.QueryState, ProducerID: c.ProducerID, ProducerEpoch: c.ProducerEpoch,
-		From: c.TargetOffset, Sequence: c.Sequence, Markers: m.cfg.Markers,
+		Kind:          offsets.QueryState,
+		ProducerID:    c.ProducerID,
+		ProducerEpoch: c.ProducerEpoch,
+		From:          c.TargetOffset,
+		Sequence:      c.Sequence,
+		Markers:       m.cfg.Markers,
 	}
 	if c.Opened && c.TargetOffset > 0 {
 		q.From-- // also read the last acknowledged record, to check that the target's log still has it
@@ -101,8 +105,12 @@ func (m *Machine) queryFailed(now time.Time, v *View, err *route.PartitionError)
 	case !m.readLog:
 		return m.halt(now, err)
 	case m.logDenied:
-		return m.halt(now, &route.PartitionError{Class: err.Class, Code: err.Code, Err: fmt.Errorf(
-			"to take over the partition, the worker must read the target's log, which requires the READ ACL on the topic: %w; %s", err, route.AtLeastOnceHint)})
+		return m.halt(now, &route.PartitionError{
+			Class: err.Class,
+			Code:  err.Code,
+			Err: fmt.Errorf(
+				"to take over the partition, the worker must read the target's log, which requires the READ ACL on the topic: %w; %s", err, route.AtLeastOnceHint),
+		})
 	default:
 		m.readLog, m.logDenied = false, true // the log cannot be read, but DescribeProducers may be enough
 	}
@@ -195,7 +203,9 @@ func (m *Machine) sequenceFound(now time.Time, v *View, r *offsets.QueryResult) 
 	// If only the log shows the producer ID, the broker has no state for it and cannot recognize a duplicate. Resending the
 	// last batch would then store it twice. The same is true if the ID may expire before the resent batch arrives.
 	m.last = lastBatch{
-		result: *r, trimmed: r.Start > max(c.TargetOffset, 0), dropped: offsets.Run{From: r.Stored.From},
+		result:  *r,
+		trimmed: r.Start > max(c.TargetOffset, 0),
+		dropped: offsets.Run{From: r.Stored.From},
 		expired: r.FromLogOnly || r.After > 0 && m.MayExpire(now, r.Timestamp),
 	}
 	m.noResend = m.noResend || m.last.expired

@@ -61,17 +61,22 @@ type Client struct {
 
 // New returns a client. It does not connect.
 func New(cfg Config, log hclog.Logger) *Client {
-	return &Client{cfg: cfg, log: log, partial: &atomic.Bool{}, http: &http.Client{
-		Transport: &http.Transport{
-			Proxy:               http.ProxyFromEnvironment,
-			DialContext:         cfg.dial,
-			TLSHandshakeTimeout: dialTimeout,
-			TLSClientConfig:     &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: cfg.RootCAs},
-			IdleConnTimeout:     idleTimeout,
+	return &Client{
+		cfg:     cfg,
+		log:     log,
+		partial: &atomic.Bool{},
+		http: &http.Client{
+			Transport: &http.Transport{
+				Proxy:               http.ProxyFromEnvironment,
+				DialContext:         cfg.dial,
+				TLSHandshakeTimeout: dialTimeout,
+				TLSClientConfig:     &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: cfg.RootCAs},
+				IdleConnTimeout:     idleTimeout,
+			},
+			// Do not follow redirects, because a redirect could send the token to any address.
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
-		// Do not follow redirects, because a redirect could send the token to any address.
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}}
+	}
 }
 
 func (c Config) dial(ctx context.Context, network, address string) (net.Conn, error) {

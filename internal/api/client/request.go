@@ -162,7 +162,10 @@ func (c *Client) exchange(ctx context.Context, req request, target *url.URL, tok
 func (a *response) asError(target *url.URL, token string) error {
 	failed := &Error{Status: a.status}
 	if json.Unmarshal(a.body, &failed.ErrorResponse) != nil || failed.Code == "" {
-		failed.ErrorResponse = api.ErrorResponse{Code: "unexpected", Message: "unexpected response from " + withoutUserinfo(target)}
+		failed.ErrorResponse = api.ErrorResponse{
+			Code:    "unexpected",
+			Message: "unexpected response from " + withoutUserinfo(target),
+		}
 		if line, _, _ := strings.Cut(strings.TrimSpace(string(a.body)), "\n"); a.mediaType == "text/plain" && line != "" {
 			failed.Message += ": " + fmt.Sprintf("%.200s", line)
 		}

@@ -303,7 +303,9 @@ func (s *side) identity() coordination.Route {
 func (*side) merge(record *coordination.Route, other coordination.Route) error {
 	if differences := record.Merge(other); differences != nil {
 		return &coordination.RouteMismatchError{
-			Location: "the recorded one", Differences: differences, Hint: "Both files must describe the route that was mirrored",
+			Location:    "the recorded one",
+			Differences: differences,
+			Hint:        "Both files must describe the route that was mirrored",
 		}
 	}
 	return nil

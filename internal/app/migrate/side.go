@@ -125,7 +125,12 @@ func requireStore(ctx context.Context, f *config.File, target string, log hclog.
 
 // connect connects to the store of the routes into a target. The caller must close the result.
 func connect(ctx context.Context, f *config.File, target string, log hclog.Logger) (*deployment, error) {
-	d := &deployment{id: "state-migrate-" + time.Now().Format("150405.000000"), location: location(f, target), target: target, log: log}
+	d := &deployment{
+		id:       "state-migrate-" + time.Now().Format("150405.000000"),
+		location: location(f, target),
+		target:   target,
+		log:      log,
+	}
 	if f.OnZooKeeper() {
 		zk, err := zookeeper.NewDeployment(f, zookeeper.Process{ID: d.id, Controller: true}, log)
 		if err != nil {
@@ -190,7 +195,9 @@ func (d *deployment) open(ctx context.Context, f *config.File) (*side, error) {
 func (s *side) owners(record *coordination.Route) *ownership.Table {
 	scope := ownership.Scope{Source: record.SourceID, Target: record.TargetID}
 	return &ownership.Table{
-		Route: s.file.RouteName().Key(), Store: s.shared, Scope: func(context.Context) (ownership.Scope, error) { return scope, nil },
+		Route: s.file.RouteName().Key(),
+		Store: s.shared,
+		Scope: func(context.Context) (ownership.Scope, error) { return scope, nil },
 	}
 }
 

@@ -32,7 +32,9 @@ func (t *topicPair) configSources() (sources []topicconfig.Source, partitions in
 			configs = topicconfig.Unknown()
 		}
 		sources = append(sources, topicconfig.Source{
-			Partitions: m.source.partitions, Configs: configs, Rewritten: m.Records != nil,
+			Partitions: m.source.partitions,
+			Configs:    configs,
+			Rewritten:  m.Records != nil,
 		})
 		partitions = max(partitions, m.source.partitions)
 	}
@@ -54,8 +56,11 @@ func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, t *
 		return false
 	}
 	creator := topics.Creator{
-		Admin: target.Admin, Policy: policy, ReplicationFactor: int16(p.file.Route.Topics.ReplicationFactor),
-		Defaults: topicconfig.BrokerDefaults(target.configs), ValidateOnly: true,
+		Admin:             target.Admin,
+		Policy:            policy,
+		ReplicationFactor: int16(p.file.Route.Topics.ReplicationFactor),
+		Defaults:          topicconfig.BrokerDefaults(target.configs),
+		ValidateOnly:      true,
 	}
 	created := creator.Create(ctx, []topics.Topic{{Name: t.Target, Partitions: partitions, Sources: sources}})[t.Target]
 	_, losesData := errors.AsType[*topics.DataLossError](created.Err)

@@ -27,7 +27,10 @@ func (p *checker) checkGroups(ctx context.Context, source, target *clusterInfo) 
 	}
 	listing, err := source.GroupSync.List(ctx)
 	if err != nil || listing.Err != nil {
-		p.add(source.failure(result{Key: selection.GroupsKey, Value: strings.Join(p.file.Route.Sync.Groups.Include, ",")}, cmp.Or(err, listing.Err)))
+		p.add(source.failure(result{
+			Key:   selection.GroupsKey,
+			Value: strings.Join(p.file.Route.Sync.Groups.Include, ","),
+		}, cmp.Or(err, listing.Err)))
 		return
 	}
 	maps.DeleteFunc(listing.Groups, func(_ string, g groups.Listed) bool { return !g.Consumes() })

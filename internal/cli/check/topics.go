@@ -160,7 +160,11 @@ func (p *checker) checkLoops(ctx context.Context, source, target *clusterInfo, p
 	for _, t := range pairs {
 		topics[t.Source] = t.Target
 	}
-	cfg := loops.Config{Route: p.file.RouteName().String(), Selection: new(worker.Selection(p.file)), Drop: p.file.Route.Loops == config.LoopsDrop}
+	cfg := loops.Config{
+		Route:     p.file.RouteName().String(),
+		Selection: new(worker.Selection(p.file)),
+		Drop:      p.file.Route.Loops == config.LoopsDrop,
+	}
 	watch := loops.NewWatch(cfg, source.Groups, target.Groups, hclog.NewNullLogger(), nil)
 	looping, err := watch.Preview(ctx, loops.Identity{Source: source.id, Target: target.id, Producer: -1}, topics)
 	if err != nil {
@@ -213,8 +217,12 @@ func (s *clusterInfo) describeTopics(ctx context.Context, topics []string) (map[
 	}
 	for name, t := range metadata.Topics {
 		f := &topicInfo{
-			err: t.Err, partitions: int32(len(t.Partitions)), leaders: metadata.Leaders([]string{name}), isr: math.MaxInt,
-			operations: t.Operations, id: t.ID,
+			err:        t.Err,
+			partitions: int32(len(t.Partitions)),
+			leaders:    metadata.Leaders([]string{name}),
+			isr:        math.MaxInt,
+			operations: t.Operations,
+			id:         t.ID,
 		}
 		for _, part := range t.Partitions {
 			if part.Leader < 0 {

@@ -117,7 +117,13 @@ func Run(ctx context.Context, c Config, f *config.File, out Console) (err error)
 		}
 	}
 	mirrorErr := app.Run(mirroring, f, app.Program{
-		Worker: true, Controller: true, ID: f.WorkerID("causeway"), Log: out.Log, OpenBackend: app.OpenState, Started: play, ResetError: errSharedEpoch,
+		Worker:      true,
+		Controller:  true,
+		ID:          f.WorkerID("causeway"),
+		Log:         out.Log,
+		OpenBackend: app.OpenState,
+		Started:     play,
+		ResetError:  errSharedEpoch,
 	})
 	return errors.Join(err, mirrorErr)
 }

@@ -144,7 +144,10 @@ func (d *failoverDemo) cutOver(ctx context.Context, request failover.Request) (f
 }
 
 func (d *failoverDemo) failOver(ctx context.Context) error {
-	plan, err := d.cutOver(ctx, failover.Request{Options: failover.Options{Kind: failover.Failover}, Topics: []string{failoverTopic}})
+	plan, err := d.cutOver(ctx, failover.Request{
+		Options: failover.Options{Kind: failover.Failover},
+		Topics:  []string{failoverTopic},
+	})
 	if err != nil {
 		return err
 	}
@@ -195,7 +198,10 @@ func (d *failoverDemo) produce(ctx context.Context, bootstrap []string, acked fu
 // next returns the next n records. The value of a record is its number.
 func (d *failoverDemo) next(n int) (records []*kgo.Record) {
 	for range n {
-		records = append(records, &kgo.Record{Partition: int32(d.produced % failoverPartitions), Value: []byte(strconv.Itoa(d.produced))})
+		records = append(records, &kgo.Record{
+			Partition: int32(d.produced % failoverPartitions),
+			Value:     []byte(strconv.Itoa(d.produced)),
+		})
 		d.produced++
 	}
 	return records

@@ -38,7 +38,10 @@ type switchDemo struct {
 func (c Config) playSwitch(parent context.Context, kafka embeddedClusters, stateDir, apiURL string, out Console) (err error) {
 	api := client.New(client.Config{URL: apiURL, Token: func() (string, error) { return "", nil }}, out.Log)
 	defer api.Close()
-	d := &switchDemo{failoverDemo: failoverDemo{Config: c, api: api.ForRoute(route.DefaultName), out: out}, stored: map[string]*tally{east: {}, west: {}}}
+	d := &switchDemo{
+		failoverDemo: failoverDemo{Config: c, api: api.ForRoute(route.DefaultName), out: out},
+		stored:       map[string]*tally{east: {}, west: {}},
+	}
 	ctx, fail := context.WithCancelCause(parent)
 	var jobs sync.WaitGroup
 	defer func() {

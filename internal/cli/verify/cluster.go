@@ -46,8 +46,14 @@ func openSide(ctx context.Context, name string, cfg cluster.Config, committed bo
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return &side{
-		name: name, cluster: cfg.Name, committed: committed, idle: idle, codecs: kgo.DefaultDecompressor(),
-		client: client, admin: kadm.NewClient(client), explain: set,
+		name:      name,
+		cluster:   cfg.Name,
+		committed: committed,
+		idle:      idle,
+		codecs:    kgo.DefaultDecompressor(),
+		client:    client,
+		admin:     kadm.NewClient(client),
+		explain:   set,
 	}, nil
 }
 

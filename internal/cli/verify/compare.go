@@ -118,8 +118,12 @@ func compare(ctx context.Context, source, target *side, p pair) (outcome, error)
 	rest := p.fromStart()
 	for i, align := range rest.alignments() {
 		l := &lockstep{
-			pair: rest, align: align, from: source.read(p.source, rest.sourceFrom, p.sourceGaps...), to: target.read(p.target, rest.targetFrom, p.targetGaps...),
-			seed: maphash.MakeSeed(), postponed: map[uint64]int{},
+			pair:      rest,
+			align:     align,
+			from:      source.read(p.source, rest.sourceFrom, p.sourceGaps...),
+			to:        target.read(p.target, rest.targetFrom, p.targetGaps...),
+			seed:      maphash.MakeSeed(),
+			postponed: map[uint64]int{},
 		}
 		if err := l.run(ctx); err != nil || l.out.difference == "" {
 			return l.out, err

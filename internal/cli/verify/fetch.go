@@ -223,7 +223,12 @@ func (r *partitionReader) fetch(ctx context.Context) (*kmsg.FetchResponseTopicPa
 
 // decode fills the buffer from a response and advances the position.
 func (r *partitionReader) decode(p *kmsg.FetchResponseTopicPartition) error {
-	opts := kgo.ProcessFetchPartitionOpts{Offset: r.next, Topic: r.at.Topic, Partition: r.at.Partition, IsolationLevel: kgo.ReadUncommitted()}
+	opts := kgo.ProcessFetchPartitionOpts{
+		Offset:         r.next,
+		Topic:          r.at.Topic,
+		Partition:      r.at.Partition,
+		IsolationLevel: kgo.ReadUncommitted(),
+	}
 	if r.end = p.HighWatermark; r.side.committed && p.LastStableOffset >= 0 { // Kafka 0.10 has no last stable offset
 		r.end = p.LastStableOffset
 		opts.IsolationLevel = kgo.ReadCommitted()
@@ -298,11 +303,22 @@ func readBatchHeader(data []byte) (h batchHeader, ok bool) {
 	case 1:
 		var m kmsg.MessageV1
 		err := m.ReadFrom(data[:h.size])
-		return batchHeader{size: h.size, last: m.Offset, legacy: true, overridesTime: m.Attributes&logAppendTime != 0, timestamp: m.Timestamp}, err == nil
+		return batchHeader{
+			size:          h.size,
+			last:          m.Offset,
+			legacy:        true,
+			overridesTime: m.Attributes&logAppendTime != 0,
+			timestamp:     m.Timestamp,
+		}, err == nil
 	default:
 		var b kmsg.RecordBatch
 		err := b.ReadFrom(data[:h.size])
-		return batchHeader{size: h.size, first: b.FirstOffset, last: b.FirstOffset + int64(b.LastOffsetDelta), count: int64(b.NumRecords)}, err == nil
+		return batchHeader{
+			size:  h.size,
+			first: b.FirstOffset,
+			last:  b.FirstOffset + int64(b.LastOffsetDelta),
+			count: int64(b.NumRecords),
+		}, err == nil
 	}
 }
 

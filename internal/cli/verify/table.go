@@ -60,8 +60,12 @@ type tableComparison struct {
 
 func compareTables(ctx context.Context, source, target *side, p pair) (outcome, error) {
 	t := &tableComparison{
-		pair: p, from: source.read(p.source, p.sourceFrom, p.sourceGaps...), to: target.read(p.target, p.targetFrom, p.targetGaps...),
-		seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, rows: map[keyHash]*row{}, out: outcome{tables: 1},
+		pair:  p,
+		from:  source.read(p.source, p.sourceFrom, p.sourceGaps...),
+		to:    target.read(p.target, p.targetFrom, p.targetGaps...),
+		seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()},
+		rows:  map[keyHash]*row{},
+		out:   outcome{tables: 1},
 	}
 	t.from.compacted, t.to.compacted = true, true
 	err := t.run(ctx)
@@ -300,7 +304,11 @@ func (t *tableComparison) key(rec *kgo.Record) keyHash {
 
 func (t *tableComparison) state(rec *kgo.Record) keyState {
 	return keyState{
-		digest: digest(t.seeds[0], rec), timestamp: rec.Timestamp.UnixMilli(), offset: rec.Offset,
-		present: true, live: rec.Value != nil, appendTime: rec.Attrs.TimestampType() == appendTime,
+		digest:     digest(t.seeds[0], rec),
+		timestamp:  rec.Timestamp.UnixMilli(),
+		offset:     rec.Offset,
+		present:    true,
+		live:       rec.Value != nil,
+		appendTime: rec.Attrs.TimestampType() == appendTime,
 	}
 }

@@ -396,9 +396,16 @@ func (v *verification) pairs(t handler.Topic, n, m int32, sources, targets map[r
 		s := route.Partition{Topic: t.Source, Partition: p}
 		d := route.Partition{Topic: t.Target, Partition: q}
 		all = append(all, pair{
-			source: s, target: d, filter: t.Records, sameOffsets: v.File.Route.PreserveOffsets,
-			sourceFrom: sources[s].start, sourceEnd: sources[s].end, targetFrom: targets[d].start, targetEnd: targets[d].end,
-			olderAllowed: sources[s].start > 0, targetDeleted: targets[d].start > 0,
+			source:        s,
+			target:        d,
+			filter:        t.Records,
+			sameOffsets:   v.File.Route.PreserveOffsets,
+			sourceFrom:    sources[s].start,
+			sourceEnd:     sources[s].end,
+			targetFrom:    targets[d].start,
+			targetEnd:     targets[d].end,
+			olderAllowed:  sources[s].start > 0,
+			targetDeleted: targets[d].start > 0,
 		})
 	}
 	if v.Sample < 1 {
@@ -455,7 +462,8 @@ func (v *verification) fromCheckpoints(ctx context.Context, pairs []pair, found 
 // warnings.
 func (v *verification) checkSelection(ctx context.Context, source *side, found *Result) {
 	problems := v.topics.Lists().Check(selection.Source{
-		Topics: slices.Sorted(maps.Keys(source.partitions)), SkipReason: func(topic string) string { return v.topics.SkipReason(topic, false) },
+		Topics:     slices.Sorted(maps.Keys(source.partitions)),
+		SkipReason: func(topic string) string { return v.topics.SkipReason(topic, false) },
 	})
 	selection.ExplainHidden(ctx, problems, source.explain.Control.HiddenTopics)
 	for _, problem := range problems {

@@ -54,7 +54,12 @@ func Decode(data []byte, into any, env func(string) (string, bool)) error {
 	if err != nil || root == nil {
 		return err
 	}
-	c := &checker{env: env, expanded: map[*yaml.Node]string{}, unset: map[*yaml.Node][]*DecodeError{}, inside: map[*yaml.Node]bool{}}
+	c := &checker{
+		env:      env,
+		expanded: map[*yaml.Node]string{},
+		unset:    map[*yaml.Node][]*DecodeError{},
+		inside:   map[*yaml.Node]bool{},
+	}
 	c.expand(root)
 	readable := c.check(root, target.Type().Elem(), "")
 	slices.SortStableFunc(c.errs, func(a, b *DecodeError) int { return cmp.Compare(a.Line, b.Line) })
@@ -86,7 +91,10 @@ func parse(data []byte) (*yaml.Node, error) {
 		return nil, fmt.Errorf("parse configuration: %w", err)
 	}
 	if err := withoutValue(d.Decode(&second)); !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("parse configuration: %w", cmp.Or(err, error(&DecodeError{Line: second.Line, Reason: "the file must not contain a second document"})))
+		return nil, fmt.Errorf("parse configuration: %w", cmp.Or(err, error(&DecodeError{
+			Line:   second.Line,
+			Reason: "the file must not contain a second document",
+		})))
 	}
 	root := document.Content[0]
 	if root.Kind == yaml.ScalarNode && root.ShortTag() == "!!null" {

@@ -76,7 +76,11 @@ func (s *source) findConnectors(value any, name string) {
 
 // addConnector adds a connector that is not part of a KafkaMirrorMaker2 resource.
 func (s *source) addConnector(class, config element) {
-	c := connector{path: class.path, class: strings.TrimSuffix(cluster.SimpleName(class.text()), "Connector"), config: connectorConfig{}}
+	c := connector{
+		path:   class.path,
+		class:  strings.TrimSuffix(cluster.SimpleName(class.text()), "Connector"),
+		config: connectorConfig{},
+	}
 	if !slices.Contains([]string{sourceClass, checkpointClass, heartbeatClass}, c.class) {
 		s.add(Note{Unneeded, c.path, "is not a connector of MirrorMaker 2"})
 		return

@@ -116,7 +116,13 @@ func (f flow) interval(name string) string {
 
 // route converts the flow. source and target are the names of the two clusters in the new file.
 func (f flow) route(source, target string) route {
-	r := route{Name: f.from + "-" + f.to + f.suffix, Source: source, Target: target, Start: "target", Topics: f.topics(source)}
+	r := route{
+		Name:   f.from + "-" + f.to + f.suffix,
+		Source: source,
+		Target: target,
+		Start:  "target",
+		Topics: f.topics(source),
+	}
 	isolation := f.consumer("read_uncommitted", "isolation.level")
 	r.Isolation = strings.ToLower(isolation.value)
 	if !isolation.set {

@@ -36,8 +36,14 @@ const (
 // configuration of a connector does not contain the declarations of the Connect workers.
 func usualProviders() map[string]string {
 	return map[string]string{
-		"env": envProvider, "dir": directoryProvider, "directory": directoryProvider, "file": "FileConfigProvider",
-		"strimzienv": envProvider, "strimzidir": directoryProvider, "strimzifile": "FileConfigProvider", "strimzisecrets": secretProvider,
+		"env":            envProvider,
+		"dir":            directoryProvider,
+		"directory":      directoryProvider,
+		"file":           "FileConfigProvider",
+		"strimzienv":     envProvider,
+		"strimzidir":     directoryProvider,
+		"strimzifile":    "FileConfigProvider",
+		"strimzisecrets": secretProvider,
 	}
 }
 

@@ -169,7 +169,10 @@ func (s *source) login(auth element) (client map[string]string, sasl bool) {
 	case "":
 	case "tls":
 		pair := auth.get("certificateAndKey")
-		return map[string]string{"ssl.keystore.certificate.chain": secretField(pair, "certificate"), "ssl.keystore.key": secretField(pair, "key")}, false
+		return map[string]string{
+			"ssl.keystore.certificate.chain": secretField(pair, "certificate"),
+			"ssl.keystore.key":               secretField(pair, "key"),
+		}, false
 	case "plain":
 		return map[string]string{"sasl.mechanism": "PLAIN", "sasl.jaas.config": password("PlainLoginModule")}, true
 	case "scram-sha-256", "scram-sha-512":

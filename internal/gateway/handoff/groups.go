@@ -92,8 +92,12 @@ func (m *member) join(req *kmsg.JoinGroupRequest, plan string) Decision {
 	m.joined = plan
 	m.assignor = req.Protocols[0].Name
 	return Decision{Response: &kmsg.JoinGroupResponse{
-		Version: req.Version, Generation: generation, MemberID: m.id, LeaderID: "causeway-gateway",
-		ProtocolType: &req.ProtocolType, Protocol: &req.Protocols[0].Name,
+		Version:      req.Version,
+		Generation:   generation,
+		MemberID:     m.id,
+		LeaderID:     "causeway-gateway",
+		ProtocolType: &req.ProtocolType,
+		Protocol:     &req.Protocols[0].Name,
 	}}
 }
 
@@ -131,7 +135,11 @@ func (m *member) consumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest, plan
 	switch {
 	case m.released:
 		return Decision{Leave: &kmsg.ConsumerGroupHeartbeatRequest{
-			Version: req.Version, Group: req.Group, MemberID: m.id, MemberEpoch: -1, RebalanceTimeoutMillis: -1,
+			Version:                req.Version,
+			Group:                  req.Group,
+			MemberID:               m.id,
+			MemberEpoch:            -1,
+			RebalanceTimeoutMillis: -1,
 		}}
 	case req.MemberEpoch > 0 && (mayLackAssignment || !m.ownershipKnown):
 		return Decision{Describe: &kmsg.ConsumerGroupDescribeRequest{Groups: []string{req.Group}}}
@@ -149,7 +157,10 @@ func (g Groups) Described(resp *kmsg.ConsumerGroupDescribeResponse) {
 				continue
 			}
 			for _, t := range described.Assignment.TopicPartitions {
-				m.assigned = append(m.assigned, kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: t.TopicID, Partitions: t.Partitions})
+				m.assigned = append(m.assigned, kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{
+					TopicID:    t.TopicID,
+					Partitions: t.Partitions,
+				})
 			}
 			if !m.ownershipKnown {
 				m.ownershipKnown = true
@@ -218,7 +229,13 @@ func (m *member) assign(resp *kmsg.ConsumerGroupHeartbeatResponse, plan string) 
 func (g Groups) Members(clientID string, now time.Time) (all []clientswitch.Member) {
 	for group, m := range g {
 		if m.id != "" && (m.released || now.Sub(m.heartbeat) < memberTimeout || now.Sub(m.synced) < firstHeartbeatTimeout) {
-			all = append(all, clientswitch.Member{Group: group, ID: m.id, ClientID: clientID, Protocol: m.protocol, Released: m.released})
+			all = append(all, clientswitch.Member{
+				Group:    group,
+				ID:       m.id,
+				ClientID: clientID,
+				Protocol: m.protocol,
+				Released: m.released,
+			})
 		}
 	}
 	return all

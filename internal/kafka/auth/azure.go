@@ -44,7 +44,9 @@ func (a Azure) workloadIdentity(ctx context.Context) (string, time.Time, error) 
 	authority := cmp.Or(os.Getenv("AZURE_AUTHORITY_HOST"), "https://login.microsoftonline.com")
 	return Endpoint{
 		URL:      strings.TrimSuffix(authority, "/") + "/" + url.PathEscape(a.TenantID) + "/oauth2/v2.0/token",
-		ClientID: a.ClientID, Scope: a.Scope, Roots: a.Roots,
+		ClientID: a.ClientID,
+		Scope:    a.Scope,
+		Roots:    a.Roots,
 		Assertion: func() (string, error) {
 			text, err := os.ReadFile(os.Getenv("AZURE_FEDERATED_TOKEN_FILE")) //nolint:gosec // the operator names the file
 			return strings.TrimSpace(string(text)), err

@@ -51,7 +51,11 @@ func (g Google) fetch(ctx context.Context) (string, time.Time, error) {
 		return "", time.Time{}, &Error{NoCredentials, "the Google credentials do not name a service account", "set sasl.principal"}
 	}
 	claims, err := json.Marshal(map[string]any{
-		"iss": "Google", "sub": principal, "scope": "kafka", "iat": time.Now().Unix(), "exp": identity.expires.Unix(),
+		"iss":   "Google",
+		"sub":   principal,
+		"scope": "kafka",
+		"iat":   time.Now().Unix(),
+		"exp":   identity.expires.Unix(),
 	})
 	if err != nil {
 		return "", time.Time{}, fmt.Errorf("marshal claims: %w", err)

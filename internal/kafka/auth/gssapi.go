@@ -95,7 +95,11 @@ func (t ticket) initialToken() ([]byte, error) {
 		return nil, err
 	}
 	tokenID := []byte{1, 0} // KRB_AP_REQ
-	return asn1.Marshal(asn1.RawValue{Class: asn1.ClassApplication, IsCompound: true, Bytes: slices.Concat(mechanism, tokenID, message)})
+	return asn1.Marshal(asn1.RawValue{
+		Class:      asn1.ClassApplication,
+		IsCompound: true,
+		Bytes:      slices.Concat(mechanism, tokenID, message),
+	})
 }
 
 // gssapiSession is one SASL exchange after the ticket was sent.

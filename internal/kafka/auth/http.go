@@ -53,7 +53,8 @@ func newMetadataClient() *issuerClient {
 // or subdomain of the issuer's host, even over plain HTTP.
 func (c *issuerClient) client() *http.Client {
 	return &http.Client{
-		Transport: c, Timeout: fetchTimeout,
+		Transport:     c,
+		Timeout:       fetchTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }

@@ -186,7 +186,12 @@ func (f lz4Frame) decodeBlock(dst, src []byte, limit int) (out, rest []byte, err
 		return nil, nil, errLz4
 	}
 	free := limit - len(dst)
-	block := lz4Block{stored: word&lz4Stored != 0, linked: f.flags&lz4Independent == 0, capacity: min(f.blockMax, free), limited: free < f.blockMax}
+	block := lz4Block{
+		stored:   word&lz4Stored != 0,
+		linked:   f.flags&lz4Independent == 0,
+		capacity: min(f.blockMax, free),
+		limited:  free < f.blockMax,
+	}
 	out, err = unlz4Block(dst, src[:size], block)
 	return out, src[end:], err
 }

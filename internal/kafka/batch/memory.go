@@ -70,7 +70,12 @@ func processBudget() *budget {
 }
 
 func newBudget(memory int) *budget {
-	l := limits{memory: memory, buffer: min(memory/bufferDivisor, maxBuffer), record: memory / recordDivisor, decoded: memory * decodedFactor}
+	l := limits{
+		memory:  memory,
+		buffer:  min(memory/bufferDivisor, maxBuffer),
+		record:  memory / recordDivisor,
+		decoded: memory * decodedFactor,
+	}
 	return &budget{limits: l, slots: make(chan struct{}, memory/(l.buffer*workspaceDivisor)), large: make(chan struct{}, 1)}
 }
 

@@ -43,7 +43,9 @@ func (l *sessionDialer) Dial(_, address string) (net.Conn, error) {
 		return nil, err
 	}
 	tracked := &sessionConn{
-		Conn: &explainingConn{Conn: conn, cfg: l.cfg, address: address, stage: StageAPIVersions}, dialer: l, socket: network.SocketOf(conn),
+		Conn:   &explainingConn{Conn: conn, cfg: l.cfg, address: address, stage: StageAPIVersions},
+		dialer: l,
+		socket: network.SocketOf(conn),
 	}
 	if err := l.logIn(l.ctx, tracked, address); err != nil {
 		_ = conn.Close()
@@ -80,7 +82,9 @@ func (l *sessionDialer) logIn(ctx context.Context, conn net.Conn, address string
 		return err
 	}
 	lifetime, err := Login{
-		SASL: l.cfg.SASL, Mechanism: l.mechanism, Address: address,
+		SASL:      l.cfg.SASL,
+		Mechanism: l.mechanism,
+		Address:   address,
 		MaxVersion: func(key int16) int16 {
 			for _, api := range versions.ApiKeys {
 				if api.ApiKey == key {

@@ -115,10 +115,15 @@ func (b Binding) Covers(other Binding) bool {
 func (b Binding) creation() *sarama.AclCreation {
 	c := &sarama.AclCreation{
 		Resource: sarama.Resource{
-			ResourceType: sarama.AclResourceType(b.Resource), ResourceName: b.Name, ResourcePatternType: sarama.AclPatternLiteral,
+			ResourceType:        sarama.AclResourceType(b.Resource),
+			ResourceName:        b.Name,
+			ResourcePatternType: sarama.AclPatternLiteral,
 		},
 		Acl: sarama.Acl{
-			Principal: b.Principal, Host: b.Host, Operation: sarama.AclOperation(b.Operation), PermissionType: sarama.AclPermissionAllow,
+			Principal:      b.Principal,
+			Host:           b.Host,
+			Operation:      sarama.AclOperation(b.Operation),
+			PermissionType: sarama.AclPermissionAllow,
 		},
 	}
 	if b.Prefixed {
@@ -144,10 +149,15 @@ func (a *Admin) Bindings(ctx context.Context) (Bindings, error) {
 		if err != nil {
 			return Bindings{}, err
 		}
-		request := &sarama.DescribeAclsRequest{Version: 2, AclFilter: sarama.AclFilter{
-			ResourceType: sarama.AclResourceAny, ResourcePatternTypeFilter: sarama.AclPatternAny,
-			Operation: sarama.AclOperationAny, PermissionType: sarama.AclPermissionAny,
-		}}
+		request := &sarama.DescribeAclsRequest{
+			Version: 2,
+			AclFilter: sarama.AclFilter{
+				ResourceType:              sarama.AclResourceAny,
+				ResourcePatternTypeFilter: sarama.AclPatternAny,
+				Operation:                 sarama.AclOperationAny,
+				PermissionType:            sarama.AclPermissionAny,
+			},
+		}
 		response, err := broker.DescribeAcls(request) // this lowers request.Version to the broker's version
 		if err != nil {
 			return Bindings{}, err
@@ -159,9 +169,13 @@ func (a *Admin) Bindings(ctx context.Context) (Bindings, error) {
 		for _, r := range response.ResourceAcls {
 			for _, acl := range r.Acls {
 				found.All = append(found.All, Binding{
-					Resource: kmsg.ACLResourceType(r.ResourceType), Name: r.ResourceName,
-					Prefixed: r.ResourcePatternType == sarama.AclPatternPrefixed, Principal: acl.Principal, Host: acl.Host,
-					Operation: kmsg.ACLOperation(acl.Operation), Deny: acl.PermissionType != sarama.AclPermissionAllow,
+					Resource:  kmsg.ACLResourceType(r.ResourceType),
+					Name:      r.ResourceName,
+					Prefixed:  r.ResourcePatternType == sarama.AclPatternPrefixed,
+					Principal: acl.Principal,
+					Host:      acl.Host,
+					Operation: kmsg.ACLOperation(acl.Operation),
+					Deny:      acl.PermissionType != sarama.AclPermissionAllow,
 				})
 			}
 		}
@@ -194,8 +208,13 @@ func (a *Admin) DeleteBindings(ctx context.Context, bindings []Binding) map[Bind
 		for _, b := range chunk {
 			c := b.creation()
 			request.Filters = append(request.Filters, &sarama.AclFilter{
-				ResourceType: c.ResourceType, ResourceName: &c.ResourceName, ResourcePatternTypeFilter: c.ResourcePatternType,
-				Principal: &c.Principal, Host: &c.Host, Operation: c.Operation, PermissionType: c.PermissionType,
+				ResourceType:              c.ResourceType,
+				ResourceName:              &c.ResourceName,
+				ResourcePatternTypeFilter: c.ResourcePatternType,
+				Principal:                 &c.Principal,
+				Host:                      &c.Host,
+				Operation:                 c.Operation,
+				PermissionType:            c.PermissionType,
 			})
 		}
 		response, err := broker.DeleteAcls(request)

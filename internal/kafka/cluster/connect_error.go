@@ -64,7 +64,10 @@ func WithoutAddresses(err error) string {
 // each bootstrap address. errors.Is and errors.As still find all the failures.
 func (c Config) explainConnect(err error) error {
 	if failure, ok := errors.AsType[*AuthenticationError](err); ok {
-		return &rewordedError{message: "cannot connect to " + strings.Join(c.Bootstrap, ",") + ": " + failure.Error(), err: err}
+		return &rewordedError{
+			message: "cannot connect to " + strings.Join(c.Bootstrap, ",") + ": " + failure.Error(),
+			err:     err,
+		}
 	}
 	var cause error
 	if broker, ok := errors.AsType[*BrokerError](err); ok {

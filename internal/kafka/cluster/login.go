@@ -99,7 +99,12 @@ func (s SASL) scram(context.Context) (scram.Auth, error) {
 }
 
 func (s SASL) kerberos() auth.Kerberos {
-	return auth.Kerberos{Principal: s.Principal, Keytab: s.KeytabFile, ServiceName: s.ServiceName, ConfigFile: s.Krb5ConfigFile}
+	return auth.Kerberos{
+		Principal:   s.Principal,
+		Keytab:      s.KeytabFile,
+		ServiceName: s.ServiceName,
+		ConfigFile:  s.Krb5ConfigFile,
+	}
 }
 
 // bearer is the OAUTHBEARER mechanism (RFC 7628).
@@ -165,7 +170,10 @@ func (l Login) Run(ctx context.Context) (lifetime time.Duration, err error) {
 		return 0, l.failure(err, nil)
 	}
 	for done := false; !done || len(out) > 0; {
-		r, err := l.Call(ctx, &kmsg.SASLAuthenticateRequest{Version: l.MaxVersion(kmsg.SASLAuthenticate.Int16()), SASLAuthBytes: out})
+		r, err := l.Call(ctx, &kmsg.SASLAuthenticateRequest{
+			Version:       l.MaxVersion(kmsg.SASLAuthenticate.Int16()),
+			SASLAuthBytes: out,
+		})
 		if err != nil {
 			return 0, err
 		}

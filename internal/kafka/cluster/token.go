@@ -41,8 +41,12 @@ func (c Config) tokenSource() auth.TokenSource {
 	switch {
 	case strings.EqualFold(s.Mechanism, mechanismMSK):
 		return auth.AWS{
-			Region: cmp.Or(s.Region, mskRegion(c.Bootstrap)), Profile: s.Profile, STSRegion: s.STSRegion,
-			RoleARN: s.RoleARN, SessionName: s.RoleSessionName, ExternalID: s.ExternalID.Reveal(),
+			Region:      cmp.Or(s.Region, mskRegion(c.Bootstrap)),
+			Profile:     s.Profile,
+			STSRegion:   s.STSRegion,
+			RoleARN:     s.RoleARN,
+			SessionName: s.RoleSessionName,
+			ExternalID:  s.ExternalID.Reveal(),
 		}.Source()
 	case s.Provider == providerGoogle:
 		return auth.Google{Principal: s.Principal}.Source()
@@ -55,8 +59,11 @@ func (c Config) tokenSource() auth.TokenSource {
 		return localToken(func() (string, error) { return s.Token.orFile(s.TokenFile) })
 	}
 	endpoint := auth.Endpoint{
-		URL: s.TokenEndpoint, ClientID: s.ClientID, Scope: s.Scope, Roots: c.issuerRoots,
-		Secret: func() (string, error) { return s.ClientSecret.orFile(s.ClientSecretFile) },
+		URL:      s.TokenEndpoint,
+		ClientID: s.ClientID,
+		Scope:    s.Scope,
+		Roots:    c.issuerRoots,
+		Secret:   func() (string, error) { return s.ClientSecret.orFile(s.ClientSecretFile) },
 	}
 	if s.Assertion != (Assertion{}) {
 		endpoint.Assertion = s.assertion
@@ -167,13 +174,20 @@ func (s SASL) assertion() (string, error) {
 		return "", &ConfigError{Key: "sasl.assertion.issuer", Reason: "is missing", Hint: "set it or the client ID"}
 	}
 	signed, err := auth.Assertion{
-		Key: key, Algorithm: strings.ToUpper(a.Algorithm), Header: header, Claims: claims,
-		Lifetime: cmp.Or(a.Lifetime, defaultAssertionLifetime), Backdate: cmp.Or(a.Backdate, defaultAssertionBackdate),
+		Key:       key,
+		Algorithm: strings.ToUpper(a.Algorithm),
+		Header:    header,
+		Claims:    claims,
+		Lifetime:  cmp.Or(a.Lifetime, defaultAssertionLifetime),
+		Backdate:  cmp.Or(a.Backdate, defaultAssertionBackdate),
 	}.Sign(time.Now())
 	if err != nil {
 		return "", &ConfigError{
-			Key: "sasl.assertion.algorithm", Value: a.Algorithm, Reason: "cannot sign the assertion", Err: err,
-			Hint: "use RS256 or PS256 with an RSA key, or ES256 with a P-256 key",
+			Key:    "sasl.assertion.algorithm",
+			Value:  a.Algorithm,
+			Reason: "cannot sign the assertion",
+			Err:    err,
+			Hint:   "use RS256 or PS256 with an RSA key, or ES256 with a P-256 key",
 		}
 	}
 	return signed, nil
@@ -211,7 +225,12 @@ func (a Assertion) readTemplate() (header, claims map[string]any, err error) {
 			err = json.Unmarshal(text, &template)
 		}
 		if err != nil {
-			return nil, nil, &ConfigError{Key: "sasl.assertion.template_file", Value: a.TemplateFile, Reason: "cannot be read", Err: err}
+			return nil, nil, &ConfigError{
+				Key:    "sasl.assertion.template_file",
+				Value:  a.TemplateFile,
+				Reason: "cannot be read",
+				Err:    err,
+			}
 		}
 	}
 	if template.Header == nil {

@@ -144,13 +144,18 @@ func (s *session) alterTopicConfigs(topics []string, changes map[string]map[stri
 	for _, topic := range topics {
 		entries := map[string]sarama.IncrementalAlterConfigsEntry{}
 		for key, value := range changes[topic] {
-			entries[key] = sarama.IncrementalAlterConfigsEntry{Operation: sarama.IncrementalAlterConfigsOperationSet, Value: &value}
+			entries[key] = sarama.IncrementalAlterConfigsEntry{
+				Operation: sarama.IncrementalAlterConfigsOperationSet,
+				Value:     &value,
+			}
 			if value == Inherit {
 				entries[key] = sarama.IncrementalAlterConfigsEntry{Operation: sarama.IncrementalAlterConfigsOperationDelete}
 			}
 		}
 		request.Resources = append(request.Resources, &sarama.IncrementalAlterConfigsResource{
-			Type: sarama.TopicResource, Name: topic, ConfigEntries: entries,
+			Type:          sarama.TopicResource,
+			Name:          topic,
+			ConfigEntries: entries,
 		})
 		failed[topic] = sarama.ErrIncompleteResponse
 	}

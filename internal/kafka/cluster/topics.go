@@ -83,7 +83,11 @@ func (a *Admin) createTopics(ctx context.Context, operation string, specs []Topi
 }
 
 func (s TopicSpec) detail() *sarama.TopicDetail {
-	d := &sarama.TopicDetail{NumPartitions: s.Partitions, ReplicationFactor: s.ReplicationFactor, ConfigEntries: make(map[string]*string, len(s.Configs))}
+	d := &sarama.TopicDetail{
+		NumPartitions:     s.Partitions,
+		ReplicationFactor: s.ReplicationFactor,
+		ConfigEntries:     make(map[string]*string, len(s.Configs)),
+	}
 	for key, value := range s.Configs {
 		d.ConfigEntries[key] = &value
 	}

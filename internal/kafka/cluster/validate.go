@@ -50,7 +50,9 @@ func (f *ConfigError) Unwrap() error { return f.Err }
 func (c Config) Validate() error {
 	if !c.Known() {
 		return errors.Join(c.withUserKey(&ConfigError{
-			Key: "bootstrap", Reason: "no broker is configured", Hint: "set one or more host:port addresses",
+			Key:    "bootstrap",
+			Reason: "no broker is configured",
+			Hint:   "set one or more host:port addresses",
 		}), c.check())
 	}
 	return c.check()

@@ -105,7 +105,11 @@ func (s *scannedLogs) markedBatches(req kmsg.Request, marked *sync.Map) (found [
 			p := route.Partition{Topic: t.Topic, Partition: part.Partition}
 			if b, _, err := batch.Next(part.Records); err == nil {
 				if _, isMarked := marked.Load(markedProducer{p, b.ProducerID()}); isMarked {
-					found = append(found, wire.Marker{Partition: p, ProducerID: b.ProducerID(), ProducerEpoch: b.ProducerEpoch()})
+					found = append(found, wire.Marker{
+						Partition:     p,
+						ProducerID:    b.ProducerID(),
+						ProducerEpoch: b.ProducerEpoch(),
+					})
 				}
 			}
 		}
@@ -117,7 +121,10 @@ func (s *scannedLogs) markedBatches(req kmsg.Request, marked *sync.Map) (found [
 func (s *scannedLogs) rejectFenced(ctx context.Context, req kmsg.Request, batches []wire.Marker) {
 	query := kmsg.NewPtrDescribeProducersRequest()
 	for _, b := range batches {
-		query.Topics = append(query.Topics, kmsg.DescribeProducersRequestTopic{Topic: b.Partition.Topic, Partitions: []int32{b.Partition.Partition}})
+		query.Topics = append(query.Topics, kmsg.DescribeProducersRequestTopic{
+			Topic:      b.Partition.Topic,
+			Partitions: []int32{b.Partition.Partition},
+		})
 	}
 	// A frozen worker can outlive the context, and its batches must still be rejected.
 	for i, t := range s.describe(context.WithoutCancel(ctx), query).Topics {
@@ -127,8 +134,11 @@ func (s *scannedLogs) rejectFenced(ctx context.Context, req kmsg.Request, batche
 		}
 		if slices.ContainsFunc(t.Partitions[0].ActiveProducers, fences) {
 			s.cluster.Fault(kfake.Fault{
-				Keys: []kmsg.Key{kmsg.Produce}, Topic: t.Topic, Partitions: []int32{b.Partition.Partition},
-				Err: kerr.InvalidProducerEpoch, When: func(r kmsg.Request) bool { return r == req },
+				Keys:       []kmsg.Key{kmsg.Produce},
+				Topic:      t.Topic,
+				Partitions: []int32{b.Partition.Partition},
+				Err:        kerr.InvalidProducerEpoch,
+				When:       func(r kmsg.Request) bool { return r == req },
 			})
 		}
 	}
@@ -212,7 +222,11 @@ func (s *scannedLogs) producersLocked(ctx context.Context, logs *logscan.Set, p 
 		epoch := int32(marker.ProducerEpoch())
 		if epoch > scanned.last[id].ProducerEpoch {
 			scanned.last[id] = activeProducer{
-				ProducerID: id, ProducerEpoch: epoch, LastSequence: -1, LastTimestamp: marker.MaxTimestamp(), CurrentTxnStartOffset: -1,
+				ProducerID:            id,
+				ProducerEpoch:         epoch,
+				LastSequence:          -1,
+				LastTimestamp:         marker.MaxTimestamp(),
+				CurrentTxnStartOffset: -1,
 			}
 		} else if one, known := scanned.last[id]; known {
 			one.CurrentTxnStartOffset = -1

@@ -48,8 +48,12 @@ func NewClient(cfg cluster.Config, timeout time.Duration, log hclog.Logger) (*Cl
 		return nil, err
 	}
 	return &Client{
-		wire: client, timeout: timeout, responsive: -1,
-		idle: map[int32][]*wire.Conn{}, coordinators: map[string]int32{}, unresponsive: map[int32]error{},
+		wire:         client,
+		timeout:      timeout,
+		responsive:   -1,
+		idle:         map[int32][]*wire.Conn{},
+		coordinators: map[string]int32{},
+		unresponsive: map[int32]error{},
 	}, nil
 }
 

@@ -108,7 +108,12 @@ func (c *Client) list(ctx context.Context, coordinators map[string]int32) (Listi
 			c.responsive = broker
 			responded = true
 			for _, g := range listed {
-				out.Groups[g.Group] = Listed{ProtocolType: g.ProtocolType, State: g.GroupState, Type: g.GroupType, Coordinator: broker}
+				out.Groups[g.Group] = Listed{
+					ProtocolType: g.ProtocolType,
+					State:        g.GroupState,
+					Type:         g.GroupType,
+					Coordinator:  broker,
+				}
 				coordinators[g.Group] = broker
 			}
 		})

@@ -95,7 +95,12 @@ func firstRecordsAt(ctx context.Context, client *wire.Client, broker int32, rang
 		first := First{}
 		err := cmp.Or(ctx.Err(), starts[p].Err)
 		if err == nil {
-			first, err = firstRecord(ctx, conn, wire.SingleFetch{Partition: p, At: max(r.From, starts[p].Offset), Pool: pool, Bytes: firstFetchBytes}, r.To)
+			first, err = firstRecord(ctx, conn, wire.SingleFetch{
+				Partition: p,
+				At:        max(r.From, starts[p].Offset),
+				Pool:      pool,
+				Bytes:     firstFetchBytes,
+			}, r.To)
 		}
 		if err != nil {
 			firstErr = cmp.Or(firstErr, fmt.Errorf("cannot read %s at offset %d: %w", p, r.From, err))
@@ -113,11 +118,14 @@ func firstRecordsAt(ctx context.Context, client *wire.Client, broker int32, rang
 // firstRecord fetches until it finds a record or reaches the offset to.
 func firstRecord(ctx context.Context, conn *wire.Conn, fetch wire.SingleFetch, to route.Offset) (First, error) {
 	var first First
-	r := scanner{to: to, visit: func(b batch.Batch) (bool, error) {
-		first.Found = true
-		first.Time = b.FirstTime()
-		return false, nil
-	}}
+	r := scanner{
+		to: to,
+		visit: func(b batch.Batch) (bool, error) {
+			first.Found = true
+			first.Time = b.FirstTime()
+			return false, nil
+		},
+	}
 	for fetch.At < to && !first.Found {
 		response, buffer, err := conn.FetchOne(ctx, fetch)
 		if err != nil {

@@ -102,7 +102,14 @@ func (l Log) walk(ctx context.Context, from, to route.Offset, visit func(batch.B
 		}
 	}
 	defer l.set.release(l.broker, conn)
-	r := &scanner{log: l, conn: conn, pool: slab.NewPool(slab.NewBudget(fetchBytes), fetchBytes), to: to, visit: visit, hasGaps: from < l.Start}
+	r := &scanner{
+		log:     l,
+		conn:    conn,
+		pool:    slab.NewPool(slab.NewBudget(fetchBytes), fetchBytes),
+		to:      to,
+		visit:   visit,
+		hasGaps: from < l.Start,
+	}
 	size := int32(fetchBytes)
 	if l.set != nil {
 		size = firstFetchBytes
@@ -135,7 +142,13 @@ type scanner struct {
 // fetch sends one Fetch request for the given offset, visits the returned batches, and returns the next offset to
 // fetch.
 func (r *scanner) fetch(ctx context.Context, at route.Offset, size int32) (route.Offset, error) {
-	a, s, err := r.conn.FetchOne(ctx, wire.SingleFetch{Partition: r.log.partition, At: at, ReadCommitted: r.log.committed, Pool: r.pool, Bytes: size})
+	a, s, err := r.conn.FetchOne(ctx, wire.SingleFetch{
+		Partition:     r.log.partition,
+		At:            at,
+		ReadCommitted: r.log.committed,
+		Pool:          r.pool,
+		Bytes:         size,
+	})
 	if err != nil {
 		return at, err
 	}

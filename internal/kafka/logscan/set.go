@@ -50,8 +50,14 @@ func (s *Set) Log(p route.Partition, committed bool) (Log, error) {
 		return Log{}, fmt.Errorf("%s: cannot list the log offsets: %w", p, listed.Err)
 	}
 	l := Log{
-		client: s.client, set: s, partition: p, broker: s.leaders[p], committed: committed,
-		Start: listed.Start, End: listed.End, TopicID: s.metadata.Topics[p.Topic].ID,
+		client:    s.client,
+		set:       s,
+		partition: p,
+		broker:    s.leaders[p],
+		committed: committed,
+		Start:     listed.Start,
+		End:       listed.End,
+		TopicID:   s.metadata.Topics[p.Topic].ID,
 	}
 	if committed {
 		l.End = listed.LastStable

@@ -60,7 +60,14 @@ func New(cl cluster.Config, cfg Config, log hclog.Logger) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("invalid cluster configuration: %w", err)
 	}
-	c := &Client{cluster: cl, mechanism: mechanism, cfg: cfg, log: log, bootstrap: cl.Bootstrap, controls: make(map[string]*control)}
+	c := &Client{
+		cluster:   cl,
+		mechanism: mechanism,
+		cfg:       cfg,
+		log:       log,
+		bootstrap: cl.Bootstrap,
+		controls:  make(map[string]*control),
+	}
 	c.probeTimeout.Store(int64(cfg.ProbeTimeout))
 	c.identity.Store(new(cl.Identity()))
 	return c, nil
@@ -227,7 +234,13 @@ func (c *Client) tryBroker(ctx context.Context, b Broker, req kmsg.Request) (kms
 		limit = 4 * time.Since(started)
 	case short.Err() != nil && ctx.Err() == nil:
 		limit *= 2
-		err = &LinkError{Op: opNoResponse(req.Key()), Cluster: c.cluster.Label(), Broker: b.ID, Addr: b.Addr, Err: &timeoutError{err}}
+		err = &LinkError{
+			Op:      opNoResponse(req.Key()),
+			Cluster: c.cluster.Label(),
+			Broker:  b.ID,
+			Addr:    b.Addr,
+			Err:     &timeoutError{err},
+		}
 	}
 	c.setProbeTimeout(limit)
 	return r, err

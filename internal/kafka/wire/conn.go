@@ -121,11 +121,17 @@ type login struct {
 func newConn(ctx context.Context, nc net.Conn, broker int32, addr string, client *Client) *Conn {
 	clientID := client.cluster.EffectiveClientID()
 	c := &Conn{
-		client: client, broker: broker, addr: addr, cfg: client.cfg, nc: nc, socket: plainSocket(nc), watched: network.SocketOf(nc),
-		format: kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)),
-		in:     bufio.NewReaderSize(nc, readBufferBytes),
-		sem:    make(chan struct{}, 1),
-		done:   make(chan struct{}),
+		client:  client,
+		broker:  broker,
+		addr:    addr,
+		cfg:     client.cfg,
+		nc:      nc,
+		socket:  plainSocket(nc),
+		watched: network.SocketOf(nc),
+		format:  kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)),
+		in:      bufio.NewReaderSize(nc, readBufferBytes),
+		sem:     make(chan struct{}, 1),
+		done:    make(chan struct{}),
 	}
 	c.life, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	c.failed = c.life.Done()

@@ -128,7 +128,10 @@ func (c *Client) sendMetadata(ctx context.Context, req *kmsg.MetadataRequest, to
 	if err != nil {
 		return nil, withRequestName(req, err)
 	}
-	m := &Metadata{Brokers: make(map[int32]Broker, len(resp.Brokers)), Topics: make(map[string]TopicMetadata, len(resp.Topics))}
+	m := &Metadata{
+		Brokers: make(map[int32]Broker, len(resp.Brokers)),
+		Topics:  make(map[string]TopicMetadata, len(resp.Topics)),
+	}
 	m.version = resp.Version
 	m.Operations = Operations(resp.AuthorizedOperations)
 	if resp.ClusterID != nil {
@@ -182,13 +185,20 @@ func withoutAutoCreation(req kmsg.Request) kmsg.Request {
 
 func (c *Client) topicMetadata(t *kmsg.MetadataResponseTopic) TopicMetadata {
 	out := TopicMetadata{
-		ID: route.TopicID(t.TopicID), Internal: t.IsInternal, Err: c.topicError("Describe", *t.Topic, t.ErrorCode),
-		Partitions: make([]PartitionMetadata, 0, len(t.Partitions)), Operations: Operations(t.AuthorizedOperations),
+		ID:         route.TopicID(t.TopicID),
+		Internal:   t.IsInternal,
+		Err:        c.topicError("Describe", *t.Topic, t.ErrorCode),
+		Partitions: make([]PartitionMetadata, 0, len(t.Partitions)),
+		Operations: Operations(t.AuthorizedOperations),
 	}
 	for _, p := range t.Partitions {
 		out.Partitions = append(out.Partitions, PartitionMetadata{
-			Partition: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
-			Replicas: p.Replicas, ISR: p.ISR, Err: kerr.ErrorForCode(p.ErrorCode),
+			Partition:   p.Partition,
+			Leader:      p.Leader,
+			LeaderEpoch: p.LeaderEpoch,
+			Replicas:    p.Replicas,
+			ISR:         p.ISR,
+			Err:         kerr.ErrorForCode(p.ErrorCode),
 		})
 	}
 	return out

@@ -49,7 +49,14 @@ func (c *Conn) Produce(req *Produce, done func(*kmsg.ProduceResponse, error)) er
 	resp := kmsg.NewPtrProduceResponse()
 	resp.Version = v
 	timeout := time.Duration(clampMillis(req.Timeout))*time.Millisecond + c.cfg.ProduceMargin
-	w := &waiter{corr: c.corr, key: keyProduce, timeout: timeout, resp: resp, produced: done, delayable: delaysResponse(keyProduce, v)}
+	w := &waiter{
+		corr:      c.corr,
+		key:       keyProduce,
+		timeout:   timeout,
+		resp:      resp,
+		produced:  done,
+		delayable: delaysResponse(keyProduce, v),
+	}
 	var err error
 	if w.size, err = c.out.produce(req, v, w.corr); err != nil {
 		return err

@@ -101,8 +101,9 @@ func (c *Client) listedOffsets(resp *kmsg.ListOffsetsResponse) map[route.Partiti
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			out[route.Partition{Topic: t.Topic, Partition: p.Partition}] = ListedOffset{
-				Offset: route.Offset(p.Offset), Timestamp: p.Timestamp,
-				Err: c.topicError("Describe", t.Topic, p.ErrorCode),
+				Offset:    route.Offset(p.Offset),
+				Timestamp: p.Timestamp,
+				Err:       c.topicError("Describe", t.Topic, p.ErrorCode),
 			}
 		}
 	}
@@ -142,7 +143,9 @@ func (c *Client) OffsetsForLeaderEpoch(ctx context.Context, broker int32, querie
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			out[route.Partition{Topic: t.Topic, Partition: p.Partition}] = EpochEnd{
-				LeaderEpoch: p.LeaderEpoch, End: route.Offset(p.EndOffset), Err: c.topicError("Describe", t.Topic, p.ErrorCode),
+				LeaderEpoch: p.LeaderEpoch,
+				End:         route.Offset(p.EndOffset),
+				Err:         c.topicError("Describe", t.Topic, p.ErrorCode),
 			}
 		}
 	}
@@ -173,11 +176,18 @@ func (c *Client) DescribeProducers(ctx context.Context, broker int32, parts []ro
 			active := make([]ActiveProducer, 0, len(p.ActiveProducers))
 			for _, a := range p.ActiveProducers {
 				active = append(active, ActiveProducer{
-					ID: a.ProducerID, Epoch: int16(a.ProducerEpoch), LastSequence: a.LastSequence, LastTimestamp: a.LastTimestamp,
-					CoordinatorEpoch: a.CoordinatorEpoch, InTransaction: a.CurrentTxnStartOffset >= 0,
+					ID:               a.ProducerID,
+					Epoch:            int16(a.ProducerEpoch),
+					LastSequence:     a.LastSequence,
+					LastTimestamp:    a.LastTimestamp,
+					CoordinatorEpoch: a.CoordinatorEpoch,
+					InTransaction:    a.CurrentTxnStartOffset >= 0,
 				})
 			}
-			out[route.Partition{Topic: t.Topic, Partition: p.Partition}] = Producers{Active: active, Err: c.topicError("Read", t.Topic, p.ErrorCode)}
+			out[route.Partition{Topic: t.Topic, Partition: p.Partition}] = Producers{
+				Active: active,
+				Err:    c.topicError("Read", t.Topic, p.ErrorCode),
+			}
 		}
 	}
 	for _, p := range parts {
@@ -239,7 +249,8 @@ func (c *Client) Write(ctx context.Context, broker int32, p route.Partition, rec
 	req.Acks = -1
 	req.TimeoutMillis = int32(c.cfg.RequestTimeout.Milliseconds())
 	req.Topics = []kmsg.ProduceRequestTopic{{
-		Topic: p.Topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.Partition, Records: records}},
+		Topic:      p.Topic,
+		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.Partition, Records: records}},
 	}}
 	resp, err := request[*kmsg.ProduceResponse](ctx, c, broker, req)
 	if err != nil {
@@ -275,7 +286,10 @@ func (c *Client) DeleteRecords(ctx context.Context, leader int32, before map[rou
 		topic := kmsg.DeleteRecordsRequestTopic{Topic: name}
 		for _, n := range numbers {
 			offset := before[route.Partition{Topic: name, Partition: n}]
-			topic.Partitions = append(topic.Partitions, kmsg.DeleteRecordsRequestTopicPartition{Partition: n, Offset: int64(offset)})
+			topic.Partitions = append(topic.Partitions, kmsg.DeleteRecordsRequestTopicPartition{
+				Partition: n,
+				Offset:    int64(offset),
+			})
 		}
 		req.Topics = append(req.Topics, topic)
 	}

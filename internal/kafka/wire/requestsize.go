@@ -31,7 +31,9 @@ func (c *Conn) MaxRequestSize(ctx context.Context) (int, error) {
 func (c *Conn) BrokerConfig(ctx context.Context, key string) (int, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(c.broker)), ConfigNames: []string{key},
+		ResourceType: kmsg.ConfigResourceTypeBroker,
+		ResourceName: strconv.Itoa(int(c.broker)),
+		ConfigNames:  []string{key},
 	}}
 	r, err := c.Call(ctx, req)
 	if err != nil {

@@ -39,7 +39,11 @@ func (c *Conn) KeepAlive() {
 		return
 	}
 	// The broker shows the client software of the latest ApiVersions request in its metrics.
-	req := &kmsg.ApiVersionsRequest{Version: min(c.MaxVersion(keyAPIVersions), 3), ClientSoftwareName: "causeway", ClientSoftwareVersion: "1"}
+	req := &kmsg.ApiVersionsRequest{
+		Version:               min(c.MaxVersion(keyAPIVersions), 3),
+		ClientSoftwareName:    "causeway",
+		ClientSoftwareVersion: "1",
+	}
 	if req.Version >= 0 {
 		go func() { _, _ = c.call(c.life, req) }() // a failure closes the connection
 	}

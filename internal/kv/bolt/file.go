@@ -158,7 +158,8 @@ func (f *file) load() (entries map[string]kv.Entry, err error) {
 		return nil, errors.New("the file is empty")
 	}
 	options := &bbolt.Options{
-		Timeout: LockTimeout, OpenFile: func(string, int, os.FileMode) (*os.File, error) { return handle, nil },
+		Timeout:  LockTimeout,
+		OpenFile: func(string, int, os.FileMode) (*os.File, error) { return handle, nil },
 	}
 	err = guard(func() (err error) {
 		if f.db, err = bbolt.Open(f.path, 0o600, options); err != nil {

@@ -50,8 +50,11 @@ func (l *Log) read(ctx context.Context) {
 	}
 	l.running.Go(func() { backoff.Every(ctx, l.cfg.InspectInterval, func() { l.inspect(ctx) }) })
 	r := &reader{
-		Log: l, pool: slab.NewPool(slab.NewBudget(fetchBytes), 0), retry: backoff.New(20*time.Millisecond, time.Second),
-		epoch: -1, fetched: time.Now(),
+		Log:     l,
+		pool:    slab.NewPool(slab.NewBudget(fetchBytes), 0),
+		retry:   backoff.New(20*time.Millisecond, time.Second),
+		epoch:   -1,
+		fetched: time.Now(),
 	}
 	for {
 		err := r.follow(ctx)

@@ -102,9 +102,15 @@ type proposal struct {
 func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Log, error) {
 	cfg.Cluster.ClientID = cluster.DefaultClientID + "-state" // a quota for the client ID of the data path does not apply
 	l := &Log{
-		cfg: cfg, log: log, table: newTable(), progress: make(chan struct{}),
-		writer:  writer{owned: map[string]record{}, newSlot: func() string { return rand.Text()[:slotLength] }},
-		pending: map[proposal]bool{}, watches: map[*watch]bool{}, foreign: map[string]error{}, unreadable: map[string]error{},
+		cfg:        cfg,
+		log:        log,
+		table:      newTable(),
+		progress:   make(chan struct{}),
+		writer:     writer{owned: map[string]record{}, newSlot: func() string { return rand.Text()[:slotLength] }},
+		pending:    map[proposal]bool{},
+		watches:    map[*watch]bool{},
+		foreign:    map[string]error{},
+		unreadable: map[string]error{},
 	}
 	// Only the wire client notices a replaced cluster, and it must do so before the producer finds a new state topic there.
 	limits := wire.DefaultConfig()

@@ -43,7 +43,8 @@ func (r record) kafkaKey() string {
 
 func (r record) encode() *kgo.Record {
 	return &kgo.Record{
-		Key: []byte(r.kafkaKey()), Value: r.value,
+		Key:     []byte(r.kafkaKey()),
+		Value:   r.value,
 		Headers: []kgo.RecordHeader{{Key: formatHeader, Value: strconv.AppendInt(nil, r.version, 10)}},
 	}
 }

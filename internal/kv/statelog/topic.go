@@ -31,10 +31,14 @@ const (
 // segments bound the size of the topic and the time that a starting process needs to read it.
 func (c Config) topicConfigs(replicas int) map[string]string {
 	configs := map[string]string{
-		cleanupPolicy: "compact", dirtyRatio: "0.3", "min.compaction.lag.ms": "0",
-		segmentBytes: strconv.Itoa(16 << 20), "segment.ms": "3600000",
-		uncleanElection: "false", "min.insync.replicas": strconv.Itoa(max(1, replicas-1)),
-		"max.message.bytes": maxMessageBytes,
+		cleanupPolicy:           "compact",
+		dirtyRatio:              "0.3",
+		"min.compaction.lag.ms": "0",
+		segmentBytes:            strconv.Itoa(16 << 20),
+		"segment.ms":            "3600000",
+		uncleanElection:         "false",
+		"min.insync.replicas":   strconv.Itoa(max(1, replicas-1)),
+		"max.message.bytes":     maxMessageBytes,
 	}
 	maps.Copy(configs, c.TopicConfigs)
 	return configs
@@ -43,7 +47,12 @@ func (c Config) topicConfigs(replicas int) map[string]string {
 // Spec describes the state topic that is created on a cluster with the given number of brokers.
 func (c Config) Spec(brokers int) cluster.TopicSpec {
 	replicas := cmp.Or(c.ReplicationFactor, min(brokers, maxReplicas))
-	return cluster.TopicSpec{Name: c.Topic, Partitions: 1, ReplicationFactor: int16(replicas), Configs: c.topicConfigs(replicas)}
+	return cluster.TopicSpec{
+		Name:              c.Topic,
+		Partitions:        1,
+		ReplicationFactor: int16(replicas),
+		Configs:           c.topicConfigs(replicas),
+	}
 }
 
 // errUnsafe means that the configuration of the topic does not allow it to hold state.

@@ -30,10 +30,15 @@ type Limits struct {
 // DefaultConfig returns the defaults; Dir and MaxBytes have none.
 func DefaultConfig() Config {
 	return Config{
-		SegmentBytes: 64 << 20, SyncInterval: time.Second,
+		SegmentBytes: 64 << 20,
+		SyncInterval: time.Second,
 		Limits: Limits{
-			MemoryCapacity: 10_000, ByteCapacityBufferPercentage: 20, AvgItemSize: 64 << 10,
-			OverflowCapacity: 100_000_000, OverflowTimeout: 3 * time.Second, OverflowDeactivationThreshold: 5,
+			MemoryCapacity:                10_000,
+			ByteCapacityBufferPercentage:  20,
+			AvgItemSize:                   64 << 10,
+			OverflowCapacity:              100_000_000,
+			OverflowTimeout:               3 * time.Second,
+			OverflowDeactivationThreshold: 5,
 		},
 	}
 }

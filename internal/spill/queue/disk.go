@@ -23,8 +23,11 @@ type disk struct {
 
 func newDisk(dir string, space *slab.Budget) *disk {
 	return &disk{
-		space: space, aside: filepath.Join(dir, asideDir), scratch: sync.Pool{New: func() any { return new([]byte) }},
-		writeAt: (*os.File).WriteAt, sync: (*os.File).Sync,
+		space:   space,
+		aside:   filepath.Join(dir, asideDir),
+		scratch: sync.Pool{New: func() any { return new([]byte) }},
+		writeAt: (*os.File).WriteAt,
+		sync:    (*os.File).Sync,
 	}
 }
 

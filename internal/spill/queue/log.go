@@ -46,7 +46,14 @@ type openResult struct {
 // openLog opens the segments in a directory. It truncates an incomplete write that a crash left at the end. If the end
 // is corrupt, it copies the segment to the set-aside directory first.
 func openLog(dir, origin string, d *disk) (*log, openResult, error) {
-	l := &log{dir: dir, origin: origin, disk: d, written: route.NoOffset, safe: route.NoOffset, corruptions: map[location]segment{}}
+	l := &log{
+		dir:         dir,
+		origin:      origin,
+		disk:        d,
+		written:     route.NoOffset,
+		safe:        route.NoOffset,
+		corruptions: map[location]segment{},
+	}
 	var found openResult
 	bases, err := segments(dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -104,7 +111,13 @@ func (l *log) truncateTail(s segment, reason error, found *openResult) error {
 		return err
 	}
 	if !errors.Is(reason, errTruncated) {
-		found.corrupt = append(found.corrupt, Corruption{Path: path, Bytes: s.end, First: s.next, Next: route.NoOffset, Reason: reason.Error()})
+		found.corrupt = append(found.corrupt, Corruption{
+			Path:   path,
+			Bytes:  s.end,
+			First:  s.next,
+			Next:   route.NoOffset,
+			Reason: reason.Error(),
+		})
 		if err := l.disk.copyAside(path); err != nil {
 			return err
 		}
@@ -128,7 +141,13 @@ func (l *log) dropEmptyTail(found *openResult) error {
 	l.segments = l.segments[:n-1]
 	if n > 1 && l.segments[n-2].corrupt { // report the corruption here, because readers do not detect it at the end of the log
 		s := l.segments[n-2]
-		found.corrupt = append(found.corrupt, Corruption{Path: l.path(s.base), Bytes: s.end, First: s.next, Next: route.NoOffset, Reason: errFrameHeader.Error()})
+		found.corrupt = append(found.corrupt, Corruption{
+			Path:   l.path(s.base),
+			Bytes:  s.end,
+			First:  s.next,
+			Next:   route.NoOffset,
+			Reason: errFrameHeader.Error(),
+		})
 	}
 	return err
 }
@@ -202,7 +221,12 @@ func (l *log) startSegment(b []byte, items []Item) error {
 	l.file = file
 	l.newNames = true
 	l.written = next
-	l.segments = append(l.segments, segment{base: base, next: next, items: int64(len(items)), end: int64(len(head) + len(b))})
+	l.segments = append(l.segments, segment{
+		base:  base,
+		next:  next,
+		items: int64(len(items)),
+		end:   int64(len(head) + len(b)),
+	})
 	l.dirtyLocked(file)
 	return nil
 }

@@ -17,7 +17,8 @@ func newMetrics(routeName string, reg prometheus.Registerer, s *Store) *metrics 
 	}
 	items := func(location string, value func(Stats) int) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "causeway_spill_items", Help: "Items in the spill queues, by location. An item that is both in memory and on disk counts in both.",
+			Name:        "causeway_spill_items",
+			Help:        "Items in the spill queues, by location. An item that is both in memory and on disk counts in both.",
 			ConstLabels: prometheus.Labels{"route": routeName, "place": location},
 		}, func() float64 {
 			n := 0
@@ -28,7 +29,9 @@ func newMetrics(routeName string, reg prometheus.Registerer, s *Store) *metrics 
 		})
 	}
 	rollbacks := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "causeway_spill_rollbacks_total", Help: "Spill queue transactions that were rolled back, by type.", ConstLabels: labels,
+		Name:        "causeway_spill_rollbacks_total",
+		Help:        "Spill queue transactions that were rolled back, by type.",
+		ConstLabels: labels,
 	}, []string{"transaction"})
 	m := &metrics{
 		reg:           reg,
@@ -41,7 +44,9 @@ func newMetrics(routeName string, reg prometheus.Registerer, s *Store) *metrics 
 	m.collectors = []prometheus.Collector{
 		m.putItems, m.takenItems, m.lost, rollbacks,
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "causeway_spill_bytes", Help: "Total size of the spill files, including those that were set aside.", ConstLabels: labels,
+			Name:        "causeway_spill_bytes",
+			Help:        "Total size of the spill files, including those that were set aside.",
+			ConstLabels: labels,
 		}, func() float64 { return float64(s.Bytes()) }),
 		items("memory", func(s Stats) int { return s.Memory }), items("disk", func(s Stats) int { return s.Overflow }),
 	}

@@ -91,8 +91,15 @@ func (q *Queue) Stats() Stats {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return Stats{
-		Items: q.order.all(), Memory: len(q.memory), Overflow: q.order.cached + q.order.disk, Fresh: q.order.fresh, DiskBytes: bytes,
-		Overflowing: q.overflowing, Committed: q.committed, Next: q.next, Safe: safe,
+		Items:         q.order.all(),
+		Memory:        len(q.memory),
+		Overflow:      q.order.cached + q.order.disk,
+		Fresh:         q.order.fresh,
+		DiskBytes:     bytes,
+		Overflowing:   q.overflowing,
+		Committed:     q.committed,
+		Next:          q.next,
+		Safe:          safe,
 		LargestMemory: q.largestMemory,
 	}
 }

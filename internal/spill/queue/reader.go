@@ -211,7 +211,14 @@ func (r *reader) remaining() int64 {
 
 // corruption describes a corrupt offset range that starts at the reader's position and ends at the given offset.
 func (r *reader) corruption(next route.Offset, items int64, reason error) *Corruption {
-	return &Corruption{Path: r.log.path(r.base), Bytes: r.off, First: max(r.next, r.skip), Next: next, Reason: reason.Error(), items: items}
+	return &Corruption{
+		Path:   r.log.path(r.base),
+		Bytes:  r.off,
+		First:  max(r.next, r.skip),
+		Next:   next,
+		Reason: reason.Error(),
+		items:  items,
+	}
 }
 
 // drop releases the buffer of the frame that was read last.

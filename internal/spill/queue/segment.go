@@ -165,9 +165,11 @@ func readFrame(f io.ReaderAt, at, end int64, first route.Offset) (frame, error) 
 		return frame{}, err
 	}
 	fr := frame{
-		items: int(binary.BigEndian.Uint32(head[0:])), size: int64(binary.BigEndian.Uint32(head[4:])),
-		first: route.Offset(binary.BigEndian.Uint64(head[8:])), next: route.Offset(binary.BigEndian.Uint64(head[16:])),
-		sum: binary.BigEndian.Uint32(head[24:]),
+		items: int(binary.BigEndian.Uint32(head[0:])),
+		size:  int64(binary.BigEndian.Uint32(head[4:])),
+		first: route.Offset(binary.BigEndian.Uint64(head[8:])),
+		next:  route.Offset(binary.BigEndian.Uint64(head[16:])),
+		sum:   binary.BigEndian.Uint32(head[24:]),
 	}
 	switch {
 	case sum(head[:frameFixed-4]) != binary.BigEndian.Uint32(head[frameFixed-4:]):

@@ -83,7 +83,14 @@ func Open(cfg Config, d Deps) (*Store, error) {
 	if d.Space == nil {
 		d.Space = slab.NewBudget(cfg.MaxBytes)
 	}
-	s := &Store{cfg: cfg, deps: d, disk: newDisk(cfg.Dir, d.Space), lock: lock, queues: map[route.Partition]*Queue{}, closed: map[route.Partition]int64{}}
+	s := &Store{
+		cfg:    cfg,
+		deps:   d,
+		disk:   newDisk(cfg.Dir, d.Space),
+		lock:   lock,
+		queues: map[route.Partition]*Queue{},
+		closed: map[route.Partition]int64{},
+	}
 	d.Space.Force(used)
 	held, err := s.Partitions()
 	if err != nil {
@@ -209,7 +216,12 @@ func (s *Store) Queue(p route.Partition, origin string, from route.Offset) (*Que
 		return nil, fmt.Errorf("offset %d: must not be negative", from)
 	}
 	q := &Queue{
-		store: s, partition: p, limits: s.cfg.Limits, committed: from, next: from, lost: map[route.Offset]bool{},
+		store:     s,
+		partition: p,
+		limits:    s.cfg.Limits,
+		committed: from,
+		next:      from,
+		lost:      map[route.Offset]bool{},
 	}
 	s.mu.Lock()
 	if s.queues[p] != nil {
@@ -316,7 +328,14 @@ func (s *Store) SetAside(p route.Partition, reason string) error {
 	if err := s.disk.moveAside(s.dir(p)); err != nil {
 		return err
 	}
-	s.deps.Notify(Notice{Kind: SetAside, Partition: p, First: route.NoOffset, Next: route.NoOffset, Path: s.dir(p), Reason: reason})
+	s.deps.Notify(Notice{
+		Kind:      SetAside,
+		Partition: p,
+		First:     route.NoOffset,
+		Next:      route.NoOffset,
+		Path:      s.dir(p),
+		Reason:    reason,
+	})
 	return nil
 }
 

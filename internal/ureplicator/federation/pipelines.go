@@ -85,7 +85,11 @@ func (ps *pipelines) change(ctx context.Context, p rest.Pipeline, do func(*contr
 	if isNew {
 		spec := control.RouteSpec{Name: routeName(p), Source: p.Source, Target: p.Target, OffsetsGroup: offsetsGroup(p)}
 		if err := ps.routes.Add(ctx, spec); errors.Is(err, control.ErrExists) { // not wrapped, because the topic does not exist
-			return &control.InvalidError{Key: "pipeline", Value: p, Reason: "route " + spec.Name + " already exists, with other clusters or offsets"}
+			return &control.InvalidError{
+				Key:    "pipeline",
+				Value:  p,
+				Reason: "route " + spec.Name + " already exists, with other clusters or offsets",
+			}
 		} else if err != nil {
 			return fmt.Errorf("add route %s: %w", spec.Name, err)
 		}

@@ -109,7 +109,10 @@ func (a *Admin) CreateCluster(ctx context.Context, config map[string]string) err
 	}
 	history := NewRecord(keyHistory)
 	history.List[string(a.cluster)] = []string{}
-	records := map[string]*Record{a.cluster.configCluster(): NewRecord(string(a.cluster)), a.cluster.controllerHistory(): history}
+	records := map[string]*Record{
+		a.cluster.configCluster():     NewRecord(string(a.cluster)),
+		a.cluster.controllerHistory(): history,
+	}
 	for _, path := range append([]string{a.cluster.Root()}, a.cluster.required()...) {
 		err := a.ensure(ctx, path, records[path])
 		if path == a.cluster.Root() { // For the other znodes, ErrDenied means that the credentials are wrong.
@@ -235,7 +238,11 @@ func newInstanceRecord(name string) *Record {
 // ParseInstance converts the config record of an instance.
 func ParseInstance(name string, r *Record) Instance {
 	in := Instance{
-		Name: name, Host: r.Simple[keyHost], Port: r.Simple[keyPort], Enabled: enabled(r), Tags: r.List[keyTagList],
+		Name:     name,
+		Host:     r.Simple[keyHost],
+		Port:     r.Simple[keyPort],
+		Enabled:  enabled(r),
+		Tags:     r.List[keyTagList],
 		Disabled: map[string][]string{},
 	}
 	for resource, partitions := range r.Map[keyDisabledPartition] {
@@ -271,7 +278,11 @@ func (a *Admin) changeInstance(ctx context.Context, name string, change func(*Re
 	if err := checkName("instance", name); err != nil {
 		return err
 	}
-	return a.update(ctx, updateTarget{path: a.cluster.configParticipant(name), id: name, mustExist: true}, func(r *Record) error {
+	return a.update(ctx, updateTarget{
+		path:      a.cluster.configParticipant(name),
+		id:        name,
+		mustExist: true,
+	}, func(r *Record) error {
 		change(r)
 		return nil
 	})
@@ -447,7 +458,13 @@ func (a *Admin) ResetPartitions(ctx context.Context, instance, resource string, 
 			return reject(p, "a state transition message is pending")
 		}
 		m := newTransition(Message{
-			Source: host + "-ADMIN", Target: instance, TargetSession: session, Resource: resource, From: Error, To: Offline, Created: time.Now(),
+			Source:        host + "-ADMIN",
+			Target:        instance,
+			TargetSession: session,
+			Resource:      resource,
+			From:          Error,
+			To:            Offline,
+			Created:       time.Now(),
 		}, p)
 		data, err := m.record().Encode()
 		if err != nil {

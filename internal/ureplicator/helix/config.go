@@ -65,8 +65,11 @@ type ControllerConfig struct {
 // DefaultControllerConfig returns the default settings. The caller must set ZooKeeper, Cluster and Name.
 func DefaultControllerConfig() ControllerConfig {
 	return ControllerConfig{
-		Config: DefaultConfig(), Debounce: 20 * time.Millisecond, ViewInterval: 50 * time.Millisecond, MaxOutstanding: 2000,
-		StaleAfter: time.Minute,
+		Config:         DefaultConfig(),
+		Debounce:       20 * time.Millisecond,
+		ViewInterval:   50 * time.Millisecond,
+		MaxOutstanding: 2000,
+		StaleAfter:     time.Minute,
 	}
 }
 

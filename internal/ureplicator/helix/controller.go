@@ -376,7 +376,10 @@ func (t *Term) install(ctx context.Context) error {
 	name := t.c.cfg.Name
 	now := time.Now()
 	cluster := string(t.c.cfg.Cluster)
-	err := t.admin.update(ctx, updateTarget{path: t.c.cfg.Cluster.controllerHistory(), id: keyHistory}, func(r *Record) error {
+	err := t.admin.update(ctx, updateTarget{
+		path: t.c.cfg.Cluster.controllerHistory(),
+		id:   keyHistory,
+	}, func(r *Record) error {
 		entry := fmt.Sprintf("{DATE=%s, CONTROLLER=%s, TIME=%d}", now.Format(historyDate), name, now.UnixMilli())
 		r.List[cluster] = newest(append(r.List[cluster], name), maxHistory)
 		r.List[keyHistory] = newest(append(r.List[keyHistory], entry), maxHistory)

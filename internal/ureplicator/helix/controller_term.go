@@ -33,8 +33,14 @@ type Term struct {
 
 func newTerm(c *Controller, s *Session, guard Guard) *Term {
 	t := &Term{
-		c: c, log: c.deps.Log, admin: NewAdmin(s, c.cfg.Cluster).Guarded(guard), guard: guard, session: s, changed: make(chan struct{}, 1),
-		watcher: newWatcher(s, c.deps.Log), snap: newSnapshot(),
+		c:       c,
+		log:     c.deps.Log,
+		admin:   NewAdmin(s, c.cfg.Cluster).Guarded(guard),
+		guard:   guard,
+		session: s,
+		changed: make(chan struct{}, 1),
+		watcher: newWatcher(s, c.deps.Log),
+		snap:    newSnapshot(),
 	}
 	t.watcher.unwatched = t.readOnce
 	t.watcher.awaited = func(p znodeRef) bool { return p.path == t.cluster().pause() || p.path == t.cluster().maintenance() }

@@ -63,7 +63,13 @@ func (d *dispatcher) compose(transitions []transition) []*Message {
 			continue
 		}
 		m := newTransition(Message{
-			Source: d.t.c.cfg.Name, Target: t.instance, TargetSession: t.session, Resource: t.resource, From: t.from, To: t.to, Created: now,
+			Source:        d.t.c.cfg.Name,
+			Target:        t.instance,
+			TargetSession: t.session,
+			Resource:      t.resource,
+			From:          t.from,
+			To:            t.to,
+			Created:       now,
 		}, t.partition)
 		m.SourceSession = d.t.session.ID()
 		m.Factory = t.factory

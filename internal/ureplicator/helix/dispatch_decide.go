@@ -138,7 +138,13 @@ func (s *snapshot) decidePartition(resource, partition string, busy inFlightMess
 			continue
 		}
 		t := transition{
-			instance: instance, session: live.session, resource: resource, partition: partition, from: current, to: to, factory: DefaultFactory,
+			instance:  instance,
+			session:   live.session,
+			resource:  resource,
+			partition: partition,
+			from:      current,
+			to:        to,
+			factory:   DefaultFactory,
 		}
 		s.setMessageOptions(&t)
 		wanted = append(wanted, t)

@@ -58,8 +58,13 @@ func newTransition(m Message, partitions ...string) *Message {
 func (m *Message) record() *Record {
 	r := NewRecord(m.ID)
 	maps.Copy(r.Simple, map[string]string{
-		keyMsgID: m.ID, keyMsgType: m.Type, keyMsgState: m.Status, keyCreated: strconv.FormatInt(m.Created.UnixMilli(), 10),
-		keySource: m.Source, keyTarget: m.Target, keyTargetSession: m.TargetSession,
+		keyMsgID:         m.ID,
+		keyMsgType:       m.Type,
+		keyMsgState:      m.Status,
+		keyCreated:       strconv.FormatInt(m.Created.UnixMilli(), 10),
+		keySource:        m.Source,
+		keyTarget:        m.Target,
+		keyTargetSession: m.TargetSession,
 	})
 	if m.SourceSession != "" {
 		r.Simple[keySourceSession] = m.SourceSession
@@ -68,8 +73,12 @@ func (m *Message) record() *Record {
 		return r
 	}
 	maps.Copy(r.Simple, map[string]string{
-		keyResource: m.Resource, keyPartition: m.Partitions[0], keyFrom: string(m.From), keyTo: string(m.To), keyStateModel: m.StateModel,
-		keyFactory: m.Factory,
+		keyResource:   m.Resource,
+		keyPartition:  m.Partitions[0],
+		keyFrom:       string(m.From),
+		keyTo:         string(m.To),
+		keyStateModel: m.StateModel,
+		keyFactory:    m.Factory,
 	})
 	if m.Batch {
 		r.Simple[keyBatchMode] = configTrue
@@ -85,11 +94,21 @@ func (m *Message) record() *Record {
 // the record ID.
 func parseMessage(name string, r *Record) *Message {
 	m := &Message{
-		ID: name, Type: strings.ToUpper(r.Simple[keyMsgType]), Status: strings.ToLower(r.Simple[keyMsgState]),
-		Source: r.Simple[keySource], SourceSession: r.Simple[keySourceSession], Target: r.Simple[keyTarget],
-		TargetSession: r.Simple[keyTargetSession], Resource: r.Simple[keyResource], StateModel: r.Simple[keyStateModel],
-		Factory: factoryOf(r), From: State(strings.ToUpper(r.Simple[keyFrom])), To: State(strings.ToUpper(r.Simple[keyTo])),
-		Batch: r.flag(keyBatchMode) && len(r.List[keyPartition]) > 0, Timeout: millis(r.Simple[keyTimeout]), Expiry: millis(r.Simple[keyExpiryPeriod]),
+		ID:            name,
+		Type:          strings.ToUpper(r.Simple[keyMsgType]),
+		Status:        strings.ToLower(r.Simple[keyMsgState]),
+		Source:        r.Simple[keySource],
+		SourceSession: r.Simple[keySourceSession],
+		Target:        r.Simple[keyTarget],
+		TargetSession: r.Simple[keyTargetSession],
+		Resource:      r.Simple[keyResource],
+		StateModel:    r.Simple[keyStateModel],
+		Factory:       factoryOf(r),
+		From:          State(strings.ToUpper(r.Simple[keyFrom])),
+		To:            State(strings.ToUpper(r.Simple[keyTo])),
+		Batch:         r.flag(keyBatchMode) && len(r.List[keyPartition]) > 0,
+		Timeout:       millis(r.Simple[keyTimeout]),
+		Expiry:        millis(r.Simple[keyExpiryPeriod]),
 	}
 	if created, err := strconv.ParseInt(r.Simple[keyCreated], 10, 64); err == nil {
 		m.Created = time.UnixMilli(created)

@@ -17,19 +17,24 @@ func newParticipantMetrics(reg prometheus.Registerer) *participantMetrics {
 	factory := promauto.With(reg)
 	return &participantMetrics{
 		transitions: factory.NewCounterVec(prometheus.CounterOpts{
-			Name: "causeway_helix_transitions_total", Help: "Finished state transitions by result: ok, error, or forgotten (interrupted by shutdown or session loss).",
+			Name: "causeway_helix_transitions_total",
+			Help: "Finished state transitions by result: ok, error, or forgotten (interrupted by shutdown or session loss).",
 		}, []string{"from", "to", "result"}),
 		messages: factory.NewCounterVec(prometheus.CounterOpts{
-			Name: "causeway_helix_messages_total", Help: "Helix messages read: run, discarded, or left in the queue.",
+			Name: "causeway_helix_messages_total",
+			Help: "Helix messages read: run, discarded, or left in the queue.",
 		}, []string{"verdict"}),
 		commits: factory.NewCounter(prometheus.CounterOpts{
-			Name: "causeway_helix_commits_total", Help: "ZooKeeper transactions in which this instance wrote the current states of its partitions.",
+			Name: "causeway_helix_commits_total",
+			Help: "ZooKeeper transactions in which this instance wrote the current states of its partitions.",
 		}),
 		joins: factory.NewCounter(prometheus.CounterOpts{
-			Name: "causeway_helix_joins_total", Help: "Times that the instance joined its cluster. Each join uses a new ZooKeeper session.",
+			Name: "causeway_helix_joins_total",
+			Help: "Times that the instance joined its cluster. Each join uses a new ZooKeeper session.",
 		}),
 		suspended: factory.NewGauge(prometheus.GaugeOpts{
-			Name: "causeway_helix_suspended", Help: "1 while partitions are suspended because ZooKeeper is not responding, otherwise 0.",
+			Name: "causeway_helix_suspended",
+			Help: "1 while partitions are suspended because ZooKeeper is not responding, otherwise 0.",
 		}),
 	}
 }
@@ -46,7 +51,10 @@ func newControllerMetrics(reg prometheus.Registerer) *controllerMetrics {
 		return with.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 	}
 	return &controllerMetrics{
-		leader:      with.NewGauge(prometheus.GaugeOpts{Name: "causeway_controller_leader", Help: "1 on the leader, otherwise 0."}),
+		leader: with.NewGauge(prometheus.GaugeOpts{
+			Name: "causeway_controller_leader",
+			Help: "1 on the leader, otherwise 0.",
+		}),
 		reads:       counter("causeway_helix_reads_total", "Znodes read to keep the controller's snapshot of the cluster up to date."),
 		sent:        counter("causeway_helix_messages_sent_total", "Helix messages written to the queues of instances."),
 		transitions: counter("causeway_helix_transitions_sent_total", "Partition state transitions requested by the controller."),

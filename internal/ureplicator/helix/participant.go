@@ -68,8 +68,12 @@ type ParticipantConfig struct {
 // DefaultParticipantConfig returns the default settings. The caller must set ZooKeeper, Cluster and Instance.
 func DefaultParticipantConfig() ParticipantConfig {
 	return ParticipantConfig{
-		Config: DefaultConfig(), Concurrency: 1000, CommitDelay: 10 * time.Millisecond, TakeoverGrace: 5 * time.Second,
-		RetryMin: time.Second, RetryMax: time.Minute,
+		Config:        DefaultConfig(),
+		Concurrency:   1000,
+		CommitDelay:   10 * time.Millisecond,
+		TakeoverGrace: 5 * time.Second,
+		RetryMin:      time.Second,
+		RetryMax:      time.Minute,
 	}
 }
 

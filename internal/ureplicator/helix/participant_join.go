@@ -176,7 +176,11 @@ func (t *participantSession) awaitName(ctx context.Context) error {
 			return err
 		}
 		if timedOut { // the timeout has passed and the znode still exists
-			taken := &InstanceInUseError{Instance: t.instance, Session: stat.Owner, Waited: time.Since(startedAt).Round(time.Millisecond)}
+			taken := &InstanceInUseError{
+				Instance: t.instance,
+				Session:  stat.Owner,
+				Waited:   time.Since(startedAt).Round(time.Millisecond),
+			}
 			if record, err := DecodeRecord(data); err == nil {
 				taken.Process = record.Simple[keyLiveInstance]
 			}

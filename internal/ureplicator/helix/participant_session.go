@@ -63,9 +63,20 @@ type failure struct {
 
 func newParticipantSession(p *Participant, s *Session) *participantSession {
 	return &participantSession{
-		p: p, session: s, cluster: p.cfg.Cluster, instance: p.cfg.Instance, log: p.log, startedAt: time.Now(), reports: map[string]*report{},
-		slots: make(chan struct{}, p.cfg.Concurrency), ready: make(chan struct{}, 1), fails: make(chan struct{}, 1),
-		states: map[Partition]State{}, jobs: map[Partition]*job{}, known: map[string]bool{}, failures: map[Partition]*failure{},
+		p:         p,
+		session:   s,
+		cluster:   p.cfg.Cluster,
+		instance:  p.cfg.Instance,
+		log:       p.log,
+		startedAt: time.Now(),
+		reports:   map[string]*report{},
+		slots:     make(chan struct{}, p.cfg.Concurrency),
+		ready:     make(chan struct{}, 1),
+		fails:     make(chan struct{}, 1),
+		states:    map[Partition]State{},
+		jobs:      map[Partition]*job{},
+		known:     map[string]bool{},
+		failures:  map[Partition]*failure{},
 	}
 }
 
@@ -283,9 +294,11 @@ func (t *participantSession) logDecision(m *Message, d decision) {
 
 func (t *participantSession) participantStateLocked(now time.Time) participantState {
 	return participantState{
-		instance: t.instance, session: t.session.ID(), now: now,
-		state: func(p Partition) State { return cmp.Or(t.states[p], Offline) },
-		busy:  func(p Partition) bool { return t.jobs[p] != nil },
+		instance: t.instance,
+		session:  t.session.ID(),
+		now:      now,
+		state:    func(p Partition) State { return cmp.Or(t.states[p], Offline) },
+		busy:     func(p Partition) bool { return t.jobs[p] != nil },
 	}
 }
 
@@ -316,9 +329,16 @@ const minSyncInterval = 2 * time.Second
 func (t *participantSession) requestSync(ctx context.Context) error {
 	r := NewRecord(sessionSync)
 	r.Simple = map[string]string{
-		keyMsgID: sessionSync, keyMsgType: msgSessionChange, keyMsgState: msgNew, keySource: t.instance, keySourceType: "PARTICIPANT",
-		keyTarget: controllerName, keyTargetSession: anySession, keyRetryCount: "0", keyTimeout: "-1",
-		keyCreated: strconv.FormatInt(time.Now().UnixMilli(), 10),
+		keyMsgID:         sessionSync,
+		keyMsgType:       msgSessionChange,
+		keyMsgState:      msgNew,
+		keySource:        t.instance,
+		keySourceType:    "PARTICIPANT",
+		keyTarget:        controllerName,
+		keyTargetSession: anySession,
+		keyRetryCount:    "0",
+		keyTimeout:       "-1",
+		keyCreated:       strconv.FormatInt(time.Now().UnixMilli(), 10),
 	}
 	data, err := r.Encode()
 	if err != nil {

@@ -174,7 +174,12 @@ func (t *participantSession) retry(ctx context.Context, now time.Time) time.Dura
 			continue
 		}
 		t.log.Info("resetting partition from ERROR to OFFLINE to retry it", "resource", p.Resource, "partition", p.Name)
-		t.startJobsLocked(ctx, &Message{Resource: p.Resource, Partitions: []string{p.Name}, From: Error, To: Offline}, decision{valid: []Partition{p}})
+		t.startJobsLocked(ctx, &Message{
+			Resource:   p.Resource,
+			Partitions: []string{p.Name},
+			From:       Error,
+			To:         Offline,
+		}, decision{valid: []Partition{p}})
 	}
 	return next
 }
@@ -195,7 +200,10 @@ func (t *participantSession) report(resource string) *report {
 	if r == nil {
 		r = &report{record: NewRecord(resource)}
 		r.record.Simple = map[string]string{
-			keySessionID: t.session.ID(), keyStateModel: OnlineOffline, keyFactory: DefaultFactory, keyBucketSize: "0",
+			keySessionID:  t.session.ID(),
+			keyStateModel: OnlineOffline,
+			keyFactory:    DefaultFactory,
+			keyBucketSize: "0",
 		}
 		t.reports[resource] = r
 	}
@@ -274,8 +282,11 @@ func (t *participantSession) merge(resource string, o messageResult) {
 			continue
 		}
 		fields := map[string]string{
-			keyCurrentState: string(c.reached), keyInfo: c.info, keyPreviousState: string(c.From),
-			keyStartTime: strconv.FormatInt(c.startedAt.UnixMilli(), 10), keyEndTime: strconv.FormatInt(c.ended.UnixMilli(), 10),
+			keyCurrentState:  string(c.reached),
+			keyInfo:          c.info,
+			keyPreviousState: string(c.From),
+			keyStartTime:     strconv.FormatInt(c.startedAt.UnixMilli(), 10),
+			keyEndTime:       strconv.FormatInt(c.ended.UnixMilli(), 10),
 		}
 		if o.message.Source != "" {
 			fields[keyTriggeredBy] = o.message.Source

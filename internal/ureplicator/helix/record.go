@@ -40,7 +40,13 @@ func NewRecord(id string) *Record {
 
 // Clone returns a deep copy.
 func (r *Record) Clone() *Record {
-	c := &Record{ID: r.ID, Simple: maps.Clone(r.Simple), List: maps.Clone(r.List), Map: maps.Clone(r.Map), Raw: slices.Clone(r.Raw)}
+	c := &Record{
+		ID:     r.ID,
+		Simple: maps.Clone(r.Simple),
+		List:   maps.Clone(r.List),
+		Map:    maps.Clone(r.Map),
+		Raw:    slices.Clone(r.Raw),
+	}
 	for key, list := range c.List {
 		c.List[key] = slices.Clone(list)
 	}
@@ -77,7 +83,13 @@ func (r *Record) Encode() ([]byte, error) {
 	if r.ID == "" {
 		return nil, fmt.Errorf("%w: no id", ErrMalformed)
 	}
-	w := wireRecord{ID: r.ID, Simple: orEmpty(r.Simple), List: maps.Clone(orEmpty(r.List)), Map: maps.Clone(orEmpty(r.Map)), Raw: r.Raw}
+	w := wireRecord{
+		ID:     r.ID,
+		Simple: orEmpty(r.Simple),
+		List:   maps.Clone(orEmpty(r.List)),
+		Map:    maps.Clone(orEmpty(r.Map)),
+		Raw:    r.Raw,
+	}
 	for key, list := range w.List { // a nil list would be encoded as null
 		if list == nil {
 			w.List[key] = []string{}
@@ -257,8 +269,11 @@ type IdealState struct {
 func NewIdealState(resource string, partitions, replicas int) *IdealState {
 	s := &IdealState{Record: NewRecord(resource)}
 	maps.Copy(s.Record.Simple, map[string]string{
-		keyRebalanceMode: modeCustomized, keyIdealStateMode: modeCustomized, keyStateModelRef: OnlineOffline, keyFactory: DefaultFactory,
-		keyReplicas: strconv.Itoa(replicas),
+		keyRebalanceMode:  modeCustomized,
+		keyIdealStateMode: modeCustomized,
+		keyStateModelRef:  OnlineOffline,
+		keyFactory:        DefaultFactory,
+		keyReplicas:       strconv.Itoa(replicas),
 	})
 	s.SetPartitions(partitions)
 	return s
@@ -317,7 +332,9 @@ func stateModelRecord() *Record {
 	r.List[keyStatePriority] = []string{string(Online), string(Offline), string(Dropped)}
 	r.List[keyTransitionsOrder] = []string{"OFFLINE-ONLINE", "ONLINE-OFFLINE", "OFFLINE-DROPPED"}
 	r.Map = map[string]map[string]string{
-		"ONLINE.meta": {"count": "R"}, "OFFLINE.meta": {"count": "-1"}, "DROPPED.meta": {"count": "-1"},
+		"ONLINE.meta":  {"count": "R"},
+		"OFFLINE.meta": {"count": "-1"},
+		"DROPPED.meta": {"count": "-1"},
 		"ONLINE.next":  {string(Offline): string(Offline), string(Dropped): string(Offline)},
 		"OFFLINE.next": {string(Online): string(Online), string(Dropped): string(Dropped)},
 	}

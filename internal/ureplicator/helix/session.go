@@ -18,7 +18,11 @@ type Session struct{ *zkconn.Session }
 
 // Open starts a session and waits until it is established or ctx ends. The caller must call Close.
 func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Session, error) {
-	s, err := zkconn.Connect(ctx, zkconn.Config{Address: cfg.ZooKeeper, Security: cfg.Security, SessionTimeout: cfg.SessionTimeout}, log)
+	s, err := zkconn.Connect(ctx, zkconn.Config{
+		Address:        cfg.ZooKeeper,
+		Security:       cfg.Security,
+		SessionTimeout: cfg.SessionTimeout,
+	}, log)
 	if err != nil {
 		return nil, err
 	}

@@ -26,9 +26,13 @@ type snapshot struct {
 
 func newSnapshot() *snapshot {
 	return &snapshot{
-		live: map[string]*liveNode{}, configs: map[string]*instanceNode{}, ideals: map[string]*idealNode{},
-		reported: map[string]map[string]*reportedStates{}, queues: map[string]map[string]*Message{},
-		pending: map[string]map[string]map[string]bool{}, dirty: map[string]struct{}{},
+		live:     map[string]*liveNode{},
+		configs:  map[string]*instanceNode{},
+		ideals:   map[string]*idealNode{},
+		reported: map[string]map[string]*reportedStates{},
+		queues:   map[string]map[string]*Message{},
+		pending:  map[string]map[string]map[string]bool{},
+		dirty:    map[string]struct{}{},
 	}
 }
 
@@ -76,7 +80,11 @@ type instanceNode struct {
 }
 
 func newInstanceNode(name string, r *Record) *instanceNode {
-	p := &instanceNode{Instance: ParseInstance(name, r), disabled: map[string]map[string]bool{}, disabledEverywhere: setOf(r.List[keyDisabledPartition])}
+	p := &instanceNode{
+		Instance:           ParseInstance(name, r),
+		disabled:           map[string]map[string]bool{},
+		disabledEverywhere: setOf(r.List[keyDisabledPartition]),
+	}
 	for resource, partitions := range p.Disabled {
 		p.disabled[resource] = setOf(partitions)
 	}
@@ -112,8 +120,13 @@ type idealNode struct {
 
 func newIdeal(r *Record, version int32) *idealNode {
 	n := &idealNode{
-		record: r, version: version, usable: (&IdealState{Record: r}).Usable(),
-		disabled: !enabled(r), batch: r.flag(keyBatchMode), viewDisabled: r.flag(keyExternalViewOff), factory: factoryOf(r),
+		record:       r,
+		version:      version,
+		usable:       (&IdealState{Record: r}).Usable(),
+		disabled:     !enabled(r),
+		batch:        r.flag(keyBatchMode),
+		viewDisabled: r.flag(keyExternalViewOff),
+		factory:      factoryOf(r),
 	}
 	replicas := r.Simple[keyReplicas]
 	n.anyLive = replicas == "ANY_LIVEINSTANCE"

@@ -58,8 +58,15 @@ type watcher struct {
 
 func newWatcher(s *Session, log hclog.Logger) *watcher {
 	return &watcher{
-		session: s, log: log, woken: make(chan struct{}, 1), known: map[znodeRef]map[string]bool{}, marked: map[znodeRef]struct{}{},
-		unwatched: never, awaited: never, malformed: func() {}, reads: func(int) {},
+		session:   s,
+		log:       log,
+		woken:     make(chan struct{}, 1),
+		known:     map[znodeRef]map[string]bool{},
+		marked:    map[znodeRef]struct{}{},
+		unwatched: never,
+		awaited:   never,
+		malformed: func() {},
+		reads:     func(int) {},
 	}
 }
 

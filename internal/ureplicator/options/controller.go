@@ -38,9 +38,11 @@ func Controller() Program {
 		{name: "deploymentName", key: "federated.deployment.name", usage: "name of the deployment; required in federated mode"},
 	}
 	return Program{
-		Name: "causeway-controller", options: slices.Concat(own, commonOptions("controller"), routeOptions()),
-		flags: []string{"help", "example1", "example2"}, convert: convertController,
-		isYAML: func(path string) bool { return !strings.HasSuffix(path, ".properties") }, // in uReplicator, -config names a properties file
+		Name:    "causeway-controller",
+		options: slices.Concat(own, commonOptions("controller"), routeOptions()),
+		flags:   []string{"help", "example1", "example2"},
+		convert: convertController,
+		isYAML:  func(path string) bool { return !strings.HasSuffix(path, ".properties") }, // in uReplicator, -config names a properties file
 	}
 }
 
@@ -106,15 +108,20 @@ func withExamples(v *values, file map[string]string) map[string]string {
 	example := map[string]string{}
 	if v.isSet("example1") || v.isSet("example2") {
 		example = map[string]string{
-			"controller.port": "9000", "controller.zk.str": "localhost:2181", "controller.helix.cluster.name": exampleCluster,
+			"controller.port":                            "9000",
+			"controller.zk.str":                          "localhost:2181",
+			"controller.helix.cluster.name":              exampleCluster,
 			"controller.auto.rebalance.delay.in.seconds": "120",
 		}
 	}
 	if v.isSet("example2") {
 		maps.Copy(example, map[string]string{
-			"controller.enable.auto.whitelist": "true", "controller.enable.auto.topic.expansion": "true",
-			"controller.srckafka.zkStr": "localhost:2181/cluster1", "controller.destkafka.zkStr": "localhost:2181/cluster2",
-			"controller.init.wait.time.in.seconds": "10", "controller.refresh.time.in.seconds": "20",
+			"controller.enable.auto.whitelist":       "true",
+			"controller.enable.auto.topic.expansion": "true",
+			"controller.srckafka.zkStr":              "localhost:2181/cluster1",
+			"controller.destkafka.zkStr":             "localhost:2181/cluster2",
+			"controller.init.wait.time.in.seconds":   "10",
+			"controller.refresh.time.in.seconds":     "20",
 		})
 	}
 	maps.Copy(example, file)
@@ -237,7 +244,11 @@ func workerCapacity(v *values, source, target cluster.Config) float64 {
 
 // readDiscovery reads the options that add topics and partitions automatically.
 func readDiscovery(v *values) (controller.Discovery, error) {
-	d := controller.Discovery{Interval: v.seconds("refreshTimeInSeconds"), NeedTarget: true, Expand: v.boolean("enableAutoTopicExpansion")}
+	d := controller.Discovery{
+		Interval:   v.seconds("refreshTimeInSeconds"),
+		NeedTarget: true,
+		Expand:     v.boolean("enableAutoTopicExpansion"),
+	}
 	d.First = min(d.Interval, v.seconds("initWaitTimeInSeconds"))
 	if !v.boolean("enableAutoWhitelist") {
 		if v.isSet("patternToExcludeTopics") {

@@ -27,7 +27,10 @@ func Manager() Program {
 		all = append(all, ignored(name, "", noEffect))
 	}
 	return Program{
-		Name: "causeway-manager", options: all, flags: []string{"help"}, isYAML: func(string) bool { return false },
+		Name:    "causeway-manager",
+		options: all,
+		flags:   []string{"help"},
+		isYAML:  func(string) bool { return false },
 		convert: func(v *values, f *config.File) (federation.Process, error) {
 			if err := readConfigOption(v); err != nil {
 				return nil, err
@@ -65,8 +68,9 @@ func commonOptions(role string) []option {
 // routes. The two programs have different names for the options portOption and deploymentOption.
 func convertManager(v *values, f *config.File, portOption, deploymentOption string, balancing bool) (federation.Process, error) {
 	cfg := federation.Config{
-		Deployment: federation.Deployment(v.text(deploymentOption)), Balancing: balancing,
-		Clusters: federation.Clusters{Properties: v.file, Secure: v.list("secureClusters")},
+		Deployment: federation.Deployment(v.text(deploymentOption)),
+		Balancing:  balancing,
+		Clusters:   federation.Clusters{Properties: v.file, Secure: v.list("secureClusters")},
 	}
 	_, securityErr := readZooKeeperSecurity(v, "zookeeperSecurityConfig", f)
 	errs := []error{

@@ -40,7 +40,13 @@ func Worker() Program {
 		ignored("enable_filter", "", noEffect),
 		ignored("offset_commit_interval_ms", "", noEffect+": set offset.commit.interval.ms in the producer properties instead"),
 	}
-	return Program{Name: "causeway-worker", options: all, flags: []string{"help"}, isYAML: func(string) bool { return true }, convert: convertWorker}
+	return Program{
+		Name:    "causeway-worker",
+		options: all,
+		flags:   []string{"help"},
+		isYAML:  func(string) bool { return true },
+		convert: convertWorker,
+	}
 }
 
 // workerReader reads the worker's options, and the files that they name, into a configuration.

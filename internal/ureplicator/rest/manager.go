@@ -77,20 +77,31 @@ func NewManager(cfg ManagerConfig, federation Federation) *Manager {
 func (m *Manager) resources() map[string]resource {
 	return map[string]resource{
 		"topics": {
-			counts: []int{0, 1}, slash: true, allow: []string{http.MethodGet, http.MethodPut, http.MethodDelete, http.MethodPost},
+			counts: []int{0, 1},
+			slash:  true,
+			allow:  []string{http.MethodGet, http.MethodPut, http.MethodDelete, http.MethodPost},
 			methods: map[string]func(http.ResponseWriter, request){
-				http.MethodGet: m.getTopics, http.MethodPost: m.postTopic, http.MethodPut: m.putTopic, http.MethodDelete: m.deleteTopic,
+				http.MethodGet:    m.getTopics,
+				http.MethodPost:   m.postTopic,
+				http.MethodPut:    m.putTopic,
+				http.MethodDelete: m.deleteTopic,
 			},
 		},
 		"admin": {
-			counts: []int{0, 1}, allow: []string{http.MethodGet, http.MethodDelete, http.MethodPost},
+			counts: []int{0, 1},
+			allow:  []string{http.MethodGet, http.MethodDelete, http.MethodPost},
 			methods: map[string]func(http.ResponseWriter, request){
-				http.MethodGet: m.getAdmin, http.MethodPost: m.postAdmin, http.MethodDelete: m.deleteAdmin,
+				http.MethodGet:    m.getAdmin,
+				http.MethodPost:   m.postAdmin,
+				http.MethodDelete: m.deleteAdmin,
 			},
 		},
 		"health": {
-			counts: []int{0}, slash: true, negotiated: true, allow: []string{http.MethodGet},
-			methods: map[string]func(http.ResponseWriter, request){http.MethodGet: m.getHealth},
+			counts:     []int{0},
+			slash:      true,
+			negotiated: true,
+			allow:      []string{http.MethodGet},
+			methods:    map[string]func(http.ResponseWriter, request){http.MethodGet: m.getHealth},
 		},
 	}
 }
@@ -239,7 +250,11 @@ func (m *Manager) controllerName(p Pipeline, pipelines int) string {
 func (m *Manager) balancing(terms map[Pipeline]*controller.Term) map[string]any {
 	body := map[string]any{}
 	for p, term := range terms {
-		body[m.controllerName(p, len(terms))] = map[string]any{"pipeline": p.String(), "hostname": m.cfg.ID, "autoBalance": term.Balancing()}
+		body[m.controllerName(p, len(terms))] = map[string]any{
+			"pipeline":    p.String(),
+			"hostname":    m.cfg.ID,
+			"autoBalance": term.Balancing(),
+		}
 	}
 	return body
 }

@@ -87,8 +87,11 @@ func (m *Manager) view(name string, routes []string) map[string]any {
 		controllers[route] = []string{m.cfg.ID}
 	}
 	return map[string]any{
-		"topic": name, "idealState": controllers, "externalView": controllers,
-		"serverToPartitionMapping": map[string]any{m.cfg.ID: routes}, "serverToNumPartitionsMapping": map[string]int{m.cfg.ID: len(routes)},
+		"topic":                        name,
+		"idealState":                   controllers,
+		"externalView":                 controllers,
+		"serverToPartitionMapping":     map[string]any{m.cfg.ID: routes},
+		"serverToNumPartitionsMapping": map[string]int{m.cfg.ID: len(routes)},
 	}
 }
 

@@ -176,7 +176,12 @@ func writeStatusText(w http.ResponseWriter, r *http.Request, code int, f statusT
 		write(w, code, "application/xml", nil)
 	default:
 		text, err := json.Marshal(map[string]any{
-			"code": code, "contactEmail": nil, "description": f.description, "homeRef": "/", "reasonPhrase": f.reason, "uri": uri,
+			"code":         code,
+			"contactEmail": nil,
+			"description":  f.description,
+			"homeRef":      "/",
+			"reasonPhrase": f.reason,
+			"uri":          uri,
 		})
 		if err != nil {
 			text = nil

@@ -54,8 +54,11 @@ func topicView(name string, ideal, external coordination.Assignment) map[string]
 		}
 	}
 	return map[string]any{
-		"topic": name, "idealState": orEmpty(ideal), "externalView": orEmpty(external),
-		"serverToPartitionMapping": servers, "serverToNumPartitionsMapping": online,
+		"topic":                        name,
+		"idealState":                   orEmpty(ideal),
+		"externalView":                 orEmpty(external),
+		"serverToPartitionMapping":     servers,
+		"serverToNumPartitionsMapping": online,
 	}
 }
 
@@ -126,7 +129,11 @@ func (c *Controller) postTopic(w http.ResponseWriter, req request) {
 		writeException(w, req, err)
 		return
 	case body.partitions < 0:
-		err = &control.InvalidError{Key: "numPartitions", Value: strconv.Itoa(int(body.partitions)), Reason: "must not be negative"}
+		err = &control.InvalidError{
+			Key:    "numPartitions",
+			Value:  strconv.Itoa(int(body.partitions)),
+			Reason: "must not be negative",
+		}
 	default:
 		err = req.term.Add(req.Context(), body.topic, body.partitions)
 	}
@@ -202,16 +209,24 @@ func (c *Controller) getValidation(w http.ResponseWriter, req request) {
 			writeFailure(w, err, "Failed to compare with the source kafka cluster, with exception: %s", err)
 		default:
 			writeJSON(w, map[string]any{
-				"numMissingTopics": d.Missing, "numMismatchedTopics": len(d.Mismatched), "numMismatchedTopicPartitions": d.Partitions,
-				"mismatchedTopicPartitions": d.Mismatched,
+				"numMissingTopics":             d.Missing,
+				"numMismatchedTopics":          len(d.Mismatched),
+				"numMismatchedTopicPartitions": d.Partitions,
+				"mismatchedTopicPartitions":    d.Mismatched,
 			})
 		}
 		return
 	}
 	v := req.term.Validate()
 	writeJSON(w, map[string]any{
-		"numTopics": v.Topics, "numTopicPartitions": v.Partitions, "numOnlineTopicPartitions": v.Online, "numOfflineTopicPartitions": v.Offline,
-		"numErrorTopicPartitions": v.Error, "numErrorTopics": v.ErrorTopics, "IdealState": v.Ideal, "ExternalView": v.External,
+		"numTopics":                 v.Topics,
+		"numTopicPartitions":        v.Partitions,
+		"numOnlineTopicPartitions":  v.Online,
+		"numOfflineTopicPartitions": v.Offline,
+		"numErrorTopicPartitions":   v.Error,
+		"numErrorTopics":            v.ErrorTopics,
+		"IdealState":                v.Ideal,
+		"ExternalView":              v.External,
 	})
 }
 
@@ -227,7 +242,11 @@ func lagOf(t *controller.Term, p route.Partition) (lag.Sample, bool) {
 // lagBody returns a partition's lag in the format of GET /offset.
 func lagBody(l lag.Sample) map[string]any {
 	return map[string]any{
-		"latestOffset": l.End, "commitOffset": l.Committed, "timeStamp": l.At.UnixMilli(), "lag": l.Records, "lagTime": int64(l.Time.Seconds()),
+		"latestOffset": l.End,
+		"commitOffset": l.Committed,
+		"timeStamp":    l.At.UnixMilli(),
+		"lag":          l.Records,
+		"lagTime":      int64(l.Time.Seconds()),
 	}
 }
 

@@ -152,8 +152,12 @@ func (l *load) body() map[string]any {
 		perMessages = l.messages / float64(l.partitions)
 	}
 	return map[string]any{
-		"bytesPerSecond": l.bytes, "bytesPerSecondPerPartition": perBytes, "msgsPerSecond": l.messages, "msgsPerSecondPerPartition": perMessages,
-		"partitions": l.partitions, "lastUpdate": 0,
+		"bytesPerSecond":             l.bytes,
+		"bytesPerSecondPerPartition": perBytes,
+		"msgsPerSecond":              l.messages,
+		"msgsPerSecondPerPartition":  perMessages,
+		"partitions":                 l.partitions,
+		"lastUpdate":                 0,
 	}
 }
 
@@ -182,7 +186,10 @@ func (c *Controller) workload(term *controller.Term) map[string]any {
 			lagging++
 		}
 		workers = append(workers, map[string]any{
-			"workerId": worker.ID, "numberOfTopicPartitions": len(worker.Partitions), "totalWorkload": own.body(), "laggingTopicPartition": laggingPartitions,
+			"workerId":                worker.ID,
+			"numberOfTopicPartitions": len(worker.Partitions),
+			"totalWorkload":           own.body(),
+			"laggingTopicPartition":   laggingPartitions,
 		})
 	}
 	expected := 1
@@ -191,7 +198,10 @@ func (c *Controller) workload(term *controller.Term) map[string]any {
 	}
 	expected += max(0, lagging-int(float64(len(workers))*c.cfg.DedicatedRatio))
 	return map[string]any{
-		"autoBalancingEnabled": term.Balancing(), "numOfExpectedWorkers": expected, "numOfLaggingWorkers": lagging, "topicWorkload": total.body(),
-		"workerInstances": workers,
+		"autoBalancingEnabled": term.Balancing(),
+		"numOfExpectedWorkers": expected,
+		"numOfLaggingWorkers":  lagging,
+		"topicWorkload":        total.body(),
+		"workerInstances":      workers,
 	}
 }

@@ -80,8 +80,13 @@ func Connect(ctx context.Context, cfg Config, log hclog.Logger) (*Session, error
 	}
 	ctx = context.WithoutCancel(ctx)
 	s := &Session{
-		cfg: cfg, log: log, acl: cfg.Security.ACL(), started: time.Now(),
-		established: make(chan struct{}), done: make(chan struct{}), watches: map[watchKey][]*watch{},
+		cfg:         cfg,
+		log:         log,
+		acl:         cfg.Security.ACL(),
+		started:     time.Now(),
+		established: make(chan struct{}),
+		done:        make(chan struct{}),
+		watches:     map[watchKey][]*watch{},
 	}
 	servers, chroot := SplitAddress(cfg.Address)
 	if !cfg.AbsolutePaths {

@@ -37,7 +37,11 @@ func corrupt(path string, value []byte, reason error) error {
 	if len(value) == 0 {
 		reason = errors.Join(reason, errors.New("the znode is empty"))
 	}
-	return &NodeError{Path: path, Value: string(value[:min(len(value), maxErrorValueBytes)]), Err: fmt.Errorf("%w: %w", offsets.ErrCorrupt, reason)}
+	return &NodeError{
+		Path:  path,
+		Value: string(value[:min(len(value), maxErrorValueBytes)]),
+		Err:   fmt.Errorf("%w: %w", offsets.ErrCorrupt, reason),
+	}
 }
 
 // layout builds the paths under the consumer group's znode.

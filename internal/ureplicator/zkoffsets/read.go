@@ -132,8 +132,11 @@ func (s *Store) parseEntry(p route.Partition, offsetNode, checkpointNode node) e
 		return e
 	}
 	if offsetNode.version == absent {
-		e.err = &NodeError{Path: s.paths.offsetPath(p), Err: fmt.Errorf(
-			"%w: %s exists, but the offset znode does not; create it with the source offset to resume from", offsets.ErrMissing, s.paths.checkpointPath(p))}
+		e.err = &NodeError{
+			Path: s.paths.offsetPath(p),
+			Err: fmt.Errorf(
+				"%w: %s exists, but the offset znode does not; create it with the source offset to resume from", offsets.ErrMissing, s.paths.checkpointPath(p)),
+		}
 		return e
 	}
 	if e.offset, e.err = parseOffset(s.paths.offsetPath(p), offsetNode.data); e.err != nil {
@@ -158,10 +161,19 @@ func (s *Store) parseEntry(p route.Partition, offsetNode, checkpointNode node) e
 		return e
 	}
 	e.checkpoint = &offsets.Checkpoint{
-		Partition: p, SourceOffset: e.offset, TargetOffset: route.NoOffset, LeaderEpoch: -1, Foreign: true,
-		ProducerID: stored.ProducerID, ProducerEpoch: stored.ProducerEpoch,
-		SourceTopicID: stored.SourceTopicID, TargetTopicID: stored.TargetTopicID, Map: stored.CurrentMap(), Padding: stored.Padding,
-		Owners: stored.Owners, Sealed: stored.Sealed,
+		Partition:     p,
+		SourceOffset:  e.offset,
+		TargetOffset:  route.NoOffset,
+		LeaderEpoch:   -1,
+		Foreign:       true,
+		ProducerID:    stored.ProducerID,
+		ProducerEpoch: stored.ProducerEpoch,
+		SourceTopicID: stored.SourceTopicID,
+		TargetTopicID: stored.TargetTopicID,
+		Map:           stored.CurrentMap(),
+		Padding:       stored.Padding,
+		Owners:        stored.Owners,
+		Sealed:        stored.Sealed,
 	}
 	return e
 }
@@ -199,8 +211,11 @@ func (s *Store) markMissing(ctx context.Context, entries map[route.Partition]ent
 		case t.err != nil:
 			e.err = t.err
 		case t.record.has(p.Partition):
-			e.err = &NodeError{Path: s.paths.offsetPath(p), Err: fmt.Errorf(
-				"%w: the partition is listed in %s; create the offset znode with the source offset to resume from", offsets.ErrMissing, s.paths.topic(p.Topic))}
+			e.err = &NodeError{
+				Path: s.paths.offsetPath(p),
+				Err: fmt.Errorf(
+					"%w: the partition is listed in %s; create the offset znode with the source offset to resume from", offsets.ErrMissing, s.paths.topic(p.Topic)),
+			}
 		}
 		entries[p] = e
 	}

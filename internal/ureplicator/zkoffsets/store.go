@@ -52,7 +52,11 @@ func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Store, error) {
 	// The store has no ephemeral nodes and no watches, so it can continue in a new session after an expiry. It uses
 	// paths that include the chroot, so that its errors show the full path.
 	session, err := zkconn.Connect(ctx, zkconn.Config{
-		Address: cfg.Address, Security: cfg.Security, SessionTimeout: cfg.SessionTimeout, Renew: true, AbsolutePaths: true,
+		Address:        cfg.Address,
+		Security:       cfg.Security,
+		SessionTimeout: cfg.SessionTimeout,
+		Renew:          true,
+		AbsolutePaths:  true,
 	}, log)
 	if err != nil {
 		return nil, err
@@ -105,7 +109,10 @@ func (s *Store) Save(ctx context.Context, checkpoints []offsets.Checkpoint) erro
 	changes := make([]*change, len(checkpoints))
 	for i, c := range checkpoints {
 		errs = append(errs, c.Validate())
-		changes[i] = &change{next: c, decide: func(now *offsets.Checkpoint) (offsets.Checkpoint, error) { return offsets.Advance(now, c) }}
+		changes[i] = &change{
+			next:   c,
+			decide: func(now *offsets.Checkpoint) (offsets.Checkpoint, error) { return offsets.Advance(now, c) },
+		}
 	}
 	if err := errors.Join(errs...); err != nil || len(changes) == 0 {
 		return err
@@ -152,9 +159,13 @@ func (s *Store) BeginAll(ctx context.Context, all []offsets.BeginRequest) error 
 // because only the currently stored state shows whether the request conflicts or has already been applied.
 func (s *Store) beginChange(b offsets.BeginRequest) *change {
 	s.cache.forget(b.Next.Partition)
-	return &change{next: b.Next, replacesMissing: b.ReplacesMissing, decide: func(now *offsets.Checkpoint) (offsets.Checkpoint, error) {
-		return b.Next, offsets.Replace(now, b.Old, b.Next)
-	}}
+	return &change{
+		next:            b.Next,
+		replacesMissing: b.ReplacesMissing,
+		decide: func(now *offsets.Checkpoint) (offsets.Checkpoint, error) {
+			return b.Next, offsets.Replace(now, b.Old, b.Next)
+		},
+	}
 }
 
 func conflictError(changes []*change) error {

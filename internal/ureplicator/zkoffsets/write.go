@@ -290,7 +290,12 @@ func (s *Store) markStored(batch []write) {
 	entries := make(map[route.Partition]entry, len(batch))
 	for _, w := range batch {
 		w.change.done = true
-		e := entry{checkpoint: &w.next, offset: w.next.SourceOffset, offsetVersion: w.now.offsetVersion, checkpointVersion: w.now.checkpointVersion + 1}
+		e := entry{
+			checkpoint:        &w.next,
+			offset:            w.next.SourceOffset,
+			offsetVersion:     w.now.offsetVersion,
+			checkpointVersion: w.now.checkpointVersion + 1,
+		}
 		if w.now.offsetVersion == absent || w.now.offset != w.next.SourceOffset {
 			e.offsetVersion++
 		}

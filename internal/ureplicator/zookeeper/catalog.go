@@ -30,7 +30,8 @@ type Catalog struct {
 func NewCatalog(cfg helix.Config, log hclog.Logger) *Catalog {
 	return &Catalog{
 		sessions: NewCoordinator(helix.ControllerConfig{Config: cfg}, "", log, nil),
-		path:     cfg.Cluster.Property(propertyNode, catalogNode), changed: make(chan struct{}, 1),
+		path:     cfg.Cluster.Property(propertyNode, catalogNode),
+		changed:  make(chan struct{}, 1),
 	}
 }
 

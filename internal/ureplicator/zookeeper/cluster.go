@@ -84,9 +84,21 @@ type seenTopic struct {
 
 func newCluster(t *helix.Term, name helix.Cluster, log hclog.Logger) *cluster {
 	return &cluster{
-		term: t, cluster: name, log: log, woken: make(chan struct{}, 1), changed: make(chan struct{}), state: &coordination.State{},
-		wrote: map[string]ownWrite{}, tagged: map[string]ownTag{}, seen: map[string]seenTopic{}, balance: true, excluded: map[string]bool{},
-		pins: map[route.Partition]string{}, settings: map[string]control.Topic{}, unreadable: map[string]int32{}, warned: map[string]bool{},
+		term:       t,
+		cluster:    name,
+		log:        log,
+		woken:      make(chan struct{}, 1),
+		changed:    make(chan struct{}),
+		state:      &coordination.State{},
+		wrote:      map[string]ownWrite{},
+		tagged:     map[string]ownTag{},
+		seen:       map[string]seenTopic{},
+		balance:    true,
+		excluded:   map[string]bool{},
+		pins:       map[route.Partition]string{},
+		settings:   map[string]control.Topic{},
+		unreadable: map[string]int32{},
+		warned:     map[string]bool{},
 	}
 }
 
@@ -230,11 +242,19 @@ func (c *cluster) refresh() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := &coordination.State{
-		Topics: make(map[string]coordination.Topic, len(resources)), Unreadable: map[string]bool{}, Workers: make(map[string]coordination.Worker, len(instances)),
-		Views: make(map[string]coordination.Assignment, len(resources)), Maintenance: c.term.Maintenance(),
+		Topics:      make(map[string]coordination.Topic, len(resources)),
+		Unreadable:  map[string]bool{},
+		Workers:     make(map[string]coordination.Worker, len(instances)),
+		Views:       make(map[string]coordination.Assignment, len(resources)),
+		Maintenance: c.term.Maintenance(),
 	}
 	for _, i := range instances {
-		s.Workers[i.Name] = coordination.Worker{ID: i.Name, Live: i.Live(), Draining: slices.Contains(i.Tags, drainTag), Disabled: !i.Enabled}
+		s.Workers[i.Name] = coordination.Worker{
+			ID:       i.Name,
+			Live:     i.Live(),
+			Draining: slices.Contains(i.Tags, drainTag),
+			Disabled: !i.Enabled,
+		}
 	}
 	seen := make(map[string]seenTopic, len(resources))
 	for _, r := range resources {
@@ -334,7 +354,12 @@ func (c *cluster) readLocked(r helix.Resource) seenTopic {
 
 // topicLocked parses an ideal state.
 func (c *cluster) topicLocked(resource string, ideal *helix.IdealState) coordination.Topic {
-	topic := coordination.Topic{Name: resource, Origin: ideal.Record.Simple[keyOrigin], Version: ideal.Version, Assigned: coordination.Assignment{}}
+	topic := coordination.Topic{
+		Name:     resource,
+		Origin:   ideal.Record.Simple[keyOrigin],
+		Version:  ideal.Version,
+		Assigned: coordination.Assignment{},
+	}
 	if n := ideal.Partitions(); n <= coordination.MaxPartitions {
 		topic.Partitions = int32(n)
 	} else if c.firstWarningLocked(resource + "/") {

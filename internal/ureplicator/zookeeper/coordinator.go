@@ -133,7 +133,8 @@ func (h *Coordinator) setUp(ctx context.Context) error {
 		return err
 	}
 	err = helix.NewAdmin(s, h.cfg.Cluster).CreateCluster(ctx, map[string]string{
-		"allowParticipantAutoJoin": "true", "STATE_TRANSITION.maxThreads": "100",
+		"allowParticipantAutoJoin":    "true",
+		"STATE_TRANSITION.maxThreads": "100",
 	})
 	if errors.Is(err, helix.ErrMalformed) {
 		h.log.Warn("the cluster settings are malformed; leaving them unchanged", "cluster", h.cfg.Cluster, "error", err)
@@ -286,5 +287,8 @@ func (h *Coordinator) addressAt(ctx context.Context, s *helix.Session, node, id 
 	case err != nil:
 		return coordination.Endpoint{}, fmt.Errorf("read the address of %s: %w", id, err)
 	}
-	return coordination.Endpoint{Address: record.Simple[fieldAddress], Session: cmp.Or(record.Simple[fieldProcess], stat.Owner)}, nil
+	return coordination.Endpoint{
+		Address: record.Simple[fieldAddress],
+		Session: cmp.Or(record.Simple[fieldProcess], stat.Owner),
+	}, nil
 }

@@ -82,8 +82,10 @@ func NewDeployment(f *config.File, p Process, log hclog.Logger) (*Deployment, er
 
 func helixConfig(f *config.File, trees config.ZooKeeperTrees) helix.Config {
 	return helix.Config{
-		ZooKeeper: f.Coordination.ZooKeeper, Cluster: helix.Cluster(f.Coordination.Cluster),
-		Security: trees.Coordination.Security, SessionTimeout: f.Coordination.SessionTimeout.Duration(),
+		ZooKeeper:      f.Coordination.ZooKeeper,
+		Cluster:        helix.Cluster(f.Coordination.Cluster),
+		Security:       trees.Coordination.Security,
+		SessionTimeout: f.Coordination.SessionTimeout.Duration(),
 	}
 }
 
@@ -142,9 +144,13 @@ func (d *Deployment) Route(ctx context.Context, f *config.File, reg prometheus.R
 	r := &Route{trees: trees, log: log}
 	name := f.RouteName()
 	reg = prometheus.WrapRegistererWith(prometheus.Labels{"route": name.Key()}, reg)
-	common := shared{main: d.main, catalog: d.Catalog, open: func(ctx context.Context, group string) (offsets.Store, error) {
-		return openOffsets(ctx, f, trees, cmp.Or(group, f.Group()), log) // without a recorded group, there is nothing to inherit
-	}}
+	common := shared{
+		main:    d.main,
+		catalog: d.Catalog,
+		open: func(ctx context.Context, group string) (offsets.Store, error) {
+			return openOffsets(ctx, f, trees, cmp.Or(group, f.Group()), log) // without a recorded group, there is nothing to inherit
+		},
+	}
 	if d.process.Controller {
 		if r.Alone, err = d.newCoordinator(helixConfig(f, trees), reg, log); err != nil {
 			return nil, err

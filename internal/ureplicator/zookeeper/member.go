@@ -41,7 +41,11 @@ func NewMember(cfg helix.ParticipantConfig, address string, log hclog.Logger, re
 	m.reason = fmt.Sprintf("joining cluster %s in zookeeper %s", cfg.Cluster, cfg.ZooKeeper)
 	m.cfg.Waiting = m.waiting
 	m.participant = helix.NewParticipant(m.cfg, helix.ParticipantDeps{
-		Handler: transitions{m}, Log: log.Named("helix"), Joined: m.joined, NotSetUp: m.notSetUp, Registerer: reg,
+		Handler:    transitions{m},
+		Log:        log.Named("helix"),
+		Joined:     m.joined,
+		NotSetUp:   m.notSetUp,
+		Registerer: reg,
 	})
 	return m
 }

@@ -86,8 +86,13 @@ func updateRoute(ctx context.Context, s *helix.Session, cfg helix.Config, change
 	return s.Update(ctx, cfg.Cluster.Property(propertyNode, routeNode), routeNode, func(record *helix.Record) error {
 		var r coordination.Route
 		fields := map[string]*string{
-			"source_cluster_id": &r.SourceID, "target_cluster_id": &r.TargetID, fieldGroup: &r.Group, "rename": &r.Rename,
-			"source_bootstrap": &r.SourceBootstrap, "target_bootstrap": &r.TargetBootstrap, "token": &r.Token,
+			"source_cluster_id": &r.SourceID,
+			"target_cluster_id": &r.TargetID,
+			fieldGroup:          &r.Group,
+			"rename":            &r.Rename,
+			"source_bootstrap":  &r.SourceBootstrap,
+			"target_bootstrap":  &r.TargetBootstrap,
+			"token":             &r.Token,
 		}
 		for name, value := range fields {
 			*value = record.Simple[name]

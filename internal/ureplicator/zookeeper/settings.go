@@ -147,7 +147,11 @@ type commands struct {
 }
 
 func newCommands(m *Member, s *helix.Session) *commands {
-	return &commands{Subtree: helix.NewSubtree(s, m.cfg.Cluster.Property(propertyNode, commandsNode), 2, m.log), member: m, session: s}
+	return &commands{
+		Subtree: helix.NewSubtree(s, m.cfg.Cluster.Property(propertyNode, commandsNode), 2, m.log),
+		member:  m,
+		session: s,
+	}
 }
 
 func (c *commands) path(node string, p route.Partition) string {
