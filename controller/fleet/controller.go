@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/inventory"
 	"github.com/causeway-mirror/causeway/controller/lag"
@@ -74,7 +74,7 @@ type Deps struct {
 // Store is the route's checkpoint store. The stores of all backends implement it.
 type Store interface {
 	controller.Checkpoints
-	failover.Store
+	cutover.Store
 	Inventory(ctx context.Context) (offsets.Inventory, error)
 }
 
@@ -97,7 +97,7 @@ type Controller struct {
 	workers     *workerPool
 	deadLetters *deadletter.Queue // nil without the target cluster
 
-	cutovers  *failover.Manager // nil without both clusters and the checkpoint store
+	cutovers  *cutover.Manager  // nil without both clusters and the checkpoint store
 	groups    *groupsync.Syncer // nil if group sync is off
 	configs   *metasync.Syncer  // nil with config.Compat.ClustersOnly
 	inventory *inventory.Job    // nil if cutovers is nil
@@ -150,7 +150,7 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 	if deps.Store != nil {
 		inputs.Checkpoints = c.workers.withAcked(deps.Store)
 		inputs.Promoted = func(ctx context.Context, topics []string) (map[string]bool, error) {
-			promoted, err := failover.Promoted(ctx, deps.Store, f.RouteName(), topics)
+			promoted, err := cutover.Promoted(ctx, deps.Store, f.RouteName(), topics)
 			for _, name := range topics { // this direction may never have had such a topic
 				if err == nil && c.cutovers.OppositeHas(c.targetName(name)) {
 					promoted.Topics[name] = true

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
@@ -18,8 +18,8 @@ import (
 )
 
 // newCutovers builds promote, failover and failback. Call it after the other features have been built.
-func (c *Controller) newCutovers() *failover.Manager {
-	cfg := failover.DefaultConfig()
+func (c *Controller) newCutovers() *cutover.Manager {
+	cfg := cutover.DefaultConfig()
 	cfg.AtLeastOnce = c.file.AtLeastOnce()
 	cfg.Spills = c.file.Worker.Spill.MaxBytes > 0
 	cfg.ReadOnly = c.file.Server.ReadOnly
@@ -30,19 +30,19 @@ func (c *Controller) newCutovers() *failover.Manager {
 		return mappingOf(c.deps.Handler, topic).Records
 	}
 	name := c.file.RouteName()
-	deps := failover.Deps{
+	deps := cutover.Deps{
 		Log:        c.deps.Log.Named("cutover"),
 		Registerer: c.deps.Registry,
 		Events:     c.deps.Events,
 		Route:      name,
 		Store:      c.deps.Store,
-		Source: &failover.Cluster{
+		Source: &cutover.Cluster{
 			Name:          name.Source,
 			Client:        c.deps.Source.Unbound,
 			ReadCommitted: c.readCommitted(),
 			Records:       records,
 		},
-		Target: &failover.Cluster{
+		Target: &cutover.Cluster{
 			Name:          name.Target,
 			Client:        c.deps.Target.Control,
 			ReadCommitted: c.readCommitted(),
@@ -67,11 +67,11 @@ func (c *Controller) newCutovers() *failover.Manager {
 	if c.configs != nil {
 		deps.Configs = c.configs
 	}
-	return failover.New(cfg, deps)
+	return cutover.New(cfg, deps)
 }
 
 // Cutovers returns the manager of the cutovers, or nil if the controller has none.
-func (c *Controller) Cutovers() *failover.Manager { return c.cutovers }
+func (c *Controller) Cutovers() *cutover.Manager { return c.cutovers }
 
 // failedBack implements controller.Deps.FailedBack.
 func (c *Controller) failedBack(ctx context.Context) ([]string, error) {
@@ -85,7 +85,7 @@ func (c *Controller) discovers(ctx context.Context) (discovers, idle bool, err e
 	return a.Discovers, a.Idle, err
 }
 
-// uncompacted implements failover.Deps.Uncompacted.
+// uncompacted implements cutover.Deps.Uncompacted.
 func (c *Controller) uncompacted(ctx context.Context, topics []string) map[string]bool {
 	configs, _ := c.deps.Source.Admin.DescribeTopicConfigs(ctx, []string{"cleanup.policy"}, topics...) // a topic with an error is omitted
 	found := map[string]bool{}
@@ -95,15 +95,15 @@ func (c *Controller) uncompacted(ctx context.Context, topics []string) map[strin
 	return found
 }
 
-// cutoverMirror implements failover.Mirror.
+// cutoverMirror implements cutover.Mirror.
 type cutoverMirror struct{ controller *Controller }
 
-// Permit implements failover.Mirror.
+// Permit implements cutover.Mirror.
 func (m *cutoverMirror) Permit(topic, target string) error {
 	return errors.Join(m.controller.checkMapping(topic, target), m.controller.Permit(topic, target))
 }
 
-// Discover implements failover.Mirror.
+// Discover implements cutover.Mirror.
 func (m *cutoverMirror) Discover(ctx context.Context) error {
 	term, err := m.controller.Term()
 	if err != nil {
@@ -112,8 +112,8 @@ func (m *cutoverMirror) Discover(ctx context.Context) error {
 	return term.RefreshTopics(ctx)
 }
 
-// Topics implements failover.Mirror.
-func (m *cutoverMirror) Topics(ctx context.Context) (map[string]failover.Topic, error) {
+// Topics implements cutover.Mirror.
+func (m *cutoverMirror) Topics(ctx context.Context) (map[string]cutover.Topic, error) {
 	term, err := m.controller.Term()
 	if err != nil {
 		return nil, err
@@ -135,15 +135,15 @@ func (m *cutoverMirror) Topics(ctx context.Context) (map[string]failover.Topic, 
 		}
 	}
 	reports := m.controller.workers.last.Load()
-	topics := make(map[string]failover.Topic, len(counts))
+	topics := make(map[string]cutover.Topic, len(counts))
 	for name, n := range counts {
 		target := cmp.Or(reports.targetName(name), m.controller.targetName(name))
-		topics[name] = failover.Topic{Target: target, Partitions: n}
+		topics[name] = cutover.Topic{Target: target, Partitions: n}
 	}
 	return topics, nil
 }
 
-// Unmirrored implements failover.Mirror.
+// Unmirrored implements cutover.Mirror.
 func (m *cutoverMirror) Unmirrored() []string {
 	if term, err := m.controller.Term(); err == nil {
 		return term.Unmirrored()
@@ -151,27 +151,27 @@ func (m *cutoverMirror) Unmirrored() []string {
 	return nil
 }
 
-// Excluded implements failover.Mirror.
+// Excluded implements cutover.Mirror.
 func (m *cutoverMirror) Excluded(topic string) bool {
 	term, err := m.controller.Term()
 	return err != nil || term.State().Excluded[topic]
 }
 
-// Paused implements failover.Mirror.
+// Paused implements cutover.Mirror.
 func (m *cutoverMirror) Paused() bool {
 	term, err := m.controller.Term()
 	return err == nil && term.State().Paused(control.AllTopics)
 }
 
-// Patterns implements failover.Mirror.
+// Patterns implements cutover.Mirror.
 func (m *cutoverMirror) Patterns() []string { return m.controller.topicKeys.Load().Include }
 
-// Rebind implements failover.Mirror.
+// Rebind implements cutover.Mirror.
 func (m *cutoverMirror) Rebind(ctx context.Context) error { return m.controller.Rebind(ctx) }
 
-// OnlyMarked implements failover.Mirror.
-func (m *cutoverMirror) OnlyMarked(ctx context.Context) (map[string]failover.Topic, error) {
-	topics := map[string]failover.Topic{}
+// OnlyMarked implements cutover.Mirror.
+func (m *cutoverMirror) OnlyMarked(ctx context.Context) (map[string]cutover.Topic, error) {
+	topics := map[string]cutover.Topic{}
 	term, err := m.controller.Term()
 	if err != nil || len(term.OnlyMarked()) == 0 {
 		return topics, err
@@ -183,7 +183,7 @@ func (m *cutoverMirror) OnlyMarked(ctx context.Context) (map[string]failover.Top
 	// A failback would copy a partition without a checkpoint back in full. The count therefore ends before that partition.
 	for _, p := range slices.SortedFunc(slices.Values(stored.Partitions), route.Partition.Compare) {
 		if term.OnlyMarked()[p.Topic] && p.Partition == topics[p.Topic].Partitions {
-			topics[p.Topic] = failover.Topic{Target: m.controller.targetName(p.Topic), Partitions: p.Partition + 1}
+			topics[p.Topic] = cutover.Topic{Target: m.controller.targetName(p.Topic), Partitions: p.Partition + 1}
 		}
 	}
 	return topics, nil
@@ -198,7 +198,7 @@ func (m *cutoverMirror) poll(ctx context.Context) (*controller.Term, error) {
 	return m.controller.Term()
 }
 
-// Status implements failover.Mirror.
+// Status implements cutover.Mirror.
 func (m *cutoverMirror) Status(ctx context.Context) (*status.Status, error) {
 	if _, err := m.poll(ctx); err != nil {
 		return nil, err
@@ -206,14 +206,14 @@ func (m *cutoverMirror) Status(ctx context.Context) (*status.Status, error) {
 	return m.controller.Status(), nil
 }
 
-// CommitCheckpoints implements failover.Mirror.
+// CommitCheckpoints implements cutover.Mirror.
 func (m *cutoverMirror) CommitCheckpoints(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, workerTimeout)
 	defer cancel()
 	m.controller.workers.commitCheckpoints(ctx)
 }
 
-// Stop implements failover.Mirror.
+// Stop implements cutover.Mirror.
 func (m *cutoverMirror) Stop(ctx context.Context, topics []string) error {
 	term, err := m.controller.Term()
 	if err != nil {
@@ -222,7 +222,7 @@ func (m *cutoverMirror) Stop(ctx context.Context, topics []string) error {
 	return term.StopTopics(ctx, topics)
 }
 
-// Stopped implements failover.Mirror.
+// Stopped implements cutover.Mirror.
 func (m *cutoverMirror) Stopped(ctx context.Context, topics []string) error {
 	term, err := m.poll(ctx)
 	if err != nil {
@@ -251,7 +251,7 @@ func (m *cutoverMirror) Stopped(ctx context.Context, topics []string) error {
 	return nil
 }
 
-// Resume implements failover.Mirror.
+// Resume implements cutover.Mirror.
 func (m *cutoverMirror) Resume(ctx context.Context, topics map[string]int32) error {
 	term, err := m.controller.Term()
 	if err != nil {

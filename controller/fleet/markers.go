@@ -10,7 +10,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -65,19 +65,19 @@ func (c *Controller) sourceID(ctx context.Context) string {
 	return id
 }
 
-// MarkPromoted implements failover.Mirror.
+// MarkPromoted implements cutover.Mirror.
 func (m *cutoverMirror) MarkPromoted(ctx context.Context) error { return m.controller.mark(ctx, nil) }
 
 // renewMarkers also marks the topics that the route selects and that a route which no longer exists has promoted. Without
 // those markers, a renamed route would mirror the topics again after the loss of the state.
 func (c *Controller) renewMarkers(ctx context.Context) (err error) {
-	var inherited []failover.Promotion
+	var inherited []cutover.Promotion
 	if c.deps.Owners != nil {
 		var others map[string]ownership.Other
 		others, err = c.deps.Owners.Others(ctx, c.targetName)
 		for topic, o := range others {
 			if o.Gone && o.Promoted && c.Selects(topic) {
-				inherited = append(inherited, failover.Promotion{Topic: topic, TargetTopic: c.targetName(topic)})
+				inherited = append(inherited, cutover.Promotion{Topic: topic, TargetTopic: c.targetName(topic)})
 			}
 		}
 	}
@@ -85,7 +85,7 @@ func (c *Controller) renewMarkers(ctx context.Context) (err error) {
 }
 
 // mark adds the route's own promotions and the inherited ones to the loop markers.
-func (c *Controller) mark(ctx context.Context, inherited []failover.Promotion) error {
+func (c *Controller) mark(ctx context.Context, inherited []cutover.Promotion) error {
 	if all, _ := c.cutovers.Promotions(); len(all)+len(inherited) == 0 {
 		return nil
 	}
@@ -124,7 +124,7 @@ func (c *Controller) unmarkPromoted(ctx context.Context, topics map[string]int32
 	}))
 }
 
-// DeleteLoopMarkers implements failover.Mirror. The topics stay marked as promoted.
+// DeleteLoopMarkers implements cutover.Mirror. The topics stay marked as promoted.
 func (m *cutoverMirror) DeleteLoopMarkers(ctx context.Context, targets []string) error {
 	err := ignoreDenial(m.controller.changeMarkers(ctx, func(stored map[string]string) map[string]string {
 		changed := map[string]string{}
@@ -156,13 +156,13 @@ func (c *Controller) marks(ctx context.Context, group string) (map[string]loops.
 	return own, err
 }
 
-// Marks implements failover.Mirror.
+// Marks implements cutover.Mirror.
 func (m *cutoverMirror) Marks(ctx context.Context) (map[string]loops.Promotion, error) {
 	marks, err := m.controller.marks(ctx, m.controller.markerGroup())
 	return marks, ignoreDenial(err)
 }
 
-// MarkedTopics implements failover.Mirror. The latest promotion of a topic decides, because a route that was removed cannot
+// MarkedTopics implements cutover.Mirror. The latest promotion of a topic decides, because a route that was removed cannot
 // end its own.
 func (m *cutoverMirror) MarkedTopics(ctx context.Context, allRoutes bool) (topics []string, err error) {
 	stopped, err := m.OnlyMarked(ctx) // it includes the topics that an operator has added

@@ -8,7 +8,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
@@ -79,7 +79,7 @@ func (c *Controller) checkMapping(topic, target string) error {
 	return nil
 }
 
-// opposite implements failover.Opposite for the direction of a controller.
+// opposite implements cutover.Opposite for the direction of a controller.
 type opposite struct{ *Controller }
 
 func (o opposite) key() string { return route.Opposite(o.file.RouteName().Key()) }
@@ -133,9 +133,9 @@ func (c *Controller) sharesCluster(other *Controller) bool {
 	return uses(&other.file.Route.Source) || uses(&other.file.Route.Target)
 }
 
-// Others implements failover.Opposite.
-func (o opposite) Others() failover.Others {
-	found := failover.Others{Conflicts: map[string]error{}, Writers: map[string]string{}}
+// Others implements cutover.Opposite.
+func (o opposite) Others() cutover.Others {
+	found := cutover.Others{Conflicts: map[string]error{}, Writers: map[string]string{}}
 	if o.deps.Routes == nil {
 		return found
 	}
@@ -179,9 +179,9 @@ func (o opposite) Others() failover.Others {
 	return found
 }
 
-// Allows implements failover.Opposite. The topics come from stored state, so they must not make Causeway write to a topic of
+// Allows implements cutover.Opposite. The topics come from stored state, so they must not make Causeway write to a topic of
 // the source that the file does not connect with the route.
-func (o opposite) Allows(topics map[string]failover.Topic) error {
+func (o opposite) Allows(topics map[string]cutover.Topic) error {
 	filter, h, err := o.selection()
 	if err != nil {
 		return err
@@ -198,8 +198,8 @@ func (o opposite) Allows(topics map[string]failover.Topic) error {
 	return nil
 }
 
-// Check implements failover.Opposite.
-func (o opposite) Check(ctx context.Context, topics map[string]failover.Topic) error {
+// Check implements cutover.Opposite.
+func (o opposite) Check(ctx context.Context, topics map[string]cutover.Topic) error {
 	err := o.Allows(topics)
 	if spec, exists, _ := o.spec(); err == nil && !exists {
 		return o.deps.Routes.Check(ctx, spec)
@@ -207,7 +207,7 @@ func (o opposite) Check(ctx context.Context, topics map[string]failover.Topic) e
 	return err
 }
 
-// Select implements failover.Opposite.
+// Select implements cutover.Opposite.
 func (o opposite) Select(targets []string) (map[string]string, error) {
 	filter, h, err := o.selection()
 	if err != nil {
@@ -228,7 +228,7 @@ func (o opposite) Select(targets []string) (map[string]string, error) {
 	return sources, nil
 }
 
-// Prepare implements failover.Opposite.
+// Prepare implements cutover.Opposite.
 func (o opposite) Prepare(ctx context.Context) error {
 	spec, exists, err := o.spec()
 	switch m, _ := o.Manager(); {
@@ -240,8 +240,8 @@ func (o opposite) Prepare(ctx context.Context) error {
 	return o.deps.Routes.Add(ctx, spec)
 }
 
-// Manager implements failover.Opposite.
-func (o opposite) Manager() (m *failover.Manager, exists bool) {
+// Manager implements cutover.Opposite.
+func (o opposite) Manager() (m *cutover.Manager, exists bool) {
 	_, exists = o.entry(o.key())
 	if exists {
 		if c, running := o.deps.Routes.Controller(o.key()); running {
@@ -251,7 +251,7 @@ func (o opposite) Manager() (m *failover.Manager, exists bool) {
 	return m, exists
 }
 
-// SetShare implements failover.Opposite.
+// SetShare implements cutover.Opposite.
 func (o opposite) SetShare(ctx context.Context, share control.Share) error {
 	if e, _ := o.entry(o.reverseKey()); e.Share == share {
 		return nil
@@ -259,7 +259,7 @@ func (o opposite) SetShare(ctx context.Context, share control.Share) error {
 	return o.deps.Routes.SetShare(ctx, o.reverseKey(), share)
 }
 
-// RemoveReverse implements failover.Opposite.
+// RemoveReverse implements cutover.Opposite.
 func (o opposite) RemoveReverse(ctx context.Context) error {
 	return o.deps.Routes.Remove(ctx, o.reverseKey())
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/control"
@@ -361,7 +361,7 @@ func (c *Controller) addCutovers(f *status.Facts, assigned []string) {
 // onlyPromoted reports whether a topic ("" means the whole route) has only promoted partitions. If it has any, their
 // stranded tails are measured again.
 func (c *Controller) onlyPromoted(ctx context.Context, topic string) (bool, error) {
-	if !c.hasPromoted(func(p failover.Promotion) bool { return !p.FailedBack && (topic == "" || p.Topic == topic) }) {
+	if !c.hasPromoted(func(p cutover.Promotion) bool { return !p.FailedBack && (topic == "" || p.Topic == topic) }) {
 		return false, nil
 	}
 	if err := c.cutovers.CheckSource(ctx); err != nil || topic != "" {
@@ -371,7 +371,7 @@ func (c *Controller) onlyPromoted(ctx context.Context, topic string) (bool, erro
 }
 
 // hasPromoted reports whether one of the promoted topics matches. It does no I/O.
-func (c *Controller) hasPromoted(matches func(failover.Promotion) bool) bool {
+func (c *Controller) hasPromoted(matches func(cutover.Promotion) bool) bool {
 	if c.cutovers == nil {
 		return false
 	}

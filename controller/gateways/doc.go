@@ -1,5 +1,5 @@
 // Package gateways keeps the registrations of a route's gateways, and the directive that they follow
-// (docs/adr/041-client-switch.md). Package failover decides when the clients move.
+// (docs/adr/041-client-switch.md). Package cutover decides when the clients move.
 //
 // Each direction of a route stores one Record, and at most one direction owns the gateways. Every change is a compare-and-set
 // of that record, so the following holds even while two controllers consider themselves the leader:

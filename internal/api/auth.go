@@ -18,7 +18,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 )
 
 // Role is what a token allows.
@@ -174,7 +174,7 @@ func isDryRun(r *http.Request) bool {
 		return false
 	}
 	var consumed bytes.Buffer
-	var req failover.Request
+	var req cutover.Request
 	body := http.MaxBytesReader(nil, r.Body, maxBodyBytes) // repeats a read error for the handler
 	r.Body = io.NopCloser(io.TeeReader(body, &consumed))
 	err := decode(r, &req)

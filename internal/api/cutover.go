@@ -7,23 +7,23 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/control"
 )
 
-// Cutovers promotes topics, fails over and fails back. *failover.Manager implements it and documents the methods.
+// Cutovers promotes topics, fails over and fails back. *cutover.Manager implements it and documents the methods.
 type Cutovers interface {
-	Start(ctx context.Context, req failover.Request) (failover.Plan, error)
-	Cancel(ctx context.Context, id string) (failover.Plan, error)
-	Plan(ctx context.Context, id string) (failover.Plan, error)
-	Plans(ctx context.Context) ([]failover.Plan, error)
-	Promotions() ([]failover.Promotion, bool)
+	Start(ctx context.Context, req cutover.Request) (cutover.Plan, error)
+	Cancel(ctx context.Context, id string) (cutover.Plan, error)
+	Plan(ctx context.Context, id string) (cutover.Plan, error)
+	Plans(ctx context.Context) ([]cutover.Plan, error)
+	Promotions() ([]cutover.Promotion, bool)
 	CheckSource(ctx context.Context) error
-	Gaps(ctx context.Context) ([]failover.Gap, error)
-	AcceptGaps(ctx context.Context, listed []failover.Gap) error
-	GapRecords(ctx context.Context, g failover.Gap) (failover.GapPage, error)
-	Readiness(ctx context.Context, patterns []string) (failover.Readiness, error)
+	Gaps(ctx context.Context) ([]cutover.Gap, error)
+	AcceptGaps(ctx context.Context, listed []cutover.Gap) error
+	GapRecords(ctx context.Context, g cutover.Gap) (cutover.GapPage, error)
+	Readiness(ctx context.Context, patterns []string) (cutover.Readiness, error)
 
 	OwnsGateways() bool
 	ReportGateway(ctx context.Context, report *clientswitch.Report) (*clientswitch.Directive, error)
@@ -50,7 +50,7 @@ func (s *Server) cutover(call func(context.Context, http.ResponseWriter, *http.R
 		r, cancel := s.slow(w, r, cutoverTimeout)
 		defer cancel()
 		body, err := call(r.Context(), w, r)
-		if refused, ok := errors.AsType[*failover.RefusedError](err); ok {
+		if refused, ok := errors.AsType[*cutover.RefusedError](err); ok {
 			writeError(w, http.StatusConflict, string(refused.Blockers[0].Code), refused.Error())
 		} else if err != nil || body != nil {
 			writeResult(w, http.StatusOK, body, err)
@@ -59,7 +59,7 @@ func (s *Server) cutover(call func(context.Context, http.ResponseWriter, *http.R
 }
 
 func (s *Server) startCutover(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
-	var req failover.Request
+	var req cutover.Request
 	if err := decode(r, &req); err != nil {
 		return nil, err
 	}
@@ -77,9 +77,9 @@ func (s *Server) getCutover(ctx context.Context, _ http.ResponseWriter, r *http.
 func (s *Server) listCutovers(ctx context.Context, w http.ResponseWriter, r *http.Request) (any, error) {
 	plans, err := s.deps.Cutovers.Plans(ctx)
 	if err == nil {
-		respondList(w, r, lister[failover.Plan]{
-			key:  func(p *failover.Plan) string { return p.ID },
-			text: func(p *failover.Plan) []string { return append([]string{p.ID, string(p.State)}, p.Topics...) },
+		respondList(w, r, lister[cutover.Plan]{
+			key:  func(p *cutover.Plan) string { return p.ID },
+			text: func(p *cutover.Plan) []string { return append([]string{p.ID, string(p.State)}, p.Topics...) },
 		}, plans)
 	}
 	return nil, err
@@ -89,9 +89,9 @@ func (s *Server) listPromotions(ctx context.Context, w http.ResponseWriter, r *h
 	_, err := s.deps.Cutovers.Plans(ctx) // waits until a new leader has read the promotions
 	if err == nil {
 		all, _ := s.deps.Cutovers.Promotions()
-		respondList(w, r, lister[failover.Promotion]{
-			key:  func(p *failover.Promotion) string { return p.Topic },
-			text: func(p *failover.Promotion) []string { return []string{p.Topic, p.TargetTopic} },
+		respondList(w, r, lister[cutover.Promotion]{
+			key:  func(p *cutover.Promotion) string { return p.Topic },
+			text: func(p *cutover.Promotion) []string { return []string{p.Topic, p.TargetTopic} },
 		}, all)
 	}
 	return nil, err
@@ -105,11 +105,11 @@ func (s *Server) listGaps(ctx context.Context, w http.ResponseWriter, r *http.Re
 	}
 	all, err := s.deps.Cutovers.Gaps(ctx)
 	if err == nil {
-		respondList(w, r, lister[failover.Gap]{
-			key: func(g *failover.Gap) string {
+		respondList(w, r, lister[cutover.Gap]{
+			key: func(g *cutover.Gap) string {
 				return fmt.Sprintf("%s/%010d/%019d/%s/%s/%s", g.Topic, g.Partition, g.From, g.Cluster, g.Kind, g.TopicID)
 			},
-			text: func(g *failover.Gap) []string { return []string{g.Topic, g.ClusterTopic, g.Cluster, string(g.Kind)} },
+			text: func(g *cutover.Gap) []string { return []string{g.Topic, g.ClusterTopic, g.Cluster, string(g.Kind)} },
 		}, all)
 	}
 	return nil, err
@@ -121,11 +121,11 @@ func (s *Server) failoverReadiness(ctx context.Context, _ http.ResponseWriter, r
 
 // AcceptGaps is the request to accept known gaps, and its response.
 type AcceptGaps struct {
-	Gaps []failover.Gap `json:"gaps"` // as they were listed
+	Gaps []cutover.Gap `json:"gaps"` // as they were listed
 }
 
 func (s *Server) acceptGaps(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
-	req := AcceptGaps{Gaps: []failover.Gap{}}
+	req := AcceptGaps{Gaps: []cutover.Gap{}}
 	if err := decode(r, &req); err != nil {
 		return nil, err
 	} else if len(req.Gaps) == 0 {
@@ -136,9 +136,9 @@ func (s *Server) acceptGaps(ctx context.Context, _ http.ResponseWriter, r *http.
 
 // gapRecords is served for POST, so that only operators can read the contents of records.
 func (s *Server) gapRecords(ctx context.Context, _ http.ResponseWriter, r *http.Request) (any, error) {
-	var g failover.Gap
+	var g cutover.Gap
 	if err := decode(r, &g); err != nil {
 		return nil, err
 	}
-	return scan(ctx, s.admission.scans, func() (failover.GapPage, error) { return s.deps.Cutovers.GapRecords(ctx, g) })
+	return scan(ctx, s.admission.scans, func() (cutover.GapPage, error) { return s.deps.Cutovers.GapRecords(ctx, g) })
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -21,22 +21,22 @@ import (
 // fakeCutovers returns err from every method, and otherwise values in which every field is set.
 type fakeCutovers struct{ err error }
 
-func samplePlan() failover.Plan {
-	now, findings := time.Now(), []failover.Finding{{Condition: status.Lagging.Of(status.ScopePartition, "orders-0", "3 records")}}
-	return failover.Plan{
-		ID: "p1", State: failover.Done, Started: now, Deadline: now, Finished: now, Remaining: []string{}, Gateways: []string{"g"},
-		Options: failover.Options{Kind: failover.Failback, Accept: []status.Code{status.Lagging}, Reverse: true, Rebuild: true},
-		Topics:  []string{"orders"}, Steps: []failover.Step{{State: failover.Done, Finished: now}}, Blockers: findings, Warnings: findings,
-		Report: failover.Report{
+func samplePlan() cutover.Plan {
+	now, findings := time.Now(), []cutover.Finding{{Condition: status.Lagging.Of(status.ScopePartition, "orders-0", "3 records")}}
+	return cutover.Plan{
+		ID: "p1", State: cutover.Done, Started: now, Deadline: now, Finished: now, Remaining: []string{}, Gateways: []string{"g"},
+		Options: cutover.Options{Kind: cutover.Failback, Accept: []status.Code{status.Lagging}, Reverse: true, Rebuild: true},
+		Topics:  []string{"orders"}, Steps: []cutover.Step{{State: cutover.Done, Finished: now}}, Blockers: findings, Warnings: findings,
+		Report: cutover.Report{
 			Clients:    []clientswitch.Move{{Outcome: "rejoins", Client: clientswitch.Client{Members: []clientswitch.Member{{}}}}},
-			Changes:    []failover.Difference{{Kind: "acls"}},
-			Partitions: []failover.Partition{{Topic: "orders", SourceEnd: -1, Missing: -1}},
-			Groups:     []failover.Group{{State: "earlier", Partitions: []failover.GroupPartition{{State: "earlier", Reason: "thinned"}}}},
+			Changes:    []cutover.Difference{{Kind: "acls"}},
+			Partitions: []cutover.Partition{{Topic: "orders", SourceEnd: -1, Missing: -1}},
+			Groups:     []cutover.Group{{State: "earlier", Partitions: []cutover.GroupPartition{{State: "earlier", Reason: "thinned"}}}},
 		},
 	}
 }
 
-func (f fakeCutovers) Start(context.Context, failover.Request) (failover.Plan, error) {
+func (f fakeCutovers) Start(context.Context, cutover.Request) (cutover.Plan, error) {
 	return samplePlan(), f.err
 }
 
@@ -54,41 +54,41 @@ func (f fakeCutovers) RemoveGateway(context.Context, string) error { return f.er
 
 func (f fakeCutovers) CheckSource(context.Context) error { return f.err }
 
-func (f fakeCutovers) AcceptGaps(context.Context, []failover.Gap) error { return f.err }
+func (f fakeCutovers) AcceptGaps(context.Context, []cutover.Gap) error { return f.err }
 
-func (f fakeCutovers) Cancel(context.Context, string) (failover.Plan, error) {
+func (f fakeCutovers) Cancel(context.Context, string) (cutover.Plan, error) {
 	return samplePlan(), f.err
 }
 
-func (f fakeCutovers) Plan(context.Context, string) (failover.Plan, error) {
+func (f fakeCutovers) Plan(context.Context, string) (cutover.Plan, error) {
 	return samplePlan(), f.err
 }
 
-func (f fakeCutovers) Plans(context.Context) ([]failover.Plan, error) {
-	return []failover.Plan{samplePlan()}, f.err
+func (f fakeCutovers) Plans(context.Context) ([]cutover.Plan, error) {
+	return []cutover.Plan{samplePlan()}, f.err
 }
 
-func (fakeCutovers) Promotions() ([]failover.Promotion, bool) {
-	return []failover.Promotion{{Kind: failover.Promote, Retired: time.Now(), Partitions: samplePlan().Partitions}}, true
+func (fakeCutovers) Promotions() ([]cutover.Promotion, bool) {
+	return []cutover.Promotion{{Kind: cutover.Promote, Retired: time.Now(), Partitions: samplePlan().Partitions}}, true
 }
 
-func (f fakeCutovers) Gaps(context.Context) ([]failover.Gap, error) {
+func (f fakeCutovers) Gaps(context.Context) ([]cutover.Gap, error) {
 	g := offsets.Gap{Kind: offsets.GapStranded, OnTarget: true, TopicID: route.TopicID{1}, From: 5, To: 9, Inexact: true, At: time.Now(), Accepted: time.Now()}
-	return []failover.Gap{{Gap: g, Code: status.KnownGaps, Topic: "orders", Cluster: "b", ClusterTopic: "orders"}}, f.err
+	return []cutover.Gap{{Gap: g, Code: status.KnownGaps, Topic: "orders", Cluster: "b", ClusterTopic: "orders"}}, f.err
 }
 
-func (f fakeCutovers) Readiness(context.Context, []string) (failover.Readiness, error) {
+func (f fakeCutovers) Readiness(context.Context, []string) (cutover.Readiness, error) {
 	p := samplePlan()
-	return failover.Readiness{Failover: status.NotReady, Problems: []status.Condition{p.Warnings[0].Condition}, Groups: p.Groups, Differences: []failover.Difference{{Kind: "acls"}}}, f.err
+	return cutover.Readiness{Failover: status.NotReady, Problems: []status.Condition{p.Warnings[0].Condition}, Groups: p.Groups, Differences: []cutover.Difference{{Kind: "acls"}}}, f.err
 }
 
-func (f fakeCutovers) GapRecords(context.Context, failover.Gap) (failover.GapPage, error) {
-	return failover.GapPage{Next: -1, Records: []failover.GapRecord{{Value: []byte("v"), Headers: []failover.Header{{Key: "k"}}}}}, f.err
+func (f fakeCutovers) GapRecords(context.Context, cutover.Gap) (cutover.GapPage, error) {
+	return cutover.GapPage{Next: -1, Records: []cutover.GapRecord{{Value: []byte("v"), Headers: []cutover.Header{{Key: "k"}}}}}, f.err
 }
 
 func TestRefusedCutoverHasTheCodeOfItsFirstBlocker(t *testing.T) {
 	t.Parallel()
-	refused := &failover.RefusedError{Blockers: []failover.Finding{{Condition: status.PartitionHalted.OfRoute("a")}, {Condition: status.OpenTransaction.OfRoute("b")}}}
+	refused := &cutover.RefusedError{Blockers: []cutover.Finding{{Condition: status.PartitionHalted.OfRoute("a")}, {Condition: status.OpenTransaction.OfRoute("b")}}}
 	w := httptest.NewRecorder()
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/api/v1/cutovers", strings.NewReader(`{"kind":"promote"}`))
 	serverOf(t, "controller", leader{fakeAdmin{err: refused}}, unchanged).ServeHTTP(w, r)

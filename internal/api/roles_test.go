@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -117,7 +117,7 @@ type dryRunsOnly struct {
 	t *testing.T
 }
 
-func (d dryRunsOnly) Start(_ context.Context, req failover.Request) (failover.Plan, error) {
+func (d dryRunsOnly) Start(_ context.Context, req cutover.Request) (cutover.Plan, error) {
 	require.True(d.t, req.DryRun)
 	return samplePlan(), nil
 }

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/connector"
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -35,7 +35,7 @@ func (rs *Routes) forbidden(ctx context.Context, f *config.File, targets map[str
 		return nil, fmt.Errorf("cannot read the promoted topics of route %s, because its forward direction is not running; "+
 			"correct that route, or add its clusters in the opposite order to runtime_routes.allow", name)
 	}
-	promoted, err := failover.Promoted(ctx, forward.backend.Store, forward.initial.RouteName(), slices.Collect(maps.Values(targets)))
+	promoted, err := cutover.Promoted(ctx, forward.backend.Store, forward.initial.RouteName(), slices.Collect(maps.Values(targets)))
 	if err != nil {
 		return nil, fmt.Errorf("route %s: %w", name, err)
 	}

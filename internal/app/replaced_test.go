@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -115,7 +115,7 @@ func TestReplacedSourceIsALostSourceUntilTheRouteIsRebound(t *testing.T) {
 	require.ErrorIs(t, r.Controller.Rebind(ctx), control.ErrInvalid)
 
 	testkit.AwaitTrue(t, func() bool {
-		_, err := r.Controller.API().Cutovers.Start(ctx, failover.Request{Options: failover.Options{Kind: failover.Failover}})
+		_, err := r.Controller.API().Cutovers.Start(ctx, cutover.Request{Options: cutover.Options{Kind: cutover.Failover}})
 		return err == nil
 	}, "the failover starts")
 	marks := func() []loops.Promotion {

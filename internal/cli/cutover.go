@@ -17,7 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/backoff"
@@ -45,7 +45,7 @@ const (
 type cutoverCommand struct {
 	prompt
 
-	request    failover.Request
+	request    cutover.Request
 	topics     topicPatterns
 	accept     []string
 	timeout    time.Duration
@@ -57,7 +57,7 @@ type cutoverCommand struct {
 	stderr     io.Writer
 }
 
-func newCutover(kind failover.Kind, stdout, stderr io.Writer) *cobra.Command {
+func newCutover(kind cutover.Kind, stdout, stderr io.Writer) *cobra.Command {
 	c := &cutoverCommand{stdout: stdout, stderr: stderr}
 	c.request.Kind = kind
 	cmd := &cobra.Command{Use: string(kind), Args: argsFromUsage}
@@ -72,18 +72,18 @@ func newCutover(kind failover.Kind, stdout, stderr io.Writer) *cobra.Command {
 	c.register(cmd)
 	set := cmd.Flags()
 	switch kind {
-	case failover.Promote:
+	case cutover.Promote:
 		cmd.Short = "Move topics to the target in a planned cutover"
 		set.BoolVar(&c.request.Reverse, "reverse", false, "also mirror the topics back, so that the source becomes the standby")
-	case failover.Failover:
+	case cutover.Failover:
 		cmd.Short = "Move topics to the target after the source is lost"
-	case failover.Failback:
+	case cutover.Failback:
 		cmd.Short = "Mirror promoted topics back to the old source, starting at the cutover offsets"
 		set.BoolVar(&c.request.Rebuild, "rebuild", false, "delete the topics on the old source, and copy them again in full")
 		set.StringVar(&c.exportFile, "export-stranded", "", "first write the records that only the old source has to `FILE`, as JSON lines")
-	case failover.Undo:
+	case cutover.Undo:
 		cmd.Short = "End a promotion and resume mirroring, if no application has written to the target"
-	case failover.Retire:
+	case cutover.Retire:
 		cmd.Short = "Declare the move of promoted topics final, and accept their known gaps"
 	}
 	c.topics.flag(set)
@@ -147,7 +147,7 @@ func (c *cutoverCommand) run(ctx context.Context, all *client.Client) error {
 		return err
 	}
 	// The dry run of a failover is the readiness view, so it covers all routes.
-	if c.request.DryRun && c.request.Kind == failover.Failover && c.reportFile == "" && severalRoutes(&list) {
+	if c.request.DryRun && c.request.Kind == cutover.Failover && c.reportFile == "" && severalRoutes(&list) {
 		return c.dryRunOfAll(ctx, all, &list)
 	}
 	mirror, err := c.directionWithLeader(ctx, all, list)
@@ -201,14 +201,14 @@ func (c *cutoverCommand) directionWithLeader(ctx context.Context, all *client.Cl
 }
 
 // outcome returns an error unless a plan has done all that the command stands for.
-func (c *cutoverCommand) outcome(p *failover.Plan) error {
+func (c *cutoverCommand) outcome(p *cutover.Plan) error {
 	switch {
 	case !p.State.Finished():
 		return fmt.Errorf("the %s is not finished for %s after its timeout, and continues on the server; see `causeway cutovers describe %s`",
 			p.Kind, firstNames(p.Remaining), p.ID)
-	case p.State != failover.Done:
+	case p.State != cutover.Done:
 		return fmt.Errorf("%s: %s", p.Kind, p.Reason)
-	case c.request.Kind == failover.Promote && p.Totals.Missing != 0:
+	case c.request.Kind == cutover.Promote && p.Totals.Missing != 0:
 		return fmt.Errorf("the topics are promoted, but %s may lack records (missing: %s); see `causeway gaps list`", p.Target, p.Totals.MissingText())
 	}
 	return nil
@@ -226,7 +226,7 @@ func (c *cutoverCommand) direction(ctx context.Context, all *client.Client, list
 	listed := &list.Routes[0]
 	kind := c.request.Kind
 	mirror := all.ForRoute(listed.Direction)
-	if listed.Opposite == "" || all.Route == listed.Direction || kind != failover.Failback && kind != failover.Retire {
+	if listed.Opposite == "" || all.Route == listed.Direction || kind != cutover.Failback && kind != cutover.Retire {
 		return mirror, nil
 	}
 	// After a failback, the promotions belong to the direction that is no longer listed.
@@ -255,8 +255,8 @@ func (c *cutoverCommand) directionWithWork(ctx context.Context, all *client.Clie
 			one := all.ForRoute(both[i].Direction)
 			plan, work, err := c.hasWork(ctx, one)
 			reachable := hasFinding(plan.Blockers, status.SourceReachable) ||
-				plan.State == failover.Planned && hasFinding(plan.Warnings, status.SourceReachable)
-			results <- result{one, work, work && c.request.Kind == failover.Failover && !reachable, err}
+				plan.State == cutover.Planned && hasFinding(plan.Warnings, status.SourceReachable)
+			results <- result{one, work, work && c.request.Kind == cutover.Failover && !reachable, err}
 		})
 	}
 	chosen := all.ForRoute(both[0].Direction)
@@ -282,7 +282,7 @@ func (c *cutoverCommand) directionWithWork(ctx context.Context, all *client.Clie
 }
 
 // hasWork reports whether the request applies to topics of a direction, and returns its dry run.
-func (c *cutoverCommand) hasWork(ctx context.Context, mirror *client.Client) (failover.Plan, bool, error) {
+func (c *cutoverCommand) hasWork(ctx context.Context, mirror *client.Client) (cutover.Plan, bool, error) {
 	plan, err := c.start(ctx, mirror, true)
 	if hasStatus(err, http.StatusUnprocessableEntity) { // the patterns select the topics of the other direction
 		return plan, false, nil
@@ -298,8 +298,8 @@ func hasStatus(err error, code int) bool {
 	return ok && rejected.Status == code
 }
 
-func hasFinding(findings []failover.Finding, codes ...status.Code) bool {
-	return slices.ContainsFunc(findings, func(f failover.Finding) bool { return slices.Contains(codes, f.Code) })
+func hasFinding(findings []cutover.Finding, codes ...status.Code) bool {
+	return slices.ContainsFunc(findings, func(f cutover.Finding) bool { return slices.Contains(codes, f.Code) })
 }
 
 // dryRunOfAll omits the routes that have ended, and those that have none of the selected topics.
@@ -337,11 +337,11 @@ func (c *cutoverCommand) dryRunOfAll(ctx context.Context, all *client.Client, li
 // forecast returns the result of a dry run.
 func (c *cutoverCommand) forecast(ctx context.Context, mirror *client.Client) (r cutoverReport, err error) {
 	r.Plan, err = c.completeDryRun(ctx, mirror)
-	if err == nil && c.request.DryRun && r.Kind == failover.Failover && r.State == failover.Planned {
-		r.Readiness = new(failover.Readiness)
+	if err == nil && c.request.DryRun && r.Kind == cutover.Failover && r.State == cutover.Planned {
+		r.Readiness = new(cutover.Readiness)
 		*r.Readiness, err = mirror.Readiness(ctx, c.request.Topics)
 	}
-	r.Blockers = slices.DeleteFunc(r.Blockers, func(f failover.Finding) bool {
+	r.Blockers = slices.DeleteFunc(r.Blockers, func(f cutover.Finding) bool {
 		resolved := f.Acceptable && c.acceptsExported(f.Code)
 		if resolved {
 			f.Remedy = "The command saves them to " + c.exportFile + " first."
@@ -353,11 +353,11 @@ func (c *cutoverCommand) forecast(ctx context.Context, mirror *client.Client) (r
 }
 
 // completeDryRun repeats a dry run until the server has compared the records of a rebuild. Each request waits for a while.
-func (c *cutoverCommand) completeDryRun(ctx context.Context, mirror *client.Client) (failover.Plan, error) {
+func (c *cutoverCommand) completeDryRun(ctx context.Context, mirror *client.Client) (cutover.Plan, error) {
 	progress := stepProgress{w: c.stderr}
 	for {
 		plan, err := c.start(ctx, mirror, true)
-		comparing := slices.IndexFunc(plan.Warnings, func(f failover.Finding) bool { return f.Code == status.ComparingRecords })
+		comparing := slices.IndexFunc(plan.Warnings, func(f cutover.Finding) bool { return f.Code == status.ComparingRecords })
 		if err != nil || comparing < 0 {
 			return plan, err
 		}
@@ -378,8 +378,8 @@ func (c *cutoverCommand) acceptsExported(code status.Code) bool {
 
 // prepare does what precedes the start: the confirmation, the export, and the acceptance of the exported gaps. It reports
 // whether it has shown the plan.
-func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, plan *failover.Plan) (shown bool, err error) {
-	planned := plan.State == failover.Planned
+func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, plan *cutover.Plan) (shown bool, err error) {
+	planned := plan.State == cutover.Planned
 	if planned && len(plan.Blockers) > 0 {
 		_, err = c.exportStranded(ctx, mirror, plan)
 		return false, errors.Join(findingErrors(plan.Blockers), err)
@@ -406,15 +406,15 @@ func (c *cutoverCommand) prepare(ctx context.Context, mirror *client.Client, pla
 	}
 	if plan.Rebuild && planned {
 		// No blocker is left, so each listed record is exported or accepted. An empty list also excludes later records.
-		c.request.Discard = append([]failover.UniqueRange{}, plan.UniqueRecords...)
+		c.request.Discard = append([]cutover.UniqueRange{}, plan.UniqueRecords...)
 	}
-	return shown, acceptGaps(ctx, mirror, slices.DeleteFunc(exported, func(g routed[failover.Gap]) bool { return !c.acceptsExported(g.item.Code) }))
+	return shown, acceptGaps(ctx, mirror, slices.DeleteFunc(exported, func(g routed[cutover.Gap]) bool { return !c.acceptsExported(g.item.Code) }))
 }
 
 // exportStranded exports the gaps that the source of a plan has in its topics, and returns them. It does nothing without
 // --export-stranded. It also writes no file if the plan is refused before the source is read, because an empty file would
 // claim that no record is stranded. For a rebuild, it exports the unique records instead, and returns no gaps.
-func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Client, plan *failover.Plan) ([]routed[failover.Gap], error) {
+func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Client, plan *cutover.Plan) ([]routed[cutover.Gap], error) {
 	if c.exportFile == "" || len(plan.Topics) == 0 || hasFinding(plan.Blockers, status.SourceUnreachable) {
 		return nil, nil
 	}
@@ -422,7 +422,7 @@ func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Clie
 		return nil, exportUniqueRecords(ctx, mirror, plan, c.exportFile, c.stderr)
 	}
 	directions := []string{mirror.Route}
-	if plan.State != failover.Planned { // a failback hands the gaps to the opposite direction
+	if plan.State != cutover.Planned { // a failback hands the gaps to the opposite direction
 		list, err := selectedRoutes(ctx, mirror.ForRoute(nameOfSelector(mirror.Route)))
 		if err != nil {
 			return nil, err
@@ -435,12 +435,12 @@ func (c *cutoverCommand) exportStranded(ctx context.Context, mirror *client.Clie
 			tails[route.Partition{Topic: p.Topic, Partition: p.Partition}] = p.SourceOffset
 		}
 	}
-	gaps, err := readGaps(ctx, mirror, directions, func(g *failover.Gap) bool {
+	gaps, err := readGaps(ctx, mirror, directions, func(g *cutover.Gap) bool {
 		// The tail of this cutover is included although it is accepted, so that a repeated command writes the same file.
 		start, known := tails[route.Partition{Topic: g.ClusterTopic, Partition: g.Partition}]
 		tail := g.Kind == offsets.GapStranded && known && g.To > start
 		// The tail of a topic that no longer exists is never read.
-		lost := g.To < 0 && slices.ContainsFunc(plan.Warnings, func(f failover.Finding) bool {
+		lost := g.To < 0 && slices.ContainsFunc(plan.Warnings, func(f cutover.Finding) bool {
 			return f.Code == status.TopicMissing && slices.Contains(f.Subjects, g.ClusterTopic)
 		})
 		return g.Cluster == plan.Source && slices.Contains(plan.Topics, g.ClusterTopic) && (g.Accepted.IsZero() || tail) && !lost
@@ -486,7 +486,7 @@ func (p *prompt) ask(ctx context.Context, stderr io.Writer, question string) err
 	}
 }
 
-func (c *cutoverCommand) showPlan(plan *failover.Plan) {
+func (c *cutoverCommand) showPlan(plan *cutover.Plan) {
 	t := newTable(c.stderr)
 	t.route = c.route
 	moveRows(t, plan.Clients)
@@ -498,10 +498,10 @@ func (c *cutoverCommand) showPlan(plan *failover.Plan) {
 }
 
 // start sends the request. The server returns the same plan if it has already received the request.
-func (c *cutoverCommand) start(ctx context.Context, mirror *client.Client, dryRun bool) (failover.Plan, error) {
+func (c *cutoverCommand) start(ctx context.Context, mirror *client.Client, dryRun bool) (cutover.Plan, error) {
 	request := c.request
 	request.DryRun = dryRun
-	return retryUnavailable(ctx, c.stderr, func() (failover.Plan, error) { return mirror.StartCutover(ctx, request) })
+	return retryUnavailable(ctx, c.stderr, func() (cutover.Plan, error) { return mirror.StartCutover(ctx, request) })
 }
 
 // retryUnavailable repeats a request during a leader change. The reason for the wait is printed, because no leader is elected
@@ -518,7 +518,7 @@ func retryUnavailable[T any](ctx context.Context, stderr io.Writer, send func() 
 }
 
 // follow prints the progress of a plan until it has finished or is overdue, and returns its report.
-func (c *cutoverCommand) follow(ctx context.Context, mirror *client.Client, started *failover.Plan) (failover.Plan, error) {
+func (c *cutoverCommand) follow(ctx context.Context, mirror *client.Client, started *cutover.Plan) (cutover.Plan, error) {
 	progress := stepProgress{w: c.stderr, route: c.route}
 	progress.show(started, time.Now())
 	for responded := time.Now(); backoff.Sleep(ctx, cutoverPoll); {
@@ -551,15 +551,15 @@ func (c *cutoverCommand) follow(ctx context.Context, mirror *client.Client, star
 		cancel += " --route " + mirror.Route
 	}
 	fmt.Fprintf(c.stderr, "The %s continues on the server. Follow it with `causeway cutovers list`, or stop it with: %s\n", started.Kind, cancel)
-	return failover.Plan{}, ctx.Err()
+	return cutover.Plan{}, ctx.Err()
 }
 
 // readProgress returns a running plan from the list of plans, which is small, and a finished or overdue plan with
 // all details.
-func readProgress(ctx context.Context, mirror *client.Client, id string, overdue bool) (failover.Plan, error) {
+func readProgress(ctx context.Context, mirror *client.Client, id string, overdue bool) (cutover.Plan, error) {
 	plans, err := mirror.Cutovers(ctx)
 	if err != nil {
-		return failover.Plan{}, err
+		return cutover.Plan{}, err
 	}
 	for i := range plans {
 		if plans[i].ID == id && !plans[i].State.Finished() && !overdue {
@@ -586,7 +586,7 @@ func (c *cutoverCommand) report(r *cutoverReport) error {
 }
 
 // findingErrors returns one error for each finding.
-func findingErrors(findings []failover.Finding) error {
+func findingErrors(findings []cutover.Finding) error {
 	var errs []error
 	for _, f := range findings {
 		errs = append(errs, fmt.Errorf("%s (%s)", f, f.Code))
@@ -595,13 +595,13 @@ func findingErrors(findings []failover.Finding) error {
 }
 
 func newCutovers(stdout, stderr io.Writer) *cobra.Command {
-	list := routeQuery[failover.Plan]{
+	list := routeQuery[cutover.Plan]{
 		use:   "list",
 		short: "List the recent cutovers",
-		get: func(ctx context.Context, c *client.Client, _ []string) ([]failover.Plan, error) {
+		get: func(ctx context.Context, c *client.Client, _ []string) ([]cutover.Plan, error) {
 			return c.Cutovers(ctx)
 		},
-		table: func(t *table, plans []routed[failover.Plan]) {
+		table: func(t *table, plans []routed[cutover.Plan]) {
 			t.row("ROUTE", "ID", "KIND", t.colorize("STATE"), "STARTED", "TOPICS")
 			for i := range plans {
 				p := &plans[i].item
@@ -609,14 +609,14 @@ func newCutovers(stdout, stderr io.Writer) *cobra.Command {
 			}
 		},
 	}
-	describe := routeQuery[failover.Plan]{
+	describe := routeQuery[cutover.Plan]{
 		use:   "describe ID",
 		short: "Show the progress or the report of a cutover",
-		get: func(ctx context.Context, c *client.Client, args []string) ([]failover.Plan, error) {
+		get: func(ctx context.Context, c *client.Client, args []string) ([]cutover.Plan, error) {
 			plan, err := c.Cutover(ctx, args[0])
-			return []failover.Plan{plan}, err
+			return []cutover.Plan{plan}, err
 		},
-		object: func(t *table, plan *failover.Plan) { (&cutoverReport{Plan: *plan}).rows(t) },
+		object: func(t *table, plan *cutover.Plan) { (&cutoverReport{Plan: *plan}).rows(t) },
 	}
 	cancel := mutation{
 		use:   "cancel ID",
@@ -627,7 +627,7 @@ func newCutovers(stdout, stderr io.Writer) *cobra.Command {
 		},
 	}
 	return group("cutovers", "Show, cancel, undo or retire cutovers", list.command(), describe.command(),
-		cancel.inEitherDirection(), newCutover(failover.Undo, stdout, stderr), newCutover(failover.Retire, stdout, stderr))
+		cancel.inEitherDirection(), newCutover(cutover.Undo, stdout, stderr), newCutover(cutover.Retire, stdout, stderr))
 }
 
 // createBeside creates a temporary file that only the user can read, in the directory of path.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -18,17 +18,17 @@ import (
 
 // cutoverReport is the output of a cutover command.
 type cutoverReport struct {
-	failover.Plan
+	cutover.Plan
 
-	Readiness *failover.Readiness `json:"readiness,omitempty"` // only for the dry run of a failover
+	Readiness *cutover.Readiness `json:"readiness,omitempty"` // only for the dry run of a failover
 }
 
 // refusal returns why the cutover of a dry run would not succeed, or nil. The readiness view is meant for a source that is
 // still up, so that alone is no reason.
 func (r *cutoverReport) refusal(out output) error {
-	blockers := slices.DeleteFunc(slices.Clone(r.Blockers), func(f failover.Finding) bool { return f.Code == status.SourceReachable })
+	blockers := slices.DeleteFunc(slices.Clone(r.Blockers), func(f cutover.Finding) bool { return f.Code == status.SourceReachable })
 	switch {
-	case r.State != failover.Planned:
+	case r.State != cutover.Planned:
 	case len(blockers) > 0 && out == "table": // the table lists the blockers
 		return fmt.Errorf("the %s would be refused because of %s", r.Kind, human.Plural(len(blockers), "blocker"))
 	case len(blockers) > 0:
@@ -42,14 +42,14 @@ func (r *cutoverReport) refusal(out output) error {
 }
 
 // delays reports whether a warning keeps its topics waiting. A failover does not need the source.
-func (r *cutoverReport) delays(f failover.Finding) bool {
-	offline := f.Code == status.TargetPartitionOffline || f.Code == status.SourcePartitionOffline && r.Kind != failover.Failover
+func (r *cutoverReport) delays(f cutover.Finding) bool {
+	offline := f.Code == status.TargetPartitionOffline || f.Code == status.SourcePartitionOffline && r.Kind != cutover.Failover
 	return offline && (!f.Acceptable || !slices.Contains(r.Accept, f.Code))
 }
 
 // rows prints the long tables first, so that the result stays visible on a terminal.
 func (r *cutoverReport) rows(t *table) {
-	if r.State == failover.Planned || r.State == failover.Done || r.Next != "" { // otherwise the offsets are an outdated forecast
+	if r.State == cutover.Planned || r.State == cutover.Done || r.Next != "" { // otherwise the offsets are an outdated forecast
 		partitionOffsets(t, &r.Plan)
 		uniqueRows(t, &r.Plan)
 		groupOffsets(t, &r.Plan)
@@ -57,7 +57,7 @@ func (r *cutoverReport) rows(t *table) {
 		moveRows(t, r.Clients)
 	}
 	planSummary(t, &r.Plan)
-	if r.State != failover.Done {
+	if r.State != cutover.Done {
 		planSteps(t, &r.Plan)
 	}
 	warnings, problems := r.warningsAndProblems()
@@ -77,7 +77,7 @@ func (r *cutoverReport) rows(t *table) {
 
 // warningsAndProblems lists an item of the inventory only as a problem of the readiness, although the plan also warns of
 // it. The text of the warning is kept, because it names more subjects.
-func (r *cutoverReport) warningsAndProblems() (warnings []failover.Finding, problems []status.Condition) {
+func (r *cutoverReport) warningsAndProblems() (warnings []cutover.Finding, problems []status.Condition) {
 	if r.Readiness != nil {
 		problems = slices.Clone(r.Readiness.Problems)
 	}
@@ -93,15 +93,15 @@ func (r *cutoverReport) warningsAndProblems() (warnings []failover.Finding, prob
 }
 
 // heading says what a plan does, from which cluster to which.
-func heading(p *failover.Plan) string {
+func heading(p *cutover.Plan) string {
 	switch {
 	case p.Rebuild:
 		return fmt.Sprintf("failback: delete the topics on %s, and mirror them in full from %s to %[1]s", p.Source, p.Target)
-	case p.Kind == failover.Failback:
+	case p.Kind == cutover.Failback:
 		return fmt.Sprintf("failback: mirror the topics from %s to %s", p.Target, p.Source)
-	case p.Kind == failover.Undo:
+	case p.Kind == cutover.Undo:
 		return fmt.Sprintf("undo: mirror the topics from %s to %s again", p.Source, p.Target)
-	case p.Kind == failover.Retire:
+	case p.Kind == cutover.Retire:
 		return fmt.Sprintf("retire: make the move from %s to %s final", p.Source, p.Target)
 	case p.Reverse:
 		return fmt.Sprintf("promote: move the clients from %s to %s, and mirror the topics from %[2]s to %[1]s", p.Source, p.Target)
@@ -109,16 +109,16 @@ func heading(p *failover.Plan) string {
 	return fmt.Sprintf("%s: move the clients from %s to %s", p.Kind, p.Source, p.Target)
 }
 
-func planSummary(t *table, p *failover.Plan) {
+func planSummary(t *table, p *cutover.Plan) {
 	missing := "Missing on " + p.Target + ":"
-	if p.Kind == failover.Failback || p.Kind == failover.Retire {
+	if p.Kind == cutover.Failback || p.Kind == cutover.Retire {
 		missing = "Stranded on " + p.Source + ":"
-	} else if p.Kind == failover.Promote && p.State != failover.Done {
+	} else if p.Kind == cutover.Promote && p.State != cutover.Done {
 		missing = "Lag:" // a promote waits for these records
 	}
 	t.row("Cutover:", withDetail(heading(p), p.ID))
 	switch {
-	case p.State == failover.Done && !p.Finished.IsZero(): // a report that combines several plans has no times
+	case p.State == cutover.Done && !p.Finished.IsZero(): // a report that combines several plans has no times
 		t.row("State:", fmt.Sprintf("done at %s, after %s", p.Finished.Local().Format(time.DateTime), seconds(p.Finished.Sub(p.Started).Seconds())))
 	case len(p.Blockers) > 0: // the reason repeats the blockers
 		t.row("State:", string(p.State))
@@ -133,14 +133,14 @@ func planSummary(t *table, p *failover.Plan) {
 	if p.Next != "" && len(p.Remaining) > 0 {
 		t.row("Not finished:", firstNames(p.Remaining))
 	}
-	if p.Kind == failover.Promote || p.Kind == failover.Failover {
+	if p.Kind == cutover.Promote || p.Kind == cutover.Failover {
 		t.row("Groups:", exactGroups(p.Totals))
 	}
 	if len(p.Gateways) > 0 {
 		t.row("Gateways:", firstNames(p.Gateways))
 		t.row("Clients:", outcomeCounts(p.Clients))
 	}
-	if partitions != "" || p.Kind != failover.Failback {
+	if partitions != "" || p.Kind != cutover.Failback {
 		t.row(missing, p.Totals.MissingText())
 	}
 	if p.Rebuild {
@@ -149,18 +149,18 @@ func planSummary(t *table, p *failover.Plan) {
 }
 
 // uniqueText describes the records that a rebuild deletes although the other cluster lacks them.
-func uniqueText(p *failover.Plan) string {
+func uniqueText(p *cutover.Plan) string {
 	count := human.Plural(countUnique(p), "record")
 	switch {
 	case p.Compared:
 		return count
-	case p.State == failover.Planned:
+	case p.State == cutover.Planned:
 		return "unknown"
 	}
 	return "at most " + count + " that the rebuild may delete"
 }
 
-func uniqueRows(t *table, p *failover.Plan) {
+func uniqueRows(t *table, p *cutover.Plan) {
 	if len(p.UniqueRecords) == 0 {
 		return
 	}
@@ -171,7 +171,7 @@ func uniqueRows(t *table, p *failover.Plan) {
 	t.row("")
 }
 
-func planSteps(t *table, p *failover.Plan) {
+func planSteps(t *table, p *cutover.Plan) {
 	t.row("")
 	t.row("STEP", t.colorize("STATE"), "DESCRIPTION")
 	for i, step := range p.Steps {
@@ -182,7 +182,7 @@ func planSteps(t *table, p *failover.Plan) {
 	}
 }
 
-func partitionOffsets(t *table, p *failover.Plan) {
+func partitionOffsets(t *table, p *cutover.Plan) {
 	if len(p.Partitions) == 0 {
 		return
 	}
@@ -202,7 +202,7 @@ func partitionOffsets(t *table, p *failover.Plan) {
 	t.row("")
 }
 
-func groupOffsets(t *table, plan *failover.Plan) {
+func groupOffsets(t *table, plan *cutover.Plan) {
 	if len(plan.Groups) == 0 {
 		return
 	}
@@ -221,7 +221,7 @@ func groupOffsets(t *table, plan *failover.Plan) {
 
 func effectText(e groupsync.Effect) string { return cmp.Or(e.Describe(), "-") }
 
-func differenceRows(t *table, heading string, differences []failover.Difference) {
+func differenceRows(t *table, heading string, differences []cutover.Difference) {
 	if len(differences) == 0 {
 		return
 	}
@@ -232,7 +232,7 @@ func differenceRows(t *table, heading string, differences []failover.Difference)
 	t.row("")
 }
 
-func readinessRows(t *table, r *failover.Readiness, problems []status.Condition) {
+func readinessRows(t *table, r *cutover.Readiness, problems []status.Condition) {
 	point := "unknown"
 	groups := "group sync is off"
 	if r.RecoveryPointSeconds >= 0 {
@@ -277,7 +277,7 @@ func readinessRows(t *table, r *failover.Readiness, problems []status.Condition)
 	}
 }
 
-func findingRows(t *table, label string, findings []failover.Finding) {
+func findingRows(t *table, label string, findings []cutover.Finding) {
 	if len(findings) > 0 {
 		t.row("")
 	}
@@ -293,7 +293,7 @@ func conditionRows(t *table, label string, c *status.Condition) {
 	}
 }
 
-func exactGroups(totals failover.Totals) string {
+func exactGroups(totals cutover.Totals) string {
 	if totals.Groups == 0 {
 		return "none synced"
 	}
@@ -327,7 +327,7 @@ type stepProgress struct {
 	notedAt  time.Time
 }
 
-func (s *stepProgress) show(p *failover.Plan, now time.Time) {
+func (s *stepProgress) show(p *cutover.Plan, now time.Time) {
 	if n := len(p.Topics) - len(p.Remaining); n > s.topics && len(p.Remaining) > 0 && p.Next != "" {
 		s.topics = n
 		fmt.Fprintf(s.w, "%d of %d topics are finished; not finished: %s. For the finished topics: %s\n", n, len(p.Topics), firstNames(p.Remaining), p.Next)
@@ -335,8 +335,8 @@ func (s *stepProgress) show(p *failover.Plan, now time.Time) {
 	for ; s.finished < len(p.Steps); s.finished++ {
 		step := p.Steps[s.finished]
 		line := fmt.Sprintf("[%d/%d] %s: ", s.finished+1, len(p.Steps), step.Description)
-		if step.State != failover.Done {
-			if step.State == failover.Running && step.Detail != "" {
+		if step.State != cutover.Done {
+			if step.State == cutover.Running && step.Detail != "" {
 				s.note(line+step.Detail, now)
 			}
 			return

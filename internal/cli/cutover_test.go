@@ -19,7 +19,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
@@ -30,35 +30,35 @@ import (
 
 // fakeCutovers serves one plan, which has finished at the first successful poll.
 type fakeCutovers struct {
-	result   failover.State
-	change   func(direction string, p *failover.Plan) // changes each plan; may be nil
-	blockers []failover.Finding
+	result   cutover.State
+	change   func(direction string, p *cutover.Plan) // changes each plan; may be nil
+	blockers []cutover.Finding
 	routes   string             // the list of routes, as JSON; the default is one route
 	removed  string             // a direction that does not know the plan after its start
 	lost     string             // a direction that has no leader
-	gaps     []failover.Gap     // the default is a stranded tail of two records
+	gaps     []cutover.Gap      // the default is a stranded tail of two records
 	deleted  int64              // offsets of the stranded tail
 	polls    []http.HandlerFunc // the responses to the first polls
 	noLeader int                // the number of requests that are rejected before a leader accepts one
 
 	mu        sync.Mutex
-	options   failover.Options
-	started   []failover.Request // without dry runs
-	direction string             // of the last request in started
-	accepted  []failover.Gap
+	options   cutover.Options
+	started   []cutover.Request // without dry runs
+	direction string            // of the last request in started
+	accepted  []cutover.Gap
 }
 
-func strandedGap(topic string, to route.Offset) failover.Gap {
-	return failover.Gap{
+func strandedGap(topic string, to route.Offset) cutover.Gap {
+	return cutover.Gap{
 		Gap: offsets.Gap{Kind: offsets.GapStranded, From: 40, To: to}, Topic: topic, Cluster: "a", ClusterTopic: topic, Code: status.StrandedRecords,
 	}
 }
 
-func (f *fakeCutovers) plan(r *http.Request, state failover.State) failover.Plan {
-	p := failover.Plan{
+func (f *fakeCutovers) plan(r *http.Request, state cutover.State) cutover.Plan {
+	p := cutover.Plan{
 		ID: "7", Options: f.options, State: state, Source: "a", Target: "b", Blockers: f.blockers, Topics: []string{"orders"},
-		Steps: []failover.Step{{Description: "Drain", State: state}},
-		Report: failover.Report{Partitions: []failover.Partition{
+		Steps: []cutover.Step{{Description: "Drain", State: state}},
+		Report: cutover.Report{Partitions: []cutover.Partition{
 			{Topic: "orders", TargetTopic: "orders", SourceOffset: 40, TargetOffset: 30, SourceEnd: 42, Missing: 2},
 		}},
 	}
@@ -87,18 +87,18 @@ func (f *fakeCutovers) serve(t *testing.T) string {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return api.ErrorResponse{Code: "no_leader", Message: "cluster b is unreachable"}
 		}
-		var request failover.Request
+		var request cutover.Request
 		_ = json.NewDecoder(r.Body).Decode(&request)
 		f.options = request.Options
 		if request.DryRun {
-			return f.plan(r, failover.Planned)
+			return f.plan(r, cutover.Planned)
 		}
 		f.started, f.direction = append(f.started, request), direction
-		return f.plan(r, failover.Running)
+		return f.plan(r, cutover.Running)
 	})
 	handle("GET /api/v1/cutovers", func(w http.ResponseWriter, r *http.Request) any {
 		if len(f.polls) == 0 {
-			return api.List[failover.Plan]{}
+			return api.List[cutover.Plan]{}
 		}
 		next := f.polls[0]
 		f.polls = f.polls[1:]
@@ -119,12 +119,12 @@ func (f *fakeCutovers) serve(t *testing.T) string {
 		}
 		return f.plan(r, f.result)
 	})
-	handle("GET /api/v1/readiness", func(http.ResponseWriter, *http.Request) any { return failover.Readiness{RecoveryPointRecords: 1234} })
+	handle("GET /api/v1/readiness", func(http.ResponseWriter, *http.Request) any { return cutover.Readiness{RecoveryPointRecords: 1234} })
 	handle("GET /api/v1/gaps", func(http.ResponseWriter, *http.Request) any {
 		if f.gaps == nil {
-			return api.List[failover.Gap]{Items: []failover.Gap{strandedGap("orders", 42)}}
+			return api.List[cutover.Gap]{Items: []cutover.Gap{strandedGap("orders", 42)}}
 		}
-		return api.List[failover.Gap]{Items: f.gaps}
+		return api.List[cutover.Gap]{Items: f.gaps}
 	})
 	handle("POST /api/v1/gaps/accept", func(_ http.ResponseWriter, r *http.Request) any {
 		var request api.AcceptGaps
@@ -133,12 +133,12 @@ func (f *fakeCutovers) serve(t *testing.T) string {
 		return request
 	})
 	handle("POST /api/v1/gaps/records", func(_ http.ResponseWriter, r *http.Request) any {
-		var g failover.Gap
+		var g cutover.Gap
 		_ = json.NewDecoder(r.Body).Decode(&g)
 		if g.From == 40 {
-			return failover.GapPage{Records: []failover.GapRecord{{Offset: 40}}, Next: 41, Deleted: f.deleted}
+			return cutover.GapPage{Records: []cutover.GapRecord{{Offset: 40}}, Next: 41, Deleted: f.deleted}
 		}
-		return failover.GapPage{Records: []failover.GapRecord{{Offset: 41}}, Next: -1}
+		return cutover.GapPage{Records: []cutover.GapRecord{{Offset: 41}}, Next: -1}
 	})
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
@@ -153,7 +153,7 @@ func (f *fakeCutovers) run(t *testing.T, line string) (code int, stdout, stderr 
 	return code, stdout, stderr
 }
 
-func (f *fakeCutovers) requests() []failover.Request {
+func (f *fakeCutovers) requests() []cutover.Request {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.started
@@ -161,15 +161,15 @@ func (f *fakeCutovers) requests() []failover.Request {
 
 func TestCutoverFollowsItsPlanThroughALeaderChange(t *testing.T) {
 	t.Parallel()
-	f := &fakeCutovers{result: failover.Done, polls: []http.HandlerFunc{
+	f := &fakeCutovers{result: cutover.Done, polls: []http.HandlerFunc{
 		func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
 		func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) },
 	}}
 	file := filepath.Join(t.TempDir(), "report.json")
 	code, stdout, stderr := f.run(t, "promote --topics a{1,2},b --timeout 90s --accept group_active_on_source,lagging --reverse --yes -o json --report "+file)
 	require.Equal(t, exitOK, code, stderr)
-	options := failover.Options{Kind: failover.Promote, Accept: []status.Code{status.GroupActive, status.Lagging}, Reverse: true}
-	require.Equal(t, []failover.Request{{Options: options, Topics: []string{"a{1,2}", "b"}, TimeoutSeconds: 90}}, f.requests())
+	options := cutover.Options{Kind: cutover.Promote, Accept: []status.Code{status.GroupActive, status.Lagging}, Reverse: true}
+	require.Equal(t, []cutover.Request{{Options: options, Topics: []string{"a{1,2}", "b"}, TimeoutSeconds: 90}}, f.requests())
 	saved, err := os.ReadFile(file)
 	require.NoError(t, err)
 	require.JSONEq(t, stdout, string(saved))
@@ -179,7 +179,7 @@ func TestCutoverFollowsItsPlanThroughALeaderChange(t *testing.T) {
 
 func TestCutoverFollowsItsPlanAfterItsDirectionWasRemoved(t *testing.T) {
 	t.Parallel()
-	f := &fakeCutovers{result: failover.Done, removed: "default.reverse", routes: `{"routes":[{"name":"default","direction":"default.reverse"}]}`}
+	f := &fakeCutovers{result: cutover.Done, removed: "default.reverse", routes: `{"routes":[{"name":"default","direction":"default.reverse"}]}`}
 	code, _, stderr := f.run(t, "promote --reverse --yes")
 	require.Equal(t, exitOK, code, stderr)
 }
@@ -203,9 +203,9 @@ func TestCutoverChoosesTheDirectionThatHasWork(t *testing.T) {
 		{"failback", reverse, "r.forward", nil, "r.reverse"},
 		{"failback", reverse, "", map[string]status.Code{"r.reverse": status.NotPromoted}, "r.forward"},
 	} {
-		f := &fakeCutovers{result: failover.Done, routes: `{"routes":[` + row.listed + `]}`, lost: row.lost, change: func(direction string, p *failover.Plan) {
+		f := &fakeCutovers{result: cutover.Done, routes: `{"routes":[` + row.listed + `]}`, lost: row.lost, change: func(direction string, p *cutover.Plan) {
 			if code := row.blocked[direction]; code != "" {
-				p.Blockers = []failover.Finding{{Condition: code.OfRoute("")}}
+				p.Blockers = []cutover.Finding{{Condition: code.OfRoute("")}}
 			}
 		}}
 		code, _, stderr := f.run(t, row.command+" --yes")
@@ -217,16 +217,16 @@ func TestCutoverChoosesTheDirectionThatHasWork(t *testing.T) {
 func TestCutoverFailsUnlessAllTopicsAreComplete(t *testing.T) {
 	t.Parallel()
 	const next = "Start the clients."
-	for name, change := range map[string]func(*failover.Plan){
-		"missing records": func(p *failover.Plan) { p.Totals.Missing = -1 },
-		"overdue": func(p *failover.Plan) {
-			p.State = failover.Running
+	for name, change := range map[string]func(*cutover.Plan){
+		"missing records": func(p *cutover.Plan) { p.Totals.Missing = -1 },
+		"overdue": func(p *cutover.Plan) {
+			p.State = cutover.Running
 			p.Deadline = time.Now().Add(-time.Minute)
 			p.Topics = []string{"clicks", "orders"}
 			p.Remaining = []string{"clicks"}
 		},
 	} {
-		f := &fakeCutovers{result: failover.Done, change: func(_ string, p *failover.Plan) { p.Next = next; change(p) }}
+		f := &fakeCutovers{result: cutover.Done, change: func(_ string, p *cutover.Plan) { p.Next = next; change(p) }}
 		code, stdout, stderr := f.run(t, "promote --yes")
 		require.Equal(t, exitFailure, code, name)
 		require.True(t, strings.HasSuffix(stdout, "\n"+next+"\n"), stdout)
@@ -237,8 +237,8 @@ func TestCutoverFailsUnlessAllTopicsAreComplete(t *testing.T) {
 func TestDryRunFailsIfAnOfflinePartitionWouldDelayATopic(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]int{"failover --dry-run": exitFailure, "failover --dry-run --accept target_partition_offline": exitOK} {
-		f := &fakeCutovers{change: func(_ string, p *failover.Plan) {
-			p.Warnings = []failover.Finding{{Condition: status.TargetPartitionOffline.OfRoute(""), Acceptable: true}}
+		f := &fakeCutovers{change: func(_ string, p *cutover.Plan) {
+			p.Warnings = []cutover.Finding{{Condition: status.TargetPartitionOffline.OfRoute(""), Acceptable: true}}
 		}}
 		code, _, stderr := f.run(t, line)
 		require.Equal(t, want, code, stderr)
@@ -247,9 +247,9 @@ func TestDryRunFailsIfAnOfflinePartitionWouldDelayATopic(t *testing.T) {
 
 func TestFailoverDryRunFailsOnlyForABlockerOtherThanAReachableSource(t *testing.T) {
 	t.Parallel()
-	f := &fakeCutovers{blockers: []failover.Finding{{Condition: status.SourceReachable.OfRoute(""), Acceptable: true}}}
+	f := &fakeCutovers{blockers: []cutover.Finding{{Condition: status.SourceReachable.OfRoute(""), Acceptable: true}}}
 	exits(t, exitOK, "failover --dry-run --api", f.serve(t))
-	f.blockers = append(f.blockers, failover.Finding{Condition: status.TargetUnreachable.OfRoute("")})
+	f.blockers = append(f.blockers, cutover.Finding{Condition: status.TargetUnreachable.OfRoute("")})
 	require.Contains(t, exits(t, exitFailure, "failover --dry-run --api", f.serve(t)), status.TargetUnreachable)
 	require.Empty(t, f.requests())
 }
@@ -259,7 +259,7 @@ func TestReadinessShowsTheAgeOfTheInventoryDuringAnOutage(t *testing.T) {
 	now := time.Now()
 	for _, reachable := range []bool{false, true} {
 		var rows table
-		readinessRows(&rows, &failover.Readiness{At: now, InventoryReadAt: now.Add(-5 * time.Minute), SourceReachable: reachable}, nil)
+		readinessRows(&rows, &cutover.Readiness{At: now, InventoryReadAt: now.Add(-5 * time.Minute), SourceReachable: reachable}, nil)
 		require.Equal(t, !reachable, strings.Contains(fmt.Sprint(rows), "5 min ago"))
 	}
 }
@@ -277,7 +277,7 @@ func TestFailoverDryRunCoversAllRoutesThatHaveNotEnded(t *testing.T) {
 func TestChangesNeedYesWithoutATerminal(t *testing.T) {
 	t.Parallel()
 	for _, line := range []string{"promote", "failover", "failback", "cutovers undo", "cutovers retire", "gaps accept"} {
-		f := &fakeCutovers{result: failover.Done}
+		f := &fakeCutovers{result: cutover.Done}
 		code, _, stderr := f.run(t, line)
 		require.Equal(t, exitFailure, code, line)
 		require.Regexp(t, `(?s)orders.*--yes`, stderr)
@@ -312,10 +312,10 @@ func TestCutoverNeedsConfirmationOnATerminal(t *testing.T) {
 		typed       string
 		yes, starts bool
 	}{{"", false, false}, {"\n", false, false}, {"no\n", false, false}, {"Y\n", false, true}, {"no\n", true, true}} {
-		f := &fakeCutovers{result: failover.Done}
+		f := &fakeCutovers{result: cutover.Done}
 		var shown bytes.Buffer
 		c := cutoverCommand{prompt: prompt{yes: row.yes, terminal: strings.NewReader(row.typed)}, stderr: &shown, out: "table", stdout: io.Discard}
-		c.request.Kind = failover.Promote
+		c.request.Kind = cutover.Promote
 		mirror := client.New(client.Config{URL: f.serve(t), Token: func() (string, error) { return "", nil }}, hclog.NewNullLogger())
 		t.Cleanup(mirror.Close)
 		err := c.run(t.Context(), mirror)
@@ -342,7 +342,7 @@ func TestExportOfStrandedRecordsIsNeverSilentlyIncomplete(t *testing.T) {
 		code, _, _ := command(t.Context(), "failback", "--dry-run", "--export-stranded", file, "--api", f.serve(t))
 		return code
 	}
-	require.Equal(t, exitFailure, export(&fakeCutovers{blockers: []failover.Finding{{Condition: status.SourceUnreachable.OfRoute("")}}}))
+	require.Equal(t, exitFailure, export(&fakeCutovers{blockers: []cutover.Finding{{Condition: status.SourceUnreachable.OfRoute("")}}}))
 	require.NoFileExists(t, file)
 
 	require.Equal(t, exitOK, export(&fakeCutovers{}))
@@ -359,9 +359,9 @@ func TestExportOfStrandedRecordsIsNeverSilentlyIncomplete(t *testing.T) {
 
 func TestFailbackAcceptsOnlyTheExportedGaps(t *testing.T) {
 	t.Parallel()
-	gaps := []failover.Gap{strandedGap("orders", 42), strandedGap("other", 42)}
-	for flags, accepted := range map[string][]failover.Gap{"": nil, "--accept stranded_records": gaps[:1]} {
-		f := &fakeCutovers{result: failover.Done, gaps: gaps}
+	gaps := []cutover.Gap{strandedGap("orders", 42), strandedGap("other", 42)}
+	for flags, accepted := range map[string][]cutover.Gap{"": nil, "--accept stranded_records": gaps[:1]} {
+		f := &fakeCutovers{result: cutover.Done, gaps: gaps}
 		file := filepath.Join(t.TempDir(), "stranded.jsonl")
 		code, _, stderr := f.run(t, "failback --yes --export-stranded "+file+" "+flags)
 		require.Equal(t, exitOK, code, stderr)
@@ -373,10 +373,10 @@ func TestFailbackAcceptsOnlyTheExportedGaps(t *testing.T) {
 
 func TestRebuildDiscardsOnlyTheRecordsThatItHasExported(t *testing.T) {
 	t.Parallel()
-	onlyCopy := []failover.Finding{{Condition: status.OnlyCopy.OfRoute(""), Acceptable: true}}
-	recreated := []failover.Finding{{Condition: status.TopicRecreated.OfRoute("")}}
+	onlyCopy := []cutover.Finding{{Condition: status.OnlyCopy.OfRoute(""), Acceptable: true}}
+	recreated := []cutover.Finding{{Condition: status.TopicRecreated.OfRoute("")}}
 	for name, row := range map[string]struct {
-		blockers     []failover.Finding
+		blockers     []cutover.Finding
 		listed       int64 // the range has two records
 		slow, failed bool  // the comparison
 		starts, file bool
@@ -387,11 +387,11 @@ func TestRebuildDiscardsOnlyTheRecordsThatItHasExported(t *testing.T) {
 		"incomplete export": {blockers: onlyCopy, listed: 3, file: true},
 		"other blocker":     {blockers: recreated, listed: 2, file: true},
 	} {
-		unique := []failover.UniqueRange{{Topic: "orders", From: 40, To: 42, Records: row.listed, Code: status.OnlyCopy}}
-		f := &fakeCutovers{result: failover.Done, blockers: row.blockers, deleted: 7} // compaction has removed offsets
-		f.change = func(_ string, p *failover.Plan) {
+		unique := []cutover.UniqueRange{{Topic: "orders", From: 40, To: 42, Records: row.listed, Code: status.OnlyCopy}}
+		f := &fakeCutovers{result: cutover.Done, blockers: row.blockers, deleted: 7} // compaction has removed offsets
+		f.change = func(_ string, p *cutover.Plan) {
 			if row.slow {
-				p.Warnings = []failover.Finding{{Condition: status.ComparingRecords.OfRoute("")}}
+				p.Warnings = []cutover.Finding{{Condition: status.ComparingRecords.OfRoute("")}}
 				row.slow = false
 				return
 			}
@@ -417,7 +417,7 @@ func TestGapsCommandsSelectGapsAndRejectAnUnknownEnd(t *testing.T) {
 	old := strandedGap("old", 42)
 	truncated := strandedGap("orders", 42)
 	accepted.Accepted, old.Accepted, truncated.Kind = time.Now(), time.Now(), offsets.GapTruncated
-	f := &fakeCutovers{gaps: []failover.Gap{strandedGap("orders", 42), truncated, accepted, old, strandedGap("lost", route.NoOffset)}}
+	f := &fakeCutovers{gaps: []cutover.Gap{strandedGap("orders", 42), truncated, accepted, old, strandedGap("lost", route.NoOffset)}}
 	for flags, want := range map[string]struct{ code, records int }{
 		"--topics orders": {exitOK, 2}, "--topics orders --all": {exitOK, 4}, "": {exitFailure, 2},
 	} {
@@ -445,10 +445,10 @@ func TestGapsCommandsSelectGapsAndRejectAnUnknownEnd(t *testing.T) {
 func TestDryRunPrintsAFindingOnce(t *testing.T) {
 	t.Parallel()
 	group := status.GroupNotSelected.Of(status.ScopeGroup, "audit", "")
-	found := []failover.Finding{{Condition: group}}
+	found := []cutover.Finding{{Condition: group}}
 	for _, r := range []cutoverReport{
-		{failover.Plan{State: failover.Planned, Warnings: found}, &failover.Readiness{Problems: []status.Condition{group}}},
-		{failover.Plan{State: failover.Planned, Blockers: found}, nil},
+		{cutover.Plan{State: cutover.Planned, Warnings: found}, &cutover.Readiness{Problems: []status.Condition{group}}},
+		{cutover.Plan{State: cutover.Planned, Blockers: found}, nil},
 	} {
 		var shown strings.Builder
 		require.NoError(t, new(output("table")).print(&shown, r, r.rows))
@@ -473,11 +473,11 @@ func TestCutoverOutput(t *testing.T) {
 		tr.flags = []string{"--api", f.serve(t)}
 		tr.run(lines...)
 	}
-	blocker := func(c status.Condition) []failover.Finding {
-		return []failover.Finding{{Condition: c, Acceptable: true}}
+	blocker := func(c status.Condition) []cutover.Finding {
+		return []cutover.Finding{{Condition: c, Acceptable: true}}
 	}
 
-	withClients := &fakeCutovers{result: failover.Done, change: func(_ string, p *failover.Plan) {
+	withClients := &fakeCutovers{result: cutover.Done, change: func(_ string, p *cutover.Plan) {
 		p.Gateways = []string{"up:1"}
 		p.Clients = []clientswitch.Move{{Client: clientswitch.Client{ClientID: "shop"}, Outcome: "needs_restart"}}
 		p.Next = "Start the clients."
@@ -487,8 +487,8 @@ func TestCutoverOutput(t *testing.T) {
 
 	run(&fakeCutovers{blockers: blocker(status.GroupActive.OfRoute(""))}, "promote --dry-run")
 	run(&fakeCutovers{blockers: blocker(status.SourceReachable.OfRoute(""))}, "failover --dry-run")
-	timedOut := &fakeCutovers{result: failover.TimedOut, blockers: blocker(status.SourceStillWritten.OfRoute("orders/3"))}
-	timedOut.change = func(_ string, p *failover.Plan) { p.Reason = "the reason of the plan" }
+	timedOut := &fakeCutovers{result: cutover.TimedOut, blockers: blocker(status.SourceStillWritten.OfRoute("orders/3"))}
+	timedOut.change = func(_ string, p *cutover.Plan) { p.Reason = "the reason of the plan" }
 	run(timedOut, "promote --yes")
-	run(&fakeCutovers{result: failover.Done, noLeader: 2}, "failover --yes") // the reason for the wait is printed once
+	run(&fakeCutovers{result: cutover.Done, noLeader: 2}, "failover --yes") // the reason for the wait is printed once
 }

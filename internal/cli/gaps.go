@@ -15,7 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/program"
@@ -29,25 +29,25 @@ type gapSelection struct {
 	accepted bool // the accepted gaps are included
 }
 
-func (s *gapSelection) selects(g *failover.Gap) bool {
+func (s *gapSelection) selects(g *cutover.Gap) bool {
 	return (s.accepted || g.Accepted.IsZero()) && (s.topics.selects(g.Topic) || s.topics.selects(g.ClusterTopic))
 }
 
 // read returns the selected gaps of one route.
-func (s *gapSelection) read(ctx context.Context, c *client.Client) ([]routed[failover.Gap], error) {
+func (s *gapSelection) read(ctx context.Context, c *client.Client) ([]routed[cutover.Gap], error) {
 	list, err := selectedRoutes(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	gaps, err := readGaps(ctx, c, directionsOf(&list), func(*failover.Gap) bool { return true })
+	gaps, err := readGaps(ctx, c, directionsOf(&list), func(*cutover.Gap) bool { return true })
 	if err == nil {
 		err = s.checkPatterns(ctx, c, gaps)
 	}
-	return slices.DeleteFunc(gaps, func(g routed[failover.Gap]) bool { return !s.selects(&g.item) }), err
+	return slices.DeleteFunc(gaps, func(g routed[cutover.Gap]) bool { return !s.selects(&g.item) }), err
 }
 
 // checkPatterns rejects a mistyped pattern, because an empty result would suggest that the topic has no gaps.
-func (s *gapSelection) checkPatterns(ctx context.Context, c *client.Client, gaps []routed[failover.Gap]) error {
+func (s *gapSelection) checkPatterns(ctx context.Context, c *client.Client, gaps []routed[cutover.Gap]) error {
 	var topics []string
 	for i := range gaps {
 		topics = append(topics, gaps[i].item.Topic, gaps[i].item.ClusterTopic)
@@ -56,35 +56,35 @@ func (s *gapSelection) checkPatterns(ctx context.Context, c *client.Client, gaps
 }
 
 // readGaps returns the selected gaps of some directions, each with its direction as the route.
-func readGaps(ctx context.Context, c *client.Client, directions []string, selected func(*failover.Gap) bool) (all []routed[failover.Gap], err error) {
+func readGaps(ctx context.Context, c *client.Client, directions []string, selected func(*cutover.Gap) bool) (all []routed[cutover.Gap], err error) {
 	for _, direction := range directions {
 		gaps, err := c.ForRoute(direction).Gaps(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("failed to list the known gaps: %w", err)
 		}
-		all = append(all, withRoute(direction, false, slices.DeleteFunc(gaps, func(g failover.Gap) bool { return !selected(&g) }))...)
+		all = append(all, withRoute(direction, false, slices.DeleteFunc(gaps, func(g cutover.Gap) bool { return !selected(&g) }))...)
 	}
 	return all, nil
 }
 
 func newGaps(stderr io.Writer) *cobra.Command {
 	s := gapSelection{accepted: true}
-	list := routeQuery[failover.Gap]{
+	list := routeQuery[cutover.Gap]{
 		use:   "list",
 		short: "List the known gaps, including the accepted ones",
 		table: gapRows,
 		flags: s.topics.flag,
 		check: s.checkPatterns,
-		get: func(ctx context.Context, c *client.Client, _ []string) ([]failover.Gap, error) {
+		get: func(ctx context.Context, c *client.Client, _ []string) ([]cutover.Gap, error) {
 			gaps, err := c.Gaps(ctx)
-			return slices.DeleteFunc(gaps, func(g failover.Gap) bool { return !s.selects(&g) }), err
+			return slices.DeleteFunc(gaps, func(g cutover.Gap) bool { return !s.selects(&g) }), err
 		},
 	}
 	return group("gaps", "List, export and accept the ranges of records that only one cluster has",
 		list.command(), newGapsExport(stderr), newGapsAccept(stderr))
 }
 
-func gapRows(t *table, gaps []routed[failover.Gap]) {
+func gapRows(t *table, gaps []routed[cutover.Gap]) {
 	t.row("ROUTE", "CLUSTER", "PARTITION", "KIND", "FIRST", "LAST", "OFFSETS", "ACCEPTED")
 	for i := range gaps {
 		g := &gaps[i].item
@@ -105,7 +105,7 @@ func gapRows(t *table, gaps []routed[failover.Gap]) {
 	}
 }
 
-func gapPartition(g *failover.Gap) string { return fmt.Sprintf("%s-%d", g.ClusterTopic, g.Partition) }
+func gapPartition(g *cutover.Gap) string { return fmt.Sprintf("%s-%d", g.ClusterTopic, g.Partition) }
 
 func newGapsExport(stderr io.Writer) *cobra.Command {
 	var s gapSelection
@@ -146,11 +146,11 @@ func newGapsAccept(stderr io.Writer) *cobra.Command {
 				return count + " accepted", err
 			}
 			t := newTable(stderr)
-			routeResults[failover.Gap]{items: gaps}.rows(t, gapRows)
+			routeResults[cutover.Gap]{items: gaps}.rows(t, gapRows)
 			_ = t.flush() // a failed write to stderr cannot be reported
 			if err = unknownEnds(gaps); err != nil {
 				return "", fmt.Errorf("%w; nothing was accepted. If the cluster is lost for good, run `causeway cutovers retire`. "+
-					"If it was replaced, run `%s`", err, failover.RebuildCommand(topicsWithUnknownEnds(gaps)))
+					"If it was replaced, run `%s`", err, cutover.RebuildCommand(topicsWithUnknownEnds(gaps)))
 			}
 			if !p.yes {
 				if err = p.ask(ctx, stderr, "Accept "+count+"?"); err != nil {
@@ -163,7 +163,7 @@ func newGapsAccept(stderr io.Writer) *cobra.Command {
 }
 
 // unknownEnds returns an error if the end of a gap is unknown.
-func unknownEnds(gaps []routed[failover.Gap]) error {
+func unknownEnds(gaps []routed[cutover.Gap]) error {
 	var names []string
 	for i := range gaps {
 		if g := &gaps[i].item; g.To < 0 {
@@ -176,7 +176,7 @@ func unknownEnds(gaps []routed[failover.Gap]) error {
 	return fmt.Errorf("the end of the stranded tail cannot be read for %s", firstNames(names))
 }
 
-func topicsWithUnknownEnds(gaps []routed[failover.Gap]) (topics []string) {
+func topicsWithUnknownEnds(gaps []routed[cutover.Gap]) (topics []string) {
 	for i := range gaps {
 		if g := &gaps[i].item; g.To < 0 {
 			topics = append(topics, g.ClusterTopic)
@@ -186,8 +186,8 @@ func topicsWithUnknownEnds(gaps []routed[failover.Gap]) (topics []string) {
 }
 
 // acceptGaps accepts exactly the given ranges, although a stranded tail may have grown since they were listed.
-func acceptGaps(ctx context.Context, c *client.Client, gaps []routed[failover.Gap]) error {
-	byDirection := map[string][]failover.Gap{}
+func acceptGaps(ctx context.Context, c *client.Client, gaps []routed[cutover.Gap]) error {
+	byDirection := map[string][]cutover.Gap{}
 	for i := range gaps {
 		if g := &gaps[i]; g.item.Accepted.IsZero() {
 			byDirection[g.route] = append(byDirection[g.route], g.item)
@@ -203,8 +203,8 @@ func acceptGaps(ctx context.Context, c *client.Client, gaps []routed[failover.Ga
 
 // exportGaps writes the records of gaps to a file, with one JSON object for each record. It returns the gaps
 // that the file covers.
-func exportGaps(ctx context.Context, c *client.Client, gaps []routed[failover.Gap], path string, messages io.Writer) ([]routed[failover.Gap], error) {
-	gaps = slices.DeleteFunc(gaps, func(one routed[failover.Gap]) bool {
+func exportGaps(ctx context.Context, c *client.Client, gaps []routed[cutover.Gap], path string, messages io.Writer) ([]routed[cutover.Gap], error) {
+	gaps = slices.DeleteFunc(gaps, func(one routed[cutover.Gap]) bool {
 		g := &one.item
 		if g.Kind == offsets.GapTruncated {
 			fmt.Fprintf(messages, "%s: offsets %d to %d are not exported, because %s deleted them before they were mirrored\n",
@@ -226,14 +226,14 @@ func exportGaps(ctx context.Context, c *client.Client, gaps []routed[failover.Ga
 }
 
 // exportUniqueRecords writes the records that the dry run of a rebuild has listed to a file, like exportGaps.
-func exportUniqueRecords(ctx context.Context, c *client.Client, plan *failover.Plan, path string, messages io.Writer) error {
+func exportUniqueRecords(ctx context.Context, c *client.Client, plan *cutover.Plan, path string, messages io.Writer) error {
 	_, err := os.Stat(path)
 	fileExists := err == nil
 	switch {
-	case plan.State != failover.Planned && fileExists: // the operator has repeated the command
+	case plan.State != cutover.Planned && fileExists: // the operator has repeated the command
 		fmt.Fprintf(messages, "%s: the rebuild has started already, so the existing file was kept\n", path)
 		return nil
-	case plan.State != failover.Planned:
+	case plan.State != cutover.Planned:
 		return fmt.Errorf("%s was not written, because the rebuild %s has started already", path, plan.ID)
 	case !plan.Compared && len(plan.Blockers) > 0: // the caller reports them
 		return nil
@@ -241,17 +241,17 @@ func exportUniqueRecords(ctx context.Context, c *client.Client, plan *failover.P
 		return fmt.Errorf("%s was not written, because some topics could not be compared: %w", path, findingErrors(plan.Warnings))
 	}
 
-	var ranges []routed[failover.Gap]
+	var ranges []routed[cutover.Gap]
 	for i := range plan.UniqueRecords {
 		r := &plan.UniqueRecords[i]
-		gap := failover.Gap{
+		gap := cutover.Gap{
 			Gap:          r.Gap(),
 			Topic:        r.Topic,
 			Cluster:      plan.Source,
 			ClusterTopic: r.Topic,
 			Code:         status.StrandedRecords,
 		}
-		ranges = append(ranges, routed[failover.Gap]{route: c.Route, item: gap})
+		ranges = append(ranges, routed[cutover.Gap]{route: c.Route, item: gap})
 	}
 	// The ranges come from the present logs, so offsets without a record are no loss. A compacted topic has many of them.
 	check := func(records, _ int64) error {
@@ -268,7 +268,7 @@ func exportUniqueRecords(ctx context.Context, c *client.Client, plan *failover.P
 	return recordExport{ranges, check}.write(ctx, c, path, messages)
 }
 
-func countUnique(plan *failover.Plan) (records int64) {
+func countUnique(plan *cutover.Plan) (records int64) {
 	for i := range plan.UniqueRecords {
 		records += plan.UniqueRecords[i].Records
 	}
@@ -277,7 +277,7 @@ func countUnique(plan *failover.Plan) (records int64) {
 
 // recordExport is the content of an export file.
 type recordExport struct {
-	gaps []routed[failover.Gap]
+	gaps []routed[cutover.Gap]
 	// check gets the results of copyGaps, and returns why the export is incomplete.
 	check func(records, deleted int64) error
 }
@@ -340,8 +340,8 @@ func eachLine(path string, do func(line []byte)) error {
 }
 
 // copyGaps returns the number of written records, and the number of offsets that the clusters no longer have.
-func copyGaps(ctx context.Context, c *client.Client, gaps []routed[failover.Gap], to *json.Encoder) (records, deleted int64, err error) {
-	write := func(page failover.GapPage) error {
+func copyGaps(ctx context.Context, c *client.Client, gaps []routed[cutover.Gap], to *json.Encoder) (records, deleted int64, err error) {
+	write := func(page cutover.GapPage) error {
 		records = records + int64(len(page.Records))
 		deleted = deleted + page.Deleted
 		for i := range page.Records {

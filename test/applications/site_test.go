@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/harness"
@@ -114,7 +114,7 @@ func (s *site) finding(t *testing.T, file string, code status.Code, subject stri
 	t.Helper()
 	var report struct {
 		Warnings  []status.Condition
-		Readiness failover.Readiness
+		Readiness cutover.Readiness
 	}
 	decode(t, s.guide.ReadFile(file), &report)
 	all := slices.Concat(report.Warnings, report.Readiness.Problems)

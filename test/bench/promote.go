@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/test/kafkad"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
@@ -33,7 +33,7 @@ const (
 // cutoverCase is a cutover command in one situation.
 type cutoverCase struct {
 	event string
-	kind  failover.Kind
+	kind  cutover.Kind
 	goal  float64                // in seconds
 	lose  func(*kafkatest.Proxy) // cuts the link to the source; nil if the source stays up
 	// crash replaces the process when the source is lost. The killed worker cannot confirm its stop, so it is fenced.
@@ -42,10 +42,10 @@ type cutoverCase struct {
 
 func cutoverCases() []cutoverCase {
 	return []cutoverCase{
-		{event: "promote", kind: failover.Promote, goal: 5},
-		{event: "failover", kind: failover.Failover, goal: 5, lose: (*kafkatest.Proxy).Refuse},
-		{event: "failover with a fence", kind: failover.Failover, goal: 5, lose: (*kafkatest.Proxy).Refuse, crash: true},
-		{event: "failover, source hangs", kind: failover.Failover, goal: 15, lose: (*kafkatest.Proxy).Blackhole},
+		{event: "promote", kind: cutover.Promote, goal: 5},
+		{event: "failover", kind: cutover.Failover, goal: 5, lose: (*kafkatest.Proxy).Refuse},
+		{event: "failover with a fence", kind: cutover.Failover, goal: 5, lose: (*kafkatest.Proxy).Refuse, crash: true},
+		{event: "failover, source hangs", kind: cutover.Failover, goal: 15, lose: (*kafkatest.Proxy).Blackhole},
 	}
 }
 
@@ -121,9 +121,9 @@ func (l *testEnv) cutOverOnce(ctx context.Context, c cutoverCase, name string, t
 		_, deleteErr := l.source.adm.DeleteGroups(ctx, groups...) // the next route does not select them, so they would block its promote
 		err = errors.Join(err, deleteErr)
 	}()
-	want := failover.Totals{Topics: len(topics), Partitions: len(topics) * promotePartitions, Groups: len(topics), ExactGroups: len(topics)}
+	want := cutover.Totals{Topics: len(topics), Partitions: len(topics) * promotePartitions, Groups: len(topics), ExactGroups: len(topics)}
 	err = untilEvery(ctx, time.Second, l.opts.limit, func() (bool, error) {
-		var r failover.Readiness
+		var r cutover.Readiness
 		text, err := m.request(ctx, http.MethodGet, "/api/v1/readiness")
 		err = errors.Join(err, json.Unmarshal([]byte(text), &r))
 		return r.Totals == want && r.RecoveryPointRecords == 0, err
@@ -169,14 +169,14 @@ func (l *testEnv) loseSource(ctx context.Context, c cutoverCase, m syncedMirror,
 }
 
 // timeCutover runs the command, checks its report, and logs the time of each step.
-func (l *testEnv) timeCutover(ctx context.Context, c cutoverCase, m syncedMirror, want failover.Totals) (time.Duration, error) {
+func (l *testEnv) timeCutover(ctx context.Context, c cutoverCase, m syncedMirror, want cutover.Totals) (time.Duration, error) {
 	var messages strings.Builder
 	command := exec.CommandContext(ctx, l.program("causeway"), string(c.kind), "--yes", "--api", m.api, "-o", "json")
 	command.Stderr = &messages
 	start := time.Now()
 	out, err := command.Output()
 	took := time.Since(start)
-	var plan failover.Plan
+	var plan cutover.Plan
 	if err = errors.Join(err, json.Unmarshal(out, &plan)); err != nil || plan.Totals != want {
 		return 0, errors.Join(err, fmt.Errorf("the command reported %+v: %s", plan.Totals, &messages))
 	}

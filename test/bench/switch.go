@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	st "github.com/causeway-mirror/causeway/test/switchtest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -67,7 +67,7 @@ func (l *testEnv) promoteRoute(ctx context.Context, r *switchRoute, flags ...str
 	if _, err := r.run(ctx, "wait"); err != nil {
 		return err
 	}
-	var plan failover.Plan
+	var plan cutover.Plan
 	out, err := r.run(ctx, append([]string{"promote", "--yes", "-o", "json"}, flags...)...)
 	if err = errors.Join(err, json.Unmarshal(out, &plan)); err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -43,9 +43,9 @@ worker: {memory: %s}
 				m := w.run().on("own")
 				m.on("other").caughtUp()
 				m.caughtUp()
-				report := m.do(failover.Promote, tc.selected...)
+				report := m.do(cutover.Promote, tc.selected...)
 				require.Equal(t, !tc.released, slices.Contains(codes(report.Warnings), status.PrefixNotReleased), "%v", report.Warnings)
-				require.Equal(t, tc.released, slices.ContainsFunc(report.Changes, func(d failover.Difference) bool {
+				require.Equal(t, tc.released, slices.ContainsFunc(report.Changes, func(d cutover.Difference) bool {
 					return d.Description == "create ALLOW User:app ALL on TOPIC prefix app- from host *"
 				}), "%v", report.Changes)
 			})
@@ -58,9 +58,9 @@ func TestUndoResetsTheTimestampConfigsBeforeItMirrors(t *testing.T) {
 		w.a.createWith("orders", "message.timestamp.type=LogAppendTime")
 		m := w.run()
 		m.caughtUp()
-		m.do(failover.Promote)
+		m.do(cutover.Promote)
 		require.NoError(t, w.b.checkConfigs("orders", "message.timestamp.type=LogAppendTime"))
-		m.do(failover.Undo)
+		m.do(cutover.Undo)
 		require.NoError(t, w.b.checkConfigs("orders", "message.timestamp.type=CreateTime"))
 	})
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -143,7 +143,7 @@ func TestReplacedSourceGetsItsOwnConfigsBack(t *testing.T) {
 		p := w.run()
 		p.caughtUp()
 		p.awaitProblems()
-		p.do(failover.Promote)
+		p.do(cutover.Promote)
 		w.b.createWith("born", "retention.ms=5000000")
 		w.b.produce("born", 1)
 
@@ -151,7 +151,7 @@ func TestReplacedSourceGetsItsOwnConfigsBack(t *testing.T) {
 		w.replace(w.a)
 		w.syncConfigs("") // the overrides are no longer in the file
 		p = w.run()
-		p.complete(request{Kind: failover.Failback, Rebuild: true})
+		p.complete(request{Kind: cutover.Failback, Rebuild: true})
 		w.a.AwaitValues("orders", values)
 		require.NoError(t, w.a.checkConfigs("orders", own))
 		w.a.awaitConfigs("born", "retention.ms=5000000")

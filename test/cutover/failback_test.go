@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -39,19 +39,19 @@ func roundTrips(w *world, m *process, rename func(string) string, moves int) {
 		read = append(read, from.consume(name(from, "orders"), len(written)-len(read)-3)...)
 		m.caughtUp()
 		reversed := move == 2
-		plan := m.complete(request{Kind: failover.Promote, Reverse: reversed})
+		plan := m.complete(request{Kind: cutover.Promote, Reverse: reversed})
 		require.Empty(t, plan.Warnings)
-		require.Equal(t, failover.Totals{Topics: 3, Partitions: 4, Groups: 1, ExactGroups: 1}, plan.Totals)
+		require.Equal(t, cutover.Totals{Topics: 3, Partitions: 4, Groups: 1, ExactGroups: 1}, plan.Totals)
 		require.Equal(t, written, to.Values(name(to, "orders")))
 		written = append(written, to.produce(name(to, "orders"), 2)...)
 
 		if !reversed {
-			plan = m.do(failover.Failback)
+			plan = m.do(cutover.Failback)
 			require.Empty(t, plan.Warnings)
 			require.Zero(t, plan.Totals.Missing)
 		}
 		if move == 0 {
-			require.Equal(t, plan, m.on(forward).do(failover.Failback), "the second command does nothing")
+			require.Equal(t, plan, m.on(forward).do(cutover.Failback), "the second command does nothing")
 		}
 		from.AwaitValues(name(from, "orders"), written)
 		m.awaitRoutes("default " + to.name + ">" + from.name)
@@ -104,8 +104,8 @@ func TestRoundTripOnZooKeeperWithANewLeaderInEachPlan(t *testing.T) {
 	interrupt := func(req request, step string, release func()) {
 		t.Helper()
 		plan := m.begin(req)
-		m.awaitPlan(plan.ID, func(now *failover.Plan) bool {
-			return slices.ContainsFunc(now.Steps, func(s failover.Step) bool { return s.Name == step && s.State == failover.Running })
+		m.awaitPlan(plan.ID, func(now *cutover.Plan) bool {
+			return slices.ContainsFunc(now.Steps, func(s cutover.Step) bool { return s.Name == step && s.State == cutover.Running })
 		})
 		m.Kill()
 		release()
@@ -117,19 +117,19 @@ func TestRoundTripOnZooKeeperWithANewLeaderInEachPlan(t *testing.T) {
 	w.b.AwaitCommitted(group, "orders", 0, 4)
 	m.caughtUp()
 
-	despiteOffline := accepting(failover.Failover, status.SourceReachable, status.TargetPartitionOffline, status.GroupSkipsRecords)
+	despiteOffline := accepting(cutover.Failover, status.SourceReachable, status.TargetPartitionOffline, status.GroupSkipsRecords)
 	interrupt(despiteOffline, "record", w.b.takeOffline("orders", 1))
 	fresh := w.b.transact("orders")
 	require.Equal(t, slices.Concat(mirrored, fresh), append(read, w.b.consume("orders", all)...))
 
 	stranded := w.a.produce("orders", 3)
-	interrupt(accepting(failover.Failback), "check", w.a.takeOffline("orders", 1))
+	interrupt(accepting(cutover.Failback), "check", w.a.takeOffline("orders", 1))
 	require.Equal(t, stranded, m.stranded("orders"))
 	w.a.AwaitValues("orders", slices.Concat(mirrored, stranded, fresh))
 	require.NoError(t, m.AcceptGaps(m.ctx(), m.gaps()))
 
 	unread := w.b.produce("orders", 3)
-	interrupt(request{Kind: failover.Promote, Reverse: true}, "drain", w.b.takeOffline("orders", 1))
+	interrupt(request{Kind: cutover.Promote, Reverse: true}, "drain", w.b.takeOffline("orders", 1))
 	require.Equal(t, unread, w.a.consume("orders", all))
 	last := w.a.produce("orders", 2)
 	w.b.AwaitValues("orders", slices.Concat(mirrored, fresh, unread, last))
@@ -155,9 +155,9 @@ func TestPartialFailbackListsBothDirections(t *testing.T) {
 		}
 		m := w.run()
 		m.caughtUp()
-		m.do(failover.Promote, "first")
+		m.do(cutover.Promote, "first")
 		written["first"] = append(written["first"], w.b.produce("a.first", 2)...)
-		m.do(failover.Failback, "first")
+		m.do(cutover.Failback, "first")
 		w.a.AwaitValues("first", written["first"])
 		written["second"] = append(written["second"], w.a.produce("second", 2)...)
 		w.b.AwaitValues("a.second", written["second"])
@@ -166,7 +166,7 @@ func TestPartialFailbackListsBothDirections(t *testing.T) {
 		m.on(reverse).awaitStatus(status.StateMirroring, 0)
 
 		m.failOverEarly()
-		m.do(failover.Failback)
+		m.do(cutover.Failback)
 		m.awaitRoutes("default b>a")
 		m.Kill()
 		w.run().awaitRoutes("default b>a")
@@ -192,7 +192,7 @@ func TestFailoverAfterACrashAndFailbackWithAStrandedTail(t *testing.T) {
 		fresh := w.b.produce("orders", 2) // the producers move before the failover
 
 		m = w.run()
-		plan := m.do(failover.Failover)
+		plan := m.do(cutover.Failover)
 		require.EqualValues(t, len(mirrored), plan.Partitions[0].TargetOffset)
 		require.EqualValues(t, -1, plan.Partitions[0].Missing)
 		require.EqualValues(t, -1, plan.Totals.Missing)
@@ -205,7 +205,7 @@ func TestFailoverAfterACrashAndFailbackWithAStrandedTail(t *testing.T) {
 		w.a.restore()
 		require.Equal(t, stranded, m.stranded("orders"))
 		m.awaitStatus(status.StatePromoted, 1, status.SourceWrittenAfterCutover, status.FailedOver, status.StrandedRecords)
-		plan = m.do(failover.Failback)
+		plan = m.do(cutover.Failback)
 		require.Equal(t, []status.Code{status.StrandedRecords}, codes(plan.Warnings))
 		w.a.AwaitValues("orders", slices.Concat(mirrored, stranded, fresh))
 		require.Equal(t, slices.Concat(mirrored, fresh), w.b.Values("orders"))
@@ -216,7 +216,7 @@ func TestFailoverAfterACrashAndFailbackWithAStrandedTail(t *testing.T) {
 		w.a.AwaitCommitted(group, "orders", 0, w.a.Records("orders")[len(mirrored)-1].Offset+1)
 		m.caughtUp()
 		require.NoError(t, m.post("groups/"+group+"/sync?force=true", nil))
-		require.Zero(t, m.do(failover.Promote).Totals.ExactGroups)
+		require.Zero(t, m.do(cutover.Promote).Totals.ExactGroups)
 		require.Equal(t, slices.Concat(stranded, fresh), w.a.consume("orders", all))
 	})
 }
@@ -229,12 +229,12 @@ func TestNextLeaderFinishesThePlan(t *testing.T) {
 		leader.caughtUp()
 		other := w.run()
 		stop := w.a.keepProducing("orders")
-		plan, err := leader.request(request{Kind: failover.Promote})
+		plan, err := leader.request(request{Kind: cutover.Promote})
 		require.NoError(t, err)
 		leader.Kill()
 		stop()
 		plan = other.finish(plan)
-		require.Equal(t, failover.Done, plan.State, plan.Reason)
+		require.Equal(t, cutover.Done, plan.State, plan.Reason)
 		require.Equal(t, w.a.Values("orders"), w.b.Values("orders"))
 	})
 }
@@ -253,7 +253,7 @@ func TestCutoverOfTheWholeRouteCoversNewTopicsOnBothSites(t *testing.T) {
 		}
 		require.Equal(t, stranded, m.stranded("pay-both"))
 
-		plan := m.do(failover.Failback)
+		plan := m.do(cutover.Failback)
 		require.Equal(t, []string{"pay-both", "pay-new", "pay-old"}, plan.Topics)
 		require.Subset(t, codes(plan.Warnings), []status.Code{status.StrandedRecords, status.TopicCreatedOnTarget})
 		w.b.create("a.pay-later", 1)
@@ -275,8 +275,8 @@ func TestRebuildFillsAReplacedSourceAndTheClientsMoveBack(t *testing.T) {
 		w.replace(w.a)
 		written = append(written, w.b.transact("orders")...)
 		read := w.b.consume("orders", 8)
-		m.refused(status.SourceUnreachable, failover.Failback)
-		m.complete(request{Kind: failover.Failback, Rebuild: true})
+		m.refused(status.SourceUnreachable, cutover.Failback)
+		m.complete(request{Kind: cutover.Failback, Rebuild: true})
 		w.a.AwaitValues("orders", written)
 		m.promoteAndReverse()
 		require.Equal(t, written, append(read, w.a.consume("orders", all)...))
@@ -305,7 +305,7 @@ func TestDrillEndsWhereItBegan(t *testing.T) {
 		m.succeed("failback", "--export-stranded", file, "--accept", "stranded_records", "--yes")
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)
-		var exported failover.GapRecord
+		var exported cutover.GapRecord
 		require.NoError(t, json.Unmarshal(text, &exported))
 		require.Equal(t, stranded[0], string(exported.Value))
 		m.succeed("promote", "--reverse", "--yes")

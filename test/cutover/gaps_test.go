@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -24,19 +24,19 @@ func TestStrandedTailsStayGapsOverTwoRoundTrips(t *testing.T) {
 		var tails []string
 		m.caughtUp()
 		for range 2 {
-			m.complete(accepting(failover.Failover, status.SourceReachable, status.GroupSkipsRecords))
+			m.complete(accepting(cutover.Failover, status.SourceReachable, status.GroupSkipsRecords))
 			tail := w.a.produce("orders", 3)
 			tails, onA = append(tails, tail...), slices.Concat(onA, tail, w.b.produce("orders", 2))
 			w.b.consume("orders", all)
-			m.do(failover.Failback)
+			m.do(cutover.Failback)
 			m.promoteAndReverse()
 			require.Equal(t, onA, w.a.Values("orders"))
 			require.Equal(t, tails, m.stranded("orders"))
 			require.EqualValues(t, 4, w.a.committed("orders"), "the group has not read the first tail")
 
 			m.awaitProblems(status.StrandedRecords, status.GroupSkipsRecords)
-			m.refused(status.StrandedRecords, failover.Promote)
-			m.refuses(status.GroupSkipsRecords, accepting(failover.Failover, status.SourceReachable))
+			m.refused(status.StrandedRecords, cutover.Promote)
+			m.refuses(status.GroupSkipsRecords, accepting(cutover.Failover, status.SourceReachable))
 		}
 		require.Equal(t, onA[4:], w.a.consume("orders", all))
 		m.awaitProblems(status.StrandedRecords)
@@ -60,10 +60,10 @@ func TestIdenticalOffsetsSurviveARoundTripWithAFence(t *testing.T) {
 		m.Kill()
 		w.a.lose()
 		m = w.run()
-		require.Contains(t, codes(m.do(failover.Failover).Warnings), status.StoredOffsetsAhead)
+		require.Contains(t, codes(m.do(cutover.Failover).Warnings), status.StoredOffsetsAhead)
 		w.a.restore()
 		testkit.Await(t, func() error { // an undo cannot remove the fence
-			plan, err := m.request(request{Kind: failover.Undo, DryRun: true})
+			plan, err := m.request(request{Kind: cutover.Undo, DryRun: true})
 			if !slices.Contains(codes(plan.Warnings), status.OffsetsDiffer) {
 				return errors.Join(err, errors.New("the dry run does not announce different offsets"))
 			}
@@ -72,7 +72,7 @@ func TestIdenticalOffsetsSurviveARoundTripWithAFence(t *testing.T) {
 		fresh := w.b.transact("orders")
 		require.Equal(t, fresh[0], w.b.byOffset("orders")[17])
 
-		require.Empty(t, m.do(failover.Failback).Warnings)
+		require.Empty(t, m.do(cutover.Failback).Warnings)
 		require.Empty(t, m.promoteAndReverse().Warnings)
 		w.a.produce("orders", 2)
 		m.caughtUp()
@@ -90,11 +90,11 @@ func TestRebuildRestoresIdenticalOffsetsAfterAStrandedTail(t *testing.T) {
 		m := w.run()
 		m.failOverEarly()
 		stranded, fresh := w.a.produce("orders", 2), w.b.transact("orders")
-		require.Contains(t, codes(m.do(failover.Failback).Warnings), status.OffsetsDiffer)
+		require.Contains(t, codes(m.do(cutover.Failback).Warnings), status.OffsetsDiffer)
 		w.a.AwaitValues("orders", slices.Concat(mirrored, stranded, fresh))
 		m.awaitProblems(status.KnownGaps, status.OffsetsDiffer)
 
-		rebuild := request{Kind: failover.Failback, Rebuild: true}
+		rebuild := request{Kind: cutover.Failback, Rebuild: true}
 		m.on(forward).refuses(status.StrandedRecords, rebuild)
 		require.NoError(t, m.AcceptGaps(m.ctx(), m.gaps()))
 		m.on(forward).complete(rebuild)
@@ -126,7 +126,7 @@ func TestFailoverDeletesTheFillersOfAnInterruptedPadding(t *testing.T) {
 		w.a.lose()
 
 		m = w.run()
-		m.do(failover.Failover)
+		m.do(cutover.Failover)
 		require.Equal(t, w.b.produce("orders", 1), w.b.Values("orders"))
 		w.a.restore()
 		require.Equal(t, stranded, m.stranded("orders"))

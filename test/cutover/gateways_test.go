@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -162,7 +162,7 @@ func TestGatewaysFollowEveryCutover(t *testing.T) {
 			} else {
 				require.Empty(t, plan.Warnings)
 			}
-			require.Equal(t, failover.Totals{Topics: 1, Partitions: 1, Groups: 1, ExactGroups: 1}, plan.Totals)
+			require.Equal(t, cutover.Totals{Topics: 1, Partitions: 1, Groups: 1, ExactGroups: 1}, plan.Totals)
 			s := g.forwardsTo(to.name, int32(i+1))
 			topic := s.Topics["orders"]
 			require.EqualValues(t, w.a.fake.TopicInfo("orders").TopicID, topic.PublicID)
@@ -178,8 +178,8 @@ func TestGatewaysFollowEveryCutover(t *testing.T) {
 
 		m.caughtUp()
 		w.b.lose()
-		testkit.Await(t, func() error { _, err := m.request(request{Kind: failover.Failover}); return err })
-		require.Equal(t, []string{"one", "two"}, m.do(failover.Failover).Gateways)
+		testkit.Await(t, func() error { _, err := m.request(request{Kind: cutover.Failover}); return err })
+		require.Equal(t, []string{"one", "two"}, m.do(cutover.Failover).Gateways)
 		s := g.forwardsTo("a", 4)
 		require.Empty(t, s.Topics["orders"].Sequences)
 		require.Equal(t, s, other.forwardsTo("a", 4))
@@ -212,7 +212,7 @@ func TestFirstGatewayFindsTheActiveClusterAndUndoMovesItBack(t *testing.T) {
 		g := m.gateway("one")
 		g.forwardsTo("b", 0)
 		written = append(written, w.a.produce("orders", 2)...)
-		m.do(failover.Undo)
+		m.do(cutover.Undo)
 		topic := g.forwardsTo("a", 1).Topics["orders"]
 		require.EqualValues(t, w.b.fake.TopicInfo("orders").TopicID, topic.PublicID)
 		require.Equal(t, []route.Offset{3}, topic.Offsets)
@@ -234,13 +234,13 @@ func TestBlockersOfASwitch(t *testing.T) {
 		check := func(c clientswitch.Client, req request, outcome string, blockers ...status.Code) {
 			t.Helper()
 			g.serves(c)
-			req.Kind, req.DryRun = cmp.Or(req.Kind, failover.Promote), true
+			req.Kind, req.DryRun = cmp.Or(req.Kind, cutover.Promote), true
 			plan, err := m.request(req)
 			require.NoError(t, err)
 			require.Equal(t, blockers, codes(plan.Blockers))
 			require.Equal(t, outcome, plan.Clients[0].Outcome)
 		}
-		orders, forced := []string{"orders"}, accepting(failover.Failover, status.SourceReachable, status.OffsetsDiffer)
+		orders, forced := []string{"orders"}, accepting(cutover.Failover, status.SourceReachable, status.OffsetsDiffer)
 		check(clientswitch.Client{Produces: []string{"deleted", route.TopicID(w.a.fake.TopicInfo("orders").TopicID).String()}}, request{}, "continues")
 		check(clientswitch.Client{Produces: orders}, forced, "may_repeat")
 		for software, outcome := range map[string]string{
@@ -256,7 +256,7 @@ func TestBlockersOfASwitch(t *testing.T) {
 		check(clientswitch.Client{Consumes: orders, Members: member("ignored", "classic")}, request{}, "may_repeat")
 		check(clientswitch.Client{Members: member(group, "share")}, request{}, "blocks", status.GroupActive)
 		check(clientswitch.Client{Consumes: orders, Members: member(group, "consumer")}, request{}, "rejoins")
-		m.refused(status.TopicNotMoved, failover.Promote, "orders")
+		m.refused(status.TopicNotMoved, cutover.Promote, "orders")
 
 		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { // the client has lost its connections
 			r.Survey.Clients = []clientswitch.Client{{Produces: []string{"unmirrored"}}}
@@ -265,15 +265,15 @@ func TestBlockersOfASwitch(t *testing.T) {
 
 		for _, standby := range []clientswitch.Upstream{{Error: "connection refused"}, {ClusterID: "c"}} {
 			g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { r.Survey.Standby = standby })
-			m.refused(status.GatewayMisconfigured, failover.Promote)
+			m.refused(status.GatewayMisconfigured, cutover.Promote)
 		}
 		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { r.Survey.Active.ClusterID = "b" })
-		m.refused(status.GatewayMisconfigured, failover.Promote)
+		m.refused(status.GatewayMisconfigured, cutover.Promote)
 		listed, err := m.Gateways(m.ctx())
 		require.NoError(t, err)
 		require.Equal(t, "misconfigured", listed[0].State)
 		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) { r.Applied.Generation = 5 })
-		m.refused(status.GatewayMisconfigured, failover.Promote)
+		m.refused(status.GatewayMisconfigured, cutover.Promote)
 		_, err = m.ReportGateway(m.ctx(), &clientswitch.Report{ID: "new", Instance: "new"})
 		require.Equal(t, "unavailable", codeOf(err), "the state is outdated")
 
@@ -286,7 +286,7 @@ func TestBlockersOfASwitch(t *testing.T) {
 			g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) {
 				r.Survey.ObservedSeconds, r.Survey.Clients = 100, []clientswitch.Client{{ProducerIDs: known, Produces: orders}, {ClientID: "other", ProducerIDs: []int64{-1}}}
 			})
-			plan, err := m.request(request{Kind: failover.Promote, DryRun: true})
+			plan, err := m.request(request{Kind: cutover.Promote, DryRun: true})
 			require.NoError(t, err)
 			require.Equal(t, len(known) == 1, slices.Contains(codes(plan.Blockers), status.GatewayBypassed), known)
 			require.Equal(t, known[0] == -1, slices.Contains(codes(plan.Warnings), status.GatewayBypassed), known)
@@ -294,7 +294,7 @@ func TestBlockersOfASwitch(t *testing.T) {
 
 		w.a.transact("orders")
 		m.caughtUp()
-		accepted := accepting(failover.Promote, status.OffsetsDiffer)
+		accepted := accepting(cutover.Promote, status.OffsetsDiffer)
 		check(clientswitch.Client{Consumes: orders, Members: member(group, "classic")}, request{}, "rejoins", status.OffsetsDiffer)
 		check(clientswitch.Client{Consumes: orders, Members: member(group, "classic")}, accepted, "rejoins")
 		check(clientswitch.Client{Consumes: orders}, accepted, "blocks", status.OffsetsDiffer)
@@ -307,8 +307,8 @@ func TestHoldEndsWithItsPlan(t *testing.T) {
 		w.topics = `include: [orders]`
 		w.a.create("unmirrored", 1)
 		m, g := w.withGateway()
-		promote := request{Kind: failover.Promote}
-		ends := func(plan failover.Plan, state failover.State) []status.Code {
+		promote := request{Kind: cutover.Promote}
+		ends := func(plan cutover.Plan, state cutover.State) []status.Code {
 			t.Helper()
 			plan = m.finish(plan)
 			require.Equal(t, state, plan.State, plan.Reason)
@@ -316,24 +316,24 @@ func TestHoldEndsWithItsPlan(t *testing.T) {
 			return codes(plan.Blockers)
 		}
 		g.stalls(clientswitch.HoldAll)
-		ends(m.begin(request{Kind: failover.Promote, TimeoutSeconds: 1}), failover.TimedOut)
+		ends(m.begin(request{Kind: cutover.Promote, TimeoutSeconds: 1}), cutover.TimedOut)
 
 		plan := m.begin(promote)
 		g.holds(clientswitch.HoldAll)
 		require.True(t, status.Has(m.awaitStatus(status.StateMirroring, 0).Conditions, status.ClientsHeld))
 		_, err := m.CancelCutover(m.ctx(), plan.ID)
 		require.NoError(t, err)
-		ends(plan, failover.Canceled)
+		ends(plan, cutover.Canceled)
 
 		g.follows(func(phase clientswitch.Phase, r *clientswitch.Report) { r.Abandoned = phase != "" })
-		ends(m.begin(promote), failover.Failed)
+		ends(m.begin(promote), cutover.Failed)
 
 		g.follows(func(phase clientswitch.Phase, r *clientswitch.Report) {
 			if phase == clientswitch.HoldAll {
 				r.Survey.Clients = []clientswitch.Client{{Connections: 1, Produces: []string{"unmirrored"}}}
 			}
 		})
-		require.Contains(t, ends(m.begin(promote), failover.Failed), status.TopicNotMoved)
+		require.Contains(t, ends(m.begin(promote), cutover.Failed), status.TopicNotMoved)
 
 		g.follows(func(phase clientswitch.Phase, r *clientswitch.Report) {
 			if phase == clientswitch.HoldAll { // this keeps the plan waiting
@@ -343,7 +343,7 @@ func TestHoldEndsWithItsPlan(t *testing.T) {
 		plan = m.begin(promote)
 		m.awaitBlocker(plan, status.GatewayMisconfigured)
 		w.a.produce("orders", 1)
-		require.Contains(t, ends(plan, failover.Failed), status.GatewayBypassed)
+		require.Contains(t, ends(plan, cutover.Failed), status.GatewayBypassed)
 		w.b.AwaitValues("orders", w.a.Values("orders"))
 	})
 }
@@ -354,7 +354,7 @@ func TestSwitchWaitsForMembersTransactionsAndTheNextLeader(t *testing.T) {
 		g.follows(func(_ clientswitch.Phase, r *clientswitch.Report) {
 			r.Members = []clientswitch.Member{{Group: "workers", ID: "m"}}
 		})
-		plan := m.begin(accepting(failover.Promote, status.OffsetsDiffer))
+		plan := m.begin(accepting(cutover.Promote, status.OffsetsDiffer))
 		m.awaitBlocker(plan, status.GroupActive)
 		_, end := w.a.begin("orders", 2)
 		twin := m.gateway("one")
@@ -384,9 +384,9 @@ func TestStoppedGatewayBlocksUntilItIsRemoved(t *testing.T) {
 		require.Equal(t, "not_found", codeOf(m.RemoveGateway(m.ctx(), "four")))
 		require.NoError(t, m.RemoveGateway(m.ctx(), "three"))
 		m.awaitProblems(status.GatewayUnresponsive)
-		m.refused(status.GatewayUnresponsive, failover.Promote)
-		m.refuses(status.GatewayUnresponsive, accepting(failover.Failover, status.SourceReachable))
-		plan := m.complete(accepting(failover.Failover, status.SourceReachable, status.GatewayUnresponsive))
+		m.refused(status.GatewayUnresponsive, cutover.Promote)
+		m.refuses(status.GatewayUnresponsive, accepting(cutover.Failover, status.SourceReachable))
+		plan := m.complete(accepting(cutover.Failover, status.SourceReachable, status.GatewayUnresponsive))
 		require.Equal(t, []string{"two"}, plan.Warnings[slices.Index(codes(plan.Warnings), status.GatewayUnresponsive)].Subjects)
 		g.forwardsTo("b", 1)
 		listed, err := m.Gateways(m.ctx())
@@ -412,7 +412,7 @@ func TestGatewayGetsNoDirectiveWithoutTheStateOfAPromotion(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T, w *world) {
 				m, g := w.withGateway()
-				m.do(failover.Promote)
+				m.do(cutover.Promote)
 				g.stop()
 				if tc.newState {
 					w.extra = ""
@@ -451,9 +451,9 @@ func TestPromoteFindsClientsOfAnotherRoute(t *testing.T) {
 		one.caughtUp()
 		two.caughtUp()
 		two.gateway("g").serves(clientswitch.Client{Produces: []string{"orders"}})
-		one.refused(status.TopicNotMoved, failover.Promote)
-		two.complete(accepting(failover.Promote, status.TopicNotMoved))
-		one.do(failover.Promote) // the client is on the target now
+		one.refused(status.TopicNotMoved, cutover.Promote)
+		two.complete(accepting(cutover.Promote, status.TopicNotMoved))
+		one.do(cutover.Promote) // the client is on the target now
 	})
 }
 
@@ -472,7 +472,7 @@ func TestRouteIsNotReadyIfClientsWouldBlockAFailover(t *testing.T) {
 		w.a.transact("orders")
 		w.a.produce("orders", 1)
 		m.caughtUp()
-		m.refuses(status.OffsetsDiffer, accepting(failover.Failover, status.SourceReachable))
+		m.refuses(status.OffsetsDiffer, accepting(cutover.Failover, status.SourceReachable))
 		m.awaitProblems(status.FailoverBlocked)
 	})
 }
@@ -481,7 +481,7 @@ func TestGatewayThatMissesTheEndOfAHoldIsReported(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		m, g := w.withGateway()
 		g.stalls(clientswitch.HoldAll)
-		plan := m.begin(request{Kind: failover.Promote})
+		plan := m.begin(request{Kind: cutover.Promote})
 		g.holds(clientswitch.HoldAll)
 		g.change(func() { g.api = m.on("unknown") })
 		plan, err := m.CancelCutover(m.ctx(), plan.ID)
@@ -500,10 +500,10 @@ func TestLongTransactionEndsBeforeTheHold(t *testing.T) {
 	simulate(t, func(t *testing.T, w *world) {
 		m, g := w.withGateway()
 		_, end := w.a.begin("orders", 2)
-		plan, err := m.request(request{Kind: failover.Promote, DryRun: true})
+		plan, err := m.request(request{Kind: cutover.Promote, DryRun: true})
 		require.NoError(t, err)
 		require.Contains(t, codes(plan.Warnings), status.OpenTransaction)
-		plan = m.begin(accepting(failover.Promote, status.OffsetsDiffer))
+		plan = m.begin(accepting(cutover.Promote, status.OffsetsDiffer))
 		m.awaitBlocker(plan, status.OpenTransaction)
 		require.Zero(t, g.awaits(func(*clientswitch.Directive) bool { return true }).Revision)
 		end(kgo.TryCommit)
@@ -520,7 +520,7 @@ func TestMemberThatKeepsItsPartitionsMayRepeat(t *testing.T) {
 				r.Survey.Clients = append(r.Survey.Clients, clientswitch.Client{ClientID: member.ID, Connections: 1, Members: r.Members[i : i+1]})
 			}
 		})
-		clients := m.complete(accepting(failover.Promote, status.GroupActive)).Clients
+		clients := m.complete(accepting(cutover.Promote, status.GroupActive)).Clients
 		require.Equal(t, []string{"rejoins", "may_repeat"}, []string{clients[0].Outcome, clients[1].Outcome})
 	})
 }
@@ -530,6 +530,6 @@ func TestStandbyWithoutTheGroupProtocolBlocksASwitch(t *testing.T) {
 		w.b = w.newSite("b", kfake.MaxVersions(kversion.V3_4_0()))
 		m, g := w.withGateway()
 		g.serves(clientswitch.Client{Members: []clientswitch.Member{{Group: group, ID: "m", Protocol: clientswitch.ProtocolConsumer}}})
-		m.refused(status.GroupActive, failover.Promote)
+		m.refused(status.GroupActive, cutover.Promote)
 	})
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -182,9 +182,9 @@ func (p *process) post(path string, body any) error {
 	return p.Send(p.ctx(), http.MethodPost, "/api/v1/"+path, body, nil)
 }
 
-// request is failover.Request without its embedded struct, which would make each literal long.
+// request is cutover.Request without its embedded struct, which would make each literal long.
 type request struct {
-	Kind                     failover.Kind
+	Kind                     cutover.Kind
 	Accept                   []status.Code
 	Topics                   []string
 	TimeoutSeconds           float64
@@ -192,11 +192,11 @@ type request struct {
 }
 
 // request sends a request, and repeats it while the API is unavailable.
-func (p *process) request(req request) (plan failover.Plan, err error) {
+func (p *process) request(req request) (plan cutover.Plan, err error) {
 	p.t.Helper()
 	testkit.Await(p.t, func() error {
-		plan, err = p.StartCutover(p.ctx(), failover.Request{
-			Options: failover.Options{Kind: req.Kind, Accept: req.Accept, Reverse: req.Reverse, Rebuild: req.Rebuild},
+		plan, err = p.StartCutover(p.ctx(), cutover.Request{
+			Options: cutover.Options{Kind: req.Kind, Accept: req.Accept, Reverse: req.Reverse, Rebuild: req.Rebuild},
 			Topics:  req.Topics, TimeoutSeconds: req.TimeoutSeconds, DryRun: req.DryRun,
 		})
 		if failed, ok := errors.AsType[*client.Error](err); ok && failed.Status != http.StatusServiceUnavailable {
@@ -208,7 +208,7 @@ func (p *process) request(req request) (plan failover.Plan, err error) {
 }
 
 // awaitPlan waits until a plan satisfies a condition, and returns that version of the plan.
-func (p *process) awaitPlan(id string, ok func(*failover.Plan) bool) (plan failover.Plan) {
+func (p *process) awaitPlan(id string, ok func(*cutover.Plan) bool) (plan cutover.Plan) {
 	p.t.Helper()
 	testkit.Await(p.t, func() (err error) {
 		plan, err = p.Cutover(p.ctx(), id)
@@ -221,37 +221,37 @@ func (p *process) awaitPlan(id string, ok func(*failover.Plan) bool) (plan failo
 }
 
 // awaitBlocker waits until a running plan waits because of a blocker.
-func (p *process) awaitBlocker(plan failover.Plan, code status.Code) {
+func (p *process) awaitBlocker(plan cutover.Plan, code status.Code) {
 	p.t.Helper()
-	p.awaitPlan(plan.ID, func(now *failover.Plan) bool {
+	p.awaitPlan(plan.ID, func(now *cutover.Plan) bool {
 		require.False(p.t, now.State.Finished(), now.Reason)
 		return slices.Contains(codes(now.Blockers), code)
 	})
 }
 
 // finish waits for the end of a plan.
-func (p *process) finish(plan failover.Plan) failover.Plan {
+func (p *process) finish(plan cutover.Plan) cutover.Plan {
 	p.t.Helper()
 	if plan.State.Finished() {
 		return plan
 	}
-	return p.awaitPlan(plan.ID, func(now *failover.Plan) bool { return now.State.Finished() })
+	return p.awaitPlan(plan.ID, func(now *cutover.Plan) bool { return now.State.Finished() })
 }
 
 // do runs a cutover without options, and requires it to succeed.
-func (p *process) do(kind failover.Kind, topics ...string) failover.Plan {
+func (p *process) do(kind cutover.Kind, topics ...string) cutover.Plan {
 	p.t.Helper()
 	return p.complete(request{Kind: kind, Topics: topics})
 }
 
 // complete runs a cutover, and requires it to succeed.
-func (p *process) complete(req request) failover.Plan {
+func (p *process) complete(req request) cutover.Plan {
 	p.t.Helper()
 	return p.requireDone(p.begin(req))
 }
 
 // begin starts a cutover, and requires that it is not refused.
-func (p *process) begin(req request) (plan failover.Plan) {
+func (p *process) begin(req request) (plan cutover.Plan) {
 	p.t.Helper()
 	testkit.Await(p.t, func() (err error) { // a client fails for a moment after its cluster has come back
 		if plan, err = p.request(req); codeOf(err) != string(status.SourceUnreachable) {
@@ -262,29 +262,29 @@ func (p *process) begin(req request) (plan failover.Plan) {
 	return plan
 }
 
-func (p *process) requireDone(plan failover.Plan) failover.Plan {
+func (p *process) requireDone(plan cutover.Plan) cutover.Plan {
 	p.t.Helper()
 	plan = p.finish(plan)
-	require.Equal(p.t, failover.Done, plan.State, plan.Reason)
+	require.Equal(p.t, cutover.Done, plan.State, plan.Reason)
 	return plan
 }
 
 // accepting returns a request that accepts blockers.
-func accepting(kind failover.Kind, accepted ...status.Code) request {
+func accepting(kind cutover.Kind, accepted ...status.Code) request {
 	return request{Kind: kind, Accept: accepted}
 }
 
 // failOverEarly fails the route over while its source is up. The records that the source gets afterwards are stranded.
-func (p *process) failOverEarly() failover.Plan {
+func (p *process) failOverEarly() cutover.Plan {
 	p.t.Helper()
 	p.caughtUp()
-	return p.complete(accepting(failover.Failover, status.SourceReachable))
+	return p.complete(accepting(cutover.Failover, status.SourceReachable))
 }
 
 // promoteAndReverse is `causeway promote --reverse`.
-func (p *process) promoteAndReverse() failover.Plan {
+func (p *process) promoteAndReverse() cutover.Plan {
 	p.t.Helper()
-	return p.complete(request{Kind: failover.Promote, Reverse: true})
+	return p.complete(request{Kind: cutover.Promote, Reverse: true})
 }
 
 func codeOf(err error) string {
@@ -295,7 +295,7 @@ func codeOf(err error) string {
 }
 
 // refused waits until a dry run has a blocker, and then requires the request to be refused because of it.
-func (p *process) refused(code status.Code, kind failover.Kind, topics ...string) {
+func (p *process) refused(code status.Code, kind cutover.Kind, topics ...string) {
 	p.t.Helper()
 	p.refuses(code, request{Kind: kind, Topics: topics})
 }
@@ -322,7 +322,7 @@ func (p *process) refuses(code status.Code, req request) {
 	})
 }
 
-func codes(findings []failover.Finding) (all []status.Code) {
+func codes(findings []cutover.Finding) (all []status.Code) {
 	for _, f := range findings {
 		all = append(all, f.Code)
 	}
@@ -384,8 +384,8 @@ func (p *process) stranded(topic string) (values []string) {
 	testkit.Await(p.t, func() error {
 		values = nil
 		gaps, err := p.Gaps(p.ctx())
-		for _, g := range slices.DeleteFunc(gaps, func(g failover.Gap) bool { return g.Topic != topic }) {
-			err = errors.Join(err, p.GapRecords(p.ctx(), g, func(page failover.GapPage) error {
+		for _, g := range slices.DeleteFunc(gaps, func(g cutover.Gap) bool { return g.Topic != topic }) {
+			err = errors.Join(err, p.GapRecords(p.ctx(), g, func(page cutover.GapPage) error {
 				for _, r := range page.Records {
 					values = append(values, string(r.Value))
 				}
@@ -397,7 +397,7 @@ func (p *process) stranded(topic string) (values []string) {
 	return values
 }
 
-func (p *process) gaps() []failover.Gap {
+func (p *process) gaps() []cutover.Gap {
 	p.t.Helper()
 	gaps, err := p.Gaps(p.ctx())
 	require.NoError(p.t, err)

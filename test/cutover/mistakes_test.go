@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -21,20 +21,20 @@ func TestCutoverInTheWrongDirectionIsNotReportedAsDone(t *testing.T) {
 		written := w.a.produce("orders", 2)
 		m := w.run()
 		m.caughtUp()
-		m.do(failover.Promote)
+		m.do(cutover.Promote)
 		written = append(written, w.b.produce("orders", 2)...)
 		w.verify(m)
 
-		m.do(failover.Failback)
+		m.do(cutover.Failback)
 		w.a.AwaitValues("orders", written)
 		w.verify(m)
 		old := m.on(forward)
-		old.refused(status.RouteConflict, failover.Promote)
+		old.refused(status.RouteConflict, cutover.Promote)
 
-		m.do(failover.Promote)
+		m.do(cutover.Promote)
 		m.awaitStatus(status.StatePromoted, 1, status.FailedOver)
 		w.a.produce("orders", 2) // no direction mirrors these records
-		for _, kind := range []failover.Kind{failover.Promote, failover.Failover, failover.Failback} {
+		for _, kind := range []cutover.Kind{cutover.Promote, cutover.Failover, cutover.Failback} {
 			old.refused(status.RouteConflict, kind)
 		}
 	})
@@ -46,7 +46,7 @@ func TestPromoteIncludesATopicThatIsCreatedWhileItWaits(t *testing.T) {
 		m := w.run()
 		m.caughtUp()
 		stop := w.a.keepProducing("orders")
-		plan, err := m.request(request{Kind: failover.Promote, Topics: []string{"orders.*"}})
+		plan, err := m.request(request{Kind: cutover.Promote, Topics: []string{"orders.*"}})
 		require.NoError(t, err)
 		w.a.create("orders-eu", 1)
 		w.a.create("other", 1)
@@ -65,8 +65,8 @@ func TestCutoversReportRecordsThatWereWrittenToTheTargetTooEarly(t *testing.T) {
 		w.b.AwaitValues("orders", written)
 		early := w.b.produce("orders", 3)
 		w.b.AwaitValues("orders", slices.Concat(written, early, w.a.produce("orders", 1)))
-		require.Contains(t, codes(m.do(failover.Promote).Warnings), status.KnownGaps)
-		require.Contains(t, codes(m.do(failover.Failback).Warnings), status.KnownGaps)
+		require.Contains(t, codes(m.do(cutover.Promote).Warnings), status.KnownGaps)
+		require.Contains(t, codes(m.do(cutover.Failback).Warnings), status.KnownGaps)
 		require.Equal(t, early, m.stranded("orders"))
 	})
 }
@@ -88,7 +88,7 @@ func TestFailoverReportsUnsentSpillFilesAndAMissingFence(t *testing.T) {
 		w.a.lose()
 		w.b.restore()
 		w.b.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.WriteTxnMarkers}, Err: kerr.ClusterAuthorizationFailed, Count: -1})
-		require.Subset(t, codes(w.run().do(failover.Failover).Warnings), []status.Code{status.RecordsMissing, status.FenceUnavailable})
+		require.Subset(t, codes(w.run().do(cutover.Failover).Warnings), []status.Code{status.RecordsMissing, status.FenceUnavailable})
 	})
 }
 
@@ -101,7 +101,7 @@ func TestUndoResumesMirroringAfterAFalseAlarm(t *testing.T) {
 		written = append(written, w.a.transact("orders")...) // the clients have not moved
 		read := w.a.consume("orders", 8)
 		require.Len(t, m.gaps(), 1)
-		m.do(failover.Undo)
+		m.do(cutover.Undo)
 		w.a.create("new", 1)
 		w.b.AwaitValues("new", w.a.produce("new", 1))
 		w.b.AwaitValues("orders", written)
@@ -111,7 +111,7 @@ func TestUndoResumesMirroringAfterAFalseAlarm(t *testing.T) {
 		m.failOverEarly()
 		require.Equal(t, written, append(read, w.b.consume("orders", all)...))
 		w.b.produce("orders", 1)
-		m.refused(status.TargetWritten, failover.Undo)
+		m.refused(status.TargetWritten, cutover.Undo)
 	})
 }
 

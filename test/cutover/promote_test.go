@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -34,20 +34,20 @@ func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
 		var backup controller.Saved
 		require.NoError(t, m.Get(m.ctx(), "/api/v1/backup", nil, &backup))
 
-		dry, err := m.request(request{Kind: failover.Promote, Topics: []string{"ord.*"}, DryRun: true})
+		dry, err := m.request(request{Kind: cutover.Promote, Topics: []string{"ord.*"}, DryRun: true})
 		require.NoError(t, err)
-		require.Equal(t, failover.Planned, dry.State)
+		require.Equal(t, cutover.Planned, dry.State)
 		m.awaitStatus(status.StateMirroring, 0)
-		plan := m.do(failover.Promote, "ord.*")
-		require.Equal(t, []failover.Partition{
+		plan := m.do(cutover.Promote, "ord.*")
+		require.Equal(t, []cutover.Partition{
 			{Topic: "orders", TargetTopic: "orders", SourceOffset: 12, TargetOffset: 6, SourceEnd: 12},
 			{Topic: "orders", Partition: 1, TargetTopic: "orders", TargetPartition: 1},
 		}, plan.Partitions)
 		require.Equal(t, plan.Partitions, dry.Partitions)
-		require.Equal(t, failover.Totals{Topics: 1, Partitions: 2, Groups: 1, ExactGroups: 1}, plan.Totals)
+		require.Equal(t, cutover.Totals{Topics: 1, Partitions: 2, Groups: 1, ExactGroups: 1}, plan.Totals)
 		require.Empty(t, plan.Warnings)
 		require.Equal(t, written, append(read, w.b.consume("orders", all)...))
-		require.Equal(t, plan, m.do(failover.Promote, "orders"), "the second command does nothing")
+		require.Equal(t, plan, m.do(cutover.Promote, "orders"), "the second command does nothing")
 		require.Equal(t, 1, m.count(events.TopicPromoted))
 		m.awaitStatus(status.StateDegraded, 2, status.FailedOver)
 		m.caughtUp()
@@ -75,7 +75,7 @@ func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
 		m.awaitStatus(status.StateDegraded, 2, status.SourceWrittenAfterCutover, status.FailedOver, status.StrandedRecords)
 		require.Equal(t, written, w.b.Values("orders"))
 		require.Error(t, m.wait("orders"))
-		again := m.do(failover.Promote, "orders")
+		again := m.do(cutover.Promote, "orders")
 		require.Equal(t, plan.Partitions, again.Partitions)
 		require.Equal(t, []status.Code{status.SourceWrittenAfterCutover}, codes(again.Warnings))
 	})
@@ -87,21 +87,21 @@ func TestPromoteTimesOutWhileProducersWrite(t *testing.T) {
 		m := w.run()
 		m.caughtUp()
 		stop := w.a.keepProducing("orders")
-		plan, err := m.request(request{Kind: failover.Promote, TimeoutSeconds: 3})
+		plan, err := m.request(request{Kind: cutover.Promote, TimeoutSeconds: 3})
 		require.NoError(t, err)
 		plan = m.finish(plan)
-		require.Equal(t, failover.TimedOut, plan.State)
+		require.Equal(t, cutover.TimedOut, plan.State)
 		require.Equal(t, status.SourceStillWritten, plan.Blockers[0].Code)
 		require.Equal(t, []string{"orders-0"}, plan.Blockers[0].Subjects)
 
-		plan, err = m.request(request{Kind: failover.Promote})
+		plan, err = m.request(request{Kind: cutover.Promote})
 		require.NoError(t, err)
-		again, err := m.request(request{Kind: failover.Promote})
+		again, err := m.request(request{Kind: cutover.Promote})
 		require.NoError(t, err)
 		require.Equal(t, plan.ID, again.ID)
 		plan, err = m.CancelCutover(m.ctx(), plan.ID)
 		require.NoError(t, err)
-		require.Equal(t, failover.Canceled, plan.State)
+		require.Equal(t, cutover.Canceled, plan.State)
 		stop()
 		w.a.produce("orders", 1)
 		w.b.AwaitValues("orders", w.a.Values("orders"))
@@ -116,12 +116,12 @@ func TestPromoteWaitsUntilTheTargetHasEveryRecord(t *testing.T) {
 		m.caughtUp()
 		rejecting := w.b.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.NotEnoughReplicas, Count: -1})
 		written := w.a.produce("orders", 3)
-		plan := m.finish(m.begin(request{Kind: failover.Promote, TimeoutSeconds: 5}))
-		require.Equal(t, failover.TimedOut, plan.State)
+		plan := m.finish(m.begin(request{Kind: cutover.Promote, TimeoutSeconds: 5}))
+		require.Equal(t, cutover.TimedOut, plan.State)
 		require.Equal(t, []status.Code{status.Lagging}, codes(plan.Blockers))
 
 		rejecting.Remove()
-		m.do(failover.Promote)
+		m.do(cutover.Promote)
 		require.Equal(t, written, w.b.Values("orders"))
 	})
 }
@@ -134,23 +134,23 @@ func TestUnsafeCutoversAreRefused(t *testing.T) {
 		}
 		m := w.run()
 		m.caughtUp()
-		_, err := m.request(request{Kind: failover.Promote, Topics: []string{"fine", "tpyo"}})
+		_, err := m.request(request{Kind: cutover.Promote, Topics: []string{"fine", "tpyo"}})
 		require.Equal(t, "invalid", codeOf(err))
-		m.refused(status.SourceReachable, failover.Failover, "fine")
-		m.refused(status.NotPromoted, failover.Failback)
+		m.refused(status.SourceReachable, cutover.Failover, "fine")
+		m.refused(status.NotPromoted, cutover.Failback)
 		w.a.begin("open", 1)
-		m.refused(status.OpenTransaction, failover.Promote, "open")
+		m.refused(status.OpenTransaction, cutover.Promote, "open")
 		require.NoError(t, m.post("topics/paused/pause", nil))
 		awaitState(m, "paused", status.StatePaused)
 		unmirrored := w.a.produce("paused", 1)
-		m.refused(status.PartitionPaused, failover.Promote, "paused")
+		m.refused(status.PartitionPaused, cutover.Promote, "paused")
 		_, err = w.b.Admin.DeleteTopic(t.Context(), "halted")
 		require.NoError(t, err)
 		w.b.create("halted", 1)
 		w.a.produce("halted", 1)
-		m.refused(status.PartitionHalted, failover.Promote, "halted")
+		m.refused(status.PartitionHalted, cutover.Promote, "halted")
 
-		plan, err := m.request(request{Kind: failover.Failover, Topics: []string{"paused"}, Accept: []status.Code{status.SourceReachable}})
+		plan, err := m.request(request{Kind: cutover.Failover, Topics: []string{"paused"}, Accept: []status.Code{status.SourceReachable}})
 		require.NoError(t, err)
 		plan = m.finish(plan)
 		require.EqualValues(t, 1, plan.Totals.Missing)
@@ -158,12 +158,12 @@ func TestUnsafeCutoversAreRefused(t *testing.T) {
 		require.Equal(t, unmirrored, m.stranded("paused"))
 
 		w.a.lose()
-		m.refused(status.SourceUnreachable, failover.Promote, "fine")
-		m.refused(status.SourceUnreachable, failover.Failback, "paused")
+		m.refused(status.SourceUnreachable, cutover.Promote, "fine")
+		m.refused(status.SourceUnreachable, cutover.Failback, "paused")
 		w.a.restore()
 		testkit.Await(t, func() error { _, err := w.a.Admin.DeleteTopic(t.Context(), "paused"); return err })
 		w.a.create("paused", 1)
-		m.refused(status.TopicRecreated, failover.Failback, "paused")
+		m.refused(status.TopicRecreated, cutover.Failback, "paused")
 	})
 }
 
@@ -202,11 +202,11 @@ func checkPromoteWaitsForAGroup(t *testing.T, w *world) {
 	}
 	m := w.run()
 	m.caughtUp()
-	plan, err := m.request(request{Kind: failover.Promote})
+	plan, err := m.request(request{Kind: cutover.Promote})
 	require.NoError(t, err)
 	m.awaitBlocker(plan, status.GroupActive)
 	require.NoError(t, consumer.CommitRecords(t.Context(), records...))
-	require.Equal(t, failover.Done, m.finish(plan).State)
+	require.Equal(t, cutover.Done, m.finish(plan).State)
 	require.Empty(t, w.b.consume("orders", all))
 	m.awaitStatus(status.StatePromoted, 1, status.FailedOver)
 	require.Error(t, m.Send(m.ctx(), http.MethodGet, "/readyz", nil, nil))
@@ -219,7 +219,7 @@ func TestReadinessShowsWhatAFailoverWouldLose(t *testing.T) {
 		w.a.produce("orders", 5)
 		w.a.consume("orders", 2)
 		m := w.run()
-		awaitReadiness := func(ok func(r *failover.Readiness) bool) (r failover.Readiness) {
+		awaitReadiness := func(ok func(r *cutover.Readiness) bool) (r cutover.Readiness) {
 			testkit.Await(t, func() (err error) {
 				if r, err = m.Readiness(m.ctx(), nil); err == nil && !ok(&r) {
 					err = fmt.Errorf("the readiness is %+v", r)
@@ -228,24 +228,24 @@ func TestReadinessShowsWhatAFailoverWouldLose(t *testing.T) {
 			})
 			return r
 		}
-		awaitReadiness(func(r *failover.Readiness) bool {
+		awaitReadiness(func(r *cutover.Readiness) bool {
 			return r.Failover == status.Ready && r.Ready && r.FailoverPossible && r.RecoveryPointRecords == 0 && r.RecoveryPointSeconds == 0 && r.Totals.ExactGroups == 1
 		})
 		require.NoError(t, m.post("topics/orders/pause", nil))
 		awaitState(m, "orders", status.StatePaused)
 		w.a.produce("orders", 3)
 		w.a.consume("orders", all)
-		r := awaitReadiness(func(r *failover.Readiness) bool { return len(r.Groups) == 1 && r.RecoveryPointSeconds > 0 })
+		r := awaitReadiness(func(r *cutover.Readiness) bool { return len(r.Groups) == 1 && r.RecoveryPointSeconds > 0 })
 		require.EqualValues(t, 3, r.RecoveryPointRecords)
 		require.Equal(t, status.NotReady, r.Failover)
 		require.Contains(t, conditionCodes(r.Problems), status.PartitionPaused)
 		// The readiness reads the source itself, and the failover knows only what the worker has seen.
 		m.awaitVerdict(m.Route, func(s *api.Status) bool { return s.Route.LagRecords == 3 })
 		w.a.lose()
-		awaitReadiness(func(r *failover.Readiness) bool {
+		awaitReadiness(func(r *cutover.Readiness) bool {
 			return !r.Ready && r.FailoverPossible && !r.SourceReachable && r.RecoveryPointRecords == -1
 		})
-		totals := m.do(failover.Failover).Totals
+		totals := m.do(cutover.Failover).Totals
 		require.EqualValues(t, -1, totals.Missing, "the source may have grown since it last responded")
 		require.EqualValues(t, 3, totals.MissingAtLeast)
 		require.NotRegexp(t, `^\d`, totals.MissingText(), "an unknown amount must not look like a number")
@@ -266,7 +266,7 @@ func TestStatusDuringAnOutageSaysWhetherAFailoverSucceeds(t *testing.T) {
 
 		w.b.lose()
 		require.False(t, m.awaitStatus(status.StateDegraded, 0, status.TargetUnreachable, status.SourceUnreachable).FailoverPossible)
-		m.refused(status.TargetUnreachable, failover.Failover)
+		m.refused(status.TargetUnreachable, cutover.Failover)
 	})
 }
 
@@ -286,11 +286,11 @@ func TestFailoverIsRefusedIfOnlyTheLeaderHasLostTheSource(t *testing.T) {
 		}
 		w.network.Set(leader.host, w.a.name, simulation.Refused)
 		awaitOutage(1)
-		other.refused(status.SourceReachable, failover.Failover)
+		other.refused(status.SourceReachable, cutover.Failover)
 
 		w.a.lose()
 		awaitOutage(0)
-		other.do(failover.Failover)
+		other.do(cutover.Failover)
 	})
 }
 
@@ -305,17 +305,17 @@ func TestOfflinePartitionDelaysOnlyItsTopic(t *testing.T) {
 		m := w.run()
 		m.caughtUp()
 		restore := w.a.takeOffline("broken", 1)
-		plan := m.begin(request{Kind: failover.Promote, DryRun: true})
+		plan := m.begin(request{Kind: cutover.Promote, DryRun: true})
 		require.Contains(t, codes(plan.Warnings), status.SourcePartitionOffline)
 		restore()
 
 		restore = w.b.takeOffline("broken", 1)
-		req := accepting(failover.Failover, status.SourceReachable)
+		req := accepting(cutover.Failover, status.SourceReachable)
 		req.TimeoutSeconds, req.DryRun = 1, true
 		require.Contains(t, codes(m.begin(req).Warnings), status.TargetPartitionOffline)
 		req.DryRun = false
 		plan = m.finish(m.begin(req))
-		require.Equal(t, failover.TimedOut, plan.State)
+		require.Equal(t, cutover.TimedOut, plan.State)
 		require.Equal(t, []string{"broken"}, plan.Remaining)
 		require.Equal(t, []string{"broken-1"}, plan.Blockers[0].Subjects)
 		require.Equal(t, 1, m.count(events.TopicPromoted))
@@ -335,13 +335,13 @@ func TestGroupThatWouldSkipRecordsBlocksAPromoteUntilItIsRepaired(t *testing.T) 
 		w.b.AwaitCommitted(group, "orders", 0, 2)
 		w.b.AwaitValues("orders", written)
 		w.b.consume("orders", 7) // a trial of the consumer on the standby
-		m.refused(status.GroupSkipsRecords, failover.Promote)
-		require.EqualValues(t, 7, m.begin(request{Kind: failover.Promote, DryRun: true}).Totals.Skips)
+		m.refused(status.GroupSkipsRecords, cutover.Promote)
+		require.EqualValues(t, 7, m.begin(request{Kind: cutover.Promote, DryRun: true}).Totals.Skips)
 		m.succeed("groups", "sync", group, "--force")
 
 		w.a.Commit("unselected", "orders", 0, 1)
-		m.refused(status.GroupNotSelected, failover.Promote)
-		m.complete(accepting(failover.Promote, status.GroupNotSelected))
+		m.refused(status.GroupNotSelected, cutover.Promote)
+		m.complete(accepting(cutover.Promote, status.GroupNotSelected))
 		require.Equal(t, written, append(read, w.b.consume("orders", all)...))
 	})
 }

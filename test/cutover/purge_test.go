@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -58,7 +58,7 @@ func (w *world) requireNoLoss(m *process) {
 }
 
 // requireOnlyStateWarning checks the warnings of a promote. The offsets differ, so the state directories are not valid.
-func requireOnlyStateWarning(t *testing.T, warnings []failover.Finding) {
+func requireOnlyStateWarning(t *testing.T, warnings []cutover.Finding) {
 	t.Helper()
 	require.Equal(t, []status.Code{status.StreamsStateInvalid}, codes(warnings))
 }
@@ -111,7 +111,7 @@ func TestRecordsThatArePurgedDuringAnOutageAreNoLoss(t *testing.T) {
 				loading.Remove()
 				w.requireNoLoss(m)
 
-				plan := m.do(failover.Promote)
+				plan := m.do(cutover.Promote)
 				requireOnlyStateWarning(t, plan.Warnings)
 				require.Equal(t, 1, plan.Totals.ExactGroups)
 				require.Equal(t, unread, w.b.consume(repartition, all))
@@ -140,7 +140,7 @@ func TestRecordsThatArePurgedAfterACrashAreNoLoss(t *testing.T) {
 		m.awaitProblems()
 		require.Zero(t, m.count(events.SourceTruncated)+m.count(events.RangeSkipped))
 		w.verify(m)
-		requireOnlyStateWarning(t, m.do(failover.Promote).Warnings)
+		requireOnlyStateWarning(t, m.do(cutover.Promote).Warnings)
 		require.Equal(t, unread, w.b.consume(repartition, all))
 	})
 }
@@ -161,7 +161,7 @@ func readBeforeDeletion() map[string]int {
 	return map[string]int{repartition: 4, subscribers: 3, "orders": 4, "other-count-repartition": 4}
 }
 
-func topicsOf(gaps []failover.Gap) (topics []string) {
+func topicsOf(gaps []cutover.Gap) (topics []string) {
 	for i := range gaps {
 		topics = append(topics, gaps[i].Topic)
 	}
@@ -198,13 +198,13 @@ func TestFailbackIsBlockedByDeletedRecordsUnlessTheyWerePurged(t *testing.T) {
 		m.failOverEarly()
 		left, lost := w.b.deleteFour(), []string{subscribers, "orders", "other-count-repartition"}
 		for _, topic := range lost {
-			m.refused(status.LogTruncated, failover.Failback, topic)
+			m.refused(status.LogTruncated, cutover.Failback, topic)
 		}
-		require.Empty(t, m.do(failover.Failback, repartition).Warnings)
+		require.Empty(t, m.do(cutover.Failback, repartition).Warnings)
 		w.a.AwaitValues(repartition, left[repartition])
 		require.Empty(t, m.on(reverse).gaps())
 
-		m.complete(accepting(failover.Failback, status.LogTruncated))
+		m.complete(accepting(cutover.Failback, status.LogTruncated))
 		w.a.AwaitValues("orders", left["orders"])
 		require.Equal(t, lost, topicsOf(m.on(reverse).gaps()))
 	})
@@ -242,19 +242,19 @@ func TestApplicationThatPurgesMovesBackAndForth(t *testing.T) {
 		for move := 1; move <= 4; move++ {
 			w.requireNoLoss(m)
 			reversed := move == 3
-			plan := m.complete(request{Kind: failover.Promote, Reverse: reversed})
+			plan := m.complete(request{Kind: cutover.Promote, Reverse: reversed})
 			requireOnlyStateWarning(t, plan.Warnings)
 			require.Equal(t, 1, plan.Totals.ExactGroups, move)
 			work(to, move)
 			work(to, move)
 			if !reversed {
 				w.verify(m)
-				require.Empty(t, m.do(failover.Failback).Warnings, move)
+				require.Empty(t, m.do(cutover.Failback).Warnings, move)
 			}
 			from, to = to, from
 		}
 		w.requireNoLoss(m)
-		requireOnlyStateWarning(t, m.do(failover.Promote).Warnings)
+		requireOnlyStateWarning(t, m.do(cutover.Promote).Warnings)
 		for topic := range written {
 			require.Equal(t, written[topic], append(read[topic], to.consume(topic, all)...), topic)
 		}
@@ -279,11 +279,11 @@ func TestFailbackAfterACrashAndAPurgeOnBothSites(t *testing.T) {
 		w.a.lose()
 
 		m = w.run()
-		m.do(failover.Failover)
+		m.do(cutover.Failover)
 		w.b.produce(repartition, 1)
 		w.b.process(repartition, all)
 		w.a.restore()
-		require.Equal(t, []status.Code{status.StrandedRecords}, codes(m.do(failover.Failback).Warnings))
+		require.Equal(t, []status.Code{status.StrandedRecords}, codes(m.do(cutover.Failback).Warnings))
 		require.Equal(t, stranded, m.stranded(repartition))
 	})
 }
@@ -301,13 +301,13 @@ func TestUndoAfterTheApplicationHasPurgedTheSource(t *testing.T) {
 			w.a.transact(repartition)
 			w.a.process(repartition, all)
 			w.a.produce(repartition, 1)
-			require.Empty(t, m.do(failover.Undo).Warnings)
+			require.Empty(t, m.do(cutover.Undo).Warnings)
 			m.caughtUp()
 			m.awaitProblems()
 		}
 		require.Zero(t, m.count(events.SourceTruncated))
 		require.Empty(t, m.gaps())
-		m.do(failover.Promote)
+		m.do(cutover.Promote)
 		require.Equal(t, w.a.consume(repartition, all), w.b.consume(repartition, all))
 	})
 }
@@ -355,8 +355,8 @@ func TestDelayedTopicDelaysTheOtherTopicsOfItsApplication(t *testing.T) {
 		m.caughtUp()
 		m.awaitProblems()
 		restore := w.b.takeOffline(repartition, 1)
-		plan := m.begin(request{Kind: failover.Promote})
-		delayed := m.awaitPlan(plan.ID, func(now *failover.Plan) bool { return !slices.Contains(now.Remaining, "unrelated") })
+		plan := m.begin(request{Kind: cutover.Promote})
+		delayed := m.awaitPlan(plan.ID, func(now *cutover.Plan) bool { return !slices.Contains(now.Remaining, "unrelated") })
 		require.Equal(t, []string{repartition, "orders"}, delayed.Remaining)
 		restore()
 		m.requireDone(plan)

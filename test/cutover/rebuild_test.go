@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -58,7 +58,7 @@ func TestRebuildExportsWhatTheStandbyLacksAndKeepsTheSettings(t *testing.T) {
 		require.Equal(t, slices.Concat(history, mirrored, stranded), w.a.Values("orders"))
 
 		file := filepath.Join(t.TempDir(), "unique.jsonl")
-		var plan failover.Plan
+		var plan cutover.Plan
 		require.NoError(t, json.Unmarshal(m.succeed("failback", "--rebuild", "--export-stranded", file, "--yes", "-o", "json"), &plan))
 		require.Subset(t, codes(plan.Warnings), []status.Code{status.TopicRebuilt, status.PartitionsAdded, status.ConfigDiffers})
 		require.Len(t, plan.UniqueRecords, 2)
@@ -66,7 +66,7 @@ func TestRebuildExportsWhatTheStandbyLacksAndKeepsTheSettings(t *testing.T) {
 		require.NoError(t, err)
 		var exported []string
 		for line := range strings.Lines(string(lines)) {
-			var r failover.GapRecord
+			var r cutover.GapRecord
 			require.NoError(t, json.Unmarshal([]byte(line), &r))
 			exported = append(exported, string(r.Value))
 		}
@@ -81,8 +81,8 @@ func TestRebuildExportsWhatTheStandbyLacksAndKeepsTheSettings(t *testing.T) {
 		w.a.Reconnect() // the earlier client has the ID of the deleted topic
 		w.b.AwaitValues("orders", slices.Concat(mirrored, w.a.produce("orders", 1)))
 		m.promoteAndReverse()
-		m.do(failover.Promote)
-		require.Empty(t, m.complete(request{Kind: failover.Failback, Rebuild: true}).UniqueRecords)
+		m.do(cutover.Promote)
+		require.Empty(t, m.complete(request{Kind: cutover.Failback, Rebuild: true}).UniqueRecords)
 	})
 }
 
@@ -92,8 +92,8 @@ func TestRebuildOfAReplacedSourceNeedsAllTopicsPromoted(t *testing.T) {
 		w.a.create("other", 1)
 		m := w.run()
 		m.caughtUp()
-		m.do(failover.Promote, "orders")
+		m.do(cutover.Promote, "orders")
 		w.replace(w.a)
-		m.refuses(status.NotPromoted, request{Kind: failover.Failback, Rebuild: true, Topics: []string{"orders"}})
+		m.refuses(status.NotPromoted, request{Kind: cutover.Failback, Rebuild: true, Topics: []string{"orders"}})
 	})
 }

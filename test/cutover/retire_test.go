@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -17,17 +17,17 @@ func TestRetiredRouteIsHealthyWithoutItsSource(t *testing.T) {
 		written := w.a.produce("orders", 2)
 		m := w.run()
 		m.caughtUp()
-		m.refused(status.NotPromoted, failover.Retire)
+		m.refused(status.NotPromoted, cutover.Retire)
 		w.a.lose()
-		m.do(failover.Failover)
+		m.do(cutover.Failover)
 
-		forecast := m.begin(request{Kind: failover.Retire, DryRun: true})
+		forecast := m.begin(request{Kind: cutover.Retire, DryRun: true})
 		require.True(t, forecast.WholeRoute)
 		require.EqualValues(t, -1, forecast.Totals.Missing)
 		require.Equal(t, []status.Code{status.StrandedUnknown}, codes(forecast.Warnings))
 		m.awaitStatus(status.StatePromoted, 1, status.FailedOver)
-		require.Equal(t, forecast.Warnings, m.do(failover.Retire).Warnings)
-		m.do(failover.Retire) // the second command does nothing
+		require.Equal(t, forecast.Warnings, m.do(cutover.Retire).Warnings)
+		m.do(cutover.Retire) // the second command does nothing
 		require.Equal(t, 1, m.count(events.TopicRetired))
 		m.awaitStatus(status.StateRetired, 0)
 
@@ -50,7 +50,7 @@ func TestRetiredRouteIsHealthyWithoutItsSource(t *testing.T) {
 		m.caughtUp()
 		m.awaitStatus(status.StateRetired, 0)
 
-		plan := m.do(failover.Failback)
+		plan := m.do(cutover.Failback)
 		require.EqualValues(t, 1, plan.Totals.Missing)
 		w.a.AwaitValues("orders", append(written, w.b.produce("orders", 2)...))
 	})
@@ -62,11 +62,11 @@ func TestRetiringSomeTopicsLeavesTheOthersMirrored(t *testing.T) {
 		w.a.create("other", 1)
 		m := w.run()
 		m.caughtUp()
-		m.do(failover.Promote, "orders")
+		m.do(cutover.Promote, "orders")
 		w.a.produce("orders", 2)
-		m.refused(status.NotPromoted, failover.Retire, ".*")
+		m.refused(status.NotPromoted, cutover.Retire, ".*")
 
-		result := m.do(failover.Retire)
+		result := m.do(cutover.Retire)
 		require.Equal(t, []string{"orders"}, result.Topics)
 		require.False(t, result.WholeRoute)
 		require.EqualValues(t, 2, result.Totals.Missing)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
@@ -166,10 +166,10 @@ func (d *deployment) startFile(processes int, file string) {
 func (d *deployment) last() *process { return d.processes[len(d.processes)-1] }
 
 // cutover runs promote, failover or failback once. The command itself must wait for a leader.
-func (p *process) cutover(kind failover.Kind, route string) (plan failover.Plan) {
+func (p *process) cutover(kind cutover.Kind, route string) (plan cutover.Plan) {
 	p.t.Helper()
 	require.NoError(p.t, json.Unmarshal(p.succeed(string(kind), "--route", route, "--yes", "-o", "json"), &plan))
-	require.Equal(p.t, failover.Done, plan.State, plan.Reason)
+	require.Equal(p.t, cutover.Done, plan.State, plan.Reason)
 	return plan
 }
 
@@ -183,13 +183,13 @@ func (d *deployment) awaitMirrored(s *stream) {
 }
 
 // readiness returns the verdict of `causeway failover --dry-run`.
-func (d *deployment) readiness(route string) (failover.Readiness, error) {
+func (d *deployment) readiness(route string) (cutover.Readiness, error) {
 	var report struct {
-		Readiness failover.Readiness `json:"readiness"`
+		Readiness cutover.Readiness `json:"readiness"`
 	}
 	result := d.last().command("failover", "--dry-run", "--route", route, "-o", "json")
 	if err := result.Err(); err != nil {
-		return failover.Readiness{}, err
+		return cutover.Readiness{}, err
 	}
 	err := json.Unmarshal([]byte(result.Stdout), &report)
 	return report.Readiness, err
@@ -219,14 +219,14 @@ func (s *stream) useTarget() {
 func (d *deployment) promote(s *stream) {
 	d.t.Helper()
 	d.awaitReady(s)
-	d.last().cutover(failover.Promote, s.route)
+	d.last().cutover(cutover.Promote, s.route)
 	s.useTarget()
 }
 
 // failBack reverses the route of a stream whose clients have moved.
 func (d *deployment) failBack(s *stream) {
 	d.t.Helper()
-	d.last().cutover(failover.Failback, s.route)
+	d.last().cutover(cutover.Failback, s.route)
 	d.awaitMirrored(s)
 }
 
@@ -256,7 +256,7 @@ func (d *deployment) loseSite(lost *site, tail bool) {
 
 	d.processes = []*process{d.run()}
 	for _, s := range affected {
-		d.last().cutover(failover.Failover, s.route)
+		d.last().cutover(cutover.Failover, s.route)
 		s.useTarget()
 		d.last().awaitVerdict(s.route, func(v *api.Status) bool {
 			return v.Route.Promoted && !v.Route.Healthy && status.Has(v.Route.Conditions, status.FailedOver)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkad"
@@ -76,7 +76,7 @@ func TestRunningClientsMove(t *testing.T) {
 // awaitReady waits until the dry run has no blocker, and requires that it lists every client.
 func (s *site) awaitReady() {
 	s.t.Helper()
-	var report failover.Plan
+	var report cutover.Plan
 	testkit.Await(s.t, func() error {
 		err := s.cli("wait", "--timeout", "30s").Err()
 		err = errors.Join(err, s.command(&report, "promote", "--reverse", "--dry-run"))
@@ -149,10 +149,10 @@ func (s *site) promote(name string) {
 	s.t.Helper()
 	for attempt, from := 1, s.generation; s.generation == from; attempt++ {
 		s.begin(name)
-		var plan failover.Plan
+		var plan cutover.Plan
 		// A hold has a fixed time limit, which a busy machine can exceed. The clients must then continue on the old cluster.
 		err := s.command(&plan, "promote", "--reverse", "--yes", "--timeout", "2m")
-		if plan.State != failover.TimedOut || attempt == 3 {
+		if plan.State != cutover.TimedOut || attempt == 3 {
 			require.NoError(s.t, err)
 		}
 		s.finish(&plan)
@@ -160,7 +160,7 @@ func (s *site) promote(name string) {
 }
 
 // finish waits until all gateways and clients use the cluster that is active after a cutover.
-func (s *site) finish(plan *failover.Plan) {
+func (s *site) finish(plan *cutover.Plan) {
 	s.t.Helper()
 	var steps []string
 	for _, step := range plan.Steps {
@@ -169,7 +169,7 @@ func (s *site) finish(plan *failover.Plan) {
 		}
 	}
 	s.t.Log(plan.Started.Format("15:04:05.000"), plan.State, plan.Reason, steps)
-	if plan.State == failover.Done {
+	if plan.State == cutover.Done {
 		s.active, s.standby, s.generation = s.standby, s.active, s.generation+1
 	}
 	s.awaitMetric("causeway_gateway_generation", s.generation, s.Gateways...)
@@ -224,7 +224,7 @@ func (s *site) promoteWithFault() {
 	var (
 		stateful, stateless = s.Gateways[0], s.Gateways[1]
 		generation          = s.generation
-		plan                failover.Plan
+		plan                cutover.Plan
 	)
 	restart := func(p *kafkad.Process) func() {
 		return func() { require.NoError(s.t, errors.Join(p.Kill(), p.Launch())) }
@@ -249,15 +249,15 @@ func (s *site) promoteWithFault() {
 	start, exited := time.Now(), make(chan error, 1)
 	go func() {
 		defer close(exited) // the command can fail the test, which ends this goroutine
-		exited <- s.command(&failover.Plan{}, "promote", "--reverse", "--yes", "--timeout", testkit.Timeout.String())
+		exited <- s.command(&cutover.Plan{}, "promote", "--reverse", "--yes", "--timeout", testkit.Timeout.String())
 	}()
 	awaitPlan := func(what string, reached func() bool) {
 		// A cutover may run until its own timeout, so this wait must be longer.
 		require.NoError(s.t, kafkad.Poll(s.t.Context(), 2*testkit.Timeout, func(context.Context) error {
-			var plans []failover.Plan
+			var plans []cutover.Plan
 			err := s.command(&plans, "cutovers", "list")
 			for _, plan = range plans {
-				if plan.Kind == failover.Promote && plan.Started.After(start) && (plan.State != failover.Running || reached()) {
+				if plan.Kind == cutover.Promote && plan.Started.After(start) && (plan.State != cutover.Running || reached()) {
 					return nil
 				}
 			}
@@ -267,17 +267,17 @@ func (s *site) promoteWithFault() {
 	awaitPlan("the cutover to start", func() bool { return true })
 	s.awaitMetric("causeway_gateway_holding", 1, stateless)
 	if !fault.stays {
-		step := slices.IndexFunc(plan.Steps, func(step failover.Step) bool { return step.Name == after })
-		awaitPlan("step "+after, func() bool { return plan.Steps[step].State == failover.Done })
+		step := slices.IndexFunc(plan.Steps, func(step cutover.Step) bool { return step.Name == after })
+		awaitPlan("step "+after, func() bool { return plan.Steps[step].State == cutover.Done })
 	}
 	fault.inject()
 	err := <-exited
 	awaitPlan("the cutover to end", func() bool { return false })
 	if fault.stays {
 		require.NoError(s.t, stateless.Resume())
-		require.NotEqual(s.t, failover.Done, plan.State)
+		require.NotEqual(s.t, cutover.Done, plan.State)
 	}
-	if plan.State != failover.Done {
+	if plan.State != cutover.Done {
 		require.Error(s.t, err)
 	}
 	s.finish(&plan)
@@ -290,7 +290,7 @@ func (s *site) promoteWithFault() {
 // failOver cuts the mirror off, so that every consumer gets ahead of it, and then kills the source.
 func (s *site) failOver() {
 	s.awaitReady()
-	var dryRun failover.Plan
+	var dryRun cutover.Plan
 	_ = s.command(&dryRun, "failover", "--dry-run") // the exit code is that of the readiness
 	require.NotEmpty(s.t, dryRun.Clients)
 	for _, move := range dryRun.Clients { // sarama does not validate its position (KIP-320)
@@ -313,7 +313,7 @@ func (s *site) failOver() {
 		return nil
 	}))
 	s.failedAt = time.Now()
-	var report failover.Plan
+	var report cutover.Plan
 	require.NoError(s.t, s.command(&report, "failover", "--yes"))
 	s.finish(&report)
 	s.awaitProgress() // a member can read new records before it notices that it must rejoin
@@ -322,7 +322,7 @@ func (s *site) failOver() {
 	onTarget := s.read(s.active)
 	var lost int
 	for record, r := range onSource {
-		i := slices.IndexFunc(report.Partitions, func(p failover.Partition) bool { return p.Topic == r.Topic && p.Partition == r.Partition })
+		i := slices.IndexFunc(report.Partitions, func(p cutover.Partition) bool { return p.Topic == r.Topic && p.Partition == r.Partition })
 		require.NotEqual(s.t, -1, i)
 		if r.Offset < int64(report.Partitions[i].SourceOffset) {
 			require.NotNil(s.t, onTarget[record], "%v is lost, but the report says that it was mirrored", record)

@@ -18,7 +18,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/program"
@@ -187,46 +187,46 @@ const cutoversPath = "/api/v1/cutovers"
 // StartCutover starts a cutover of any kind, and returns its plan without waiting. If the same cutover is
 // running or done, it returns that plan. A refusal is an *Error with status 409 whose code is a status.Code. A dry
 // run is never refused; its plan lists the blockers.
-func (c *Client) StartCutover(ctx context.Context, req failover.Request) (plan failover.Plan, err error) {
+func (c *Client) StartCutover(ctx context.Context, req cutover.Request) (plan cutover.Plan, err error) {
 	err = c.Send(ctx, http.MethodPost, cutoversPath, req, &plan)
 	return plan, err
 }
 
 // Cutover returns the progress or the report of a plan.
-func (c *Client) Cutover(ctx context.Context, id string) (plan failover.Plan, err error) {
+func (c *Client) Cutover(ctx context.Context, id string) (plan cutover.Plan, err error) {
 	err = c.Get(ctx, cutoversPath+"/"+url.PathEscape(id), nil, &plan)
 	return plan, err
 }
 
 // CancelCutover cancels a plan that has changed nothing yet. Otherwise the error has status 409.
-func (c *Client) CancelCutover(ctx context.Context, id string) (plan failover.Plan, err error) {
+func (c *Client) CancelCutover(ctx context.Context, id string) (plan cutover.Plan, err error) {
 	err = c.Send(ctx, http.MethodPost, cutoversPath+"/"+url.PathEscape(id)+"/cancel", nil, &plan)
 	return plan, err
 }
 
 // Cutovers lists the stored plans, oldest first, without their partitions and groups.
-func (c *Client) Cutovers(ctx context.Context) ([]failover.Plan, error) {
-	return All[failover.Plan](ctx, c, cutoversPath, nil)
+func (c *Client) Cutovers(ctx context.Context) ([]cutover.Plan, error) {
+	return All[cutover.Plan](ctx, c, cutoversPath, nil)
 }
 
 // Promotions lists the promoted topics.
-func (c *Client) Promotions(ctx context.Context) ([]failover.Promotion, error) {
-	return All[failover.Promotion](ctx, c, "/api/v1/promotions", nil)
+func (c *Client) Promotions(ctx context.Context) ([]cutover.Promotion, error) {
+	return All[cutover.Promotion](ctx, c, "/api/v1/promotions", nil)
 }
 
 // Gaps lists the known gaps.
-func (c *Client) Gaps(ctx context.Context) ([]failover.Gap, error) {
-	return All[failover.Gap](ctx, c, "/api/v1/gaps", nil)
+func (c *Client) Gaps(ctx context.Context) ([]cutover.Gap, error) {
+	return All[cutover.Gap](ctx, c, "/api/v1/gaps", nil)
 }
 
 // Readiness describes what a failover would leave behind. topics holds patterns; none means the whole route.
-func (c *Client) Readiness(ctx context.Context, topics []string) (r failover.Readiness, err error) {
+func (c *Client) Readiness(ctx context.Context, topics []string) (r cutover.Readiness, err error) {
 	err = c.Get(ctx, "/api/v1/readiness", url.Values{"topics": topics}, &r)
 	return r, err
 }
 
 // AcceptGaps accepts gaps that Gaps has returned.
-func (c *Client) AcceptGaps(ctx context.Context, gaps []failover.Gap) error {
+func (c *Client) AcceptGaps(ctx context.Context, gaps []cutover.Gap) error {
 	const perRequest = 100 // the server limits the size of a request
 	for some := range slices.Chunk(gaps, perRequest) {
 		if err := c.Send(ctx, http.MethodPost, "/api/v1/gaps/accept", api.AcceptGaps{Gaps: some}, nil); err != nil {
@@ -237,9 +237,9 @@ func (c *Client) AcceptGaps(ctx context.Context, gaps []failover.Gap) error {
 }
 
 // GapRecords calls each with every page of the records of a gap that Gaps has returned, in order.
-func (c *Client) GapRecords(ctx context.Context, g failover.Gap, each func(failover.GapPage) error) error {
+func (c *Client) GapRecords(ctx context.Context, g cutover.Gap, each func(cutover.GapPage) error) error {
 	for {
-		var page failover.GapPage
+		var page cutover.GapPage
 		if err := c.Send(ctx, http.MethodPost, "/api/v1/gaps/records", g, &page); err != nil {
 			return err
 		}

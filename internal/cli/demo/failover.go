@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/backoff"
@@ -121,20 +121,20 @@ func (d *failoverDemo) groupIsSynced(ctx context.Context) bool {
 }
 
 // cutOver runs a cutover to its end, and prints its steps.
-func (d *failoverDemo) cutOver(ctx context.Context, request failover.Request) (failover.Plan, error) {
+func (d *failoverDemo) cutOver(ctx context.Context, request cutover.Request) (cutover.Plan, error) {
 	ctx, cancel := context.WithTimeout(ctx, failoverTimeout)
 	defer cancel()
 	plan, err := d.api.StartCutover(ctx, request)
 	for id := plan.ID; err == nil && !plan.State.Finished(); {
 		backoff.Sleep(ctx, failoverPoll)
 		if plan, err = d.api.Cutover(ctx, id); client.Retriable(err) {
-			plan.State, err = failover.Running, ctx.Err() // a direction is unavailable while it starts or is removed
+			plan.State, err = cutover.Running, ctx.Err() // a direction is unavailable while it starts or is removed
 		}
 	}
 	if err != nil {
 		return plan, err
 	}
-	if plan.State != failover.Done {
+	if plan.State != cutover.Done {
 		return plan, errors.New(plan.Reason)
 	}
 	for _, step := range plan.Steps {
@@ -144,8 +144,8 @@ func (d *failoverDemo) cutOver(ctx context.Context, request failover.Request) (f
 }
 
 func (d *failoverDemo) failOver(ctx context.Context) error {
-	plan, err := d.cutOver(ctx, failover.Request{
-		Options: failover.Options{Kind: failover.Failover},
+	plan, err := d.cutOver(ctx, cutover.Request{
+		Options: cutover.Options{Kind: cutover.Failover},
 		Topics:  []string{failoverTopic},
 	})
 	if err != nil {

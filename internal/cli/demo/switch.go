@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/backoff"
@@ -80,7 +80,7 @@ func (d *switchDemo) runSwitches(ctx context.Context, apiURL string) error {
 			return err
 		}
 		d.out.Printf("%d. causeway promote --reverse --yes", step+2)
-		if _, err := d.cutOver(ctx, failover.Request{Options: failover.Options{Kind: failover.Promote, Reverse: true}}); err != nil {
+		if _, err := d.cutOver(ctx, cutover.Request{Options: cutover.Options{Kind: cutover.Promote, Reverse: true}}); err != nil {
 			return fmt.Errorf("the switch failed: %w", err)
 		}
 		next := d.gateway.Generation + 1

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/causeway-mirror/causeway/controller/failover"
+	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -19,7 +19,7 @@ type gap struct {
 
 // gapsOf returns the known gaps of a partition of this cluster, sorted by offset, and adds them to the result. A gap
 // whose end is unknown ends at end. Gaps of a deleted topic with the same name are ignored.
-func (s *side) gapsOf(known []failover.Gap, p route.Partition, end int64, found *Result) (gaps []gap) {
+func (s *side) gapsOf(known []cutover.Gap, p route.Partition, end int64, found *Result) (gaps []gap) {
 	id := s.ids[p.Topic]
 	for _, g := range known {
 		// The topic ID identifies the cluster even if the flags give it another name than the mirror does.

@@ -1,0 +1,452 @@
+package cutover
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/storetest"
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
+
+func TestMain(m *testing.M) { testkit.Main(m) }
+
+func orders() route.Partition { return route.Partition{Topic: "orders"} }
+
+// newCluster returns a cluster whose topic orders has n records of a size in bytes.
+func newCluster(t *testing.T, n, size int) *Cluster {
+	t.Helper()
+	fake := kfaketest.NewCluster(t, kfake.SeedTopics(1, "orders"))
+	producer := kfaketest.NewClient(t, fake, kgo.DefaultProduceTopic("orders"), kgo.ProducerLinger(0))
+	for range n { // all records are equal, also between two clusters
+		require.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Value: make([]byte, size), Timestamp: time.UnixMilli(1)}).FirstErr())
+	}
+	client, err := wire.NewClient(cluster.Config{Name: "c", Bootstrap: fake.ListenAddrs()}, hclog.NewNullLogger())
+	require.NoError(t, err)
+	t.Cleanup(client.Close)
+	return &Cluster{ReadCommitted: true, Client: client}
+}
+
+// fakeRoute is the durable state of a route. It implements Store, Mirror and Opposite, and calls wrote after each write.
+type fakeRoute struct {
+	*storetest.Dir
+
+	wrote    func()
+	assigned atomic.Bool
+	manager  *Manager
+}
+
+func (r *fakeRoute) write(ctx context.Context, do func() error) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	defer r.wrote()
+	return do()
+}
+
+func (r *fakeRoute) SwapDocument(ctx context.Context, name string, old, next []byte) error {
+	return r.write(ctx, func() error { return r.Store.SwapDocument(ctx, name, old, next) })
+}
+
+func (r *fakeRoute) BeginAll(ctx context.Context, all []offsets.BeginRequest) error {
+	return r.write(ctx, func() error { return r.Store.BeginAll(ctx, all) })
+}
+
+func (r *fakeRoute) Stop(ctx context.Context, _ []string) error {
+	return r.write(ctx, func() error { r.assigned.Store(false); return nil })
+}
+
+func (r *fakeRoute) Resume(ctx context.Context, _ map[string]int32) error {
+	return r.write(ctx, func() error { r.assigned.Store(true); return nil })
+}
+
+func (r *fakeRoute) Topics(context.Context) (map[string]Topic, error) {
+	topics := map[string]Topic{"orders": {Target: "orders", Partitions: 1}}
+	maps.DeleteFunc(topics, func(string, Topic) bool { return !r.assigned.Load() })
+	return topics, nil
+}
+
+func (*fakeRoute) Status(context.Context) (*status.Status, error) {
+	p := status.UnknownPartition(orders())
+	p.State = status.StateMirroring
+	return &status.Status{Partitions: []status.Partition{p}}, nil
+}
+
+func (*fakeRoute) OnlyMarked(context.Context) (map[string]Topic, error) {
+	return map[string]Topic{}, nil
+}
+
+func (*fakeRoute) Marks(context.Context) (map[string]loops.Promotion, error) {
+	return map[string]loops.Promotion{}, nil
+}
+
+func (*fakeRoute) MarkedTopics(context.Context, bool) ([]string, error) { return nil, nil }
+
+func (*fakeRoute) Permit(string, string) error                       { return nil }
+func (*fakeRoute) Paused() bool                                      { return false }
+func (*fakeRoute) Others() Others                                    { return Others{} }
+func (*fakeRoute) Allows(map[string]Topic) error                     { return nil }
+func (*fakeRoute) Discover(context.Context) error                    { return nil }
+func (*fakeRoute) CommitCheckpoints(context.Context)                 {}
+func (*fakeRoute) Stopped(context.Context, []string) error           { return nil }
+func (*fakeRoute) MarkPromoted(context.Context) error                { return nil }
+func (*fakeRoute) DeleteLoopMarkers(context.Context, []string) error { return nil }
+func (*fakeRoute) Prepare(context.Context) error                     { return nil }
+func (*fakeRoute) Rebind(context.Context) error                      { return nil }
+func (*fakeRoute) RemoveReverse(context.Context) error               { return nil }
+func (*fakeRoute) SetShare(context.Context, control.Share) error     { return nil }
+func (*fakeRoute) Check(context.Context, map[string]Topic) error     { return nil }
+func (*fakeRoute) Select([]string) (map[string]string, error)        { return map[string]string{}, nil }
+func (*fakeRoute) Unmirrored() []string                              { return nil }
+func (*fakeRoute) Patterns() []string                                { return nil }
+func (*fakeRoute) Excluded(string) bool                              { return false }
+func (r *fakeRoute) Manager() (*Manager, bool)                       { return r.manager, true }
+
+// pair is a route that has mirrored the source offsets 2 to 4 to the target offsets 0 to 2, and its reverse direction.
+type pair struct {
+	t                *testing.T
+	a, b             *Cluster
+	forward, reverse *fakeRoute
+	writesLeft       atomic.Int64 // the leader is killed when this reaches 0
+	kill             func()
+
+	sourceAdmin, targetAdmin TopicAdmin // only a rebuild needs them
+}
+
+func newPair(t *testing.T, a, b *Cluster) *pair {
+	t.Helper()
+	p := &pair{t: t, a: a, b: b}
+	open := func() *fakeRoute {
+		store, err := storetest.OpenDir(t.TempDir())
+		require.NoError(t, err)
+		t.Cleanup(func() { require.NoError(t, store.Close()) })
+		return &fakeRoute{Dir: store, wrote: func() {
+			if p.writesLeft.Add(-1) == 0 {
+				p.kill()
+			}
+		}}
+	}
+	p.forward, p.reverse = open(), open()
+	p.forward.assigned.Store(true)
+	var m offsets.MapBuilder
+	m.Add(2, 0, 3)
+	require.NoError(t, p.forward.Begin(t.Context(), nil, offsets.Checkpoint{Partition: orders(), SourceOffset: 5, TargetOffset: 3, ProducerID: 7, LeaderEpoch: -1, Clean: true}.WithMap(&m)))
+	return p
+}
+
+// start starts a new leader, which runs until ctx ends.
+func (p *pair) start(ctx context.Context) *sync.WaitGroup {
+	var leader sync.WaitGroup
+	cfg := DefaultConfig()
+	cfg.Quiet = 0
+	cfg.Poll = time.Millisecond
+	cfg.ReadTimeout = time.Minute
+	cfg.CreatesTopics = true
+	manage := func(name string, r, other *fakeRoute, source, target *Cluster) {
+		log, reg := hclog.NewNullLogger(), prometheus.NewRegistry()
+		r.manager = New(cfg, Deps{
+			PurgedOnTarget: new(groups.Client).Purged, // it sends no request without a repartition topic
+
+			Log: log, Registerer: reg, Events: events.NewLog(route.Route{}, "", 10, log, reg),
+			Route: route.Route{Name: name}, Store: r, Mirror: r, Opposite: other, Source: source, Target: target,
+			SourceAdmin: p.sourceAdmin, TargetAdmin: p.targetAdmin, AddedHeaders: func(string) []batch.Header { return nil },
+		})
+	}
+	manage("a-b", p.forward, p.reverse, p.a, p.b)
+	manage("a-b"+route.ReverseSuffix, p.reverse, p.forward, p.b, p.a)
+	runs := []func(context.Context) error{p.forward.manager.Lead(ctx), p.reverse.manager.Lead(ctx)}
+	for _, run := range runs {
+		leader.Go(func() { _ = run(ctx) })
+	}
+	_, _ = p.reverse.manager.leading(ctx) // Start reports the end of the term
+	return &leader
+}
+
+// lead runs a cutover with a new leader. It returns false if the leader was killed.
+func (p *pair) lead(req Request) (Plan, bool) {
+	ctx, kill := context.WithCancel(p.t.Context())
+	p.kill = kill
+	defer p.start(ctx).Wait()
+	defer kill()
+	plan, err := p.forward.manager.Start(ctx, req)
+	testkit.AwaitTrue(p.t, func() bool {
+		if err == nil && plan.State == Running {
+			plan, err = p.forward.manager.Plan(ctx, plan.ID)
+		}
+		return err != nil || plan.State.Finished()
+	})
+	if ctx.Err() != nil {
+		return plan, false
+	}
+	require.NoError(p.t, err)
+	return plan, true
+}
+
+func TestNextLeaderFinishesAfterEveryWrite(t *testing.T) {
+	testkit.NotShort(t)
+	t.Parallel()
+	a, b := newCluster(t, 5, 1), newCluster(t, 3, 1)
+	for writes := int64(1); ; writes++ {
+		p := newPair(t, a, b)
+		p.writesLeft.Store(writes)
+		for _, kind := range []Kind{Promote, Undo, Promote, Failback} {
+			req := Request{Options: Options{Kind: kind}}
+			plan, survived := p.lead(req)
+			if !survived {
+				plan, _ = p.lead(req)
+			}
+			at := fmt.Sprintf("%s, killed after write %d", kind, writes)
+			require.Equal(t, Done, plan.State, at)
+			require.Equal(t, []Partition{{Topic: "orders", TargetTopic: "orders", SourceOffset: 5, TargetOffset: 3, SourceEnd: 5}}, plan.Partitions, at)
+			require.Equal(t, kind == Undo, p.forward.assigned.Load(), at)
+			require.Equal(t, kind == Failback, p.reverse.assigned.Load(), at)
+		}
+		stored, err := p.reverse.Load(t.Context(), []route.Partition{orders()})
+		require.NoError(t, err)
+		require.EqualValues(t, 3, stored[orders()].SourceOffset)
+		require.Equal(t, offsets.Translation{Offset: 3, Precision: offsets.Exact}, stored[orders()].Translate(1))
+		if p.writesLeft.Load() > 0 {
+			require.Greater(t, writes, int64(20))
+			return
+		}
+	}
+}
+
+// run runs a cutover that must finish.
+func (p *pair) run(o Options) Plan {
+	p.t.Helper()
+	plan, _ := p.lead(Request{Options: o})
+	require.Equal(p.t, Done, plan.State, plan.Reason)
+	return plan
+}
+
+func (r *fakeRoute) changeRow(t *testing.T, key string, change func(row) row) {
+	t.Helper()
+	require.NoError(t, cutovers(r).Update(t.Context(), []string{key}, func(_ string, old row, _ bool) (row, bool) { return change(old), true }))
+}
+
+func TestRepeatedFailbackKeepsALaterFailoverOfTheOppositeDirection(t *testing.T) {
+	t.Parallel()
+	p := newPair(t, newCluster(t, 5, 1), newCluster(t, 3, 1))
+	p.run(Options{Kind: Promote})
+	p.reverse.wrote = func() {
+		if p.reverse.assigned.Load() {
+			p.kill()
+		}
+	}
+	_, survived := p.lead(Request{Options: Options{Kind: Failback}})
+	require.False(t, survived)
+	p.reverse.wrote = func() {}
+	p.reverse.assigned.Store(false)
+	p.reverse.changeRow(t, keyPromoted+"orders", func(row) row { return row{Promoted: &promotion{Target: "orders", At: time.Now()}} })
+	ctx, cancel := context.WithCancel(t.Context())
+	defer p.start(ctx).Wait()
+	defer cancel()
+	testkit.AwaitTrue(t, func() bool {
+		plans, err := p.forward.manager.Plans(ctx)
+		return err == nil && plans[len(plans)-1].State == Done
+	})
+	require.False(t, p.reverse.assigned.Load())
+}
+
+func TestFailoverRecordsAPromotionWhosePlanWasLost(t *testing.T) {
+	t.Parallel()
+	p := newPair(t, newCluster(t, 5, 1), newCluster(t, 3, 1))
+	p.forward.changeRow(t, keyPromoted+"orders", func(row) row {
+		return row{Promoted: &promotion{Target: "orders", Partitions: make([]cutoverOffsets, 1)}}
+	})
+	p.run(Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}})
+	p.run(Options{Kind: Failback})
+}
+
+func TestOnlyOfflinePartitionsLetTheOtherTopicsContinue(t *testing.T) {
+	t.Parallel()
+	bills := route.Partition{Topic: "bills"}
+	for name, c := range map[string]struct {
+		billsErr  error
+		billsEnd  route.Offset
+		added     int // partitions that discovery has not found yet
+		remaining []string
+	}{
+		"drained": {remaining: nil},
+		"offline": {billsErr: kerr.LeaderNotAvailable, remaining: []string{"bills"}},
+		"lagging": {billsEnd: 1, remaining: []string{"bills", "orders"}},
+		"grown":   {added: 1, remaining: []string{"bills", "orders"}},
+	} {
+		a := &attempt{storedPlan: (&term{Manager: &Manager{}}).newPlan(&Request{Options: Options{Kind: Promote}})}
+		o := &observation{status: &status.Status{}, parts: []route.Partition{bills, orders()}, checkpoints: map[route.Partition]offsets.Checkpoint{}}
+		for _, p := range o.parts {
+			a.include(p.Topic, Topic{Target: p.Topic, Partitions: 1})
+			reported := status.UnknownPartition(p)
+			reported.State, o.checkpoints[p] = status.StateMirroring, offsets.Checkpoint{Partition: p}
+			o.status.Partitions = append(o.status.Partitions, reported)
+		}
+		o.topics = a.topics()
+		o.source = &logs{offsets: map[route.Partition]wire.LogOffsets{bills: {LogOffsets: route.LogOffsets{End: c.billsEnd}}, orders(): {}}}
+		o.source.topics = map[string]wire.TopicMetadata{"bills": {Partitions: make([]wire.PartitionMetadata, 1+c.added)}}
+		o.target = &logs{offsets: map[route.Partition]wire.LogOffsets{bills: {Err: c.billsErr}, orders(): {}}}
+		a.findings = *checkPromote(o, &a.Plan)
+		if !a.blocks(&a.Plan) {
+			a.advance()
+		}
+		require.Equal(t, c.remaining, a.names(), name)
+	}
+}
+
+func TestPromotionsAreUnknownUntilTheyHaveBeenRead(t *testing.T) {
+	t.Parallel()
+	m := New(DefaultConfig(), Deps{Registerer: prometheus.NewRegistry()})
+	m.Lead(t.Context())
+	_, ofRoute := m.Facts([]string{"orders"})
+	require.True(t, status.Has(ofRoute, status.PromotionsUnknown))
+}
+
+func TestOppositeDirectionThatIsStartingIsNoLossOfLeadership(t *testing.T) {
+	t.Parallel()
+	starting := &fakeRoute{manager: New(DefaultConfig(), Deps{Registerer: prometheus.NewRegistry()})}
+	r := &run{term: &term{Manager: New(DefaultConfig(), Deps{Registerer: prometheus.NewRegistry(), Opposite: starting})}}
+	_, err := r.opposite(t.Context(), &attempt{storedPlan: &storedPlan{}})
+	require.Error(t, err)
+	require.NotErrorIs(t, err, control.ErrNotLeader)
+}
+
+func TestRefusalsOfAFailoverReachTheVerdict(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 0, 0)
+	forward := newPair(t, c, c).forward
+	m := New(DefaultConfig(), Deps{Registerer: prometheus.NewRegistry(), Store: forward, Mirror: forward, Opposite: forward, Target: c})
+	m.Lead(t.Context())
+	leader := m.active()
+	require.NoError(t, leader.load(t.Context()))
+	blocked := func(target string) bool {
+		leader.watch.mirrored.Store(&map[string]Topic{"orders": {Target: target}})
+		leader.checkTargetID(t.Context())
+		_, ofRoute := m.Facts([]string{"orders"})
+		return status.Has(ofRoute, status.FailoverBlocked)
+	}
+	require.False(t, blocked("orders"))
+	require.True(t, blocked(""), "the target topic is unknown")
+	written := offsets.NoRoute()
+	written.TargetCluster = "another"
+	require.NoError(t, forward.SaveRoute(t.Context(), written))
+	require.True(t, blocked("orders"), "the target has another cluster ID")
+}
+
+func TestMissingIsExactOnlyIfTheSourceWasRead(t *testing.T) {
+	t.Parallel()
+	measured := cutoverOffsets{Source: 5, End: 7, Measured: true}
+	lastKnown := cutoverOffsets{Source: 5, End: 5}
+	unknown := cutoverOffsets{Source: 5, End: -1}
+	for want, parts := range map[string][]cutoverOffsets{
+		"4 offsets":                    {measured, measured},
+		"unknown (at least 2 offsets)": {measured, unknown},
+		"unknown":                      {lastKnown},
+	} {
+		var totals Totals
+		totals.setPartitions(partitionsOf(map[string]*promotion{"orders": {Partitions: parts}}))
+		require.Equal(t, want, totals.MissingText())
+	}
+}
+
+func TestMissingIsUnknownIfTheTargetLacksAcknowledgedRecords(t *testing.T) {
+	t.Parallel()
+	source := newCluster(t, 3, 1)
+	intact := newCluster(t, 3, 1)
+	truncated := newCluster(t, 2, 1)
+	for name, test := range map[string]struct {
+		target *Cluster
+		topic  string
+		code   status.Code
+		want   int64
+	}{
+		"intact":          {intact, "orders", status.Throttled, 0},
+		"deleted topic":   {intact, "deleted", status.Throttled, -1},
+		"truncated":       {truncated, "orders", status.Throttled, -1},
+		"deleted records": {intact, "orders", status.TargetDeletedRecords, -1},
+	} {
+		p := status.UnknownPartition(orders())
+		p.RecoveryPointSeconds = 0
+		p.Add(test.code, "")
+		var r Readiness
+		r.setForecast(&observation{
+			topics: map[string]Topic{"orders": {Target: test.topic, Partitions: 1}}, parts: []route.Partition{orders()},
+			status:      &status.Status{Partitions: []status.Partition{p}},
+			checkpoints: map[route.Partition]offsets.Checkpoint{orders(): {Partition: orders(), SourceOffset: 3, TargetOffset: 3}},
+			source:      source.describe(t.Context(), []string{"orders"}, time.Minute),
+			target:      test.target.describe(t.Context(), []string{test.topic}, time.Minute),
+		}, nil)
+		require.Equal(t, test.want, r.Totals.Missing, name)
+		require.EqualValues(t, test.want, r.RecoveryPointSeconds, name)
+	}
+}
+
+func TestGapIsReadInPages(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 12, pageBytes/8)
+	var pages [][]route.Offset
+	for from := route.Offset(1); from >= 0; {
+		page, err := c.read(t.Context(), orders(), route.TopicID{}, from, 11)
+		require.NoError(t, err)
+		pages, from = append(pages, []route.Offset{page.Records[0].Offset, page.Records[len(page.Records)-1].Offset}), page.Next
+	}
+	require.Equal(t, [][]route.Offset{{1, 8}, {9, 10}}, pages)
+}
+
+func TestFailoverIsRefusedWhileAWorkerReachesTheSource(t *testing.T) {
+	t.Parallel()
+	blockers := func(reachedBy string, sourceErr error, accept ...status.Code) []Finding {
+		o := &observation{status: &status.Status{SourceReachedBy: reachedBy}, source: &logs{err: sourceErr}, target: &logs{}}
+		plan := &Plan{Options: Options{Kind: Failover, Accept: accept}}
+		return checkFailover(o, plan).list(plan, waits, fails)
+	}
+	refused := blockers("b", context.DeadlineExceeded)
+	require.Len(t, refused, 1)
+	require.Equal(t, status.SourceReachable, refused[0].Code)
+	require.Empty(t, blockers("b", context.DeadlineExceeded, status.SourceReachable))
+	require.NotEmpty(t, blockers("b", context.DeadlineExceeded, status.RecordsMissing), "a code accepts only its own blocker")
+	require.Empty(t, blockers("", context.DeadlineExceeded))
+	require.Empty(t, blockers("b", errNotRead), "a failover that has started does not depend on the source")
+}
+
+func TestTheMarkerACLIsNoDifference(t *testing.T) {
+	t.Parallel()
+	found := differences(metasync.Plan{Changes: []metasync.Change{{Kind: metasync.ACLs, Marker: true}, {Kind: metasync.ACLs}}}, nil)
+	require.Len(t, found, 1)
+}
+
+func TestReadinessPromisesNoChangeOfADisabledSync(t *testing.T) {
+	t.Parallel()
+	for _, planned := range []metasync.Status{metasync.Pending, metasync.Waiting, metasync.Withheld} {
+		changes := []metasync.Change{{Kind: metasync.Configs, Status: planned}, {Kind: metasync.ACLs, Status: planned}}
+		for disabled, plan := range []metasync.Plan{{ACLs: metasync.State{Enabled: true}}, {Configs: metasync.State{Enabled: true}}} {
+			plan.Changes = changes
+			found := differences(plan, nil)
+			require.Equal(t, string(metasync.Skipped), found[disabled].Status)
+			require.Contains(t, found[disabled].Reason, "route.sync."+found[disabled].Kind)
+			require.Equal(t, string(planned), found[1-disabled].Status)
+		}
+	}
+}

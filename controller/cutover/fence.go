@@ -1,0 +1,248 @@
+package cutover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// checkpointStore is the part of the route's store that the fence needs.
+type checkpointStore interface {
+	Load(ctx context.Context, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, error)
+	BeginAll(ctx context.Context, all []offsets.BeginRequest) error
+}
+
+// fenced is the result of fence for one partition.
+type fenced struct {
+	// Checkpoint is the sealed checkpoint. Its SourceOffset is -1 if the partition had none, or was being padded.
+	Checkpoint offsets.Checkpoint
+	// Unfenced names the workers that can still write to the target partition, and Reason says why.
+	Unfenced []string
+	Reason   string
+	// Err means that the partition is not fenced yet. The caller must call fence again.
+	Err error
+}
+
+// fence makes sure that no worker writes to some partitions any more. parts maps source partitions to target partitions.
+// The function can be repeated, also by another leader.
+//
+// The seal keeps workers from starting. A worker that has started and has not confirmed its stop does not consult the
+// store before it sends, so the broker must reject it: fence appends an abort marker with that worker's producer ID. A
+// marker takes a target offset, so call fence after the workers have had time to stop.
+func fence(ctx context.Context, store checkpointStore, target *Cluster, parts map[route.Partition]route.Partition) map[route.Partition]fenced {
+	results, sealedBefore := seal(ctx, store, slices.Collect(maps.Keys(parts)))
+	needed := map[wire.Marker]route.Partition{} // a source partition that needs each marker
+	for p, r := range results {
+		for _, owner := range ownersOf(&r.Checkpoint) {
+			records, markers := fencesFor(owner, parts[p])
+			if r.Err == nil && owner.ProducerID >= 0 {
+				needed[records] = p
+				if target.Filled {
+					needed[markers] = p
+				}
+			}
+		}
+	}
+	failed := target.writeFences(ctx, slices.Collect(maps.Keys(needed)), func(m wire.Marker) (route.Offset, bool) {
+		c := results[needed[m]].Checkpoint
+		b := c.MapBuilder()
+		_, from := b.End()
+		return from, sealedBefore[c.Partition]
+	})
+	var finished []offsets.BeginRequest
+	for p, r := range results {
+		old := r.Checkpoint
+		remaining := offsets.Owners{}
+		for _, owner := range ownersOf(&old) {
+			records, markers := fencesFor(owner, parts[p])
+			switch err := cmp.Or(failed[records], failed[markers]); {
+			case owner.ProducerID < 0:
+				r.Reason = "a broker cannot reject the records of at-least-once delivery"
+			case wire.MarkersRefused(err):
+				r.Reason = "cannot write the abort marker that fences a producer ID: " + err.Error()
+			case err != nil:
+				r.Err = fmt.Errorf("fence producer ID %d in target partition %s: %w", owner.ProducerID, parts[p], err)
+				continue
+			default:
+				continue
+			}
+			r.Unfenced = append(r.Unfenced, owner.Worker)
+			remaining = remaining.With(owner)
+		}
+		r.Unfenced = slices.Compact(slices.Sorted(slices.Values(r.Unfenced)))
+		if r.Err == nil && remaining != old.Owners {
+			r.Checkpoint.Owners = remaining
+			finished = append(finished, offsets.BeginRequest{Old: &old, Next: r.Checkpoint})
+		}
+		results[p] = r
+	}
+	if len(finished) > 0 {
+		_ = store.BeginAll(ctx, finished) // if the fenced owners stay listed, the next call finds their markers in the log
+	}
+	return results
+}
+
+// ownersOf lists the writers that may still write for a checkpoint. A worker never confirms the end of a padding that
+// it has not finished.
+func ownersOf(c *offsets.Checkpoint) []offsets.Owner {
+	owners := c.Owners.List()
+	if c.Padding.Active() {
+		owners = append(owners, offsets.Owner{
+			Worker:     c.Writer,
+			ProducerID: c.Padding.ProducerID,
+			Partition:  c.TargetPartition(),
+		})
+	}
+	return owners
+}
+
+// fencesFor returns the fence for an owner's records, and the fence for the markers with which the owner fills offset gaps.
+func fencesFor(owner offsets.Owner, target route.Partition) (records, markers wire.Marker) {
+	target.Partition = owner.Partition
+	records = wire.Marker{Partition: target, ProducerID: owner.ProducerID, ProducerEpoch: wire.FenceEpoch}
+	markers = records
+	markers.ProducerID = offsets.MarkerID(owner.ProducerID)
+	markers.CoordinatorEpoch = math.MaxInt32
+	return records, markers
+}
+
+// sealAttempts limits how often seal retries the checkpoints that a running worker has just committed.
+const sealAttempts = 10
+
+// seal seals checkpoints. It also returns the partitions that may have been sealed by an earlier call.
+func seal(ctx context.Context, store checkpointStore, parts []route.Partition) (results map[route.Partition]fenced, before map[route.Partition]bool) {
+	results = map[route.Partition]fenced{}
+	before = map[route.Partition]bool{}
+	for attempt := 0; len(parts) > 0 && attempt < sealAttempts; attempt++ {
+		stored, unreadable := loadEach(ctx, store, parts)
+		var requests []offsets.BeginRequest
+		for _, p := range parts {
+			old, exists := stored[p]
+			switch err := unreadable[p]; {
+			case err != nil && !errors.Is(err, offsets.ErrMissing):
+				results[p] = fenced{Err: fmt.Errorf("load the checkpoint of %s: %w", p, err)}
+			case old.Sealed && !old.Foreign:
+				results[p] = fenced{Checkpoint: old}
+				before[p] = true
+			case exists:
+				requests = append(requests, offsets.BeginRequest{Old: &old, Next: old.Seal()})
+			default:
+				requests = append(requests, offsets.BeginRequest{Next: offsets.NotStarted(p).Seal(), ReplacesMissing: true})
+			}
+		}
+		parts = nil
+		if len(requests) == 0 {
+			break
+		}
+		err := store.BeginAll(ctx, requests)
+		conflict, partly := errors.AsType[*offsets.ConflictError](err)
+		for i := range requests {
+			r := fenced{Checkpoint: requests[i].Next}
+			if err != nil && !partly {
+				r = fenced{Err: fmt.Errorf("seal the checkpoints: %w", err)}
+			}
+			results[requests[i].Next.Partition] = r
+		}
+		for i := 0; partly && i < len(conflict.Rejected); i++ {
+			p := conflict.Rejected[i].Checkpoint.Partition
+			parts = append(parts, p)
+			results[p] = fenced{Err: fmt.Errorf("seal the checkpoint of %s: %w: %s", p, offsets.ErrConflict, conflict.Rejected[i].Reason)}
+		}
+	}
+	return results, before
+}
+
+// loadEach loads checkpoints, and returns an error for each partition whose checkpoint cannot be read.
+func loadEach(ctx context.Context, store checkpointStore, parts []route.Partition) (map[route.Partition]offsets.Checkpoint, map[route.Partition]error) {
+	stored, err := store.Load(ctx, parts)
+	if err == nil {
+		return stored, nil
+	}
+	stored = map[route.Partition]offsets.Checkpoint{}
+	failed := map[route.Partition]error{}
+	if len(parts) == 1 || !errors.Is(err, offsets.ErrCorrupt) {
+		for _, p := range parts {
+			failed[p] = err
+		}
+		return stored, failed
+	}
+	for half := range slices.Chunk(parts, (len(parts)+1)/2) { // the error does not say which checkpoint is corrupt
+		some, errs := loadEach(ctx, store, half)
+		maps.Copy(stored, some)
+		maps.Copy(failed, errs)
+	}
+	return stored, failed
+}
+
+// writeFences appends fence markers, and returns the error of each marker that has failed. If repeated reports that an
+// earlier call may have written a marker, the log is searched for it from the returned offset on. DescribeProducers
+// cannot replace that search, because it also shows a marker that is not replicated.
+func (c *Cluster) writeFences(ctx context.Context, markers []wire.Marker, repeated func(wire.Marker) (route.Offset, bool)) map[wire.Marker]error {
+	if len(markers) == 0 {
+		return nil
+	}
+	parts := make([]route.Partition, len(markers))
+	for i, m := range markers {
+		parts[i] = m.Partition
+	}
+	logs := logscan.OpenAll(ctx, c.Client, parts)
+	defer logs.Close()
+	var mu sync.Mutex
+	failed := map[wire.Marker]error{}
+	byLeader := map[int32][]wire.Marker{}
+	concurrently(markers, func(m wire.Marker) {
+		log, err := logs.Log(m.Partition, false)
+		written := false
+		if from, search := repeated(m); err == nil && search {
+			log.Skipped = func(b batch.Batch) { written = written || logscan.IsFence(b) && b.ProducerID() == m.ProducerID }
+			// After an error, the marker is written again. A surplus marker costs only an offset.
+			_ = log.Each(ctx, from, log.End, func(batch.Batch) (bool, error) { return !written, nil })
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if err != nil && !logscan.IsMissing(err) { // a partition that does not exist has no records to protect
+			failed[m] = err
+		} else if err == nil && !written {
+			byLeader[log.Leader()] = append(byLeader[log.Leader()], m)
+		}
+	})
+	concurrently(slices.Collect(maps.Keys(byLeader)), func(leader int32) {
+		// The fences for records come first. A batch that is appended after a fence marker would get another offset.
+		slices.SortFunc(byLeader[leader], func(a, b wire.Marker) int { return cmp.Compare(a.CoordinatorEpoch, b.CoordinatorEpoch) })
+		errs := c.Client.WriteMarkers(ctx, leader, byLeader[leader])
+		mu.Lock()
+		defer mu.Unlock()
+		for _, m := range byLeader[leader] {
+			failed[m] = errs[m.Partition]
+		}
+	})
+	return failed
+}
+
+// concurrentReads limits the logs that are read at the same time. Each read needs a connection.
+const concurrentReads = 32
+
+func concurrently[T any](items []T, do func(T)) {
+	var group errgroup.Group
+	group.SetLimit(concurrentReads)
+	for _, item := range items {
+		group.Go(func() error {
+			do(item)
+			return nil
+		})
+	}
+	_ = group.Wait() // no call returns an error
+}

@@ -1,0 +1,353 @@
+package cutover
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/kfaketest"
+	"github.com/causeway-mirror/causeway/test/testkit"
+)
+
+// oldSource is cluster a of a pair, with a topic that has settings of its own. It implements TopicAdmin.
+type oldSource struct {
+	*cluster.Admin
+
+	t           *testing.T
+	fake        *kfake.Cluster
+	pair        *pair
+	onTarget    map[string]string // the configs of cluster b
+	afterDelete func()
+}
+
+// fixedConfigs is the TopicAdmin of cluster b.
+type fixedConfigs struct{ *oldSource }
+
+func (f fixedConfigs) DescribeTopicSettings(context.Context, []string, ...string) (map[string]cluster.TopicSettings, map[string]error) {
+	return map[string]cluster.TopicSettings{"orders": {Effective: f.onTarget}}, nil
+}
+
+func ownSettings() cluster.TopicSpec {
+	return cluster.TopicSpec{
+		Name: "orders", Partitions: 2, ReplicationFactor: 2,
+		Configs: map[string]string{"min.insync.replicas": "2", "retention.ms": "-1"},
+	}
+}
+
+// newPromotedPair returns a pair whose topic is promoted. Two of the five records of cluster a have no copy on b.
+func newPromotedPair(t *testing.T) *oldSource {
+	t.Helper()
+	fake := kfaketest.NewCluster(t, kfake.NumBrokers(2))
+	cfg := cluster.Config{Name: "a", Bootstrap: fake.ListenAddrs()}
+	a := &oldSource{Admin: cluster.NewAdmin(cfg, hclog.NewNullLogger()), t: t, fake: fake, afterDelete: func() {}}
+	t.Cleanup(func() { require.NoError(t, a.Close()) })
+	require.NoError(t, a.CreateTopic(t.Context(), ownSettings()))
+	a.produce(5)
+
+	client, err := wire.NewClient(cfg, hclog.NewNullLogger())
+	require.NoError(t, err)
+	t.Cleanup(client.Close)
+	a.pair = newPair(t, &Cluster{ReadCommitted: true, Client: client}, newCluster(t, 3, 1))
+	a.pair.sourceAdmin = a
+	a.pair.targetAdmin = fixedConfigs{a}
+	a.pair.run(Options{Kind: Failover, Accept: []status.Code{status.SourceReachable}})
+	return a
+}
+
+// produce appends records that equal those of newCluster.
+func (a *oldSource) produce(n int) {
+	producer := kfaketest.NewClient(a.t, a.fake, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
+	for range n {
+		record := &kgo.Record{Topic: "orders", Value: make([]byte, 1), Timestamp: time.UnixMilli(1)}
+		require.NoError(a.t, producer.ProduceSync(a.t.Context(), record).FirstErr())
+	}
+}
+
+func (a *oldSource) DeleteTopic(ctx context.Context, topic string) error {
+	defer a.afterDelete()
+	return a.Admin.DeleteTopic(ctx, topic)
+}
+
+func (a *oldSource) logs() *logs {
+	return a.pair.a.describe(a.t.Context(), []string{"orders"}, time.Minute)
+}
+
+func (a *oldSource) requireRebuilt(at string) {
+	a.t.Helper()
+	logs := a.logs()
+	require.True(a.t, logs.empty("orders"), at)
+	require.Len(a.t, logs.partitions("orders"), 2, at)
+	require.Len(a.t, logs.topics["orders"].Partitions[0].Replicas, 2, at)
+	settings, failed := a.DescribeTopicSettings(a.t.Context(), nil, "orders")
+	require.Empty(a.t, failed, at)
+	require.Equal(a.t, ownSettings().Configs, settings["orders"].Overrides, at)
+	require.True(a.t, a.pair.reverse.assigned.Load(), at)
+}
+
+func (a *oldSource) dryRun(req Request) Plan {
+	a.t.Helper()
+	ctx, cancel := context.WithCancel(a.t.Context())
+	defer a.pair.start(ctx).Wait()
+	defer cancel()
+	req.DryRun = true
+	plan, err := a.pair.forward.manager.Start(ctx, req)
+	require.NoError(a.t, err)
+	return plan
+}
+
+func rebuild(accepted ...status.Code) Request {
+	return Request{Options: Options{Kind: Failback, Rebuild: true, Accept: accepted}}
+}
+
+func codesOf(findings []Finding) (codes []status.Code) {
+	for i := range findings {
+		codes = append(codes, findings[i].Code)
+	}
+	return codes
+}
+
+func TestRebuildIsBlockedByEachKindOfUniqueRecordSeparately(t *testing.T) {
+	t.Parallel()
+	a := newPromotedPair(t)
+	a.produce(1)
+
+	plan := a.dryRun(rebuild())
+	id := a.logs().topics["orders"].ID
+	require.Equal(t, []UniqueRange{
+		{Topic: "orders", TopicID: id, From: 3, To: 5, Records: 2, Code: status.OnlyCopy},
+		{Topic: "orders", TopicID: id, From: 5, To: 6, Records: 1, Code: status.StrandedRecords},
+	}, plan.UniqueRecords)
+	require.Equal(t, []status.Code{status.OnlyCopy, status.StrandedRecords}, codesOf(plan.Blockers))
+	require.Equal(t, []status.Code{status.OnlyCopy}, codesOf(a.dryRun(rebuild(status.StrandedRecords, status.KnownGaps)).Blockers))
+
+	exported := rebuild(status.StrandedRecords)
+	exported.Discard = plan.UniqueRecords
+	require.Empty(t, a.dryRun(exported).Blockers)
+	a.produce(1)
+	require.Equal(t, []status.Code{status.StrandedRecords}, codesOf(a.dryRun(exported).Blockers), "a record after the export")
+}
+
+func TestRebuildDoesNotRelyOnCopiesThatAreAboutToExpire(t *testing.T) {
+	t.Parallel()
+	a := newPromotedPair(t)
+	a.onTarget = map[string]string{"cleanup.policy": "delete", "retention.ms": "86400000"}
+	listed := a.dryRun(rebuild()).UniqueRecords
+	require.Len(t, listed, 1)
+	require.EqualValues(t, 5, listed[0].Records)
+
+	exported := rebuild()
+	exported.Discard = listed
+	plan, _ := a.pair.lead(exported)
+	require.Equal(t, Done, plan.State, plan.Reason)
+	require.Equal(t, listed, plan.UniqueRecords)
+}
+
+func TestCopiesThatAreLostDuringARebuildBecomeAKnownGap(t *testing.T) {
+	t.Parallel()
+	a := newPromotedPair(t)
+	a.afterDelete = func() {
+		b, err := a.pair.b.open(t.Context(), orders(), false)
+		require.NoError(t, err)
+		require.NoError(t, a.pair.b.Client.DeleteRecords(t.Context(), b.Leader(), map[route.Partition]route.Offset{orders(): 2}))
+	}
+	a.pair.run(rebuild(status.OnlyCopy).Options)
+	gaps, err := offsets.Gaps(a.pair.reverse).Load(t.Context())
+	require.NoError(t, err)
+	require.Len(t, gaps["orders"], 1)
+	require.EqualValues(t, 2, gaps["orders"][0].To)
+	require.Zero(t, gaps["orders"][0].Accepted)
+}
+
+func TestRebuildIsRefusedIfPartitionsWereMerged(t *testing.T) {
+	t.Parallel()
+	a := newPromotedPair(t)
+	a.pair.forward.changeRow(t, keyPromoted+"orders", func(r row) row {
+		r.Promoted.Partitions[1].TargetPartition = 0
+		return r
+	})
+	require.Equal(t, []status.Code{status.FailbackImpossible}, codesOf(a.dryRun(rebuild(status.OnlyCopy)).Blockers))
+}
+
+func TestRebuildKeepsATopicThatAnOperatorHasCreated(t *testing.T) {
+	t.Parallel()
+	a := newPromotedPair(t)
+	a.afterDelete = func() { a.pair.kill() }
+	req := rebuild(status.OnlyCopy)
+	req.TimeoutSeconds = 0.001
+	_, survived := a.pair.lead(req)
+	require.False(t, survived)
+	manual := cluster.TopicSpec{Name: "orders", Partitions: 6, ReplicationFactor: 1, Configs: map[string]string{"segment.ms": "1000"}}
+	require.NoError(t, a.CreateTopic(t.Context(), manual))
+
+	plan, _ := a.pair.lead(req)
+	require.Equal(t, []status.Code{status.TopicSettingsLost}, codesOf(plan.Blockers))
+	a.pair.run(rebuild(status.TopicSettingsLost).Options)
+	require.Len(t, a.logs().partitions("orders"), 6)
+}
+
+func TestRebuildKeepsARecordThatIsWrittenAfterItsStart(t *testing.T) {
+	t.Parallel()
+	a := newPromotedPair(t)
+	written := false
+	a.pair.reverse.wrote = func() { // the step "delete" stops the opposite direction
+		if !written {
+			written = true
+			a.produce(1)
+		}
+	}
+	plan, _ := a.pair.lead(rebuild(status.OnlyCopy, status.StrandedRecords))
+	require.Equal(t, Failed, plan.State)
+	require.EqualValues(t, 6, a.logs().of(orders()).End)
+}
+
+func TestRebuildDeletesNothingThatItCannotRead(t *testing.T) {
+	t.Parallel()
+	for _, key := range []kmsg.Key{kmsg.Fetch, kmsg.DescribeConfigs, kmsg.CreateTopics} {
+		a := newPromotedPair(t)
+		a.pair.forward.wrote = func() { // the first write stores the plan
+			a.fake.Fault(kfake.Fault{Keys: []kmsg.Key{key}, Err: kerr.TopicAuthorizationFailed, Count: -1})
+		}
+		req := rebuild(status.OnlyCopy)
+		req.TimeoutSeconds = 0.001
+		plan, _ := a.pair.lead(req)
+		require.Equal(t, TimedOut, plan.State, key.Name())
+		require.EqualValues(t, 5, a.logs().of(orders()).End, key.Name())
+	}
+}
+
+func TestRebuiltTopicHasItsOwnSettingsAfterEveryWrite(t *testing.T) {
+	testkit.NotShort(t)
+	t.Parallel()
+	for writes := int64(1); ; writes++ {
+		a := newPromotedPair(t)
+		a.afterDelete = a.pair.forward.wrote
+		a.pair.writesLeft.Store(writes)
+		plan, survived := a.pair.lead(rebuild(status.OnlyCopy))
+		if !survived {
+			plan, _ = a.pair.lead(rebuild(status.OnlyCopy))
+		}
+		at := fmt.Sprintf("killed after write %d", writes)
+		require.Equal(t, Done, plan.State, "%s: %s", at, plan.Reason)
+		a.requireRebuilt(at)
+		if survived {
+			require.Greater(t, writes, int64(10))
+			return
+		}
+	}
+}
+
+func TestRebuildReplacesATopicThatABrokerHasCreatedAutomatically(t *testing.T) {
+	t.Parallel()
+	for _, records := range []int{0, 1} {
+		a := newPromotedPair(t)
+		a.afterDelete = func() { a.pair.kill() }
+		_, survived := a.pair.lead(rebuild(status.OnlyCopy))
+		require.False(t, survived)
+		a.afterDelete = func() {}
+		require.NoError(t, a.CreateTopic(t.Context(), cluster.TopicSpec{Name: "orders", Partitions: 1, ReplicationFactor: 1}))
+		a.produce(4 * records) // the target has three records like these
+
+		plan, _ := a.pair.lead(rebuild(status.OnlyCopy))
+		if records > 0 {
+			require.Equal(t, Failed, plan.State)
+			plan, _ = a.pair.lead(rebuild(status.StrandedRecords))
+		}
+		require.Equal(t, Done, plan.State, plan.Reason)
+		a.requireRebuilt(fmt.Sprint(records, " records"))
+	}
+}
+
+func TestRebuildCanBeRepeatedAndKeepsTheRecordsWrittenSinceAFailback(t *testing.T) {
+	t.Parallel()
+	a := newPromotedPair(t)
+	a.pair.run(Options{Kind: Failback})
+	a.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DeleteTopics}, Err: kerr.TopicAuthorizationFailed, Count: -1})
+	req := rebuild(status.OnlyCopy)
+	req.TimeoutSeconds = 0.001
+	for range 2 {
+		plan, _ := a.pair.lead(req)
+		require.Equal(t, TimedOut, plan.State)
+		require.Equal(t, []status.Code{status.TopicRebuilt}, codesOf(plan.Blockers))
+	}
+	a.produce(1)
+	require.Equal(t, []status.Code{status.StrandedRecords}, codesOf(a.dryRun(req).Blockers))
+}
+
+func TestRebuiltTopicIsSyncedOnlyIfItWasBefore(t *testing.T) {
+	t.Parallel()
+	for _, created := range []bool{false, true} {
+		a := newPromotedPair(t)
+		records := topicconfig.Records(a.pair.reverse)
+		require.NoError(t, records.Update(t.Context(), []string{"orders"}, func(string, topicconfig.Record, bool) (topicconfig.Record, bool) {
+			return topicconfig.Record{Created: a.logs().topics["orders"].ID}, created
+		}))
+		a.pair.run(rebuild(status.OnlyCopy).Options)
+		stored, err := records.Load(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, created, stored["orders"].Owns(a.logs().topics["orders"].ID, nil))
+	}
+}
+
+func TestScanContinuesAfterItsCallerHasGivenUp(t *testing.T) {
+	t.Parallel()
+	ctx, end := context.WithCancel(t.Context())
+	s := newScanner(ctx, newCluster(t, 5, 1), newCluster(t, 3, 1))
+	defer s.wait()
+	defer end()
+	inputs := []scanInput{{source: orders(), target: orders()}}
+
+	for range concurrentScans { // no scan can proceed
+		s.slots <- struct{}{}
+	}
+	impatient, cancel := context.WithCancel(ctx)
+	cancel()
+	_, err := s.poll(impatient, scanForDryRun, inputs)
+	require.True(t, isProgress(err))
+	<-s.slots
+
+	results, err := s.poll(ctx, scanForDryRun, inputs)
+	require.NoError(t, err)
+	require.Len(t, results[0].unique, 1)
+	require.Equal(t, route.Range{From: 0, To: 3}, results[0].copies)
+}
+
+func TestScanResultIsVoidIfALogHasChanged(t *testing.T) {
+	t.Parallel()
+	logsOf := func(id byte, start, end route.Offset) *logs {
+		return &logs{
+			topics:  map[string]wire.TopicMetadata{"orders": {ID: route.TopicID{id}}},
+			offsets: map[route.Partition]wire.LogOffsets{orders(): {LogOffsets: route.LogOffsets{Start: start, End: end}}},
+		}
+	}
+	r := scanResult{
+		scanInput: scanInput{source: orders(), target: orders()},
+		sourceID:  route.TopicID{1}, targetID: route.TopicID{2}, sourceEnd: 5, copies: route.Range{From: 10, To: 15},
+	}
+	require.True(t, r.stillValid(logsOf(1, 2, 5), logsOf(2, 10, 99)))
+	require.False(t, r.stillValid(logsOf(1, 0, 6), logsOf(2, 10, 99)), "the source has grown")
+	require.False(t, r.stillValid(logsOf(3, 0, 5), logsOf(2, 10, 99)), "the source topic was recreated")
+	require.False(t, r.stillValid(logsOf(1, 0, 5), logsOf(2, 11, 99)), "retention has deleted a copy")
+	require.False(t, r.stillValid(logsOf(1, 0, 5), logsOf(2, 10, 14)), "the target has lost a copy")
+	require.False(t, r.stillValid(logsOf(1, 0, 5), logsOf(3, 10, 99)), "the target topic was recreated")
+	require.False(t, r.stillValid(logsOf(1, 0, 5), &logs{err: kerr.RequestTimedOut}), "the target is unreachable")
+}
+
+func TestTopicsFlagSelectsOnlyItsTopics(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, "--topics bills,orders", topicsFlag([]string{"orders", "bills", "orders"}))
+	require.Equal(t, `--topics 'a\.b'`, topicsFlag([]string{"a.b"}))
+}

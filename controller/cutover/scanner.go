@@ -1,0 +1,271 @@
+package cutover
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+const (
+	// concurrentScans and scanWindow limit the memory of all scans of a direction to about 30 MB.
+	concurrentScans = 4
+	scanWindow      = 1 << 15
+	// scanLifetime is how long a scan continues, or its result is kept, while no caller asks for it.
+	scanLifetime = 5 * time.Minute
+	// maxUniqueRanges is the number of ranges of a partition after which a range also takes in records that have a copy. With
+	// a filter, every other record can be unique.
+	maxUniqueRanges = 16
+)
+
+// scanner compares the records of source partitions with those of the target. A scan reads both logs in full, which can take
+// longer than a request or an attempt at a step. It therefore runs in the background, and callers poll for its result.
+type scanner struct {
+	source, target *Cluster
+	start          func(scan func(context.Context)) context.CancelFunc // runs a scan until the end of the term at most
+	running        sync.WaitGroup
+	slots          chan struct{} // has an element for each partition that is being read
+
+	mu     sync.Mutex
+	scans  map[string]*scan         // those whose result no caller has received yet
+	listed map[string][]UniqueRange // the latest result of each topic
+}
+
+// scanInput describes one partition to compare.
+type scanInput struct {
+	source, target route.Partition // they have the same number
+	expiredBefore  int64           // see logscan.CopySearch
+	addedHeaders   []batch.Header
+	stranded       []offsets.Gap // they decide only the code of a range
+}
+
+// scanResult is the result for one partition, with the state of the logs for which it is valid.
+type scanResult struct {
+	scanInput
+
+	err    error
+	unique []UniqueRange
+
+	sourceID, targetID route.TopicID
+	sourceEnd          route.Offset
+	copies             route.Range // the target offsets that have the copies; empty if there are none
+}
+
+type scan struct {
+	done    chan struct{}
+	results []scanResult // in the order of the inputs; complete when done is closed
+	read    atomic.Int64 // records
+	expiry  *time.Timer
+	cancel  context.CancelFunc
+}
+
+// newScanner returns a scanner whose scans end with ctx.
+func newScanner(ctx context.Context, source, target *Cluster) *scanner {
+	s := &scanner{
+		source: source,
+		target: target,
+		slots:  make(chan struct{}, concurrentScans),
+		scans:  map[string]*scan{},
+		listed: map[string][]UniqueRange{},
+	}
+	s.start = func(scan func(context.Context)) context.CancelFunc {
+		ctx, cancel := context.WithCancel(ctx)
+		if ctx.Err() == nil {
+			s.running.Go(func() { scan(ctx) })
+		}
+		return cancel
+	}
+	return s
+}
+
+// wait returns when all scans have stopped. Call it after the context of newScanner has ended.
+func (s *scanner) wait() {
+	s.mu.Lock()
+	for _, one := range s.scans {
+		one.expiry.Stop()
+	}
+	s.mu.Unlock()
+	s.running.Wait()
+}
+
+// poll starts a scan, unless one is running for the same purpose and partitions, and waits for its result until ctx ends. It
+// then returns a progressError. The next call after a result starts a new scan, so no result is used twice.
+func (s *scanner) poll(ctx context.Context, purpose string, inputs []scanInput) ([]scanResult, error) {
+	var key strings.Builder
+	key.WriteString(purpose)
+	for i := range inputs {
+		fmt.Fprint(&key, " ", inputs[i].source)
+	}
+
+	one := s.join(key.String(), inputs)
+	select {
+	case <-one.done:
+	case <-ctx.Done():
+		return nil, progressError("comparing the records of both clusters; " + human.Plural(one.read.Load(), "record") + " read so far")
+	}
+	s.forget(key.String(), one)
+
+	byTopic := map[string][]UniqueRange{}
+	for i := range one.results {
+		r := &one.results[i]
+		byTopic[r.source.Topic] = append(byTopic[r.source.Topic], r.unique...)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.Copy(s.listed, byTopic)
+	return one.results, nil
+}
+
+func (s *scanner) join(key string, inputs []scanInput) *scan {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if one := s.scans[key]; one != nil {
+		one.expiry.Reset(scanLifetime)
+		return one
+	}
+
+	one := &scan{done: make(chan struct{}), results: make([]scanResult, len(inputs))}
+	one.expiry = time.AfterFunc(scanLifetime, func() { s.forget(key, one) })
+	one.cancel = s.start(func(ctx context.Context) {
+		defer close(one.done)
+		s.scanAll(ctx, one, inputs)
+	})
+	s.scans[key] = one
+	return one
+}
+
+func (s *scanner) forget(key string, one *scan) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	one.expiry.Stop()
+	one.cancel()
+	if s.scans[key] == one {
+		delete(s.scans, key)
+	}
+}
+
+// hasListed reports whether the latest scan of a topic has listed all offsets of a gap.
+func (s *scanner) hasListed(g *Gap) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(s.listed[g.Topic], func(r UniqueRange) bool { return contains(new(r.Gap()), g) })
+}
+
+func (s *scanner) scanAll(ctx context.Context, one *scan, inputs []scanInput) {
+	var partitions sync.WaitGroup
+	for i := range inputs {
+		result := &one.results[i]
+		result.scanInput = inputs[i]
+		s.slots <- struct{}{}
+		partitions.Go(func() {
+			defer func() { <-s.slots }()
+			result.err = s.scanPartition(ctx, result, func(records int64) { one.read.Add(records) })
+		})
+	}
+	partitions.Wait()
+}
+
+// scanPartition sets a result. It opens the source first, because the opposite direction may still be copying records to it.
+func (s *scanner) scanPartition(ctx context.Context, r *scanResult, progress func(records int64)) error {
+	all, err := s.source.open(ctx, r.source, false)
+	if err != nil {
+		return fmt.Errorf("source partition %s: %w", r.source, err)
+	}
+	readable, err := s.source.open(ctx, r.source, s.source.ReadCommitted)
+	if err != nil {
+		return fmt.Errorf("source partition %s: %w", r.source, err)
+	}
+	other, err := s.target.open(ctx, r.target, s.target.ReadCommitted)
+	if logscan.IsMissing(err) {
+		other = logscan.Log{}
+	} else if err != nil {
+		return fmt.Errorf("target partition %s: %w", r.target, err)
+	}
+	r.sourceID = all.TopicID
+	r.sourceEnd = all.End
+	r.targetID = other.TopicID
+
+	ranges := rangeBuilder{result: r}
+	search := logscan.CopySearch{
+		Log:           readable,
+		Other:         other,
+		AddedHeaders:  r.addedHeaders,
+		ExpiredBefore: r.expiredBefore,
+		Window:        scanWindow,
+		Progress:      progress,
+	}
+	if err = search.Run(ctx, ranges.add); err != nil {
+		return err
+	}
+
+	// An open transaction hides the records after the last stable offset, including committed ones. None of them is mirrored.
+	all.Start = max(all.Start, readable.End)
+	search.Log = all
+	search.Other = logscan.Log{}
+	return search.Run(ctx, ranges.add)
+}
+
+// rangeBuilder turns the records of a partition into the ranges of a scanResult.
+type rangeBuilder struct {
+	result  *scanResult
+	gap     int  // the index of the stranded gap that has the last range, or -1
+	sawCopy bool // a record with a copy follows the last range
+}
+
+func (b *rangeBuilder) add(offset, copyOffset route.Offset) {
+	r := b.result
+	if copyOffset != route.NoOffset {
+		if r.copies.To == 0 || copyOffset < r.copies.From {
+			r.copies.From = copyOffset
+		}
+		r.copies.To = max(r.copies.To, copyOffset+1)
+		b.sawCopy = true
+		return
+	}
+
+	gap := slices.IndexFunc(r.stranded, func(g offsets.Gap) bool { return g.From <= offset && offset < g.To })
+	startsRange := len(r.unique) == 0 || gap != b.gap || b.sawCopy && len(r.unique) < maxUniqueRanges
+	if startsRange {
+		next := UniqueRange{
+			Topic:     r.source.Topic,
+			TopicID:   r.sourceID,
+			Partition: r.source.Partition,
+			From:      offset,
+			Code:      status.OnlyCopy,
+		}
+		if gap >= 0 {
+			next.Code = status.StrandedRecords
+		}
+		r.unique = append(r.unique, next)
+	}
+	last := &r.unique[len(r.unique)-1]
+	last.To = offset + 1
+	last.Records++
+	b.gap = gap
+	b.sawCopy = false
+}
+
+// stillValid reports whether the source has no new record, and the target has deleted no copy. The offsets do not show what the
+// target has compacted since the scan, so checkTargetConfigs warns if it compacts earlier than the source.
+func (r *scanResult) stillValid(source, target *logs) bool {
+	own := source.of(r.source)
+	if own.Err != nil || source.recreated(r.source.Topic, r.sourceID) || own.End != r.sourceEnd {
+		return false
+	}
+	if r.copies.To == 0 {
+		return true
+	}
+	other := target.of(r.target)
+	return other.Err == nil && !target.recreated(r.target.Topic, r.targetID) && other.Start <= r.copies.From && other.End >= r.copies.To
+}
