@@ -10,7 +10,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/handler"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
@@ -79,8 +78,8 @@ func (c *Connector) Retry(source route.Partition) bool {
 }
 
 // Configure replaces the pauses and limits of a topic. They also apply to partitions that are assigned later. It does
-// not block. The topic control.AllTopics pauses the whole route.
-func (c *Connector) Configure(topic string, t control.Topic) {
+// not block. The topic route.AllTopics pauses the whole route.
+func (c *Connector) Configure(topic string, t route.TopicSettings) {
 	t = t.Clone()
 	c.mu.Lock()
 	was := c.settings[topic]
@@ -89,7 +88,7 @@ func (c *Connector) Configure(topic string, t control.Topic) {
 		delete(c.settings, topic)
 	}
 	for source, p := range c.parts {
-		if source.Topic != topic && topic != control.AllTopics {
+		if source.Topic != topic && topic != route.AllTopics {
 			continue
 		}
 		if p.lane != nil {
@@ -164,7 +163,7 @@ func (c *Connector) limitTopic(topic string) {
 
 // pausedLocked reports whether an operator has paused a partition.
 func (c *Connector) pausedLocked(p route.Partition) bool {
-	return c.settings[p.Topic].IsPaused(p.Partition) || c.settings[control.AllTopics].Paused
+	return c.settings[p.Topic].IsPaused(p.Partition) || c.settings[route.AllTopics].Paused
 }
 
 // SetLimits sets the rate limits for all partitions together.

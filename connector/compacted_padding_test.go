@@ -14,7 +14,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/connector/padding"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -164,7 +163,7 @@ func TestCompactedPaddingInterrupted(t *testing.T) {
 		},
 		"pause, and other topic configs": func(t *testing.T, r *paddingRig) {
 			t.Helper()
-			r.Configure(r.topic, control.Topic{Settings: control.Settings{Paused: true}})
+			r.Configure(r.topic, route.TopicSettings{Settings: route.Settings{Paused: true}})
 			r.await(t, 0, func(p status.Partition) bool { return p.State == status.StatePaused })
 			for key, value := range map[string]string{
 				"min.cleanable.dirty.ratio": "1.0", "min.compaction.lag.ms": "100000000", "compression.type": "gzip", "max.message.bytes": "5000",

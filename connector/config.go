@@ -8,8 +8,8 @@ import (
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/fetcher"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/mirror"
@@ -126,7 +126,7 @@ const (
 // ParseStart returns the ListOffsets timestamp: -2 earliest, -1 latest, else milliseconds since 1970.
 func ParseStart(start string) (int64, error) {
 	// With StartTarget, a partition starts at the earliest source offset if its target partition is empty.
-	spec, err := control.ParseOffsetSpec(cmp.Or(start, StartEarliest))
+	spec, err := route.ParseOffsetSpec(cmp.Or(start, StartEarliest))
 	return spec.Timestamp(), err
 }
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/handler"
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/test/kfaketest"
@@ -70,7 +70,7 @@ func TestWaitFailsWhenTheTargetHasDeletedRecordsThatTheSourceRetains(t *testing.
 			require.Equal(t, test.ok, err == nil, err)
 			require.Equal(t, !test.ok, l.reports(status.TargetDeletedRecords))
 
-			latest, err := control.ParseOffsetSpec("latest")
+			latest, err := route.ParseOffsetSpec("latest")
 			require.NoError(t, err)
 			require.NoError(t, l.connector.Reset(t.Context(), parts("orders", 1)[0], connector.Reset{To: latest}))
 			caughtUp(t, l.connector, "orders") // the operator has accepted the loss

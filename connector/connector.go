@@ -18,7 +18,6 @@ import (
 	"github.com/causeway-mirror/causeway/fetcher"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -90,7 +89,7 @@ type Connector struct {
 	mu        sync.Mutex
 	parts     map[route.Partition]*partition
 	suspended bool
-	settings  map[string]control.Topic // pauses and rate limits that operators have set, by topic
+	settings  map[string]route.TopicSettings // pauses and rate limits that operators have set, by topic
 	// disagreement returns the config keys that keep this worker from copying a topic. It is nil until SetAgreement is called.
 	disagreement func(handler.Topic) []string
 
@@ -110,7 +109,7 @@ func New(cfg Config, deps Deps) *Connector {
 		source:        deps.Source.Data,
 		target:        deps.Target.Data,
 		parts:         map[route.Partition]*partition{},
-		settings:      map[string]control.Topic{},
+		settings:      map[string]route.TopicSettings{},
 	}
 	c.buildDataPath()
 	c.buildComponents()

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/kfaketest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -26,9 +26,9 @@ func TestLagGrowsWhileNothingIsFetched(t *testing.T) {
 			awaitCopied(t, c, parts("orders", 1)...)
 			switch why {
 			case "limited":
-				c.Configure("orders", control.Topic{Settings: control.Settings{Limits: control.Limits{RecordsPerSecond: 0.001}}})
+				c.Configure("orders", route.TopicSettings{Settings: route.Settings{Limits: route.Limits{RecordsPerSecond: 0.001}}})
 			case "paused":
-				c.Configure("orders", control.Topic{Settings: control.Settings{Paused: true}})
+				c.Configure("orders", route.TopicSettings{Settings: route.Settings{Paused: true}})
 			default:
 				target.Close()
 			}

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/connector"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -113,7 +112,7 @@ func (r *paddingRig) requireIdentical(t *testing.T, records route.Offset) {
 
 func (r *paddingRig) reset(t *testing.T, n int32, to string) error {
 	t.Helper()
-	spec, err := control.ParseOffsetSpec(to)
+	spec, err := route.ParseOffsetSpec(to)
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()

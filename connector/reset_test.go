@@ -14,7 +14,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/connector/recovery"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -22,9 +21,9 @@ import (
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-func offsetSpec(t *testing.T, text string) control.OffsetSpec {
+func offsetSpec(t *testing.T, text string) route.OffsetSpec {
 	t.Helper()
-	p, err := control.ParseOffsetSpec(text)
+	p, err := route.ParseOffsetSpec(text)
 	require.NoError(t, err)
 	return p
 }
@@ -100,12 +99,12 @@ func TestResetMovesTheCheckpointInANewEpoch(t *testing.T) {
 	}
 
 	// Skipped records are reported, and the records after them are copied.
-	c.Configure(topic, control.Topic{Settings: control.Settings{Paused: true}})
+	c.Configure(topic, route.TopicSettings{Settings: route.Settings{Paused: true}})
 	write(t, cl, 10, 20)
 	require.NoError(t, reset("15"))
 	require.Contains(t, eventTypes(eventLog, part), events.RangeSkipped)
 	testkit.AwaitTrue(t, func() bool { return stateOf(c, part).State == status.StatePaused }, "a reset must not resume a paused partition")
-	c.Configure(topic, control.Topic{})
+	c.Configure(topic, route.TopicSettings{})
 	caughtUp(t, c, topic)
 	want = append(want, numbers(15, 20)...)
 	require.Equal(t, want, values(t, k, topic, len(want)))
@@ -135,13 +134,13 @@ func TestResetToLatestStaysBeforeOpenTransactions(t *testing.T) {
 	store := newFlakyStore(t)
 	part := route.Partition{Topic: topic}
 	c, _ := startOn(t, k.Bootstrap(), k.Bootstrap(), store, nil)
-	c.Configure(topic, control.Topic{Settings: control.Settings{Paused: true}})
+	c.Configure(topic, route.TopicSettings{Settings: route.Settings{Paused: true}})
 	c.Add(part)
 	require.NoError(t, c.Reset(t.Context(), part, connector.Reset{To: offsetSpec(t, "latest")}))
 	at, _ := store.at(t, part)
 	require.Equal(t, route.Offset(5), at.SourceOffset)
 	require.NoError(t, open.EndTransaction(t.Context(), kgo.TryCommit))
-	c.Configure(topic, control.Topic{})
+	c.Configure(topic, route.TopicSettings{})
 	caughtUp(t, c, topic)
 	require.Equal(t, []string{"5"}, values(t, k, topic, 1))
 }
@@ -161,11 +160,11 @@ func TestInterruptedResetIsNotAppliedTwice(t *testing.T) {
 	caughtUp(t, c, topic)
 
 	interrupted := errors.New("interrupted")
-	var saved control.Epoch
-	r := connector.Reset{To: offsetSpec(t, "earliest"), SaveFrom: func(_ context.Context, from control.Epoch) error { saved = from; return interrupted }}
+	var saved route.ProducerEpoch
+	r := connector.Reset{To: offsetSpec(t, "earliest"), SaveFrom: func(_ context.Context, from route.ProducerEpoch) error { saved = from; return interrupted }}
 	require.ErrorIs(t, c.Reset(t.Context(), part, r), interrupted)
 	at, _ := store.at(t, part)
-	require.Equal(t, control.Epoch{ProducerID: at.ProducerID, Epoch: 0}, saved)
+	require.Equal(t, route.ProducerEpoch{ProducerID: at.ProducerID, Epoch: 0}, saved)
 	require.Zero(t, at.ProducerEpoch, "the reset must not be applied before From is saved")
 
 	r.From, r.SaveFrom = &saved, nil
@@ -251,9 +250,9 @@ func TestSettingsApplyToPartitionsAssignedLater(t *testing.T) {
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 2 * records, ValueBytes: 1000, Codec: "none", BatchBytes: 16 << 10})
 	c, _ := start(t, k.Bootstrap(), k.Bootstrap(), t.TempDir(), nil)
 	both := parts(topic, 2)
-	set := control.Topic{}
-	set.Set(0, control.Settings{Paused: true})
-	set.Set(1, control.Settings{Limits: control.Limits{RecordsPerSecond: limit}})
+	set := route.TopicSettings{}
+	set.Set(0, route.Settings{Paused: true})
+	set.Set(1, route.Settings{Limits: route.Limits{RecordsPerSecond: limit}})
 	c.Configure(topic, set)
 	started := time.Now()
 	c.Add(both...)
@@ -261,7 +260,7 @@ func TestSettingsApplyToPartitionsAssignedLater(t *testing.T) {
 	testkit.AwaitTrue(t, func() bool { return stateOf(c, both[0]).State == status.StatePaused && acked(both[1]) >= 2*limit })
 	require.Zero(t, acked(both[0]), "copied records while paused")
 	require.Less(t, acked(both[1]), int((time.Since(started).Seconds()+2)*limit), "faster than the limit")
-	c.Configure(topic, control.Topic{})
+	c.Configure(topic, route.TopicSettings{})
 	caughtUp(t, c, topic)
 	equal(t, k, topic)
 }

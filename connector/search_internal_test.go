@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/connector/recovery"
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/kfaketest"
 )
 
@@ -19,7 +19,7 @@ func TestOfflineCancelsTheSearchesOfAPartition(t *testing.T) {
 	kfaketest.Simulate(t, func(t *kfaketest.T) {
 		c, broker := idleWithBroker(t)
 		topic, part := assignOne(t, c, nil)
-		to, err := control.ParseOffsetSpec("target")
+		to, err := route.ParseOffsetSpec("target")
 		require.NoError(t, err)
 		part.resume.Reset.Store(&recovery.ResetRequest{Reset: Reset{To: to}, Result: make(chan error, 1)})
 		searching := make(chan struct{})

@@ -8,7 +8,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/handler"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -32,8 +31,8 @@ func TestOperatorLimitOverridesConfiguredLimit(t *testing.T) {
 		testkit.AwaitTrue(t, func() bool { return int(stateOf(c, p).Acked) > first })
 		kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: p.Topic, First: first + each, Records: each, BatchBytes: 4096})
 		require.Never(t, func() bool { return int(stateOf(c, p).Acked) == first+2*each }, 500*time.Millisecond, 50*time.Millisecond)
-		c.Configure(p.Topic, control.Topic{Settings: control.Settings{Limits: control.Limits{RecordsPerSecond: 1e6}}})
+		c.Configure(p.Topic, route.TopicSettings{Settings: route.Settings{Limits: route.Limits{RecordsPerSecond: 1e6}}})
 		caughtUp(t, c, p.Topic)
-		c.Configure(p.Topic, control.Topic{})
+		c.Configure(p.Topic, route.TopicSettings{})
 	}
 }

@@ -22,8 +22,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/fetcher"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kfaketest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -230,11 +230,11 @@ func TestSpillWithoutLaneObeysLimitsAndPauses(t *testing.T) {
 		o.awaitSpilled(1500)
 		const atOnce = 4 << 20 // the largest fetch response
 		require.Greater(t, time.Since(started).Seconds(), float64(1500*outageRecord-2*atOnce)/perSecond)
-		c.Configure("orders", control.Topic{Settings: control.Settings{Paused: true}})
+		c.Configure("orders", route.TopicSettings{Settings: route.Settings{Paused: true}})
 		o.produce(100)
 		time.Sleep(5 * time.Second)
 		require.LessOrEqual(t, o.spilled(), int64(1600*outageRecord), "fetched records while paused")
-		c.Configure("orders", control.Topic{})
+		c.Configure("orders", route.TopicSettings{})
 		o.awaitSpilled(1600)
 		o.targetDown.Store(false)
 		o.requireExactCopy()
@@ -292,7 +292,7 @@ func (o *outage) awaitCopied(records int64) {
 // copyAgain resets the partition to the end of its target partition.
 func copyAgain(t testing.TB, c *connector.Connector) {
 	t.Helper()
-	to, err := control.ParseOffsetSpec(control.Target)
+	to, err := route.ParseOffsetSpec(route.OffsetTarget)
 	require.NoError(t, err)
 	require.NoError(t, c.Reset(t.Context(), parts("orders", 1)[0], connector.Reset{To: to}))
 }
@@ -480,11 +480,11 @@ func TestHaltEndsAfterPauseWithDiskOnlySpill(t *testing.T) {
 	caughtUp(t, c, "orders")
 	denied := o.deny()
 	o.awaitState(c, status.StateHalted)
-	c.Configure("orders", control.Topic{Settings: control.Settings{Paused: true}})
+	c.Configure("orders", route.TopicSettings{Settings: route.Settings{Paused: true}})
 	require.True(t, status.Has(c.Shown()[0].Conditions, status.PartitionPaused))
 	require.True(t, status.Has(c.Shown()[0].Conditions, status.ACLMissing), "a pause must not hide a halt")
 	denied.Remove()
-	c.Configure("orders", control.Topic{})
+	c.Configure("orders", route.TopicSettings{})
 	o.awaitState(c, status.StateMirroring)
 	o.produce(20)
 	o.requireExactCopy()
@@ -499,7 +499,7 @@ func TestResetDoesNotSendTheSpillOfARecreatedTopicWithoutID(t *testing.T) {
 	c, stop := o.start(nil)
 	defer stop()
 	testkit.AwaitTrue(t, func() bool { return c.Shown()[0].Position == 750 })
-	to, err := control.ParseOffsetSpec("60")
+	to, err := route.ParseOffsetSpec("60")
 	require.NoError(t, err)
 	results := make(chan error, 2)
 	for range 2 { // send two resets; when one fails with ErrBusy, the other is known to be pending

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/connector"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -33,7 +33,7 @@ func TestHangingTransactionDoesNotLookCaughtUp(t *testing.T) {
 			})
 			c.Add(parts(topic, 1)...)
 			caughtUp(t, c, topic)
-			c.Configure(topic, control.Topic{Settings: control.Settings{Paused: mode == "paused"}})
+			c.Configure(topic, route.TopicSettings{Settings: route.Settings{Paused: mode == "paused"}})
 
 			open := k.Client(t, kgo.TransactionalID(topic), kgo.TransactionTimeout(5*time.Minute), kgo.DefaultProduceTopic(topic))
 			require.NoError(t, open.BeginTransaction())
@@ -58,7 +58,7 @@ func TestHangingTransactionDoesNotLookCaughtUp(t *testing.T) {
 			})
 
 			require.NoError(t, open.EndTransaction(t.Context(), kgo.TryAbort))
-			c.Configure(topic, control.Topic{})
+			c.Configure(topic, route.TopicSettings{})
 			caughtUp(t, c, topic)
 			testkit.AwaitTrue(t, func() bool {
 				p := c.Shown()[0]

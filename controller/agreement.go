@@ -12,10 +12,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/controller/assign"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -27,13 +27,13 @@ import (
 const concurrentFingerprints = 256
 
 // publishedRoute returns the stored fingerprint of the whole route, or nil.
-func publishedRoute(s *coordination.State) control.Digests {
-	return s.Settings[control.FingerprintKey(control.AllTopics)].Digests
+func publishedRoute(s *coordination.State) route.Digests {
+	return s.Settings[route.FingerprintKey(route.AllTopics)].Digests
 }
 
 // decisiveDifferences returns the keys that select or change records, and whose values differ from those in other.
-func (d *Discovery) decisiveDifferences(other control.Digests) []string {
-	return slices.DeleteFunc(d.Fingerprints[control.AllTopics].Differences(other), func(key string) bool { return !slices.Contains(d.Decisive, key) })
+func (d *Discovery) decisiveDifferences(other route.Digests) []string {
+	return slices.DeleteFunc(d.Fingerprints[route.AllTopics].Differences(other), func(key string) bool { return !slices.Contains(d.Decisive, key) })
 }
 
 // outdated returns the decisive keys that an earlier leader has changed after this process loaded its configuration.
@@ -41,7 +41,7 @@ func (d *Discovery) decisiveDifferences(other control.Digests) []string {
 // the change: it would drop new topics, and copy topics that are now filtered or excluded.
 func (d *Discovery) outdated(s *coordination.State) []string {
 	published := publishedRoute(s)
-	loaded, _ := time.Parse(time.RFC3339Nano, published[control.MarkLoaded]) // the zero time if nothing is published
+	loaded, _ := time.Parse(time.RFC3339Nano, published[route.MarkLoaded]) // the zero time if nothing is published
 	// A time in the future comes from a wrong clock. No reload could end its effect.
 	if d.Fingerprints == nil || !loaded.After(d.loaded) || loaded.After(time.Now()) {
 		return nil
@@ -58,7 +58,7 @@ func (c *Controller) Outdated(s *coordination.State) bool {
 // could turn off group sync or ACL sync unnoticed, after the last process that had the feature has stopped.
 func (t *Term) reportChange(d *Discovery) {
 	published := publishedRoute(t.State())
-	if keys := d.Fingerprints[control.AllTopics].Differences(published); published != nil && len(keys) > 0 {
+	if keys := d.Fingerprints[route.AllTopics].Differences(published); published != nil && len(keys) > 0 {
 		t.deps.Events.EmitStored(events.Event{
 			Type:     events.ConfigChanged,
 			Severity: events.Warning,
@@ -75,13 +75,13 @@ func (t *Term) publish(ctx context.Context) error {
 
 // publishLocked is like publish, for a caller that holds the write lock. The caller is about to create the given topics.
 func (t *Term) publishLocked(ctx context.Context, s *coordination.State, creating []coordination.Topic) error {
-	stored := control.Published(s.Settings)
+	stored := route.PublishedFingerprints(s.Settings)
 	next := t.fingerprints(s, stored, creating)
 	write := func(topic string) error {
 		if maps.Equal(stored[topic], next[topic]) {
 			return nil
 		}
-		if err := t.cluster.Configure(ctx, control.FingerprintKey(topic), func(to *control.Topic) { to.Digests = next[topic] }); err != nil {
+		if err := t.cluster.Configure(ctx, route.FingerprintKey(topic), func(to *route.TopicSettings) { to.Digests = next[topic] }); err != nil {
 			return fmt.Errorf("store the fingerprint of topic %s: %w", topic, err)
 		}
 		return nil
@@ -89,31 +89,31 @@ func (t *Term) publishLocked(ctx context.Context, s *coordination.State, creatin
 	var group errgroup.Group
 	group.SetLimit(concurrentFingerprints)
 	for topic := range next {
-		if topic != control.AllTopics {
+		if topic != route.AllTopics {
 			group.Go(func() error { return write(topic) })
 		}
 	}
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	return write(control.AllTopics) // last, because it states which configuration has been published completely
+	return write(route.AllTopics) // last, because it states which configuration has been published completely
 }
 
 // fingerprints returns the fingerprints to publish. The result has an empty entry for each one that must be deleted.
-func (t *Term) fingerprints(s *coordination.State, stored control.Fingerprints, creating []coordination.Topic) control.Fingerprints {
+func (t *Term) fingerprints(s *coordination.State, stored route.Fingerprints, creating []coordination.Topic) route.Fingerprints {
 	d := t.discovery.config.Load()
-	var next control.Fingerprints
+	var next route.Fingerprints
 	if len(d.outdated(s)) > 0 {
 		next = withOwnFilters(stored, d.Fingerprints)
 	} else {
-		next = d.replace(stored, t.differs(control.KeyOverrides))
+		next = d.replace(stored, t.differs(route.KeyOverrides))
 	}
-	if next[control.AllTopics][control.KeyInclude] == "" { // the workers do not compare their patterns
+	if next[route.AllTopics][route.KeyInclude] == "" { // the workers do not compare their patterns
 		return next
 	}
 	for _, topic := range slices.AppendSeq(slices.Clone(creating), maps.Values(s.Topics)) {
 		if topic.Origin != coordination.OriginDiscovered && d.unselected(topic.Name) != "" {
-			next.Set(topic.Name, control.MarkManual, "true")
+			next.Set(topic.Name, route.MarkManual, "true")
 		}
 	}
 	return next
@@ -121,12 +121,12 @@ func (t *Term) fingerprints(s *coordination.State, stored control.Fingerprints, 
 
 // replace returns the fingerprints of a leader that is not outdated. With keepFilters, it removes no stored filter,
 // because a process with other filters may have the newer file.
-func (d *Discovery) replace(stored control.Fingerprints, keepFilters bool) control.Fingerprints {
-	next := control.Fingerprints{}
+func (d *Discovery) replace(stored route.Fingerprints, keepFilters bool) route.Fingerprints {
+	next := route.Fingerprints{}
 	for topic, digests := range stored {
 		next[topic] = nil
-		if filter := digests[control.KeyOverrides]; filter != "" && keepFilters && topic != control.AllTopics {
-			next.Set(topic, control.KeyOverrides, filter)
+		if filter := digests[route.KeyOverrides]; filter != "" && keepFilters && topic != route.AllTopics {
+			next.Set(topic, route.KeyOverrides, filter)
 		}
 	}
 	for topic, digests := range d.Fingerprints {
@@ -137,26 +137,26 @@ func (d *Discovery) replace(stored control.Fingerprints, keepFilters bool) contr
 	if d.Fingerprints == nil {
 		return next
 	}
-	loaded := stored[control.AllTopics][control.MarkLoaded]
-	if loaded == "" || len(d.decisiveDifferences(stored[control.AllTopics])) > 0 {
+	loaded := stored[route.AllTopics][route.MarkLoaded]
+	if loaded == "" || len(d.decisiveDifferences(stored[route.AllTopics])) > 0 {
 		loaded = d.loaded.UTC().Format(time.RFC3339Nano)
 	}
-	next.Set(control.AllTopics, control.MarkLoaded, loaded)
+	next.Set(route.AllTopics, route.MarkLoaded, loaded)
 	return next
 }
 
 // withOwnFilters returns the fingerprints of an outdated leader: the stored ones, and its own filters in addition. No
 // worker has two filters for one topic, so a topic waits if the two differ.
-func withOwnFilters(stored, own control.Fingerprints) control.Fingerprints {
-	next := control.Fingerprints{}
+func withOwnFilters(stored, own route.Fingerprints) route.Fingerprints {
+	next := route.Fingerprints{}
 	for topic, digests := range stored {
 		next[topic] = maps.Clone(digests)
 	}
 	for topic, digests := range own {
-		filter := digests[control.KeyOverrides]
-		had := next[topic][control.KeyOverrides]
-		if topic != control.AllTopics && !strings.Contains(had, filter) {
-			next.Set(topic, control.KeyOverrides, had+filter)
+		filter := digests[route.KeyOverrides]
+		had := next[topic][route.KeyOverrides]
+		if topic != route.AllTopics && !strings.Contains(had, filter) {
+			next.Set(topic, route.KeyOverrides, had+filter)
 		}
 	}
 	return next
@@ -194,7 +194,7 @@ func (t *Term) agreementConditions() (all []status.Condition) {
 	}
 	c.Message = "compared with the leader " + t.deps.ID + ": " + strings.Join(details, "; ")
 	// A digest does not show which topics the other patterns select, so any topic that is not mirrored may be wanted.
-	if t.differs(control.KeyInclude) {
+	if t.differs(route.KeyInclude) {
 		for _, topic := range slices.Sorted(maps.Keys(t.Excluded())) {
 			if !selection.Reserved(topic) && !t.State().Excluded[topic] {
 				all = append(all, status.PatternsDiffer.Of(status.ScopeTopic, topic, strconv.Quote(topic)+" is not mirrored"))

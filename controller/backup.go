@@ -16,7 +16,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/human"
@@ -41,9 +40,9 @@ type Saved struct {
 	// Name is the name of the route in commands.
 	Name string `json:"name,omitempty"`
 	// Definition is set if the route was added at run time. Restore ignores it, because the client adds the route first.
-	Definition *control.RouteSpec `json:"definition,omitempty"`
+	Definition *route.Spec `json:"definition,omitempty"`
 	// Settings holds the settings that are not in Topics: the pause of the route, and those of topics that are not mirrored.
-	Settings map[string]control.Topic `json:"settings,omitempty"`
+	Settings map[string]route.TopicSettings `json:"settings,omitempty"`
 	// Store holds the checkpoints and all tables, including the promotions. It is nil on ZooKeeper.
 	Store *offsets.Contents `json:"store,omitempty"`
 	// Ownership holds the route's entries in the owner records, if Store is set.
@@ -72,7 +71,7 @@ type SavedTopic struct {
 	// Pins maps each partition that an operator has moved manually to the worker that the operator chose.
 	Pins map[int32]string `json:"pins,omitempty"`
 	// Settings holds the pauses and limits that operators have set. It is nil if there are none.
-	Settings *control.Topic `json:"settings,omitempty"`
+	Settings *route.TopicSettings `json:"settings,omitempty"`
 }
 
 // SavedVersion is the version of Saved that this code writes and reads.
@@ -131,7 +130,7 @@ func (t *Term) save(s *coordination.State) Saved {
 	if t.deps.Definition != nil {
 		out.Definition = t.deps.Definition()
 	}
-	maps.DeleteFunc(out.Settings, func(name string, set control.Topic) bool {
+	maps.DeleteFunc(out.Settings, func(name string, set route.TopicSettings) bool {
 		_, mirrored := s.Topics[name]
 		return mirrored || notAnOperatorSetting(name, set)
 	})
@@ -167,8 +166,8 @@ func (t *Term) save(s *coordination.State) Saved {
 }
 
 // notAnOperatorSetting reports whether an entry of the topic settings is empty, or belongs to the leader.
-func notAnOperatorSetting(name string, set control.Topic) bool {
-	return set.IsZero() || name != control.AllTopics && checkTopic(name, 0) != nil
+func notAnOperatorSetting(name string, set route.TopicSettings) bool {
+	return set.IsZero() || name != route.AllTopics && checkTopic(name, 0) != nil
 }
 
 // errAwaitRestore rejects a topic discovery, a new topic or a backup with Config.AwaitRestore.
@@ -204,7 +203,7 @@ func (t *Term) hasState(ctx context.Context) (bool, error) {
 
 // Restore adds the items of a backup that the route lacks. It replaces no stored value, and never mirrors a promoted topic.
 // An unassigned partition goes to the worker that the backup names, if that worker is usable. Restore can be repeated
-// after an error. It returns *control.InvalidError if the backup is invalid.
+// after an error. It returns *route.InvalidError if the backup is invalid.
 // Backups fail from its first write until a Restore has finished, also in a later term.
 func (t *Term) Restore(ctx context.Context, saved Saved) (result Restored, err error) {
 	if err = saved.check(); err != nil {
@@ -212,7 +211,7 @@ func (t *Term) Restore(ctx context.Context, saved Saved) (result Restored, err e
 	}
 	// The loop markers that show which promotions of the backup are still current are stored under its route name.
 	if saved.Store != nil && t.deps.RestoreContents != nil && saved.Name != t.deps.Route.Key() {
-		return result, &control.InvalidError{
+		return result, &route.InvalidError{
 			Key:   "name",
 			Value: saved.Name,
 			Reason: "only a route with this name can use the checkpoints " +
@@ -244,7 +243,7 @@ func (t *Term) restoreAll(ctx context.Context, saved *Saved) (result Restored, e
 		return result, err
 	}
 	outdated, err := t.restoreStore(ctx, saved)
-	if errors.Is(err, control.ErrUnsupported) { // the topics of a backup may still be useful for another route
+	if errors.Is(err, route.ErrUnsupported) { // the topics of a backup may still be useful for another route
 		result.Warnings = append(result.Warnings, "the checkpoints and the promotions were not restored: "+err.Error())
 	} else if err != nil {
 		return result, err
@@ -260,10 +259,10 @@ func (t *Term) restoreAll(ctx context.Context, saved *Saved) (result Restored, e
 	return result, err
 }
 
-// check returns *control.InvalidError if the backup is invalid.
+// check returns *route.InvalidError if the backup is invalid.
 func (s *Saved) check() error {
 	if s.Version != SavedVersion {
-		return &control.InvalidError{Key: "v", Value: s.Version, Reason: fmt.Sprintf("must be %d", SavedVersion)}
+		return &route.InvalidError{Key: "v", Value: s.Version, Reason: fmt.Sprintf("must be %d", SavedVersion)}
 	}
 	var errs []error
 	for _, topic := range s.Topics {
@@ -274,7 +273,7 @@ func (s *Saved) check() error {
 	}
 	for name, settings := range s.Settings {
 		errs = append(errs, settings.Validate())
-		if name != control.AllTopics {
+		if name != route.AllTopics {
 			errs = append(errs, checkTopic(name, 0))
 		}
 	}
@@ -283,7 +282,7 @@ func (s *Saved) check() error {
 
 // restoreSettings restores the pauses, the rate limits, the exclusions and the state of the workers.
 func (t *Term) restoreSettings(ctx context.Context, saved *Saved) error {
-	settings := map[string]control.Topic{}
+	settings := map[string]route.TopicSettings{}
 	maps.Copy(settings, saved.Settings)
 	for _, topic := range saved.Topics {
 		if topic.Settings != nil {
@@ -292,7 +291,7 @@ func (t *Term) restoreSettings(ctx context.Context, saved *Saved) error {
 	}
 	for name, set := range settings {
 		if t.cluster.State().Settings[name].IsZero() {
-			if err := t.cluster.Configure(ctx, name, func(now *control.Topic) { *now = set.Clone() }); err != nil {
+			if err := t.cluster.Configure(ctx, name, func(now *route.TopicSettings) { *now = set.Clone() }); err != nil {
 				return fmt.Errorf("restore the settings of topic %s: %w", name, err)
 			}
 		}
@@ -330,13 +329,13 @@ func (t *Term) restoreExclusions(ctx context.Context, names []string) (err error
 }
 
 // restoreStore restores the checkpoint store, and stops the running topics that it shows to be promoted. The error wraps
-// control.ErrUnsupported if the store of the backup does not fit this route.
+// route.ErrUnsupported if the store of the backup does not fit this route.
 func (t *Term) restoreStore(ctx context.Context, saved *Saved) (outdated []route.Partition, err error) {
 	if saved.Store == nil {
 		return nil, nil
 	}
 	if t.deps.RestoreContents == nil {
-		return nil, fmt.Errorf("%w: they belong to route %s with its state in Kafka or in a directory", control.ErrUnsupported, saved.Name)
+		return nil, fmt.Errorf("%w: they belong to route %s with its state in Kafka or in a directory", route.ErrUnsupported, saved.Name)
 	}
 	if outdated, err = t.deps.RestoreContents(ctx, saved.Store); err != nil {
 		return nil, err
@@ -410,23 +409,23 @@ func (t *Term) resumeAfterTarget(ctx context.Context, parts []route.Partition, r
 	}
 	result.Warnings = append(result.Warnings, fmt.Sprintf("the checkpoints of %s, such as %s, are too old; they resume after the last "+
 		"record of the target, or stay halted if the source has no unique match for it", human.Plural(len(parts), "partition"), parts[0]))
-	to, _ := control.ParseOffsetSpec("target") // a constant
+	to, _ := route.ParseOffsetSpec("target") // a constant
 	var resets errgroup.Group
 	resets.SetLimit(concurrentResets)
 	for _, p := range parts {
-		resets.Go(func() error { return t.cluster.Command(ctx, p, control.Command{To: &to}) })
+		resets.Go(func() error { return t.cluster.Command(ctx, p, route.Command{To: &to}) })
 	}
 	return resets.Wait()
 }
 
-// check returns *control.InvalidError if the topic is invalid.
+// check returns *route.InvalidError if the topic is invalid.
 func (s SavedTopic) check() error {
 	if err := checkTopic(s.Topic, s.Partitions); err != nil {
 		return err
 	}
 	for _, p := range slices.Concat(s.Off, slices.Collect(maps.Keys(s.Owners)), slices.Collect(maps.Keys(s.Pins))) {
 		if p < 0 || p >= s.Partitions {
-			return &control.InvalidError{
+			return &route.InvalidError{
 				Key:    "partition",
 				Value:  p,
 				Reason: fmt.Sprintf("topic %s has %d partitions", s.Topic, s.Partitions),
@@ -435,7 +434,7 @@ func (s SavedTopic) check() error {
 	}
 	for p, worker := range s.Pins {
 		if worker == "" {
-			return &control.InvalidError{Key: "pins", Value: p, Reason: "must name a worker"}
+			return &route.InvalidError{Key: "pins", Value: p, Reason: "must name a worker"}
 		}
 	}
 	if s.Settings != nil {
@@ -468,16 +467,16 @@ func (t *Term) restoreTopic(ctx context.Context, saved SavedTopic) error {
 		if exists {
 			return t.cluster.Write(ctx, []coordination.Topic{topic})
 		}
-		var existsErr *control.ExistsError
+		var existsErr *route.ExistsError
 		if err = t.cluster.Create(ctx, topic); errors.As(err, &existsErr) {
-			return fmt.Errorf("%w: %w", control.ErrConflict, err)
+			return fmt.Errorf("%w: %w", route.ErrConflict, err)
 		}
 		return err
 	})
 }
 
 // restored returns the topic merged with its backup. A partition is marked as blacklisted in the entry of its owner, so
-// restored returns *control.InvalidError if a blacklisted partition has no owner.
+// restored returns *route.InvalidError if a blacklisted partition has no owner.
 func (t *Term) restored(s *coordination.State, topic coordination.Topic, saved SavedTopic) (coordination.Topic, error) {
 	topic.Name = saved.Topic
 	topic.Partitions = max(topic.Partitions, saved.Partitions)
@@ -491,7 +490,7 @@ func (t *Term) restored(s *coordination.State, topic coordination.Topic, saved S
 	for _, p := range saved.Off {
 		owner := cmp.Or(topic.Owner(p), saved.Owners[p])
 		if owner == "" {
-			return coordination.Topic{}, &control.InvalidError{
+			return coordination.Topic{}, &route.InvalidError{
 				Key:    "partition",
 				Value:  p,
 				Reason: "cannot be blacklisted, because the partition needs an owner and no worker is available",

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -23,7 +22,7 @@ var ErrIncomplete = errors.New("the state of the route is incomplete")
 
 // restoreKey is the key of the settings that is stored while a restore has begun and has not finished. It is not a valid
 // topic name. Every backend has settings, and they outlast the leader.
-const restoreKey = "restore:" + control.AllTopics
+const restoreKey = "restore:" + route.AllTopics
 
 // evidenceTimeout limits the read of the loop markers, so that a backup has time left for the other evidence.
 const evidenceTimeout = 5 * time.Second
@@ -32,11 +31,11 @@ const lostStateRemedy = "if the state was lost, run `causeway restore FILE` (doc
 
 // setRestoring stores or deletes the entry of restoreKey.
 func (t *Term) setRestoring(ctx context.Context, restoring bool) error {
-	var entry control.Topic
+	var entry route.TopicSettings
 	if restoring {
-		entry.Digests = control.Digests{"began": time.Now().UTC().Format(time.RFC3339)}
+		entry.Digests = route.Digests{"began": time.Now().UTC().Format(time.RFC3339)}
 	}
-	if err := t.cluster.Configure(ctx, restoreKey, func(stored *control.Topic) { *stored = entry }); err != nil {
+	if err := t.cluster.Configure(ctx, restoreKey, func(stored *route.TopicSettings) { *stored = entry }); err != nil {
 		return fmt.Errorf("store the progress of the restore: %w", err)
 	}
 	return nil

@@ -12,7 +12,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -75,7 +74,7 @@ func TestRestoreNeverStartsBlacklistedPartitions(t *testing.T) {
 	w := &watched{fakeCluster: r.cluster}
 	term := newTerm(r.Controller, w)
 	saved := Saved{Version: SavedVersion, Topics: []SavedTopic{
-		{Topic: "orders", Partitions: 2, Owners: map[int32]string{0: "w1", 1: "w1"}, Off: []int32{1}, Settings: &control.Topic{Settings: control.Settings{Paused: true}}},
+		{Topic: "orders", Partitions: 2, Owners: map[int32]string{0: "w1", 1: "w1"}, Off: []int32{1}, Settings: &route.TopicSettings{Settings: route.Settings{Paused: true}}},
 	}}
 	require.NoError(t, restore(t.Context(), term, saved))
 	require.NoError(t, restore(t.Context(), term, saved), "again")
@@ -129,7 +128,7 @@ func TestRestoreKeepsPins(t *testing.T) {
 	require.NoError(t, restore(t.Context(), term, saved))
 	require.Equal(t, map[route.Partition]string{part("orders", 0): "w2", part("orders", 1): "w1"}, term.State().Pins, "a restore must not remove pins")
 
-	var invalid *control.InvalidError
+	var invalid *route.InvalidError
 	saved.Topics[0].Pins = map[int32]string{3: "w1"}
 	require.ErrorAs(t, restore(t.Context(), term, saved), &invalid)
 	saved.Topics[0].Pins = map[int32]string{0: ""}
@@ -150,7 +149,7 @@ func (w *watched) Create(ctx context.Context, topics ...coordination.Topic) erro
 	return w.fakeCluster.Create(ctx, topics...)
 }
 
-func (w *watched) Configure(ctx context.Context, topic string, change func(*control.Topic)) error {
+func (w *watched) Configure(ctx context.Context, topic string, change func(*route.TopicSettings)) error {
 	if topic != restoreKey {
 		w.did = append(w.did, "pause "+topic)
 	}
@@ -165,7 +164,7 @@ func TestRestoreRejectsInvalidTopicsAndPartitions(t *testing.T) {
 		"off":       {Version: SavedVersion, Topics: []SavedTopic{{Topic: "t", Partitions: 1, Off: []int32{1}}}},
 		"owner":     {Version: SavedVersion, Topics: []SavedTopic{{Topic: "t", Partitions: 1, Owners: map[int32]string{-1: "w1"}}}},
 	} {
-		var invalid *control.InvalidError
+		var invalid *route.InvalidError
 		require.ErrorAs(t, restore(t.Context(), term, saved), &invalid, name)
 	}
 	require.Empty(t, term.State().Topics)
@@ -246,9 +245,9 @@ func TestBackupFailsUntilARestoreHasFinished(t *testing.T) {
 			return nil
 		}
 		requireNoBackup()
-		return control.ErrNotLeader
+		return route.ErrNotLeader
 	}})
-	require.ErrorIs(t, restore(t.Context(), interrupted, saved), control.ErrNotLeader)
+	require.ErrorIs(t, restore(t.Context(), interrupted, saved), route.ErrNotLeader)
 	requireNoBackup()
 
 	term := newTerm(r.Controller, r.cluster)
@@ -281,7 +280,7 @@ func TestRouteThatAwaitsARestoreHasNoBackupAndNoTopics(t *testing.T) {
 				pass(time.Minute)
 				_, err := term.Backup(t.Context())
 				require.ErrorIs(t, err, errAwaitRestore)
-				require.ErrorIs(t, term.Add(t.Context(), "manual", 2), control.ErrInvalid)
+				require.ErrorIs(t, term.Add(t.Context(), "manual", 2), route.ErrInvalid)
 				require.True(t, status.Has(topicConditions(term), status.AwaitingRestore))
 				require.Empty(t, term.Topics())
 

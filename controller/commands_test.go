@@ -8,14 +8,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-func offsetSpec(t *testing.T, text string) control.OffsetSpec {
+func offsetSpec(t *testing.T, text string) route.OffsetSpec {
 	t.Helper()
-	p, err := control.ParseOffsetSpec(text)
+	p, err := route.ParseOffsetSpec(text)
 	require.NoError(t, err)
 	return p
 }
@@ -34,7 +33,7 @@ func TestPausingATopicDoesNotAffectPartitionPauses(t *testing.T) {
 		require.NoError(t, term.PauseTopic(ctx, "orders", false))
 		require.False(t, r.cluster.State().Paused("orders"))
 		require.Equal(t, []route.Partition{part("orders", 1)}, term.Blacklisted())
-		var gone *control.NotFoundError
+		var gone *route.NotFoundError
 		require.ErrorAs(t, term.PauseTopic(ctx, "nowhere", true), &gone)
 	})
 }
@@ -45,24 +44,24 @@ func TestLimitsAreSetAndRemoved(t *testing.T) {
 		term := r.lead(t)
 		ctx := t.Context()
 		require.NoError(t, term.Add(ctx, "orders", 2))
-		slow, slower := control.Limits{RecordsPerSecond: 100}, control.Limits{BytesPerSecond: 10.5}
+		slow, slower := route.Limits{RecordsPerSecond: 100}, route.Limits{BytesPerSecond: 10.5}
 		require.NoError(t, term.LimitTopic(ctx, "orders", slow))
 		require.NoError(t, term.LimitPartition(ctx, part("orders", 1), slower))
-		require.Equal(t, control.Topic{
-			Settings: control.Settings{Limits: slow}, Partitions: map[int32]control.Settings{1: {Limits: slower}},
+		require.Equal(t, route.TopicSettings{
+			Settings: route.Settings{Limits: slow}, Partitions: map[int32]route.Settings{1: {Limits: slower}},
 		}, r.cluster.State().Settings["orders"])
-		var invalid *control.InvalidError
-		require.ErrorAs(t, term.LimitTopic(ctx, "orders", control.Limits{RecordsPerSecond: -1}), &invalid)
+		var invalid *route.InvalidError
+		require.ErrorAs(t, term.LimitTopic(ctx, "orders", route.Limits{RecordsPerSecond: -1}), &invalid)
 		require.Equal(t, "records_per_second", invalid.Key)
-		require.ErrorAs(t, term.LimitPartition(ctx, part("orders", 1), control.Limits{BytesPerSecond: math.NaN()}), &invalid)
-		var gone *control.NotFoundError
+		require.ErrorAs(t, term.LimitPartition(ctx, part("orders", 1), route.Limits{BytesPerSecond: math.NaN()}), &invalid)
+		var gone *route.NotFoundError
 		require.ErrorAs(t, term.LimitTopic(ctx, "nowhere", slow), &gone)
 		require.ErrorAs(t, term.LimitPartition(ctx, part("orders", 2), slow), &gone)
 
 		// Restoring a backup sets the topic's rate limits only if the topic currently has no limits.
 		saved := term.save(term.State())
-		require.NoError(t, term.LimitTopic(ctx, "orders", control.Limits{}))
-		require.NoError(t, term.LimitPartition(ctx, part("orders", 1), control.Limits{}))
+		require.NoError(t, term.LimitTopic(ctx, "orders", route.Limits{}))
+		require.NoError(t, term.LimitPartition(ctx, part("orders", 1), route.Limits{}))
 		require.True(t, r.cluster.State().Settings["orders"].IsZero())
 		require.Nil(t, term.save(term.State()).Topics[0].Settings)
 		require.NoError(t, restore(ctx, term, saved))
@@ -88,7 +87,7 @@ func TestCommandsAreStoredForTheWorkers(t *testing.T) {
 			left, _ := r.cluster.lastCommand(p)
 			require.Equal(t, "reset to "+text, left.String())
 		}
-		var invalid *control.InvalidError
+		var invalid *route.InvalidError
 		require.ErrorAs(t, term.Reset(ctx, p, offsetSpec(t, "51")), &invalid)
 		require.Regexp(t, `^to: 51\D+50$`, invalid.Error(), "the field, its value and the log end offset")
 		require.NoError(t, term.Reset(ctx, part("orders", 0), offsetSpec(t, "51")), "if the end offset is unknown, the worker validates the offset")
@@ -107,7 +106,7 @@ func TestCommandsAreStoredForTheWorkers(t *testing.T) {
 		require.NoError(t, term.Retry(ctx, p))
 		require.Contains(t, r.cluster.reset(), p, "a partition in the ERROR state is reset")
 
-		var gone *control.NotFoundError
+		var gone *route.NotFoundError
 		require.ErrorAs(t, term.Reset(ctx, part("orders", 2), offsetSpec(t, "earliest")), &gone)
 		require.ErrorAs(t, term.Retry(ctx, part("nowhere", 0)), &gone)
 	})
@@ -158,7 +157,7 @@ func TestResetReturnsTheRejectionOfTheWorkerOrStaysPending(t *testing.T) {
 		term := r.lead(t)
 		require.NoError(t, term.Add(ctx, "orders", 1))
 		r.cluster.reject = "out of range"
-		require.ErrorIs(t, term.Reset(ctx, p, offsetSpec(t, "5")), control.ErrInvalid)
+		require.ErrorIs(t, term.Reset(ctx, p, offsetSpec(t, "5")), route.ErrInvalid)
 
 		r.cluster.reject = neverCompleted
 		start := time.Now()
@@ -175,7 +174,7 @@ func TestRemovedTopicStaysPausedUntilItIsAddedByHand(t *testing.T) {
 	term := newTerm(r.Controller, r.cluster)
 	require.NoError(t, term.Add(ctx, "orders", 1))
 	require.NoError(t, term.PauseTopic(ctx, "orders", true))
-	var exists *control.ExistsError
+	var exists *route.ExistsError
 	require.ErrorAs(t, term.Add(ctx, "orders", 1), &exists)
 	require.NoError(t, term.Delete(ctx, "orders"))
 	require.True(t, term.State().Paused("orders"), "the partitions would resume before they stop")

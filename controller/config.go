@@ -7,7 +7,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/assign"
 	"github.com/causeway-mirror/causeway/controller/lag"
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
@@ -64,7 +64,7 @@ type Discovery struct {
 	// Expand mirrors the partitions that are added to a source topic.
 	Expand bool
 	// Fingerprints describes the configuration of this process. It is nil if only the workers know how topics are copied.
-	Fingerprints control.Fingerprints
+	Fingerprints route.Fingerprints
 	// Decisive lists the config keys that decide which topics and records may be copied, and how.
 	Decisive []string
 

@@ -13,7 +13,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/ownership"
@@ -56,7 +55,7 @@ type Deps struct {
 	Contents        func(ctx context.Context) (*offsets.Contents, error)
 	RestoreContents func(ctx context.Context, saved *offsets.Contents) (outdated []route.Partition, err error)
 	// Definition returns the definition of the route if it was added at run time, or else nil. It may be nil.
-	Definition func() *control.RouteSpec
+	Definition func() *route.Spec
 	// CheckAuthority returns an error while the route must not get new topics. It does no I/O, and may be nil.
 	CheckAuthority func() error
 	// Discovers reports whether discovery may add topics, which ends with a cutover of the whole route. If idle is true too,
@@ -140,12 +139,12 @@ func (c *Controller) Run(ctx context.Context) error {
 	return nil
 }
 
-// Term returns the current term of leadership, or control.ErrNotLeader.
+// Term returns the current term of leadership, or route.ErrNotLeader.
 func (c *Controller) Term() (*Term, error) {
 	if t := c.term.Load(); t != nil {
 		return t, nil
 	}
-	return nil, control.ErrNotLeader
+	return nil, route.ErrNotLeader
 }
 
 // Elected returns a channel that is closed when this controller first becomes the leader.
@@ -187,7 +186,7 @@ func (c *Controller) lead(ctx context.Context, cluster coordination.Cluster) err
 }
 
 // Term is one term of leadership. Its methods are safe for concurrent use. After the term has ended, writes fail with
-// control.ErrNotLeader or with an error from the backend.
+// route.ErrNotLeader or with an error from the backend.
 type Term struct {
 	cfg     Config
 	deps    Deps
@@ -266,7 +265,7 @@ func (t *Term) Every(ctx context.Context, name string, first, interval time.Dura
 // maxConflictAttempts limits the attempts at a change that conflicts with another writer.
 const maxConflictAttempts = 5
 
-// change calls do with exclusive access to the ideal states. If do returns control.ErrConflict, change calls it again
+// change calls do with exclusive access to the ideal states. If do returns route.ErrConflict, change calls it again
 // with the new state, which by then includes the other writer's change.
 func (t *Term) change(ctx context.Context, do func(s *coordination.State) error) (err error) {
 	if err := t.writing.Lock(ctx); err != nil {
@@ -275,7 +274,7 @@ func (t *Term) change(ctx context.Context, do func(s *coordination.State) error)
 	defer t.writing.Unlock()
 	defer t.deps.Pool.written(t)
 	for range maxConflictAttempts {
-		if err = do(t.cluster.State()); !errors.Is(err, control.ErrConflict) {
+		if err = do(t.cluster.State()); !errors.Is(err, route.ErrConflict) {
 			return err
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -34,7 +33,7 @@ func pass(d time.Duration) {
 func TestNotLeaderBeforeTheElectionAndAfterTheTerm(t *testing.T) {
 	r := newRig(t, DefaultConfig())
 	_, err := r.Term()
-	require.ErrorIs(t, err, control.ErrNotLeader)
+	require.ErrorIs(t, err, route.ErrNotLeader)
 	t.Run("term", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			r = newRig(t, DefaultConfig(), "w1")
@@ -42,7 +41,7 @@ func TestNotLeaderBeforeTheElectionAndAfterTheTerm(t *testing.T) {
 		})
 	})
 	_, err = r.Term()
-	require.ErrorIs(t, err, control.ErrNotLeader)
+	require.ErrorIs(t, err, route.ErrNotLeader)
 }
 
 // Regression test: a manually created Helix ideal state may have an invalid topic name. It must still be possible to
@@ -71,9 +70,9 @@ func TestTopicsAreAddedExpandedAndDeleted(t *testing.T) {
 		require.NoError(t, term.Add(ctx, "orders", 3))
 		require.NoError(t, term.Add(ctx, "payments", 1))
 		require.Equal(t, map[string]int{"w1": 2, "w2": 2}, r.cluster.owners())
-		var exists *control.ExistsError
+		var exists *route.ExistsError
 		require.ErrorAs(t, term.Add(ctx, "orders", 3), &exists)
-		var invalid *control.InvalidError
+		var invalid *route.InvalidError
 		require.ErrorAs(t, term.Add(ctx, "neg", -1), &invalid)
 		require.ErrorAs(t, term.Add(ctx, "a/b", 1), &invalid)
 		require.ErrorAs(t, term.Add(ctx, "..", 1), &invalid)
@@ -109,7 +108,7 @@ func TestATopicIsAddedWithTheSourcesPartitions(t *testing.T) {
 		require.NoError(t, err)
 		require.EqualValues(t, 4, n)
 		require.Equal(t, 1, r.source.queried, "only the added topic is queried")
-		var absent *control.AbsentError
+		var absent *route.AbsentError
 		_, err = term.AddFromSource(t.Context(), "nosuch")
 		require.ErrorAs(t, err, &absent)
 	})
@@ -149,7 +148,7 @@ func TestBlacklistSurvivesMovesAndExpansion(t *testing.T) {
 		ctx := t.Context()
 		require.NoError(t, term.Add(ctx, "orders", 2))
 		require.NoError(t, term.Blacklist(ctx, part("orders", 0), true))
-		var already *control.AlreadyError
+		var already *route.AlreadyError
 		require.ErrorAs(t, term.Blacklist(ctx, part("orders", 0), true), &already)
 		require.Equal(t, coordination.Offline, already.State)
 		require.ErrorAs(t, term.Blacklist(ctx, part("orders", 1), false), &already)
@@ -334,7 +333,7 @@ func TestKilledWorkerGetsNoPartitionsBeforeItsSessionExpires(t *testing.T) {
 		for n := range int32(4) {
 			require.NotEqual(t, "w2", r.cluster.State().Topics["clicks"].Owner(n))
 		}
-		var invalid *control.InvalidError
+		var invalid *route.InvalidError
 		require.ErrorAs(t, term.Move(t.Context(), part("clicks", 0), "w2"), &invalid)
 		r.cluster.live("w2", false)
 		pass(time.Second)
@@ -652,7 +651,7 @@ func TestWaitReportsAMissingCheckpointStore(t *testing.T) {
 		r := newRig(t, DefaultConfig(), "w1")
 		r.Controller.deps.Checkpoints = nil
 		_, _, err := r.lead(t).CaughtUp(t.Context(), "", 0)
-		require.ErrorIs(t, err, control.ErrNoCheckpoints)
+		require.ErrorIs(t, err, route.ErrNoCheckpoints)
 	})
 }
 

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -364,7 +363,7 @@ func (t *Term) savePartitionPauses(ctx context.Context, topic coordination.Topic
 	if len(paused) == 0 {
 		return nil
 	}
-	return t.cluster.Configure(ctx, topic.Name, func(settings *control.Topic) {
+	return t.cluster.Configure(ctx, topic.Name, func(settings *route.TopicSettings) {
 		for _, p := range paused {
 			settings.Pause(p, true)
 		}
@@ -379,7 +378,7 @@ func (t *Term) adopt(ctx context.Context, found []coordination.Topic) error {
 		found = slices.DeleteFunc(found, func(topic coordination.Topic) bool { return s.Excluded[topic.Name] })
 		return t.create(ctx, s, found...)
 	})
-	switch _, exists := errors.AsType[*control.ExistsError](err); {
+	switch _, exists := errors.AsType[*route.ExistsError](err); {
 	case exists && len(found) > 1:
 		errs := make([]error, len(found))
 		for i, topic := range found {

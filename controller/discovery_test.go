@@ -13,9 +13,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -175,7 +175,7 @@ func TestExcludedTopicIsNeitherAddedNorRestored(t *testing.T) {
 		}
 		pass(time.Second)
 		term := discoveryRig(t, selecting([]string{"orders"}, "secret")).lead(t)
-		require.ErrorIs(t, term.Add(t.Context(), "secret", 1), control.ErrInvalid)
+		require.ErrorIs(t, term.Add(t.Context(), "secret", 1), route.ErrInvalid)
 		require.NoError(t, restore(t.Context(), term, before.save(before.State())))
 		require.Equal(t, []string{"manual", "orders"}, term.Topics())
 		require.Equal(t, coordination.OriginManual, term.State().Topics["manual"].Origin)

@@ -16,7 +16,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kv"
@@ -45,7 +44,7 @@ type fakeCluster struct {
 	hold         chan struct{}            // if set, Reset waits until it is closed
 	rejectResets bool                     // Reset fails because no partition is in the ERROR state
 	failing      map[route.Partition]bool // partitions that workers report as ERROR
-	orders       map[route.Partition]control.Command
+	orders       map[route.Partition]route.Command
 	reject       string // the rejection reason that every command receives
 }
 
@@ -60,7 +59,7 @@ func newFakeCluster(t *testing.T, workers ...string) *fakeCluster {
 	c := &fakeCluster{
 		store: store, Coordinator: backend.Coordinator("c1", "http://c1"),
 		overlay: coordination.State{Workers: map[string]coordination.Worker{}},
-		failing: map[route.Partition]bool{}, orders: map[route.Partition]control.Command{},
+		failing: map[route.Partition]bool{}, orders: map[route.Partition]route.Command{},
 	}
 	elected := make(chan coordination.Cluster)
 	ctx, resign := context.WithCancel(context.Background())
@@ -174,14 +173,14 @@ func (c *fakeCluster) count(topics []coordination.Topic, err error) error {
 	return err
 }
 
-func (c *fakeCluster) Command(_ context.Context, p route.Partition, command control.Command) error {
+func (c *fakeCluster) Command(_ context.Context, p route.Partition, command route.Command) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.orders[p] = command
 	return nil
 }
 
-func (c *fakeCluster) AwaitCommand(ctx context.Context, _ route.Partition, _ control.Command) (string, error) {
+func (c *fakeCluster) AwaitCommand(ctx context.Context, _ route.Partition, _ route.Command) (string, error) {
 	if c.reject == neverCompleted {
 		<-ctx.Done()
 		return "", ctx.Err()
@@ -190,7 +189,7 @@ func (c *fakeCluster) AwaitCommand(ctx context.Context, _ route.Partition, _ con
 }
 
 // lastCommand returns the last command for a partition.
-func (c *fakeCluster) lastCommand(p route.Partition) (control.Command, bool) {
+func (c *fakeCluster) lastCommand(p route.Partition) (route.Command, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	command, ok := c.orders[p]

@@ -8,7 +8,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -42,20 +41,20 @@ const waitPollInterval = 500 * time.Millisecond
 // The checkpoint of a partition that has caught up is not read again. With thousands of partitions and several callers,
 // those reads would be most of the load on ZooKeeper.
 //
-// Errors: control.ErrNoSource, control.ErrNoCheckpoints, *control.NotFoundError and *route.TruncatedError.
+// Errors: route.ErrNoSource, route.ErrNoCheckpoints, *route.NotFoundError and *route.TruncatedError.
 func (t *Term) CaughtUp(ctx context.Context, topic string, limit int64) (present int64, ok bool, err error) {
 	if t.deps.Source == nil {
-		return 0, false, control.ErrNoSource
+		return 0, false, route.ErrNoSource
 	}
 	if t.deps.Checkpoints == nil {
-		return 0, false, control.ErrNoCheckpoints
+		return 0, false, route.ErrNoCheckpoints
 	}
 	if err = t.RefreshTopics(ctx); err != nil {
 		return 0, false, err
 	}
 	s := t.cluster.State()
 	if _, existsErr := s.Topics[topic]; topic != "" && !existsErr {
-		return 0, false, &control.NotFoundError{What: "topic", Name: topic}
+		return 0, false, &route.NotFoundError{What: "topic", Name: topic}
 	}
 	parts := slices.DeleteFunc(s.Partitions(), func(p route.Partition) bool { return topic != "" && p.Topic != topic })
 	// Read the checkpoints before the log end offsets. In this order, a checkpoint that is past the log end offset

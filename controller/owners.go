@@ -3,7 +3,7 @@ package controller
 import (
 	"context"
 
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // The workers claim the topics that they start (see package ownership). The leader records the other changes.
@@ -19,7 +19,7 @@ func (t *Term) drop(ctx context.Context, promoted bool, topics ...string) error 
 	return t.cluster.Drop(ctx, topics...)
 }
 
-// rejectTaken returns a *control.InvalidError if another route copies a topic to the same target topic.
+// rejectTaken returns a *route.InvalidError if another route copies a topic to the same target topic.
 func (t *Term) rejectTaken(ctx context.Context, name string) error {
 	targetName := t.discovery.config.Load().TargetName
 	if t.deps.Owners == nil || targetName == nil {
@@ -29,7 +29,7 @@ func (t *Term) rejectTaken(ctx context.Context, name string) error {
 	defer cancel()
 	// After an error, the topic is added. The worker checks it again before it starts.
 	if reason, _ := t.deps.Owners.Conflict(ctx, map[string]string{name: targetName(name)}); reason != "" {
-		return &control.InvalidError{Key: "topic", Value: name, Reason: reason}
+		return &route.InvalidError{Key: "topic", Value: name, Reason: reason}
 	}
 	return nil
 }

@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // A promoted topic is removed from the assignment and excluded from discovery, like a topic that an operator has
@@ -114,16 +114,16 @@ func (t *Term) cutoverState(ctx context.Context) (discovers, idle bool, err erro
 // Unmirrored returns the topics that the latest discovery would have added without a cutover of the whole route.
 func (t *Term) Unmirrored() []string { return t.discovery.report.Load().unmirrored }
 
-// rejectPromoted returns *control.InvalidError for a promoted topic.
+// rejectPromoted returns *route.InvalidError for a promoted topic.
 func (t *Term) rejectPromoted(ctx context.Context, topic string) error {
 	ctx, cancel := context.WithTimeout(ctx, addedTopicTimeout)
 	defer cancel()
 	promoted, err := t.promoted(ctx, []string{topic})
 	switch {
 	case promoted[topic]:
-		return &control.InvalidError{Key: "topic", Value: topic, Reason: ReasonPromoted}
+		return &route.InvalidError{Key: "topic", Value: topic, Reason: ReasonPromoted}
 	case t.markers.onlyMarked(topic):
-		return &control.InvalidError{Key: "topic", Value: topic, Reason: reasonMarked}
+		return &route.InvalidError{Key: "topic", Value: topic, Reason: reasonMarked}
 	case t.cluster.State().Excluded[topic]:
 		return err
 	}
@@ -184,7 +184,7 @@ func (t *Term) stopTopics(ctx context.Context, promoted bool, topics []string) e
 	})
 }
 
-func resumeAll(settings *control.Topic) {
+func resumeAll(settings *route.TopicSettings) {
 	settings.Paused = false
 	for n := range settings.Partitions {
 		settings.Pause(n, false)
@@ -218,8 +218,8 @@ func (t *Term) ResumeTopics(ctx context.Context, counts map[string]int32) error 
 		if err != nil || len(topics) == 0 {
 			return err
 		}
-		if err = t.create(ctx, s, topics...); errors.Is(err, control.ErrExists) {
-			return fmt.Errorf("%w: %w", control.ErrConflict, err)
+		if err = t.create(ctx, s, topics...); errors.Is(err, route.ErrExists) {
+			return fmt.Errorf("%w: %w", route.ErrConflict, err)
 		}
 		return err
 	})

@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
@@ -35,7 +34,7 @@ func TestIgnoredTopicsAndPatternsAreReportedOnce(t *testing.T) {
 		term := r.lead(t)
 		require.NoError(t, term.Add(t.Context(), "bils", 1))
 		require.NoError(t, term.Add(t.Context(), "bills", 2))
-		var invalid *control.InvalidError
+		var invalid *route.InvalidError
 		require.ErrorAs(t, term.Add(t.Context(), "__consumer_offsets", 50), &invalid)
 		pass(time.Hour)
 		require.Equal(t, map[string]bool{"X_Y_*": false, "bils": true, "bills": true, "orders.eu": true}, blocking(term))

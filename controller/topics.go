@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/controller/assign"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
@@ -20,10 +19,10 @@ var legalTopic = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
 
 func checkTopic(topic string, partitions int32) error {
 	if !legalTopic.MatchString(topic) || topic == "." || topic == ".." {
-		return &control.InvalidError{Key: "topic", Value: topic, Reason: "is not a valid topic name"}
+		return &route.InvalidError{Key: "topic", Value: topic, Reason: "is not a valid topic name"}
 	}
 	if partitions < 0 || partitions > coordination.MaxPartitions {
-		return &control.InvalidError{Key: "partitions", Value: partitions, Reason: "must be between 0 and 100000"}
+		return &route.InvalidError{Key: "partitions", Value: partitions, Reason: "must be between 0 and 100000"}
 	}
 	return nil
 }
@@ -35,7 +34,7 @@ func (t *Term) Topics() []string { return t.cluster.State().TopicNames() }
 func (t *Term) State() *coordination.State { return t.cluster.State() }
 
 // Topic returns the ideal state and the external view of a topic. The caller must not modify them. Errors:
-// *control.NotFoundError, and *control.InvalidError if the ideal state is unreadable.
+// *route.NotFoundError, and *route.InvalidError if the ideal state is unreadable.
 func (t *Term) Topic(name string) (coordination.Topic, coordination.Assignment, error) {
 	s := t.cluster.State()
 	return s.Topics[name], s.Views[name], s.CheckTopic(name)
@@ -44,27 +43,27 @@ func (t *Term) Topic(name string) (coordination.Topic, coordination.Assignment, 
 // Add starts mirroring a topic and assigns its partitions to the least loaded workers. If no worker is available, the
 // partitions stay unassigned until a worker joins. Add does not check that the topic exists on the source. If the topic
 // was removed earlier, Add clears its exclusion from discovery and its old pauses and rate limits. Errors:
-// *control.ExistsError and *control.InvalidError.
+// *route.ExistsError and *route.InvalidError.
 func (t *Term) Add(ctx context.Context, name string, partitions int32) error {
 	if err := checkTopic(name, partitions); err != nil {
 		return err
 	}
 	if selection.Internal(name) {
-		return &control.InvalidError{Key: "topic", Value: name, Reason: selection.ReasonInternal}
+		return &route.InvalidError{Key: "topic", Value: name, Reason: selection.ReasonInternal}
 	}
 	if reason := t.discovery.config.Load().stopReason(name, coordination.OriginManual); reason != "" {
-		return &control.InvalidError{Key: "topic", Value: name, Reason: reason + "; change route.topics.exclude first"}
+		return &route.InvalidError{Key: "topic", Value: name, Reason: reason + "; change route.topics.exclude first"}
 	}
 	if d := t.discovery.config.Load(); d.TargetName != nil {
 		if d.TargetName(name) == "" {
-			return &control.InvalidError{
+			return &route.InvalidError{
 				Key:    "topic",
 				Value:  name,
 				Reason: "the name of its target topic is invalid, or " + selection.ReasonInternalTarget,
 			}
 		}
 		if err := d.permit(name, d.TargetName(name)); err != nil {
-			return fmt.Errorf("%w: %w", control.ErrInvalid, err)
+			return fmt.Errorf("%w: %w", route.ErrInvalid, err)
 		}
 	}
 	if err := t.checkStateAllows(ctx, name); err != nil {
@@ -82,7 +81,7 @@ func (t *Term) Add(ctx context.Context, name string, partitions int32) error {
 	topic := coordination.Topic{Name: name, Partitions: partitions, Origin: coordination.OriginManual}
 	return t.change(ctx, func(s *coordination.State) error {
 		if isNotFound(s.CheckTopic(name)) && !s.Settings[name].IsZero() {
-			if err := t.cluster.Configure(ctx, name, func(old *control.Topic) { *old = control.Topic{} }); err != nil {
+			if err := t.cluster.Configure(ctx, name, func(old *route.TopicSettings) { *old = route.TopicSettings{} }); err != nil {
 				return err
 			}
 		}
@@ -93,7 +92,7 @@ func (t *Term) Add(ctx context.Context, name string, partitions int32) error {
 // checkStateAllows returns an error if the stored state, or the lack of it, forbids adding a topic.
 func (t *Term) checkStateAllows(ctx context.Context, name string) error {
 	if err := t.requireRestored(ctx); errors.Is(err, errAwaitRestore) {
-		return &control.InvalidError{Key: "topic", Value: name, Reason: "cannot be added: " + err.Error()}
+		return &route.InvalidError{Key: "topic", Value: name, Reason: "cannot be added: " + err.Error()}
 	} else if err != nil {
 		return err
 	}
@@ -107,7 +106,7 @@ func (t *Term) checkStateAllows(ctx context.Context, name string) error {
 }
 
 // AddFromSource is like Add, but uses the partition count of the source and returns it. Additional errors:
-// *control.AbsentError and control.ErrNoSource.
+// *route.AbsentError and route.ErrNoSource.
 func (t *Term) AddFromSource(ctx context.Context, name string) (int32, error) {
 	n, err := t.InSource(ctx, name)
 	if err != nil {
@@ -116,17 +115,17 @@ func (t *Term) AddFromSource(ctx context.Context, name string) (int32, error) {
 	return n, t.Add(ctx, name, n)
 }
 
-// InSource returns the partition count of a topic on the source. Errors: *control.AbsentError, *control.InvalidError
-// and control.ErrNoSource.
+// InSource returns the partition count of a topic on the source. Errors: *route.AbsentError, *route.InvalidError
+// and route.ErrNoSource.
 func (t *Term) InSource(ctx context.Context, name string) (int32, error) {
 	if err := checkTopic(name, 0); err != nil {
 		return 0, err
 	}
 	if selection.Internal(name) {
-		return 0, &control.InvalidError{Key: "topic", Value: name, Reason: selection.ReasonInternal}
+		return 0, &route.InvalidError{Key: "topic", Value: name, Reason: selection.ReasonInternal}
 	}
 	if t.deps.Source == nil {
-		return 0, control.ErrNoSource
+		return 0, route.ErrNoSource
 	}
 	counts, err := t.deps.Source.Counts(ctx, name)
 	if err != nil {
@@ -135,7 +134,7 @@ func (t *Term) InSource(ctx context.Context, name string) (int32, error) {
 	n, ok := counts[name]
 	if !ok {
 		hidden, _ := t.deps.Source.HiddenTopics(ctx, name) // the result only adds detail to the error message, so a failure is ignored
-		return 0, &control.AbsentError{Topic: name, Denied: hidden[name]}
+		return 0, &route.AbsentError{Topic: name, Denied: hidden[name]}
 	}
 	return n, nil
 }
@@ -149,7 +148,7 @@ func (t *Term) create(ctx context.Context, s *coordination.State, topics ...coor
 	}
 	for _, topic := range topics {
 		if _, ok := s.Topics[topic.Name]; ok {
-			return &control.ExistsError{Topic: topic.Name}
+			return &route.ExistsError{Topic: topic.Name}
 		}
 		if s.Unreadable[topic.Name] {
 			return s.CheckTopic(topic.Name)
@@ -193,7 +192,7 @@ func (t *Term) place(s *coordination.State, topics []coordination.Topic) []coord
 }
 
 // Expand increases the partition count of a topic. Existing partitions keep their owners, and a lower count has no
-// effect. Errors: *control.NotFoundError and *control.InvalidError.
+// effect. Errors: *route.NotFoundError and *route.InvalidError.
 func (t *Term) Expand(ctx context.Context, name string, partitions int32) error {
 	if err := checkTopic(name, partitions); err != nil {
 		return err
@@ -213,7 +212,7 @@ func (t *Term) Expand(ctx context.Context, name string, partitions int32) error 
 
 // Delete stops mirroring a topic. Its checkpoints stay stored, so the topic resumes from them if it is added again. If
 // discovery is enabled, Delete also excludes the name from discovery, even if the topic is not mirrored. It returns
-// *control.NotFoundError if the topic is not mirrored.
+// *route.NotFoundError if the topic is not mirrored.
 func (t *Term) Delete(ctx context.Context, name string) error {
 	discoverable := checkTopic(name, 0) == nil // another tool may have created an ideal state with an invalid topic name
 	if discoverable && t.discovers() && !t.cluster.State().Excluded[name] {
@@ -223,7 +222,7 @@ func (t *Term) Delete(ctx context.Context, name string) error {
 	}
 	return t.change(ctx, func(s *coordination.State) error {
 		if _, ok := s.Topics[name]; !ok && !s.Unreadable[name] {
-			return &control.NotFoundError{What: "topic", Name: name}
+			return &route.NotFoundError{What: "topic", Name: name}
 		}
 		return t.drop(ctx, false, name)
 	})
@@ -242,8 +241,8 @@ func (t *Term) Exclude(ctx context.Context, name string, on bool) error {
 	return t.cluster.Exclude(ctx, on, name)
 }
 
-// Blacklist stops mirroring one partition if off is true, and resumes it otherwise. Errors: *control.NotFoundError,
-// *control.AlreadyError, and *control.InvalidError if no worker is available to own the partition.
+// Blacklist stops mirroring one partition if off is true, and resumes it otherwise. Errors: *route.NotFoundError,
+// *route.AlreadyError, and *route.InvalidError if no worker is available to own the partition.
 func (t *Term) Blacklist(ctx context.Context, p route.Partition, off bool) error {
 	return t.change(ctx, func(s *coordination.State) error {
 		if err := s.CheckPartition(p); err != nil {
@@ -255,18 +254,18 @@ func (t *Term) Blacklist(ctx context.Context, p route.Partition, off bool) error
 			state = coordination.Offline
 		}
 		if !off && s.Settings[p.Topic].Partitions[p.Partition].Paused { // see PausePartition and savePartitionPauses
-			if err := t.cluster.Configure(ctx, p.Topic, func(now *control.Topic) { now.Pause(p.Partition, false) }); err != nil {
+			if err := t.cluster.Configure(ctx, p.Topic, func(now *route.TopicSettings) { now.Pause(p.Partition, false) }); err != nil {
 				return err
 			}
 		}
 		owner := topic.Owner(p.Partition)
 		if owner != "" && topic.Blacklisted(p.Partition) == off {
-			return &control.AlreadyError{State: state}
+			return &route.AlreadyError{State: state}
 		}
 		topic = t.place(s, []coordination.Topic{topic})[0]
 		owner = topic.Owner(p.Partition)
 		if owner == "" {
-			return &control.InvalidError{
+			return &route.InvalidError{
 				Key:    "partition",
 				Value:  p.String(),
 				Reason: "no worker is available to own the partition",
@@ -283,9 +282,9 @@ func (t *Term) PausePartition(ctx context.Context, p route.Partition, on bool) e
 		if err := t.cluster.State().CheckPartition(p); err != nil {
 			return err
 		}
-		return t.configure(ctx, p.Topic, func(s *control.Topic) { s.Pause(p.Partition, true) })
+		return t.configure(ctx, p.Topic, func(s *route.TopicSettings) { s.Pause(p.Partition, true) })
 	}
-	if err := t.Blacklist(ctx, p, on); !errors.Is(err, control.ErrAlready) {
+	if err := t.Blacklist(ctx, p, on); !errors.Is(err, route.ErrAlready) {
 		return err
 	}
 	return nil
@@ -299,7 +298,7 @@ func (t *Term) Blacklisted() []route.Partition {
 
 // Move assigns a partition to a worker and pins it there, so that balancing does not move it. While that worker is
 // draining, disabled or down, another worker runs the partition, and it moves back afterwards. An empty worker name
-// removes the pin without moving the partition. Errors: *control.NotFoundError and *control.InvalidError.
+// removes the pin without moving the partition. Errors: *route.NotFoundError and *route.InvalidError.
 func (t *Term) Move(ctx context.Context, p route.Partition, worker string) error {
 	return t.change(ctx, func(s *coordination.State) error {
 		if err := s.CheckPartition(p); err != nil {
@@ -311,18 +310,18 @@ func (t *Term) Move(ctx context.Context, p route.Partition, worker string) error
 		case worker == "":
 			return t.cluster.Pin(ctx, p, "")
 		case !ok:
-			return &control.NotFoundError{What: "worker", Name: worker}
+			return &route.NotFoundError{What: "worker", Name: worker}
 		case !w.Usable():
-			return &control.InvalidError{
+			return &route.InvalidError{
 				Key:    "worker",
 				Value:  worker,
 				Reason: "cannot take partitions because it is down, draining or disabled",
 			}
 		case !t.silent()[worker].IsZero():
-			return &control.InvalidError{Key: "worker", Value: worker, Reason: "is not responding"}
+			return &route.InvalidError{Key: "worker", Value: worker, Reason: "is not responding"}
 		}
 		if owner := topic.Owner(p.Partition); owner != worker && t.hasSpilled(owner, p) {
-			return &control.InvalidError{
+			return &route.InvalidError{
 				Key:   "worker",
 				Value: worker,
 				Reason: "worker " + owner + " has spilled records of " + p.String() +
@@ -344,8 +343,8 @@ func (t *Term) hasSpilled(worker string, p route.Partition) bool {
 	return t.deps.Liveness != nil && slices.Contains(t.deps.Liveness.Spilled()[worker], p)
 }
 
-// isNotFound reports whether err is a *control.NotFoundError.
+// isNotFound reports whether err is a *route.NotFoundError.
 func isNotFound(err error) bool {
-	_, is := errors.AsType[*control.NotFoundError](err)
+	_, is := errors.AsType[*route.NotFoundError](err)
 	return is
 }

@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Validation is the result of comparing the desired assignment (the Helix ideal states) with the partition states that
@@ -56,10 +56,10 @@ type Discrepancy struct {
 }
 
 // Compare fetches the partition counts of the source and compares them with the mirrored topics. It changes nothing. It
-// returns control.ErrNoSource if no source is configured.
+// returns route.ErrNoSource if no source is configured.
 func (t *Term) Compare(ctx context.Context) (Discrepancy, error) {
 	if t.deps.Source == nil {
-		return Discrepancy{}, control.ErrNoSource
+		return Discrepancy{}, route.ErrNoSource
 	}
 	s := t.cluster.State()
 	d := Discrepancy{Mismatched: map[string]int32{}}

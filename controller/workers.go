@@ -7,13 +7,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Drain immediately starts moving the partitions of all routes in the pool off a worker, and assigns it no new
-// partitions. If on is false, the worker takes partitions again. Drain returns *control.NotFoundError for an unknown
+// partitions. If on is false, the worker takes partitions again. Drain returns *route.NotFoundError for an unknown
 // worker. After any other error, some routes may have stored the change, and the call can be repeated.
 func (t *Term) Drain(ctx context.Context, worker string, on bool) error {
 	known := false
@@ -27,7 +26,7 @@ func (t *Term) Drain(ctx context.Context, worker string, on bool) error {
 		term.wake()
 	}
 	if !known {
-		return &control.NotFoundError{What: "worker", Name: worker}
+		return &route.NotFoundError{What: "worker", Name: worker}
 	}
 	return errors.Join(errs...)
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -84,7 +83,7 @@ func TestEveryRangeWithoutACopyIsAKnownGapBeforeTheCheckpoint(t *testing.T) {
 					d.next, f.deps.Store = d.at, replacing{s, at}
 				}
 				if row.reset != "" {
-					to, err := control.ParseOffsetSpec(row.reset)
+					to, err := route.ParseOffsetSpec(row.reset)
 					require.NoError(t, err)
 					d.part.Reset.Store(&ResetRequest{Reset: Reset{To: to}, Result: make(chan error, 1)})
 				}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -14,13 +13,13 @@ import (
 
 // Reset is an operator's request to move a partition's checkpoint.
 type Reset struct {
-	To control.OffsetSpec
+	To route.OffsetSpec
 	// From is set if an earlier attempt at the same reset was interrupted. It is the producer epoch that the partition
 	// had before that attempt. If the partition has a different epoch now, the earlier attempt succeeded.
-	From *control.Epoch
+	From *route.ProducerEpoch
 	// SaveFrom, if set, persists From before anything is changed, so that an interrupted reset is not applied twice. An
 	// error from it cancels the reset.
-	SaveFrom func(ctx context.Context, from control.Epoch) error
+	SaveFrom func(ctx context.Context, from route.ProducerEpoch) error
 }
 
 // ResetRequest is a pending Reset.
@@ -72,7 +71,7 @@ func (d *decision) decide(ctx context.Context) error {
 		d.next = d.at
 		return d.resumeWithPadding(ctx)
 	}
-	from := control.Epoch{ProducerID: d.at.ProducerID, Epoch: d.at.ProducerEpoch}
+	from := route.ProducerEpoch{ProducerID: d.at.ProducerID, Epoch: d.at.ProducerEpoch}
 	if request.From != nil && *request.From != from && d.missing[d.source] == nil { // an earlier attempt has succeeded
 		return resumeInstead(nil)
 	}
@@ -100,7 +99,7 @@ func (d *decision) decide(ctx context.Context) error {
 }
 
 // locateReset moves d.next to the offset of a reset.
-func (d *decision) locateReset(ctx context.Context, to control.OffsetSpec) error {
+func (d *decision) locateReset(ctx context.Context, to route.OffsetSpec) error {
 	if to.IsTarget() {
 		err := d.locateTarget(ctx)
 		if ResetRejected(err) && !d.cfg.StartAtTarget {
@@ -182,7 +181,7 @@ func (d *decision) reposition(offset route.Offset) {
 }
 
 // resetOffset returns the source offset of a reset, or a *RangeError.
-func (d *decision) resetOffset(ctx context.Context, to control.OffsetSpec) (route.Offset, error) {
+func (d *decision) resetOffset(ctx context.Context, to route.OffsetSpec) (route.Offset, error) {
 	offset, exact := to.Offset()
 	if !exact {
 		return d.sourceOffset(ctx, to.Timestamp())
@@ -199,7 +198,7 @@ func (d *decision) resetOffset(ctx context.Context, to control.OffsetSpec) (rout
 }
 
 // storeReset reports which records the reset skips or repeats, and then stores d.next.
-func (d *decision) storeReset(ctx context.Context, to control.OffsetSpec) error {
+func (d *decision) storeReset(ctx context.Context, to route.OffsetSpec) error {
 	was := d.at.SourceOffset
 	now := d.next.SourceOffset
 	if d.at.Padding.Active() && now > d.at.Padding.To {

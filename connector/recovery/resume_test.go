@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/connector/topics"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -226,7 +225,7 @@ func TestRetriedResetIsReportedOnce(t *testing.T) {
 	reset := func() {
 		d := f.decision(outdated, mirror.EpochBump{})
 		d.seek(9)
-		require.ErrorIs(t, d.storeReset(t.Context(), control.OffsetSpec{}), offsets.ErrConflict)
+		require.ErrorIs(t, d.storeReset(t.Context(), route.OffsetSpec{}), offsets.ErrConflict)
 	}
 	reset()
 	reset()

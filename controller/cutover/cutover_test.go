@@ -17,7 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/controller/metasync"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -117,7 +116,7 @@ func (*fakeRoute) DeleteLoopMarkers(context.Context, []string) error { return ni
 func (*fakeRoute) Prepare(context.Context) error                     { return nil }
 func (*fakeRoute) Rebind(context.Context) error                      { return nil }
 func (*fakeRoute) RemoveReverse(context.Context) error               { return nil }
-func (*fakeRoute) SetShare(context.Context, control.Share) error     { return nil }
+func (*fakeRoute) SetShare(context.Context, route.Share) error       { return nil }
 func (*fakeRoute) Check(context.Context, map[string]Topic) error     { return nil }
 func (*fakeRoute) Select([]string) (map[string]string, error)        { return map[string]string{}, nil }
 func (*fakeRoute) Unmirrored() []string                              { return nil }
@@ -330,7 +329,7 @@ func TestOppositeDirectionThatIsStartingIsNoLossOfLeadership(t *testing.T) {
 	r := &run{term: &term{Manager: New(DefaultConfig(), Deps{Registerer: prometheus.NewRegistry(), Opposite: starting})}}
 	_, err := r.opposite(t.Context(), &attempt{storedPlan: &storedPlan{}})
 	require.Error(t, err)
-	require.NotErrorIs(t, err, control.ErrNotLeader)
+	require.NotErrorIs(t, err, route.ErrNotLeader)
 }
 
 func TestRefusalsOfAFailoverReachTheVerdict(t *testing.T) {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/controller/groupsync"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -541,7 +540,7 @@ func (r *run) startOpposite(ctx context.Context, a *attempt) error {
 		return err
 	}
 	if opposite.idle(opposite.state.Load()) { // a direction is listed before it writes
-		if err = r.deps.Opposite.SetShare(ctx, control.ShareSome); err != nil {
+		if err = r.deps.Opposite.SetShare(ctx, route.ShareSome); err != nil {
 			return err
 		}
 	}

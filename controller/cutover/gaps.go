@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -194,14 +193,14 @@ func contains(stored *offsets.Gap, listed *Gap) bool {
 }
 
 func notListed(g *Gap) error {
-	return &control.NotFoundError{
+	return &route.NotFoundError{
 		What: "gap",
 		Name: fmt.Sprintf("%s-%d from offset %d to %d", g.Topic, g.Partition, g.From, g.To),
 	}
 }
 
 // AcceptGaps accepts exactly the offsets of gaps that Gaps has returned, so it never accepts records that the operator has
-// not seen. It is idempotent. It changes nothing and returns *control.NotFoundError if a gap is not stored or has no end.
+// not seen. It is idempotent. It changes nothing and returns *route.NotFoundError if a gap is not stored or has no end.
 func (m *Manager) AcceptGaps(ctx context.Context, listed []Gap) error {
 	t, err := m.leading(ctx)
 	if err != nil {
@@ -232,7 +231,7 @@ func (m *Manager) AcceptGaps(ctx context.Context, listed []Gap) error {
 }
 
 // GapRecords returns the first page of the records of a gap that Gaps has returned, or of a UniqueRange that the latest dry run
-// has listed. For the next page, set From to GapPage.Next. Errors: *control.NotFoundError and *RefusedError.
+// has listed. For the next page, set From to GapPage.Next. Errors: *route.NotFoundError and *RefusedError.
 func (m *Manager) GapRecords(ctx context.Context, g Gap) (GapPage, error) {
 	t, err := m.leading(ctx)
 	if err != nil {

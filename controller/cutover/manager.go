@@ -16,7 +16,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -71,7 +70,7 @@ type Topic struct {
 	Partitions int32  `json:"partitions"`
 }
 
-// Mirror controls the route's workers. Its methods fail with control.ErrNotLeader after the term of leadership.
+// Mirror controls the route's workers. Its methods fail with route.ErrNotLeader after the term of leadership.
 type Mirror interface {
 	// Discover adds the topics and partitions that the source has gained. The verdict also reports a failure.
 	Discover(ctx context.Context) error
@@ -168,7 +167,7 @@ type Opposite interface {
 	// Manager returns the direction's manager, which is nil unless it runs in this process, and whether the direction exists.
 	Manager() (m *Manager, exists bool)
 	// SetShare stores which of the directions are listed. It is idempotent.
-	SetShare(ctx context.Context, share control.Share) error
+	SetShare(ctx context.Context, share route.Share) error
 	// RemoveReverse removes the reverse direction, and keeps its checkpoints.
 	RemoveReverse(ctx context.Context) error
 }
@@ -216,7 +215,7 @@ type Deps struct {
 	SourceAdmin, TargetAdmin TopicAdmin
 }
 
-// Manager runs the cutovers of one direction of a route. It is safe for concurrent use. Its methods fail with control.ErrNotLeader
+// Manager runs the cutovers of one direction of a route. It is safe for concurrent use. Its methods fail with route.ErrNotLeader
 // unless this controller is the leader.
 type Manager struct {
 	cfg  Config
@@ -340,7 +339,7 @@ func (m *Manager) loadedTerm() *term {
 func (m *Manager) leading(ctx context.Context) (*term, error) {
 	t := m.active()
 	if t == nil {
-		return nil, control.ErrNotLeader
+		return nil, route.ErrNotLeader
 	}
 	if t.state.Load() != nil {
 		return t, nil
@@ -351,7 +350,7 @@ func (m *Manager) leading(ctx context.Context) (*term, error) {
 	case <-t.loaded:
 		return t, nil
 	case <-t.done:
-		return nil, control.ErrNotLeader
+		return nil, route.ErrNotLeader
 	case <-ctx.Done():
 		return nil, fmt.Errorf("read the promoted topics from the checkpoint store: %w", ctx.Err())
 	}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/gateways"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -282,11 +281,11 @@ func (t *term) updateShare(ctx context.Context, opposite *term) error {
 	case forward.watch.mirrored.Load() == nil || reverse.watch.mirrored.Load() == nil, forwardIdle && reverseIdle:
 		return nil
 	case reverseIdle:
-		return t.deps.Opposite.SetShare(ctx, control.ShareNone)
+		return t.deps.Opposite.SetShare(ctx, route.ShareNone)
 	case forwardIdle:
-		return t.deps.Opposite.SetShare(ctx, control.ShareAll)
+		return t.deps.Opposite.SetShare(ctx, route.ShareAll)
 	}
-	return t.deps.Opposite.SetShare(ctx, control.ShareSome)
+	return t.deps.Opposite.SetShare(ctx, route.ShareSome)
 }
 
 // tidyDirections updates the listing after changes other than a failback. It also removes a reverse direction that has

@@ -14,7 +14,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/groupsync"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -378,7 +377,7 @@ func (t *term) fenceWorkers(ctx context.Context, a *attempt, o *observation) (pa
 	for _, p := range o.parts {
 		result, permitted := results[p]
 		if !permitted || errors.Is(result.Err, offsets.ErrCorrupt) { // no retry can help, and no worker can start the partition
-			reason := cmp.Or(result.Err, control.ErrNotAllowed).Error()
+			reason := cmp.Or(result.Err, route.ErrNotAllowed).Error()
 			result = fenced{Checkpoint: o.checkpointOf(p), Unfenced: []string{"of partition " + p.String()}, Reason: reason}
 		} else if result.Err != nil {
 			a.addPartition(cannotRecord(), p, result.Err.Error())

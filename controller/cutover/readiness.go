@@ -13,7 +13,7 @@ import (
 
 // Readiness describes what a failover of the topics that match the patterns would leave behind. It changes nothing, apart
 // from running discovery and the inventory early, so that the verdict is current. It returns
-// *control.InvalidError for a pattern that is invalid or matches no topic.
+// *route.InvalidError for a pattern that is invalid or matches no topic.
 func (m *Manager) Readiness(ctx context.Context, patterns []string) (Readiness, error) {
 	t, err := m.leading(ctx)
 	if err != nil {

@@ -11,7 +11,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -55,7 +54,7 @@ func (m *Manager) Restore(ctx context.Context, saved *offsets.Contents) (outdate
 	})
 }
 
-// checkClusters returns the stored route state, or control.ErrUnsupported for a backup from other clusters. An unreachable
+// checkClusters returns the stored route state, or route.ErrUnsupported for a backup from other clusters. An unreachable
 // source is not compared, because a failover may need the restore.
 func (t *term) checkClusters(ctx context.Context, saved offsets.Route) (offsets.Route, error) {
 	for role, cluster := range map[string]*Cluster{"source": t.deps.Source, "target": t.deps.Target} {
@@ -67,7 +66,7 @@ func (t *term) checkClusters(ctx context.Context, saved offsets.Route) (offsets.
 		case err != nil && cluster == t.deps.Target:
 			return saved, fmt.Errorf("read the cluster ID of the target: %w", err)
 		case err == nil && was != "" && was != id:
-			return saved, fmt.Errorf("%w: the backup's %s has the cluster ID %s, but the route's %s has %s", control.ErrUnsupported, role, was, role, id)
+			return saved, fmt.Errorf("%w: the backup's %s has the cluster ID %s, but the route's %s has %s", route.ErrUnsupported, role, was, role, id)
 		}
 	}
 	return t.deps.Store.Route(ctx)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/gateways"
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
@@ -26,31 +25,31 @@ func (r *Request) validate() error {
 	unknown := slices.IndexFunc(r.Accept, func(c status.Code) bool { return c.Entry().Code != c })
 	switch {
 	case r.steps() == nil:
-		return &control.InvalidError{
+		return &route.InvalidError{
 			Key:    "kind",
 			Value:  r.Kind,
 			Reason: "must be promote, failover, failback, undo or retire",
 		}
 	case r.TimeoutSeconds < 0 || r.TimeoutSeconds > maxTimeout.Seconds():
-		return &control.InvalidError{Key: "timeout_seconds", Value: r.TimeoutSeconds, Reason: "must be from 0 to 86400"}
+		return &route.InvalidError{Key: "timeout_seconds", Value: r.TimeoutSeconds, Reason: "must be from 0 to 86400"}
 	case r.Reverse && r.Kind != Promote:
-		return &control.InvalidError{Key: "reverse", Value: r.Reverse, Reason: "applies only to a promote"}
+		return &route.InvalidError{Key: "reverse", Value: r.Reverse, Reason: "applies only to a promote"}
 	case r.Rebuild && r.Kind != Failback:
-		return &control.InvalidError{Key: "rebuild", Value: r.Rebuild, Reason: "applies only to a failback"}
+		return &route.InvalidError{Key: "rebuild", Value: r.Rebuild, Reason: "applies only to a failback"}
 	case len(r.Discard) > 0 && !r.Rebuild:
-		return &control.InvalidError{
+		return &route.InvalidError{
 			Key:    "discard",
 			Value:  human.Plural(len(r.Discard), "range"),
 			Reason: "applies only to a rebuild",
 		}
 	case slices.ContainsFunc(r.Discard, func(u UniqueRange) bool { return !u.valid() }):
-		return &control.InvalidError{
+		return &route.InvalidError{
 			Key:    "discard",
 			Value:  human.Plural(len(r.Discard), "range"),
 			Reason: "must be unique_records of a dry run",
 		}
 	case unknown >= 0:
-		return &control.InvalidError{
+		return &route.InvalidError{
 			Key:    "accept",
 			Value:  r.Accept[unknown],
 			Reason: "is not the code of a blocker; a dry run lists the codes",
@@ -69,11 +68,11 @@ func match(patterns, names []string) ([]string, error) {
 	for _, pattern := range patterns {
 		re, err := selection.Compile(pattern)
 		if err != nil {
-			return nil, &control.InvalidError{Key: "topics", Value: pattern, Reason: err.Error()}
+			return nil, &route.InvalidError{Key: "topics", Value: pattern, Reason: err.Error()}
 		}
 		found := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !re.MatchString(name) })
 		if len(found) == 0 {
-			return nil, &control.InvalidError{
+			return nil, &route.InvalidError{
 				Key:    "topics",
 				Value:  pattern,
 				Reason: "matches no mirrored or promoted topic of this route",
@@ -114,7 +113,7 @@ func (t *term) selectBy(ctx context.Context, patterns []string, kind Kind) (s se
 }
 
 // Start starts a cutover and returns its plan, without waiting for it. If the cutover is running or done already, Start
-// returns that plan. Errors: *RefusedError and *control.InvalidError.
+// returns that plan. Errors: *RefusedError and *route.InvalidError.
 func (m *Manager) Start(ctx context.Context, req Request) (Plan, error) {
 	if err := req.validate(); err != nil {
 		return Plan{}, err
@@ -456,7 +455,7 @@ func (d *draft) submit(ctx context.Context) (Plan, error) {
 }
 
 // Cancel ends a plan for the topics that are at a step that does not commit. It continues for the other topics. Errors:
-// *control.NotFoundError and *RefusedError.
+// *route.NotFoundError and *RefusedError.
 func (m *Manager) Cancel(ctx context.Context, id string) (Plan, error) {
 	t, err := m.leading(ctx)
 	if err != nil {
@@ -469,7 +468,7 @@ func (t *term) cancel(ctx context.Context, id, reason string) (plan Plan, err er
 	err = t.update(ctx, func(s *state) (map[string]row, error) {
 		p := s.plans[id]
 		if p == nil {
-			return nil, &control.NotFoundError{What: "cutover", Name: id}
+			return nil, &route.NotFoundError{What: "cutover", Name: id}
 		}
 		next := p.clone()
 		ended := false
@@ -525,7 +524,7 @@ func (m *Manager) Plans(ctx context.Context) ([]Plan, error) {
 	return all, nil
 }
 
-// Plan returns the progress and the report of a plan. It returns *control.NotFoundError for an unknown ID.
+// Plan returns the progress and the report of a plan. It returns *route.NotFoundError for an unknown ID.
 func (m *Manager) Plan(ctx context.Context, id string) (Plan, error) {
 	t, err := m.leading(ctx)
 	if err != nil {
@@ -537,7 +536,7 @@ func (m *Manager) Plan(ctx context.Context, id string) (Plan, error) {
 		p = opposite.state.Load().plans[id]
 	}
 	if p == nil {
-		return Plan{}, &control.NotFoundError{What: "cutover", Name: id}
+		return Plan{}, &route.NotFoundError{What: "cutover", Name: id}
 	}
 	return t.report(ctx, p)
 }

@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -282,7 +281,7 @@ func (t *term) update(ctx context.Context, change func(s *state) (map[string]row
 	t.writing.Lock()
 	defer t.writing.Unlock()
 	if t.active() != t {
-		return control.ErrNotLeader
+		return route.ErrNotLeader
 	}
 	s := t.state.Load()
 	rows, err := change(s)
@@ -315,7 +314,7 @@ func (t *term) update(ctx context.Context, change func(s *state) (map[string]row
 		return next, next != row{}
 	})
 	if superseded.Load() {
-		return control.ErrNotLeader
+		return route.ErrNotLeader
 	} else if err != nil {
 		return fmt.Errorf("store the state of the cutover: %w", err)
 	}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/cutover"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -160,7 +159,7 @@ func (m *cutoverMirror) Excluded(topic string) bool {
 // Paused implements cutover.Mirror.
 func (m *cutoverMirror) Paused() bool {
 	term, err := m.controller.Term()
-	return err == nil && term.State().Paused(control.AllTopics)
+	return err == nil && term.State().Paused(route.AllTopics)
 }
 
 // Patterns implements cutover.Mirror.

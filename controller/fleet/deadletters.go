@@ -6,9 +6,9 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/deadletter"
 	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // newDeadLetterQueue returns nil if the target cluster is not configured.
@@ -62,7 +62,7 @@ func (c *Controller) checkDeadLetters(topic string) error {
 		return err
 	}
 	if _, _, err = t.Topic(topic); err == nil && c.deadLetters == nil {
-		return fmt.Errorf("%w: the target cluster is not configured on the controller", control.ErrUnsupported)
+		return fmt.Errorf("%w: the target cluster is not configured on the controller", route.ErrUnsupported)
 	}
 	return err
 }

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -20,7 +20,7 @@ import (
 // Promoted topics stay promoted. Their checkpoints keep the IDs of the old topics, so a worker treats them like the
 // checkpoints of recreated topics. The caller must replace the checkpoints of each topic that it resumes.
 //
-// Errors: control.ErrNotLeader, and control.ErrInvalid if a cluster was replaced and the route has assigned topics. The
+// Errors: route.ErrNotLeader, and route.ErrInvalid if a cluster was replaced and the route has assigned topics. The
 // other errors are retriable.
 func (c *Controller) Rebind(ctx context.Context) error {
 	term, err := c.Term()
@@ -43,7 +43,7 @@ func (c *Controller) Rebind(ctx context.Context) error {
 		c.deps.Source.Config.Label(), c.deps.Target.Config.Label(), oldSource, oldTarget, source, target)
 	if topics := term.Topics(); len(topics) > 0 {
 		return fmt.Errorf("%w: a cluster was replaced (%s), but route %s still mirrors %d topics, such as %s; fail them over or remove them first",
-			control.ErrInvalid, change, c.file.RouteName().Key(), len(topics), topics[0])
+			route.ErrInvalid, change, c.file.RouteName().Key(), len(topics), topics[0])
 	}
 	if !newTarget { // a new target has no loop markers
 		if err = c.releaseMarks(ctx, cmp.Or(stored.SourceCluster, oldSource)); err != nil {

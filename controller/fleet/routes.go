@@ -11,25 +11,24 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Routes gives the controller of one route access to the other routes of its deployment. The wiring implements it.
 type Routes interface {
-	Entries() []control.RouteEntry
+	Entries() []route.Entry
 	// CatalogProblem returns the reason why Entries may lack routes that share their state store with the routes into a
 	// target, or nil. The loss of another cluster must not change the verdict on this route.
 	CatalogProblem(target string) error
 	// Resolve returns the configuration that a route has or would have. It does no I/O.
-	Resolve(spec control.RouteSpec) (*config.File, error)
+	Resolve(spec route.Spec) (*config.File, error)
 	// Check is like Add, but changes nothing.
-	Check(ctx context.Context, spec control.RouteSpec) error
-	Add(ctx context.Context, spec control.RouteSpec) error
+	Check(ctx context.Context, spec route.Spec) error
+	Add(ctx context.Context, spec route.Spec) error
 	Remove(ctx context.Context, name string) error
 	// SetShare changes the Share of a reverse direction.
-	SetShare(ctx context.Context, reverse string, share control.Share) error
+	SetShare(ctx context.Context, reverse string, share route.Share) error
 	// CreateState lets the routes into a target start again after that cluster was replaced.
 	CreateState(ctx context.Context, target string) error
 	// Controller returns the controller of a route that runs in this process. One process normally leads all routes,
@@ -38,9 +37,9 @@ type Routes interface {
 }
 
 // definition implements controller.Deps.Definition.
-func (c *Controller) definition() *control.RouteSpec {
-	if e, _ := c.entry(c.file.RouteName().Key()); e.Origin == control.OriginAPI {
-		return &e.RouteSpec
+func (c *Controller) definition() *route.Spec {
+	if e, _ := c.entry(c.file.RouteName().Key()); e.Origin == route.OriginAPI {
+		return &e.Spec
 	}
 	return nil
 }
@@ -55,20 +54,20 @@ func (c *Controller) checkAuthority() error {
 	for i := range entries {
 		if other, running := c.deps.Routes.Controller(entries[i].Name); running && other.Outdated(other.deps.State()) {
 			return fmt.Errorf("%w: the leader %s has an older configuration than route %s, so it adds no topic to a run-time route; "+
-				"give that process the new file, and reload or restart it", control.ErrInvalid, c.deps.ID, entries[i].Name)
+				"give that process the new file, and reload or restart it", route.ErrInvalid, c.deps.ID, entries[i].Name)
 		}
 	}
 	return nil
 }
 
-func (c *Controller) entry(key string) (control.RouteEntry, bool) {
+func (c *Controller) entry(key string) (route.Entry, bool) {
 	if c.deps.Routes != nil {
 		entries := c.deps.Routes.Entries()
-		if i := slices.IndexFunc(entries, func(e control.RouteEntry) bool { return e.Name == key }); i >= 0 {
+		if i := slices.IndexFunc(entries, func(e route.Entry) bool { return e.Name == key }); i >= 0 {
 			return entries[i], true
 		}
 	}
-	return control.RouteEntry{}, false
+	return route.Entry{}, false
 }
 
 // checkMapping returns an error unless the route gives a source topic the target topic that stored state claims.
@@ -88,17 +87,17 @@ func (o opposite) reverseKey() string { return route.NameOf(o.key()) + route.Rev
 
 // spec returns the definition of the opposite direction, and whether it exists. A new reverse direction of a route in the file
 // stores no settings, because each process takes them from its own file.
-func (o opposite) spec() (spec control.RouteSpec, exists bool, err error) {
+func (o opposite) spec() (spec route.Spec, exists bool, err error) {
 	e, exists := o.entry(o.key())
 	switch own := o.file.RouteName(); {
 	case o.deps.Routes == nil || o.file.Compat.ClustersOnly:
 		return spec, false, errors.New("a failback needs a controller with a YAML configuration file")
 	case exists:
-		return e.RouteSpec, true, nil
+		return e.Spec, true, nil
 	case route.IsReverse(own.Key()):
 		return spec, false, fmt.Errorf("the definition of route %s was not found; if it was added at run time, its state is on %s", o.key(), own.Source)
 	default:
-		spec = *cmp.Or(o.definition(), &control.RouteSpec{})
+		spec = *cmp.Or(o.definition(), &route.Spec{})
 		spec.Name = o.key()
 		spec.Source = own.Target
 		spec.Target = own.Source
@@ -252,7 +251,7 @@ func (o opposite) Manager() (m *cutover.Manager, exists bool) {
 }
 
 // SetShare implements cutover.Opposite.
-func (o opposite) SetShare(ctx context.Context, share control.Share) error {
+func (o opposite) SetShare(ctx context.Context, share route.Share) error {
 	if e, _ := o.entry(o.reverseKey()); e.Share == share {
 		return nil
 	}

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -30,7 +29,7 @@ func (c *Controller) Translate(ctx context.Context, p route.Partition, offset ro
 	}
 	// Until the source has responded, the assignment may lack topics that have checkpoints.
 	one, err := translateAt(ctx, workers, chooseWorker(state, workers, p), p, offset)
-	if missing != nil && errors.Is(err, control.ErrNotFound) {
+	if missing != nil && errors.Is(err, route.ErrNotFound) {
 		return one, cmp.Or(undiscovered, missing)
 	}
 	return one, err
@@ -78,7 +77,7 @@ func (c *Controller) undiscovered() error {
 // each worker to do so. Asking the workers would silently omit partitions that are moving or unassigned.
 func (c *Controller) TranslateGroup(ctx context.Context, group string) ([]api.Translation, error) {
 	if c.deps.Source == nil {
-		return nil, control.ErrNoSource
+		return nil, route.ErrNoSource
 	}
 	committed, stale, err := c.sourceOffsets(ctx, group)
 	if err != nil {
@@ -117,7 +116,7 @@ func (c *Controller) translateAll(ctx context.Context, s *coordination.State, wo
 	committed groups.Offsets, promoted map[string]bool,
 ) []api.Translation {
 	parts := slices.DeleteFunc(slices.SortedFunc(maps.Keys(committed), route.Partition.Compare), func(p route.Partition) bool {
-		return errors.Is(s.CheckTopic(p.Topic), control.ErrNotFound) && !promoted[p.Topic]
+		return errors.Is(s.CheckTopic(p.Topic), route.ErrNotFound) && !promoted[p.Topic]
 	})
 	all := make([]api.Translation, len(parts))
 	fail := func(i int, err error) {

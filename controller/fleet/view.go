@@ -13,7 +13,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -208,7 +207,7 @@ func (c *Controller) addLeaderFacts(f *status.Facts, t *controller.Term, known *
 			f.Reports[id] = &status.Report{Observation: status.Observed(now, status.WorkerWithoutAPI.OfRoute(""))}
 		}
 	}
-	if s.Paused(control.AllTopics) {
+	if s.Paused(route.AllTopics) {
 		f.Process.Conditions = append(f.Process.Conditions, status.RoutePaused.OfRoute(""))
 	}
 	f.Expected = make([]status.Partition, 0, s.PartitionCount())
@@ -250,7 +249,7 @@ func assigned(s *coordination.State, id route.Partition, reported bool) status.P
 	case reported:
 	case topic.Blacklisted(id.Partition):
 		p.Add(status.PartitionPaused, "it is blacklisted")
-	case s.Paused(control.AllTopics):
+	case s.Paused(route.AllTopics):
 		p.Add(status.PartitionPaused, "its route is paused")
 	case s.Paused(id.Topic):
 		p.Add(status.PartitionPaused, "its topic is paused")

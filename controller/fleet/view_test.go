@@ -19,7 +19,6 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -43,7 +42,7 @@ func (obedientWorker) Transition(context.Context, route.Partition, string, strin
 func (obedientWorker) Reset(context.Context, []route.Partition)                          {}
 func (obedientWorker) Suspend()                                                          {}
 func (obedientWorker) Resume()                                                           {}
-func (obedientWorker) Configure(map[string]control.Topic)                                {}
+func (obedientWorker) Configure(map[string]route.TopicSettings)                          {}
 
 func (obedientWorker) ServeCommands(ctx context.Context, _ coordination.Commands) error {
 	<-ctx.Done()

@@ -13,7 +13,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -218,7 +217,7 @@ func (v *View) remove(matches func(instance string, r Registration) bool) {
 // Register processes a report. A new instance is stored, and an instance that is leaving is removed.
 func (r *Registry) Register(ctx context.Context, report *clientswitch.Report) error {
 	if report.ID == "" || report.Instance == "" || max(len(report.ID), len(report.Instance), len(report.Address)) > maxNameBytes {
-		return fmt.Errorf("%w: id and instance must not be empty, and they and address must have at most %d bytes", control.ErrInvalid, maxNameBytes)
+		return fmt.Errorf("%w: id and instance must not be empty, and they and address must have at most %d bytes", route.ErrInvalid, maxNameBytes)
 	}
 	if r.View().ahead(report) {
 		if err := r.recoverFrom(ctx, report); err != nil {
@@ -313,9 +312,9 @@ func (r *Registry) Remove(ctx context.Context, id string) error {
 		case !v.Owned():
 			return ErrNotOwned
 		case !slices.Contains(v.IDs(), id):
-			return &control.NotFoundError{What: "gateway", Name: id}
+			return &route.NotFoundError{What: "gateway", Name: id}
 		case !slices.Contains(v.Unresponsive(), id):
-			return fmt.Errorf("%w: gateway %s is running; stop it and delete its --state first", control.ErrExists, id)
+			return fmt.Errorf("%w: gateway %s is running; stop it and delete its --state first", route.ErrExists, id)
 		}
 		v.remove(func(instance string, r Registration) bool { return r.ID == id && v.silent(instance) })
 		return nil

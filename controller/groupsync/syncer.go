@@ -13,7 +13,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/loops"
@@ -227,12 +226,12 @@ func (s *Syncer) end() {
 	s.status.Store(nil)
 }
 
-// Status returns the result of the latest round, or control.ErrNotLeader.
+// Status returns the result of the latest round, or route.ErrNotLeader.
 func (s *Syncer) Status() (*Status, error) {
 	if latest := s.status.Load(); latest != nil {
 		return latest, nil
 	}
-	return nil, control.ErrNotLeader
+	return nil, route.ErrNotLeader
 }
 
 // Request holds the options of one round.
@@ -259,7 +258,7 @@ var errWithoutSource = errors.New("a failover does not contact the source")
 // SyncNow runs a round that starts after the call, and returns its result. Any earlier round has finished by then. To
 // stop syncing a topic, omit it from Mirror.Topics and call SyncNow.
 //
-// The error is control.ErrNotLeader or the error of ctx. All other failures are part of the result.
+// The error is route.ErrNotLeader or the error of ctx. All other failures are part of the result.
 func (s *Syncer) SyncNow(ctx context.Context, req Request) (result *Status, err error) {
 	if req.WithoutSource {
 		s.changeUrgent(func() { s.urgent++ })
@@ -300,7 +299,7 @@ func (s *Syncer) inTurn(ctx context.Context, do func(context.Context)) error {
 		return ctx.Err()
 	}
 	if s.term == nil {
-		return control.ErrNotLeader
+		return route.ErrNotLeader
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

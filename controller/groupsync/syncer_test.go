@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/causeway-mirror/causeway/controller/lag"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -361,7 +360,7 @@ func TestRunSyncsAtEveryIntervalWhileLeader(t *testing.T) {
 		resign()
 		synctest.Wait()
 		_, err = r.SyncNow(t.Context(), Request{})
-		require.ErrorIs(t, err, control.ErrNotLeader)
+		require.ErrorIs(t, err, route.ErrNotLeader)
 	})
 }
 

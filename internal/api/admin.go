@@ -14,14 +14,13 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Admin runs admin commands. *controller.Term implements it and documents the methods. To add a command, add a method
 // to Term, add it to this interface, and register a handler in adminRoutes. Errors wrap the sentinel errors of
-// package control.
+// package route.
 type Admin interface {
 	Topic(name string) (coordination.Topic, coordination.Assignment, error)
 	InSource(ctx context.Context, topic string) (partitions int32, err error)
@@ -33,9 +32,9 @@ type Admin interface {
 	PauseRoute(ctx context.Context, on bool) error
 	PauseTopic(ctx context.Context, topic string, on bool) error
 	PausePartition(ctx context.Context, p route.Partition, on bool) error
-	LimitTopic(ctx context.Context, topic string, l control.Limits) error
-	LimitPartition(ctx context.Context, p route.Partition, l control.Limits) error
-	Reset(ctx context.Context, p route.Partition, to control.OffsetSpec) error
+	LimitTopic(ctx context.Context, topic string, l route.Limits) error
+	LimitPartition(ctx context.Context, p route.Partition, l route.Limits) error
+	Reset(ctx context.Context, p route.Partition, to route.OffsetSpec) error
 	Retry(ctx context.Context, p route.Partition) error
 
 	LiveWorkers() []string
@@ -223,7 +222,7 @@ func onPartition(run func(*http.Request, Admin, route.Partition) error) adminHan
 func partitionInPath(r *http.Request) (route.Partition, error) {
 	n, err := strconv.ParseInt(r.PathValue("partition"), 10, 32)
 	if err != nil {
-		return route.Partition{}, fmt.Errorf("%w: partition %q is not a number", control.ErrInvalid, r.PathValue("partition"))
+		return route.Partition{}, fmt.Errorf("%w: partition %q is not a number", route.ErrInvalid, r.PathValue("partition"))
 	}
 	return route.Partition{Topic: r.PathValue("topic"), Partition: int32(n)}, nil
 }
@@ -235,14 +234,14 @@ func writeAdminError(w http.ResponseWriter, err error) {
 		code int
 		name string
 	}{
-		{control.ErrNotFound, http.StatusNotFound, "not_found"},
-		{control.ErrAbsent, http.StatusNotFound, "not_found"},
-		{control.ErrExists, http.StatusConflict, "conflict"},
-		{control.ErrAlready, http.StatusConflict, "conflict"},
-		{control.ErrUnsupported, http.StatusConflict, "conflict"},
-		{control.ErrInvalid, http.StatusUnprocessableEntity, "invalid"},
-		{control.ErrNoSource, http.StatusUnprocessableEntity, "invalid"},
-		{control.ErrNotLeader, http.StatusServiceUnavailable, "no_leader"},
+		{route.ErrNotFound, http.StatusNotFound, "not_found"},
+		{route.ErrAbsent, http.StatusNotFound, "not_found"},
+		{route.ErrExists, http.StatusConflict, "conflict"},
+		{route.ErrAlready, http.StatusConflict, "conflict"},
+		{route.ErrUnsupported, http.StatusConflict, "conflict"},
+		{route.ErrInvalid, http.StatusUnprocessableEntity, "invalid"},
+		{route.ErrNoSource, http.StatusUnprocessableEntity, "invalid"},
+		{route.ErrNotLeader, http.StatusServiceUnavailable, "no_leader"},
 	} {
 		if errors.Is(err, kind.of) {
 			writeError(w, kind.code, kind.name, strings.TrimPrefix(err.Error(), kind.of.Error()+": "))
@@ -301,9 +300,9 @@ func addTopic(w http.ResponseWriter, r *http.Request, admin Admin) {
 	switch {
 	case err != nil:
 	case body.Topic == "":
-		err = fmt.Errorf("%w: field \"topic\" is required", control.ErrInvalid)
+		err = fmt.Errorf("%w: field \"topic\" is required", route.ErrInvalid)
 	case body.Partitions < 0:
-		err = fmt.Errorf("%w: field \"partitions\" is %d, but must be at least 1", control.ErrInvalid, body.Partitions)
+		err = fmt.Errorf("%w: field \"partitions\" is %d, but must be at least 1", route.ErrInvalid, body.Partitions)
 	case body.Partitions == 0:
 		body.Partitions, err = admin.AddFromSource(r.Context(), body.Topic)
 	default:
@@ -320,12 +319,12 @@ func addTopic(w http.ResponseWriter, r *http.Request, admin Admin) {
 func checkPartitionCount(ctx context.Context, admin Admin, topic string, partitions int32) error {
 	n, err := admin.InSource(ctx, topic)
 	switch {
-	case errors.Is(err, control.ErrNoSource), errors.Is(err, control.ErrAbsent):
+	case errors.Is(err, route.ErrNoSource), errors.Is(err, route.ErrAbsent):
 		return nil
 	case err != nil:
 		return err
 	case partitions > n:
-		return fmt.Errorf("%w: field \"partitions\" is %d, but the source topic has only %d", control.ErrInvalid, partitions, n)
+		return fmt.Errorf("%w: field \"partitions\" is %d, but the source topic has only %d", route.ErrInvalid, partitions, n)
 	}
 	return nil
 }
@@ -333,7 +332,7 @@ func checkPartitionCount(ctx context.Context, admin Admin, topic string, partiti
 func removeTopic(w http.ResponseWriter, r *http.Request, admin Admin) {
 	// Like uReplicator, Delete excludes even an unknown topic from discovery. In this API, a 404 must change nothing.
 	_, _, err := admin.Topic(r.PathValue("topic"))
-	if !errors.Is(err, control.ErrNotFound) {
+	if !errors.Is(err, route.ErrNotFound) {
 		err = admin.Delete(r.Context(), r.PathValue("topic"))
 	}
 	writeResult(w, http.StatusNoContent, nil, err)
@@ -349,9 +348,9 @@ func expandTopic(r *http.Request, admin Admin) error {
 	name := r.PathValue("topic")
 	switch topic, _, err := admin.Topic(name); {
 	case err != nil:
-		return fmt.Errorf("%w: topic %q is not mirrored", control.ErrNotFound, name)
+		return fmt.Errorf("%w: topic %q is not mirrored", route.ErrNotFound, name)
 	case body.Partitions < topic.Partitions:
-		return fmt.Errorf("%w: field \"partitions\" is %d, but the topic already has %d, and the partition count cannot be reduced", control.ErrInvalid, body.Partitions, topic.Partitions)
+		return fmt.Errorf("%w: field \"partitions\" is %d, but the topic already has %d, and the partition count cannot be reduced", route.ErrInvalid, body.Partitions, topic.Partitions)
 	}
 	if err := checkPartitionCount(r.Context(), admin, name, body.Partitions); err != nil {
 		return err
@@ -367,7 +366,7 @@ func movePartition(r *http.Request, admin Admin, p route.Partition) error {
 		return err
 	}
 	if body.Worker == nil {
-		return fmt.Errorf("%w: field \"worker\" is required; use an empty string to unpin the partition", control.ErrInvalid)
+		return fmt.Errorf("%w: field \"worker\" is required; use an empty string to unpin the partition", route.ErrInvalid)
 	}
 	return admin.Move(r.Context(), p, *body.Worker)
 }
@@ -392,7 +391,7 @@ func (s *Server) restore(w http.ResponseWriter, r *http.Request, admin Admin) {
 		// Use json.Unmarshal, which accepts unknown fields, because a backup from a newer release may have additional
 		// fields.
 		if err = json.Unmarshal(body, &saved); err != nil {
-			err = fmt.Errorf("%w: the body is not a backup: %w", control.ErrInvalid, err)
+			err = fmt.Errorf("%w: the body is not a backup: %w", route.ErrInvalid, err)
 		}
 	}
 	if err == nil {
@@ -430,18 +429,18 @@ func limitPartition(r *http.Request, admin Admin, p route.Partition) error {
 }
 
 // readLimits parses rate limits, which replace the current ones. An omitted limit means unlimited.
-func readLimits(r *http.Request) (control.Limits, error) {
+func readLimits(r *http.Request) (route.Limits, error) {
 	var body struct {
 		Records *float64 `json:"records_per_second"`
 		Bytes   *float64 `json:"bytes_per_second"`
 	}
 	if err := decode(r, &body); err != nil {
-		return control.Limits{}, err
+		return route.Limits{}, err
 	}
 	if body.Records == nil && body.Bytes == nil {
-		return control.Limits{}, fmt.Errorf("%w: set records_per_second or bytes_per_second; 0 means unlimited", control.ErrInvalid)
+		return route.Limits{}, fmt.Errorf("%w: set records_per_second or bytes_per_second; 0 means unlimited", route.ErrInvalid)
 	}
-	limits := control.Limits{
+	limits := route.Limits{
 		RecordsPerSecond: *cmp.Or(body.Records, new(0.0)),
 		BytesPerSecond:   *cmp.Or(body.Bytes, new(0.0)),
 	}
@@ -462,7 +461,7 @@ func (s *Server) resetPartition(r *http.Request, admin Admin, p route.Partition)
 	if at, ok := to.Offset(); ok {
 		for _, partition := range s.deps.Mirror.Status().Partitions {
 			if partition.Source() == p && at < partition.SourceStart {
-				return fmt.Errorf("%w: field \"to\": offset %d is below the log start offset %d of the source", control.ErrInvalid, at, partition.SourceStart)
+				return fmt.Errorf("%w: field \"to\": offset %d is below the log start offset %d of the source", route.ErrInvalid, at, partition.SourceStart)
 			}
 		}
 	}
@@ -470,25 +469,25 @@ func (s *Server) resetPartition(r *http.Request, admin Admin, p route.Partition)
 }
 
 // readResetTarget parses the body of a reset request. An offset may be a JSON number or a string.
-func readResetTarget(r *http.Request) (control.OffsetSpec, error) {
+func readResetTarget(r *http.Request) (route.OffsetSpec, error) {
 	var body struct {
 		To json.RawMessage `json:"to"`
 	}
 	if err := decode(r, &body); err != nil {
-		return control.OffsetSpec{}, err
+		return route.OffsetSpec{}, err
 	}
 	if len(body.To) == 0 {
-		return control.OffsetSpec{}, fmt.Errorf("%w: field \"to\" is required and must be earliest, latest, target, an offset, or a time such as 2006-01-02T15:04:05Z", control.ErrInvalid)
+		return route.OffsetSpec{}, fmt.Errorf("%w: field \"to\" is required and must be earliest, latest, target, an offset, or a time such as 2006-01-02T15:04:05Z", route.ErrInvalid)
 	}
 	text := string(body.To)
 	if text[0] == '"' {
 		if err := json.Unmarshal(body.To, &text); err != nil {
-			return control.OffsetSpec{}, fmt.Errorf("%w: to: %w", control.ErrInvalid, err)
+			return route.OffsetSpec{}, fmt.Errorf("%w: to: %w", route.ErrInvalid, err)
 		}
 	}
-	to, err := control.ParseOffsetSpec(text)
+	to, err := route.ParseOffsetSpec(text)
 	if err != nil {
-		return control.OffsetSpec{}, fmt.Errorf("%w: %w", control.ErrInvalid, err)
+		return route.OffsetSpec{}, fmt.Errorf("%w: %w", route.ErrInvalid, err)
 	}
 	return to, nil
 }
@@ -505,20 +504,20 @@ func decode(r *http.Request, into any) error {
 	case errors.Is(err, io.EOF):
 		return nil
 	case wrongType && wrong.Type.Kind() == reflect.String:
-		return fmt.Errorf("%w: %s: %s: must be a string", control.ErrInvalid, wrong.Field, wrong.Value)
+		return fmt.Errorf("%w: %s: %s: must be a string", route.ErrInvalid, wrong.Field, wrong.Value)
 	case wrongType && wrong.Field != "":
-		return fmt.Errorf("%w: %s: %s: must be a number", control.ErrInvalid, wrong.Field, wrong.Value)
+		return fmt.Errorf("%w: %s: %s: must be a number", route.ErrInvalid, wrong.Field, wrong.Value)
 	case wrongType:
-		return fmt.Errorf("%w: invalid request body: expected a JSON object, found %s", control.ErrInvalid, wrong.Value)
+		return fmt.Errorf("%w: invalid request body: expected a JSON object, found %s", route.ErrInvalid, wrong.Value)
 	case err != nil:
 		reason := strings.TrimPrefix(err.Error(), "json: ")
 		if strings.HasPrefix(reason, "unknown field") { // this error has no type of its own
 			reason += "; the body can have " + fieldNames(into)
 		}
-		return fmt.Errorf("%w: invalid request body: %s", control.ErrInvalid, reason)
+		return fmt.Errorf("%w: invalid request body: %s", route.ErrInvalid, reason)
 	}
 	if _, err = decoder.Token(); !errors.Is(err, io.EOF) {
-		return fmt.Errorf("%w: invalid request body: unexpected data after the JSON value", control.ErrInvalid)
+		return fmt.Errorf("%w: invalid request body: unexpected data after the JSON value", route.ErrInvalid)
 	}
 	return nil
 }

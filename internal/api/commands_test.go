@@ -13,7 +13,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/deadletter"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -30,7 +29,7 @@ func (f *fakeOperator) record(format string, args ...any) error {
 	return f.err
 }
 
-func (f *fakeOperator) Reset(_ context.Context, p route.Partition, to control.OffsetSpec) error {
+func (f *fakeOperator) Reset(_ context.Context, p route.Partition, to route.OffsetSpec) error {
 	return f.record("reset %s %s", p, to)
 }
 
@@ -47,11 +46,11 @@ func (f *fakeOperator) Retry(_ context.Context, p route.Partition) error {
 	return f.record("retry %s", p)
 }
 
-func (f *fakeOperator) LimitTopic(_ context.Context, topic string, l control.Limits) error {
+func (f *fakeOperator) LimitTopic(_ context.Context, topic string, l route.Limits) error {
 	return f.record("limit %s %g %g", topic, l.RecordsPerSecond, l.BytesPerSecond)
 }
 
-func (f *fakeOperator) LimitPartition(_ context.Context, p route.Partition, l control.Limits) error {
+func (f *fakeOperator) LimitPartition(_ context.Context, p route.Partition, l route.Limits) error {
 	return f.record("limit %s %g %g", p, l.RecordsPerSecond, l.BytesPerSecond)
 }
 
@@ -120,7 +119,7 @@ func TestCommandsReachAdmin(t *testing.T) {
 		require.Empty(t, body)
 		require.Equal(t, []string{row.want}, o.calls)
 		for err, want := range map[error]int{
-			control.ErrNotFound: 404, control.ErrInvalid: 422, control.ErrAlready: 409, control.ErrUnsupported: 409, errors.New("zookeeper is unreachable"): 503,
+			route.ErrNotFound: 404, route.ErrInvalid: 422, route.ErrAlready: 409, route.ErrUnsupported: 409, errors.New("zookeeper is unreachable"): 503,
 		} {
 			o.err = err
 			code, body = call(t, s, row.method, row.path, row.body)
@@ -142,7 +141,7 @@ func TestDeadLetterReplayReturnsCounts(t *testing.T) {
 	require.Equal(t, http.StatusOK, code)
 	require.JSONEq(t, `{"topic":"orders","dead_letter_topic":"","put_back":2,"refused":0,"foreign":0}`, body)
 	require.Equal(t, []string{"letters orders"}, o.calls)
-	o.err = fmt.Errorf("%w: this is why", control.ErrNotFound)
+	o.err = fmt.Errorf("%w: this is why", route.ErrNotFound)
 	code, body = call(t, s, "POST", "/api/v1/dead-letters/orders/retry", "")
 	require.Equal(t, http.StatusNotFound, code)
 	require.Contains(t, body, "this is why")
@@ -163,7 +162,7 @@ func TestDeadLetterListIsPaginated(t *testing.T) {
 	calls := len(o.calls)
 	code, _ = call(t, s, "GET", "/api/v1/dead-letters/orders?sort=colour", "")
 	require.Equal(t, []any{http.StatusUnprocessableEntity, calls}, []any{code, len(o.calls)})
-	o.err = fmt.Errorf("%w: this is why", control.ErrNotFound)
+	o.err = fmt.Errorf("%w: this is why", route.ErrNotFound)
 	code, body = call(t, s, "GET", "/api/v1/dead-letters/orders", "")
 	require.Equal(t, http.StatusNotFound, code)
 	require.Contains(t, body, "this is why")

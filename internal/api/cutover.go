@@ -9,7 +9,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Cutovers promotes topics, fails over and fails back. *cutover.Manager implements it and documents the methods.
@@ -44,7 +44,7 @@ func (s *Server) cutover(call func(context.Context, http.ResponseWriter, *http.R
 	return func(w http.ResponseWriter, r *http.Request, _ Admin) {
 		if s.deps.Cutovers == nil {
 			writeAdminError(w, fmt.Errorf("%w: cutovers need a controller that has the addresses of both clusters and of the "+
-				"checkpoint store", control.ErrUnsupported))
+				"checkpoint store", route.ErrUnsupported))
 			return
 		}
 		r, cancel := s.slow(w, r, cutoverTimeout)
@@ -129,7 +129,7 @@ func (s *Server) acceptGaps(ctx context.Context, _ http.ResponseWriter, r *http.
 	if err := decode(r, &req); err != nil {
 		return nil, err
 	} else if len(req.Gaps) == 0 {
-		return nil, &control.InvalidError{Key: "gaps", Value: "[]", Reason: "must have at least one gap of GET /api/v1/gaps"}
+		return nil, &route.InvalidError{Key: "gaps", Value: "[]", Reason: "must have at least one gap of GET /api/v1/gaps"}
 	}
 	return req, s.deps.Cutovers.AcceptGaps(ctx, req.Gaps)
 }

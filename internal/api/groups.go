@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/groupsync"
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // GroupSyncer syncs the consumer groups of a route. *groupsync.Syncer implements it and documents the methods.
@@ -108,7 +108,7 @@ func (s *Server) syncGroup(w http.ResponseWriter, r *http.Request, _ Admin) {
 // respondGroup responds with the status of the group that the path names.
 func (s *Server) respondGroup(w http.ResponseWriter, r *http.Request, read func(GroupSyncer) (*groupsync.Status, error)) {
 	if s.deps.Groups == nil {
-		writeAdminError(w, fmt.Errorf("%w: %s", control.ErrNotFound, GroupSyncOff))
+		writeAdminError(w, fmt.Errorf("%w: %s", route.ErrNotFound, GroupSyncOff))
 		return
 	}
 	status, err := read(s.deps.Groups)
@@ -121,12 +121,12 @@ func (s *Server) respondGroup(w http.ResponseWriter, r *http.Request, read func(
 	switch {
 	case found:
 	case status.Round.IsZero():
-		err = fmt.Errorf("%w: consumer group %q is not known yet: the first round of group sync has not finished", control.ErrNotFound, name)
+		err = fmt.Errorf("%w: consumer group %q is not known yet: the first round of group sync has not finished", route.ErrNotFound, name)
 	case status.Error != "":
-		err = fmt.Errorf("%w: consumer group %q is not known: failed to list the consumer groups: %s", control.ErrNotFound, name, status.Error)
+		err = fmt.Errorf("%w: consumer group %q is not known: failed to list the consumer groups: %s", route.ErrNotFound, name, status.Error)
 	default:
 		err = fmt.Errorf("%w: consumer group %q is not synced: route.sync.groups does not select it, it has no committed offsets "+
-			"on the source, the principal may not describe it, or its topics are promoted (`causeway groups sync GROUP --force` syncs those)", control.ErrNotFound, name)
+			"on the source, the principal may not describe it, or its topics are promoted (`causeway groups sync GROUP --force` syncs those)", route.ErrNotFound, name)
 	}
 	writeResult(w, http.StatusOK, group, err)
 }

@@ -15,7 +15,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -111,7 +110,7 @@ func (s *Server) getStatus(w http.ResponseWriter, r *http.Request) {
 
 // info adds the status to a route.
 func (s *Server) info(ctx context.Context, h *HostedRoute) RouteInfo {
-	out := RouteInfo{RouteEntry: h.RouteEntry, Label: h.Label, Direction: route.Direction(h.Key), Opposite: h.Opposite}
+	out := RouteInfo{Entry: h.Entry, Label: h.Label, Direction: route.Direction(h.Key), Opposite: h.Opposite}
 	if h.Server != nil {
 		out.Status = h.Server.Status(ctx)
 	} else {
@@ -128,7 +127,7 @@ func (h *HostedRoute) StoppedStatus() status.Route {
 	cause := status.RouteStarting.OfRoute("")
 	if h.Err != nil {
 		code := status.RouteFailed
-		if errors.Is(h.Err, control.ErrNotAllowed) {
+		if errors.Is(h.Err, route.ErrNotAllowed) {
 			code = status.RouteNotAllowed
 		}
 		cause = code.OfRoute(strings.ReplaceAll(h.Err.Error(), "\n", "; "))

@@ -11,7 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // declaredInputs is the part of an OpenAPI operation that describes its request.
@@ -37,7 +37,7 @@ var declaredOperations = sync.OnceValue(func() map[string]declaredInputs { //nol
 	return all
 })
 
-// checkInputs returns control.ErrInvalid if a write request has a query parameter or a body that its operation does not
+// checkInputs returns route.ErrInvalid if a write request has a query parameter or a body that its operation does not
 // declare. The handler would ignore that input, so a request with ?dry_run=true would make a real change.
 func checkInputs(r *http.Request, pattern string) error {
 	if !isWrite(r.Method) || isPeriodic(r) {
@@ -46,11 +46,11 @@ func checkInputs(r *http.Request, pattern string) error {
 	declared := declaredOperations()[pattern]
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
-		return fmt.Errorf("%w: invalid query string; nothing was changed", control.ErrInvalid)
+		return fmt.Errorf("%w: invalid query string; nothing was changed", route.ErrInvalid)
 	}
 	for name := range query {
 		if name != RouteParameter && !slices.Contains(declared.Parameters, declaredParameter{name, "query"}) {
-			return fmt.Errorf("%w: %s has no query parameter %q; nothing was changed", control.ErrInvalid, pattern, loggable(name))
+			return fmt.Errorf("%w: %s has no query parameter %q; nothing was changed", route.ErrInvalid, pattern, loggable(name))
 		}
 	}
 	if declared.Body != nil || r.ContentLength == 0 {
@@ -59,7 +59,7 @@ func checkInputs(r *http.Request, pattern string) error {
 	// Some HTTP clients always send an empty JSON value.
 	body, err := io.ReadAll(http.MaxBytesReader(nil, r.Body, maxBodyBytes))
 	if err != nil || !slices.Contains([]string{"", "{}", "null"}, strings.TrimSpace(string(body))) {
-		return fmt.Errorf("%w: %s takes no request body; nothing was changed", control.ErrInvalid, pattern)
+		return fmt.Errorf("%w: %s takes no request body; nothing was changed", route.ErrInvalid, pattern)
 	}
 	r.Body, r.ContentLength, r.TransferEncoding = http.NoBody, 0, nil // the request may still be forwarded
 	return nil

@@ -22,7 +22,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/deadletter"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -75,7 +74,7 @@ type fakeAdmin struct {
 }
 
 func (f fakeAdmin) Topic(string) (coordination.Topic, coordination.Assignment, error) {
-	if errors.Is(f.err, control.ErrNotFound) {
+	if errors.Is(f.err, route.ErrNotFound) {
 		return coordination.Topic{}, nil, f.err
 	}
 	return coordination.Topic{Partitions: 3}, nil, nil
@@ -97,10 +96,10 @@ func (fakeAdmin) Backup(context.Context) (controller.Saved, error) {
 func (f fakeAdmin) Restore(context.Context, controller.Saved) (controller.Restored, error) {
 	return controller.Restored{}, f.err
 }
-func (f fakeAdmin) Reset(context.Context, route.Partition, control.OffsetSpec) error { return f.err }
-func (f fakeAdmin) Retry(context.Context, route.Partition) error                     { return f.err }
-func (f fakeAdmin) LimitTopic(context.Context, string, control.Limits) error         { return f.err }
-func (f fakeAdmin) LimitPartition(context.Context, route.Partition, control.Limits) error {
+func (f fakeAdmin) Reset(context.Context, route.Partition, route.OffsetSpec) error { return f.err }
+func (f fakeAdmin) Retry(context.Context, route.Partition) error                   { return f.err }
+func (f fakeAdmin) LimitTopic(context.Context, string, route.Limits) error         { return f.err }
+func (f fakeAdmin) LimitPartition(context.Context, route.Partition, route.Limits) error {
 	return f.err
 }
 
@@ -129,7 +128,7 @@ type fakeTranslator struct{}
 func (fakeTranslator) Translate(_ context.Context, p route.Partition, offset route.Offset) (Translation, error) {
 	t := Translation{Topic: p.Topic, Partition: p.Partition, Offset: int64(offset), TargetTopic: p.Topic, TargetPartition: p.Partition, TargetOffset: int64(offset) - 1, Exact: true}
 	if p.Topic != "orders" {
-		return t, control.ErrNotFound
+		return t, route.ErrNotFound
 	}
 	return t, nil
 }
@@ -337,11 +336,11 @@ func requestFor(t *testing.T, o operation, code int) request {
 	case http.StatusUnauthorized, http.StatusForbidden:
 		r.change = withNamedTokens(t)
 	case http.StatusNotFound:
-		r.lead = leader{fakeAdmin{err: control.ErrNotFound}}
+		r.lead = leader{fakeAdmin{err: route.ErrNotFound}}
 	case http.StatusConflict:
-		r.lead = leader{fakeAdmin{err: control.ErrExists}}
+		r.lead = leader{fakeAdmin{err: route.ErrExists}}
 	case http.StatusUnprocessableEntity:
-		r.lead = leader{fakeAdmin{err: control.ErrInvalid}}
+		r.lead = leader{fakeAdmin{err: route.ErrInvalid}}
 		if o.method == http.MethodGet && !strings.Contains(r.path, "?") {
 			r.path += "?limit=x"
 		}

@@ -13,8 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // standby implements Leadership for a standby controller.
@@ -139,7 +139,7 @@ func TestForwardingErrorsAreJSON(t *testing.T) {
 }
 
 func TestRequestToADeposedLeaderIsUnavailable(t *testing.T) {
-	s := serverOf(t, "controller", leader{fakeAdmin{err: control.ErrNotLeader}}, unchanged)
+	s := serverOf(t, "controller", leader{fakeAdmin{err: route.ErrNotLeader}}, unchanged)
 	w := send(t, s, "DELETE", "/api/v1/topics/x")
 	require.Equal(t, http.StatusServiceUnavailable, w.Code)
 	require.Contains(t, w.Body.String(), "no_leader")
@@ -160,7 +160,7 @@ func (threePartitionAdmin) Topic(string) (coordination.Topic, coordination.Assig
 func (threePartitionAdmin) InSource(_ context.Context, topic string) (int32, error) {
 	switch topic {
 	case "absent":
-		return 0, control.ErrAbsent
+		return 0, route.ErrAbsent
 	case "unreachable":
 		return 0, errors.New("the source is unreachable")
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -28,7 +27,7 @@ const (
 	routeChangeTimeout = 20 * time.Second
 )
 
-// Routes gives the API access to the routes of a process. Errors wrap the sentinel errors of package control.
+// Routes gives the API access to the routes of a process. Errors wrap the sentinel errors of package route.
 type Routes interface {
 	// Hosted returns both directions of all routes, sorted by key. It does no I/O.
 	Hosted() []HostedRoute
@@ -38,13 +37,13 @@ type Routes interface {
 	Problem() error
 	// Refresh makes Hosted include the routes that other processes have just added.
 	Refresh(ctx context.Context) error
-	Add(ctx context.Context, spec control.RouteSpec) error
+	Add(ctx context.Context, spec route.Spec) error
 	Remove(ctx context.Context, name string) error
 }
 
 // HostedRoute is one direction of a route in this process.
 type HostedRoute struct {
-	control.RouteEntry
+	route.Entry
 
 	Key             string // see route.Route.Key
 	Label, Opposite string // see RouteInfo
@@ -60,7 +59,7 @@ func Listed(all []HostedRoute) []HostedRoute {
 
 // RouteInfo is a route with its health. A route whose topics are mirrored in both directions has one for each direction.
 type RouteInfo struct {
-	control.RouteEntry
+	route.Entry
 
 	// Label selects this direction in requests, and is the value of the metric label route. It is the name, except for the
 	// reverse direction of a route that has topics in both. It is empty for a direction that is not listed.
@@ -231,7 +230,7 @@ func (s *Server) lookUpRoute(ctx context.Context, name string) (HostedRoute, err
 	case err != nil:
 		return hosted, fmt.Errorf("look up route %q: %w", name, err)
 	}
-	return HostedRoute{}, fmt.Errorf("%w: route %q is not known to process %s; %s", control.ErrNotFound, name, s.deps.Identity.Worker, routeNames(all))
+	return HostedRoute{}, fmt.Errorf("%w: route %q is not known to process %s; %s", route.ErrNotFound, name, s.deps.Identity.Worker, routeNames(all))
 }
 
 func routeNames(all []HostedRoute) string {
@@ -266,7 +265,7 @@ func (s *Server) addRoute(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), routeChangeTimeout)
 	defer cancel()
 	r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
-	var spec control.RouteSpec
+	var spec route.Spec
 	err := decode(r, &spec)
 	if err == nil {
 		err = checkDirection(r, &spec)
@@ -283,19 +282,19 @@ func (s *Server) addRoute(w http.ResponseWriter, r *http.Request) {
 }
 
 // checkDirection rejects the definition of a reverse direction. Only a failback adds one, or the restore of a backup.
-func checkDirection(r *http.Request, spec *control.RouteSpec) error {
+func checkDirection(r *http.Request, spec *route.Spec) error {
 	switch restore, err := parseFlag(r.URL.Query(), "restore"); {
 	case err != nil:
-		return fmt.Errorf("%w: %w", control.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", route.ErrInvalid, err)
 	case restore && route.IsReverse(spec.Name):
 	case route.IsReverse(spec.Name) || strings.HasSuffix(spec.Name, route.ForwardSuffix):
-		return &control.InvalidError{
+		return &route.InvalidError{
 			Key:    "name",
 			Value:  spec.Name,
 			Reason: "must not end with " + route.ForwardSuffix + " or " + route.ReverseSuffix,
 		}
-	case spec.Share != control.ShareNone:
-		return &control.InvalidError{
+	case spec.Share != route.ShareNone:
+		return &route.InvalidError{
 			Key:    "share",
 			Value:  spec.Share,
 			Reason: "must be omitted, because only a failback sets it",
@@ -314,7 +313,7 @@ func (s *Server) pauseRoute(on bool) adminHandler {
 	return func(w http.ResponseWriter, r *http.Request, admin Admin) {
 		name := r.PathValue("name")
 		if h, _ := findRoute(s.deps.Routes.Hosted(), name); h.Key != s.deps.Identity.Route.Key() {
-			writeAdminError(w, &control.NotFoundError{What: "route", Name: name})
+			writeAdminError(w, &route.NotFoundError{What: "route", Name: name})
 		} else if err := admin.PauseRoute(r.Context(), on); err != nil {
 			writeAdminError(w, err)
 		} else {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -22,12 +22,12 @@ type fakeRoutes struct {
 	err     error // the error of every call that does I/O
 }
 
-func (f *fakeRoutes) Hosted() []HostedRoute                        { return f.hosted }
-func (*fakeRoutes) Clusters() []string                             { return []string{"a", "b"} }
-func (f *fakeRoutes) Problem() error                               { return cmp.Or(f.problem, f.unread) }
-func (f *fakeRoutes) Refresh(context.Context) error                { f.unread = nil; return f.err }
-func (f *fakeRoutes) Add(context.Context, control.RouteSpec) error { return f.err }
-func (f *fakeRoutes) Remove(context.Context, string) error         { return f.err }
+func (f *fakeRoutes) Hosted() []HostedRoute                 { return f.hosted }
+func (*fakeRoutes) Clusters() []string                      { return []string{"a", "b"} }
+func (f *fakeRoutes) Problem() error                        { return cmp.Or(f.problem, f.unread) }
+func (f *fakeRoutes) Refresh(context.Context) error         { f.unread = nil; return f.err }
+func (f *fakeRoutes) Add(context.Context, route.Spec) error { return f.err }
+func (f *fakeRoutes) Remove(context.Context, string) error  { return f.err }
 
 // newProcessHarness returns the server of a process that has one healthy route.
 func newProcessHarness(t *testing.T) (harness, *fakeRoutes) {
@@ -81,7 +81,7 @@ func TestOnlyKnownRouteDoesNotHideAnIncompleteListOfRoutes(t *testing.T) {
 func TestOnlyARestoreAddsAReverseDirection(t *testing.T) {
 	t.Parallel()
 	h, routes := newProcessHarness(t)
-	routes.err = control.ErrExists // the response to a definition that has passed the check
+	routes.err = route.ErrExists // the response to a definition that has passed the check
 	for _, row := range []struct {
 		query, fields string
 		want          int

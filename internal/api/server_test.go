@@ -21,7 +21,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -97,9 +96,9 @@ func newServer(t *testing.T, cfg Config, deps Deps) *Server {
 	s, err := New(cfg, Deps{Log: deps.Log, Identity: deps.Identity, Registry: deps.Registry, Routes: routes, Peers: deps.Peers, Deployment: deps.Deployment})
 	require.NoError(t, err)
 	deps.Registry = prometheus.NewRegistry()
-	spec := control.RouteSpec{Name: deps.Identity.Route.Key(), Source: "a", Target: "b"}
+	spec := route.Spec{Name: deps.Identity.Route.Key(), Source: "a", Target: "b"}
 	routes.hosted = []HostedRoute{{
-		RouteEntry: control.RouteEntry{RouteSpec: spec, Origin: control.OriginFile}, Key: spec.Name, Label: spec.Name, Server: s.ForRoute(deps),
+		Entry: route.Entry{Spec: spec, Origin: route.OriginFile}, Key: spec.Name, Label: spec.Name, Server: s.ForRoute(deps),
 	}}
 	return s
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/metasync"
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // SyncPlanner compares the topic configs and the ACLs of both clusters. *metasync.Syncer implements it.
@@ -46,7 +46,7 @@ func (s *Server) syncPlan(w http.ResponseWriter, r *http.Request, _ Admin) {
 	var plan metasync.Plan
 	read := func() ([]metasync.Change, error) {
 		if s.deps.SyncPlanner == nil {
-			return nil, fmt.Errorf("%w: config sync and ACL sync need a controller with a YAML configuration file", control.ErrUnsupported)
+			return nil, fmt.Errorf("%w: config sync and ACL sync need a controller with a YAML configuration file", route.ErrUnsupported)
 		}
 		plan = s.deps.SyncPlanner.Plan(r.Context())
 		return plan.Changes, nil

@@ -11,7 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// Translator translates source offsets to target offsets. It returns control.ErrNotFound for a partition that is not
+// Translator translates source offsets to target offsets. It returns route.ErrNotFound for a partition that is not
 // mirrored by this process or its cluster.
 type Translator interface {
 	Translate(ctx context.Context, p route.Partition, offset route.Offset) (Translation, error)

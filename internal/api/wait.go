@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -92,7 +92,7 @@ func (s *Server) discover(ctx context.Context, topic string, timeout time.Durati
 	}
 	ctx, cancel := context.WithTimeout(ctx, max(timeout, lookupTimeout))
 	defer cancel()
-	if _, _, err := s.deps.Mirror.WaitCaughtUp(ctx, topic, math.MaxInt64); !errors.Is(err, control.ErrNotFound) {
+	if _, _, err := s.deps.Mirror.WaitCaughtUp(ctx, topic, math.MaxInt64); !errors.Is(err, route.ErrNotFound) {
 		return err
 	}
 	return nil

@@ -17,7 +17,6 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -215,12 +214,12 @@ func TestProcessWithTheOldFileDoesNotBypassANewFilter(t *testing.T) {
 	d.awaitCopying(other, "orders")
 	require.NoError(t, leader.routes.reload(d.file(next...)))
 	d.requireCopy("customers") // the leader has chosen the worker that agrees
-	leader.await(t, status.ConfigurationDiffers, "p1", control.KeyInclude, control.KeyOverrides)
+	leader.await(t, status.ConfigurationDiffers, "p1", route.KeyInclude, route.KeyOverrides)
 
 	term, err := leader.route.Controller.Term()
 	require.NoError(t, err)
 	require.NoError(t, term.Move(t.Context(), route.Partition{Topic: "customers"}, "p1"))
-	leader.await(t, status.FingerprintMismatch, "p1", control.KeyOverrides)
+	leader.await(t, status.FingerprintMismatch, "p1", route.KeyOverrides)
 	d.produce("customers", "secret")
 	d.produce("customers", "public")
 	require.NoError(t, other.routes.reload(d.file(next...)))
@@ -242,7 +241,7 @@ func TestRunningPartitionStopsWhenALeaderWithANewFilterTakesOver(t *testing.T) {
 	d.requireCopy("orders")
 	first.end(t)
 	second := d.startAs(controller, next...)
-	second.await(t, status.FingerprintMismatch, "w", control.KeyOverrides)
+	second.await(t, status.FingerprintMismatch, "w", route.KeyOverrides)
 	testkit.AwaitTrue(t, func() bool { return w.holdsBack("orders") })
 	d.produce("orders", "secret")
 	d.produce("orders", "public")
@@ -259,7 +258,7 @@ func TestLeaderWithTheOldFileDoesNotUndoARollingChange(t *testing.T) {
 	require.NoError(t, first.routes.reload(d.file(next...)))
 	d.awaitCopying(first, "customers")
 	first.end(t)
-	second.await(t, status.LeaderOutdated, control.KeyExclude)
+	second.await(t, status.LeaderOutdated, route.KeyExclude)
 	second.await(t, status.FingerprintMismatch, "p1")
 	testkit.AwaitTrue(t, func() bool { return !second.has("orders-hr") })
 	d.produce("orders-hr", "secret")
@@ -310,7 +309,7 @@ func TestOutdatedLeaderAddsNoTopicToARunTimeRoute(t *testing.T) {
 			second.await(t, status.LeaderOutdated)
 			d.produce("customers", "secret")
 
-			spec := control.RouteSpec{Name: "extra", Source: "source", Target: "target", Topics: []string{"customers"}}
+			spec := route.Spec{Name: "extra", Source: "source", Target: "target", Topics: []string{"customers"}}
 			require.NoError(t, second.routes.Add(t.Context(), spec))
 			extra := mirrorProcess{running: second.running}
 			extra.route, _ = second.routes.Route("extra")
@@ -329,7 +328,7 @@ func TestFilterStaysWhileALiveProcessHasIt(t *testing.T) {
 	third := d.start("p2", filtered...)
 	first.end(t)
 	second.await(t, status.ConfigurationDiffers, "p2")
-	require.Contains(t, control.Published(second.route.backend.State().Settings), "orders")
+	require.Contains(t, route.PublishedFingerprints(second.route.backend.State().Settings), "orders")
 	third.end(t)
 	testkit.AwaitTrue(t, func() bool { return second.copying("orders") == rolloutPartitions })
 }
@@ -347,7 +346,7 @@ func TestProcessStopsATopicThatItHasDeselectedButNotOneThatWasAddedByHand(t *tes
 		d.awaitCopying(other, topic)
 	}
 	require.NoError(t, other.routes.reload(d.file(including("orders", "other"))))
-	leader.await(t, status.FingerprintMismatch, "p1", control.KeyInclude)
+	leader.await(t, status.FingerprintMismatch, "p1", route.KeyInclude)
 	testkit.AwaitTrue(t, func() bool { return other.holdsBack("customers") })
 	d.produce("manual", "public")
 	d.requireCopy("manual")

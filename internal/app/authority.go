@@ -11,7 +11,6 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
@@ -42,7 +41,7 @@ func (rs *Routes) forbidden(ctx context.Context, f *config.File, targets map[str
 	for topic, target := range targets {
 		if !promoted.Covers(target) && found[topic] == nil {
 			found[topic] = fmt.Errorf("topic %s is %w: runtime_routes.allow does not cover it, and route %s has not promoted it",
-				topic, control.ErrNotAllowed, name)
+				topic, route.ErrNotAllowed, name)
 		}
 	}
 	return found, nil
@@ -71,7 +70,7 @@ func (rs *Routes) admit(r *Route) connector.AdmitFunc {
 // allowed then fails to start.
 func (rs *Routes) reauthorizeLocked(next *config.File) {
 	for _, s := range rs.slots {
-		if s.entry.Origin == control.OriginAPI && !rs.file.SameAuthority(next, &s.entry.RouteSpec) {
+		if s.entry.Origin == route.OriginAPI && !rs.file.SameAuthority(next, &s.entry.Spec) {
 			s.retired = true
 		}
 	}
@@ -79,9 +78,9 @@ func (rs *Routes) reauthorizeLocked(next *config.File) {
 
 // logNewRoutes logs the stored routes that are new or have changed. The audit log shows only the routes that were added
 // through the API of this process.
-func (rs *Routes) logNewRoutes(before, now []control.RouteSpec) {
+func (rs *Routes) logNewRoutes(before, now []route.Spec) {
 	for i := range now {
-		if !slices.ContainsFunc(before, func(old control.RouteSpec) bool { return reflect.DeepEqual(old, now[i]) }) {
+		if !slices.ContainsFunc(before, func(old route.Spec) bool { return reflect.DeepEqual(old, now[i]) }) {
 			definition, _ := json.Marshal(now[i]) // it has only strings and booleans
 			rs.process.log.Info("found a stored route", "route", now[i].Name, "definition", string(definition))
 		}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 func TestReloadAppliesTheFileToStoredRoutes(t *testing.T) {
@@ -16,7 +16,7 @@ func TestReloadAppliesTheFileToStoredRoutes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, next := startScripted(t, fileWith("one"), untilStopped), fileWith("one")
 		reload := func() { require.NoError(t, h.reload(new(*next))); synctest.Wait() }
-		require.NoError(t, h.Add(t.Context(), control.RouteSpec{Name: "stored", Source: "east", Target: "west", Topics: []string{"two"}}))
+		require.NoError(t, h.Add(t.Context(), route.Spec{Name: "stored", Source: "east", Target: "west", Topics: []string{"two"}}))
 		first := h.built(t, "stored")
 		reload()
 		require.Same(t, first, h.built(t, "stored"))
@@ -30,7 +30,7 @@ func TestReloadAppliesTheFileToStoredRoutes(t *testing.T) {
 
 		next.RuntimeRoutes.Allow = config.AllowList{}
 		reload()
-		require.ErrorIs(t, h.Hosted()[1].Err, control.ErrNotAllowed)
+		require.ErrorIs(t, h.Hosted()[1].Err, route.ErrNotAllowed)
 
 		next.RuntimeRoutes.Allow = nil
 		reload()

@@ -12,8 +12,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 const (
@@ -25,7 +25,7 @@ const (
 )
 
 var (
-	errNoCatalog = fmt.Errorf("%w: routes can be changed only in a process that has a YAML configuration file", control.ErrUnsupported)
+	errNoCatalog = fmt.Errorf("%w: routes can be changed only in a process that has a YAML configuration file", route.ErrUnsupported)
 	errUnread    = errors.New("the routes that were added at run time have not been read yet")
 	// errNoTarget means that a catalog is not read, because the file allows no route to write to its cluster.
 	errNoTarget = errors.New("the configuration allows no route to write to the cluster")
@@ -128,7 +128,7 @@ func (rs *Routes) read(ctx context.Context, c *catalog) error {
 		return err
 	}
 	for _, s := range rs.slots {
-		if err == nil && errors.Is(s.err, errReplaced) && rs.holdsLocked(c, &s.entry.RouteSpec) {
+		if err == nil && errors.Is(s.err, errReplaced) && rs.holdsLocked(c, &s.entry.Spec) {
 			s.retryAt = time.Time{}
 		}
 	}
@@ -166,17 +166,17 @@ func (rs *Routes) anyReadLocked() bool {
 }
 
 // holdsLocked reports whether the state of a route belongs in the location of a catalog.
-func (rs *Routes) holdsLocked(c *catalog, spec *control.RouteSpec) bool {
+func (rs *Routes) holdsLocked(c *catalog, spec *route.Spec) bool {
 	return rs.file.StateLocation(spec.Target) == c.location
 }
 
 // mergeLocked computes the list of stored routes from the catalogs, and why that list may be incomplete.
 func (rs *Routes) mergeLocked() {
 	var problems []error
-	var misplaced []control.RouteSpec
+	var misplaced []route.Spec
 	rs.stored = nil
 	for _, c := range rs.catalogs {
-		held := func(spec control.RouteSpec) bool { return rs.holdsLocked(c, &spec) }
+		held := func(spec route.Spec) bool { return rs.holdsLocked(c, &spec) }
 		// On any other cluster, the state topic may belong to a deployment with the same name and the opposite direction.
 		c.inUse = slices.ContainsFunc(slices.Concat(rs.file.RouteSpecs(), c.stored.Routes), held)
 		for _, spec := range c.stored.Routes {

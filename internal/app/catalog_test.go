@@ -18,9 +18,9 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -134,7 +134,7 @@ func (m *catalogModel) step() {
 	target := names[i]
 	source := names[(i+1)%len(names)]
 	name := fmt.Sprint("r", len(m.steps))
-	spec := control.RouteSpec{Name: name, Source: source, Target: target, Topics: []string{name}}
+	spec := route.Spec{Name: name, Source: source, Target: target, Topics: []string{name}}
 	known := slices.Sorted(maps.Keys(m.routes))
 	known = append(known, slices.Sorted(maps.Keys(m.forged))...)
 	action := []string{"add", "add", "add invalid", "remove", "forge", "outage", "outage", "restart", "restart"}[m.random.IntN(9)]
@@ -240,12 +240,12 @@ func TestRouteIntoAClusterThatIsNoLongerAllowedIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &catalogModel{t: t, clusters: map[string]*fakeCluster{"east": {}, "north": {}, "west": {hasTopic: true}}}
 		m.start(0)
-		require.NoError(t, m.processes[0].Add(t.Context(), control.RouteSpec{Name: "r", Source: "east", Target: "north", Topics: []string{"x"}}))
+		require.NoError(t, m.processes[0].Add(t.Context(), route.Spec{Name: "r", Source: "east", Target: "north", Topics: []string{"x"}}))
 		m.defaultAllow = true
 		m.start(1)
 		<-time.After(searchInterval / 10)
 		require.Len(t, m.processes[1].Hosted(), 2)
-		require.ErrorIs(t, m.processes[1].Hosted()[1].Err, control.ErrNotAllowed)
+		require.ErrorIs(t, m.processes[1].Hosted()[1].Err, route.ErrNotAllowed)
 	})
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -49,16 +48,16 @@ func topicIDs(of *clients.Set) ownership.Cluster {
 
 // checkOwners rejects a new route that selects a topic of another route. It accepts the route if that cannot be found out
 // quickly, because a route can be added during an outage. The workers check each topic again before they start it.
-func (p *Process) checkOwners(ctx context.Context, spec *control.RouteSpec) error {
+func (p *Process) checkOwners(ctx context.Context, spec *route.Spec) error {
 	ctx, cancel := context.WithTimeout(ctx, coordination.ProbeTimeout)
 	defer cancel()
 	if reason, _ := p.findConflict(ctx, spec); reason != "" {
-		return fmt.Errorf("%w: %s", control.ErrInvalid, reason)
+		return fmt.Errorf("%w: %s", route.ErrInvalid, reason)
 	}
 	return nil
 }
 
-func (p *Process) findConflict(ctx context.Context, spec *control.RouteSpec) (string, error) {
+func (p *Process) findConflict(ctx context.Context, spec *route.Spec) (string, error) {
 	f, err := p.routes.listed.Load().file.ForRoute(spec)
 	if err != nil || len(spec.Topics) == 0 || f.Compat.ClustersOnly {
 		return "", err

@@ -17,7 +17,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/program"
@@ -138,7 +137,7 @@ func (p *Process) buildServer() (err error) {
 
 // label returns the label route of the process's own metrics, such as those of its listener.
 func (p *Process) label() route.Route {
-	if one, err := p.initial.ForRoute(&control.RouteSpec{Name: route.DefaultName}); err == nil {
+	if one, err := p.initial.ForRoute(&route.Spec{Name: route.DefaultName}); err == nil {
 		return one.RouteName()
 	}
 	return route.Route{Name: p.initial.ClusterName()}

@@ -14,7 +14,6 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/redact"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -186,7 +185,7 @@ func (r *Route) checkReload(next *config.File, mapping *handler.Handler) error {
 
 // mirroredTopics returns the topics of the route and the leader's fingerprints. On ZooKeeper, a process that is not the
 // leader knows only the topics of its own worker.
-func (r *Route) mirroredTopics() (topics []string, published control.Fingerprints) {
+func (r *Route) mirroredTopics() (topics []string, published route.Fingerprints) {
 	partitions := r.mirror.Status().Partitions
 	for i := range partitions {
 		topics = append(topics, partitions[i].Topic)
@@ -194,7 +193,7 @@ func (r *Route) mirroredTopics() (topics []string, published control.Fingerprint
 	if r.backend.State != nil {
 		s := r.backend.State()
 		topics = append(topics, s.TopicNames()...)
-		published = control.Published(s.Settings)
+		published = route.PublishedFingerprints(s.Settings)
 	} else if r.Worker != nil {
 		published = r.Worker.Published()
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -91,7 +90,7 @@ func TestEveryReloadableKeyTakesEffect(t *testing.T) {
 		"runtime_routes.allow": {
 			func(_ *liveMirror, f *config.File) { f.RuntimeRoutes.Allow = config.AllowList{} },
 			func(m *liveMirror) bool {
-				return m.process.routes.Check(m.t.Context(), control.RouteSpec{Name: "added", Source: "source", Target: "target"}) != nil
+				return m.process.routes.Check(m.t.Context(), route.Spec{Name: "added", Source: "source", Target: "target"}) != nil
 			},
 		},
 		"route.topics.include": {

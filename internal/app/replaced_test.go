@@ -12,7 +12,6 @@ import (
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/ownership"
@@ -112,7 +111,7 @@ func TestReplacedSourceIsALostSourceUntilTheRouteIsRebound(t *testing.T) {
 	id, err := r.source.Unbound.ClusterID(ctx)
 	require.NoError(t, err)
 	require.Equal(t, "rebuilt", id)
-	require.ErrorIs(t, r.Controller.Rebind(ctx), control.ErrInvalid)
+	require.ErrorIs(t, r.Controller.Rebind(ctx), route.ErrInvalid)
 
 	testkit.AwaitTrue(t, func() bool {
 		_, err := r.Controller.API().Cutovers.Start(ctx, cutover.Request{Options: cutover.Options{Kind: cutover.Failover}})
@@ -182,7 +181,7 @@ func TestRouteCanBeAddedAgainAfterTheClusterWithItsStateWasReplaced(t *testing.T
 	edits := []fileEdit{including("orders"), allowAllDirections}
 	processes := []*mirrorProcess{d.start("p1", edits...), d.start("p2", edits...)}
 	own := processes[0].route.initial.Route
-	back := control.RouteSpec{Name: "back", Source: own.Target.Name, Target: own.Source.Name}
+	back := route.Spec{Name: "back", Source: own.Target.Name, Target: own.Source.Name}
 	onAll := func(what string, holds func(*mirrorProcess) bool) {
 		t.Helper()
 		testkit.AwaitTrue(t, func() bool { return holds(processes[0]) && holds(processes[1]) }, what)

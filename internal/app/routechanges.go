@@ -11,7 +11,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -21,8 +20,8 @@ import (
 type edit func(*coordination.StoredRoutes, *config.File) error
 
 // Add implements api.Routes. It stores a route on its target, and returns when this process has started the route or has
-// failed to. The error wraps control.ErrExists if the name is in use, and control.ErrInvalid if the route is invalid.
-func (rs *Routes) Add(ctx context.Context, spec control.RouteSpec) error {
+// failed to. The error wraps route.ErrExists if the name is in use, and route.ErrInvalid if the route is invalid.
+func (rs *Routes) Add(ctx context.Context, spec route.Spec) error {
 	c, err := rs.catalogFor(ctx, &spec)            // first, so that a rejected route creates no state topic
 	if err == nil && !route.IsReverse(spec.Name) { // a failback checks the owner of each topic
 		err = rs.process.checkOwners(ctx, &spec)
@@ -34,18 +33,18 @@ func (rs *Routes) Add(ctx context.Context, spec control.RouteSpec) error {
 }
 
 // Check implements fleet.Routes. It does not read the owner records.
-func (rs *Routes) Check(ctx context.Context, spec control.RouteSpec) error {
+func (rs *Routes) Check(ctx context.Context, spec route.Spec) error {
 	_, err := rs.catalogFor(ctx, &spec)
 	return err
 }
 
 // Resolve implements fleet.Routes.
-func (rs *Routes) Resolve(spec control.RouteSpec) (*config.File, error) {
+func (rs *Routes) Resolve(spec route.Spec) (*config.File, error) {
 	return rs.listed.Load().file.ForRoute(&spec)
 }
 
 // catalogFor checks a new route, and returns the catalog for it.
-func (rs *Routes) catalogFor(ctx context.Context, spec *control.RouteSpec) (*catalog, error) {
+func (rs *Routes) catalogFor(ctx context.Context, spec *route.Spec) (*catalog, error) {
 	if len(rs.catalogs) == 0 {
 		return nil, errNoCatalog
 	}
@@ -54,7 +53,7 @@ func (rs *Routes) catalogFor(ctx context.Context, spec *control.RouteSpec) (*cat
 	if c.location == location { // otherwise the target is unknown, and the edit reports that
 		switch err := rs.readNow(ctx, c); {
 		case errors.Is(err, kerr.TopicAuthorizationFailed):
-			return nil, fmt.Errorf("%w: a route keeps its state on its target; grant the ACLs in docs/guides/run.md#prerequisites: %w", control.ErrInvalid, err)
+			return nil, fmt.Errorf("%w: a route keeps its state on its target; grant the ACLs in docs/guides/run.md#prerequisites: %w", route.ErrInvalid, err)
 		case err != nil && !errors.Is(err, ErrNoState) && !errors.Is(err, errNoTarget):
 			return nil, err
 		}
@@ -65,24 +64,24 @@ func (rs *Routes) catalogFor(ctx context.Context, spec *control.RouteSpec) (*cat
 	return c, rs.apply(c, &stored, rs.adding(spec))
 }
 
-func (rs *Routes) adding(spec *control.RouteSpec) edit {
+func (rs *Routes) adding(spec *route.Spec) edit {
 	return func(c *coordination.StoredRoutes, f *config.File) error {
 		if f.HasRoute(spec.Name) || c.Has(spec.Name) {
-			return fmt.Errorf("%w: there is already a route called %q", control.ErrExists, spec.Name)
+			return fmt.Errorf("%w: there is already a route called %q", route.ErrExists, spec.Name)
 		}
 		if err := rs.checkCount(countRoutes(f, c.Routes) + 1); err != nil {
-			return fmt.Errorf("%w: %w", control.ErrInvalid, err)
+			return fmt.Errorf("%w: %w", route.ErrInvalid, err)
 		}
 		return f.AddRoute(c, *spec)
 	}
 }
 
 // SetShare implements fleet.Routes.
-func (rs *Routes) SetShare(ctx context.Context, reverse string, share control.Share) error {
+func (rs *Routes) SetShare(ctx context.Context, reverse string, share route.Share) error {
 	return rs.changeStored(ctx, reverse, func(c *coordination.StoredRoutes, _ *config.File) error {
-		i := slices.IndexFunc(c.Routes, func(spec control.RouteSpec) bool { return spec.Name == reverse })
+		i := slices.IndexFunc(c.Routes, func(spec route.Spec) bool { return spec.Name == reverse })
 		if i < 0 {
-			return &control.NotFoundError{What: "route", Name: reverse}
+			return &route.NotFoundError{What: "route", Name: reverse}
 		}
 		c.Routes[i].Share = share
 		return nil
@@ -122,7 +121,7 @@ func (rs *Routes) checkNoGateways(ctx context.Context, keys []string) error {
 				return err
 			} else if len(ids) > 0 {
 				return fmt.Errorf("%w: the gateways %q follow route %s; stop them, and run `causeway gateways remove ID` for those that stay listed",
-					control.ErrExists, ids, route.NameOf(key))
+					route.ErrExists, ids, route.NameOf(key))
 			}
 		}
 	}
@@ -154,7 +153,7 @@ func (rs *Routes) catalogOf(name string) *catalog {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	for _, c := range rs.catalogs {
-		if slices.ContainsFunc(rs.stored, func(spec control.RouteSpec) bool {
+		if slices.ContainsFunc(rs.stored, func(spec route.Spec) bool {
 			return spec.Name == name && c.location == cmp.Or(spec.FoundOn, rs.file.StateLocation(spec.Target))
 		}) {
 			return c
@@ -185,9 +184,9 @@ func (rs *Routes) apply(c *catalog, own *coordination.StoredRoutes, change edit)
 }
 
 // without removes the routes from all whose names are in unwanted.
-func without(all, unwanted []control.RouteSpec) []control.RouteSpec {
-	return slices.DeleteFunc(all, func(spec control.RouteSpec) bool {
-		return slices.ContainsFunc(unwanted, func(other control.RouteSpec) bool { return other.Name == spec.Name })
+func without(all, unwanted []route.Spec) []route.Spec {
+	return slices.DeleteFunc(all, func(spec route.Spec) bool {
+		return slices.ContainsFunc(unwanted, func(other route.Spec) bool { return other.Name == spec.Name })
 	})
 }
 

@@ -15,7 +15,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -40,7 +39,7 @@ type Routes struct {
 
 	mu         sync.Mutex
 	file       *config.File
-	stored     []control.RouteSpec
+	stored     []route.Spec
 	catalogErr error // why stored may be incomplete
 	slots      map[string]*slot
 	started    bool  // until then, routes are built but do not run
@@ -50,7 +49,7 @@ type Routes struct {
 
 // slot is a route that has been built, is running, or has failed. Routes.mu guards its fields.
 type slot struct {
-	entry   control.RouteEntry
+	entry   route.Entry
 	route   *Route // nil if the route has failed
 	err     error
 	retryAt time.Time
@@ -63,8 +62,8 @@ type slot struct {
 // listing is an immutable snapshot of the routes.
 type listing struct {
 	routes     []api.HostedRoute
-	entries    []control.RouteEntry // the definitions of routes, as they are stored
-	built      map[string]*Route    // by key; without the routes that have failed or are being replaced
+	entries    []route.Entry     // the definitions of routes, as they are stored
+	built      map[string]*Route // by key; without the routes that have failed or are being replaced
 	file       *config.File
 	catalogErr error
 	unread     map[string]error // by location: why a catalog is unreadable
@@ -178,19 +177,19 @@ func (rs *Routes) stopControllers() error {
 
 // entriesLocked returns the routes that should run. The file takes precedence, so an operator can move a run-time route
 // into the file.
-func (rs *Routes) entriesLocked() map[string]control.RouteEntry {
-	all := map[string]control.RouteEntry{}
+func (rs *Routes) entriesLocked() map[string]route.Entry {
+	all := map[string]route.Entry{}
 	for i := range rs.stored {
-		all[rs.stored[i].Name] = control.RouteEntry{RouteSpec: rs.stored[i], Origin: control.OriginAPI}
+		all[rs.stored[i].Name] = route.Entry{Spec: rs.stored[i], Origin: route.OriginAPI}
 	}
 	for _, spec := range rs.file.RouteSpecs() {
-		all[spec.Name] = control.RouteEntry{RouteSpec: spec, Origin: control.OriginFile}
+		all[spec.Name] = route.Entry{Spec: spec, Origin: route.OriginFile}
 	}
 	return all
 }
 
 // countRoutes returns the number of routes that run with a file and a catalog.
-func countRoutes(f *config.File, stored []control.RouteSpec) int {
+func countRoutes(f *config.File, stored []route.Spec) int {
 	n := len(f.RouteSpecs())
 	for i := range stored {
 		if !f.HasRoute(stored[i].Name) {
@@ -237,16 +236,16 @@ func (rs *Routes) reconcileLocked(ctx context.Context) {
 }
 
 // runs reports whether the slot can continue as the given route. A reload applies the changes to a route of the file.
-func (s *slot) runs(entry *control.RouteEntry) bool {
-	bothInFile := s.entry.Origin == control.OriginFile && entry.Origin == control.OriginFile
+func (s *slot) runs(entry *route.Entry) bool {
+	bothInFile := s.entry.Origin == route.OriginFile && entry.Origin == route.OriginFile
 	own := s.entry
 	own.Share = entry.Share // it affects only the listing
 	return !s.retired && (bothInFile || reflect.DeepEqual(&own, entry))
 }
 
-func (rs *Routes) buildLocked(ctx context.Context, entry control.RouteEntry) *slot {
+func (rs *Routes) buildLocked(ctx context.Context, entry route.Entry) *slot {
 	s := &slot{entry: entry, drained: make(chan struct{}), done: make(chan struct{})}
-	f, err := rs.file.ForRoute(&entry.RouteSpec)
+	f, err := rs.file.ForRoute(&entry.Spec)
 	if err == nil {
 		s.route, err = rs.process.buildRoute(context.WithoutCancel(ctx), f)
 	}
@@ -303,10 +302,10 @@ func (rs *Routes) isFatalLocked(failed *slot) bool {
 	if rs.stopping || errors.Is(failed.err, program.ErrInternal) {
 		return true
 	}
-	if failed.entry.Origin != control.OriginFile {
+	if failed.entry.Origin != route.OriginFile {
 		return false
 	}
-	usable := func(s *slot) bool { return s.entry.Origin == control.OriginFile && s.err == nil }
+	usable := func(s *slot) bool { return s.entry.Origin == route.OriginFile && s.err == nil }
 	// On ZooKeeper, the default route's election is that of the whole deployment.
 	return failed.entry.Name == route.DefaultName || !slices.ContainsFunc(slices.Collect(maps.Values(rs.slots)), usable)
 }
@@ -338,26 +337,26 @@ func (rs *Routes) publishLocked() {
 // describe returns one direction of a route as operators see it. Both directions have the name and the origin of the
 // route. A direction without topics is not listed, so a route looks the same before and after a failback, apart from the
 // order of its clusters.
-func describe(key string, all map[string]control.RouteEntry) api.HostedRoute {
+func describe(key string, all map[string]route.Entry) api.HostedRoute {
 	name := route.NameOf(key)
-	h := api.HostedRoute{RouteEntry: all[key], Key: key, Label: key}
+	h := api.HostedRoute{Entry: all[key], Key: key, Label: key}
 	share := all[name+route.ReverseSuffix].Share
 	forward, hasForward := all[name]
 	if _, exists := all[route.Opposite(key)]; exists {
 		h.Opposite = route.Direction(route.Opposite(key))
 	}
 	switch {
-	case key == name && share == control.ShareAll, key != name && share == control.ShareNone && hasForward:
+	case key == name && share == route.ShareAll, key != name && share == route.ShareNone && hasForward:
 		h.Label = ""
-	case share == control.ShareAll || !hasForward:
+	case share == route.ShareAll || !hasForward:
 		h.Label = name
 	}
 	if key != name && hasForward {
-		h.RouteEntry = forward
+		h.Entry = forward
 		h.Source, h.Target = forward.Target, forward.Source
 	}
 	h.Name = name
-	h.Share = control.ShareNone
+	h.Share = route.ShareNone
 	return h
 }
 
@@ -366,7 +365,7 @@ func (rs *Routes) Hosted() []api.HostedRoute { return rs.listed.Load().routes }
 
 // Entries returns the definitions of the routes and of their reverse directions, sorted by key. It does no I/O. The caller
 // must not change the result.
-func (rs *Routes) Entries() []control.RouteEntry { return rs.listed.Load().entries }
+func (rs *Routes) Entries() []route.Entry { return rs.listed.Load().entries }
 
 // Clusters implements api.Routes.
 func (rs *Routes) Clusters() []string {

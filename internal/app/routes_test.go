@@ -16,9 +16,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // fileWith returns a configuration with one route for each pattern. The routes are called a, b and so on.
@@ -175,12 +175,12 @@ func TestUnsafeChangesOfRoutesAreRejected(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		h, ctx := startScripted(t, fileWith("ord.*"), untilStopped), t.Context()
-		back := control.RouteSpec{Name: "back", Source: "west", Target: "east"}
+		back := route.Spec{Name: "back", Source: "west", Target: "east"}
 		require.NoError(t, h.Add(ctx, back))
-		require.ErrorIs(t, h.Add(ctx, back), control.ErrExists)
-		require.ErrorIs(t, h.Remove(ctx, "a"), control.ErrUnsupported)
+		require.ErrorIs(t, h.Add(ctx, back), route.ErrExists)
+		require.ErrorIs(t, h.Remove(ctx, "a"), route.ErrUnsupported)
 		require.NoError(t, h.Remove(ctx, "back"))
-		for _, spec := range []control.RouteSpec{
+		for _, spec := range []route.Spec{
 			{Name: "back", Source: "east", Target: "west"}, // has the checkpoints of the other direction
 			{Name: "default", Source: "west", Target: "east"},
 			{Name: "../x", Source: "west", Target: "east"},
@@ -188,7 +188,7 @@ func TestUnsafeChangesOfRoutesAreRejected(t *testing.T) {
 			{Name: "x", Source: "east", Target: "west", Topics: []string{"orders"}},
 			{Name: "x", Source: "west", Target: "east", Topics: []string{"("}},
 		} {
-			require.ErrorIs(t, h.Add(ctx, spec), control.ErrInvalid, spec)
+			require.ErrorIs(t, h.Add(ctx, spec), route.ErrInvalid, spec)
 		}
 		require.Len(t, h.Entries(), 1)
 		require.NoError(t, h.Add(ctx, back))
@@ -215,7 +215,7 @@ func TestRouteThatIsAddedAgainWhileItDrainsGetsAnotherInstance(t *testing.T) {
 			<-time.After(time.Second)
 			return nil
 		})
-		spec := control.RouteSpec{Name: "a", Source: "east", Target: "west"}
+		spec := route.Spec{Name: "a", Source: "east", Target: "west"}
 		require.NoError(t, h.Add(t.Context(), spec))
 		synctest.Wait() // the worker joins
 		draining := h.built(t, "a")
@@ -235,15 +235,15 @@ func TestRouteIsRefusedIfTheMemoryLimitIsTooSmallForIt(t *testing.T) {
 		h := startScripted(t, f, untilStopped)
 		add := func(n int) error {
 			name := fmt.Sprint("r", n)
-			return h.Add(t.Context(), control.RouteSpec{Name: name, Source: "east", Target: "west", Topics: []string{name}})
+			return h.Add(t.Context(), route.Spec{Name: name, Source: "east", Target: "west", Topics: []string{name}})
 		}
 		for n := range 15 {
 			require.NoError(t, add(n))
 		}
 		err := add(15)
-		require.ErrorIs(t, err, control.ErrInvalid)
+		require.ErrorIs(t, err, route.ErrInvalid)
 		require.ErrorContains(t, err, "worker.memory")
-		require.ErrorContains(t, h.Check(t.Context(), control.RouteSpec{Name: "back", Source: "west", Target: "east"}), "worker.memory")
+		require.ErrorContains(t, h.Check(t.Context(), route.Spec{Name: "back", Source: "west", Target: "east"}), "worker.memory")
 
 		require.NoError(t, h.Remove(t.Context(), "r0"))
 		synctest.Wait()

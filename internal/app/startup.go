@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -40,7 +40,7 @@ func (rs *Routes) startupObstacle(ctx context.Context) string {
 	for i := range l.routes {
 		hosted := &l.routes[i]
 		// Without the first exception, one stored record could block every rollout.
-		if errors.Is(hosted.Err, control.ErrNotAllowed) || lost[hosted.Target] || hosted.Label == "" {
+		if errors.Is(hosted.Err, route.ErrNotAllowed) || lost[hosted.Target] || hosted.Label == "" {
 			continue
 		}
 		if r := l.built[hosted.Key]; r == nil {

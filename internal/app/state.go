@@ -16,7 +16,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -25,6 +24,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kv/statelog"
 	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets/kvstore"
 )
 
@@ -110,7 +110,7 @@ func OpenState(ctx context.Context, f *config.File, node coordination.NodeConfig
 }
 
 func stateOnTarget(f *config.File) bool {
-	onTarget := func(r control.RouteSpec) bool { return f.StateClusterOf(r.Target).Name == r.Target }
+	onTarget := func(r route.Spec) bool { return f.StateClusterOf(r.Target).Name == r.Target }
 	return f.OnKafka() && slices.ContainsFunc(f.RouteSpecs(), onTarget)
 }
 

@@ -21,7 +21,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -32,7 +31,7 @@ import (
 // routeBackup is one object of a backup file, with the fields that the CLI needs. The controller defines the full format.
 type routeBackup struct {
 	Name       string                  `json:"name,omitempty"`
-	Definition *control.RouteSpec      `json:"definition,omitempty"`
+	Definition *route.Spec             `json:"definition,omitempty"`
 	Topics     []controller.SavedTopic `json:"topics,omitempty"`
 	// Incomplete is set in the last object of an incomplete backup. That object has no other field.
 	Incomplete string `json:"incomplete,omitempty"`

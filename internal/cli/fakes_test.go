@@ -17,7 +17,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/deadletter"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -30,8 +29,8 @@ import (
 type fakeOperator struct {
 	mu       sync.Mutex
 	topics   map[string]int32 // partition count of each mirrored topic
-	settings map[string]control.Topic
-	resets   map[route.Partition]control.OffsetSpec
+	settings map[string]route.TopicSettings
+	resets   map[route.Partition]route.OffsetSpec
 	retried  map[route.Partition]bool
 	// log receives the offset reset events that the connector would emit. It is nil if the test simulates a separate
 	// worker that emits them.
@@ -41,7 +40,7 @@ type fakeOperator struct {
 
 func newFakeOperator() fakeOperator {
 	return fakeOperator{
-		topics: map[string]int32{"orders": 4}, settings: map[string]control.Topic{}, resets: map[route.Partition]control.OffsetSpec{},
+		topics: map[string]int32{"orders": 4}, settings: map[string]route.TopicSettings{}, resets: map[route.Partition]route.OffsetSpec{},
 		retried: map[route.Partition]bool{},
 	}
 }
@@ -49,16 +48,16 @@ func newFakeOperator() fakeOperator {
 // checkExists returns an error if the partition is not mirrored.
 func (f *fakeOperator) checkExists(p route.Partition) error {
 	if p.Partition >= f.topics[p.Topic] {
-		return fmt.Errorf("%w: partition %q is not known", control.ErrNotFound, p)
+		return fmt.Errorf("%w: partition %q is not known", route.ErrNotFound, p)
 	}
 	return nil
 }
 
-func (f *fakeOperator) configure(topic string, change func(*control.Topic)) error {
+func (f *fakeOperator) configure(topic string, change func(*route.TopicSettings)) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if _, ok := f.topics[topic]; !ok {
-		return fmt.Errorf("%w: topic %q is not known", control.ErrNotFound, topic)
+		return fmt.Errorf("%w: topic %q is not known", route.ErrNotFound, topic)
 	}
 	t := f.settings[topic].Clone()
 	change(&t)
@@ -66,11 +65,11 @@ func (f *fakeOperator) configure(topic string, change func(*control.Topic)) erro
 	return nil
 }
 
-func (f *fakeOperator) configurePart(p route.Partition, change func(*control.Settings)) error {
+func (f *fakeOperator) configurePart(p route.Partition, change func(*route.Settings)) error {
 	if err := f.checkExists(p); err != nil {
 		return err
 	}
-	return f.configure(p.Topic, func(t *control.Topic) {
+	return f.configure(p.Topic, func(t *route.TopicSettings) {
 		own := t.Partitions[p.Partition]
 		change(&own)
 		t.Set(p.Partition, own)
@@ -78,31 +77,31 @@ func (f *fakeOperator) configurePart(p route.Partition, change func(*control.Set
 }
 
 func (f *fakeOperator) PauseTopic(_ context.Context, topic string, on bool) error {
-	return f.configure(topic, func(t *control.Topic) { t.Paused = on })
+	return f.configure(topic, func(t *route.TopicSettings) { t.Paused = on })
 }
 
-func (f *fakeOperator) LimitTopic(_ context.Context, topic string, l control.Limits) error {
-	return f.configure(topic, func(t *control.Topic) { t.Limits = l })
+func (f *fakeOperator) LimitTopic(_ context.Context, topic string, l route.Limits) error {
+	return f.configure(topic, func(t *route.TopicSettings) { t.Limits = l })
 }
 
 func (f *fakeOperator) PausePartition(_ context.Context, p route.Partition, on bool) error {
-	return f.configurePart(p, func(s *control.Settings) { s.Paused = on })
+	return f.configurePart(p, func(s *route.Settings) { s.Paused = on })
 }
 
-func (f *fakeOperator) LimitPartition(_ context.Context, p route.Partition, l control.Limits) error {
-	return f.configurePart(p, func(s *control.Settings) { s.Limits = l })
+func (f *fakeOperator) LimitPartition(_ context.Context, p route.Partition, l route.Limits) error {
+	return f.configurePart(p, func(s *route.Settings) { s.Limits = l })
 }
 
 func (*fakeOperator) RetryDeadLetters(_ context.Context, topic string) (api.DeadLetters, error) {
 	if topic != "orders" {
-		return api.DeadLetters{}, fmt.Errorf("%w: there is no such dead-letter topic: %s.dead-letter", control.ErrNotFound, topic)
+		return api.DeadLetters{}, fmt.Errorf("%w: there is no such dead-letter topic: %s.dead-letter", route.ErrNotFound, topic)
 	}
 	return api.DeadLetters{Topic: topic, DeadLetterTopic: topic + ".dead-letter", Result: deadletter.Result{Replayed: 3, Rejected: 1}}, nil
 }
 
 func (*fakeOperator) DeadLetters(_ context.Context, topic string) ([]deadletter.Letter, error) {
 	if topic != "orders" {
-		return nil, fmt.Errorf("%w: there is no such dead-letter topic: %s.dead-letter", control.ErrNotFound, topic)
+		return nil, fmt.Errorf("%w: there is no such dead-letter topic: %s.dead-letter", route.ErrNotFound, topic)
 	}
 	return []deadletter.Letter{{
 		DeadLetterTopic: topic + ".dead-letter", DeadLetterOffset: 4, Topic: topic, Partition: 3, Offset: 1006, TargetTopic: topic, TargetPartition: 3,
@@ -110,7 +109,7 @@ func (*fakeOperator) DeadLetters(_ context.Context, topic string) ([]deadletter.
 	}}, nil
 }
 
-func (f *fakeOperator) Reset(_ context.Context, p route.Partition, to control.OffsetSpec) error {
+func (f *fakeOperator) Reset(_ context.Context, p route.Partition, to route.OffsetSpec) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err := f.checkExists(p); err != nil {
@@ -165,7 +164,7 @@ func (f *fakeCluster) Topic(name string) (coordination.Topic, coordination.Assig
 	defer f.mu.Unlock()
 	n, ok := f.topics[name]
 	if !ok {
-		return coordination.Topic{}, nil, &control.NotFoundError{What: "topic", Name: name}
+		return coordination.Topic{}, nil, &route.NotFoundError{What: "topic", Name: name}
 	}
 	return coordination.Topic{Partitions: n}, nil, nil
 }
@@ -174,7 +173,7 @@ func (f *fakeCluster) Add(_ context.Context, topic string, partitions int32) err
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if _, ok := f.topics[topic]; ok {
-		return fmt.Errorf("%w: topic %q is mirrored already", control.ErrExists, topic)
+		return fmt.Errorf("%w: topic %q is mirrored already", route.ErrExists, topic)
 	}
 	f.topics[topic] = partitions
 	return nil
@@ -191,7 +190,7 @@ func (f *fakeCluster) AddFromSource(ctx context.Context, topic string) (int32, e
 func (f *fakeCluster) InSource(_ context.Context, topic string) (int32, error) {
 	n, ok := f.source[topic]
 	if !ok {
-		return 0, fmt.Errorf("%w: topic %q does not exist in the source cluster", control.ErrAbsent, topic)
+		return 0, fmt.Errorf("%w: topic %q does not exist in the source cluster", route.ErrAbsent, topic)
 	}
 	return n, nil
 }
@@ -207,7 +206,7 @@ func (f *fakeCluster) Delete(_ context.Context, topic string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if _, ok := f.topics[topic]; !ok {
-		return fmt.Errorf("%w: topic %q is not known", control.ErrNotFound, topic)
+		return fmt.Errorf("%w: topic %q is not known", route.ErrNotFound, topic)
 	}
 	delete(f.topics, topic)
 	return nil
@@ -231,7 +230,7 @@ func (f *fakeCluster) Drain(_ context.Context, worker string, on bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if _, ok := f.drained[worker]; !ok {
-		return fmt.Errorf("%w: worker %q is not known", control.ErrNotFound, worker)
+		return fmt.Errorf("%w: worker %q is not known", route.ErrNotFound, worker)
 	}
 	f.drained[worker] = on
 	return nil
@@ -244,7 +243,7 @@ func (f *fakeCluster) Move(_ context.Context, p route.Partition, worker string) 
 		return err
 	}
 	if _, ok := f.drained[worker]; !ok && worker != "" {
-		return fmt.Errorf("%w: worker %q is not known", control.ErrNotFound, worker)
+		return fmt.Errorf("%w: worker %q is not known", route.ErrNotFound, worker)
 	}
 	f.pins[p] = worker
 	return nil
@@ -260,7 +259,7 @@ func (f *fakeCluster) Backup(context.Context) (controller.Saved, error) {
 
 func (f *fakeCluster) Restore(_ context.Context, saved controller.Saved) (result controller.Restored, _ error) {
 	if saved.Version != 1 {
-		return result, fmt.Errorf("%w: v: %d: must be 1", control.ErrInvalid, saved.Version)
+		return result, fmt.Errorf("%w: v: %d: must be 1", route.ErrInvalid, saved.Version)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

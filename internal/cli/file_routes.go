@@ -14,7 +14,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -31,14 +30,14 @@ func (r *routeSelector) register(cmd *cobra.Command) {
 func (r *routeSelector) routes(ctx context.Context, f *config.File, path string) ([]*config.File, error) {
 	specs := f.RouteSpecs()
 	if name := nameOfSelector(r.api.route); f.HasRoute(name) {
-		specs = []control.RouteSpec{{Name: name}}
+		specs = []route.Spec{{Name: name}}
 	} else if name != "" {
 		spec, err := r.fetch(ctx, path)
 		if err != nil {
 			return nil, config.InvalidValue("--route", name, "is not a route of the configuration ("+specNames(specs)+"), "+
 				"and cannot be read from the running mirror: "+err.Error())
 		}
-		specs = []control.RouteSpec{spec}
+		specs = []route.Spec{spec}
 	}
 	if len(specs) == 0 {
 		return nil, errors.New("the configuration file has no routes; select a route that was added at run time with --route")
@@ -54,19 +53,19 @@ func (r *routeSelector) routes(ctx context.Context, f *config.File, path string)
 }
 
 // fetch reads the definition of a route that was added at run time.
-func (r *routeSelector) fetch(ctx context.Context, path string) (control.RouteSpec, error) {
+func (r *routeSelector) fetch(ctx context.Context, path string) (route.Spec, error) {
 	r.api.config = path
 	c, err := r.api.open()
 	if err != nil {
-		return control.RouteSpec{}, err
+		return route.Spec{}, err
 	}
 	defer c.Close()
 	var info api.RouteInfo
 	// The other direction has the clusters in the opposite order, which does not fit the mapping.
-	if err = c.Get(ctx, routePath(route.Direction(nameOfSelector(r.api.route))), nil, &info); err == nil && info.Origin != control.OriginAPI {
+	if err = c.Get(ctx, routePath(route.Direction(nameOfSelector(r.api.route))), nil, &info); err == nil && info.Origin != route.OriginAPI {
 		err = errors.New("the mirror has that route in its own configuration file; pass that file with --config")
 	}
-	return info.RouteSpec, err
+	return info.Spec, err
 }
 
 // queryTimeout limits a request whose response a command can do without. Tests raise it.
@@ -101,7 +100,7 @@ func (r *routeSelector) noteScope(ctx context.Context, stderr io.Writer, f *conf
 	_ = r.queryMirror(ctx, path, func(ctx context.Context, c *client.Client) error { // the mirror need not be running
 		running, err := selectedRoutes(ctx, c)
 		for i := range running.Routes {
-			if running.Routes[i].Origin == control.OriginAPI {
+			if running.Routes[i].Origin == route.OriginAPI {
 				others = append(others, running.Routes[i].Label)
 			}
 		}
@@ -115,8 +114,8 @@ func (r *routeSelector) noteScope(ctx context.Context, stderr io.Writer, f *conf
 	}
 }
 
-func specNames(specs []control.RouteSpec) string {
-	names := namesOf(specs, func(s *control.RouteSpec) string { return s.Name })
+func specNames(specs []route.Spec) string {
+	names := namesOf(specs, func(s *route.Spec) string { return s.Name })
 	return cmp.Or(strings.Join(names, ", "), "none")
 }
 

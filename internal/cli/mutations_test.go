@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/harness"
@@ -64,17 +63,17 @@ func TestPauseLimitAndRetryCommands(t *testing.T) {
 	const of = " --topic orders --partition 3"
 	for _, row := range []struct {
 		line string
-		want control.Topic
+		want route.TopicSettings
 	}{
-		{"topics pause orders", control.Topic{Settings: control.Settings{Paused: true}}},
-		{"topics resume orders", control.Topic{}},
-		{"topics limit orders --records-per-second 5000", limited(control.Limits{RecordsPerSecond: 5000})},
-		{"topics limit orders --bytes-per-second 10MiB --records-per-second 20", limited(control.Limits{RecordsPerSecond: 20, BytesPerSecond: 10 << 20})},
-		{"topics limit orders --bytes-per-second 0", control.Topic{}},
-		{"partitions pause" + of, partitionSettings(control.Settings{Paused: true})},
-		{"partitions resume" + of, partitionSettings(control.Settings{})},
-		{"partitions limit --bytes-per-second 1500" + of, partitionSettings(control.Settings{Limits: control.Limits{BytesPerSecond: 1500}})},
-		{"partitions limit --records-per-second 0" + of, partitionSettings(control.Settings{})},
+		{"topics pause orders", route.TopicSettings{Settings: route.Settings{Paused: true}}},
+		{"topics resume orders", route.TopicSettings{}},
+		{"topics limit orders --records-per-second 5000", limited(route.Limits{RecordsPerSecond: 5000})},
+		{"topics limit orders --bytes-per-second 10MiB --records-per-second 20", limited(route.Limits{RecordsPerSecond: 20, BytesPerSecond: 10 << 20})},
+		{"topics limit orders --bytes-per-second 0", route.TopicSettings{}},
+		{"partitions pause" + of, partitionSettings(route.Settings{Paused: true})},
+		{"partitions resume" + of, partitionSettings(route.Settings{})},
+		{"partitions limit --bytes-per-second 1500" + of, partitionSettings(route.Settings{Limits: route.Limits{BytesPerSecond: 1500}})},
+		{"partitions limit --records-per-second 0" + of, partitionSettings(route.Settings{})},
 	} {
 		tr.run(row.line)
 		require.True(t, row.want.Equal(fleet.settings["orders"]), "%s: %v", row.line, fleet.settings)
@@ -84,13 +83,13 @@ func TestPauseLimitAndRetryCommands(t *testing.T) {
 	require.Equal(t, map[route.Partition]bool{{Topic: "orders", Partition: 3}: true}, fleet.retried)
 }
 
-func limited(l control.Limits) control.Topic {
-	return control.Topic{Settings: control.Settings{Limits: l}}
+func limited(l route.Limits) route.TopicSettings {
+	return route.TopicSettings{Settings: route.Settings{Limits: l}}
 }
 
 // partitionSettings returns topic settings in which only partition 3 has settings.
-func partitionSettings(s control.Settings) control.Topic {
-	var t control.Topic
+func partitionSettings(s route.Settings) route.TopicSettings {
+	var t route.TopicSettings
 	t.Set(3, s)
 	return t
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -173,7 +172,7 @@ func newPartitionsReset() *cobra.Command {
 		warning: resetWarning,
 		args: func(cmd *cobra.Command, positional []string) error {
 			// Any other position could skip or repeat the records of a whole topic because of one forgotten flag.
-			if to == control.Target {
+			if to == route.OffsetTarget {
 				wholeTopic = !cmd.Flags().Changed("partition")
 				return requireFlags(argsFromUsage, "topic")(cmd, positional)
 			}
@@ -260,8 +259,8 @@ type resetTarget string
 
 // set parses the flag, so that an invalid value is a usage error. It accepts the same values as the API.
 func (p *resetTarget) set(text string) error {
-	_, err := control.ParseOffsetSpec(text)
-	if invalid, ok := errors.AsType[*control.InvalidError](err); ok {
+	_, err := route.ParseOffsetSpec(text)
+	if invalid, ok := errors.AsType[*route.InvalidError](err); ok {
 		return errors.New(invalid.Reason)
 	}
 	*p = resetTarget(text)

@@ -15,8 +15,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -150,7 +150,7 @@ func describeRoute(t *table, r api.RouteInfo) {
 }
 
 func newRoutesAdd() *cobra.Command {
-	var spec control.RouteSpec
+	var spec route.Spec
 	return mutation{
 		use:   "add NAME",
 		short: "Start a route between two clusters of the configuration",

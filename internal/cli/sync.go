@@ -15,8 +15,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 func newSync() *cobra.Command {
@@ -66,8 +66,8 @@ func planOffline(ctx context.Context, c *client.Client, path string) (none route
 	for _, spec := range f.RouteSpecs() {
 		if c.Route == "" || c.Route == spec.Name {
 			selected.Routes = append(selected.Routes, api.RouteInfo{
-				RouteEntry: control.RouteEntry{RouteSpec: spec},
-				Label:      spec.Name,
+				Entry: route.Entry{Spec: spec},
+				Label: spec.Name,
 			})
 		}
 	}
@@ -77,7 +77,7 @@ func planOffline(ctx context.Context, c *client.Client, path string) (none route
 	ctx, cancel := context.WithTimeout(ctx, api.SyncPlanTimeout)
 	defer cancel()
 	return readEach(c, &selected, func(c *client.Client) ([]metasync.Plan, error) {
-		one, err := f.ForRoute(&control.RouteSpec{Name: c.Route})
+		one, err := f.ForRoute(&route.Spec{Name: c.Route})
 		if err != nil {
 			return nil, err
 		}

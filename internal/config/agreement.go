@@ -12,8 +12,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/causeway-mirror/causeway/handler"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // perProcess reports whether the processes of a route may have different values of a key. All other keys are compared,
@@ -46,24 +46,24 @@ func digest(value any) string {
 }
 
 // topicDigests returns the fingerprint of one topic. It is empty unless the topic has its own mapping, filter or transform.
-func topicDigests(t handler.Topic) control.Digests {
-	d := control.Digests{}
+func topicDigests(t handler.Topic) route.Digests {
+	d := route.Digests{}
 	if t.Mapped != "" {
-		d[control.KeyMapping] = digest(t.Mapped)
+		d[route.KeyMapping] = digest(t.Mapped)
 	}
 	if t.Fingerprint != "" {
-		d[control.KeyOverrides] = t.Fingerprint
+		d[route.KeyOverrides] = t.Fingerprint
 	}
 	return d
 }
 
 // Fingerprints describes the route of a validated file. h is nil if the process lacks the mapping file. The result is nil
 // if only the workers know how the topics are copied.
-func (f *File) Fingerprints(h *handler.Handler) control.Fingerprints {
+func (f *File) Fingerprints(h *handler.Handler) route.Fingerprints {
 	if f.Compat.MappingUnknown {
 		return nil
 	}
-	own := control.Digests{}
+	own := route.Digests{}
 	defaults := Default()
 	for _, k := range changedKeys(defaults.Keys(), f.Keys()) {
 		if !perProcess(k.Name) {
@@ -78,7 +78,7 @@ func (f *File) Fingerprints(h *handler.Handler) control.Fingerprints {
 		h, _ = handler.New(handler.Config{Overrides: f.Route.Topics.Overrides}, "", "") // the overrides have been validated
 	}
 	// The handler has the effective values of these keys. For example, a mapping may be in the file or in the mapping file.
-	all := control.Fingerprints{control.AllTopics: own}
+	all := route.Fingerprints{route.AllTopics: own}
 	mappings := map[string]string{}
 	filters := map[string]string{}
 	for _, t := range h.Special() {
@@ -90,26 +90,26 @@ func (f *File) Fingerprints(h *handler.Handler) control.Fingerprints {
 			filters[t.Source] = t.Fingerprint
 		}
 	}
-	for key, value := range map[string]any{control.KeyMapping: mappings, control.KeyOverrides: filters, control.KeyOverrides + ".*.limits": h.Limits()} {
+	for key, value := range map[string]any{route.KeyMapping: mappings, route.KeyOverrides: filters, route.KeyOverrides + ".*.limits": h.Limits()} {
 		own[key] = digest(value)
 		if reflect.ValueOf(value).Len() == 0 {
 			delete(own, key)
 		}
 	}
 	if !mappingKnown {
-		own[control.KeyMapping] = control.UnknownDigest
+		own[route.KeyMapping] = route.UnknownDigest
 	}
 	if f.stored { // all processes get the patterns from the catalog, and they show nothing about a process's file
-		delete(own, control.KeyInclude)
+		delete(own, route.KeyInclude)
 	}
 	return all
 }
 
 // Disagreement returns the check of a worker that has this file. The check returns the keys that keep the worker from
 // copying a topic, because their values differ from those that the leader has published.
-func (f *File) Disagreement(h *handler.Handler, leader control.Fingerprints) func(handler.Topic) []string {
-	own := f.Fingerprints(h)[control.AllTopics]
-	ofRoute := leader[control.AllTopics]
+func (f *File) Disagreement(h *handler.Handler, leader route.Fingerprints) func(handler.Topic) []string {
+	own := f.Fingerprints(h)[route.AllTopics]
+	ofRoute := leader[route.AllTopics]
 	differences := own.Differences(ofRoute)
 	decisive := recordKeys()
 	filter, _ := f.Filter() // ValidateRoute has already reported any error
@@ -119,27 +119,27 @@ func (f *File) Disagreement(h *handler.Handler, leader control.Fingerprints) fun
 		}
 		keys := slices.DeleteFunc(slices.Clone(differences), func(key string) bool {
 			switch key {
-			case control.KeyExclude:
+			case route.KeyExclude:
 				return filter.Exclusion(t.Source) == ""
-			case control.KeyInclude: // a worker needs no patterns
-				return own[key] == "" || ofRoute[key] == "" || leader[t.Source][control.MarkManual] != "" || filter.SkipReason(t.Source, false) == ""
+			case route.KeyInclude: // a worker needs no patterns
+				return own[key] == "" || ofRoute[key] == "" || leader[t.Source][route.MarkManual] != "" || filter.SkipReason(t.Source, false) == ""
 			}
 			return !slices.Contains(decisive, key)
 		})
 		return slices.DeleteFunc(append(keys, topicDigests(t).Differences(leader[t.Source])...), func(key string) bool {
 			// uReplicator's options imply other defaults than a file has. Such a worker only must not bypass a filter.
-			return f.Compat.NoCatalog && key != control.KeyOverrides || key == control.KeyMapping && ofRoute[key] == control.UnknownDigest
+			return f.Compat.NoCatalog && key != route.KeyOverrides || key == route.KeyMapping && ofRoute[key] == route.UnknownDigest
 		})
 	}
 }
 
 // RouteDigests returns the digests of the file's routes whose state is at a location (see StateLocation), by route name.
-func (f *File) RouteDigests(location string) map[string]control.Digests {
-	all := map[string]control.Digests{}
+func (f *File) RouteDigests(location string) map[string]route.Digests {
+	all := map[string]route.Digests{}
 	_ = f.EachRoute(func(one *File) error { // the function returns no error
 		if f.StateLocation(one.Route.Target.Name) == location {
 			h, _ := one.Handler() // nil if a controller lacks the mapping file
-			all[one.RouteName().Key()] = one.Fingerprints(h)[control.AllTopics]
+			all[one.RouteName().Key()] = one.Fingerprints(h)[route.AllTopics]
 		}
 		return nil
 	})
@@ -163,11 +163,11 @@ func (f *File) CheckDeployment(location string, stored map[string]coordination.S
 		evidence := s.Include != "" && len(s.Topics) > 0
 		stopped := slices.Clone(s.Topics)
 		for ownName, digests := range own {
-			one, _ := f.ForRoute(&control.RouteSpec{Name: ownName}) // the file has been validated
+			one, _ := f.ForRoute(&route.Spec{Name: ownName}) // the file has been validated
 			filter, _ := one.Filter()
 			selected := func(topic string) bool { return filter.SkipReason(topic, false) == "" }
 			sameSource := slices.ContainsFunc(one.Route.Source.Bootstrap, func(address string) bool { return slices.Contains(s.Source, address) })
-			samePatterns := digests[control.KeyInclude] == s.Include
+			samePatterns := digests[route.KeyInclude] == s.Include
 			if sameSource {
 				stopped = slices.DeleteFunc(stopped, func(topic string) bool { return samePatterns || selected(topic) })
 			}

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/handler"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 func holdsSecret(t reflect.Type) bool {
@@ -60,22 +60,22 @@ func TestDisagreementNamesTheKeysThatConcernATopic(t *testing.T) {
 		"order of the patterns":             {same, func(f *File) { slices.Reverse(f.Route.Topics.Include) }, ""},
 		"setting of a process":              {same, func(f *File) { f.Worker.Streams, f.Route.Source.ClientRack = 9, "a" }, ""},
 		"feature of the leader":             {func(f *File) { f.Route.Sync.ACLs.Enabled = true }, same, ""},
-		"filter of the leader":              {filter, same, control.KeyOverrides},
-		"filter of the worker":              {same, filter, control.KeyOverrides},
-		"mapping":                           {mapping("orders", "x"), mapping("orders", "y"), control.KeyMapping},
+		"filter of the leader":              {filter, same, route.KeyOverrides},
+		"filter of the worker":              {same, filter, route.KeyOverrides},
+		"mapping":                           {mapping("orders", "x"), mapping("orders", "y"), route.KeyMapping},
 		"mapping of another topic":          {mapping("clicks", "x"), same, ""},
-		"another topic shares the target":   {mapping("clicks", "orders"), same, control.KeyMapping},
+		"another topic shares the target":   {mapping("clicks", "orders"), same, route.KeyMapping},
 		"leader without the mapping file":   {func(f *File) { f.Route.Topics.MappingFile = "absent" }, mapping("orders", "x"), ""},
-		"the same leader with a filter":     {func(f *File) { f.Route.Topics.MappingFile = "absent"; filter(f) }, same, control.KeyOverrides},
+		"the same leader with a filter":     {func(f *File) { f.Route.Topics.MappingFile = "absent"; filter(f) }, same, route.KeyOverrides},
 		"policy":                            {same, func(f *File) { f.Route.On["oversized"] = "skip" }, "route.on"},
 		"isolation":                         {func(f *File) { f.Route.Isolation = "read_uncommitted" }, same, "route.isolation"},
-		"narrower patterns":                 {same, func(f *File) { f.Route.Topics.Include = []string{"clicks"} }, control.KeyInclude},
+		"narrower patterns":                 {same, func(f *File) { f.Route.Topics.Include = []string{"clicks"} }, route.KeyInclude},
 		"other patterns that select it":     {same, func(f *File) { f.Route.Topics.Include = []string{"ord.*"} }, ""},
 		"worker without patterns":           {same, func(f *File) { f.Route.Topics.Include = nil }, ""},
-		"exclusion":                         {same, func(f *File) { f.Route.Topics.Exclude = []string{"ord.*"} }, control.KeyExclude},
+		"exclusion":                         {same, func(f *File) { f.Route.Topics.Exclude = []string{"ord.*"} }, route.KeyExclude},
 		"leader with uReplicator options":   {func(f *File) { f.Compat.MappingUnknown = true }, filter, ""},
 		"worker with uReplicator options":   {mapping("orders", "x"), options, ""},
-		"such a worker and a leader filter": {filter, options, control.KeyOverrides},
+		"such a worker and a leader filter": {filter, options, route.KeyOverrides},
 	} {
 		build := func(change func(*File)) (*File, *handler.Handler) {
 			f := Default()

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/handler"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
@@ -96,8 +95,8 @@ func (f *File) validateAllow() error {
 
 // restrict applies the file to one, which is the configuration of the run-time route spec. The route gets its grants,
 // and the filters, transforms and group excludes of the file's routes in its direction. An error wraps
-// control.ErrNotAllowed.
-func (f *File) restrict(one *File, spec *control.RouteSpec) error {
+// route.ErrNotAllowed.
+func (f *File) restrict(one *File, spec *route.Spec) error {
 	if f.Compat.Unrestricted {
 		return nil
 	}
@@ -124,9 +123,9 @@ func (f *File) restrict(one *File, spec *control.RouteSpec) error {
 	}
 	switch {
 	case f.Server.ReadOnly:
-		return fmt.Errorf("%w by server.read_only: a read-only process runs only the routes of its file", control.ErrNotAllowed)
+		return fmt.Errorf("%w by server.read_only: a read-only process runs only the routes of its file", route.ErrNotAllowed)
 	case len(one.granted) == 0:
-		return fmt.Errorf("%w by %s: %s", control.ErrNotAllowed, allowKey, reason)
+		return fmt.Errorf("%w by %s: %s", route.ErrNotAllowed, allowKey, reason)
 	case one.Route.Topics.Reversed: // it need not copy all topics that the route names
 		return nil
 	}
@@ -191,7 +190,7 @@ func (f *File) copiesNothing() bool {
 }
 
 // SameAuthority reports whether a run-time route has the same grants and the same inherited settings with both files.
-func (f *File) SameAuthority(next *File, spec *control.RouteSpec) bool {
+func (f *File) SameAuthority(next *File, spec *route.Spec) bool {
 	a, errA := f.ForRoute(spec)
 	b, errB := next.ForRoute(spec)
 	return errA == nil && errB == nil && reflect.DeepEqual(a.granted, b.granted) &&
@@ -215,7 +214,7 @@ func compilePermit(g *AllowedRoute, mapping map[string]string) permit {
 	}
 }
 
-// Permit returns an error that wraps control.ErrNotAllowed unless the file allows the route to copy a source topic to a
+// Permit returns an error that wraps route.ErrNotAllowed unless the file allows the route to copy a source topic to a
 // target topic, whatever the stored assignment says. See also File.NeedsPromotion.
 func (f Filter) Permit(topic, target string) error {
 	reason := ""
@@ -231,7 +230,7 @@ func (f Filter) Permit(topic, target string) error {
 		reason = allowKey + " does not cover copying it to topic " + target
 	}
 	if reason != "" {
-		return fmt.Errorf("topic %s is %w: %s", topic, control.ErrNotAllowed, reason)
+		return fmt.Errorf("topic %s is %w: %s", topic, route.ErrNotAllowed, reason)
 	}
 	return nil
 }

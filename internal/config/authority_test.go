@@ -10,7 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 const guardedRoutes = `
@@ -36,7 +36,7 @@ func loadText(t *testing.T, text string) *config.File {
 func TestFileDecidesWhichStoredRoutesAreAllowed(t *testing.T) {
 	t.Parallel()
 	const entry = "runtime_routes: {allow: [{source: b, target: a, topics: ['re.*'], exclude: [refunds]}]}"
-	type spec = control.RouteSpec
+	type spec = route.Spec
 	list := func(texts ...string) []string { return texts }
 	to := func(from, to string) map[string]string { return map[string]string{from: to} }
 	for name, row := range map[string]struct {
@@ -81,14 +81,14 @@ func TestFileDecidesWhichStoredRoutesAreAllowed(t *testing.T) {
 		if row.allowed {
 			require.NoError(t, err, name)
 		} else {
-			require.ErrorIs(t, err, control.ErrNotAllowed, name)
+			require.ErrorIs(t, err, route.ErrNotAllowed, name)
 		}
 	}
 }
 
 func TestReverseDirectionHasOnlyTheSettingsOfTheFile(t *testing.T) {
 	t.Parallel()
-	one, err := loadText(t, guardedRoutes).ForRoute(&control.RouteSpec{
+	one, err := loadText(t, guardedRoutes).ForRoute(&route.Spec{
 		Name: "a-b.reverse", Source: "b", Target: "a", Topics: []string{".*"}, Groups: []string{".*"}, SyncACLs: true,
 		Mapping: map[string]string{"evil": "orders"},
 	})
@@ -108,7 +108,7 @@ func TestReverseDirectionHasOnlyTheSettingsOfTheFile(t *testing.T) {
 
 func TestReverseDirectionOfAStoredRouteKeepsTheExcludesOfTheFile(t *testing.T) {
 	t.Parallel()
-	one, err := loadText(t, guardedRoutes).ForRoute(&control.RouteSpec{
+	one, err := loadText(t, guardedRoutes).ForRoute(&route.Spec{
 		Name: "x.reverse", Source: "b", Target: "a", Topics: []string{".*"}, Groups: []string{".*"}, Rename: "x.{topic}",
 		Mapping: map[string]string{"ordeals": "evil"}, PreserveOffsets: true,
 	})
@@ -126,17 +126,17 @@ func TestReverseDirectionOfAStoredRouteKeepsTheExcludesOfTheFile(t *testing.T) {
 
 func TestStoredRouteKeepsTheFiltersAndExcludesOfTheFile(t *testing.T) {
 	t.Parallel()
-	one, err := loadText(t, guardedRoutes).ForRoute(&control.RouteSpec{Name: "x", Source: "a", Target: "b", Topics: []string{".*"}, Groups: []string{".*"}})
+	one, err := loadText(t, guardedRoutes).ForRoute(&route.Spec{Name: "x", Source: "a", Target: "b", Topics: []string{".*"}, Groups: []string{".*"}})
 	require.NoError(t, err)
 	require.Equal(t, []string{"app-secret"}, one.Route.Sync.Groups.Exclude)
 	discovery := one.Discovery(nil)
 	require.Empty(t, discovery.SkipReason("payments"))
 	require.NotEmpty(t, discovery.SkipReason("salaries"))
-	require.ErrorIs(t, discovery.Permit("salaries", "salaries"), control.ErrNotAllowed)
+	require.ErrorIs(t, discovery.Permit("salaries", "salaries"), route.ErrNotAllowed)
 	require.Empty(t, discovery.Lists.Settings, "an inherited filter for a topic that the route lacks is no mistake")
 
 	f := loadText(t, guardedRoutes+"runtime_routes: {allow: [{source: alias, target: b, sync_acls: true}]}")
-	one, err = f.ForRoute(&control.RouteSpec{Name: "x", Source: "alias", Target: "b", Like: "a-c"})
+	one, err = f.ForRoute(&route.Spec{Name: "x", Source: "alias", Target: "b", Like: "a-c"})
 	require.NoError(t, err)
 	require.NotNil(t, one.Route.Topics.Overrides["orders"].Filter)
 	require.False(t, one.Route.Sync.Configs.ExistingTopics)

@@ -7,7 +7,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/handler"
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // ControllerConfig returns the configuration of the route's controller. f must be validated. h is nil if the process
@@ -67,7 +67,7 @@ func (f *File) Discovery(h *handler.Handler) controller.Discovery {
 		}
 	}
 	d.Fingerprints = f.Fingerprints(h)
-	d.Decisive = append(recordKeys(), control.KeyInclude, control.KeyExclude, control.KeyMapping, control.KeyOverrides, allowKey)
+	d.Decisive = append(recordKeys(), route.KeyInclude, route.KeyExclude, route.KeyMapping, route.KeyOverrides, allowKey)
 	return d
 }
 

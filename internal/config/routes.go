@@ -14,7 +14,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -118,12 +117,12 @@ func (f *File) HasRoute(name string) bool {
 }
 
 // RouteSpecs summarizes the routes of the file, in the order of the file.
-func (f *File) RouteSpecs() []control.RouteSpec {
+func (f *File) RouteSpecs() []route.Spec {
 	all := f.expand().routes
-	specs := make([]control.RouteSpec, len(all))
+	specs := make([]route.Spec, len(all))
 	for i := range all {
 		r := &all[i]
-		specs[i] = control.RouteSpec{
+		specs[i] = route.Spec{
 			Name:            r.Name,
 			Source:          r.Source,
 			Target:          r.Target,
@@ -145,9 +144,9 @@ func (f *File) RouteSpecs() []control.RouteSpec {
 // the route's own location. If the file defines a route with the name of spec, the other fields of spec are ignored.
 // Otherwise spec is validated, and the errors are *ValueError values. The result shares its maps and slices with f.
 //
-// If the file does not allow spec, the error wraps control.ErrNotAllowed. The result then still locates the route's state,
+// If the file does not allow spec, the error wraps route.ErrNotAllowed. The result then still locates the route's state,
 // unless spec.FoundOn is set.
-func (f *File) ForRoute(spec *control.RouteSpec) (*File, error) {
+func (f *File) ForRoute(spec *route.Spec) (*File, error) {
 	if r, found := f.findRoute(spec.Name); found {
 		return f.only(&r)
 	}
@@ -169,9 +168,9 @@ func (f *File) ForRoute(spec *control.RouteSpec) (*File, error) {
 }
 
 // routeOf converts the definition of a run-time route.
-func (f *File) routeOf(spec *control.RouteSpec) (NamedRoute, error) {
+func (f *File) routeOf(spec *route.Spec) (NamedRoute, error) {
 	if spec.FoundOn != "" {
-		return NamedRoute{}, fmt.Errorf("%w: %w", control.ErrNotAllowed, InvalidValue("target", spec.Target,
+		return NamedRoute{}, fmt.Errorf("%w: %w", route.ErrNotAllowed, InvalidValue("target", spec.Target,
 			"can be written only by a route that is stored there, but this route is stored on cluster "+spec.FoundOn+
 				"; remove it with `causeway routes remove "+spec.Name+"`"))
 	}
@@ -211,7 +210,7 @@ func (f *File) routeOf(spec *control.RouteSpec) (NamedRoute, error) {
 // reverseOf returns the reverse direction of a route. It has the settings of the route, so that a round trip changes
 // nothing. The patterns and the mapping still name the topics of the route's source (see File.Filter). The replication
 // factor and the config overrides are settings for the route's target, so they do not apply to the route's source.
-func (f *File) reverseOf(spec *control.RouteSpec) (r NamedRoute, err error) {
+func (f *File) reverseOf(spec *route.Spec) (r NamedRoute, err error) {
 	forward := *spec
 	forward.Name, forward.Source, forward.Target = route.NameOf(spec.Name), spec.Target, spec.Source
 	r, inFile := f.findRoute(forward.Name)
@@ -374,7 +373,7 @@ func (f *File) validateClusters(shorthand bool) error {
 
 // CheckOverlap returns a *ValueError if a route has the name or the checkpoints of another route, or if the patterns show
 // that both routes would copy a topic to the same target topic. It cannot detect every overlap of two patterns.
-func (f *File) CheckOverlap(spec *control.RouteSpec, others []control.RouteSpec) error {
+func (f *File) CheckOverlap(spec *route.Spec, others []route.Spec) error {
 	own, err := f.ForRoute(spec)
 	if err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/config/conf"
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 const threeClusters = `clusters:
@@ -50,7 +50,7 @@ func TestNamedRoutesHaveDefaultsAndTheirOwnState(t *testing.T) {
 	require.True(t, second.Route.Topics.Create)
 	require.Equal(t, []string{"c:1"}, second.Route.Target.Bootstrap)
 
-	back, err := f.ForRoute(&control.RouteSpec{Name: "a-c.reverse", Source: "c", Target: "a"})
+	back, err := f.ForRoute(&route.Spec{Name: "a-c.reverse", Source: "c", Target: "a"})
 	require.NoError(t, err)
 	require.Equal(t, "read_uncommitted", back.Route.Isolation)
 	require.Equal(t, []string{"a:1"}, back.Route.Target.Bootstrap)
@@ -90,7 +90,7 @@ func TestSectionRouteIsShorthandForTheDefaultRoute(t *testing.T) {
 		f, err := loadRoutes(t, text)
 		require.NoError(t, err)
 		require.Len(t, f.RouteSpecs(), 1)
-		one, err := f.ForRoute(&control.RouteSpec{Name: "default"})
+		one, err := f.ForRoute(&route.Spec{Name: "default"})
 		require.NoError(t, err)
 		resolved = append(resolved, *one)
 	}

@@ -5,13 +5,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// AddRoute adds a run-time route to c. The error wraps control.ErrInvalid if the route is invalid with this file, or if
+// AddRoute adds a run-time route to c. The error wraps route.ErrInvalid if the route is invalid with this file, or if
 // it conflicts with another route.
-func (f *File) AddRoute(c *coordination.StoredRoutes, spec control.RouteSpec) error {
+func (f *File) AddRoute(c *coordination.StoredRoutes, spec route.Spec) error {
 	if i := slices.IndexFunc(c.Routes, named(spec.Like)); i >= 0 { // only a route of the file has further settings
 		like := &c.Routes[i]
 		spec.Like = like.Like
@@ -26,25 +26,25 @@ func (f *File) AddRoute(c *coordination.StoredRoutes, spec control.RouteSpec) er
 			c.Removed[i].Source, c.Removed[i].Target))
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %s", control.ErrInvalid, strings.ReplaceAll(err.Error(), "\n", "; "))
+		return fmt.Errorf("%w: %s", route.ErrInvalid, strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
 	c.Routes, c.Removed = append(c.Routes, spec), slices.DeleteFunc(c.Removed, named(spec.Name))
 	return nil
 }
 
 // RemoveRoute removes a run-time route from c, and returns it.
-func (f *File) RemoveRoute(c *coordination.StoredRoutes, name string) (control.RouteSpec, error) {
+func (f *File) RemoveRoute(c *coordination.StoredRoutes, name string) (route.Spec, error) {
 	i := slices.IndexFunc(c.Routes, named(name))
 	switch {
 	case f.HasRoute(name):
-		return control.RouteSpec{}, fmt.Errorf("%w: route %s is defined by the configuration file or the flags; change it there, or pause it",
-			control.ErrUnsupported, name)
+		return route.Spec{}, fmt.Errorf("%w: route %s is defined by the configuration file or the flags; change it there, or pause it",
+			route.ErrUnsupported, name)
 	case i < 0:
-		return control.RouteSpec{}, &control.NotFoundError{What: "route", Name: name}
+		return route.Spec{}, &route.NotFoundError{What: "route", Name: name}
 	}
 	spec := c.Routes[i]
 	c.Routes = slices.Delete(c.Routes, i, i+1)
-	c.Removed = append(c.Removed, control.RouteSpec{
+	c.Removed = append(c.Removed, route.Spec{
 		Name:         name,
 		Source:       spec.Source,
 		Target:       spec.Target,
@@ -55,6 +55,6 @@ func (f *File) RemoveRoute(c *coordination.StoredRoutes, name string) (control.R
 	return spec, nil
 }
 
-func named(name string) func(control.RouteSpec) bool {
-	return func(s control.RouteSpec) bool { return s.Name == name }
+func named(name string) func(route.Spec) bool {
+	return func(s route.Spec) bool { return s.Name == name }
 }

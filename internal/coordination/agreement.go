@@ -8,12 +8,12 @@ import (
 	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Describe sets the digests of the routes in the node's file, by route name. The other nodes read them in the node's
 // record. The caller must not change the map afterwards.
-func (n *Node) Describe(routes map[string]control.Digests) {
+func (n *Node) Describe(routes map[string]route.Digests) {
 	n.routes.Store(&routes)
 	backoff.Wake(n.altered)
 }
@@ -58,7 +58,7 @@ func (r *RouteClient) Differences() map[string][]string {
 }
 
 // missingRoutes returns the sorted config keys of the routes that are in all but not in some.
-func missingRoutes(all, some map[string]control.Digests) (keys []string) {
+func missingRoutes(all, some map[string]route.Digests) (keys []string) {
 	for name := range all {
 		if _, has := some[name]; !has {
 			keys = append(keys, "routes["+name+"]")
@@ -69,9 +69,9 @@ func missingRoutes(all, some map[string]control.Digests) (keys []string) {
 }
 
 // unusedByWorker reports whether a key is absent from the file of a worker, and only a controller needs it.
-func unusedByWorker(key string, worker control.Digests) bool {
+func unusedByWorker(key string, worker route.Digests) bool {
 	return worker[key] == "" && slices.ContainsFunc([]string{
-		"controller.", control.KeyInclude, control.KeyExclude,
+		"controller.", route.KeyInclude, route.KeyExclude,
 		"route.sync.groups.", "route.sync.acls.", "route.readiness.", "route.progress_group",
 	}, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 }
@@ -111,14 +111,14 @@ func (n *Node) Selections(ctx context.Context) (map[string]StoredSelection, erro
 			var recorded Route
 			_ = json.Unmarshal(entries[prefix+key].Value, &recorded) // the route check reports an unreadable record
 			stored.Source = strings.Split(recorded.SourceBootstrap, ",")
-		case rest == keySettings+control.FingerprintKey(control.AllTopics):
+		case rest == keySettings+route.FingerprintKey(route.AllTopics):
 			entries, err := n.state.Peek(ctx, prefix+key)
 			if err != nil {
 				return nil, err
 			}
-			var published control.Topic
+			var published route.TopicSettings
 			_ = json.Unmarshal(entries[prefix+key].Value, &published) // an unreadable record is no reason to refuse a process
-			stored.Include = published.Digests[control.KeyInclude]
+			stored.Include = published.Digests[route.KeyInclude]
 		default:
 			continue
 		}

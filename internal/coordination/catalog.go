@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/kv"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -27,10 +27,10 @@ const catalogVersion = 1
 // StoredRoutes is the document in a Catalog. It holds only the names of clusters. Each process finds the addresses and
 // credentials in its own configuration.
 type StoredRoutes struct {
-	Version int                 `json:"v"`
-	Routes  []control.RouteSpec `json:"routes,omitempty"`
+	Version int          `json:"v"`
+	Routes  []route.Spec `json:"routes,omitempty"`
 	// Removed holds the fields that locate and identify the state of each removed route, because that state is kept.
-	Removed []control.RouteSpec `json:"removed,omitempty"`
+	Removed []route.Spec `json:"removed,omitempty"`
 	// OtherTargets names the other clusters whose catalogs have had routes. If such a cluster is lost, a new process thus
 	// knows that its list of routes may be incomplete.
 	OtherTargets []string `json:"other_targets,omitempty"`
@@ -38,7 +38,7 @@ type StoredRoutes struct {
 
 // Has reports whether a route is stored and has not been removed.
 func (s StoredRoutes) Has(name string) bool {
-	return slices.ContainsFunc(s.Routes, func(r control.RouteSpec) bool { return r.Name == name })
+	return slices.ContainsFunc(s.Routes, func(r route.Spec) bool { return r.Name == name })
 }
 
 // ReadRoutes returns the routes in a catalog.
@@ -63,7 +63,7 @@ func UpdateRoutes(ctx context.Context, in Catalog, change func(*StoredRoutes) er
 		}
 		text, err := json.Marshal(stored)
 		if len(text) > maxBytes {
-			err = fmt.Errorf("%w: the stored routes would need %d bytes, but the limit is %d", control.ErrInvalid, len(text), maxBytes)
+			err = fmt.Errorf("%w: the stored routes would need %d bytes, but the limit is %d", route.ErrInvalid, len(text), maxBytes)
 		}
 		return text, err
 	})

@@ -9,7 +9,7 @@
 // A [Coordinator] and a [Member] belong to one route. A process with several routes has several of them.
 //
 // Every backend guarantees the following, and package coordinationtest checks it:
-//   - At most one controller leads. Its writes fail with control.ErrNotLeader after its term.
+//   - At most one controller leads. Its writes fail with route.ErrNotLeader after its term.
 //   - When a partition moves, the old owner's transition to OFFLINE returns before the new owner's transition to
 //     ONLINE starts, unless the old owner is lost. Exactly-once delivery does
 //     not depend on this.

@@ -17,10 +17,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/kv/statelog"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/coordinationtest"
 	"github.com/causeway-mirror/causeway/test/kfaketest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -55,7 +55,7 @@ type running struct {
 	exit   atomic.Pointer[error] // the result of Member.Run
 }
 
-func (e *embedded) start(id string, process *coordination.Process, routes ...map[string]control.Digests) *running {
+func (e *embedded) start(id string, process *coordination.Process, routes ...map[string]route.Digests) *running {
 	cfg := e.node
 	cfg.ID = id
 	cfg.Process = process
@@ -152,7 +152,7 @@ func TestFiftyProcessesWithALongIncludeListLeaveTheGroupMetadataEmpty(t *testing
 	}
 	nodes := make([]*running, 50)
 	for i := range nodes {
-		nodes[i] = e.start(fmt.Sprintf("p%02d", i), nil, map[string]control.Digests{coordinationtest.RouteName: f.Fingerprints(nil)[control.AllTopics]})
+		nodes[i] = e.start(fmt.Sprintf("p%02d", i), nil, map[string]route.Digests{coordinationtest.RouteName: f.Fingerprints(nil)[route.AllTopics]})
 	}
 	awaitRoster(t, "p00", len(nodes), nodes...)
 	var group kmsg.DescribeGroupsResponseGroup
@@ -267,7 +267,7 @@ func TestAdmittedProcessWithADuplicateIDKeepsRunningButStartsNothing(t *testing.
 	testkit.AwaitTrue(t, func() bool { return errors.Is(winner.Conflict(), coordination.ErrDuplicateID) })
 	create("new")
 	require.NoError(t, leader.Drop(ctx, "dropped"))
-	require.NoError(t, leader.Configure(ctx, "paused", func(s *control.Topic) { s.Paused = true }))
+	require.NoError(t, leader.Configure(ctx, "paused", func(s *route.TopicSettings) { s.Paused = true }))
 	testkit.AwaitTrue(t, func() bool { return (*younger.work.settings.Load())["paused"].Paused })
 	awaitOnline(&younger.work, 2)
 	require.EqualValues(t, 1, younger.work.interruptions.Load())
@@ -298,7 +298,7 @@ func TestRoutesOfTwoNodesOfOneProcessAreComparedTogether(t *testing.T) {
 		process := coordination.NewProcess()
 		for _, name := range []string{coordinationtest.RouteName, "other"} {
 			nodes = append(nodes, e.start(id, process))
-			nodes[len(nodes)-1].Describe(map[string]control.Digests{name: {}})
+			nodes[len(nodes)-1].Describe(map[string]route.Digests{name: {}})
 		}
 	}
 	testkit.AwaitTrue(t, func() bool {

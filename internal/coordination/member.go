@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -225,9 +224,9 @@ func (s *snapshot) pendingCommands() (all []Command) {
 }
 
 // SaveFrom implements Commands.
-func (m *member) SaveFrom(ctx context.Context, c *Command, from control.Epoch) error {
+func (m *member) SaveFrom(ctx context.Context, c *Command, from route.ProducerEpoch) error {
 	return m.updateCommand(ctx, c.Partition, c.Version, func(stored *storedCommand) {
-		control.Command{To: c.To, From: &from}.Write(stored.Fields)
+		route.Command{To: c.To, From: &from}.Write(stored.Fields)
 	})
 }
 
@@ -242,7 +241,7 @@ func (m *member) Complete(ctx context.Context, c Command, rejection string) erro
 func (m *member) updateCommand(ctx context.Context, p route.Partition, version int32, change func(*storedCommand)) error {
 	return update(ctx, m.RouteClient, []string{commandKey(p)}, func(_ string, stored *storedCommand) (*storedCommand, error) {
 		if _, pending := stored.pending(); !pending || stored.Version != version {
-			return nil, control.ErrConflict
+			return nil, route.ErrConflict
 		}
 		change(stored)
 		return stored, nil

@@ -15,8 +15,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/kv"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // leaveTimeout limits the requests with which a stopping node announces that it leaves. Without them, its session
@@ -81,8 +81,8 @@ type Node struct {
 	session string
 	start   func() // joins the group once
 	stop    func()
-	routes  atomic.Pointer[map[string]control.Digests] // see Describe
-	altered chan struct{}                              // signals that describe has a new result
+	routes  atomic.Pointer[map[string]route.Digests] // see Describe
+	altered chan struct{}                            // signals that describe has a new result
 	running sync.WaitGroup
 
 	mu      sync.Mutex

@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kv"
@@ -128,7 +127,7 @@ func TestConformanceInKafka(t *testing.T) {
 // counter is a coordination.Handler that counts its running partitions.
 type counter struct {
 	online, interruptions atomic.Int32
-	settings              atomic.Pointer[map[string]control.Topic]
+	settings              atomic.Pointer[map[string]route.TopicSettings]
 }
 
 // Transition implements coordination.Handler.
@@ -152,7 +151,7 @@ func (c *counter) Suspend() { c.interruptions.Add(1) }
 func (*counter) Resume() {}
 
 // Configure implements coordination.Handler.
-func (c *counter) Configure(settings map[string]control.Topic) { c.settings.Store(&settings) }
+func (c *counter) Configure(settings map[string]route.TopicSettings) { c.settings.Store(&settings) }
 
 // ServeCommands implements coordination.Handler.
 func (*counter) ServeCommands(ctx context.Context, _ coordination.Commands) error {
@@ -222,8 +221,8 @@ func TestNodesThatAreCutOffKeepMirroringAndAreReplaced(t *testing.T) {
 
 	require.NoError(t, k.Broker(0).Proxy().Heal())
 	testkit.AwaitTrue(t, func() bool { return w1.online.Load() == 0 && leader.State().Workers["w1"].Live })
-	require.ErrorIs(t, oldLeader.Exclude(ctx, true, "orders"), control.ErrNotLeader)
-	testkit.AwaitTrue(t, func() bool { return errors.Is(leader.Exclude(ctx, true, "orders"), control.ErrNotLeader) },
+	require.ErrorIs(t, oldLeader.Exclude(ctx, true, "orders"), route.ErrNotLeader)
+	testkit.AwaitTrue(t, func() bool { return errors.Is(leader.Exclude(ctx, true, "orders"), route.ErrNotLeader) },
 		"the oldest controller did not take the leadership back")
 }
 

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -18,7 +17,7 @@ const (
 	keyRoute    = "route"     // Route
 	keyFrozen   = "frozen"    // present while partition moves are disabled
 	keyTopic    = "topics/"   // storedTopic
-	keySettings = "settings/" // control.Topic
+	keySettings = "settings/" // route.TopicSettings
 	keyExcluded = "excluded/" // present if an operator has removed the topic
 	keyPins     = "pins/"     // by topic: partition → worker
 	keyDraining = "draining/" // present while the worker is drained
@@ -115,18 +114,18 @@ type storedView struct {
 // storedCommand is the latest command for a partition.
 type storedCommand struct {
 	Version   int32             `json:"version"` // increases with each new command
-	Fields    map[string]string `json:"fields"`  // see control.Command.Write
+	Fields    map[string]string `json:"fields"`  // see route.Command.Write
 	Done      bool              `json:"done,omitempty"`
 	Rejection string            `json:"rejection,omitempty"`
 }
 
 // pending returns the command unless it is done. A command that this release cannot read stays in the store for a
 // worker of a newer release.
-func (s *storedCommand) pending() (control.Command, bool) {
+func (s *storedCommand) pending() (route.Command, bool) {
 	if s == nil || s.Done {
-		return control.Command{}, false
+		return route.Command{}, false
 	}
-	c, err := control.ReadCommand(s.Fields)
+	c, err := route.ReadCommand(s.Fields)
 	return c, err == nil
 }
 

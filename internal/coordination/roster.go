@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // participant is the record in which a node describes itself. It is trusted as far as the store is.
@@ -20,7 +20,7 @@ type participant struct {
 	Address string    `json:"address,omitempty"`
 	Host    string    `json:"host,omitempty"`
 	// Routes describes the routes of the process's file whose state is in this store, by route name.
-	Routes map[string]control.Digests `json:"routes,omitempty"`
+	Routes map[string]route.Digests `json:"routes,omitempty"`
 	// Worker and Candidate are the node's roles. A worker and a controller may have the same ID.
 	Worker    bool `json:"worker,omitempty"`
 	Candidate bool `json:"candidate,omitempty"`
@@ -59,7 +59,7 @@ func newRoster(joined []participant) *roster {
 func (r *roster) add(p participant) {
 	// A process has two nodes in a group if two cluster names lead to one cluster. Each node describes its own routes.
 	if i := slices.IndexFunc(r.Nodes, func(other participant) bool { return other.Session == p.Session }); i >= 0 {
-		routes := map[string]control.Digests{} // the records keep their maps
+		routes := map[string]route.Digests{} // the records keep their maps
 		maps.Copy(routes, r.Nodes[i].Routes)
 		maps.Copy(routes, p.Routes)
 		r.Nodes[i].Routes = routes

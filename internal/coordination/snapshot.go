@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -37,7 +36,7 @@ func emptySnapshot() *snapshot {
 			Balancing:  true,
 			Excluded:   map[string]bool{},
 			Pins:       map[route.Partition]string{},
-			Settings:   map[string]control.Topic{},
+			Settings:   map[string]route.TopicSettings{},
 		},
 		roster:   &roster{},
 		sessions: map[string]string{},
@@ -175,7 +174,7 @@ func (s *snapshot) applySettings(topic string, value []byte) error {
 		err = s.Settings[topic].Validate()
 	}
 	if err != nil {
-		s.Settings[topic] = control.Topic{Settings: control.Settings{Paused: true}}
+		s.Settings[topic] = route.TopicSettings{Settings: route.Settings{Paused: true}}
 	}
 	return err
 }

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -102,7 +101,7 @@ type State struct {
 	// usable.
 	Pins map[route.Partition]string
 	// Settings holds the settings of the topics that have any.
-	Settings map[string]control.Topic
+	Settings map[string]route.TopicSettings
 }
 
 // MovesAllowed reports whether partitions may move.
@@ -124,10 +123,10 @@ func (s *State) Partitions() []route.Partition {
 
 // Paused reports whether the whole topic is paused, by its own setting or because its route is paused.
 func (s *State) Paused(topic string) bool {
-	return s.Settings[topic].Paused || s.Settings[control.AllTopics].Paused
+	return s.Settings[topic].Paused || s.Settings[route.AllTopics].Paused
 }
 
-// CheckTopic returns nil if the topic is mirrored. Errors: *control.NotFoundError, and *control.InvalidError for a
+// CheckTopic returns nil if the topic is mirrored. Errors: *route.NotFoundError, and *route.InvalidError for a
 // topic in Unreadable.
 func (s *State) CheckTopic(topic string) error {
 	if _, ok := s.Topics[topic]; ok {
@@ -135,9 +134,9 @@ func (s *State) CheckTopic(topic string) error {
 	}
 	if s.Unreadable[topic] {
 		const reason = "its stored assignment is unreadable: repair it, or remove the topic and add it again"
-		return &control.InvalidError{Key: "topic", Value: topic, Reason: reason}
+		return &route.InvalidError{Key: "topic", Value: topic, Reason: reason}
 	}
-	return &control.NotFoundError{What: "topic", Name: topic}
+	return &route.NotFoundError{What: "topic", Name: topic}
 }
 
 // CheckPartition is like CheckTopic, and also checks that the partition exists.
@@ -146,7 +145,7 @@ func (s *State) CheckPartition(p route.Partition) error {
 		return s.CheckTopic(p.Topic)
 	}
 	if topic, ok := s.Topics[p.Topic]; !ok || p.Partition < 0 || p.Partition >= topic.Partitions {
-		return &control.NotFoundError{What: "partition", Name: p.String()}
+		return &route.NotFoundError{What: "partition", Name: p.String()}
 	}
 	return nil
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -17,7 +16,7 @@ type term struct {
 	over  <-chan struct{}
 }
 
-// check returns control.ErrNotLeader if the term has ended as of the given snapshot.
+// check returns route.ErrNotLeader if the term has ended as of the given snapshot.
 func (t *term) check(s *snapshot) error {
 	node := t.route.node
 	select {
@@ -27,7 +26,7 @@ func (t *term) check(s *snapshot) error {
 			return nil
 		}
 	}
-	return control.ErrNotLeader
+	return route.ErrNotLeader
 }
 
 func (t *term) awaitEnd() {
@@ -96,7 +95,7 @@ func (t *term) writeTopics(ctx context.Context, topics []Topic, change func(Topi
 func (t *term) Create(ctx context.Context, topics ...Topic) error {
 	return t.writeTopics(ctx, topics, func(topic Topic, old *storedTopic) (*storedTopic, error) {
 		if old != nil {
-			return nil, &control.ExistsError{Topic: topic.Name}
+			return nil, &route.ExistsError{Topic: topic.Name}
 		}
 		topic.Version = 0
 		return storeTopic(topic), nil
@@ -107,7 +106,7 @@ func (t *term) Create(ctx context.Context, topics ...Topic) error {
 func (t *term) Write(ctx context.Context, topics []Topic) error {
 	return t.writeTopics(ctx, topics, func(topic Topic, old *storedTopic) (*storedTopic, error) {
 		if old == nil || old.Version != topic.Version {
-			return nil, control.ErrConflict
+			return nil, route.ErrConflict
 		}
 		topic.Version++
 		return storeTopic(topic), nil
@@ -141,7 +140,7 @@ func prefixed(prefix string, names []string) []string {
 // Drain implements Cluster.
 func (t *term) Drain(ctx context.Context, worker string, on bool) error {
 	if _, known := t.State().Workers[worker]; !known {
-		return &control.NotFoundError{What: "worker", Name: worker}
+		return &route.NotFoundError{What: "worker", Name: worker}
 	}
 	return t.setFlag(ctx, on, keyDraining+worker)
 }
@@ -175,10 +174,10 @@ func (t *term) Pin(ctx context.Context, p route.Partition, worker string) error 
 }
 
 // Configure implements Cluster.
-func (t *term) Configure(ctx context.Context, topic string, change func(*control.Topic)) error {
-	return write(ctx, t, []string{keySettings + topic}, func(_ string, old *control.Topic) (next *control.Topic, _ error) {
+func (t *term) Configure(ctx context.Context, topic string, change func(*route.TopicSettings)) error {
+	return write(ctx, t, []string{keySettings + topic}, func(_ string, old *route.TopicSettings) (next *route.TopicSettings, _ error) {
 		if old == nil {
-			old = &control.Topic{}
+			old = &route.TopicSettings{}
 		}
 		settings := old.Clone()
 		change(&settings)
@@ -190,7 +189,7 @@ func (t *term) Configure(ctx context.Context, topic string, change func(*control
 }
 
 // Command implements Cluster.
-func (t *term) Command(ctx context.Context, p route.Partition, c control.Command) error {
+func (t *term) Command(ctx context.Context, p route.Partition, c route.Command) error {
 	return write(ctx, t, []string{commandKey(p)}, func(_ string, old *storedCommand) (*storedCommand, error) {
 		if pending, ok := old.pending(); ok && !c.Replaces(pending) {
 			return old, nil
@@ -214,14 +213,14 @@ func (t *term) Pending(ctx context.Context) ([]Command, error) {
 }
 
 // AwaitCommand implements Cluster.
-func (t *term) AwaitCommand(ctx context.Context, p route.Partition, c control.Command) (string, error) {
+func (t *term) AwaitCommand(ctx context.Context, p route.Partition, c route.Command) (string, error) {
 	for {
 		s, changed := t.route.snapshot()
 		switch stored := s.commands[p]; {
 		case stored == nil:
 			return "", nil
 		case stored.Done:
-			if done, err := control.ReadCommand(stored.Fields); err == nil && done.String() == c.String() {
+			if done, err := route.ReadCommand(stored.Fields); err == nil && done.String() == c.String() {
 				return stored.Rejection, nil
 			}
 			return "", nil

@@ -3,7 +3,6 @@ package coordination
 import (
 	"context"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -47,7 +46,7 @@ type Handler interface {
 	// Configure receives the topic settings at the start of a session and after each change. Topics without settings
 	// are omitted. It may receive the same settings again. Calls do not overlap. The handler may keep the map but must
 	// not change it.
-	Configure(settings map[string]control.Topic)
+	Configure(settings map[string]route.TopicSettings)
 	// ServeCommands executes commands until ctx is canceled at the end of the session. If it returns an error earlier,
 	// the backend calls it again.
 	ServeCommands(ctx context.Context, commands Commands) error
@@ -61,17 +60,17 @@ type Commands interface {
 	Pending(ctx context.Context) ([]Command, error)
 	// SaveFrom saves the partition's current producer epoch in the stored command (field From). This prevents a
 	// repeated offset reset: if the worker crashes after the reset, the next worker sees that the epoch has changed. In
-	// the argument c, only the field Version is updated. SaveFrom returns control.ErrConflict if the command was
+	// the argument c, only the field Version is updated. SaveFrom returns route.ErrConflict if the command was
 	// replaced or removed.
-	SaveFrom(ctx context.Context, c *Command, from control.Epoch) error
+	SaveFrom(ctx context.Context, c *Command, from route.ProducerEpoch) error
 	// Complete removes a command. If the worker rejected the command, the parameter rejection holds the reason, which
-	// Cluster.AwaitCommand then returns. Complete returns control.ErrConflict if the command was replaced.
+	// Cluster.AwaitCommand then returns. Complete returns route.ErrConflict if the command was replaced.
 	Complete(ctx context.Context, c Command, rejection string) error
 }
 
 // Command is a pending command.
 type Command struct {
-	control.Command
+	route.Command
 
 	Partition route.Partition
 	Version   int32 // for compare-and-set

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -27,9 +26,9 @@ const GroupPrefix = "causeway.dead-letters."
 
 var (
 	// ErrBusy means that this process is already replaying dead letters.
-	ErrBusy = fmt.Errorf("%w: a dead-letter replay is already in progress", control.ErrAlready)
+	ErrBusy = fmt.Errorf("%w: a dead-letter replay is already in progress", route.ErrAlready)
 	// ErrNoTopic means that the dead-letter topic does not exist.
-	ErrNoTopic = fmt.Errorf("%w: dead-letter topic not found", control.ErrNotFound)
+	ErrNoTopic = fmt.Errorf("%w: dead-letter topic not found", route.ErrNotFound)
 )
 
 // ProgressStore stores one text per topic in a consumer group's offset metadata on the target. *groups.Client

@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -46,7 +45,7 @@ type Activity struct {
 	// The remaining fields hold the changes that operators have made. They are nil on ZooKeeper.
 	Manual   map[string]int32 // the partition counts of the topics that were added by hand
 	Excluded map[string]bool
-	Settings map[string]control.Topic
+	Settings map[string]route.TopicSettings
 }
 
 // Pair identifies the two topics of an owner record. Cluster IDs are not enough, because clusters that were set up from

@@ -10,8 +10,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/app"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
 )
 
@@ -85,7 +85,7 @@ func (l *ledRoutes) Term(name string) (*controller.Term, error) {
 	if c, running := l.Controller(name); running {
 		return c.Term()
 	}
-	return nil, control.ErrNotLeader
+	return nil, route.ErrNotLeader
 }
 
 // Admin implements api.Leadership. Admin commands belong to routes, so it only reports whether this process leads.

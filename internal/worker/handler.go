@@ -10,7 +10,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/statemodel"
@@ -23,7 +22,7 @@ const (
 
 // dataPath applies settings and commands. *connector.Connector implements it.
 type dataPath interface {
-	Configure(topic string, t control.Topic)
+	Configure(topic string, t route.TopicSettings)
 	Has(p route.Partition) bool
 	Retry(p route.Partition) bool
 	Reset(ctx context.Context, p route.Partition, r connector.Reset) error
@@ -36,9 +35,9 @@ type clusterHandler struct {
 
 	data     dataPath
 	log      hclog.Logger
-	agree    func(control.Fingerprints) // receives the leader's fingerprints after each change
-	started  chan struct{}              // signals that a partition has started, which a command may be waiting for
-	settings map[string]control.Topic   // the topic settings that were last applied
+	agree    func(route.Fingerprints)       // receives the leader's fingerprints after each change
+	started  chan struct{}                  // signals that a partition has started, which a command may be waiting for
+	settings map[string]route.TopicSettings // the topic settings that were last applied
 }
 
 func newHandler(model *statemodel.Model, data dataPath, log hclog.Logger) *clusterHandler {
@@ -55,10 +54,10 @@ func (h *clusterHandler) Transition(ctx context.Context, p route.Partition, from
 }
 
 // Configure implements coordination.Handler.
-func (h *clusterHandler) Configure(settings map[string]control.Topic) {
+func (h *clusterHandler) Configure(settings map[string]route.TopicSettings) {
 	published := false
-	apply := func(key string, t control.Topic) {
-		if control.IsFingerprint(key) {
+	apply := func(key string, t route.TopicSettings) {
+		if route.IsFingerprint(key) {
 			published = true
 		} else {
 			h.data.Configure(key, t)
@@ -66,7 +65,7 @@ func (h *clusterHandler) Configure(settings map[string]control.Topic) {
 	}
 	for key := range h.settings {
 		if _, ok := settings[key]; !ok {
-			apply(key, control.Topic{})
+			apply(key, route.TopicSettings{})
 		}
 	}
 	for key, t := range settings {
@@ -75,7 +74,7 @@ func (h *clusterHandler) Configure(settings map[string]control.Topic) {
 		}
 	}
 	if published {
-		h.agree(control.Published(settings))
+		h.agree(route.PublishedFingerprints(settings))
 	}
 	h.settings = settings
 }
@@ -136,7 +135,7 @@ func (h *clusterHandler) run(ctx context.Context, commands coordination.Commands
 		log.Warn("command rejected", "error", rejection)
 	case err == nil:
 		log.Info("command executed")
-	case errors.Is(err, control.ErrConflict):
+	case errors.Is(err, route.ErrConflict):
 		log.Info("the admin command was replaced or removed in the meantime")
 	default:
 		log.Warn("command failed; retrying", "error", err, "backoff", commandRetryDelay)
@@ -149,7 +148,7 @@ func (h *clusterHandler) execute(ctx context.Context, commands coordination.Comm
 		h.data.Retry(c.Partition)
 		return nil
 	}
-	saveFrom := func(ctx context.Context, from control.Epoch) error {
+	saveFrom := func(ctx context.Context, from route.ProducerEpoch) error {
 		ctx, cancel := context.WithTimeout(ctx, saveFromTimeout)
 		defer cancel()
 		return commands.SaveFrom(ctx, c, from)

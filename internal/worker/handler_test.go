@@ -9,14 +9,13 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/connector/recovery"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-func (r *recorder) Configure(topic string, t control.Topic) {
+func (r *recorder) Configure(topic string, t route.TopicSettings) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.settings[topic] = t
@@ -38,7 +37,7 @@ func (r *recorder) Retry(p route.Partition) bool {
 // Reset simulates the connector's offset reset: it saves the current producer epoch in the command and then stores the
 // new offset. A partition has producer ID 7 and epoch 0 until its offset is reset.
 func (r *recorder) Reset(ctx context.Context, p route.Partition, reset connector.Reset) error {
-	from := control.Epoch{ProducerID: 7}
+	from := route.ProducerEpoch{ProducerID: 7}
 	r.mu.Lock()
 	cut, done := r.cut, r.reset[p]
 	r.mu.Unlock()
@@ -84,7 +83,7 @@ func (st *fixture) writeProperty(t *testing.T, write func(*helix.Record), parts 
 	require.NoError(t, st.admin.UpdateProperty(t.Context(), func(r *helix.Record) error { write(r); return nil }, append([]string{"causeway"}, parts...)...))
 }
 
-func (st *fixture) command(t *testing.T, c control.Command, topic, partition string) {
+func (st *fixture) command(t *testing.T, c route.Command, topic, partition string) {
 	t.Helper()
 	st.writeProperty(t, func(r *helix.Record) { c.Write(r.Simple) }, "commands", topic, partition)
 }
@@ -106,11 +105,11 @@ func (st *fixture) commands(t *testing.T) (n int) {
 	return n
 }
 
-func to(t *testing.T, text string) control.Command {
+func to(t *testing.T, text string) route.Command {
 	t.Helper()
-	p, err := control.ParseOffsetSpec(text)
+	p, err := route.ParseOffsetSpec(text)
 	require.NoError(t, err)
-	return control.Command{To: &p}
+	return route.Command{To: &p}
 }
 
 func TestCommandsAreExecutedOnceByThePartitionOwner(t *testing.T) {
@@ -118,13 +117,13 @@ func TestCommandsAreExecutedOnceByThePartitionOwner(t *testing.T) {
 	st := newFixture(t, "handler-commands", longSession)
 	st.lead(t, kafkatest.SharedZooKeeper(t).Addr())
 	st.command(t, to(t, "earliest"), "orders", "0") // before any worker runs the partition
-	st.command(t, control.Command{}, "elsewhere", "3")
+	st.command(t, route.Command{}, "elsewhere", "3")
 	st.writeProperty(t, func(r *helix.Record) { r.Simple["command"] = "explode" }, "commands", "orders", "2")
 	st.assign(t, "orders", 3)
 	testkit.AwaitTrue(t, st.executed("orders-0 earliest"))
 	testkit.AwaitTrue(t, func() bool { return st.commands(t) == 2 }, "the executed command is removed; unreadable commands and those of other workers stay")
 
-	st.command(t, control.Command{}, "orders", "1")
+	st.command(t, route.Command{}, "orders", "1")
 	testkit.AwaitTrue(t, st.executed("orders-0 earliest", "orders-1 retry"))
 	testkit.AwaitTrue(t, func() bool { return st.commands(t) == 2 })
 
@@ -141,7 +140,7 @@ func TestCommandsAreExecutedOnceByThePartitionOwner(t *testing.T) {
 	testkit.AwaitTrue(t, func() bool { return st.commands(t) == 2 })
 	require.True(t, st.executed("orders-0 earliest", "orders-1 retry", "orders-1 5")(), "the reset must not run twice")
 
-	st.writeProperty(t, func(r *helix.Record) { control.Command{}.Write(r.Simple) }, "commands", "orders", "2") // overwrites the unreadable command with a valid command
+	st.writeProperty(t, func(r *helix.Record) { route.Command{}.Write(r.Simple) }, "commands", "orders", "2") // overwrites the unreadable command with a valid command
 	testkit.AwaitTrue(t, st.executed("orders-0 earliest", "orders-1 retry", "orders-1 5", "orders-2 retry"))
 }
 
@@ -149,18 +148,18 @@ func TestSettingsAreAppliedBeforeAPartitionStarts(t *testing.T) {
 	t.Parallel()
 	st := newFixture(t, "handler-settings", shortSession)
 	st.lead(t, kafkatest.SharedZooKeeper(t).Addr())
-	paused := control.Topic{Settings: control.Settings{Paused: true}}
-	paused.Set(1, control.Settings{Limits: control.Limits{BytesPerSecond: 1000}})
+	paused := route.TopicSettings{Settings: route.Settings{Paused: true}}
+	paused.Set(1, route.Settings{Limits: route.Limits{BytesPerSecond: 1000}})
 	st.writeProperty(t, func(r *helix.Record) { r.Simple["replicas"] = "1"; paused.Write(r.Simple, r.Map) }, "topics", "orders")
-	holds := func(topic string, want control.Topic) func() bool {
+	holds := func(topic string, want route.TopicSettings) func() bool {
 		return st.look(func(r *recorder) bool { return r.settings[topic].Equal(want) })
 	}
 	st.assign(t, "orders", 2)
 	testkit.AwaitTrue(t, st.runs(2))
 	require.True(t, holds("orders", paused)(), "the partition must not start before its settings are applied")
 
-	st.writeProperty(t, func(r *helix.Record) { control.Topic{}.Write(r.Simple, r.Map) }, "topics", "orders")
-	testkit.AwaitTrue(t, holds("orders", control.Topic{}))
+	st.writeProperty(t, func(r *helix.Record) { route.TopicSettings{}.Write(r.Simple, r.Map) }, "topics", "orders")
+	testkit.AwaitTrue(t, holds("orders", route.TopicSettings{}))
 	st.writeProperty(t, func(r *helix.Record) { paused.Write(r.Simple, r.Map) }, "topics", "orders")
 	testkit.AwaitTrue(t, holds("orders", paused))
 	st.writeProperty(t, func(r *helix.Record) { r.Simple["paused"] = "what" }, "topics", "orders")
@@ -173,6 +172,6 @@ func TestSettingsAreAppliedBeforeAPartitionStarts(t *testing.T) {
 	testkit.AwaitTrue(t, st.look(func(r *recorder) bool { return r.suspended }))
 	require.NoError(t, st.admin.RemoveProperty(t.Context(), "causeway", "topics"))
 	require.NoError(t, st.proxy.Heal())
-	testkit.AwaitTrue(t, holds("later", control.Topic{}))
-	testkit.AwaitTrue(t, holds("orders", control.Topic{}))
+	testkit.AwaitTrue(t, holds("later", route.TopicSettings{}))
+	testkit.AwaitTrue(t, holds("orders", route.TopicSettings{}))
 }

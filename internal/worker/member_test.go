@@ -14,7 +14,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
@@ -33,7 +32,7 @@ type recorder struct {
 	resumed   int
 	breaks    int // number of remaining calls of Online that fail
 
-	settings map[string]control.Topic
+	settings map[string]route.TopicSettings
 	done     []string // the commands that were executed
 	reset    map[route.Partition]bool
 	cut      int // number of upcoming offset resets that are stored but still return an error
@@ -111,7 +110,7 @@ func newFixture(t *testing.T, cluster string, session time.Duration) *fixture {
 	server := kafkatest.SharedZooKeeper(t)
 	proxy := server.Proxy()
 	st := &fixture{cluster: cluster, proxy: proxy, recorder: &recorder{
-		running: map[route.Partition]bool{}, settings: map[string]control.Topic{}, reset: map[route.Partition]bool{},
+		running: map[route.Partition]bool{}, settings: map[string]route.TopicSettings{}, reset: map[route.Partition]bool{},
 	}}
 	at := helix.Config{ZooKeeper: server.Addr(), Cluster: helix.Cluster(cluster), SessionTimeout: time.Minute}
 	var err error

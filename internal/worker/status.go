@@ -10,7 +10,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -93,7 +92,7 @@ func (w *Worker) WaitCaughtUp(ctx context.Context, topic string, lag int64) (pre
 func (w *Worker) Translate(ctx context.Context, p route.Partition, at route.Offset) (api.Translation, error) {
 	one, err := w.data.Translate(ctx, p, at)
 	if errors.Is(err, connector.ErrNotAssigned) {
-		err = fmt.Errorf("%w: %w", control.ErrNotFound, err)
+		err = fmt.Errorf("%w: %w", route.ErrNotFound, err)
 	}
 	return translated(one), err
 }

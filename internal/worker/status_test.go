@@ -18,7 +18,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
@@ -109,7 +108,7 @@ func TestReportsOfAnIdleWorkerAreEqual(t *testing.T) {
 		require.Zero(t, w.Report().Partitions[0].RecoveryPointSeconds)
 		require.NoError(t, w.ConfirmTarget(t.Context(), "idle"))
 		require.NoError(t, w.ConfirmTarget(t.Context(), "on-another-worker"))
-		w.data.Configure("idle", control.Topic{Settings: control.Settings{Paused: true}}) // conditions must not change either
+		w.data.Configure("idle", route.TopicSettings{Settings: route.Settings{Paused: true}}) // conditions must not change either
 		encoded := func() string {
 			text, err := json.Marshal(w.Report())
 			require.NoError(t, err)

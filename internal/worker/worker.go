@@ -15,13 +15,13 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
@@ -144,7 +144,7 @@ func (w *Worker) exitError(err error) error {
 // releases the partitions and leaves. Mirror must run until Participate has returned.
 func (w *Worker) Participate(ctx context.Context) error {
 	h := newHandler(w.model, w.data, w.deps.Log)
-	h.agree = func(leader control.Fingerprints) { w.compare(ctx, func(c *comparison) { c.leader = leader }) }
+	h.agree = func(leader route.Fingerprints) { w.compare(ctx, func(c *comparison) { c.leader = leader }) }
 	return w.deps.Member.Run(ctx, h)
 }
 
@@ -152,11 +152,11 @@ func (w *Worker) Participate(ctx context.Context) error {
 type comparison struct {
 	mu     sync.Mutex
 	own    *config.File
-	leader control.Fingerprints
+	leader route.Fingerprints
 }
 
 // Published returns the leader's fingerprints, as far as the worker has received them.
-func (w *Worker) Published() control.Fingerprints {
+func (w *Worker) Published() route.Fingerprints {
 	w.comparison.mu.Lock()
 	defer w.comparison.mu.Unlock()
 	return w.comparison.leader

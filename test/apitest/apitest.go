@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // New returns the server of a process whose only route has the given dependencies.
@@ -21,7 +21,7 @@ func New(tb testing.TB, cfg api.Config, deps api.Deps) *api.Server {
 		Log: deps.Log, Identity: deps.Identity, Registry: prometheus.NewRegistry(), Routes: only, Peers: deps.Peers, Address: deps.Address,
 	})
 	require.NoError(tb, err)
-	only.RouteSpec, only.Origin = control.RouteSpec{Name: id.Key(), Source: id.Source, Target: id.Target}, control.OriginFile
+	only.Spec, only.Origin = route.Spec{Name: id.Key(), Source: id.Source, Target: id.Target}, route.OriginFile
 	only.Key, only.Label = id.Key(), id.Key()
 	only.Server = process.ForRoute(deps)
 	return process
@@ -45,7 +45,7 @@ func (*oneRoute) Problem() error { return nil }
 func (*oneRoute) Refresh(context.Context) error { return nil }
 
 // Add implements api.Routes.
-func (*oneRoute) Add(context.Context, control.RouteSpec) error { return control.ErrUnsupported }
+func (*oneRoute) Add(context.Context, route.Spec) error { return route.ErrUnsupported }
 
 // Remove implements api.Routes.
-func (*oneRoute) Remove(context.Context, string) error { return control.ErrUnsupported }
+func (*oneRoute) Remove(context.Context, string) error { return route.ErrUnsupported }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kv/statelog"
@@ -181,7 +180,7 @@ type idleHandler struct {
 }
 
 // Configure implements coordination.Handler.
-func (idleHandler) Configure(map[string]control.Topic) {}
+func (idleHandler) Configure(map[string]route.TopicSettings) {}
 
 // Reset implements coordination.Handler.
 func (idleHandler) Reset(context.Context, []route.Partition) {}

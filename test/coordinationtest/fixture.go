@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -111,7 +110,7 @@ type worker struct {
 
 	mu       sync.Mutex
 	states   map[route.Partition]string
-	settings map[string]control.Topic
+	settings map[string]route.TopicSettings
 }
 
 func join(t *testing.T, b Backend, id string, before func(context.Context, *worker, string) error) *worker {
@@ -154,7 +153,7 @@ func (*worker) Suspend() {}
 func (*worker) Resume() {}
 
 // Configure implements coordination.Handler.
-func (w *worker) Configure(settings map[string]control.Topic) {
+func (w *worker) Configure(settings map[string]route.TopicSettings) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.settings = settings
@@ -198,14 +197,14 @@ func awaitPending(t *testing.T, commands coordination.Commands, description stri
 	}
 }
 
-func resetTo(t *testing.T, position string) control.Command {
+func resetTo(t *testing.T, position string) route.Command {
 	t.Helper()
-	to, err := control.ParseOffsetSpec(position)
+	to, err := route.ParseOffsetSpec(position)
 	require.NoError(t, err)
-	return control.Command{To: &to}
+	return route.Command{To: &to}
 }
 
-func pause(settings *control.Topic) { settings.Paused = true }
+func pause(settings *route.TopicSettings) { settings.Paused = true }
 
 func orders(partition int32) route.Partition {
 	return route.Partition{Topic: "orders", Partition: partition}

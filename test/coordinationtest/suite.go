@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/ownership"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -53,9 +53,9 @@ func election(t *testing.T, b Backend) {
 	second.Cluster = testkit.Receive(t, second.elected)
 	awaitLeader("c2")
 	require.Equal(t, "w1", second.State().Topics["orders"].Owner(0))
-	require.ErrorIs(t, first.Create(t.Context(), newTopic("late", 1)), control.ErrNotLeader)
-	require.ErrorIs(t, first.Configure(t.Context(), "orders", pause), control.ErrNotLeader)
-	require.ErrorIs(t, first.Command(t.Context(), orders(0), control.Command{}), control.ErrNotLeader)
+	require.ErrorIs(t, first.Create(t.Context(), newTopic("late", 1)), route.ErrNotLeader)
+	require.ErrorIs(t, first.Configure(t.Context(), "orders", pause), route.ErrNotLeader)
+	require.ErrorIs(t, first.Command(t.Context(), orders(0), route.Command{}), route.ErrNotLeader)
 }
 
 func topics(t *testing.T, b Backend) {
@@ -66,12 +66,12 @@ func topics(t *testing.T, b Backend) {
 	testkit.Receive(t, changed)
 	require.Empty(t, empty.Topics, "a snapshot was changed")
 	require.Equal(t, []string{"clicks", "orders"}, c.State().TopicNames())
-	require.ErrorIs(t, c.Create(ctx, newTopic("orders", 2)), control.ErrExists)
+	require.ErrorIs(t, c.Create(ctx, newTopic("orders", 2)), route.ErrExists)
 
 	stale := c.State().Topics["orders"]
 	c.assign(t, "w2", coordination.Offline)
-	require.ErrorIs(t, c.Write(ctx, []coordination.Topic{stale}), control.ErrConflict)
-	require.ErrorIs(t, c.Write(ctx, []coordination.Topic{newTopic("unknown", 1)}), control.ErrConflict)
+	require.ErrorIs(t, c.Write(ctx, []coordination.Topic{stale}), route.ErrConflict)
+	require.ErrorIs(t, c.Write(ctx, []coordination.Topic{newTopic("unknown", 1)}), route.ErrConflict)
 	topic := c.State().Topics["orders"]
 	require.Equal(t, coordination.Assignment{0: {"w2": coordination.Offline}, 1: {"w1": coordination.Online}}, topic.Assigned)
 	require.Equal(t, coordination.OriginManual, topic.Origin)
@@ -83,7 +83,7 @@ func adminState(t *testing.T, b Backend) {
 	join(t, b, "w1", nil)
 	c.await(t, func(s *coordination.State) bool { return s.Workers["w1"].Usable() })
 	require.True(t, c.State().Balancing)
-	require.ErrorIs(t, c.Drain(ctx, "unknown", true), control.ErrNotFound)
+	require.ErrorIs(t, c.Drain(ctx, "unknown", true), route.ErrNotFound)
 	for _, pin := range []string{"w1", "w1", "", ""} { // apply each change twice, to check that it is idempotent
 		on := pin != ""
 		require.NoError(t, c.Exclude(ctx, on, "orders"))
@@ -210,7 +210,7 @@ func settings(t *testing.T, b Backend) {
 	})
 	c.awaitView(t, "orders", "w1", coordination.Online)
 	require.True(t, startedPaused.Load(), "the partition started before the worker had the settings")
-	require.NoError(t, c.Configure(ctx, "orders", func(s *control.Topic) { s.Paused = !s.Paused }))
+	require.NoError(t, c.Configure(ctx, "orders", func(s *route.TopicSettings) { s.Paused = !s.Paused }))
 	require.Empty(t, c.State().Settings)
 	testkit.AwaitTrue(t, func() bool { return !w.paused("orders") })
 }
@@ -218,18 +218,18 @@ func settings(t *testing.T, b Backend) {
 func commands(t *testing.T, b Backend) {
 	t.Helper()
 	c, ctx := lead(t, b), t.Context()
-	require.NoError(t, c.Command(ctx, orders(1), control.Command{})) // before any worker has joined
+	require.NoError(t, c.Command(ctx, orders(1), route.Command{})) // before any worker has joined
 	queue := testkit.Receive(t, join(t, b, "w1", nil).commands)
 	retry := awaitPending(t, queue, "retry")
 	require.Equal(t, orders(1), retry.Partition)
 
 	require.NoError(t, c.Command(ctx, orders(1), resetTo(t, "5")))
-	require.NoError(t, c.Command(ctx, orders(1), control.Command{}), "a retry command must not replace a pending reset command")
-	require.ErrorIs(t, queue.Complete(ctx, retry, ""), control.ErrConflict)
-	replaced, from := awaitPending(t, queue, "reset to 5"), control.Epoch{ProducerID: 7, Epoch: 1}
+	require.NoError(t, c.Command(ctx, orders(1), route.Command{}), "a retry command must not replace a pending reset command")
+	require.ErrorIs(t, queue.Complete(ctx, retry, ""), route.ErrConflict)
+	replaced, from := awaitPending(t, queue, "reset to 5"), route.ProducerEpoch{ProducerID: 7, Epoch: 1}
 	require.NoError(t, queue.SaveFrom(ctx, &replaced, from))
 	require.NoError(t, c.Command(ctx, orders(1), resetTo(t, "6")))
-	require.ErrorIs(t, queue.SaveFrom(ctx, &replaced, from), control.ErrConflict)
+	require.ErrorIs(t, queue.SaveFrom(ctx, &replaced, from), route.ErrConflict)
 
 	reset := awaitPending(t, queue, "reset to 6")
 	require.Nil(t, reset.From, "the From field of the replaced command was not cleared")
@@ -397,7 +397,7 @@ func restart(t *testing.T, open func() Backend) {
 	t.Helper()
 	b := open()
 	ctx := t.Context()
-	from := control.Epoch{ProducerID: 7}
+	from := route.ProducerEpoch{ProducerID: 7}
 	c := lead(t, b)
 	w := join(t, b, "w1", nil)
 	require.NoError(t, c.Create(ctx, newTopic("orders", 2)))

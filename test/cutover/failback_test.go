@@ -316,7 +316,7 @@ func TestDrillEndsWhereItBegan(t *testing.T) {
 		m.awaitProblems()
 		w.verify(m)
 		testkit.Await(t, func() error { // the reverse direction is removed in the background
-			if after := m.awaitRoutes("default a>b").Routes[0]; after.Opposite != "" || !reflect.DeepEqual(after.RouteEntry, before.RouteEntry) {
+			if after := m.awaitRoutes("default a>b").Routes[0]; after.Opposite != "" || !reflect.DeepEqual(after.Entry, before.Entry) {
 				return fmt.Errorf("the route is %+v instead of %+v", after, before)
 			}
 			return nil

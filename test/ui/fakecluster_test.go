@@ -17,7 +17,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/deadletter"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -101,7 +100,7 @@ func (c *fakeCluster) each(match func(*status.Partition) bool, change func(*stat
 		}
 	}
 	if !found {
-		return fmt.Errorf("%w: no matching partition", control.ErrNotFound)
+		return fmt.Errorf("%w: no matching partition", route.ErrNotFound)
 	}
 	return nil
 }
@@ -148,7 +147,7 @@ func (c *fakeCluster) Retry(_ context.Context, p route.Partition) error {
 }
 
 // Reset emits an event that names the requested offset.
-func (c *fakeCluster) Reset(_ context.Context, p route.Partition, to control.OffsetSpec) error {
+func (c *fakeCluster) Reset(_ context.Context, p route.Partition, to route.OffsetSpec) error {
 	return c.each(only(p), func(*status.Partition) {
 		c.log.Emit(events.Of(p, events.CheckpointOverridden, events.Warning, "offset reset by an operator: "+to.String()))
 	})

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/connector"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
@@ -76,7 +76,7 @@ func TestRecreatedSourceHaltsWithoutTrafficUntilReset(t *testing.T) {
 		r.awaitState(status.StateHalted)
 		require.Equal(r.t, values(0, 1), r.read(r.target))
 
-		earliest, err := control.ParseOffsetSpec("earliest")
+		earliest, err := route.ParseOffsetSpec("earliest")
 		require.NoError(r.t, err)
 		require.NoError(r.t, r.connector.Reset(r.t.Context(), r.partition(), connector.Reset{To: earliest}))
 		r.awaitCopied(30)
@@ -154,10 +154,10 @@ func TestSourceRecreatedDuringAPauseIsNotSkipped(t *testing.T) {
 		r.produce(0, 50)
 		r.start()
 		r.awaitCopied(50)
-		r.connector.Configure(r.source, control.Topic{Settings: control.Settings{Paused: true}})
+		r.connector.Configure(r.source, route.TopicSettings{Settings: route.Settings{Paused: true}})
 		r.recreate(r.source)
 		r.produce(1000, 80)
-		r.connector.Configure(r.source, control.Topic{})
+		r.connector.Configure(r.source, route.TopicSettings{})
 		r.awaitTarget(slices.Concat(values(0, 50), values(1000, 80)))
 	})
 }

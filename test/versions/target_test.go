@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/connector"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -25,7 +24,7 @@ func (r *rig) copyAgain() {
 		s := r.shown()
 		return s.State == status.StateHalted && strings.Contains(s.Reason, route.CopyAgainHint(route.DefaultName, r.source)), s
 	})
-	to, err := control.ParseOffsetSpec(control.Target)
+	to, err := route.ParseOffsetSpec(route.OffsetTarget)
 	require.NoError(r.t, err)
 	require.NoError(r.t, r.connector.Reset(r.t.Context(), r.partition(), connector.Reset{To: to}))
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
 )
 
@@ -114,7 +114,7 @@ func (m *migration) readOld(ctx context.Context) error {
 		withState = append(withState, names...)
 	}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(withState))) {
-		named := func(spec control.RouteSpec) bool { return spec.Name == name }
+		named := func(spec route.Spec) bool { return spec.Name == name }
 		if !m.from.HasRoute(name) && !slices.ContainsFunc(slices.Concat(m.stored.Routes, m.stored.Removed), named) {
 			m.warn("the checkpoints and promotions of route %s were not copied, because --from does not have that route; %s", name, addRouteHint)
 		}
@@ -133,7 +133,7 @@ type pair struct{ from, to *config.File }
 // pairRoutes checks every route before anything is written. It includes the removed routes, which continue from their
 // checkpoints if they are added again.
 func (m *migration) pairRoutes() ([]pair, error) {
-	inFile := func(r control.RouteSpec) bool { return m.from.HasRoute(r.Name) }
+	inFile := func(r route.Spec) bool { return m.from.HasRoute(r.Name) }
 	active := append(m.from.RouteSpecs(), slices.DeleteFunc(slices.Clone(m.stored.Routes), inFile)...)
 	var pairs []pair
 	for i, spec := range slices.Concat(active, slices.DeleteFunc(slices.Clone(m.stored.Removed), inFile)) {
@@ -157,7 +157,7 @@ func (m *migration) pairRoutes() ([]pair, error) {
 	return pairs, nil
 }
 
-func pairRoute(from, to *config.File, spec control.RouteSpec) (pair, error) {
+func pairRoute(from, to *config.File, spec route.Spec) (pair, error) {
 	if from.HasRoute(spec.Name) && !to.HasRoute(spec.Name) {
 		return pair{}, errors.New("the route is missing from --to; a route keeps its state only under the same name")
 	}
@@ -312,7 +312,7 @@ func (*side) merge(record *coordination.Route, other coordination.Route) error {
 }
 
 // forBackend returns a stored route without the fields that the backend of f does not have.
-func forBackend(spec control.RouteSpec, f *config.File) control.RouteSpec {
+func forBackend(spec route.Spec, f *config.File) route.Spec {
 	if !f.OnZooKeeper() {
 		spec.OffsetsGroup = ""
 	}
@@ -321,7 +321,7 @@ func forBackend(spec control.RouteSpec, f *config.File) control.RouteSpec {
 
 // routesIn returns the routes whose state is at a location, according to f.
 func routesIn(all coordination.StoredRoutes, f *config.File, at string) coordination.StoredRoutes {
-	elsewhere := func(spec control.RouteSpec) bool { return location(f, spec.Target) != at }
+	elsewhere := func(spec route.Spec) bool { return location(f, spec.Target) != at }
 	all.Routes = slices.DeleteFunc(slices.Clone(all.Routes), elsewhere)
 	all.Removed = slices.DeleteFunc(slices.Clone(all.Removed), elsewhere)
 	return all
@@ -350,15 +350,15 @@ func copyCatalog(ctx context.Context, all coordination.StoredRoutes, to coordina
 	}
 	known := slices.Concat(all.Routes, all.Removed)
 	own := routesIn(all, f, at)
-	for _, specs := range [][]control.RouteSpec{known, own.Routes, own.Removed} {
+	for _, specs := range [][]route.Spec{known, own.Routes, own.Removed} {
 		for i := range specs {
 			specs[i] = forBackend(specs[i], f)
 		}
 	}
 	return coordination.UpdateRoutes(ctx, to, func(stored *coordination.StoredRoutes) error {
 		for _, spec := range slices.Concat(stored.Routes, stored.Removed) {
-			if !slices.ContainsFunc(known, func(other control.RouteSpec) bool { return reflect.DeepEqual(spec, other) }) {
-				return fmt.Errorf("it already stores another route called %s: %w", spec.Name, control.ErrConflict)
+			if !slices.ContainsFunc(known, func(other route.Spec) bool { return reflect.DeepEqual(spec, other) }) {
+				return fmt.Errorf("it already stores another route called %s: %w", spec.Name, route.ErrConflict)
 			}
 		}
 		stored.Routes = own.Routes

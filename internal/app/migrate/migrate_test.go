@@ -17,7 +17,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/config/conf"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -48,7 +47,7 @@ func example(t *testing.T) *state {
 func exampleWithOwners(t *testing.T) *state {
 	t.Helper()
 	p := route.Partition{Topic: "orders", Partition: 1}
-	to, err := control.ParseOffsetSpec("earliest")
+	to, err := route.ParseOffsetSpec("earliest")
 	require.NoError(t, err)
 	var owners ownership.Exported
 	require.NoError(t, json.Unmarshal([]byte(`{"owners/b/a/orders":[{"target":"orders","route":"default","promoted":true}]}`), &owners))
@@ -59,9 +58,9 @@ func exampleWithOwners(t *testing.T) *state {
 		checkpoints: map[route.Partition]offsets.Checkpoint{p: {Partition: p, SourceOffset: 5, TargetOffset: 4, Sequence: 4, ProducerID: 7}},
 		documents:   map[string][]byte{"groups-07": []byte(`{"v":1,"rows":{}}`)},
 		topics:      map[string]coordination.Topic{"orders": coordination.Topic{Name: "orders", Partitions: 2, Origin: coordination.OriginManual}.Clone()},
-		settings:    map[string]control.Topic{"orders": control.Topic{Settings: control.Settings{Paused: true}}.Clone()},
+		settings:    map[string]route.TopicSettings{"orders": route.TopicSettings{Settings: route.Settings{Paused: true}}.Clone()},
 		excluded:    map[string]bool{"removed": true},
-		commands:    map[route.Partition]control.Command{p: {To: &to, From: &control.Epoch{ProducerID: 7}}},
+		commands:    map[route.Partition]route.Command{p: {To: &to, From: &route.ProducerEpoch{ProducerID: 7}}},
 	}
 }
 
@@ -113,7 +112,7 @@ func TestRoutesThatWereAddedAtRunTimeAreMigratedToo(t *testing.T) {
 	from := directory(t)
 	to := directory(t)
 	log := hclog.NewNullLogger()
-	back := &control.RouteSpec{Name: "default.reverse", Source: "target", Target: "source"}
+	back := &route.Spec{Name: "default.reverse", Source: "target", Target: "source"}
 	writeCatalog(t, from, map[string]any{"v": 1, "routes": []any{back}})
 	old, err := from.ForRoute(back)
 	require.NoError(t, err)
@@ -127,7 +126,7 @@ func TestRoutesThatWereAddedAtRunTimeAreMigratedToo(t *testing.T) {
 	stored, err := coordination.ReadRoutes(t.Context(), coordination.NewCatalog(file))
 	require.NoError(t, file.Close())
 	require.NoError(t, err)
-	require.Equal(t, []control.RouteSpec{*back}, stored.Routes)
+	require.Equal(t, []route.Spec{*back}, stored.Routes)
 	next, err := to.ForRoute(back)
 	require.NoError(t, err)
 	require.NoError(t, asLeader(t.Context(), next, log, func(ctx context.Context, s *side, c coordination.Cluster) error {
@@ -183,9 +182,9 @@ func writeCatalog(t *testing.T, f *config.File, content any) {
 }
 
 // storeRoutes writes a catalog, and gives each of its routes the corresponding state.
-func storeRoutes(t *testing.T, f *config.File, key string, states map[*control.RouteSpec]*state) {
+func storeRoutes(t *testing.T, f *config.File, key string, states map[*route.Spec]*state) {
 	t.Helper()
-	var specs []*control.RouteSpec
+	var specs []*route.Spec
 	for spec, all := range states {
 		specs = append(specs, spec)
 		one, err := f.ForRoute(spec)
@@ -195,7 +194,7 @@ func storeRoutes(t *testing.T, f *config.File, key string, states map[*control.R
 	writeCatalog(t, f, map[string]any{"v": 1, key: specs})
 }
 
-func stateOf(t *testing.T, f *config.File, spec *control.RouteSpec) (got *state) {
+func stateOf(t *testing.T, f *config.File, spec *route.Spec) (got *state) {
 	t.Helper()
 	one, err := f.ForRoute(spec)
 	require.NoError(t, err)
@@ -211,9 +210,9 @@ func TestRouteWithoutCheckpointsKeepsItsTopicsAndItsPause(t *testing.T) {
 	from := directory(t)
 	to := directory(t)
 	paused := example(t)
-	spec := &control.RouteSpec{Name: "default.reverse", Source: "target", Target: "source"}
+	spec := &route.Spec{Name: "default.reverse", Source: "target", Target: "source"}
 	paused.checkpoints = nil
-	storeRoutes(t, from, "routes", map[*control.RouteSpec]*state{spec: paused})
+	storeRoutes(t, from, "routes", map[*route.Spec]*state{spec: paused})
 	_, err := Run(t.Context(), from, to, hclog.NewNullLogger())
 	require.ErrorIs(t, err, ErrNoState, "no route has checkpoints")
 
@@ -228,9 +227,9 @@ func TestRouteWithoutCheckpointsKeepsItsTopicsAndItsPause(t *testing.T) {
 func TestRemovedRouteKeepsItsCheckpoints(t *testing.T) {
 	t.Parallel()
 	from, to := directory(t), directory(t)
-	spec := &control.RouteSpec{Name: "default.reverse", Source: "target", Target: "source"}
+	spec := &route.Spec{Name: "default.reverse", Source: "target", Target: "source"}
 	fill(t, from, example(t))
-	storeRoutes(t, from, "removed", map[*control.RouteSpec]*state{spec: example(t)})
+	storeRoutes(t, from, "removed", map[*route.Spec]*state{spec: example(t)})
 	_, err := Run(t.Context(), from, to, hclog.NewNullLogger())
 	require.NoError(t, err)
 	require.Equal(t, example(t), stateOf(t, to, spec))
@@ -245,14 +244,14 @@ func TestRemovedRouteKeepsItsCheckpoints(t *testing.T) {
 func TestRouteWithAnOffsetsGroupCanLeaveZooKeeper(t *testing.T) {
 	t.Parallel()
 	zookeeper, to := config.Default(), directory(t)
-	spec := control.RouteSpec{Name: "more", Source: "source", Target: "target", OffsetsGroup: "ureplicator-more"}
+	spec := route.Spec{Name: "more", Source: "source", Target: "target", OffsetsGroup: "ureplicator-more"}
 	p, err := pairRoute(&zookeeper, to, spec)
 	require.NoError(t, err)
 	require.Equal(t, spec.OffsetsGroup, p.from.Group())
 
 	next := coordination.NewCatalog(coordinationtest.OpenStore(t, to.Offsets.Dir))
 	for range 2 { // an interrupted migration is repeated
-		require.NoError(t, copyCatalog(t.Context(), coordination.StoredRoutes{Routes: []control.RouteSpec{spec}}, next, to, location(to, "")))
+		require.NoError(t, copyCatalog(t.Context(), coordination.StoredRoutes{Routes: []route.Spec{spec}}, next, to, location(to, "")))
 	}
 	stored, err := coordination.ReadRoutes(t.Context(), next)
 	require.NoError(t, err)
@@ -279,7 +278,7 @@ func TestMissingStateTopicIsNotCreated(t *testing.T) {
 func TestRouteThatWasRemovedFromTheFileIsReported(t *testing.T) {
 	t.Parallel()
 	from := directory(t)
-	gone, err := from.ForRoute(&control.RouteSpec{Name: "gone", Source: "source", Target: "target"})
+	gone, err := from.ForRoute(&route.Spec{Name: "gone", Source: "source", Target: "target"})
 	require.NoError(t, err)
 	fill(t, from, example(t))
 	fill(t, gone, example(t))
@@ -315,7 +314,7 @@ func TestEachRouteMovesToTheStoreOfItsTarget(t *testing.T) {
 	first := onDisk()
 	last := onDisk()
 	onTargets := file("")
-	added, states := control.RouteSpec{Name: "ac", Source: "a", Target: "c"}, map[string]*state{}
+	added, states := route.Spec{Name: "ac", Source: "a", Target: "c"}, map[string]*state{}
 	specs := append(first.RouteSpecs(), added)
 	for _, spec := range specs {
 		states[spec.Name] = example(t)
@@ -333,7 +332,7 @@ func TestEachRouteMovesToTheStoreOfItsTarget(t *testing.T) {
 		require.Empty(t, result.Warnings)
 		require.Equal(t, 3, result.Checkpoints)
 	}
-	catalog := func(f *config.File, target string) []control.RouteSpec {
+	catalog := func(f *config.File, target string) []route.Spec {
 		d, err := connect(t.Context(), f, target, hclog.NewNullLogger())
 		require.NoError(t, err)
 		stored, err := coordination.ReadRoutes(t.Context(), d.catalog)
@@ -345,13 +344,13 @@ func TestEachRouteMovesToTheStoreOfItsTarget(t *testing.T) {
 	migrate(first, onB)
 	require.Nil(t, clusters["a"].TopicInfo(onB.StateName()))
 	migrate(onB, onTargets)
-	require.Equal(t, []control.RouteSpec{added}, catalog(onTargets, "c"))
+	require.Equal(t, []route.Spec{added}, catalog(onTargets, "c"))
 	require.Empty(t, catalog(onTargets, "b"))
 	require.Nil(t, clusters["d"].TopicInfo(onB.StateName()), "no route writes to this cluster")
 	onA := file("coordination: {kafka: {cluster: a}}")
 	migrate(onTargets, onA)
 	migrate(onA, last)
-	require.Equal(t, []control.RouteSpec{added}, catalog(last, "c"))
+	require.Equal(t, []route.Spec{added}, catalog(last, "c"))
 	for _, spec := range specs {
 		require.Equal(t, states[spec.Name], stateOf(t, last, &spec))
 	}

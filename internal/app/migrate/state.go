@@ -9,7 +9,6 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -28,9 +27,9 @@ type state struct {
 	documents   map[string][]byte
 	owners      ownership.Exported
 	topics      map[string]coordination.Topic // without assignments
-	settings    map[string]control.Topic
+	settings    map[string]route.TopicSettings
 	excluded    map[string]bool
-	commands    map[route.Partition]control.Command
+	commands    map[route.Partition]route.Command
 }
 
 // errReadOnly ends a call of UpdateRoute without a write.
@@ -58,10 +57,10 @@ func (s *state) readCluster(ctx context.Context, c coordination.Cluster) error {
 		return now.CheckTopic(name)
 	}
 	s.topics = map[string]coordination.Topic{}
-	s.settings = map[string]control.Topic{}
+	s.settings = map[string]route.TopicSettings{}
 	s.excluded = maps.Clone(now.Excluded)
 	for name, settings := range now.Settings {
-		if !settings.IsZero() && !control.IsFingerprint(name) { // the next leader publishes its own
+		if !settings.IsZero() && !route.IsFingerprint(name) { // the next leader publishes its own
 			s.settings[name] = settings.Clone()
 		}
 	}
@@ -75,7 +74,7 @@ func (s *state) readCluster(ctx context.Context, c coordination.Cluster) error {
 		}
 	}
 	pending, err := c.Pending(ctx)
-	s.commands = map[route.Partition]control.Command{}
+	s.commands = map[route.Partition]route.Command{}
 	for _, command := range pending {
 		s.commands[command.Partition] = command.Command
 	}
@@ -125,9 +124,9 @@ func (s *state) without(existing *state) error {
 		subtract("checkpoint of", s.checkpoints, existing.checkpoints, offsets.Checkpoint.Equal),
 		subtract("document", s.documents, existing.documents, bytes.Equal),
 		subtract("topic", s.topics, existing.topics, func(a, b coordination.Topic) bool { return a.Partitions == b.Partitions && a.Origin == b.Origin }),
-		subtract("settings of topic", s.settings, existing.settings, control.Topic.Equal),
+		subtract("settings of topic", s.settings, existing.settings, route.TopicSettings.Equal),
 		subtract("removed topic", s.excluded, existing.excluded, func(a, b bool) bool { return a == b }),
-		subtract("command for", s.commands, existing.commands, func(a, b control.Command) bool { return a.String() == b.String() }),
+		subtract("command for", s.commands, existing.commands, func(a, b route.Command) bool { return a.String() == b.String() }),
 	} {
 		if err != nil {
 			return err
@@ -154,7 +153,7 @@ func (s *state) writeCluster(ctx context.Context, c coordination.Cluster) error 
 		}
 	}
 	for name, settings := range s.settings {
-		if err := c.Configure(ctx, name, func(t *control.Topic) { *t = settings.Clone() }); err != nil {
+		if err := c.Configure(ctx, name, func(t *route.TopicSettings) { *t = settings.Clone() }); err != nil {
 			return err
 		}
 	}

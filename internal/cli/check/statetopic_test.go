@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -60,12 +60,12 @@ func TestCheckExaminesTheClusterThatHoldsTheStateOfEachRoute(t *testing.T) {
 	for _, c := range []*kfake.Cluster{l.source, third} {
 		require.NoError(t, c.CreateTopic(name, 1, map[string]string{"cleanup.policy": "delete"}))
 	}
-	check := func(route, stateCluster string) *Report {
+	check := func(name, stateCluster string) *Report {
 		f := parse(t, fmt.Sprintf(`
 clusters: {a: {bootstrap: [%q]}, b: {bootstrap: [%q]}, c: {bootstrap: [%q]}}
 routes: [{name: ab, source: a, target: b, topics: {include: [orders]}}, {name: ba, source: b, target: a, topics: {include: [orders]}}]
 coordination: {backend: kafka, kafka: {cluster: %q}}`, l.source.ListenAddrs()[0], l.target.ListenAddrs()[0], third.ListenAddrs()[0], stateCluster))
-		one, err := f.ForRoute(&control.RouteSpec{Name: route})
+		one, err := f.ForRoute(&route.Spec{Name: name})
 		require.NoError(t, err)
 		return l.check(t, one)
 	}

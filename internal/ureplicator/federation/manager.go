@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/rest"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 )
@@ -104,7 +104,7 @@ func (m *Manager) Handler() http.Handler { return rest.NewManager(m.cfg.API, m) 
 // incomplete, and the import would undo a deletion.
 func (m *Manager) Ready() error {
 	if !m.routes.Leads() {
-		return control.ErrNotLeader
+		return route.ErrNotLeader
 	}
 	if err := m.routes.Problem(); err != nil {
 		return err

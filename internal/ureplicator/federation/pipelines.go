@@ -11,7 +11,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/rest"
 )
 
@@ -21,9 +21,9 @@ const termPollInterval = 20 * time.Millisecond
 // Routes are the routes of the deployment, as seen by a controller process.
 type Routes interface {
 	// Entries returns the routes. It does no I/O.
-	Entries() []control.RouteEntry
+	Entries() []route.Entry
 	// Add adds a route, and returns when this process has started it.
-	Add(ctx context.Context, spec control.RouteSpec) error
+	Add(ctx context.Context, spec route.Spec) error
 	// Remove removes a route and keeps its checkpoints.
 	Remove(ctx context.Context, name string) error
 	// Problem returns the reason why Entries may be incomplete, or nil. It does no I/O.
@@ -64,10 +64,10 @@ func (ps *pipelines) Term(ctx context.Context, p rest.Pipeline) (*controller.Ter
 			return term, nil
 		}
 		if !ps.routes.Leads() || !backoff.Sleep(ctx, termPollInterval) {
-			return nil, fmt.Errorf("route %s is not running (see `causeway routes list`): %w", routeName(p), control.ErrNotLeader)
+			return nil, fmt.Errorf("route %s is not running (see `causeway routes list`): %w", routeName(p), route.ErrNotLeader)
 		}
 	}
-	return nil, &control.NotFoundError{What: "pipeline", Name: p.String()}
+	return nil, &route.NotFoundError{What: "pipeline", Name: p.String()}
 }
 
 func (ps *pipelines) lock(p rest.Pipeline) (unlock func()) {
@@ -83,9 +83,9 @@ func (ps *pipelines) change(ctx context.Context, p rest.Pipeline, do func(*contr
 	defer ps.lock(p)()
 	isNew := !slices.Contains(ps.Pipelines(), p)
 	if isNew {
-		spec := control.RouteSpec{Name: routeName(p), Source: p.Source, Target: p.Target, OffsetsGroup: offsetsGroup(p)}
-		if err := ps.routes.Add(ctx, spec); errors.Is(err, control.ErrExists) { // not wrapped, because the topic does not exist
-			return &control.InvalidError{
+		spec := route.Spec{Name: routeName(p), Source: p.Source, Target: p.Target, OffsetsGroup: offsetsGroup(p)}
+		if err := ps.routes.Add(ctx, spec); errors.Is(err, route.ErrExists) { // not wrapped, because the topic does not exist
+			return &route.InvalidError{
 				Key:    "pipeline",
 				Value:  p,
 				Reason: "route " + spec.Name + " already exists, with other clusters or offsets",

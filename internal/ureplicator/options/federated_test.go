@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 func TestFederatedOptionsApplyToEachPipeline(t *testing.T) {
@@ -25,13 +25,13 @@ secure.kafka.cluster.servers.b=b:9093
 		"-secure_clusters_set", "b", "-secure_config", f.write("secure.properties", "security.protocol=SSL\n"))
 	require.NoError(t, err)
 	require.Empty(t, s.File.RouteSpecs())
-	route := func(spec control.RouteSpec) (*config.File, error) {
+	fileOf := func(spec route.Spec) (*config.File, error) {
 		one, err := s.File.ForRoute(&spec)
 		require.NoError(t, err)
 		return one, s.Federation.AdaptRoute(one)
 	}
 
-	ab, err := route(control.RouteSpec{Name: "a-b", Source: "a", Target: "b", OffsetsGroup: "ureplicator-a-b"})
+	ab, err := fileOf(route.Spec{Name: "a-b", Source: "a", Target: "b", OffsetsGroup: "ureplicator-a-b"})
 	require.NoError(t, err)
 	require.Equal(t, "zk-a:2181/kafka", ab.OffsetsZooKeeper())
 	require.Equal(t, "ureplicator-a-b", ab.Group())
@@ -41,11 +41,11 @@ secure.kafka.cluster.servers.b=b:9093
 	require.Equal(t, []any{[]string{"b:9093"}, "writer", true}, []any{target.Bootstrap, target.ClientID, target.TLS.On()})
 	require.Equal(t, []string{"latest", "read_uncommitted", mapping}, []string{ab.Route.Start, ab.Route.Isolation, ab.Route.Topics.MappingFile})
 
-	native, err := route(control.RouteSpec{Name: "native", Source: "a", Target: "b", Topics: []string{"x"}, Rename: "a.{topic}"})
+	native, err := fileOf(route.Spec{Name: "native", Source: "a", Target: "b", Topics: []string{"x"}, Rename: "a.{topic}"})
 	require.NoError(t, err)
 	require.Equal(t, "a.{topic}", native.RenamePattern(), "a route that is not a pipeline keeps its own settings")
 
-	_, err = route(control.RouteSpec{Name: "b-a", Source: "b", Target: "a", OffsetsGroup: "ureplicator-b-a"})
+	_, err = fileOf(route.Spec{Name: "b-a", Source: "b", Target: "a", OffsetsGroup: "ureplicator-b-a"})
 	require.ErrorContains(t, err, "kafka.cluster.zkStr.b", "the offsets must not move to another ZooKeeper")
 
 	_, err = f.read("-federated_enabled", "true", "-cluster_config", clusters, "-secure_feature_enabled", "true",

@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -34,11 +33,11 @@ func (d *deposed) Campaign(ctx context.Context, lead func(context.Context, coord
 
 func (d *deposed) State() *coordination.State                        { return d.state }
 func (*deposed) Changed() <-chan struct{}                            { return nil }
-func (*deposed) Create(context.Context, ...coordination.Topic) error { return control.ErrNotLeader }
-func (*deposed) Write(context.Context, []coordination.Topic) error   { return control.ErrNotLeader }
-func (*deposed) Drop(context.Context, ...string) error               { return control.ErrNotLeader }
-func (*deposed) Drain(context.Context, string, bool) error           { return control.ErrNotLeader }
-func (*deposed) SetBalancing(context.Context, bool) error            { return control.ErrNotLeader }
+func (*deposed) Create(context.Context, ...coordination.Topic) error { return route.ErrNotLeader }
+func (*deposed) Write(context.Context, []coordination.Topic) error   { return route.ErrNotLeader }
+func (*deposed) Drop(context.Context, ...string) error               { return route.ErrNotLeader }
+func (*deposed) Drain(context.Context, string, bool) error           { return route.ErrNotLeader }
+func (*deposed) SetBalancing(context.Context, bool) error            { return route.ErrNotLeader }
 
 // uReplicator's clients retry after 503, but not after 500.
 func TestRequestToADeposedLeaderIsUnavailable(t *testing.T) {
@@ -76,7 +75,7 @@ func TestRequestToADeposedLeaderIsUnavailable(t *testing.T) {
 }
 
 func TestUnknownPathAndMethodAreRejectedWithoutLeader(t *testing.T) {
-	c := NewController(Config{}, func() (*controller.Term, error) { return nil, control.ErrNotLeader }, hclog.NewNullLogger())
+	c := NewController(Config{}, func() (*controller.Term, error) { return nil, route.ErrNotLeader }, hclog.NewNullLogger())
 	for _, row := range []struct {
 		method, path string
 		code         int

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // ManagerConfig has the settings of uReplicator's manager that affect its responses.
@@ -28,19 +28,19 @@ func (c ManagerConfig) Allows(p Pipeline) bool {
 
 // Federation is the deployment that the manager's API controls.
 type Federation interface {
-	// Ready returns the reason why this process cannot serve requests, such as control.ErrNotLeader, or nil.
+	// Ready returns the reason why this process cannot serve requests, such as route.ErrNotLeader, or nil.
 	Ready() error
 	// Problem returns the reason why the deployment is unhealthy, or nil. It does no I/O.
 	Problem() error
 	// Pipelines returns the pipelines that have a route, in sorted order. It does no I/O.
 	Pipelines() []Pipeline
-	// Term returns the leader's term for the route of a pipeline. The error matches control.ErrNotFound if there is no
-	// such route, and control.ErrNotLeader if the route is not running.
+	// Term returns the leader's term for the route of a pipeline. The error matches route.ErrNotFound if there is no
+	// such route, and route.ErrNotLeader if the route is not running.
 	Term(ctx context.Context, p Pipeline) (*controller.Term, error)
-	// AddTopic starts mirroring a topic, and adds the pipeline's route if necessary. Errors: control.ErrAbsent and
-	// control.ErrExists.
+	// AddTopic starts mirroring a topic, and adds the pipeline's route if necessary. Errors: route.ErrAbsent and
+	// route.ErrExists.
 	AddTopic(ctx context.Context, p Pipeline, topic string) error
-	// RemovePipeline removes the route of a pipeline. Errors: control.ErrNotFound and *NotEmptyError.
+	// RemovePipeline removes the route of a pipeline. Errors: route.ErrNotFound and *NotEmptyError.
 	RemovePipeline(ctx context.Context, p Pipeline) error
 	// UpdateSettings changes the stored settings and returns the result. It may call change more than once.
 	UpdateSettings(ctx context.Context, change func(*ManagerSettings)) (ManagerSettings, error)
@@ -133,7 +133,7 @@ func (m *Manager) terms(ctx context.Context) (map[Pipeline]*controller.Term, err
 		switch term, err := m.federation.Term(ctx, p); {
 		case err == nil:
 			terms[p] = term
-		case !errors.Is(err, control.ErrNotFound): // otherwise the pipeline has just been removed
+		case !errors.Is(err, route.ErrNotFound): // otherwise the pipeline has just been removed
 			return nil, err
 		}
 	}
@@ -152,7 +152,7 @@ func writeMessagef(w http.ResponseWriter, code int, format string, args ...any) 
 // writeManagerFailure reports that an operation failed. The status is 503 instead of code if a retry can reach a
 // leader.
 func writeManagerFailure(w http.ResponseWriter, err error, code int, operation string) {
-	if errors.Is(err, control.ErrNotLeader) {
+	if errors.Is(err, route.ErrNotLeader) {
 		code = http.StatusServiceUnavailable
 	}
 	writeMessagef(w, code, "%s due to exception: %s", operation, err)

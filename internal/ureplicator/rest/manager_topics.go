@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 var errNoTopic = errors.New("the path has no topic; use /topics/TOPIC with the query parameters src and dst")
@@ -120,11 +120,11 @@ func (m *Manager) postTopic(w http.ResponseWriter, req request) {
 		return
 	}
 	subject := fmt.Sprintf("%s from: %s to: %s", topic, p.Source, p.Target)
-	var absent *control.AbsentError
+	var absent *route.AbsentError
 	switch err := m.federation.AddTopic(req.Context(), p, topic); {
 	case err == nil:
 		writeMessagef(w, http.StatusOK, "Successfully add new topic: %s", subject)
-	case errors.Is(err, control.ErrExists):
+	case errors.Is(err, route.ErrExists):
 		writeMessagef(w, http.StatusOK, "Failed to add new topic: %s, it is already existed!", subject)
 	case errors.As(err, &absent) && absent.Denied == nil: // a missing ACL is reported as an exception, with its reason
 		writeMessagef(w, http.StatusNotFound, "Failed to whitelist new topic: %s, it's not existed in source Kafka cluster!", topic)
@@ -141,7 +141,7 @@ func (m *Manager) putTopic(w http.ResponseWriter, req request) {
 	switch err := m.expand(req, topic, count); {
 	case err == nil:
 		writeMessagef(w, http.StatusOK, "Successfully expand %s", subject)
-	case errors.Is(err, control.ErrNotFound):
+	case errors.Is(err, route.ErrNotFound):
 		writeMessagef(w, http.StatusNotFound, "Topic %s doesn't exist in pipeline %s, abandon expanding topic!", topic, p)
 	default:
 		writeManagerFailure(w, err, http.StatusNotFound, "Failed to expand "+subject)
@@ -192,7 +192,7 @@ func (m *Manager) deleteTopic(w http.ResponseWriter, req request) {
 	switch {
 	case err == nil:
 		writeMessagef(w, http.StatusOK, "Successfully delete topic: %s from %s to %s", topic, p.Source, p.Target)
-	case errors.Is(err, control.ErrNotFound):
+	case errors.Is(err, route.ErrNotFound):
 		writeMessagef(w, http.StatusOK, "Failed to delete not existed topic: %s in pipeline: %s", topic, p)
 	default:
 		operation := fmt.Sprintf("Failed to delete topic: %s from: %s to: %s", topic, p.Source, p.Target)
@@ -205,7 +205,7 @@ func (m *Manager) deletePipeline(w http.ResponseWriter, req request, name string
 	switch err := m.federation.RemovePipeline(req.Context(), p); {
 	case err == nil:
 		writeMessagef(w, http.StatusOK, "Successfully delete pipeline: %s", name)
-	case errors.Is(err, control.ErrNotFound):
+	case errors.Is(err, route.ErrNotFound):
 		writeMessagef(w, http.StatusNotFound, "Failed to delete not existed pipeline: %s", name)
 	default:
 		writeManagerFailure(w, err, http.StatusInternalServerError, "Failed to delete topic: "+name)

@@ -14,7 +14,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/control"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // request is a request to a resource. args holds the path segments after the resource name.
@@ -106,7 +106,7 @@ func writeText(w http.ResponseWriter, code int, format string, args ...any) {
 
 // writeFailure responds 500, or 503 if this process is no longer the leader, so that the client retries.
 func writeFailure(w http.ResponseWriter, err error, format string, args ...any) {
-	if errors.Is(err, control.ErrNotLeader) {
+	if errors.Is(err, route.ErrNotLeader) {
 		noLeader(w)
 		return
 	}

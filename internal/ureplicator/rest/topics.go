@@ -12,7 +12,6 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/lag"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -81,7 +80,7 @@ const topicBodyHint = `; send a body such as {"topic":"orders","numPartitions":6
 var errNoBody = errors.New("the request has no body" + topicBodyHint)
 
 func notANumber(key, value string) error {
-	return &control.InvalidError{Key: key, Value: value, Reason: "must be a whole number"}
+	return &route.InvalidError{Key: key, Value: value, Reason: "must be a whole number"}
 }
 
 // parseTopic parses {"topic":…,"numPartitions":…}.
@@ -129,7 +128,7 @@ func (c *Controller) postTopic(w http.ResponseWriter, req request) {
 		writeException(w, req, err)
 		return
 	case body.partitions < 0:
-		err = &control.InvalidError{
+		err = &route.InvalidError{
 			Key:    "numPartitions",
 			Value:  strconv.Itoa(int(body.partitions)),
 			Reason: "must not be negative",
@@ -140,12 +139,12 @@ func (c *Controller) postTopic(w http.ResponseWriter, req request) {
 	switch {
 	case err == nil:
 		writeText(w, http.StatusOK, "Successfully add new topic: %s", describe(body.topic, body.partitions))
-	case errors.Is(err, control.ErrAbsent):
+	case errors.Is(err, route.ErrAbsent):
 		const text = "Failed to add new topic: %s, it's not exsited in source kafka cluster!" //nolint:misspell // clients parse it as it is
 		writeText(w, http.StatusBadRequest, text, body.topic)
-	case errors.Is(err, control.ErrExists):
+	case errors.Is(err, route.ErrExists):
 		writeText(w, http.StatusNotFound, "Failed to add new topic: %s, it is already existed!", body.topic)
-	case errors.Is(err, control.ErrInvalid), errors.Is(err, control.ErrNoSource):
+	case errors.Is(err, route.ErrInvalid), errors.Is(err, route.ErrNoSource):
 		writeException(w, req, err)
 	default:
 		writeFailure(w, err, "Failed to add new topic, with exception: %s", err)
@@ -160,7 +159,7 @@ func (*Controller) putTopic(w http.ResponseWriter, req request) {
 	switch {
 	case err == nil:
 		writeText(w, http.StatusOK, "Successfully expand topic: %s", describe(body.topic, body.partitions))
-	case errors.Is(err, control.ErrNotFound):
+	case errors.Is(err, route.ErrNotFound):
 		writeText(w, http.StatusNotFound, "Failed to expand topic, topic: %s is not existed!", body.topic)
 	default:
 		writeFailure(w, err, "Failed to expand topic, with exception: %s", err)
@@ -176,7 +175,7 @@ func (*Controller) deleteTopic(w http.ResponseWriter, req request) {
 	switch err := req.term.Delete(req.Context(), name); {
 	case err == nil:
 		writeText(w, http.StatusOK, "Successfully finished delete topic: %s", name)
-	case errors.Is(err, control.ErrNotFound):
+	case errors.Is(err, route.ErrNotFound):
 		writeText(w, http.StatusNotFound, "Failed to delete not existed topic: %s", name)
 	default:
 		writeFailure(w, err, "Failed to delete topic: %s, with exception: %s", name, err)
@@ -198,12 +197,12 @@ func (c *Controller) getHealth(w http.ResponseWriter, req request) {
 func (c *Controller) getValidation(w http.ResponseWriter, req request) {
 	if req.arg(0) == "srcKafka" {
 		d := controller.Discrepancy{}
-		err := control.ErrNoSource
+		err := route.ErrNoSource
 		if c.cfg.UseSource {
 			d, err = req.term.Compare(req.Context())
 		}
 		switch {
-		case errors.Is(err, control.ErrNoSource):
+		case errors.Is(err, route.ErrNoSource):
 			writeText(w, http.StatusOK, "SrcKafkaValidationManager is not been initialized!")
 		case err != nil:
 			writeFailure(w, err, "Failed to compare with the source kafka cluster, with exception: %s", err)
@@ -332,9 +331,9 @@ func (*Controller) postBlacklist(w http.ResponseWriter, req request) {
 	switch {
 	case err == nil:
 		writeText(w, http.StatusOK, "OK")
-	case errors.Is(err, control.ErrAlready):
+	case errors.Is(err, route.ErrAlready):
 		writeText(w, http.StatusBadRequest, "Topic %s, partition %d already set %s", topic, n, state)
-	case errors.Is(err, control.ErrNotFound):
+	case errors.Is(err, route.ErrNotFound):
 		writeText(w, http.StatusBadRequest, "Topic %s, partition %d not exists in current route.", topic, n)
 	default:
 		writeFailure(w, err, "%s", err)

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -61,7 +60,7 @@ func (c *Controller) postInstance(w http.ResponseWriter, req request) {
 	worker := req.arg(0)
 	if worker == "" {
 		switch _, err := req.term.Rebalance(req.Context()); {
-		case errors.Is(err, control.ErrNotLeader):
+		case errors.Is(err, route.ErrNotLeader):
 			noLeader(w)
 			return
 		case err != nil:
@@ -93,7 +92,7 @@ func (c *Controller) deleteInstance(w http.ResponseWriter, req request) {
 }
 
 func (c *Controller) workerError(worker string, err error) string {
-	if errors.Is(err, control.ErrNotFound) {
+	if errors.Is(err, route.ErrNotFound) {
 		return fmt.Sprintf("cluster %s instance %s is not setup yet", c.cfg.Cluster, worker)
 	}
 	return err.Error()
@@ -121,7 +120,7 @@ func (*Controller) postAdmin(w http.ResponseWriter, req request) {
 		return
 	}
 	switch err := req.term.SetBalancing(req.Context(), on); {
-	case errors.Is(err, control.ErrNotLeader):
+	case errors.Is(err, route.ErrNotLeader):
 		noLeader(w)
 		return
 	case err != nil:

@@ -15,7 +15,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
@@ -53,9 +52,9 @@ type cluster struct {
 	balance    bool
 	excluded   map[string]bool
 	pins       map[route.Partition]string
-	settings   map[string]control.Topic // by topic; omits topics without settings
-	unreadable map[string]int32         // topics whose ideal state has become unreadable, with the last readable version
-	warned     map[string]bool          // problems with ideal states that have already been logged
+	settings   map[string]route.TopicSettings // by topic; omits topics without settings
+	unreadable map[string]int32               // topics whose ideal state has become unreadable, with the last readable version
+	warned     map[string]bool                // problems with ideal states that have already been logged
 }
 
 // ownWrite is the latest ideal state of a topic that this leader knows without a watch event. The leader either wrote
@@ -96,7 +95,7 @@ func newCluster(t *helix.Term, name helix.Cluster, log hclog.Logger) *cluster {
 		balance:    true,
 		excluded:   map[string]bool{},
 		pins:       map[route.Partition]string{},
-		settings:   map[string]control.Topic{},
+		settings:   map[string]route.TopicSettings{},
 		unreadable: map[string]int32{},
 		warned:     map[string]bool{},
 	}
@@ -448,7 +447,7 @@ func (c *cluster) Create(ctx context.Context, topics ...coordination.Topic) erro
 		err := c.term.Admin().AddResource(ctx, ideal)
 		if errors.Is(err, helix.ErrExists) {
 			c.reread(ctx, ideal)
-			return &control.ExistsError{Topic: ideal.Resource()}
+			return &route.ExistsError{Topic: ideal.Resource()}
 		}
 		return translate(err)
 	})
@@ -458,7 +457,7 @@ func (c *cluster) Create(ctx context.Context, topics ...coordination.Topic) erro
 func (c *cluster) Write(ctx context.Context, topics []coordination.Topic) error {
 	return c.each(ctx, topics, func(ctx context.Context, ideal *helix.IdealState) error {
 		err := translate(c.term.Admin().SetIdealState(ctx, ideal))
-		if errors.Is(err, control.ErrConflict) {
+		if errors.Is(err, route.ErrConflict) {
 			c.reread(ctx, ideal)
 		}
 		return err
@@ -549,7 +548,7 @@ func (c *cluster) Drain(ctx context.Context, worker string, on bool) error {
 	}
 	err := change(ctx, worker, drainTag)
 	if errors.Is(err, helix.ErrNotFound) {
-		return &control.NotFoundError{What: "worker", Name: worker}
+		return &route.NotFoundError{What: "worker", Name: worker}
 	}
 	if err != nil {
 		return translate(err)
@@ -615,15 +614,15 @@ func (c *cluster) Reset(ctx context.Context, worker, topic string, partitions ..
 	return translate(err)
 }
 
-// translate maps Helix errors to the errors of package control.
+// translate maps Helix errors to the errors of package route.
 func translate(err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, helix.ErrDeposed), errors.Is(err, helix.ErrExpired), errors.Is(err, helix.ErrClosed):
-		return fmt.Errorf("%w: %w", control.ErrNotLeader, err)
+		return fmt.Errorf("%w: %w", route.ErrNotLeader, err)
 	case errors.Is(err, helix.ErrBadVersion), errors.Is(err, helix.ErrNotFound):
-		return fmt.Errorf("%w: %w", control.ErrConflict, err)
+		return fmt.Errorf("%w: %w", route.ErrConflict, err)
 	}
 	return err
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -175,7 +174,7 @@ func TestUnreadableIdealStateIsKeptAndBlocksNoOtherTopic(t *testing.T) {
 	term := r.start(t)
 	r.join(t, "w_1")
 	testkit.AwaitTrue(t, func() bool { return term.State().Workers["w_1"].Usable() })
-	var invalid *control.InvalidError
+	var invalid *route.InvalidError
 	require.ErrorAs(t, term.Expand(ctx, "before", 2), &invalid, "as discovery does")
 	require.ErrorAs(t, term.Add(ctx, "before", 2), &invalid)
 	require.ErrorAs(t, term.Move(ctx, part("before", 0), "w_1"), &invalid)
@@ -256,8 +255,8 @@ func TestFormerLeaderCannotExcludeTopics(t *testing.T) {
 	require.NoError(t, err)
 	_, err = r.session.Set(ctx, at, text, helix.AnyVersion) // simulates the next leader
 	require.NoError(t, err)
-	require.ErrorIs(t, term.Exclude(ctx, "x", true), control.ErrNotLeader)
-	require.ErrorIs(t, term.Exclude(ctx, "before", false), control.ErrNotLeader)
+	require.ErrorIs(t, term.Exclude(ctx, "x", true), route.ErrNotLeader)
+	require.ErrorIs(t, term.Exclude(ctx, "before", false), route.ErrNotLeader)
 	names, err := r.session.Children(ctx, r.cluster.Root()+"/BLACKLISTED_TOPICS", nil)
 	require.NoError(t, err)
 	require.Equal(t, []string{"before"}, names)
@@ -313,7 +312,7 @@ func TestOthersWritesAreSeenAndNotUndone(t *testing.T) {
 	require.NoError(t, term.Exclude(ctx, "x", false))
 	require.NoError(t, term.Delete(ctx, "orders"))
 	require.NoError(t, term.Add(ctx, "orders", 1), "a topic may be added again at once")
-	require.ErrorIs(t, term.Drain(ctx, "nosuch", true), control.ErrNotFound)
+	require.ErrorIs(t, term.Drain(ctx, "nosuch", true), route.ErrNotFound)
 }
 
 // Regression test: it must be possible to move a partition to a worker that was just enabled. A late watch event may
@@ -441,7 +440,7 @@ func TestSettingsAndCommandsAreStoredInZooKeeper(t *testing.T) {
 	term := r.start(t)
 	require.NoError(t, term.Add(ctx, "orders", 2))
 	require.NoError(t, term.PauseTopic(ctx, "orders", true))
-	require.NoError(t, term.LimitPartition(ctx, part("orders", 1), control.Limits{RecordsPerSecond: 5}))
+	require.NoError(t, term.LimitPartition(ctx, part("orders", 1), route.Limits{RecordsPerSecond: 5}))
 	record, _, err := r.session.GetRecord(ctx, r.cluster.Property("causeway", "topics", "orders"), nil)
 	require.NoError(t, err)
 	require.Equal(t, "orders", record.ID)
@@ -476,15 +475,15 @@ func TestSettingsAndCommandsAreStoredInZooKeeper(t *testing.T) {
 	require.False(t, pending, "a topic that is added again starts without commands")
 	_, err = r.session.Set(ctx, r.cluster.Property("causeway", "epoch"), nil, helix.AnyVersion) // simulates an election
 	require.NoError(t, err)
-	require.ErrorIs(t, r.backend.cluster.Load().Configure(ctx, "late", func(t *control.Topic) { t.Paused = true }), control.ErrNotLeader)
-	require.ErrorIs(t, r.backend.cluster.Load().Command(ctx, part("late", 0), control.Command{}), control.ErrNotLeader)
+	require.ErrorIs(t, r.backend.cluster.Load().Configure(ctx, "late", func(t *route.TopicSettings) { t.Paused = true }), route.ErrNotLeader)
+	require.ErrorIs(t, r.backend.cluster.Load().Command(ctx, part("late", 0), route.Command{}), route.ErrNotLeader)
 }
 
 func part(topic string, p int32) route.Partition { return route.Partition{Topic: topic, Partition: p} }
 
-func offsetSpec(t *testing.T, text string) control.OffsetSpec {
+func offsetSpec(t *testing.T, text string) route.OffsetSpec {
 	t.Helper()
-	p, err := control.ParseOffsetSpec(text)
+	p, err := route.ParseOffsetSpec(text)
 	require.NoError(t, err)
 	return p
 }

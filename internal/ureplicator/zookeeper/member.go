@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
@@ -25,8 +24,8 @@ type Member struct {
 	participant *helix.Participant
 	handler     coordination.Handler // set by Run
 
-	settings   map[string]control.Topic // the settings that were last passed to the handler; only watchSettings uses this field
-	unreadable sync.Map                 // path → version of the records that were logged as unreadable
+	settings   map[string]route.TopicSettings // the settings that were last passed to the handler; only watchSettings uses this field
+	unreadable sync.Map                       // path → version of the records that were logged as unreadable
 
 	mu         sync.Mutex
 	warned     time.Time     // when notSetUp last logged a warning
@@ -155,9 +154,9 @@ func (m *Member) watchSettings(ctx context.Context, s *helix.Session) error {
 			}
 			return err
 		}
-		settings := map[string]control.Topic{}
+		settings := map[string]route.TopicSettings{}
 		for topic, v := range tree.Records() {
-			t, err := control.ReadTopic(v.Record.Simple, v.Record.Map)
+			t, err := route.ReadTopicSettings(v.Record.Simple, v.Record.Map)
 			if err != nil {
 				m.logUnreadable(topicsNode+"/"+topic, v.Version, err)
 				t = m.settings[topic] // an unreadable record must not resume a paused topic

@@ -9,7 +9,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
@@ -30,7 +29,7 @@ func TestForeignResourceIsNotATopic(t *testing.T) {
 // noCommands is a handler that ignores settings and commands.
 type noCommands struct{ coordination.Handler }
 
-func (noCommands) Configure(map[string]control.Topic)                         {}
+func (noCommands) Configure(map[string]route.TopicSettings)                   {}
 func (noCommands) ServeCommands(context.Context, coordination.Commands) error { return nil }
 
 // Regression test: a topic is paused while a worker is disconnected. When the worker rejoins, it must not copy the

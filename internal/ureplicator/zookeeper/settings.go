@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/internal/control"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
@@ -21,9 +20,9 @@ func (c *cluster) readSettings(ctx context.Context) error {
 	if err := tree.Refresh(ctx); err != nil {
 		return fmt.Errorf("read the topic settings: %w", err)
 	}
-	settings := map[string]control.Topic{}
+	settings := map[string]route.TopicSettings{}
 	for topic, v := range tree.Records() {
-		t, err := control.ReadTopic(v.Record.Simple, v.Record.Map)
+		t, err := route.ReadTopicSettings(v.Record.Simple, v.Record.Map)
 		if err != nil {
 			c.log.Warn("skipping unreadable topic settings", "topic", topic, "error", err)
 			continue
@@ -37,10 +36,10 @@ func (c *cluster) readSettings(ctx context.Context) error {
 }
 
 // Configure implements coordination.Cluster.
-func (c *cluster) Configure(ctx context.Context, topic string, change func(*control.Topic)) error {
-	var now control.Topic
+func (c *cluster) Configure(ctx context.Context, topic string, change func(*route.TopicSettings)) error {
+	var now route.TopicSettings
 	err := c.update(ctx, func(r *helix.Record) error {
-		was, err := control.ReadTopic(r.Simple, r.Map)
+		was, err := route.ReadTopicSettings(r.Simple, r.Map)
 		if err != nil {
 			c.log.Warn("replacing unreadable topic settings", "topic", topic, "error", err)
 		}
@@ -90,12 +89,12 @@ func partitionKey(node string, p route.Partition) []string {
 }
 
 // Command implements coordination.Cluster.
-func (c *cluster) Command(ctx context.Context, p route.Partition, command control.Command) error {
+func (c *cluster) Command(ctx context.Context, p route.Partition, command route.Command) error {
 	if err := c.term.Admin().RemoveProperty(ctx, partitionKey(rejectionsNode, p)...); err != nil {
 		return translate(err)
 	}
 	return translate(c.update(ctx, func(r *helix.Record) error {
-		if pending, err := control.ReadCommand(r.Simple); err != nil || command.Replaces(pending) {
+		if pending, err := route.ReadCommand(r.Simple); err != nil || command.Replaces(pending) {
 			command.Write(r.Simple)
 		}
 		return nil
@@ -111,7 +110,7 @@ func (c *cluster) Pending(ctx context.Context) ([]coordination.Command, error) {
 }
 
 // AwaitCommand implements coordination.Cluster.
-func (c *cluster) AwaitCommand(ctx context.Context, p route.Partition, command control.Command) (string, error) {
+func (c *cluster) AwaitCommand(ctx context.Context, p route.Partition, command route.Command) (string, error) {
 	session := c.term.Session()
 	for {
 		changed := make(chan struct{})
@@ -172,7 +171,7 @@ func readCommands(ctx context.Context, tree *helix.Subtree, skip func(key string
 	for key, v := range tree.Records() {
 		topic, name, _ := strings.Cut(key, "/")
 		p, partitionErr := partitionOf(helix.Partition{Resource: topic, Name: name})
-		command, err := control.ReadCommand(v.Record.Simple)
+		command, err := route.ReadCommand(v.Record.Simple)
 		if err = errors.Join(partitionErr, err); err != nil {
 			skip(commandsNode+"/"+key, v.Version, err)
 			continue
@@ -183,13 +182,13 @@ func readCommands(ctx context.Context, tree *helix.Subtree, skip func(key string
 }
 
 // SaveFrom implements coordination.Commands.
-func (c *commands) SaveFrom(ctx context.Context, command *coordination.Command, from control.Epoch) error {
+func (c *commands) SaveFrom(ctx context.Context, command *coordination.Command, from route.ProducerEpoch) error {
 	at := c.path(commandsNode, command.Partition)
 	record, _, err := c.session.GetRecord(ctx, at, nil) // read the record first, to keep its other fields
 	if err != nil {
 		return translate(err)
 	}
-	control.Command{To: command.To, From: &from}.Write(record.Simple)
+	route.Command{To: command.To, From: &from}.Write(record.Simple)
 	data, err := record.Encode()
 	if err != nil {
 		return err

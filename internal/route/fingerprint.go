@@ -1,4 +1,4 @@
-package control
+package route
 
 import (
 	"maps"
@@ -62,8 +62,8 @@ func FingerprintKey(topic string) string { return fingerprintPrefix + topic }
 // IsFingerprint reports whether a key of the settings holds a fingerprint.
 func IsFingerprint(key string) bool { return strings.HasPrefix(key, fingerprintPrefix) }
 
-// Published returns the fingerprints in the settings of a route. The caller must not change the digests.
-func Published(settings map[string]Topic) Fingerprints {
+// PublishedFingerprints returns the fingerprints in the settings of a route. The caller must not change the digests.
+func PublishedFingerprints(settings map[string]TopicSettings) Fingerprints {
 	all := Fingerprints{}
 	for key, t := range settings {
 		if topic, found := strings.CutPrefix(key, fingerprintPrefix); found && len(t.Digests) > 0 {

@@ -1,4 +1,4 @@
-package control
+package route
 
 import (
 	"encoding/json"
@@ -37,9 +37,9 @@ func anyLimits(t *rapid.T) Limits {
 	return Limits{RecordsPerSecond: rate.Draw(t, "records"), BytesPerSecond: rate.Draw(t, "bytes")}
 }
 
-func anyTopic(t *rapid.T) Topic {
+func anyTopic(t *rapid.T) TopicSettings {
 	one := func() Settings { return Settings{Paused: rapid.Bool().Draw(t, "paused"), Limits: anyLimits(t)} }
-	topic := Topic{Settings: one()}
+	topic := TopicSettings{Settings: one()}
 	for range rapid.IntRange(0, 4).Draw(t, "partitions") {
 		topic.Set(rapid.Int32Range(0, math.MaxInt32).Draw(t, "partition"), one())
 	}
@@ -56,7 +56,7 @@ func TestSettingsRoundTrip(t *testing.T) {
 		for range 2 { // the second write must replace the first completely
 			want := anyTopic(t)
 			want.Write(simple, parts)
-			got, err := ReadTopic(simple, parts)
+			got, err := ReadTopicSettings(simple, parts)
 			require.NoError(t, err)
 			if len(got.Partitions) == 0 {
 				got.Partitions = nil
@@ -65,11 +65,11 @@ func TestSettingsRoundTrip(t *testing.T) {
 
 			text, err := json.Marshal(want)
 			require.NoError(t, err)
-			var again Topic
+			var again TopicSettings
 			require.NoError(t, json.Unmarshal(text, &again))
 			require.Equal(t, want, again)
 		}
-		Topic{}.Write(simple, parts)
+		TopicSettings{}.Write(simple, parts)
 		require.Equal(t, map[string]string{"replicas": "2"}, simple)
 		require.Equal(t, map[string]map[string]string{"x": {"paused": "what"}, "3": {"pinned": "w1"}}, parts)
 	})
@@ -77,19 +77,19 @@ func TestSettingsRoundTrip(t *testing.T) {
 
 func TestInvalidSettingsAreReported(t *testing.T) {
 	t.Parallel()
-	_, err := ReadTopic(map[string]string{"paused": "perhaps", "records_per_second": "-1"}, map[string]map[string]string{"4": {"bytes_per_second": "much"}})
+	_, err := ReadTopicSettings(map[string]string{"paused": "perhaps", "records_per_second": "-1"}, map[string]map[string]string{"4": {"bytes_per_second": "much"}})
 	for _, want := range []string{"paused: perhaps:", "records_per_second: -1:", "partition 4: bytes_per_second: much:"} {
 		require.ErrorContains(t, err, want)
 	}
 	require.Error(t, Limits{BytesPerSecond: math.NaN()}.Validate())
 	require.Error(t, Limits{BytesPerSecond: math.Inf(1)}.Validate())
-	require.Error(t, Topic{Partitions: map[int32]Settings{-1: {}}}.Validate())
-	require.NoError(t, Topic{}.Validate())
+	require.Error(t, TopicSettings{Partitions: map[int32]Settings{-1: {}}}.Validate())
+	require.NoError(t, TopicSettings{}.Validate())
 }
 
 func TestPartitionIsPausedByItselfOrWithItsTopic(t *testing.T) {
 	t.Parallel()
-	var topic Topic
+	var topic TopicSettings
 	require.True(t, topic.IsZero())
 	topic.Set(1, Settings{Paused: true})
 	other := topic.Clone()
@@ -107,7 +107,7 @@ func TestCommandRoundTrip(t *testing.T) {
 	t.Parallel()
 	earliest, at := OffsetSpec{}, OffsetSpec{"2026-01-02T03:04:05Z"}
 	simple := map[string]string{"kept": "yes"}
-	for _, want := range []Command{{To: &at, From: &Epoch{ProducerID: 4001, Epoch: 3}}, {To: &earliest, From: &Epoch{ProducerID: -1, Epoch: -1}}, {To: &earliest}, {}} {
+	for _, want := range []Command{{To: &at, From: &ProducerEpoch{ProducerID: 4001, Epoch: 3}}, {To: &earliest, From: &ProducerEpoch{ProducerID: -1, Epoch: -1}}, {To: &earliest}, {}} {
 		want.Write(simple)
 		got, err := ReadCommand(simple)
 		require.NoError(t, err)

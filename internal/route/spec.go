@@ -1,6 +1,6 @@
-package control
+package route
 
-// Values of RouteEntry.Origin.
+// Values of Entry.Origin.
 const (
 	OriginFile = "file" // the configuration file or the flags
 	OriginAPI  = "api"  // added at run time
@@ -20,12 +20,12 @@ const (
 	ShareAll  Share = "all"  // the route's name selects the reverse direction, and the forward direction is not listed
 )
 
-// RouteSpec defines a route that is added at run time, or the reverse direction of any route. In that case, the name has
-// route.ReverseSuffix, the clusters are exchanged, and the other fields are those of the route.
+// Spec defines a route that is added at run time, or the reverse direction of any route. In that case, the name has
+// ReverseSuffix, the clusters are exchanged, and the other fields are those of the route.
 //
 // It is stored in the coordination backend, so it must never hold an address, a file path or a credential: each process
 // looks up the cluster names in its own configuration.
-type RouteSpec struct {
+type Spec struct {
 	Name   string `json:"name"`
 	Source string `json:"source"` // the name of a cluster
 	Target string `json:"target"` // the name of a cluster
@@ -50,9 +50,9 @@ type RouteSpec struct {
 	FoundOn string `json:"-"`
 }
 
-// RouteEntry describes one route of a deployment.
-type RouteEntry struct {
-	RouteSpec
+// Entry describes one route of a deployment.
+type Entry struct {
+	Spec
 
 	Origin string `json:"origin"`
 }

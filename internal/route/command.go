@@ -1,4 +1,4 @@
-package control
+package route
 
 import (
 	"cmp"
@@ -6,8 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Command is an operator's request for one partition: either reset its offset, or retry mirroring it. The worker that
@@ -19,7 +17,7 @@ type Command struct {
 	// From is the partition's producer epoch before the offset reset. A worker sets From when it first attempts the
 	// reset; until then From is nil. If the partition's current epoch differs from From, the reset has already been
 	// applied.
-	From *Epoch
+	From *ProducerEpoch
 }
 
 // String returns a human-readable description.
@@ -34,29 +32,29 @@ func (c Command) String() string {
 // reset also retries the partition.
 func (c Command) Replaces(pending Command) bool { return c.To != nil || pending.To == nil }
 
-// Epoch is a producer ID and epoch of a partition. Within one epoch, the checkpoint only moves forward.
-type Epoch struct {
+// ProducerEpoch is a producer ID and epoch of a partition. Within one epoch, the checkpoint only moves forward.
+type ProducerEpoch struct {
 	ProducerID int64
 	Epoch      int16
 }
 
 // String returns id/epoch, which is also the stored format.
-func (e Epoch) String() string {
+func (e ProducerEpoch) String() string {
 	return strconv.FormatInt(e.ProducerID, 10) + "/" + strconv.Itoa(int(e.Epoch))
 }
 
-func parseEpoch(text string) (Epoch, error) {
+func parseEpoch(text string) (ProducerEpoch, error) {
 	id, epoch, _ := strings.Cut(text, "/")
 	n, err := strconv.ParseInt(id, 10, 64)
 	m, err2 := strconv.ParseInt(epoch, 10, 16)
 	if err = errors.Join(err, err2); err != nil {
-		return Epoch{}, &InvalidError{
+		return ProducerEpoch{}, &InvalidError{
 			Key:    fieldFrom,
 			Value:  text,
 			Reason: "must be a producer ID and an epoch, such as 4001/0",
 		}
 	}
-	return Epoch{ProducerID: n, Epoch: int16(m)}, nil
+	return ProducerEpoch{ProducerID: n, Epoch: int16(m)}, nil
 }
 
 // The field names and values of a stored command.
@@ -115,21 +113,21 @@ type OffsetSpec struct {
 
 // The keywords that specify the log start offset and the end offset.
 const (
-	Earliest = "earliest"
-	Latest   = "latest"
+	OffsetEarliest = "earliest"
+	OffsetLatest   = "latest"
 )
 
-// Target is the keyword for resuming where the target partition ends. The worker finds the last record that was copied
+// OffsetTarget is the keyword for resuming where the target partition ends. The worker finds the last record that was copied
 // to the target, and continues with the next source record.
-const Target = "target"
+const OffsetTarget = "target"
 
 // ParseOffsetSpec parses earliest, latest, target, an offset, or an RFC 3339 time. The error is an *InvalidError with
 // the key "to".
 func ParseOffsetSpec(text string) (OffsetSpec, error) {
 	switch text {
-	case Earliest:
+	case OffsetEarliest:
 		return OffsetSpec{}, nil
-	case Latest, Target:
+	case OffsetLatest, OffsetTarget:
 		return OffsetSpec{text}, nil
 	}
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
@@ -150,17 +148,17 @@ func ParseOffsetSpec(text string) (OffsetSpec, error) {
 }
 
 // String returns the format that ParseOffsetSpec accepts.
-func (p OffsetSpec) String() string { return cmp.Or(p.text, Earliest) }
+func (p OffsetSpec) String() string { return cmp.Or(p.text, OffsetEarliest) }
 
 // Offset returns the offset if p specifies an exact offset.
-func (p OffsetSpec) Offset() (at route.Offset, ok bool) {
+func (p OffsetSpec) Offset() (at Offset, ok bool) {
 	n, err := strconv.ParseInt(p.text, 10, 64)
-	return route.Offset(n), err == nil
+	return Offset(n), err == nil
 }
 
 // IsTarget reports whether p is the keyword "target", which means: resume after the last record that the target
 // partition has.
-func (p OffsetSpec) IsTarget() bool { return p.text == Target }
+func (p OffsetSpec) IsTarget() bool { return p.text == OffsetTarget }
 
 // Timestamp returns the timestamp for a ListOffsets request: -2 for "earliest", -1 for "latest", or Unix milliseconds
 // for a time. It also returns -2 for an exact offset and for the keyword "target".
@@ -169,7 +167,7 @@ func (p OffsetSpec) Timestamp() int64 {
 	if at, err := time.Parse(time.RFC3339, p.text); err == nil {
 		return max(at.UnixMilli(), 0) // negative timestamps have special meanings in ListOffsets
 	}
-	if p.text == Latest {
+	if p.text == OffsetLatest {
 		return latest
 	}
 	return earliest

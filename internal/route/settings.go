@@ -1,4 +1,4 @@
-package control
+package route
 
 import (
 	"errors"
@@ -34,9 +34,9 @@ type Settings struct {
 	Limits Limits `json:"limits"`
 }
 
-// Topic holds the settings of a topic and its partitions. The zero value has no effect. Clone a shared Topic before
+// TopicSettings holds the settings of a topic and its partitions. The zero value has no effect. Clone a shared Topic before
 // modifying it.
-type Topic struct {
+type TopicSettings struct {
 	Settings
 
 	Partitions map[int32]Settings `json:"partitions,omitempty"` // only partitions with their own settings
@@ -44,27 +44,29 @@ type Topic struct {
 }
 
 // IsPaused reports whether a partition or its topic is paused.
-func (t Topic) IsPaused(partition int32) bool { return t.Paused || t.Partitions[partition].Paused }
+func (t TopicSettings) IsPaused(partition int32) bool {
+	return t.Paused || t.Partitions[partition].Paused
+}
 
 // IsZero reports whether neither the topic nor any of its partitions has settings.
-func (t Topic) IsZero() bool {
+func (t TopicSettings) IsZero() bool {
 	return t.Settings == Settings{} && len(t.Partitions)+len(t.Digests) == 0
 }
 
 // Equal reports whether t and u have the same settings.
-func (t Topic) Equal(u Topic) bool {
+func (t TopicSettings) Equal(u TopicSettings) bool {
 	return t.Settings == u.Settings && maps.Equal(t.Partitions, u.Partitions) && maps.Equal(t.Digests, u.Digests)
 }
 
 // Clone returns a deep copy.
-func (t Topic) Clone() Topic {
+func (t TopicSettings) Clone() TopicSettings {
 	t.Partitions = maps.Clone(t.Partitions)
 	t.Digests = maps.Clone(t.Digests)
 	return t
 }
 
 // Set replaces the settings of a partition; the zero value removes them. It modifies t, so clone a shared Topic first.
-func (t *Topic) Set(partition int32, s Settings) {
+func (t *TopicSettings) Set(partition int32, s Settings) {
 	if s == (Settings{}) {
 		delete(t.Partitions, partition)
 		return
@@ -76,12 +78,12 @@ func (t *Topic) Set(partition int32, s Settings) {
 }
 
 // Pause pauses or resumes one partition and keeps its rate limits. It modifies t, so clone a shared Topic first.
-func (t *Topic) Pause(partition int32, on bool) {
+func (t *TopicSettings) Pause(partition int32, on bool) {
 	t.Set(partition, Settings{Paused: on, Limits: t.Partitions[partition].Limits})
 }
 
 // Validate returns an *InvalidError for each invalid value.
-func (t Topic) Validate() error {
+func (t TopicSettings) Validate() error {
 	errs := []error{t.Limits.Validate()}
 	for p, s := range t.Partitions {
 		if p < 0 {
@@ -104,7 +106,7 @@ const (
 )
 
 // Write stores the settings in the simple and map fields of a ZNRecord. Zero values are omitted.
-func (t Topic) Write(simple map[string]string, parts map[string]map[string]string) {
+func (t TopicSettings) Write(simple map[string]string, parts map[string]map[string]string) {
 	t.write(simple)
 	delete(parts, fieldDigests)
 	if len(t.Digests) > 0 {
@@ -141,9 +143,9 @@ func (s Settings) write(fields map[string]string) {
 
 func formatRate(rate float64) string { return strconv.FormatFloat(rate, 'f', -1, 64) }
 
-// ReadTopic parses the fields that Write has stored. The error lists all invalid fields.
-func ReadTopic(simple map[string]string, parts map[string]map[string]string) (Topic, error) {
-	t := Topic{Digests: parts[fieldDigests]}
+// ReadTopicSettings parses the fields that Write has stored. The error lists all invalid fields.
+func ReadTopicSettings(simple map[string]string, parts map[string]map[string]string) (TopicSettings, error) {
+	t := TopicSettings{Digests: parts[fieldDigests]}
 	var errs []error
 	var err error
 	if t.Settings, err = readSettings(simple); err != nil {
