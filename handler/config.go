@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 // The values of Config.PartitionMismatch.
@@ -59,7 +59,7 @@ type Limits struct {
 	// RecordsPerSecond is the maximum number of records fetched per second; 0 = no limit.
 	RecordsPerSecond float64 `yaml:"records_per_second"`
 	// BytesPerSecond is the maximum number of compressed bytes fetched per second; 0 = no limit.
-	BytesPerSecond conf.Bytes `yaml:"bytes_per_second"`
+	BytesPerSecond yamlconf.Bytes `yaml:"bytes_per_second"`
 }
 
 // FilterConfig keeps the records that match all of its conditions and drops the others.

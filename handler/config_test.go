@@ -5,13 +5,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 func TestConfigFromYAML(t *testing.T) {
 	t.Parallel()
 	got := DefaultConfig()
-	require.NoError(t, conf.Decode([]byte(`
+	require.NoError(t, yamlconf.Decode([]byte(`
 rename: "{source}.{topic}"
 mapping: {a: b}
 mapping_file:
@@ -29,7 +29,7 @@ overrides:
 		}},
 	}, got)
 	require.NoError(t, got.Validate())
-	err := conf.Decode([]byte("overrides: {orders: {filter: {headers: {name: x}}}}"), &got, nil)
+	err := yamlconf.Decode([]byte("overrides: {orders: {filter: {headers: {name: x}}}}"), &got, nil)
 	require.ErrorContains(t, err, "overrides.orders.filter.headers")
 	require.ErrorContains(t, err, `"header"`, "the suggested key")
 }

@@ -16,10 +16,10 @@ import (
 
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -71,12 +71,12 @@ func newRollout(t *testing.T, topics ...string) *rollout {
 func (d *rollout) file(edits ...fileEdit) *config.File {
 	f := config.DefaultForRun()
 	f.Route.Source.Bootstrap, f.Route.Target.Bootstrap, f.Server.Listen = d.source.ListenAddrs(), d.target.ListenAddrs(), "127.0.0.1:0"
-	f.Route.Topics.Overrides, f.Worker.CommitInterval = map[string]handler.TopicConfig{}, conf.Duration(50*time.Millisecond)
+	f.Route.Topics.Overrides, f.Worker.CommitInterval = map[string]handler.TopicConfig{}, yamlconf.Duration(50*time.Millisecond)
 	for _, change := range edits {
 		change(&f)
 	}
 	f.SelectBackend()
-	f.Coordination.SessionTimeout = conf.Duration(testkit.Timeout) // a stall of the machine must not change the leader
+	f.Coordination.SessionTimeout = yamlconf.Duration(testkit.Timeout) // a stall of the machine must not change the leader
 	return &f
 }
 

@@ -12,10 +12,10 @@ import (
 
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -37,7 +37,7 @@ func startLiveMirror(t *testing.T) *liveMirror {
 	f, prog := unreachable(t), bothRoles()
 	f.Route.Source.Bootstrap = source.ListenAddrs()
 	f.Route.Target.Bootstrap = target.ListenAddrs()
-	f.Route.TransactionStallTimeout = conf.Duration(time.Hour)
+	f.Route.TransactionStallTimeout = yamlconf.Duration(time.Hour)
 	prog.Log = f.Logger("causeway", t.Output())
 	p, err := launch(t, f, prog)
 	require.NoError(t, err)
@@ -123,7 +123,7 @@ func TestEveryReloadableKeyTakesEffect(t *testing.T) {
 		"route.transaction_stall_timeout": {
 			func(m *liveMirror, f *config.File) {
 				m.onSource.Begin("orders", "held back")
-				f.Route.TransactionStallTimeout = conf.Duration(time.Millisecond)
+				f.Route.TransactionStallTimeout = yamlconf.Duration(time.Millisecond)
 			},
 			func(m *liveMirror) bool {
 				return status.Has(m.partition("orders").Conditions, status.TransactionStalled)

@@ -13,8 +13,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/cli/check"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 // checkCommand implements `causeway check`, the read-only preflight check of a mirror.
@@ -44,7 +44,7 @@ func newCheck(stdout, stderr io.Writer) *cobra.Command {
 
 func (c *checkCommand) run(ctx context.Context) error {
 	s, err := c.flags.loadAny()
-	if err = errors.Join(err, config.Positive("--timeout", conf.Duration(c.timeout))); err != nil {
+	if err = errors.Join(err, config.Positive("--timeout", yamlconf.Duration(c.timeout))); err != nil {
 		return err
 	}
 	routes, err := c.routes.routes(ctx, &s, c.flags.config)

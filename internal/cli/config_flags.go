@@ -12,8 +12,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 // settingFlags holds the flags that override keys of the configuration file. The keys declare their flags in struct tags
@@ -22,7 +22,7 @@ type settingFlags struct {
 	set      *pflag.FlagSet
 	config   string
 	keyFlags []string // the registered flags that load applies
-	readErrs []error  // a *conf.DecodeError for each section whose properties file could not be read
+	readErrs []error  // a *yamlconf.DecodeError for each section whose properties file could not be read
 }
 
 // flagKey is a key with the name of its flag.
@@ -88,9 +88,9 @@ func addKeyFlags(cmd *cobra.Command, names ...string) {
 			set.Bool(name, *field, help)
 		case *int:
 			set.Int(name, *field, help)
-		case *conf.Duration:
+		case *yamlconf.Duration:
 			set.Duration(name, field.Duration(), help)
-		case *conf.Bytes: // parsed later, so that an invalid size is reported together with the other errors
+		case *yamlconf.Bytes: // parsed later, so that an invalid size is reported together with the other errors
 			set.String(name, strings.TrimPrefix(field.String(), "0"), help)
 		case *[]string:
 			set.StringArray(name, nil, help)
@@ -119,10 +119,10 @@ func applyKeyFlags(set *pflag.FlagSet, s *config.File, names ...string) error {
 			*field, _ = set.GetBool(name)
 		case *int:
 			*field, _ = set.GetInt(name)
-		case *conf.Duration:
+		case *yamlconf.Duration:
 			d, _ := set.GetDuration(name)
-			*field = conf.Duration(d)
-		case *conf.Bytes:
+			*field = yamlconf.Duration(d)
+		case *yamlconf.Bytes:
 			if err := field.Set(text); err != nil {
 				errs = append(errs, config.InvalidValue("--"+name, text, withoutValue(err)))
 			}
@@ -213,7 +213,7 @@ func (f *settingFlags) applyCluster(c *cluster.Config, role string) error {
 	file := f.text(role + "-config")
 	properties, err := cluster.LoadProperties(file)
 	if err != nil {
-		f.readErrs = append(f.readErrs, &conf.DecodeError{Key: "route." + role})
+		f.readErrs = append(f.readErrs, &yamlconf.DecodeError{Key: "route." + role})
 		return config.InvalidValue("--"+role+"-config", file, err.Error())
 	}
 	read, err := cluster.FromProperties(c.Name, properties)

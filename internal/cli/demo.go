@@ -10,9 +10,9 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/cli/demo"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 func newDemo(stdout, stderr io.Writer) *cobra.Command {
@@ -70,8 +70,8 @@ func demoSettings(listen string, flags *settingFlags) config.File {
 	for _, t := range demo.Topics() {
 		s.Route.Topics.Include = append(s.Route.Topics.Include, t.Name)
 	}
-	s.Route.Topics.DiscoverInterval = conf.Duration(5 * time.Second)
-	s.Worker.CommitInterval = conf.Duration(time.Second)
+	s.Route.Topics.DiscoverInterval = yamlconf.Duration(5 * time.Second)
+	s.Worker.CommitInterval = yamlconf.Duration(time.Second)
 	s.Server.Listen = listen
 	s.Log.Level = "warn"
 	_ = applyKeyFlags(flags.set, &s, flags.keyFlags...) // only sizes can fail

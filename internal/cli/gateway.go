@@ -29,10 +29,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/clientswitch"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/gateway"
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 // gatewayCommand holds the flags of `causeway gateway`.
@@ -174,32 +174,32 @@ func (p *apiPool) report(ctx context.Context, name string, r *clientswitch.Repor
 
 // gatewayFile is the gateway's configuration file. Its keys are the flag names with _ instead of -.
 type gatewayFile struct {
-	Upstream         []string       `yaml:"upstream"`
-	UpstreamConfig   *string        `yaml:"upstream_config"`
-	TargetUpstream   []string       `yaml:"target_upstream"`
-	TargetConfig     *string        `yaml:"target_upstream_config"`
-	API              *string        `yaml:"api"`
-	TokenFile        *string        `yaml:"token_file"`
-	APICA            *string        `yaml:"api_ca"`
-	Route            *string        `yaml:"route"`
-	State            *string        `yaml:"state"`
-	Listen           *string        `yaml:"listen"`
-	Advertise        *string        `yaml:"advertise"`
-	PortRange        *string        `yaml:"port_range"`
-	BrokerNames      *string        `yaml:"broker_names"`
-	TLSCert          *string        `yaml:"tls_cert"`
-	TLSKey           *string        `yaml:"tls_key"`
-	TLSClientCA      *string        `yaml:"tls_client_ca"`
-	AllowAnonymous   *bool          `yaml:"allow_anonymous_clients"`
-	MaxConnections   *int           `yaml:"max_connections"`
-	PerAddress       *int           `yaml:"max_connections_per_address"`
-	MaxConnectionsOf map[string]int `yaml:"max_connections_of"`
-	MaxInFlight      *int           `yaml:"max_in_flight"`
-	IdleTimeout      *conf.Duration `yaml:"idle_timeout"`
-	DrainTimeout     *conf.Duration `yaml:"drain_timeout"`
-	Metrics          *string        `yaml:"metrics"`
-	LogLevel         *string        `yaml:"log_level"`
-	LogFormat        *string        `yaml:"log_format"`
+	Upstream         []string           `yaml:"upstream"`
+	UpstreamConfig   *string            `yaml:"upstream_config"`
+	TargetUpstream   []string           `yaml:"target_upstream"`
+	TargetConfig     *string            `yaml:"target_upstream_config"`
+	API              *string            `yaml:"api"`
+	TokenFile        *string            `yaml:"token_file"`
+	APICA            *string            `yaml:"api_ca"`
+	Route            *string            `yaml:"route"`
+	State            *string            `yaml:"state"`
+	Listen           *string            `yaml:"listen"`
+	Advertise        *string            `yaml:"advertise"`
+	PortRange        *string            `yaml:"port_range"`
+	BrokerNames      *string            `yaml:"broker_names"`
+	TLSCert          *string            `yaml:"tls_cert"`
+	TLSKey           *string            `yaml:"tls_key"`
+	TLSClientCA      *string            `yaml:"tls_client_ca"`
+	AllowAnonymous   *bool              `yaml:"allow_anonymous_clients"`
+	MaxConnections   *int               `yaml:"max_connections"`
+	PerAddress       *int               `yaml:"max_connections_per_address"`
+	MaxConnectionsOf map[string]int     `yaml:"max_connections_of"`
+	MaxInFlight      *int               `yaml:"max_in_flight"`
+	IdleTimeout      *yamlconf.Duration `yaml:"idle_timeout"`
+	DrainTimeout     *yamlconf.Duration `yaml:"drain_timeout"`
+	Metrics          *string            `yaml:"metrics"`
+	LogLevel         *string            `yaml:"log_level"`
+	LogFormat        *string            `yaml:"log_format"`
 }
 
 // readGatewayFile sets flags from the configuration file. Flags that were set on the command line keep their values.
@@ -234,7 +234,7 @@ func flagValues(field reflect.Value) (values []string) {
 			values = append(values, address+"="+strconv.Itoa(value[address]))
 		}
 		return values
-	case *conf.Duration:
+	case *yamlconf.Duration:
 		return []string{value.Duration().String()}
 	}
 	return []string{fmt.Sprint(field.Elem())}

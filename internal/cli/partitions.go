@@ -16,11 +16,11 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 func newPartitions() *cobra.Command {
@@ -278,7 +278,7 @@ func limitFlags() []string { return []string{"records-per-second", "bytes-per-se
 func (l *limits) flag(cmd *cobra.Command) {
 	names := limitFlags()
 	cmd.Flags().Func(names[0], "limit of `N` records per second; 0 or unset means no limit", number(&l.Records, 0))
-	cmd.Flags().Var((*conf.Bytes)(&l.Bytes), names[1], "limit of `SIZE` bytes per second, such as 10MiB; 0 or unset means no limit")
+	cmd.Flags().Var((*yamlconf.Bytes)(&l.Bytes), names[1], "limit of `SIZE` bytes per second, such as 10MiB; 0 or unset means no limit")
 }
 
 // String describes the limits.
@@ -288,7 +288,7 @@ func (l *limits) String() string {
 		parts = append(parts, human.Count(int64(l.Records))+" records/s")
 	}
 	if l.Bytes > 0 {
-		text := conf.Bytes(l.Bytes).String()
+		text := yamlconf.Bytes(l.Bytes).String()
 		if !strings.HasSuffix(text, "B") { // the size is not a multiple of any unit
 			text += " bytes"
 		}

@@ -16,8 +16,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/causeway-mirror/causeway/controller/cutover"
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 // Exit codes, as docs/reference/commands.md lists them.
@@ -187,7 +187,7 @@ func knownCommand(cmd *cobra.Command, args []string) error {
 			names = append(names, child.Name())
 		}
 	}
-	return fmt.Errorf("unknown command %q%s", args[0], conf.DidYouMean(args[0], names, ""))
+	return fmt.Errorf("unknown command %q%s", args[0], yamlconf.DidYouMean(args[0], names, ""))
 }
 
 func help(cmd *cobra.Command, _ []string) error { return cmd.Help() }

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 const fullFile = `
@@ -59,7 +59,7 @@ func TestFileSetsEverything(t *testing.T) {
 	require.Equal(t, "modulo", s.Route.Topics.PartitionMismatch)
 	require.False(t, s.Route.Topics.Create)
 	require.Equal(t, 10*time.Second, s.Route.Topics.DiscoverInterval.Duration())
-	require.Equal(t, conf.Bytes(512<<20), s.Worker.Memory)
+	require.Equal(t, yamlconf.Bytes(512<<20), s.Worker.Memory)
 	inFlight, err := s.InFlight()
 	require.NoError(t, err)
 	require.Equal(t, int64(8<<20), inFlight)
@@ -73,7 +73,7 @@ func TestFlagsWinOverFile(t *testing.T) {
 		"--create-topics=true", "--source", "x:1, y:2", "--commit-interval", "2s", "--listen", "127.0.0.1:0")
 	require.NoError(t, err)
 	require.Equal(t, []string{"a", "b{1,2}", "c"}, s.Route.Topics.Include)
-	require.Equal(t, conf.Bytes(1<<30), s.Worker.Memory)
+	require.Equal(t, yamlconf.Bytes(1<<30), s.Worker.Memory)
 	require.Equal(t, "latest", s.Route.Start)
 	require.True(t, s.Route.Topics.Create)
 	require.Equal(t, []string{"x:1", "y:2"}, s.Route.Source.Bootstrap)
@@ -93,7 +93,7 @@ func TestDefaultsAreTheDocumentedOnes(t *testing.T) {
 	require.Equal(t, "earliest", s.Route.Start)
 	require.Equal(t, 5*time.Second, s.Worker.CommitInterval.Duration())
 	require.Equal(t, 30*time.Second, s.Worker.ShutdownTimeout.Duration())
-	require.Equal(t, conf.Bytes(256<<20), s.Worker.Memory)
+	require.Equal(t, yamlconf.Bytes(256<<20), s.Worker.Memory)
 	require.True(t, s.Route.Topics.Create)
 }
 

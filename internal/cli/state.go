@@ -11,12 +11,12 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/app/migrate"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/redact"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 func newState(stdout, stderr io.Writer) *cobra.Command {
@@ -36,7 +36,7 @@ func newStateMigrate(stdout, stderr io.Writer) *cobra.Command {
 		RunE: action(func(ctx context.Context) error {
 			from, fromErr := loadFile(fromPath)
 			to, toErr := loadFile(toPath)
-			if err := errors.Join(config.PrefixEach(fromErr, "--from: "), config.PrefixEach(toErr, "--to: "), config.Positive("--timeout", conf.Duration(timeout))); err != nil {
+			if err := errors.Join(config.PrefixEach(fromErr, "--from: "), config.PrefixEach(toErr, "--to: "), config.Positive("--timeout", yamlconf.Duration(timeout))); err != nil {
 				return err
 			}
 			ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -94,7 +94,7 @@ func secureZooKeeper(ctx context.Context, stdout io.Writer, out output, path, ol
 	if err := errors.Join(f.ValidateCoordination(), f.ValidateOffsets()); err != nil {
 		return err
 	}
-	oldPassword, err := conf.SecretOr("", oldPasswordFile)
+	oldPassword, err := yamlconf.SecretOr("", oldPasswordFile)
 	if err != nil {
 		name, cause := redact.SecretFile(oldPasswordFile, err)
 		return config.InvalidValue("--old-password-file", name, cause.Error())

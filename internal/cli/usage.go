@@ -15,8 +15,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 // topicPatterns is the flag --topics of a command that selects some of the mirrored topics. It implements pflag.Value.
@@ -126,7 +126,7 @@ func flagError(cmd *cobra.Command, err error) error {
 		}
 		var known []string
 		cmd.Flags().VisitAll(func(flag *pflag.Flag) { known = append(known, flag.Name) })
-		return fmt.Errorf("--%s: unknown flag%s", name, conf.DidYouMean(name, known, "--"))
+		return fmt.Errorf("--%s: unknown flag%s", name, yamlconf.DidYouMean(name, known, "--"))
 	}
 	if e, ok := errors.AsType[*pflag.ValueRequiredError](err); ok {
 		return fmt.Errorf("--%s: requires a value", e.GetFlag().Name)
@@ -164,7 +164,7 @@ func parseErrorReason(kind string, err error) string {
 // withoutValue returns the reason of a parse error, with the invalid value removed. Use it in messages that already
 // quote the value.
 func withoutValue(err error) string {
-	if invalid, ok := errors.AsType[*conf.ValueError](err); ok {
+	if invalid, ok := errors.AsType[*yamlconf.ValueError](err); ok {
 		return invalid.Reason
 	}
 	return err.Error()

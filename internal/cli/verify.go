@@ -15,11 +15,11 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/cli/verify"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kv/bolt"
 	"github.com/causeway-mirror/causeway/internal/redact"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 	"github.com/causeway-mirror/causeway/offsets/kvstore"
 )
 
@@ -144,7 +144,7 @@ func verifyExit(results ...routeResult) error {
 func (v *verifyCommand) settings(ctx context.Context) ([]*config.File, error) {
 	defaults, _ := v.flags.defaults()
 	s, err := v.flags.loadFor(defaults, validateSettings)
-	errs := []error{err, v.parseFrom(), config.Positive("--timeout", conf.Duration(v.timeout))}
+	errs := []error{err, v.parseFrom(), config.Positive("--timeout", yamlconf.Duration(v.timeout))}
 	if !(v.sample > 0 && v.sample <= 1) {
 		errs = append(errs, config.InvalidValue("--sample", fmt.Sprint(v.sample), "must be more than 0 and at most 1"))
 	}

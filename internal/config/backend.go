@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 // Values of coordination.backend.
@@ -32,7 +32,7 @@ func (f *File) OnZooKeeper() bool { return !f.OnKafka() && !f.OnDisk() }
 // UseKafka selects the Kafka backend and sets the defaults that differ for that backend.
 func (f *File) UseKafka() {
 	f.Coordination.Backend = BackendKafka
-	f.Coordination.SessionTimeout = conf.Duration(10 * time.Second)
+	f.Coordination.SessionTimeout = yamlconf.Duration(10 * time.Second)
 	f.Offsets.Store = StoreKafka
 	f.Controller.Rebalance.SettleTime = 0 // a process that joins gets its share at once
 }

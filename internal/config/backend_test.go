@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 func TestStateDirectoryIsNeverIgnored(t *testing.T) {
@@ -24,7 +24,7 @@ func TestStateDirectoryIsNeverIgnored(t *testing.T) {
 		"offsets: {store: zookeeper}":                                {backend: BackendKafka, invalid: true},
 	} {
 		f := DefaultForRun()
-		require.NoError(t, conf.Decode([]byte(text), &f, nil), text)
+		require.NoError(t, yamlconf.Decode([]byte(text), &f, nil), text)
 		f.SelectBackend()
 		require.Equal(t, want.backend, f.Coordination.Backend, text)
 		require.Equal(t, want.dir, f.Offsets.Dir, text)

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 // ValueError reports an invalid configuration value.
@@ -41,7 +41,7 @@ func DropFollowUpErrors(err, fileErr error) error {
 	var unread []string
 	anything := false
 	_ = mapErrors(fileErr, func(e error) error {
-		keyErr, ok := errors.AsType[*conf.DecodeError](e)
+		keyErr, ok := errors.AsType[*yamlconf.DecodeError](e)
 		if !ok || keyErr.Unknown || keyErr.Key == "" {
 			anything = true
 		} else {
@@ -94,7 +94,7 @@ func alternatives(words []string) string {
 }
 
 // Positive returns an error if d is zero or negative.
-func Positive(key string, d conf.Duration) error {
+func Positive(key string, d yamlconf.Duration) error {
 	if d > 0 {
 		return nil
 	}

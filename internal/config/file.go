@@ -13,7 +13,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/handler"
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/program"
@@ -21,6 +20,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 // File is the configuration of all Causeway programs. docs/reference/configuration.md is generated from the comments on its
@@ -86,7 +86,7 @@ type RouteSettings struct {
 	// transactions, compaction or a filter needs an ACL on the target cluster.
 	PreserveOffsets bool `yaml:"preserve_offsets" fingerprint:"true" flag:"preserve-offsets" help:"give records the same offsets on the target as on the source"`
 	// How long an open transaction on the source may hold back records before the partition is reported as at risk.
-	TransactionStallTimeout conf.Duration `yaml:"transaction_stall_timeout" default:"30s" above:"0s" reload:"worker"`
+	TransactionStallTimeout yamlconf.Duration `yaml:"transaction_stall_timeout" default:"30s" above:"0s" reload:"worker"`
 	// A consumer group on the source to which the mirror [commits its progress](../concepts/lag.md#show-the-lag-in-kafkas-tools), so
 	// that Kafka's tools show its lag. No consumer may use the group. Empty disables the commits.
 	ProgressGroup string `yaml:"progress_group" flag:"progress-group GROUP" help:"commit the mirror's progress to this consumer GROUP on the source, so that Kafka's tools show its lag"`
@@ -136,7 +136,7 @@ type GroupSync struct {
 	// topics are [mirrored up to the time of the commit](../guides/consumer-groups.md#groups-that-write-topics).
 	Outputs map[string][]string `yaml:"outputs"`
 	// How often the offsets are synced. The minimum keeps a typo from overloading the group coordinators.
-	Interval conf.Duration `yaml:"interval" default:"5s" min:"100ms" flag:"sync-interval" help:"how often the offsets of consumer groups are synced"`
+	Interval yamlconf.Duration `yaml:"interval" default:"5s" min:"100ms" flag:"sync-interval" help:"how often the offsets of consumer groups are synced"`
 }
 
 // DeadLetter defines where rejected records are written if a policy in route.on is dead-letter.
@@ -149,7 +149,7 @@ type Limits struct {
 	// The rate in records, for all partitions of a worker together.
 	RecordsPerSecond float64 `yaml:"records_per_second" min:"0" reload:"worker"`
 	// The rate in bytes, for all partitions of a worker together.
-	BytesPerSecond conf.Bytes `yaml:"bytes_per_second" reload:"worker"`
+	BytesPerSecond yamlconf.Bytes `yaml:"bytes_per_second" reload:"worker"`
 }
 
 // Topics selects the topics to mirror and defines their names on the target.
@@ -163,7 +163,7 @@ type Topics struct {
 	// partition_mismatch). If false, the mirror does neither, and discovery skips missing topics unless the workers spill.
 	Create bool `yaml:"create" default:"true" flag:"create-topics" help:"create missing topics on the target"`
 	// How often to check the source for new topics and partitions.
-	DiscoverInterval conf.Duration `yaml:"discover_interval" default:"30s" above:"0s"`
+	DiscoverInterval yamlconf.Duration `yaml:"discover_interval" default:"30s" above:"0s"`
 
 	// The replication factor of created topics; 0 or -1 uses the target's default.replication.factor. It does not apply to
 	// the source after a failback.
@@ -192,22 +192,22 @@ type Worker struct {
 	// Number of fetchers per source broker.
 	Fetchers int `yaml:"fetchers" default:"4" min:"1" flag:"fetchers" help:"number of fetchers per source broker"`
 	// The memory limit for the process. One large batch needs the minimum, and each route needs 4MiB.
-	Memory conf.Bytes `yaml:"memory" default:"256MiB" min:"64MiB" flag:"memory SIZE" help:"memory limit for the process, as a SIZE such as 512MiB"`
-	Spill  Spill      `yaml:"spill"`
+	Memory yamlconf.Bytes `yaml:"memory" default:"256MiB" min:"64MiB" flag:"memory SIZE" help:"memory limit for the process, as a SIZE such as 512MiB"`
+	Spill  Spill          `yaml:"spill"`
 	// Maximum in-flight bytes per target broker, or auto to tune it automatically.
 	InFlight string `yaml:"in_flight" default:"auto"`
 	// Maximum size of a Produce request, including all headers; larger batches are split; 0 uses only the broker's
 	// limit.
-	MaxRequestSize conf.Bytes `yaml:"max_request_size" min:"16KiB" max:"64MiB" flag:"max-request-size SIZE" help:"maximum SIZE of a Produce request, including all headers; 0 uses only the broker's limit"`
+	MaxRequestSize yamlconf.Bytes `yaml:"max_request_size" min:"16KiB" max:"64MiB" flag:"max-request-size SIZE" help:"maximum SIZE of a Produce request, including all headers; 0 uses only the broker's limit"`
 	// Whether to merge consecutive small batches; false keeps the batch boundaries of the source.
 	MergeBatches bool `yaml:"merge_batches" default:"true" flag:"merge-batches" help:"merge consecutive small batches; false keeps the batch boundaries of the source"`
 	// How long records may wait to share a request; higher values cost latency and save CPU. The maximum is below
 	// the one second after which a fetcher treats a partition as idle.
-	Linger conf.Duration `yaml:"linger" default:"20ms" min:"0" max:"500ms" flag:"linger" help:"how long records may wait to share a request; 0 gives the lowest latency"`
+	Linger yamlconf.Duration `yaml:"linger" default:"20ms" min:"0" max:"500ms" flag:"linger" help:"how long records may wait to share a request; 0 gives the lowest latency"`
 	// How often checkpoints are committed.
-	CommitInterval conf.Duration `yaml:"commit_interval" default:"5s" min:"10ms" flag:"commit-interval" help:"how often checkpoints are committed"`
+	CommitInterval yamlconf.Duration `yaml:"commit_interval" default:"5s" min:"10ms" flag:"commit-interval" help:"how often checkpoints are committed"`
 	// How long to wait for in-flight batches at shutdown.
-	ShutdownTimeout conf.Duration `yaml:"shutdown_timeout" default:"30s" above:"0s"`
+	ShutdownTimeout yamlconf.Duration `yaml:"shutdown_timeout" default:"30s" above:"0s"`
 }
 
 // Spill configures the buffering of batches on disk while the target is unavailable.
@@ -215,22 +215,22 @@ type Spill struct {
 	// The spill directory; with a state directory, it defaults to the subdirectory spill of offsets.dir.
 	Dir string `yaml:"dir"`
 	// Maximum total size of the spill files of all routes; 0 disables spilling.
-	MaxBytes conf.Bytes `yaml:"max_bytes" min:"64MiB" flag:"spill-max SIZE" help:"maximum SIZE of the data buffered on disk while the target is unavailable; 0 disables spilling"`
+	MaxBytes yamlconf.Bytes `yaml:"max_bytes" min:"64MiB" flag:"spill-max SIZE" help:"maximum SIZE of the data buffered on disk while the target is unavailable; 0 disables spilling"`
 
 	// A stalled partition refills memory_capacity before it writes to disk; a restart refetches those batches.
 	MemoryFirst bool `yaml:"memory_first"`
 	// Maximum batches in memory per partition; 0 sends every batch through the disk.
 	MemoryCapacity int `yaml:"memory_capacity" advanced:"true"`
 	// Maximum bytes in memory per partition; 0 is limited only by worker.memory.
-	ByteCapacity conf.Bytes `yaml:"byte_capacity" advanced:"true"`
+	ByteCapacity yamlconf.Bytes `yaml:"byte_capacity" advanced:"true"`
 	// Percentage of byte_capacity that is kept free.
 	ByteCapacityBufferPercentage int `yaml:"byte_capacity_buffer_percentage" advanced:"true"`
 	// Assumed batch size; at most byte_capacity / avg_item_size batches stay in memory.
-	AvgItemSize conf.Bytes `yaml:"avg_item_size" advanced:"true"`
+	AvgItemSize yamlconf.Bytes `yaml:"avg_item_size" advanced:"true"`
 	// Maximum batches on disk per partition; 0 disables spilling.
 	OverflowCapacity int64 `yaml:"overflow_capacity" advanced:"true"`
 	// How long the target must accept no data before its partitions spill.
-	OverflowTimeout conf.Duration `yaml:"overflow_timeout" advanced:"true"`
+	OverflowTimeout yamlconf.Duration `yaml:"overflow_timeout" advanced:"true"`
 	// A partition stops spilling when this percentage of its memory is free.
 	OverflowDeactivationThreshold int `yaml:"overflow_deactivation_threshold" advanced:"true"`
 }
@@ -248,7 +248,7 @@ type Coordination struct {
 	// The name of the Helix cluster; each deployment needs its own; a named route uses CLUSTER-NAME.
 	Cluster string `yaml:"cluster" default:"causeway"`
 	// The time after which a silent worker or leader is considered lost; defaults to 10s with the kafka backend.
-	SessionTimeout conf.Duration `yaml:"session_timeout" default:"30s" min:"1s"`
+	SessionTimeout yamlconf.Duration `yaml:"session_timeout" default:"30s" min:"1s"`
 
 	ZooKeeperSecurity `yaml:",inline"`
 }
@@ -286,9 +286,9 @@ type Controller struct {
 	ID        string    `yaml:"id"`
 	Rebalance Rebalance `yaml:"rebalance"`
 	// How often to compare the Helix ideal states with the states that workers report.
-	ValidateInterval conf.Duration `yaml:"validate_interval" default:"1m" above:"0s"`
+	ValidateInterval yamlconf.Duration `yaml:"validate_interval" default:"1m" above:"0s"`
 	// How often to measure the lag.
-	LagInterval conf.Duration `yaml:"lag_interval" default:"10s" above:"0s"`
+	LagInterval yamlconf.Duration `yaml:"lag_interval" default:"10s" above:"0s"`
 	// Number of spare workers, which get partitions only when another worker is lost.
 	StandbyWorkers int    `yaml:"standby_workers" min:"0"`
 	Stuck          Stuck  `yaml:"stuck"`
@@ -300,11 +300,11 @@ type Controller struct {
 // Rebalance defines when partitions move between workers.
 type Rebalance struct {
 	// How long to wait before reassigning partitions after a worker is lost or joins.
-	Delay conf.Duration `yaml:"delay" min:"0s"`
+	Delay yamlconf.Duration `yaml:"delay" min:"0s"`
 	// How long balancing waits for the next worker during a rolling restart; defaults to 0s with the kafka backend.
-	SettleTime conf.Duration `yaml:"settle_time" default:"30s" min:"0s"`
+	SettleTime yamlconf.Duration `yaml:"settle_time" default:"30s" min:"0s"`
 	// Minimum time between two moves that balance the load.
-	MinInterval conf.Duration `yaml:"min_interval" default:"10s" min:"0s"`
+	MinInterval yamlconf.Duration `yaml:"min_interval" default:"10s" min:"0s"`
 	// Maximum ratio of a worker's load to its fair share.
 	Threshold float64 `yaml:"threshold" default:"1.2" min:"1"`
 }
@@ -312,7 +312,7 @@ type Rebalance struct {
 // Stuck defines how partitions that make no progress are handled.
 type Stuck struct {
 	// How long a partition may make no progress before it moves to another worker.
-	After conf.Duration `yaml:"after" default:"20m" min:"0s"`
+	After yamlconf.Duration `yaml:"after" default:"20m" min:"0s"`
 	// Maximum number of such moves; 0 disables them.
 	MaxMoves int `yaml:"max_moves" default:"3" min:"0"`
 }
@@ -339,10 +339,10 @@ func Default() File {
 	l := queue.DefaultConfig().Limits
 	s := &f.Worker.Spill
 	s.MemoryCapacity = l.MemoryCapacity
-	s.ByteCapacity = conf.Bytes(l.ByteCapacity)
-	s.AvgItemSize = conf.Bytes(l.AvgItemSize)
+	s.ByteCapacity = yamlconf.Bytes(l.ByteCapacity)
+	s.AvgItemSize = yamlconf.Bytes(l.AvgItemSize)
 	s.OverflowCapacity = l.OverflowCapacity
-	s.OverflowTimeout = conf.Duration(l.OverflowTimeout)
+	s.OverflowTimeout = yamlconf.Duration(l.OverflowTimeout)
 	s.ByteCapacityBufferPercentage = l.ByteCapacityBufferPercentage
 	s.OverflowDeactivationThreshold = l.OverflowDeactivationThreshold
 	return f
@@ -407,7 +407,7 @@ func LoadInto(path string, into any) error {
 	if err != nil {
 		return fmt.Errorf("--config %q: %w", path, err)
 	}
-	if err = conf.Decode(text, into, os.LookupEnv); err != nil {
+	if err = yamlconf.Decode(text, into, os.LookupEnv); err != nil {
 		return PrefixEach(err, path+": ")
 	}
 	return nil
@@ -476,7 +476,7 @@ func (f *File) InFlight() (int64, error) {
 	if f.Worker.InFlight == "auto" || f.Worker.InFlight == "" {
 		return 0, nil
 	}
-	var b conf.Bytes
+	var b yamlconf.Bytes
 	if err := b.UnmarshalText([]byte(f.Worker.InFlight)); err != nil || b == 0 {
 		return 0, InvalidValue("worker.in_flight", f.Worker.InFlight, "must be auto or a size such as 8MiB")
 	}

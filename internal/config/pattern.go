@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 // Filter decides which topics of the source are mirrored.
@@ -168,7 +168,7 @@ func (f Filter) Exclusion(topic string) string {
 // SplitPatterns splits a comma-separated list of regular expressions. A comma inside (), [] or {}, or after a
 // backslash, is part of an expression.
 func SplitPatterns(list string) []string {
-	parts := conf.Split(list, ',')
+	parts := yamlconf.Split(list, ',')
 	for i := range parts {
 		parts[i] = strings.TrimSpace(parts[i])
 	}

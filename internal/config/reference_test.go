@@ -13,9 +13,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -234,9 +234,9 @@ func keyOf(field reflect.StructField) string {
 
 func typeWord(of reflect.Type) string {
 	switch k := of.Kind(); {
-	case of == reflect.TypeFor[conf.Bytes]():
+	case of == reflect.TypeFor[yamlconf.Bytes]():
 		return "size"
-	case of == reflect.TypeFor[conf.Duration]():
+	case of == reflect.TypeFor[yamlconf.Duration]():
 		return "duration"
 	case of == reflect.TypeFor[cluster.Secret]():
 		return "secret"

@@ -13,9 +13,9 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/causeway-mirror/causeway/handler"
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 // NamedRoute is one entry of the YAML list `routes`.
@@ -31,7 +31,7 @@ type NamedRoute struct {
 	shorthand bool // the entry stands for the section route
 }
 
-// SetDefaults implements conf.Defaulter.
+// SetDefaults implements yamlconf.Defaulter.
 func (r *NamedRoute) SetDefaults() { *r = NamedRoute{RouteSettings: defaultRouteSettings()} }
 
 // UnmarshalYAML decodes a route on top of the defaults.
@@ -297,7 +297,7 @@ func checkCluster(key, name string, clusters map[string]cluster.Config) error {
 func unknownCluster(key, name string, clusters map[string]cluster.Config) error {
 	names := slices.Sorted(maps.Keys(clusters))
 	return InvalidValue(key, name, "must be the name of a cluster in the configuration of this process: "+
-		strings.Join(names, ", ")+conf.DidYouMean(name, names, ""))
+		strings.Join(names, ", ")+yamlconf.DidYouMean(name, names, ""))
 }
 
 // EachRoute calls validate with the configuration of each route of the file. The errors name the keys as the user wrote

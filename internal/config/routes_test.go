@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 const threeClusters = `clusters:
@@ -75,7 +75,7 @@ func TestInvalidRoutesNameTheKey(t *testing.T) {
 		require.ErrorContains(t, err, key, text)
 	}
 	_, err := loadRoutes(t, threeClusters+"routes:\n  - {name: r, source: a, target: b, topic: {}}")
-	decodeErr, _ := errors.AsType[*conf.DecodeError](err)
+	decodeErr, _ := errors.AsType[*yamlconf.DecodeError](err)
 	require.Equal(t, "routes[0].topic", decodeErr.Key)
 }
 

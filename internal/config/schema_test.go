@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -40,12 +40,12 @@ type object = map[string]any
 // definitions holds JSON Schema (draft 7) definitions by name.
 type definitions map[string]object
 
-// of returns the schema of the YAML values that conf.Decode accepts for a type.
+// of returns the schema of the YAML values that yamlconf.Decode accepts for a type.
 func (d definitions) of(t reflect.Type) object {
 	switch kind := t.Kind(); {
-	case t == reflect.TypeFor[conf.Bytes]():
+	case t == reflect.TypeFor[yamlconf.Bytes]():
 		return d.scalar("size", "integer", `^ *[0-9]+ *([KMGT]i?B|kB|B)? *$`)
-	case t == reflect.TypeFor[conf.Duration]():
+	case t == reflect.TypeFor[yamlconf.Duration]():
 		return d.define("duration", object{
 			"type": []string{"string", "integer", "null"}, "minimum": 0, "maximum": 0,
 			"pattern": `^ *(0|([0-9.]+(ns|us|µs|ms|s|m|h))+) *$|` + variable,

@@ -13,9 +13,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/network"
 	"github.com/causeway-mirror/causeway/internal/redact"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 // Server configures the HTTP server for the API, metrics and web UI.
@@ -40,7 +40,7 @@ type Server struct {
 	// Overrides max_connections_per_address for individual IP addresses.
 	MaxConnectionsOf map[string]int `yaml:"max_connections_of"`
 	// How long a connection may be idle before it is closed.
-	IdleTimeout conf.Duration `yaml:"idle_timeout" default:"5m" above:"0s"`
+	IdleTimeout yamlconf.Duration `yaml:"idle_timeout" default:"5m" above:"0s"`
 }
 
 // ServerTLS enables HTTPS if a certificate is set. All files are in PEM format.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -48,7 +48,7 @@ func TestServerErrorsAreReportedWithoutSecrets(t *testing.T) {
 
 	tr.Replay(func(section string) string {
 		f := Default()
-		require.NoError(t, conf.Decode([]byte("server: {"+section+"}"), &f, nil))
+		require.NoError(t, yamlconf.Decode([]byte("server: {"+section+"}"), &f, nil))
 		err := f.ValidateServer()
 		require.Error(t, err, section)
 		require.NotRegexp(t, "s3cret|BEGIN", err.Error())

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -28,7 +28,7 @@ func validateAll(t *testing.T, text string) error {
 	f.Route.Source.Bootstrap = []string{"a:1"}
 	f.Route.Target.Bootstrap = []string{"b:1"}
 	f.Coordination.ZooKeeper = "zk1:2181,zk2:2181/chroot"
-	require.NoError(t, conf.Decode([]byte(text), &f, nil))
+	require.NoError(t, yamlconf.Decode([]byte(text), &f, nil))
 	return errors.Join(f.ValidateRoute(), f.ValidateWorker(), f.ValidateCoordination(), f.ValidateOffsets(),
 		f.ValidateController(), f.ValidateServer(), f.ValidateLog())
 }

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/redact"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 // ZooKeeperSecurity holds the security settings for one ZooKeeper ensemble.
@@ -43,7 +43,7 @@ func (a ZooKeeperAuth) digest(key string) (*zkconn.Digest, error) {
 		// mistake.
 		errs = append(errs, errors.New(key+".username: must be set and must not contain a colon"))
 	}
-	password, err := conf.SecretOr(a.Password.Reveal(), a.PasswordFile)
+	password, err := yamlconf.SecretOr(a.Password.Reveal(), a.PasswordFile)
 	if err != nil {
 		name, cause := redact.SecretFile(a.PasswordFile, err)
 		errs = append(errs, InvalidValue(key+".password_file", name, cause.Error()))

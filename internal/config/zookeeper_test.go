@@ -9,13 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 func decodeZooKeeper(t *testing.T, text string) File {
 	t.Helper()
 	f := Default()
-	require.NoError(t, conf.Decode([]byte(text), &f, func(string) (string, bool) { return "s3cret", true }))
+	require.NoError(t, yamlconf.Decode([]byte(text), &f, func(string) (string, bool) { return "s3cret", true }))
 	return f
 }
 

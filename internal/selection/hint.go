@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 // globSyntax matches a text that consists only of the characters of topic names and the wildcards of a glob.
@@ -76,7 +76,7 @@ func nearest(name string, candidates []string) (best string) {
 		if max(len(candidate)-len(name), len(name)-len(candidate)) > limit {
 			continue
 		}
-		if d := conf.Distance(name, candidate); d <= limit {
+		if d := yamlconf.Distance(name, candidate); d <= limit {
 			best = candidate
 			limit = d - 1
 		}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 // topicName matches every legal topic name. A pattern that looks like a topic name is treated as a literal name, even
@@ -72,7 +72,7 @@ func alternatives(pattern string) []string {
 	if group := groupOfAlternatives.FindStringSubmatch(pattern); group != nil {
 		pattern = group[1]
 	}
-	return slices.DeleteFunc(conf.Split(pattern, '|'), func(part string) bool { return part == "" })
+	return slices.DeleteFunc(yamlconf.Split(pattern, '|'), func(part string) bool { return part == "" })
 }
 
 // Compile compiles an RE2 pattern that must match a whole name.

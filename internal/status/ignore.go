@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 // Ignore is an entry of route.readiness.ignore: an item of the inventory that the user has chosen not to protect.
@@ -30,7 +30,7 @@ func ParseIgnore(text string) (Ignore, error) {
 	if !slices.Contains(ignorable, name) {
 		problem := "only items of the inventory can be ignored"
 		if ignore.code.Entry().Code != ignore.code {
-			problem = "unknown code" + conf.DidYouMean(name, ignorable, "")
+			problem = "unknown code" + yamlconf.DidYouMean(name, ignorable, "")
 		}
 		return Ignore{}, errors.New(problem + " (the valid codes are " + strings.Join(ignorable, ", ") + ")")
 	}

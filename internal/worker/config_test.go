@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 	"github.com/causeway-mirror/causeway/mirror"
 )
 
@@ -39,7 +39,7 @@ func TestConnectorConfig(t *testing.T) {
 	f.Route.On["diverged"], f.Route.On["refused"] = "recopy", "skip"
 	f.Route.Start = "24h"
 	f.Worker.InFlight = "4MiB"
-	f.Worker.Memory = conf.Bytes(1 << 30)
+	f.Worker.Memory = yamlconf.Bytes(1 << 30)
 	c, err := Config(&f, time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))
 	require.NoError(t, err)
 	require.Equal(t, "2026-01-01T03:04:05Z", c.Start)

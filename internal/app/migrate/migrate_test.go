@@ -16,10 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/test/coordinationtest"
 	"github.com/causeway-mirror/causeway/test/storetest"
@@ -306,7 +306,7 @@ func TestEachRouteMovesToTheStoreOfItsTarget(t *testing.T) {
 		}
 		text = strings.Join(lines, "\n")
 		f := config.DefaultForRun()
-		require.NoError(t, conf.Decode([]byte(text), &f, nil))
+		require.NoError(t, yamlconf.Decode([]byte(text), &f, nil))
 		f.SelectBackend()
 		return &f
 	}

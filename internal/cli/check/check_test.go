@@ -19,11 +19,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -91,7 +91,7 @@ func (l *fixture) file(t *testing.T, topics, security, more string) *config.File
 func parse(t *testing.T, text string) *config.File {
 	t.Helper()
 	f := config.DefaultForRun()
-	require.NoError(t, conf.Decode([]byte(text), &f, nil))
+	require.NoError(t, yamlconf.Decode([]byte(text), &f, nil))
 	if f.Coordination.ZooKeeper == "" { // the fake clusters have no state topic
 		f.Coordination.Backend = cmp.Or(f.Coordination.Backend, config.BackendLocal)
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 const (
@@ -43,7 +43,7 @@ func (c *Config) prepareCutover(f *config.File) {
 	}
 	f.Route.Topics.Include = []string{failoverTopic}
 	f.Route.Sync.Groups.Include = []string{failoverGroup}
-	f.Route.Sync.Groups.Interval = conf.Duration(time.Second)
+	f.Route.Sync.Groups.Interval = yamlconf.Duration(time.Second)
 }
 
 // failoverDemo is an application with a producer and a consumer group that loses its cluster.

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/conf"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -54,7 +54,7 @@ func sampleRecords() []kgo.Record {
 func run(t *testing.T, source, target *kfake.Cluster, topics, route string) (Result, error) {
 	t.Helper()
 	f := config.Default()
-	require.NoError(t, conf.Decode([]byte("route: {"+route+"}"), &f, nil))
+	require.NoError(t, yamlconf.Decode([]byte("route: {"+route+"}"), &f, nil))
 	f.Route.Source.Bootstrap, f.Route.Target.Bootstrap = source.ListenAddrs(), target.ListenAddrs()
 	f.Route.Topics.Include = config.SplitPatterns(topics)
 	f.Route.Source.Name = "a"

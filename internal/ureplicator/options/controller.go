@@ -13,12 +13,12 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/federation"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 // The default values of uReplicator's non-numeric options.
@@ -205,12 +205,12 @@ func clusterName(zookeeper, fallback string) string {
 // readTuning reads the options for rebalancing, lag measurement, backups and topic discovery. It needs the clusters.
 func readTuning(v *values, f *config.File) error {
 	c := &f.Controller
-	c.Rebalance.Delay = conf.Duration(v.seconds("autoRebalanceDelayInSeconds"))
+	c.Rebalance.Delay = yamlconf.Duration(v.seconds("autoRebalanceDelayInSeconds"))
 	c.Rebalance.SettleTime = 0
-	c.Rebalance.MinInterval = conf.Duration(v.seconds("autoRebalanceMinIntervalInSeconds"))
+	c.Rebalance.MinInterval = yamlconf.Duration(v.seconds("autoRebalanceMinIntervalInSeconds"))
 	c.Rebalance.Threshold = v.number("autoRebalanceWorkloadRatioThreshold")
-	c.LagInterval = conf.Duration(v.seconds("offsetRefreshIntervalInSec"))
-	c.Stuck.After = conf.Duration(time.Duration(v.integer("moveStuckPartitionAfterMinutes")) * time.Minute)
+	c.LagInterval = yamlconf.Duration(v.seconds("offsetRefreshIntervalInSec"))
+	c.Stuck.After = yamlconf.Duration(time.Duration(v.integer("moveStuckPartitionAfterMinutes")) * time.Minute)
 	c.Stuck.MaxMoves = v.integer("maxStuckPartitionMovements")
 	c.Backup.Dir = v.text("localBackupFilePath")
 	discovery, err := readDiscovery(v)

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/federation"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 // Program is the command line of one of uReplicator's three programs.
@@ -134,7 +134,7 @@ func readZooKeeperSecurity(v *values, name string, f *config.File) (s zooKeeperS
 	}
 	text, err := os.ReadFile(path)
 	if err == nil {
-		err = conf.Decode(text, &s, os.LookupEnv)
+		err = yamlconf.Decode(text, &s, os.LookupEnv)
 	}
 	if err == nil {
 		err = errors.Join(s.Coordination.Validate("coordination"), s.Offsets.Validate("offsets"), s.Source.Validate("source"), s.Target.Validate("target"))

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/redact"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 // option is one option of a program.
@@ -57,7 +57,7 @@ func parseArgs(args []string, options []option, flags ...string) (*values, error
 			continue
 		}
 		if _, known := v.options[name]; !known {
-			return nil, invalid(name, "", "unknown option"+conf.DidYouMean(name, slices.Sorted(maps.Keys(v.options)), "-"))
+			return nil, invalid(name, "", "unknown option"+yamlconf.DidYouMean(name, slices.Sorted(maps.Keys(v.options)), "-"))
 		}
 		if !joined {
 			if len(args) == 0 || isOption(args[0]) {

@@ -11,9 +11,9 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/config/conf"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/federation"
+	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
 // propertiesFile is a properties file whose path is given in a command-line option.
@@ -148,7 +148,7 @@ func (r *workerReader) readProducer() error {
 	defer f.forwardWarnings(r.v)
 	err = r.readCluster(f, cluster.RoleTarget, &r.Route.Target)
 	r.Worker.Streams = max(1, f.integer("num.of.producers"))
-	r.Worker.CommitInterval = conf.Duration(max(time.Duration(f.integer("offset.commit.interval.ms"))*time.Millisecond, 10*time.Millisecond))
+	r.Worker.CommitInterval = yamlconf.Duration(max(time.Duration(f.integer("offset.commit.interval.ms"))*time.Millisecond, 10*time.Millisecond))
 	if acks := f.text("acks"); acks != "all" && acks != "-1" {
 		r.v.warn("%s: acks %q is ignored: the producer always waits for all in-sync replicas", f.path, acks)
 	}

@@ -1,4 +1,4 @@
-// Package conf parses configuration files. It provides strict YAML decoding, environment variables, sizes, durations
+// Package yamlconf parses configuration files. It provides strict YAML decoding, environment variables, sizes, durations
 // and secrets that are stored in files.
 //
 // Guarantees:
@@ -8,4 +8,4 @@
 //
 // The package does not read the environment itself and starts no goroutines. It defines no settings; each package
 // declares its own.
-package conf
+package yamlconf
