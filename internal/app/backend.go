@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/causeway-mirror/causeway/controller/fleet"
+	"github.com/causeway-mirror/causeway/internal/app/controlplane"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -40,8 +40,8 @@ type RouteBackend struct {
 	Shared      ownership.Store
 	Close       func() error
 
-	// The remaining fields are optional. fleet.Deps describes the first two.
-	Health      fleet.Backend
+	// The remaining fields are optional. controlplane.Deps describes the first two.
+	Health      controlplane.Backend
 	Differences func() map[string][]string
 	State       func() *coordination.State    // the latest snapshot, also in a process that is not the leader
 	Admit       func(context.Context) error   // fails if the process must not use the state; returns nil if ctx ends first
@@ -53,6 +53,6 @@ type RouteBackend struct {
 // Store keeps the checkpoints and the events of a route.
 type Store interface {
 	worker.Store
-	fleet.Store
+	controlplane.Store
 	events.Feed
 }

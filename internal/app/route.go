@@ -10,9 +10,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/causeway-mirror/causeway/controller/fleet"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/app/controlplane"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
@@ -35,8 +35,8 @@ const (
 // Route is one route in one process: a controller, a worker or both, and what they share.
 type Route struct {
 	Log        hclog.Logger
-	Worker     *worker.Worker    // nil unless the process has this role
-	Controller *fleet.Controller // nil unless the process has this role
+	Worker     *worker.Worker           // nil unless the process has this role
+	Controller *controlplane.Controller // nil unless the process has this role
 
 	initial        *config.File                // the configuration that the route started with
 	file           atomic.Pointer[config.File] // the latest accepted configuration
@@ -172,9 +172,9 @@ func (r *Route) verify(ctx context.Context) error {
 	return r.check.Verify(ctx)
 }
 
-func (p *Process) buildController(r *Route) (*fleet.Controller, error) {
+func (p *Process) buildController(r *Route) (*controlplane.Controller, error) {
 	f := r.initial
-	deps := fleet.Deps{
+	deps := controlplane.Deps{
 		Log:         r.Log,
 		Registry:    r.registry,
 		Events:      r.events.Log,
@@ -200,7 +200,7 @@ func (p *Process) buildController(r *Route) (*fleet.Controller, error) {
 	if r.backend.Store != nil { // the next leader lists the stored events of this one
 		r.events.SetStore(r.backend.Store, offsets.MaxEvents)
 	}
-	return fleet.New(f, deps)
+	return controlplane.New(f, deps)
 }
 
 // buildRouteServer builds the API server of a route. With both roles, it responds as the controller, except at the paths

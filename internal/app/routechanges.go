@@ -32,13 +32,13 @@ func (rs *Routes) Add(ctx context.Context, spec route.Spec) error {
 	return rs.change(ctx, c, spec.Name, rs.adding(&spec))
 }
 
-// Check implements fleet.Routes. It does not read the owner records.
+// Check implements controlplane.Routes. It does not read the owner records.
 func (rs *Routes) Check(ctx context.Context, spec route.Spec) error {
 	_, err := rs.catalogFor(ctx, &spec)
 	return err
 }
 
-// Resolve implements fleet.Routes.
+// Resolve implements controlplane.Routes.
 func (rs *Routes) Resolve(spec route.Spec) (*config.File, error) {
 	return rs.listed.Load().file.ForRoute(&spec)
 }
@@ -76,7 +76,7 @@ func (rs *Routes) adding(spec *route.Spec) edit {
 	}
 }
 
-// SetShare implements fleet.Routes.
+// SetShare implements controlplane.Routes.
 func (rs *Routes) SetShare(ctx context.Context, reverse string, share route.Share) error {
 	return rs.changeStored(ctx, reverse, func(c *coordination.StoredRoutes, _ *config.File) error {
 		i := slices.IndexFunc(c.Routes, func(spec route.Spec) bool { return spec.Name == reverse })

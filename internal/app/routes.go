@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller/fleet"
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/app/controlplane"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
@@ -387,7 +387,7 @@ func (rs *Routes) Problem() error {
 	return nil
 }
 
-// CatalogProblem implements fleet.Routes.
+// CatalogProblem implements controlplane.Routes.
 func (rs *Routes) CatalogProblem(target string) error {
 	l := rs.listed.Load()
 	return l.unread[l.file.StateLocation(target)]
@@ -399,8 +399,8 @@ func (rs *Routes) Route(name string) (*Route, bool) {
 	return r, found
 }
 
-// Controller implements fleet.Routes.
-func (rs *Routes) Controller(name string) (*fleet.Controller, bool) {
+// Controller implements controlplane.Routes.
+func (rs *Routes) Controller(name string) (*controlplane.Controller, bool) {
 	if r, found := rs.Route(name); found {
 		return r.Controller, true
 	}

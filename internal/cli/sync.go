@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/causeway-mirror/causeway/controller/fleet"
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
+	"github.com/causeway-mirror/causeway/internal/app/controlplane"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -81,7 +81,7 @@ func planOffline(ctx context.Context, c *client.Client, path string) (none route
 		if err != nil {
 			return nil, err
 		}
-		plan, err := fleet.PlanSync(ctx, one)
+		plan, err := controlplane.PlanSync(ctx, one)
 		return []metasync.Plan{plan}, err
 	})
 }

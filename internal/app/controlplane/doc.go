@@ -1,4 +1,4 @@
-// Package fleet connects the leading controller of a route to the route's workers.
+// Package controlplane connects the leading controller of a route to the route's workers.
 //
 // The leader polls every worker for its report. The package collects these reports, the assignment and the measured lag
 // as the facts from which package status derives the verdict. Without a leader, the facts cover the worker of the own
@@ -11,4 +11,4 @@
 //   - A feature is off only if the configuration or a nil field of [Deps] says so.
 //
 // This package implements interfaces of the REST API, so it is in a higher layer than the rest of the control plane.
-package fleet
+package controlplane
