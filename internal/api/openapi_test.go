@@ -125,15 +125,15 @@ func (fakeAdmin) Loads() []controller.Load {
 // fakeTranslator translates the offsets of the topic orders.
 type fakeTranslator struct{}
 
-func (fakeTranslator) Translate(_ context.Context, p route.Partition, offset route.Offset) (Translation, error) {
-	t := Translation{Topic: p.Topic, Partition: p.Partition, Offset: int64(offset), TargetTopic: p.Topic, TargetPartition: p.Partition, TargetOffset: int64(offset) - 1, Exact: true}
+func (fakeTranslator) Translate(_ context.Context, p route.Partition, offset route.Offset) (route.Translation, error) {
+	t := route.Translation{Topic: p.Topic, Partition: p.Partition, Offset: int64(offset), TargetTopic: p.Topic, TargetPartition: p.Partition, TargetOffset: int64(offset) - 1, Exact: true}
 	if p.Topic != "orders" {
 		return t, route.ErrNotFound
 	}
 	return t, nil
 }
 
-func (d fakeTranslator) TranslateGroup(ctx context.Context, group string) (all []Translation, err error) {
+func (d fakeTranslator) TranslateGroup(ctx context.Context, group string) (all []route.Translation, err error) {
 	for p := range int32(3) {
 		one, _ := d.Translate(ctx, route.Partition{Topic: "orders", Partition: p}, route.Offset(10*p+int32(len(group))))
 		all = append(all, one)

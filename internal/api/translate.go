@@ -14,29 +14,17 @@ import (
 // Translator translates source offsets to target offsets. It returns route.ErrNotFound for a partition that is not
 // mirrored by this process or its cluster.
 type Translator interface {
-	Translate(ctx context.Context, p route.Partition, offset route.Offset) (Translation, error)
+	Translate(ctx context.Context, p route.Partition, offset route.Offset) (route.Translation, error)
 	// TranslateGroup translates the committed offsets of a consumer group on the source.
-	TranslateGroup(ctx context.Context, group string) ([]Translation, error)
+	TranslateGroup(ctx context.Context, group string) ([]route.Translation, error)
 }
 
-// Translation maps a source offset to the target offset at which a consumer should resume.
-type Translation struct {
-	Topic           string `json:"topic"`
-	Partition       int32  `json:"partition"`
-	Offset          int64  `json:"offset"`
-	TargetTopic     string `json:"target_topic"`
-	TargetPartition int32  `json:"target_partition"`
-	TargetOffset    int64  `json:"target_offset"` // -1 if unknown; see Reason
-	Exact           bool   `json:"exact"`         // if false, TargetOffset may be too low but is never too high
-	Reason          string `json:"reason"`
-}
-
-func translationLister() lister[Translation] {
-	return lister[Translation]{
-		key:  func(t *Translation) string { return fmt.Sprintf("%s/%010d", t.Topic, t.Partition) },
-		text: func(t *Translation) []string { return []string{t.Topic, t.TargetTopic, t.Reason} },
-		sorts: map[string]func(a, b *Translation) int{
-			"topic": func(a, b *Translation) int { return cmp.Compare(a.Topic, b.Topic) },
+func translationLister() lister[route.Translation] {
+	return lister[route.Translation]{
+		key:  func(t *route.Translation) string { return fmt.Sprintf("%s/%010d", t.Topic, t.Partition) },
+		text: func(t *route.Translation) []string { return []string{t.Topic, t.TargetTopic, t.Reason} },
+		sorts: map[string]func(a, b *route.Translation) int{
+			"topic": func(a, b *route.Translation) int { return cmp.Compare(a.Topic, b.Topic) },
 		},
 	}
 }
@@ -68,12 +56,12 @@ func (s *Server) translateWith(w http.ResponseWriter, r *http.Request, translato
 	}
 	r, cancel := s.slow(w, r, s.cfg.MaxWait)
 	defer cancel()
-	read := func() ([]Translation, error) {
+	read := func() ([]route.Translation, error) {
 		if group != "" {
 			return translator.TranslateGroup(r.Context(), group)
 		}
 		one, err := translator.Translate(r.Context(), route.Partition{Topic: topic, Partition: int32(partition)}, route.Offset(offset))
-		return []Translation{one}, err
+		return []route.Translation{one}, err
 	}
 	if page, ok := scanPage(w, r, limit, translationLister(), read); ok {
 		page.Partial = group != "" && s.deps.Identity.Role == "worker" // a worker translates only its own partitions

@@ -36,10 +36,10 @@ type blockedTranslator struct {
 	release chan struct{}
 }
 
-func (b *blockedTranslator) Translate(context.Context, route.Partition, route.Offset) (Translation, error) {
+func (b *blockedTranslator) Translate(context.Context, route.Partition, route.Offset) (route.Translation, error) {
 	b.started.Add(1)
 	<-b.release
-	return Translation{}, nil
+	return route.Translation{}, nil
 }
 
 func TestManyTranslationsDoNotReadLogsAtOnce(t *testing.T) {

@@ -323,8 +323,8 @@ func (t *translation) run(ctx context.Context, c *client.Client, cmd *cobra.Comm
 		q.Set("partition", strconv.Itoa(int(t.part)))
 		q.Set("offset", strconv.FormatInt(t.offset, 10))
 	}
-	found, err := readRoutes(ctx, c, func(c *client.Client) ([]api.Translation, error) {
-		return client.All[api.Translation](ctx, c.Waiting(logScanTimeout), "/api/v1/offsets/translate", q)
+	found, err := readRoutes(ctx, c, func(c *client.Client) ([]route.Translation, error) {
+		return client.All[route.Translation](ctx, c.Waiting(logScanTimeout), "/api/v1/offsets/translate", q)
 	})
 	if err == nil {
 		err = found.print(cmd, t.out, translationRows)
@@ -336,13 +336,13 @@ func (t *translation) run(ctx context.Context, c *client.Client, cmd *cobra.Comm
 		return errors.New("the result is partial, so the group may have offsets in other partitions; set --api to a controller")
 	case len(found.items) == 0: // Kafka returns the same response for an unknown group and a group without offsets
 		return config.InvalidValue("--group", t.group, "has no committed offsets in any mirrored partition")
-	case slices.ContainsFunc(found.items, func(one routed[api.Translation]) bool { return one.item.TargetOffset < 0 }):
+	case slices.ContainsFunc(found.items, func(one routed[route.Translation]) bool { return one.item.TargetOffset < 0 }):
 		return &exitError{exitFailure, nil} // the table already shows the reason
 	}
 	return nil
 }
 
-func translationRows(t *table, all []routed[api.Translation]) {
+func translationRows(t *table, all []routed[route.Translation]) {
 	t.row("ROUTE", "SOURCE", "OFFSET", "TARGET", "OFFSET", "RESULT")
 	for i := range all {
 		one := &all[i].item
@@ -352,7 +352,7 @@ func translationRows(t *table, all []routed[api.Translation]) {
 }
 
 // accuracy describes how exact a translation is, or why it failed.
-func accuracy(t *api.Translation) string {
+func accuracy(t *route.Translation) string {
 	switch {
 	case t.Exact:
 		return "exact"

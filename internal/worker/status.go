@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/connector"
-	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -89,7 +88,7 @@ func (w *Worker) WaitCaughtUp(ctx context.Context, topic string, lag int64) (pre
 }
 
 // Translate implements api.Translator.
-func (w *Worker) Translate(ctx context.Context, p route.Partition, at route.Offset) (api.Translation, error) {
+func (w *Worker) Translate(ctx context.Context, p route.Partition, at route.Offset) (route.Translation, error) {
 	one, err := w.data.Translate(ctx, p, at)
 	if errors.Is(err, connector.ErrNotAssigned) {
 		err = fmt.Errorf("%w: %w", route.ErrNotFound, err)
@@ -98,7 +97,7 @@ func (w *Worker) Translate(ctx context.Context, p route.Partition, at route.Offs
 }
 
 // TranslateGroup implements api.Translator.
-func (w *Worker) TranslateGroup(ctx context.Context, group string) (all []api.Translation, err error) {
+func (w *Worker) TranslateGroup(ctx context.Context, group string) (all []route.Translation, err error) {
 	found, err := w.data.TranslateGroup(ctx, group)
 	for _, one := range found {
 		all = append(all, translated(one))
@@ -106,8 +105,8 @@ func (w *Worker) TranslateGroup(ctx context.Context, group string) (all []api.Tr
 	return all, err
 }
 
-func translated(t connector.Translation) api.Translation {
-	return api.Translation{
+func translated(t connector.Translation) route.Translation {
+	return route.Translation{
 		Topic:           t.Source.Topic,
 		Partition:       t.Source.Partition,
 		Offset:          int64(t.Offset),

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
 	"github.com/causeway-mirror/causeway/test/harness"
@@ -88,7 +88,7 @@ func TestAnyControllerTranslatesAllPartitions(t *testing.T) {
 		committed.AddOffset(c.topic, p, 7, -1)
 	}
 	require.NoError(t, kadm.NewClient(c.kafka.Client(t)).CommitAllOffsets(t.Context(), group, committed))
-	translate := func(base harness.API, args ...string) (code int, found []api.Translation) {
+	translate := func(base harness.API, args ...string) (code int, found []route.Translation) {
 		result := base.CLI(append([]string{"offsets", "translate", "-o", "json"}, args...)...)
 		require.NoError(t, json.Unmarshal([]byte(result.Stdout), &found), result)
 		return result.Code, found

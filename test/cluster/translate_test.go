@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/api"
+	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 func TestClusterTranslatesAfterARestartWithoutTheSource(t *testing.T) {
@@ -21,7 +22,7 @@ func TestClusterTranslatesAfterARestartWithoutTheSource(t *testing.T) {
 	}
 	c.workers[0].Start()
 	for source, target := range map[string]int64{"49": 49, "50": 60, "100": 110} {
-		var list api.List[api.Translation]
+		var list api.List[route.Translation]
 		c.leader.API().Read("/api/v1/offsets/translate?partition=1&topic="+c.topic+"&offset="+source, &list)
 		require.True(t, list.Items[0].Exact, list.Items)
 		require.Equal(t, target, list.Items[0].TargetOffset)

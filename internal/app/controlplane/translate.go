@@ -10,22 +10,21 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // Translate implements api.Translator.
-func (c *Controller) Translate(ctx context.Context, p route.Partition, offset route.Offset) (api.Translation, error) {
+func (c *Controller) Translate(ctx context.Context, p route.Partition, offset route.Offset) (route.Translation, error) {
 	state, workers, err := c.owners(ctx)
 	if err != nil {
-		return api.Translation{}, err
+		return route.Translation{}, err
 	}
 	undiscovered := c.undiscovered()
 	missing := state.CheckPartition(p)
 	if missing != nil && undiscovered == nil && !c.promoted(ctx)[p.Topic] {
-		return api.Translation{}, missing
+		return route.Translation{}, missing
 	}
 	// Until the source has responded, the assignment may lack topics that have checkpoints.
 	one, err := translateAt(ctx, workers, chooseWorker(state, workers, p), p, offset)
@@ -75,7 +74,7 @@ func (c *Controller) undiscovered() error {
 
 // TranslateGroup implements api.Translator. The controller reads the consumer group's offsets itself, instead of asking
 // each worker to do so. Asking the workers would silently omit partitions that are moving or unassigned.
-func (c *Controller) TranslateGroup(ctx context.Context, group string) ([]api.Translation, error) {
+func (c *Controller) TranslateGroup(ctx context.Context, group string) ([]route.Translation, error) {
 	if c.deps.Source == nil {
 		return nil, route.ErrNoSource
 	}
@@ -114,14 +113,14 @@ func (c *Controller) owners(ctx context.Context) (*coordination.State, map[strin
 // its result contains the reason.
 func (c *Controller) translateAll(ctx context.Context, s *coordination.State, workers map[string]workerClient,
 	committed groups.Offsets, promoted map[string]bool,
-) []api.Translation {
+) []route.Translation {
 	parts := slices.DeleteFunc(slices.SortedFunc(maps.Keys(committed), route.Partition.Compare), func(p route.Partition) bool {
 		return errors.Is(s.CheckTopic(p.Topic), route.ErrNotFound) && !promoted[p.Topic]
 	})
-	all := make([]api.Translation, len(parts))
+	all := make([]route.Translation, len(parts))
 	fail := func(i int, err error) {
 		p := parts[i]
-		all[i] = api.Translation{
+		all[i] = route.Translation{
 			Topic:           p.Topic,
 			Partition:       p.Partition,
 			Offset:          int64(committed[p].Offset),
@@ -171,9 +170,9 @@ func chooseWorker(s *coordination.State, workers map[string]workerClient, p rout
 
 func translateAt(ctx context.Context, workers map[string]workerClient, worker string, p route.Partition,
 	offset route.Offset,
-) (api.Translation, error) {
+) (route.Translation, error) {
 	if workers[worker] == nil {
-		return api.Translation{}, fmt.Errorf("no live worker serves the API (owner of the partition: %q)", worker)
+		return route.Translation{}, fmt.Errorf("no live worker serves the API (owner of the partition: %q)", worker)
 	}
 	one, err := workers[worker].Translate(ctx, p, offset)
 	if err != nil {

@@ -23,7 +23,7 @@ func TestEveryPartitionOfAGroupIsTranslatedOrHasAReason(t *testing.T) {
 			return http.StatusNotFound, api.ErrorResponse{Message: "elsewhere"}
 		}
 		p, _ := strconv.ParseInt(r.URL.Query().Get("partition"), 10, 32)
-		return http.StatusOK, api.List[api.Translation]{Items: []api.Translation{{Topic: "orders", Partition: int32(p), TargetOffset: 7}}}
+		return http.StatusOK, api.List[route.Translation]{Items: []route.Translation{{Topic: "orders", Partition: int32(p), TargetOffset: 7}}}
 	})
 	var requests atomic.Int32
 	cutOff := serving(t, func(r *http.Request) (int, any) {

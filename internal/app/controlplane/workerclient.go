@@ -34,7 +34,7 @@ type workerClient interface {
 	// CommitCheckpoints makes the worker commit its checkpoints now. It ignores failures.
 	CommitCheckpoints(ctx context.Context)
 	// Translate returns the target offset that corresponds to a source offset.
-	Translate(ctx context.Context, p route.Partition, offset route.Offset) (api.Translation, error)
+	Translate(ctx context.Context, p route.Partition, offset route.Offset) (route.Translation, error)
 }
 
 // localClient calls the worker in the controller's process directly.
@@ -94,13 +94,13 @@ func (c *httpClient) CommitCheckpoints(ctx context.Context) {
 }
 
 // Translate implements workerClient.
-func (c *httpClient) Translate(ctx context.Context, p route.Partition, offset route.Offset) (api.Translation, error) {
+func (c *httpClient) Translate(ctx context.Context, p route.Partition, offset route.Offset) (route.Translation, error) {
 	query := url.Values{
 		"topic":     {p.Topic},
 		"partition": {strconv.Itoa(int(p.Partition))},
 		"offset":    {strconv.FormatInt(int64(offset), 10)},
 	}
-	var list struct{ Items [1]api.Translation }
+	var list struct{ Items [1]route.Translation }
 	_, err := c.send(ctx, workerRequest{
 		method:  http.MethodGet,
 		path:    api.WorkerTranslatePath,
