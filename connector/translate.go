@@ -119,9 +119,15 @@ func (c *Connector) findTargetOffset(ctx context.Context, from offsets.Checkpoin
 	if l.source, err = c.openSource(ctx, from); err != nil {
 		return err
 	}
+	if l.fit().Source == offsets.LogReplaced {
+		return recreatedError("source", from.Partition, l.source.TopicID, from.SourceTopicID)
+	}
 	l.target, err = logscan.Open(ctx, c.target, out.Target, false)
-	if err = checkOpened("target", out.Target, from.TargetTopicID, l.target, err); err != nil {
-		return err
+	if err != nil {
+		return openError("target", out.Target, err)
+	}
+	if l.fit().Target == offsets.LogReplaced {
+		return recreatedError("target", out.Target, l.target.TopicID, from.TargetTopicID)
 	}
 	if l.confirmed, err = l.check(ctx); err != nil {
 		return err
@@ -139,10 +145,13 @@ func (c *Connector) openSource(ctx context.Context, from offsets.Checkpoint) (*l
 	ctx, cancel := context.WithTimeout(ctx, translateSourceTimeout)
 	defer cancel()
 	log, err := logscan.Open(ctx, c.source, p, c.cfg.readCommitted())
-	if err != nil && !logscan.IsMissing(err) {
+	if logscan.IsMissing(err) {
+		return nil, openError("source", p, err)
+	}
+	if err != nil {
 		return nil, nil //nolint:nilnil // the offset map does not need the source
 	}
-	return &logscan.Source{Log: log, Records: topic.Records}, checkOpened("source", p, from.SourceTopicID, log, err)
+	return &logscan.Source{Log: log, Records: topic.Records}, nil
 }
 
 // lookup holds the state of one offset translation.
@@ -253,18 +262,28 @@ func untranslatable(format string, args ...any) error {
 	return &untranslatableError{fmt.Sprintf(format, args...)}
 }
 
-// checkOpened interprets the result of logscan.Open. It fails if the topic does not have the checkpoint's topic ID.
-func checkOpened(side string, p route.Partition, id route.TopicID, log logscan.Log, err error) error {
-	switch {
-	case logscan.IsMissing(err):
+// openError interprets an error of logscan.Open.
+func openError(side string, p route.Partition, err error) error {
+	if logscan.IsMissing(err) {
 		return untranslatable("%s partition %s does not exist", side, p)
-	case err != nil:
-		return fmt.Errorf("%s: %w", side, err)
-	case id.Differs(log.TopicID):
-		return untranslatable("%s topic %s was recreated: its topic ID is %s, and the checkpoint has %s",
-			side, p.Topic, log.TopicID, id)
 	}
-	return nil
+	return fmt.Errorf("%s: %w", side, err)
+}
+
+func recreatedError(side string, p route.Partition, current, stored route.TopicID) error {
+	return untranslatable("%s topic %s was recreated: its topic ID is %s, and the checkpoint has %s",
+		side, p.Topic, current, stored)
+}
+
+// fit compares the checkpoint with the logs. The result for the target is valid once the target log is open. With
+// read_committed, the source log ends at its last stable offset, because the lookup cannot read beyond that offset.
+func (l *lookup) fit() offsets.Fit {
+	var source offsets.LogState
+	if l.source != nil {
+		source = offsets.LogState{TopicID: l.source.TopicID, End: l.source.End, EndKnown: true}
+	}
+	target := offsets.LogState{TopicID: l.target.TopicID, End: l.target.End, EndKnown: true}
+	return l.from.Fit(source, target)
 }
 
 // check compares the checkpoint with both logs. confirmed is true if the checkpoint is proven to belong to the current
@@ -277,11 +296,11 @@ func (l *lookup) check(ctx context.Context) (confirmed bool, err error) {
 			return false, err
 		}
 	}
-	switch {
-	case l.source != nil && l.source.End < at.SourceOffset:
+	switch fit := l.fit(); {
+	case fit.Source == offsets.LogTruncated:
 		return false, untranslatable("the source was truncated or recreated: its log ends at offset %d, and the checkpoint is at %d",
 			l.source.End, at.SourceOffset)
-	case l.target.End < at.TargetOffset:
+	case fit.Target == offsets.LogTruncated:
 		return false, untranslatable("the target was truncated or recreated: its log ends at offset %d, "+
 			"but it had acknowledged all records before offset %d", l.target.End, at.TargetOffset)
 	case at.TargetOffset == 0:

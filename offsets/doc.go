@@ -6,7 +6,8 @@
 // offset never decreases. Any other change requires a compare-and-set through [Store.Begin].
 //
 // A checkpoint includes the [Map] of its partition. [Checkpoint.Translate] uses it to find the target offset at which a
-// consumer continues. The result never skips a mirrored record (ADR 21).
+// consumer continues. The result never skips a mirrored record (ADR 21). [Checkpoint.Fit] reports whether a log
+// was recreated or truncated after the checkpoint, which makes its offsets invalid.
 //
 // The package does no I/O, reads no clock, starts no goroutines and does not log. It imports only the standard library
 // and route. The store implementations are in subpackages.

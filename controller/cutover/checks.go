@@ -149,19 +149,20 @@ func promoteObstacle(o *observation, p route.Partition) (rule, string) {
 func logChange(o *observation, p route.Partition) (rule, string) {
 	c, started := o.started(p)
 	to := o.targetOf(p)
-	source := o.source.of(p)
-	target := o.target.of(to)
+	source := o.source.stateOf(p)
+	target := o.target.stateOf(to)
+	fit := c.Fit(source, target)
 	recreated := rule{code: status.TopicRecreated, effect: fails}
 	truncated := rule{code: status.LogTruncated, effect: fails}
 	switch {
 	case !started:
-	case o.source.missing(p) || c.SourceTopicID.Differs(o.source.topics[p.Topic].ID):
+	case fit.Source == offsets.LogReplaced:
 		return recreated, "on {source}"
-	case o.target.missing(to) || c.TargetTopicID.Differs(o.target.topics[to.Topic].ID):
+	case fit.Target == offsets.LogReplaced:
 		return recreated, "on {target}"
-	case source.Err == nil && source.End < c.SourceOffset:
+	case fit.Source == offsets.LogTruncated:
 		return truncated, fmt.Sprintf("{source} ends at offset %d, and the checkpoint is at %d", source.End, c.SourceOffset)
-	case target.Err == nil && target.End < c.TargetOffset:
+	case fit.Target == offsets.LogTruncated:
 		return truncated, fmt.Sprintf("{target} ends at offset %d, and the checkpoint is at %d", target.End, c.TargetOffset)
 	}
 	return rule{}, ""

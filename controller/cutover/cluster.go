@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
 )
 
 // Cluster reads the logs of a Kafka cluster.
@@ -54,6 +55,12 @@ func (l *logs) missing(p route.Partition) bool {
 	_, listed := l.offsets[p]
 	err := l.topics[p.Topic].Err
 	return !listed && l.err == nil && (err == nil || logscan.IsMissing(err))
+}
+
+// stateOf returns the state of a partition's log, for the comparison with a checkpoint.
+func (l *logs) stateOf(p route.Partition) offsets.LogState {
+	log := l.of(p)
+	return offsets.LogState{Missing: l.missing(p), TopicID: l.topics[p.Topic].ID, End: log.End, EndKnown: log.Err == nil}
 }
 
 // recreated reports whether the cluster has responded that a topic with an ID no longer exists.

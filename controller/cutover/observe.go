@@ -201,10 +201,8 @@ func (o *observation) cutover(p route.Partition) cutoverOffsets {
 // offsets, because the worker may have stopped, or may not have noticed the loss yet.
 func (o *observation) targetLost(p route.Partition) bool {
 	c, started := o.started(p)
-	to := o.targetOf(p)
-	log := o.target.of(to)
-	return o.reported(p).TargetLost() ||
-		started && (o.target.missing(to) || c.TargetTopicID.Differs(o.target.topics[to.Topic].ID) || log.Err == nil && log.End < c.TargetOffset)
+	fit := c.Fit(offsets.LogState{}, o.target.stateOf(o.targetOf(p))) // a change of the source loses no copied record
+	return o.reported(p).TargetLost() || started && fit.Target != offsets.LogUnchanged
 }
 
 // promotions returns the rows that would be stored if the observed topics were promoted now.

@@ -99,7 +99,6 @@ func (r *round) findTarget(p route.Partition, s *sourcePartition) Result {
 // yet that a topic was recreated or truncated.
 func (r *round) checkLogs(p route.Partition, s *sourcePartition) Result {
 	c, stored := r.checkpoints[p]
-	sourceLog, sourceKnown := r.source.log(p)
 	switch suspended := r.topics[p.Topic].Suspended[p.Partition]; {
 	case suspended != "":
 		return resultOf(NotMirroring, suspended)
@@ -111,12 +110,20 @@ func (r *round) checkLogs(p route.Partition, s *sourcePartition) Result {
 		return resultOf(NotMirroring, "the partition has not started")
 	case s.targetLog.Err != nil:
 		return failure(TargetUnavailable, fmt.Errorf("list the offsets of target partition %s: %w", s.target, s.targetLog.Err))
-	case c.TargetTopicID.Differs(r.target.topics[s.target.Topic].ID):
+	}
+
+	// The source's topic ID is left out. An offset that was committed before the source topic was deleted or recreated
+	// still belongs to the checkpoint, so translate compares the topic ID of each commit instead.
+	sourceLog, sourceKnown := r.source.log(p)
+	source := offsets.LogState{End: sourceLog.End, EndKnown: sourceKnown}
+	target := offsets.LogState{TopicID: r.target.topics[s.target.Topic].ID, End: s.targetLog.End, EndKnown: true}
+	switch fit := c.Fit(source, target); {
+	case fit.Target == offsets.LogReplaced:
 		return resultOf(LogChanged, fmt.Sprintf("target topic %s was recreated after the last checkpoint", s.target.Topic))
-	case s.targetLog.End < c.TargetOffset:
+	case fit.Target == offsets.LogTruncated:
 		return resultOf(LogChanged, fmt.Sprintf("target partition %s was truncated: its log ends at offset %d, and the checkpoint is at %d",
 			s.target, s.targetLog.End, c.TargetOffset))
-	case sourceKnown && sourceLog.End < c.SourceOffset:
+	case fit.Source == offsets.LogTruncated:
 		return resultOf(LogChanged, fmt.Sprintf("source partition %s was truncated or recreated: its log ends at offset %d, and the checkpoint is at %d",
 			p, sourceLog.End, c.SourceOffset))
 	}
