@@ -21,6 +21,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -64,8 +65,8 @@ func secureConfig(k *kafkatest.Cluster, name string) cluster.Config {
 
 func createACLs(t *testing.T, k *kafkatest.Cluster, acls *kadm.ACLBuilder) {
 	t.Helper()
-	admin := kadm.NewClient(k.Client(t))
-	created, err := admin.CreateACLs(t.Context(), acls.ResourcePatternType(kadm.ACLPatternLiteral))
+	adminClient := kadm.NewClient(k.Client(t))
+	created, err := adminClient.CreateACLs(t.Context(), acls.ResourcePatternType(kadm.ACLPatternLiteral))
 	require.NoError(t, err)
 	for _, acl := range created {
 		require.NoError(t, acl.Err, acl.ErrMessage)
@@ -246,11 +247,11 @@ func testWrongListener(t *testing.T, k *kafkatest.Cluster) {
 		change(&cfg)
 		client, err := wire.NewClient(cfg, hclog.NewNullLogger())
 		require.NoError(t, err)
-		admin := cluster.NewAdmin(cfg, hclog.NewNullLogger())
+		adminClient := admin.New(cfg, hclog.NewNullLogger())
 		_, wireErr := client.Metadata(t.Context())
-		_, adminErr := admin.BrokerConfig(t.Context())
+		_, adminErr := adminClient.BrokerConfig(t.Context())
 		client.Close()
-		require.NoError(t, admin.Close())
+		require.NoError(t, adminClient.Close())
 		for _, err := range []error{wireErr, adminErr} {
 			var disconnect *cluster.DisconnectError
 			require.ErrorAs(t, err, &disconnect)

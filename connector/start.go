@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/ownership"
@@ -227,7 +227,7 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 	for name, t := range a.topics {
 		if oneCluster && t.Mapping.Target == name {
 			a.exclude(name, status.SameCluster.Haltf("topic %s would be mirrored onto itself in cluster %s", name, source.ClusterID))
-		} else if err := target.Topics[t.Mapping.Target].Err; cluster.Classify(err) == cluster.Authorization {
+		} else if err := target.Topics[t.Mapping.Target].Err; errclass.Of(err) == errclass.Authorization {
 			a.exclude(name, err) // the topic may exist, so it must not be treated as missing
 		}
 	}
@@ -424,7 +424,7 @@ func (c *Connector) startTopic(ctx context.Context, t *topicStart) error {
 // line. Each is reported only once, even if the start is retried.
 func (c *Connector) markFailed(parts []*partition, err error) {
 	code, halts := status.HaltCode(err)
-	if cluster.Classify(err) == cluster.Authorization { // whichever step was denied, the remedy is the same
+	if errclass.Of(err) == errclass.Authorization { // whichever step was denied, the remedy is the same
 		code = status.ACLMissing
 		halts = true
 	}
@@ -479,7 +479,7 @@ func (c *Connector) markFailed(parts []*partition, err error) {
 func (c *Connector) markSourceMissing(parts []*partition, cause error, now time.Time) {
 	err := fmt.Errorf("source topic %s: %w", parts[0].source.Topic, cmp.Or(cause, topics.ErrUnknown))
 	deleted := false
-	if cause == nil || cluster.Classify(cause) == cluster.NotFound {
+	if cause == nil || errclass.Of(cause) == errclass.NotFound {
 		c.mu.Lock()
 		for _, p := range parts {
 			p.missingSince = cmp.Or(p.missingSince, now)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/connector/topics"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -155,7 +155,7 @@ func (c *Connector) recordTargetCheck(p *partition, at recovery.AckedPosition, e
 	case errors.Is(err, recovery.ErrTargetEmptied):
 		result.code = status.TargetDeletedRecords
 		result.message = err.Error()
-	case cluster.Classify(err) == cluster.Authorization: // an idle partition sends no other request that would show this
+	case errclass.Of(err) == errclass.Authorization: // an idle partition sends no other request that would show this
 		result.code = status.TargetFailing
 		result.message = err.Error()
 	case err != nil:

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -52,7 +52,7 @@ func (k kafka) explain(err error) error {
 	if _, namesCluster := errors.AsType[*wire.LinkError](err); namesCluster || err == nil {
 		return err
 	}
-	return fmt.Errorf("%s: %s: %w", k.Config.Describe(), cluster.Classify(err), err)
+	return fmt.Errorf("%s: %s: %w", k.Config.Describe(), errclass.Of(err), err)
 }
 
 func (k kafka) topics(ctx context.Context, names []string) (map[string]wire.TopicMetadata, error) {

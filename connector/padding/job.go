@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -243,7 +244,7 @@ func (j *job) deleteRecords(ctx context.Context, log targetLog, before route.Off
 		if j.policyChanges < maxQuietPolicyChanges {
 			return errWait // the broker applies the change a little later
 		}
-	case cluster.Classify(err) == cluster.Authorization:
+	case errclass.Of(err) == errclass.Authorization:
 		return status.ACLMissing.Halt(j.deps.Target.Denied(cluster.TopicACL("Delete", j.Target.Topic), kerr.TopicAuthorizationFailed))
 	case errors.Is(err, wire.ErrUnsupported), permanent(err):
 		return status.TargetTopicUnusable.Haltf("the target does not allow DeleteRecords: %w", err)
@@ -261,7 +262,7 @@ const maxQuietPolicyChanges = 8
 func permanent(err error) bool {
 	code, ok := errors.AsType[*kerr.Error](err)
 	return ok && !code.Retriable && code != kerr.UnknownServerError && code != kerr.OffsetOutOfRange &&
-		cluster.Classify(err) != cluster.Authentication
+		errclass.Of(err) != errclass.Authentication
 }
 
 // restorePolicy runs before the result is stored. Every padding that may have changed the policy therefore restores it

@@ -17,6 +17,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector/padding"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -177,7 +178,7 @@ func TestPaddingDoesNotEndWhileFillersCannotBeDeleted(t *testing.T) {
 	o := r.start(t, nil)
 	testkit.AwaitTrue(t, func() bool {
 		progress, _ := o.Progress(r.task.Source, time.Now())
-		return cluster.Classify(progress.Err) == cluster.Authorization && progress.Reached == 200
+		return errclass.Of(progress.Err) == errclass.Authorization && progress.Reached == 200
 	})
 	denied.Remove()
 	r.requirePadded(t, o)

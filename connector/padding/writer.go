@@ -13,7 +13,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -201,7 +201,7 @@ func (w *writer) handleError(err error, at route.Offset, n int32) (Result, error
 		return Result{Reason: err.Error(), Again: true}, nil
 	case errors.Is(err, kerr.UnknownProducerID), errors.Is(err, kerr.InvalidProducerEpoch):
 		return Result{Reason: err.Error(), Again: true}, nil
-	case permanent(err) && cluster.Classify(err) != cluster.Authorization: // without the Write ACL, nothing can be copied either
+	case permanent(err) && errclass.Of(err) != errclass.Authorization: // without the Write ACL, nothing can be copied either
 		return Result{Reason: "the target rejected a batch during the padding: " + err.Error()}, nil
 	}
 	return Result{}, fmt.Errorf("target: append filler records to %s: %w", w.job.Target, err)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -211,4 +211,4 @@ func (d *decision) producerState(ctx context.Context, id int64) (wire.ActiveProd
 // cannotDescribe reports whether DescribeProducers (KIP-664) is unavailable: before Kafka 2.8, or without the Read ACL.
 func cannotDescribe(err error) bool { return errors.Is(err, wire.ErrUnsupported) || denied(err) }
 
-func denied(err error) bool { return cluster.Classify(err) == cluster.Authorization }
+func denied(err error) bool { return errclass.Of(err) == errclass.Authorization }

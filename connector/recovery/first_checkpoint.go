@@ -9,7 +9,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -211,7 +211,7 @@ func (a *attempt) allocateProducerID(ctx context.Context) (int64, error) {
 // initProducerID requests a producer ID. It returns a *status.HaltError if the target does not allow idempotent producers.
 func (r *Resolver) initProducerID(ctx context.Context) (int64, error) {
 	id, _, err := r.deps.Target.InitProducerID(ctx)
-	if errors.Is(err, wire.ErrUnsupported) || denied(err) || cluster.Classify(err) == cluster.Invalid {
+	if errors.Is(err, wire.ErrUnsupported) || denied(err) || errclass.Of(err) == errclass.Invalid {
 		return id, status.ConfigurationInvalid.Haltf("target: exactly-once delivery needs an idempotent producer: %w; %s", err, route.AtLeastOnceHint)
 	}
 	return id, wrap("target: allocate a producer ID", err)

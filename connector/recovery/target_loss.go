@@ -10,7 +10,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/handler"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -106,7 +106,7 @@ func (c LossChecker) leader(topic wire.TopicMetadata, p AckedPosition) (int32, e
 		return 0, fmt.Errorf("target topic %s %w", p.Target.Topic, ErrTargetRecreated)
 	}
 	broker, err := topics.Leader(topic, p.Target)
-	if status.IsHalt(err) && (topic.Err == nil || cluster.Classify(topic.Err) == cluster.NotFound) {
+	if status.IsHalt(err) && (topic.Err == nil || errclass.Of(topic.Err) == errclass.NotFound) {
 		return 0, fmt.Errorf("target topic %s: %w: %w", p.Target.Topic, cmp.Or(topic.Err, err), ErrTargetLost)
 	}
 	if err = cmp.Or(topic.Err, err); err != nil {

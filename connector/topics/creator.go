@@ -8,13 +8,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
 // Creator creates topics on one target cluster.
 type Creator struct {
-	Admin  *cluster.Admin
+	Admin  *admin.Client
 	Policy topicconfig.Policy
 	// ReplicationFactor is 0 for the target's default.
 	ReplicationFactor int16
@@ -23,7 +24,7 @@ type Creator struct {
 	// ValidateOnly makes the broker validate the topics without creating them.
 	ValidateOnly bool
 	// BeforeCreate, if set, is called before each request. If it returns an error, the topics are not created.
-	BeforeCreate func(ctx context.Context, specs []cluster.TopicSpec) error
+	BeforeCreate func(ctx context.Context, specs []admin.TopicSpec) error
 }
 
 // Topic is a target topic to create.
@@ -39,7 +40,7 @@ type Topic struct {
 
 // Result is the outcome for one topic.
 type Result struct {
-	// Err is set if the topic was not created. It can be passed to cluster.Classify.
+	// Err is set if the topic was not created. It can be passed to errclass.Of.
 	Err error
 	// Configs are the configs of the topic, including the broker's defaults if they can be read.
 	Configs map[string]string
@@ -70,7 +71,7 @@ type attempt struct {
 	Result
 
 	sources []topicconfig.Source
-	spec    cluster.TopicSpec
+	spec    admin.TopicSpec
 }
 
 // Create creates topics and returns a result for each name. A topic that exists already is not an error.
@@ -84,7 +85,7 @@ func (c Creator) Create(ctx context.Context, topics []Topic) map[string]Result {
 		desired := c.Policy.Desired(t.Sources, topicconfig.Target{Partitions: t.Partitions, Configs: c.Defaults})
 		attempts[i] = &attempt{
 			sources: t.Sources,
-			spec: cluster.TopicSpec{
+			spec: admin.TopicSpec{
 				Name:              t.Name,
 				Partitions:        t.Partitions,
 				ReplicationFactor: cmp.Or(t.ReplicationFactor, c.ReplicationFactor, -1),
@@ -94,7 +95,7 @@ func (c Creator) Create(ctx context.Context, topics []Topic) map[string]Result {
 	}
 	c.send(ctx, attempts)
 
-	invalid := slices.DeleteFunc(slices.Clone(attempts), func(a *attempt) bool { return cluster.Classify(a.Err) != cluster.Invalid })
+	invalid := slices.DeleteFunc(slices.Clone(attempts), func(a *attempt) bool { return errclass.Of(a.Err) != errclass.Invalid })
 	retry := slices.DeleteFunc(c.removeRejectedConfigs(ctx, invalid), func(a *attempt) bool {
 		target := topicconfig.Target{Partitions: a.spec.Partitions, Configs: a.spec.Configs}
 		if !c.Policy.LosesData(a.sources, target, c.Defaults) {
@@ -131,8 +132,8 @@ func (e *DataLossError) Error() string {
 // Unwrap returns the broker's error.
 func (e *DataLossError) Unwrap() error { return e.cause }
 
-func specsOf(attempts []*attempt) []cluster.TopicSpec {
-	specs := make([]cluster.TopicSpec, len(attempts))
+func specsOf(attempts []*attempt) []admin.TopicSpec {
+	specs := make([]admin.TopicSpec, len(attempts))
 	for i, a := range attempts {
 		specs[i] = a.spec
 	}
@@ -191,14 +192,14 @@ func (c Creator) recordValidation(a *attempt, key string, err error) bool {
 	switch {
 	case err == nil:
 		return true
-	case cluster.Classify(err) != cluster.Invalid:
+	case errclass.Of(err) != errclass.Invalid:
 		a.Err = err
 		return false
 	}
 	// Do not report a rejected config if its value only disables a limit. A broker that does not know the config does
 	// not enforce that limit anyway.
 	if value := a.spec.Configs[key]; value != topicconfig.Unlimited || c.Policy.Overrides[key] != "" {
-		a.Rejected = append(a.Rejected, Rejection{Key: key, Value: value, Err: cluster.RejectionReason(err)})
+		a.Rejected = append(a.Rejected, Rejection{Key: key, Value: value, Err: admin.RejectionReason(err)})
 	}
 	delete(a.spec.Configs, key)
 	return true

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -24,7 +24,7 @@ func (m *Manager) WriteDeadLetter(ctx context.Context, pair *Pair, topic string,
 			err = m.writeDeadLetter(ctx, pair, topic, source, b)
 		}
 	}
-	if errors.Is(err, wire.ErrRejected) || errors.Is(err, wire.ErrTooLarge) || cluster.Classify(err) == cluster.Authorization {
+	if errors.Is(err, wire.ErrRejected) || errors.Is(err, wire.ErrTooLarge) || errclass.Of(err) == errclass.Authorization {
 		return status.TargetTopicUnusable.Halt(err)
 	}
 	return err
@@ -52,7 +52,7 @@ func (m *Manager) writeDeadLetter(ctx context.Context, pair *Pair, topic string,
 	if err != nil {
 		return err
 	}
-	if t := meta.Topics[topic]; len(t.Partitions) == 0 && m.cfg.Create && cluster.Classify(t.Err) != cluster.Authorization {
+	if t := meta.Topics[topic]; len(t.Partitions) == 0 && m.cfg.Create && errclass.Of(t.Err) != errclass.Authorization {
 		policy, keepAll := m.cfg.Policy.DeadLetter()
 		spec := Topic{Name: topic, Partitions: int32(len(pair.Target.Partitions)), Sources: []topicconfig.Source{keepAll}}
 		if err := m.create(ctx, Creator{Policy: policy}, []Topic{spec}, Groups{topic: {source.Topic}})[topic]; err != nil {

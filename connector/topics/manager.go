@@ -16,7 +16,8 @@ import (
 
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -44,7 +45,7 @@ type Deps struct {
 	Handler                  *handler.Handler
 	Store                    offsets.DocumentStore
 	Source, Target           *wire.Client
-	SourceAdmin, TargetAdmin *cluster.Admin
+	SourceAdmin, TargetAdmin *admin.Client
 	Writers                  *writers.Registry
 }
 
@@ -117,7 +118,7 @@ func (m *Manager) createTargets(ctx context.Context, groups Groups) map[string]e
 	var specs []Topic
 	sets := m.describeSources(describing, groups)
 	for target, sources := range sets {
-		if errors.Is(sources.err, cluster.ErrUnsupported) { // unlike a missing ACL, an operator cannot fix this
+		if errors.Is(sources.err, errclass.ErrUnsupported) { // unlike a missing ACL, an operator cannot fix this
 			sources = m.assumeUnknownConfigs(target, sources)
 		}
 		topic := Topic{Name: target, Sources: sources.topics}
@@ -145,7 +146,7 @@ func (m *Manager) createTargets(ctx context.Context, groups Groups) map[string]e
 		}
 		return failed
 	}
-	record := func(ctx context.Context, specs []cluster.TopicSpec) error { return m.recordCreation(ctx, specs, sets) }
+	record := func(ctx context.Context, specs []admin.TopicSpec) error { return m.recordCreation(ctx, specs, sets) }
 	maps.Copy(failed, m.create(ctx, Creator{Policy: m.cfg.Policy, BeforeCreate: record}, specs, groups))
 	m.reportDeviations(ctx, deviations, groups, failed)
 	return failed
@@ -184,15 +185,15 @@ func creationError(cause error) error {
 
 // rejected reports whether a request fails until an operator changes something, such as an ACL.
 func rejected(err error) bool {
-	class := cluster.Classify(err)
-	return class == cluster.Authorization || class == cluster.Invalid
+	class := errclass.Of(err)
+	return class == errclass.Authorization || class == errclass.Invalid
 }
 
 // retriable reports whether a request may succeed in a moment. NotFound counts, because a broker learns of a new topic
 // a little later than its controller.
 func retriable(err error) bool {
-	class := cluster.Classify(err)
-	return err != nil && (class == cluster.Unreachable || class == cluster.NotFound || class == cluster.Authentication)
+	class := errclass.Of(err)
+	return err != nil && (class == errclass.Unreachable || class == errclass.NotFound || class == errclass.Authentication)
 }
 
 // Describe fills in each pair's target metadata and configs, and maps its source partitions to target partitions. It

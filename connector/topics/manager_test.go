@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 )
@@ -16,9 +17,9 @@ import (
 func TestCancelledRequestIsNotLogged(t *testing.T) {
 	t.Parallel()
 	var logged bytes.Buffer
-	admin := cluster.NewAdmin(cluster.Config{Name: "target", Bootstrap: []string{"127.0.0.1:1"}}, hclog.NewNullLogger())
-	t.Cleanup(func() { require.NoError(t, admin.Close()) })
-	m := NewManager(Config{}, Deps{Log: hclog.New(&hclog.LoggerOptions{Output: &logged}), TargetAdmin: admin})
+	adminClient := admin.New(cluster.Config{Name: "target", Bootstrap: []string{"127.0.0.1:1"}}, hclog.NewNullLogger())
+	t.Cleanup(func() { require.NoError(t, adminClient.Close()) })
+	m := NewManager(Config{}, Deps{Log: hclog.New(&hclog.LoggerOptions{Output: &logged}), TargetAdmin: adminClient})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	_, err := m.Describe(ctx, nil, &wire.Metadata{})

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
@@ -50,7 +50,7 @@ func (o originals) apply(
 	have := o.targets[target]
 	switch err := o.targetErrs[target]; {
 	case err == nil:
-	case rejected(err), cluster.Classify(err) == cluster.NotFound: // a topic may be created without DescribeConfigs
+	case rejected(err), errclass.Of(err) == errclass.NotFound: // a topic may be created without DescribeConfigs
 		have = set.restored
 	default:
 		set.err = cmp.Or(set.err, err)

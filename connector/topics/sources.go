@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/internal/writers"
@@ -99,8 +99,8 @@ func (m *Manager) mergedSources(target string, local []string) []string {
 }
 
 // describeConfigs returns the configs that a topicconfig.Policy needs, or an error, for every topic.
-func (m *Manager) describeConfigs(ctx context.Context, admin *cluster.Admin, names []string) (map[string]map[string]string, map[string]error) {
-	return admin.DescribeTopicConfigs(ctx, m.cfg.Policy.Keys(), names...)
+func (m *Manager) describeConfigs(ctx context.Context, adminClient *admin.Client, names []string) (map[string]map[string]string, map[string]error) {
+	return adminClient.DescribeTopicConfigs(ctx, m.cfg.Policy.Keys(), names...)
 }
 
 // RetainedSince returns a ListOffsets timestamp for a source topic. According to its retention configs, the target
@@ -134,7 +134,7 @@ func (m *Manager) RetainedSince(ctx context.Context, source string, now time.Tim
 
 // recordCreation stores that this route is about to create topics, so that the controller syncs their configs. Only an
 // unreachable store delays the creation, because the partitions could not start without the store anyway.
-func (m *Manager) recordCreation(ctx context.Context, specs []cluster.TopicSpec, sources map[string]sourceSet) error {
+func (m *Manager) recordCreation(ctx context.Context, specs []admin.TopicSpec, sources map[string]sourceSet) error {
 	// A topic with a filter or a transform gets a higher size limit than its source. A failover must restore the limit even if
 	// the source is lost before the first round of config sync.
 	withheld := map[string]map[string]string{}

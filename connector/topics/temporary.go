@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -106,7 +106,7 @@ func (m *Manager) restoreOwnValues(
 
 	values := map[string]string{}
 	for _, key := range g.keys {
-		values[key] = cluster.Inherit
+		values[key] = admin.Inherit
 	}
 	maps.Copy(values, own.Set)
 	return false, m.setConfigs(ctx, target, values)

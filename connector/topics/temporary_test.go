@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -27,9 +28,9 @@ func managerOf(t *testing.T, targetConfigs map[string]string) *Manager {
 	client, err := wire.NewClient(cfg, log)
 	require.NoError(t, err)
 	t.Cleanup(client.Close)
-	admin := cluster.NewAdmin(cfg, log)
-	t.Cleanup(func() { require.NoError(t, admin.Close()) })
-	deps := Deps{Log: log, Store: offsets.Documents{}, Source: client, Target: client, SourceAdmin: admin, TargetAdmin: admin}
+	adminClient := admin.New(cfg, log)
+	t.Cleanup(func() { require.NoError(t, adminClient.Close()) })
+	deps := Deps{Log: log, Store: offsets.Documents{}, Source: client, Target: client, SourceAdmin: adminClient, TargetAdmin: adminClient}
 	return NewManager(Config{RequestTimeout: time.Minute}, deps)
 }
 

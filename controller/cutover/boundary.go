@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -214,7 +214,7 @@ func findEndings(ctx context.Context, target *Cluster, parts []cutPartition) (ma
 	})
 }
 
-func readDenied(err error) bool { return cluster.Classify(err) == cluster.Authorization }
+func readDenied(err error) bool { return errclass.Of(err) == errclass.Authorization }
 
 // mayBeCopy reports whether a target batch after a checkpoint can hold the source records that follow the checkpoint.
 func mayBeCopy(c *offsets.Checkpoint, b batch.Batch) bool {

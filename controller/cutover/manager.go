@@ -17,8 +17,8 @@ import (
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -131,11 +131,11 @@ type ConfigSyncer interface {
 	Reclaim(ctx context.Context, topics []metasync.Topic) ([]metasync.Change, error)
 }
 
-// TopicAdmin manages the topics of a cluster. *cluster.Admin implements it and documents the methods.
+// TopicAdmin manages the topics of a cluster. *admin.Client implements it and documents the methods.
 type TopicAdmin interface {
-	DescribeTopicSettings(ctx context.Context, names []string, topics ...string) (map[string]cluster.TopicSettings, map[string]error)
-	TryTopics(ctx context.Context, specs ...cluster.TopicSpec) map[string]error
-	CreateTopic(ctx context.Context, spec cluster.TopicSpec) error
+	DescribeTopicSettings(ctx context.Context, names []string, topics ...string) (map[string]admin.TopicSettings, map[string]error)
+	TryTopics(ctx context.Context, specs ...admin.TopicSpec) map[string]error
+	CreateTopic(ctx context.Context, spec admin.TopicSpec) error
 	DeleteTopic(ctx context.Context, topic string) error
 }
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -53,8 +53,8 @@ func (t *term) hasInterruptedRebuild() bool {
 	return false
 }
 
-func (d *definition) spec(topic string) cluster.TopicSpec {
-	return cluster.TopicSpec{
+func (d *definition) spec(topic string) admin.TopicSpec {
+	return admin.TopicSpec{
 		Name:              topic,
 		Partitions:        d.Partitions,
 		ReplicationFactor: d.ReplicationFactor,
@@ -184,7 +184,7 @@ func (t *term) readDefinitions(ctx context.Context, a *attempt, b *failback, e e
 		}
 	}
 
-	var specs []cluster.TopicSpec
+	var specs []admin.TopicSpec
 	for name, d := range found {
 		if d.Partitions > 0 {
 			specs = append(specs, d.spec(name))

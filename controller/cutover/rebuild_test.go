@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -25,7 +26,7 @@ import (
 
 // oldSource is cluster a of a pair, with a topic that has settings of its own. It implements TopicAdmin.
 type oldSource struct {
-	*cluster.Admin
+	*admin.Client
 
 	t           *testing.T
 	fake        *kfake.Cluster
@@ -37,12 +38,12 @@ type oldSource struct {
 // fixedConfigs is the TopicAdmin of cluster b.
 type fixedConfigs struct{ *oldSource }
 
-func (f fixedConfigs) DescribeTopicSettings(context.Context, []string, ...string) (map[string]cluster.TopicSettings, map[string]error) {
-	return map[string]cluster.TopicSettings{"orders": {Effective: f.onTarget}}, nil
+func (f fixedConfigs) DescribeTopicSettings(context.Context, []string, ...string) (map[string]admin.TopicSettings, map[string]error) {
+	return map[string]admin.TopicSettings{"orders": {Effective: f.onTarget}}, nil
 }
 
-func ownSettings() cluster.TopicSpec {
-	return cluster.TopicSpec{
+func ownSettings() admin.TopicSpec {
+	return admin.TopicSpec{
 		Name: "orders", Partitions: 2, ReplicationFactor: 2,
 		Configs: map[string]string{"min.insync.replicas": "2", "retention.ms": "-1"},
 	}
@@ -53,7 +54,7 @@ func newPromotedPair(t *testing.T) *oldSource {
 	t.Helper()
 	fake := kfaketest.NewCluster(t, kfake.NumBrokers(2))
 	cfg := cluster.Config{Name: "a", Bootstrap: fake.ListenAddrs()}
-	a := &oldSource{Admin: cluster.NewAdmin(cfg, hclog.NewNullLogger()), t: t, fake: fake, afterDelete: func() {}}
+	a := &oldSource{Client: admin.New(cfg, hclog.NewNullLogger()), t: t, fake: fake, afterDelete: func() {}}
 	t.Cleanup(func() { require.NoError(t, a.Close()) })
 	require.NoError(t, a.CreateTopic(t.Context(), ownSettings()))
 	a.produce(5)
@@ -79,7 +80,7 @@ func (a *oldSource) produce(n int) {
 
 func (a *oldSource) DeleteTopic(ctx context.Context, topic string) error {
 	defer a.afterDelete()
-	return a.Admin.DeleteTopic(ctx, topic)
+	return a.Client.DeleteTopic(ctx, topic)
 }
 
 func (a *oldSource) logs() *logs {
@@ -190,7 +191,7 @@ func TestRebuildKeepsATopicThatAnOperatorHasCreated(t *testing.T) {
 	req.TimeoutSeconds = 0.001
 	_, survived := a.pair.lead(req)
 	require.False(t, survived)
-	manual := cluster.TopicSpec{Name: "orders", Partitions: 6, ReplicationFactor: 1, Configs: map[string]string{"segment.ms": "1000"}}
+	manual := admin.TopicSpec{Name: "orders", Partitions: 6, ReplicationFactor: 1, Configs: map[string]string{"segment.ms": "1000"}}
 	require.NoError(t, a.CreateTopic(t.Context(), manual))
 
 	plan, _ := a.pair.lead(req)
@@ -258,7 +259,7 @@ func TestRebuildReplacesATopicThatABrokerHasCreatedAutomatically(t *testing.T) {
 		_, survived := a.pair.lead(rebuild(status.OnlyCopy))
 		require.False(t, survived)
 		a.afterDelete = func() {}
-		require.NoError(t, a.CreateTopic(t.Context(), cluster.TopicSpec{Name: "orders", Partitions: 1, ReplicationFactor: 1}))
+		require.NoError(t, a.CreateTopic(t.Context(), admin.TopicSpec{Name: "orders", Partitions: 1, ReplicationFactor: 1}))
 		a.produce(4 * records) // the target has three records like these
 
 		plan, _ := a.pair.lead(rebuild(status.OnlyCopy))

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -166,7 +166,7 @@ func (s *side) fetchMarkers(ctx context.Context, c Cluster, seen func(group stri
 			}
 		}
 		// The workers report that they cannot read the source's markers, and tolerateDenial reports the target.
-		if cluster.Classify(stored.Err) != cluster.Authorization {
+		if errclass.Of(stored.Err) != errclass.Authorization {
 			s.offsets[name] = groups.Fetched{Offsets: own.Offsets, Err: cmp.Or(own.Err, stored.Err)}
 		}
 	}
@@ -206,7 +206,7 @@ func (r *round) commit(ctx context.Context, plans map[string]*plan) map[string]g
 // The leader still remembers such a marker, and retries it in every round.
 func (r *round) tolerateDenial(p *plan, unmarked groups.Failures) {
 	for target, err := range unmarked {
-		if cluster.Classify(err) == cluster.Authorization {
+		if errclass.Of(err) == errclass.Authorization {
 			r.markersDenied = err
 			p.markers[target].at = time.Time{}
 			delete(unmarked, target)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -76,7 +76,7 @@ func (r *round) findTarget(p route.Partition, s *sourcePartition) Result {
 		return resultOf(TopicNotMirrored, fmt.Sprintf("topic %s is not mirrored", p.Topic))
 	case topic.Target == "":
 		return resultOf(NotMirroring, fmt.Sprintf("no worker has reported the target topic of topic %s yet", p.Topic))
-	case cluster.Classify(err) == cluster.NotFound:
+	case errclass.Of(err) == errclass.NotFound:
 		return resultOf(NotMirroring, fmt.Sprintf("target topic %s does not exist", topic.Target))
 	case err != nil:
 		return failure(TargetUnavailable, fmt.Errorf("describe target topic %s: %w", topic.Target, err))

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -98,7 +98,7 @@ func (r *round) logEnds(name string) (map[route.Partition]logEnd, error) {
 		_, mirrored := r.topics[topic]
 		if !found {
 			described.Err = cmp.Or(r.dependencies.topicsErr, fmt.Errorf("topic %s has not been described yet", topic))
-		} else if cluster.Classify(described.Err) == cluster.NotFound || !mirrored && i >= len(m.outputs)+len(m.suspected) {
+		} else if errclass.Of(described.Err) == errclass.NotFound || !mirrored && i >= len(m.outputs)+len(m.suspected) {
 			continue // an output that is not mirrored yet will be, but an input may never be
 		}
 		err = cmp.Or(err, described.Err)

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/controller/lag"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/loops"
@@ -213,7 +213,7 @@ func (r *round) readAssignments(ctx context.Context) {
 	}
 	var err error
 	r.assigned, err = r.deps.Source.Assigned(ctx, selected)
-	if cluster.Classify(err) != cluster.Authorization && !errors.Is(err, cluster.ErrUnsupported) {
+	if errclass.Of(err) != errclass.Authorization && !errors.Is(err, errclass.ErrUnsupported) {
 		r.source.listing.Err = cmp.Or(r.source.listing.Err, err)
 	}
 }
@@ -265,7 +265,7 @@ func (r *round) track(name string) bool {
 		promoted = promoted || r.cutovers.Promoted[p.Topic]
 		remembered = remembered || !r.ignores(name, p.Topic) && (err != nil || r.cutovers.Promoted[p.Topic])
 	}
-	denied := r.source.err == nil && cluster.Classify(err) == cluster.Authorization
+	denied := r.source.err == nil && errclass.Of(err) == errclass.Authorization
 	tracked := len(read) > 0 || remembered || len(m.assigned) > 0 && err == nil || err != nil && (exists || denied)
 	if !tracked && !promoted || exists && !listed.Consumes() {
 		delete(r.term.groups, name)
@@ -479,7 +479,7 @@ func failure(problem Problem, err error) Result {
 	switch {
 	case errors.Is(err, groups.ErrActive):
 		return resultOf(ActiveOnTarget, reasonActive)
-	case cluster.Classify(err) == cluster.Authorization:
+	case errclass.Of(err) == errclass.Authorization:
 		problem = Unauthorized
 	}
 	return resultOf(problem, err.Error())

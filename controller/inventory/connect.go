@@ -14,7 +14,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/metasync"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -225,7 +225,7 @@ func (j *Job) ConnectorsAhead(ctx context.Context, topics []metasync.Topic, comp
 	if len(stores) == 0 && hasConnect {
 		err = cmp.Or(err, errNoOffsetsTopic)
 	}
-	if err != nil && (len(state.roles) > 0 || cluster.Classify(err) != cluster.Authorization || hasConnect) {
+	if err != nil && (len(state.roles) > 0 || errclass.Of(err) != errclass.Authorization || hasConnect) {
 		found = append(found, status.ConnectorAhead.OfRoute("the offsets of the source connectors, if there are any, were not checked: "+err.Error()))
 	}
 	return found

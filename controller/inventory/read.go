@@ -12,8 +12,9 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/selection"
@@ -52,10 +53,10 @@ type group struct {
 }
 
 type side struct {
-	configs      map[string]cluster.TopicSettings
+	configs      map[string]admin.TopicSettings
 	partitions   map[string]int32
 	noAuthorizer bool
-	acls         []cluster.Binding
+	acls         []admin.Binding
 	credentials  []wire.Credential
 	quotas       []wire.Quota
 }
@@ -91,10 +92,10 @@ func read(ctx context.Context, cfg Config, deps Deps, topics []metasync.Topic) (
 // recordError records an error, and reports whether there is none. A rejected request makes only one part unknown.
 func (r *reader) recordError(part string, err error) bool {
 	code, fromBroker := errors.AsType[*kerr.Error](err)
-	switch class := cluster.Classify(err); {
+	switch class := errclass.Of(err); {
 	case err == nil:
-	case class == cluster.Authorization, class == cluster.Invalid, class == cluster.NotFound,
-		class == cluster.Other && fromBroker && !code.Retriable, errors.Is(err, cluster.ErrUnsupported):
+	case class == errclass.Authorization, class == errclass.Invalid, class == errclass.NotFound,
+		class == errclass.Other && fromBroker && !code.Retriable, errors.Is(err, errclass.ErrUnsupported):
 		r.unread[part] = cmp.Or(r.unread[part], err)
 	default:
 		r.err = cmp.Or(r.err, fmt.Errorf("read the %s: %w", part, err))
@@ -105,7 +106,7 @@ func (r *reader) recordError(part string, err error) bool {
 // recordErrorUnlessUnsupported is like recordError, for a request that an old source does not support. Such a source
 // has no items.
 func (r *reader) recordErrorUnlessUnsupported(part string, err error) bool {
-	return !errors.Is(err, cluster.ErrUnsupported) && r.recordError(part, err)
+	return !errors.Is(err, errclass.ErrUnsupported) && r.recordError(part, err)
 }
 
 func (r *reader) readGroups(ctx context.Context) {
@@ -178,17 +179,17 @@ func (r *reader) readConfigs(ctx context.Context) {
 
 func (r *reader) readACLs(ctx context.Context) {
 	source, err := r.Source.Admin.Bindings(ctx)
-	if cluster.Classify(err) == cluster.Authorization { // without the same ACL, ListGroups silently omits groups
+	if errclass.Of(err) == errclass.Authorization { // without the same ACL, ListGroups silently omits groups
 		r.recordError(partGroups, err)
 	}
 	r.source.acls = source.All
-	r.source.noAuthorizer = errors.Is(err, cluster.ErrNoAuthorizer) || errors.Is(err, cluster.ErrUnsupported)
+	r.source.noAuthorizer = errors.Is(err, admin.ErrNoAuthorizer) || errors.Is(err, errclass.ErrUnsupported)
 	if !r.source.noAuthorizer && !r.recordError(partACLs, err) {
 		return
 	}
 	target, err := r.Target.Admin.Bindings(ctx)
 	r.target.acls = target.All
-	r.target.noAuthorizer = errors.Is(err, cluster.ErrNoAuthorizer) || errors.Is(err, cluster.ErrUnsupported) && len(source.All) == 0
+	r.target.noAuthorizer = errors.Is(err, admin.ErrNoAuthorizer) || errors.Is(err, errclass.ErrUnsupported) && len(source.All) == 0
 	if !r.target.noAuthorizer {
 		r.recordError(partACLs, err)
 	}

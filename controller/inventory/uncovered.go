@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/controller/metasync"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -21,7 +21,7 @@ import (
 
 // uncoveredItems returns one condition for each item that a failover would not cover.
 func uncoveredItems(cfg Config, f *facts) []status.Condition {
-	acls := cluster.NewIndex(f.source.acls)
+	acls := admin.NewBindingIndex(f.source.acls)
 	isClient := f.mayUseMirroredTopics(acls)
 	found := slices.Concat(uncoveredGroups(f.groups, cfg.Groups, func(metasync.Topic) bool { return true }), f.uncoveredConfigs(cfg.Configs),
 		f.uncoveredACLs(acls, isClient), f.deniedOnTarget(acls, isClient), f.uncoveredUsers(isClient), f.failover.Limits)
@@ -91,10 +91,10 @@ func (f *facts) uncoveredConfigs(policy topicconfig.Policy) (found []status.Cond
 
 // mayUseMirroredTopics returns a predicate on principals. Only ACLs that allow other topics make it false: a principal
 // without topic ACLs may be a super user, or the topics may be open to all.
-func (f *facts) mayUseMirroredTopics(source cluster.Index) func(principal string) bool {
+func (f *facts) mayUseMirroredTopics(source admin.BindingIndex) func(principal string) bool {
 	uses := map[string]bool{}
 	for _, b := range f.source.acls {
-		if b.Resource == kmsg.ACLResourceTypeTopic && !b.Deny && b.Principal != cluster.AnyPrincipal {
+		if b.Resource == kmsg.ACLResourceTypeTopic && !b.Deny && b.Principal != admin.AnyPrincipal {
 			uses[b.Principal] = false
 		}
 	}
@@ -105,16 +105,16 @@ func (f *facts) mayUseMirroredTopics(source cluster.Index) func(principal string
 	}
 	return func(principal string) bool {
 		allowed, hasACLs := uses[principal]
-		return principal != f.principal && (allowed || !hasACLs || uses[cluster.AnyPrincipal] || principal == cluster.AnyPrincipal)
+		return principal != f.principal && (allowed || !hasACLs || uses[admin.AnyPrincipal] || principal == admin.AnyPrincipal)
 	}
 }
 
-func (f *facts) uncoveredACLs(source cluster.Index, isClient func(string) bool) (found []status.Condition) {
+func (f *facts) uncoveredACLs(source admin.BindingIndex, isClient func(string) bool) (found []status.Condition) {
 	if f.unread[partACLs] != nil {
 		return nil
 	}
-	target := cluster.NewIndex(slices.Concat(f.target.acls, f.failover.ACLs))
-	check := func(b, needed cluster.Binding) {
+	target := admin.NewBindingIndex(slices.Concat(f.target.acls, f.failover.ACLs))
+	check := func(b, needed admin.Binding) {
 		switch {
 		case f.target.noAuthorizer:
 			found = append(found, status.AccessNotRestricted.Of(status.ScopeResource, partACLs, "the source has ACLs, and the target has no authorizer"))
@@ -155,16 +155,16 @@ func (f *facts) uncoveredACLs(source cluster.Index, isClient func(string) bool) 
 
 // restrictsOpenTopic reports whether the target may reject the clients of a topic that has no ACL on the source. Two
 // authorizers without an ACL for the topic are assumed to have the same settings.
-func (f *facts) restrictsOpenTopic(target cluster.Index, topic string) bool {
+func (f *facts) restrictsOpenTopic(target admin.BindingIndex, topic string) bool {
 	if f.target.noAuthorizer || !f.source.noAuthorizer && len(target.On(kmsg.ACLResourceTypeTopic, topic)) == 0 {
 		return false
 	}
 	allowsAll := func(op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) bool {
-		return target.Covers(cluster.Binding{
+		return target.Covers(admin.Binding{
 			Resource:  kind,
 			Name:      name,
-			Principal: cluster.AnyPrincipal,
-			Host:      cluster.AnyHost,
+			Principal: admin.AnyPrincipal,
+			Host:      admin.AnyHost,
 			Operation: op,
 		})
 	}
@@ -173,22 +173,22 @@ func (f *facts) restrictsOpenTopic(target cluster.Index, topic string) bool {
 }
 
 // deniedOnTarget returns the DENY ACLs of the target that override access which the source allows.
-func (f *facts) deniedOnTarget(source cluster.Index, isClient func(string) bool) (found []status.Condition) {
+func (f *facts) deniedOnTarget(source admin.BindingIndex, isClient func(string) bool) (found []status.Condition) {
 	if f.unread[partACLs] != nil {
 		return nil
 	}
-	check := func(deny, renamed cluster.Binding, allowed []cluster.Binding, matters func(principal string) bool) {
-		if slices.ContainsFunc(allowed, func(allow cluster.Binding) bool {
+	check := func(deny, renamed admin.Binding, allowed []admin.Binding, matters func(principal string) bool) {
+		if slices.ContainsFunc(allowed, func(allow admin.Binding) bool {
 			lost, overlaps := overridden(allow, renamed)
 			return overlaps && lost.Principal != f.principal && matters(lost.Principal) && !source.Covers(lost)
 		}) {
 			found = append(found, status.AccessDeniedOnTarget.Of(status.ScopeResource, deny.String(), ""))
 		}
 	}
-	denies := slices.DeleteFunc(slices.Clone(f.target.acls), func(b cluster.Binding) bool {
+	denies := slices.DeleteFunc(slices.Clone(f.target.acls), func(b admin.Binding) bool {
 		return !b.Deny || b.Operation == kmsg.ACLOperationClusterAction || b.Resource == kmsg.ACLResourceTypeGroup && selection.OwnGroup(b.Name)
 	})
-	target := cluster.NewIndex(denies)
+	target := admin.NewBindingIndex(denies)
 	checkUsed := func(kind kmsg.ACLResourceType, name, targetName string) {
 		for _, deny := range target.On(kind, targetName) {
 			renamed := deny
@@ -217,21 +217,21 @@ func (f *facts) deniedOnTarget(source cluster.Index, isClient func(string) bool)
 	return found
 }
 
-func allowAll(kind kmsg.ACLResourceType) []cluster.Binding {
-	return []cluster.Binding{{Resource: kind, Name: "*", Principal: cluster.AnyPrincipal, Host: cluster.AnyHost, Operation: kmsg.ACLOperationAll}}
+func allowAll(kind kmsg.ACLResourceType) []admin.Binding {
+	return []admin.Binding{{Resource: kind, Name: "*", Principal: admin.AnyPrincipal, Host: admin.AnyHost, Operation: kmsg.ACLOperationAll}}
 }
 
 // overridden returns the part of a DENY ACL that takes away access which an ALLOW ACL grants, and false if there is none.
-func overridden(allow, deny cluster.Binding) (lost cluster.Binding, overlaps bool) {
+func overridden(allow, deny admin.Binding) (lost admin.Binding, overlaps bool) {
 	lost = deny
 	if _, isPattern := deny.Prefix(); isPattern && deny.Matches(allow.Name) {
 		lost.Name = allow.Name
 		lost.Prefixed = allow.Prefixed
 	}
-	if deny.Principal == cluster.AnyPrincipal {
+	if deny.Principal == admin.AnyPrincipal {
 		lost.Principal = allow.Principal
 	}
-	if deny.Host == cluster.AnyHost {
+	if deny.Host == admin.AnyHost {
 		lost.Host = allow.Host
 	}
 	if deny.Operation == kmsg.ACLOperationAll {

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/controller/metasync"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -18,10 +18,10 @@ import (
 )
 
 // acls parses lines such as "allow app read topic ord*". A name that ends with * is a prefix, unless it is the wildcard.
-func acls(lines ...string) (all []cluster.Binding) {
+func acls(lines ...string) (all []admin.Binding) {
 	for _, line := range lines {
 		words := strings.Fields(line)
-		b := cluster.Binding{Deny: words[0] == "deny", Principal: "User:" + words[1], Host: "*", Name: words[4]}
+		b := admin.Binding{Deny: words[0] == "deny", Principal: "User:" + words[1], Host: "*", Name: words[4]}
 		b.Operation, _ = kmsg.ParseACLOperation(words[2])
 		b.Resource, _ = kmsg.ParseACLResourceType(words[3])
 		if b.Name != "*" {
@@ -53,8 +53,8 @@ func TestUncoveredItems(t *testing.T) {
 	sets := func(key, source, target string) func(*facts) {
 		return func(f *facts) {
 			set := map[string]string{key: source}
-			f.source.configs = map[string]cluster.TopicSettings{"orders": {Effective: set, Overrides: set}}
-			f.target.configs = map[string]cluster.TopicSettings{"copy": {Effective: map[string]string{key: target}}}
+			f.source.configs = map[string]admin.TopicSettings{"orders": {Effective: set, Overrides: set}}
+			f.target.configs = map[string]admin.TopicSettings{"copy": {Effective: map[string]string{key: target}}}
 			f.target.partitions = map[string]int32{"copy": 1}
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -88,7 +88,7 @@ func (p *Publisher) Publish(ctx context.Context, s GroupState) {
 		clear(p.reported)
 		return
 	}
-	kind := fmt.Sprint(message, cluster.Classify(err))
+	kind := fmt.Sprint(message, errclass.Of(err))
 	if ctx.Err() == nil && !p.reported[kind] {
 		p.reported[kind] = true
 		p.events.Emit(events.Event{

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -72,7 +72,7 @@ func TestGroupOfAnotherClientIsNeverChanged(t *testing.T) {
 
 func TestUnchangedOffsetsAreRefreshedAlthoughDeletionFails(t *testing.T) {
 	t.Parallel()
-	g := &group{deleteErr: cluster.ErrClosed}
+	g := &group{deleteErr: admin.ErrClosed}
 	own := groups.Committed{Offset: 7, Metadata: state.Tag}
 	g.Offsets = groups.Offsets{running: own, unknown: own, removed: own}
 	p, log := newPublisher(g)
@@ -82,7 +82,7 @@ func TestUnchangedOffsetsAreRefreshedAlthoughDeletionFails(t *testing.T) {
 	require.Equal(t, []route.Partition{removed}, g.deleted, "a partition whose progress is unknown keeps its offset")
 	require.Len(t, log.Since(0), 1)
 
-	for _, g.deleteErr = range []error{nil, cluster.ErrClosed} {
+	for _, g.deleteErr = range []error{nil, admin.ErrClosed} {
 		p.Publish(t.Context(), state)
 	}
 	require.Len(t, log.Since(0), 2, "a failure after a success is reported again")

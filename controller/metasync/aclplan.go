@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 )
 
 const (
@@ -18,18 +18,18 @@ const (
 	markerPrefix = internalGroups + "acls-from."
 )
 
-func marker(clusterID string) cluster.Binding {
-	return cluster.Binding{
+func marker(clusterID string) admin.Binding {
+	return admin.Binding{
 		Resource:  kmsg.ACLResourceTypeGroup,
 		Name:      markerPrefix + clusterID,
 		Principal: "User:__causeway",
-		Host:      cluster.AnyHost,
+		Host:      admin.AnyHost,
 		Operation: kmsg.ACLOperationDescribe,
 		Deny:      true,
 	}
 }
 
-func isMarker(b cluster.Binding) bool {
+func isMarker(b admin.Binding) bool {
 	return b.Resource == kmsg.ACLResourceTypeGroup && strings.HasPrefix(b.Name, markerPrefix)
 }
 
@@ -49,7 +49,7 @@ func clientOperation(kind kmsg.ACLResourceType) kmsg.ACLOperation {
 
 // isClientACL reports whether an ACL belongs to a principal, and not to a topic: it is on a group or on a transactional ID,
 // or it decides on IdempotentWrite. ALLOW All on the cluster is an administrator's ACL, which is not synced.
-func isClientACL(b cluster.Binding) bool {
+func isClientACL(b admin.Binding) bool {
 	if b.Resource == kmsg.ACLResourceTypeCluster {
 		return b.Operation == kmsg.ACLOperationIdempotentWrite || b.Deny && b.Operation == kmsg.ACLOperationAll
 	}
@@ -58,9 +58,9 @@ func isClientACL(b cluster.Binding) bool {
 
 // aclInput is the input for planning ACLs.
 type aclInput struct {
-	source, target     []cluster.Binding
-	sourceID, targetID string                   // the cluster IDs; empty if unknown
-	owned              map[cluster.Binding]bool // the ACLs that the route has created, or was about to create
+	source, target     []admin.Binding
+	sourceID, targetID string                 // the cluster IDs; empty if unknown
+	owned              map[admin.Binding]bool // the ACLs that the route has created, or was about to create
 	topics             []*mirrored
 	// origins has every topic of the target, with its current or former source topics. They are nil for a topic that is
 	// not a mirror.
@@ -79,30 +79,30 @@ type aclInput struct {
 	// clients is nil in a round. In a Release, it has the principals that use the topics. Only their client ACLs change.
 	clients principals
 	// wholePrefixes has the prefixed ACLs that a Release may create in place of literal ACLs.
-	wholePrefixes []cluster.Binding
+	wholePrefixes []admin.Binding
 }
 
 // aclPlanner collects the ACLs that the target should have.
 type aclPlanner struct {
 	*aclInput
 
-	present  map[cluster.Binding]bool
-	wanted   map[cluster.Binding]Change
-	bySource cluster.Index            // the source's ACLs
-	denies   []cluster.Binding        // the source's DENY ACLs
-	prefixed map[cluster.Binding]bool // the patterns that are copied as one prefixed ACL
-	planned  map[string]bool          // the names of topics
+	present  map[admin.Binding]bool
+	wanted   map[admin.Binding]Change
+	bySource admin.BindingIndex     // the source's ACLs
+	denies   []admin.Binding        // the source's DENY ACLs
+	prefixed map[admin.Binding]bool // the patterns that are copied as one prefixed ACL
+	planned  map[string]bool        // the names of topics
 	// former has the other target topics that the route has mirrored. Their clients may have moved to the target, so the
 	// plan must not change who has access to them.
 	former []string
 	moved  principals // the clients of those topics
 }
 
-// principals is a set of principals, which may include cluster.AnyPrincipal.
+// principals is a set of principals, which may include admin.AnyPrincipal.
 type principals map[string]bool
 
 // add adds the principals of the ALLOW ACLs, except for the mirror's own principal.
-func (set principals) add(acls []cluster.Binding, mirror string) {
+func (set principals) add(acls []admin.Binding, mirror string) {
 	for _, b := range acls {
 		if !b.Deny && b.Principal != mirror {
 			set[b.Principal] = true
@@ -112,7 +112,7 @@ func (set principals) add(acls []cluster.Binding, mirror string) {
 
 // overlaps reports whether an ACL for a principal applies to a principal of the set.
 func (set principals) overlaps(principal string) bool {
-	return set[principal] || set[cluster.AnyPrincipal] || principal == cluster.AnyPrincipal && len(set) > 0
+	return set[principal] || set[admin.AnyPrincipal] || principal == admin.AnyPrincipal && len(set) > 0
 }
 
 // planACLs returns the ACLs to create and to delete, and those that are skipped. It omits the Withheld ones, which only the
@@ -120,10 +120,10 @@ func (set principals) overlaps(principal string) bool {
 func planACLs(in *aclInput) []Change {
 	p := &aclPlanner{
 		aclInput: in,
-		present:  map[cluster.Binding]bool{},
-		wanted:   map[cluster.Binding]Change{},
-		bySource: cluster.NewIndex(in.source),
-		prefixed: map[cluster.Binding]bool{},
+		present:  map[admin.Binding]bool{},
+		wanted:   map[admin.Binding]Change{},
+		bySource: admin.NewBindingIndex(in.source),
+		prefixed: map[admin.Binding]bool{},
 		planned:  map[string]bool{},
 		moved:    principals{},
 	}
@@ -152,13 +152,13 @@ func planACLs(in *aclInput) []Change {
 	if !reversed {
 		kept = append(kept, p.planWholePrefixes()...)
 	}
-	prefixed := cluster.NewIndex(kept)
+	prefixed := admin.NewBindingIndex(kept)
 	for _, b := range kept {
 		p.want(b, Pending, "")
 	}
 	// A copy beside an ACL of the target's owner would still grant the access after the owner has revoked that ACL.
 	foreign := p.foreign()
-	maps.DeleteFunc(p.wanted, func(b cluster.Binding, _ Change) bool { return foreign.Covers(b) })
+	maps.DeleteFunc(p.wanted, func(b admin.Binding, _ Change) bool { return foreign.Covers(b) })
 	for b, c := range p.wanted {
 		if !p.present[b] && c.Status != Withheld && (b.Prefixed || !prefixed.Covers(b)) {
 			changes = append(changes, c)
@@ -172,23 +172,23 @@ func planACLs(in *aclInput) []Change {
 func (in *aclInput) releasing() bool { return in.clients != nil }
 
 // foreign returns the target's ACLs that the route has not created.
-func (in *aclInput) foreign() cluster.Index {
-	return cluster.NewIndex(slices.DeleteFunc(slices.Clone(in.target), func(b cluster.Binding) bool { return in.owned[b] }))
+func (in *aclInput) foreign() admin.BindingIndex {
+	return admin.NewBindingIndex(slices.DeleteFunc(slices.Clone(in.target), func(b admin.Binding) bool { return in.owned[b] }))
 }
 
 func (p *aclPlanner) index() {
 	for _, b := range p.target {
 		p.present[b] = true
 	}
-	p.denies = slices.DeleteFunc(slices.Clone(p.source), func(b cluster.Binding) bool { return !b.Deny })
+	p.denies = slices.DeleteFunc(slices.Clone(p.source), func(b admin.Binding) bool { return !b.Deny })
 	for _, m := range p.topics {
 		p.planned[m.name] = true
 	}
-	target := cluster.NewIndex(p.target)
+	target := admin.NewBindingIndex(p.target)
 	for name, sources := range p.origins {
 		// Only a Release creates a prefixed ACL that is not read-only. Applications may have created topics with it.
 		released := p.released[name] || sources == nil && slices.ContainsFunc(target.On(kmsg.ACLResourceTypeTopic, name),
-			func(b cluster.Binding) bool { return p.owned[b] && b.Prefixed && !b.Deny && !readOnly(b.Operation) })
+			func(b admin.Binding) bool { return p.owned[b] && b.Prefixed && !b.Deny && !readOnly(b.Operation) })
 		if p.planned[name] || sources == nil && !released {
 			continue
 		}
@@ -203,7 +203,7 @@ func (p *aclPlanner) index() {
 
 // frozen reports whether the source no longer decides on a client ACL, because its principal has moved to the target. The
 // principal identifies the moved groups: a group's name may be unknown, and one prefixed ACL can serve many groups.
-func (p *aclPlanner) frozen(b cluster.Binding) bool {
+func (p *aclPlanner) frozen(b admin.Binding) bool {
 	if isMarker(b) {
 		return p.releasing()
 	}
@@ -233,7 +233,7 @@ func (p *aclPlanner) reversedNotice() Change {
 }
 
 // want adds an ACL to the plan. Several source ACLs can lead to the same target ACL, with the same status.
-func (p *aclPlanner) want(b cluster.Binding, status Status, reason string) {
+func (p *aclPlanner) want(b admin.Binding, status Status, reason string) {
 	p.wanted[b] = Change{
 		Kind:    ACLs,
 		Action:  Create,
@@ -249,8 +249,8 @@ func (p *aclPlanner) want(b cluster.Binding, status Status, reason string) {
 // wantUnlessUnsafe adds an ACL unless it would lock the mirror out. An ALLOW is also skipped if it is restricted by a
 // DENY that is skipped, because it would then grant more than on the source. denies are the source's DENY ACLs for
 // the same resource.
-func (p *aclPlanner) wantUnlessUnsafe(b cluster.Binding, denies []cluster.Binding, waiting string) {
-	missing := slices.IndexFunc(denies, func(d cluster.Binding) bool {
+func (p *aclPlanner) wantUnlessUnsafe(b admin.Binding, denies []admin.Binding, waiting string) {
+	missing := slices.IndexFunc(denies, func(d admin.Binding) bool {
 		return (p.locksOut(d) || p.unsupported(d) || p.locksOutMoved(d)) && restricts(d, b)
 	})
 	switch {
@@ -274,16 +274,16 @@ func (p *aclPlanner) wantUnlessUnsafe(b cluster.Binding, denies []cluster.Bindin
 	}
 }
 
-func (p *aclPlanner) locksOut(b cluster.Binding) bool {
+func (p *aclPlanner) locksOut(b admin.Binding) bool {
 	return b.Deny && samePrincipal(b.Principal, p.principal)
 }
 
-func (p *aclPlanner) locksOutMoved(b cluster.Binding) bool {
+func (p *aclPlanner) locksOutMoved(b admin.Binding) bool {
 	return b.Deny && isClientACL(b) && !isMarker(b) && p.frozen(b) && !p.present[b]
 }
 
 // unsupported reports whether the target cannot store a client ACL. A prefixed topic ACL becomes literal ACLs instead.
-func (p *aclPlanner) unsupported(b cluster.Binding) bool {
+func (p *aclPlanner) unsupported(b admin.Binding) bool {
 	return p.literalOnly && b.Prefixed && isClientACL(b)
 }
 
@@ -309,7 +309,7 @@ func (p *aclPlanner) planClientACLs() {
 	}
 }
 
-func (p *aclPlanner) overlappingDenies(b cluster.Binding) (denies []cluster.Binding) {
+func (p *aclPlanner) overlappingDenies(b admin.Binding) (denies []admin.Binding) {
 	for _, d := range p.denies {
 		if overlap(d, b) {
 			denies = append(denies, d)
@@ -319,18 +319,18 @@ func (p *aclPlanner) overlappingDenies(b cluster.Binding) (denies []cluster.Bind
 }
 
 // overlap reports whether two ACLs apply to a common resource.
-func overlap(a, b cluster.Binding) bool {
+func overlap(a, b admin.Binding) bool {
 	return a.Resource == b.Resource && (a.Matches(b.Name) || b.Matches(a.Name))
 }
 
 // planTopic translates the ACLs of a target topic's source topics.
 func (p *aclPlanner) planTopic(m *mirrored) {
-	bySource := make([][]cluster.Binding, len(m.sources))
+	bySource := make([][]admin.Binding, len(m.sources))
 	for i, t := range m.sources {
 		bySource[i] = p.bySource.On(kmsg.ACLResourceTypeTopic, t.Source)
 	}
 	all := slices.Concat(bySource...)
-	denies := slices.DeleteFunc(slices.Clone(all), func(b cluster.Binding) bool { return !b.Deny })
+	denies := slices.DeleteFunc(slices.Clone(all), func(b admin.Binding) bool { return !b.Deny })
 	for _, source := range all {
 		renamed, literal := p.rename(source, m.name)
 		for _, op := range operationsOf(source) {
@@ -357,8 +357,8 @@ func (p *aclPlanner) planTopic(m *mirrored) {
 // ACLs, and keeps a prefixed ACL if it wants the same for each of its topics. An ACL that allows changes must also be one
 // of the wholePrefixes. planOwnedPrefixes returns the kept ACLs. Any other prefixed ACL is deleted, so the former topics get a
 // literal copy. Their clients would otherwise lose an ALLOW, or gain access because a DENY is gone.
-func (p *aclPlanner) planOwnedPrefixes() (kept []cluster.Binding) {
-	var replaced []cluster.Binding
+func (p *aclPlanner) planOwnedPrefixes() (kept []admin.Binding) {
+	var replaced []admin.Binding
 	for b := range p.owned {
 		if b.Resource != kmsg.ACLResourceTypeTopic || !b.Prefixed || !p.present[b] || p.stays(b) || !p.coversMirrored(b) {
 			continue
@@ -381,31 +381,31 @@ func (p *aclPlanner) planOwnedPrefixes() (kept []cluster.Binding) {
 }
 
 // planWholePrefixes returns those of the wholePrefixes that grant on each of the topics only what a literal ACL would grant now.
-func (p *aclPlanner) planWholePrefixes() []cluster.Binding {
-	return slices.DeleteFunc(slices.Clone(p.wholePrefixes), func(b cluster.Binding) bool {
+func (p *aclPlanner) planWholePrefixes() []admin.Binding {
+	return slices.DeleteFunc(slices.Clone(p.wholePrefixes), func(b admin.Binding) bool {
 		return slices.ContainsFunc(p.topics, func(m *mirrored) bool { return b.Matches(m.name) && p.wanted[literalOn(b, m.name)].Status != Pending })
 	})
 }
 
 // stays reports whether the target should keep an ACL that it has.
-func (p *aclPlanner) stays(b cluster.Binding) bool {
+func (p *aclPlanner) stays(b admin.Binding) bool {
 	status := p.wanted[b].Status
 	return status == Pending || status == Waiting
 }
 
-func literalOn(b cluster.Binding, name string) cluster.Binding {
+func literalOn(b admin.Binding, name string) admin.Binding {
 	b.Name = name
 	b.Prefixed = false
 	return b
 }
 
 // coversMirrored reports whether a prefixed ACL applies to a target topic that is still mirrored.
-func (p *aclPlanner) coversMirrored(b cluster.Binding) bool {
+func (p *aclPlanner) coversMirrored(b admin.Binding) bool {
 	return slices.ContainsFunc(p.topics, func(m *mirrored) bool { return b.Matches(m.name) })
 }
 
 // rename returns a source ACL as it is copied for a target topic, and as a literal ACL for that topic.
-func (p *aclPlanner) rename(b cluster.Binding, target string) (renamed, literal cluster.Binding) {
+func (p *aclPlanner) rename(b admin.Binding, target string) (renamed, literal admin.Binding) {
 	literal = literalOn(b, target)
 	renamed = p.withTargetPrefix(b)
 	if p.prefixed[b] && renamed.Matches(target) {
@@ -414,7 +414,7 @@ func (p *aclPlanner) rename(b cluster.Binding, target string) (renamed, literal 
 	return literal, literal
 }
 
-func (p *aclPlanner) withTargetPrefix(b cluster.Binding) cluster.Binding {
+func (p *aclPlanner) withTargetPrefix(b admin.Binding) admin.Binding {
 	prefix, _ := b.Prefix()
 	b.Name = p.prefixes[prefix]
 	b.Prefixed = true
@@ -423,7 +423,7 @@ func (p *aclPlanner) withTargetPrefix(b cluster.Binding) cluster.Binding {
 
 // staysPrefixed reports whether a prefixed or wildcard ACL of the source can be one prefixed ACL on the target.
 // Otherwise it becomes one literal ACL for each mirrored topic that it matches.
-func (p *aclPlanner) staysPrefixed(b cluster.Binding) bool {
+func (p *aclPlanner) staysPrefixed(b admin.Binding) bool {
 	renamed := p.withTargetPrefix(b)
 	if renamed.Name == "" {
 		return false
@@ -442,7 +442,7 @@ func (p *aclPlanner) staysPrefixed(b cluster.Binding) bool {
 	waits := slices.ContainsFunc(p.topics, func(m *mirrored) bool { return m.waiting != "" && renamed.Matches(m.name) })
 	return !slices.ContainsFunc(operationsOf(b), func(op kmsg.ACLOperation) bool {
 		renamed.Operation = op
-		restricted := slices.ContainsFunc(denies, func(d cluster.Binding) bool { return restricts(d, renamed) })
+		restricted := slices.ContainsFunc(denies, func(d admin.Binding) bool { return restricts(d, renamed) })
 		return readOnly(op) && (restricted || (waits || changesFormer) && !p.present[renamed])
 	})
 }
@@ -469,19 +469,19 @@ func (p *aclPlanner) deletions() (changes []Change) {
 }
 
 func samePrincipal(a, b string) bool {
-	return a == b || a == cluster.AnyPrincipal || b == cluster.AnyPrincipal
+	return a == b || a == admin.AnyPrincipal || b == admin.AnyPrincipal
 }
 
 // restricts reports whether a DENY takes away a part of what an ALLOW on the same resource grants. It ignores the hosts.
 // Most operations imply Describe.
-func restricts(deny, allow cluster.Binding) bool {
+func restricts(deny, allow admin.Binding) bool {
 	return samePrincipal(deny.Principal, allow.Principal) && (allow.Operation == kmsg.ACLOperationAll ||
 		slices.Contains([]kmsg.ACLOperation{allow.Operation, kmsg.ACLOperationAll, kmsg.ACLOperationDescribe}, deny.Operation))
 }
 
 // operationsOf returns the operations that are planned for a topic ACL. ALLOW ALL is withheld, so its read-only part is
 // planned separately. Read implies Describe.
-func operationsOf(b cluster.Binding) []kmsg.ACLOperation {
+func operationsOf(b admin.Binding) []kmsg.ACLOperation {
 	if b.Operation == kmsg.ACLOperationAll && !b.Deny {
 		return []kmsg.ACLOperation{kmsg.ACLOperationRead, kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAll}
 	}
@@ -493,7 +493,7 @@ func readOnly(op kmsg.ACLOperation) bool {
 }
 
 // grantedByAll reports whether the ACLs of every source topic include an ALLOW that grants at least as much as b.
-func grantedByAll(bySource [][]cluster.Binding, b cluster.Binding) bool {
-	grants := func(a cluster.Binding) bool { return a.Includes(b) }
-	return !slices.ContainsFunc(bySource, func(acls []cluster.Binding) bool { return !slices.ContainsFunc(acls, grants) })
+func grantedByAll(bySource [][]admin.Binding, b admin.Binding) bool {
+	grants := func(a admin.Binding) bool { return a.Includes(b) }
+	return !slices.ContainsFunc(bySource, func(acls []admin.Binding) bool { return !slices.ContainsFunc(acls, grants) })
 }

@@ -11,13 +11,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 )
 
 // acl parses text such as "allow alice read topic orders". A name that ends with "+" is a prefix.
-func acl(text string) cluster.Binding {
+func acl(text string) admin.Binding {
 	f := strings.Fields(text)
-	b := cluster.Binding{Deny: f[0] == "deny", Principal: "User:" + f[1], Host: "*"}
+	b := admin.Binding{Deny: f[0] == "deny", Principal: "User:" + f[1], Host: "*"}
 	b.Operation, _ = kmsg.ParseACLOperation(f[2])
 	b.Resource, _ = kmsg.ParseACLResourceType(f[3])
 	b.Name, b.Prefixed = strings.CutSuffix(f[4], "+")
@@ -25,7 +25,7 @@ func acl(text string) cluster.Binding {
 }
 
 // acls parses a list that is separated by semicolons.
-func acls(text string) (all []cluster.Binding) {
+func acls(text string) (all []admin.Binding) {
 	for one := range strings.SplitSeq(text, ";") {
 		if strings.TrimSpace(one) != "" {
 			all = append(all, acl(one))
@@ -37,7 +37,7 @@ func acls(text string) (all []cluster.Binding) {
 // renamedRoute mirrors orders and orders2 to a.orders and a.orders2.
 func renamedRoute() *aclInput {
 	in := &aclInput{
-		principal: "User:mirror", owned: map[cluster.Binding]bool{}, origins: map[string][]string{"local": nil},
+		principal: "User:mirror", owned: map[admin.Binding]bool{}, origins: map[string][]string{"local": nil},
 		prefixes: map[string]string{"": "a.", "ord": "a.ord"},
 	}
 	for _, name := range []string{"orders", "orders2"} {
@@ -169,10 +169,10 @@ func TestRevokedACLIsNotCopiedBackByAnotherRoute(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{2, 3} {
 		for _, simultaneous := range []bool{false, true} {
-			clusters, owned := make([]map[cluster.Binding]bool, size), make([]map[cluster.Binding]bool, size)
+			clusters, owned := make([]map[admin.Binding]bool, size), make([]map[admin.Binding]bool, size)
 			for i := range size {
-				clusters[i] = map[cluster.Binding]bool{acl("allow admin alter cluster kafka-cluster"): true}
-				owned[i] = map[cluster.Binding]bool{}
+				clusters[i] = map[admin.Binding]bool{acl("allow admin alter cluster kafka-cluster"): true}
+				owned[i] = map[admin.Binding]bool{}
 			}
 			first, second := acl("allow u read group g"), acl("allow v read group h")
 			clusters[0][first], clusters[1][second] = true, true
@@ -189,8 +189,8 @@ func TestRevokedACLIsNotCopiedBackByAnotherRoute(t *testing.T) {
 }
 
 // settleRing runs several rounds of the routes from each cluster to the next.
-func settleRing(clusters, owned []map[cluster.Binding]bool, simultaneous bool) {
-	list := func(i int) []cluster.Binding { return slices.Collect(maps.Keys(clusters[i])) }
+func settleRing(clusters, owned []map[admin.Binding]bool, simultaneous bool) {
+	list := func(i int) []admin.Binding { return slices.Collect(maps.Keys(clusters[i])) }
 	for range 10 {
 		var writes []func()
 		for from := range slices.Backward(clusters) {
@@ -209,7 +209,7 @@ func settleRing(clusters, owned []map[cluster.Binding]bool, simultaneous bool) {
 	}
 }
 
-func applyTo(target, owned map[cluster.Binding]bool, changes []Change) {
+func applyTo(target, owned map[admin.Binding]bool, changes []Change) {
 	for i := range changes {
 		switch c := &changes[i]; {
 		case c.Status != Pending:

@@ -12,7 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -20,11 +21,11 @@ import (
 // ownedFormat is the key of an ACL in the table of the ACLs that the route has created. docs/development/formats.md describes it.
 const ownedFormat = "%d %t %q %q %q %d %t"
 
-func ownedKey(b cluster.Binding) string {
+func ownedKey(b admin.Binding) string {
 	return fmt.Sprintf(ownedFormat, b.Resource, b.Prefixed, b.Name, b.Principal, b.Host, b.Operation, b.Deny)
 }
 
-func parseKey(key string) (b cluster.Binding, err error) {
+func parseKey(key string) (b admin.Binding, err error) {
 	if _, err = fmt.Sscanf(key, ownedFormat, &b.Resource, &b.Prefixed, &b.Name, &b.Principal, &b.Host, &b.Operation, &b.Deny); err != nil {
 		return b, fmt.Errorf("row %s: %w: %w", key, offsets.ErrCorrupt, err)
 	}
@@ -36,8 +37,8 @@ func (s *Syncer) ownedTable() offsets.Table[struct{}] {
 }
 
 // readOwned returns the ACLs that the route has created.
-func (s *Syncer) readOwned(ctx context.Context) (map[cluster.Binding]bool, error) {
-	owned := map[cluster.Binding]bool{}
+func (s *Syncer) readOwned(ctx context.Context) (map[admin.Binding]bool, error) {
+	owned := map[admin.Binding]bool{}
 	if s.deps.Store == nil {
 		return owned, nil
 	}
@@ -59,7 +60,7 @@ func (s *Syncer) readOwned(ctx context.Context) (map[cluster.Binding]bool, error
 }
 
 // setOwned adds ACLs to the table of created ACLs, or removes them.
-func (s *Syncer) setOwned(ctx context.Context, bindings []cluster.Binding, owned bool) error {
+func (s *Syncer) setOwned(ctx context.Context, bindings []admin.Binding, owned bool) error {
 	keys := make([]string, len(bindings))
 	for i, b := range bindings {
 		keys[i] = ownedKey(b)
@@ -96,7 +97,7 @@ func (s *Syncer) newACLRound(ctx context.Context, now *snapshot, source *sourceA
 		return nil, err
 	}
 	if source != nil && source.err != nil {
-		if errors.Is(source.err, cluster.ErrNoAuthorizer) && len(owned) == 0 {
+		if errors.Is(source.err, admin.ErrNoAuthorizer) && len(owned) == 0 {
 			return nil, fmt.Errorf("%w: %w", errNoACLs, source.err)
 		}
 		return nil, source.err
@@ -179,7 +180,7 @@ func (r *aclRound) withheld(ctx context.Context) (changes []Change) {
 			in.owned[c.binding] = c.Action == Create
 		}
 	}
-	maps.DeleteFunc(in.owned, func(_ cluster.Binding, owned bool) bool { return !owned })
+	maps.DeleteFunc(in.owned, func(_ admin.Binding, owned bool) bool { return !owned })
 	in.topics = now.topics
 	for _, c := range pointers(next.planRelease(ctx, req, nil).changes) {
 		switch {
@@ -196,9 +197,9 @@ func (r *aclRound) withheld(ctx context.Context) (changes []Change) {
 }
 
 // targetAfter returns the ACLs that the target has after the changes with a status.
-func (r *aclRound) targetAfter(status Status) []cluster.Binding {
+func (r *aclRound) targetAfter(status Status) []admin.Binding {
 	all := slices.Clone(r.in.target)
-	deleted := map[cluster.Binding]bool{}
+	deleted := map[admin.Binding]bool{}
 	for _, c := range pointers(r.changes) {
 		if c.Status == status && c.Action == Create {
 			all = append(all, c.binding)
@@ -206,7 +207,7 @@ func (r *aclRound) targetAfter(status Status) []cluster.Binding {
 			deleted[c.binding] = true
 		}
 	}
-	return slices.DeleteFunc(all, func(b cluster.Binding) bool { return deleted[b] })
+	return slices.DeleteFunc(all, func(b admin.Binding) bool { return deleted[b] })
 }
 
 // origins returns aclInput.origins. A stored source topic counts only if the configuration maps it to the target topic.
@@ -244,7 +245,7 @@ func (now *snapshot) recordsWithSources() map[string]topicconfig.Record {
 // targetPrefixes returns aclInput.prefixes. It omits a prefix if the rename does not keep prefixes. It also omits a
 // prefix under which the mirror may not describe every topic, because such a prefix could match topics that the
 // mirror cannot see. A broker denies a Metadata request for such a name even if the topic does not exist.
-func (s *Syncer) targetPrefixes(ctx context.Context, source []cluster.Binding) (map[string]string, error) {
+func (s *Syncer) targetPrefixes(ctx context.Context, source []admin.Binding) (map[string]string, error) {
 	const probe = "causeway-prefix-probe"
 	probes := map[string]string{}
 	for _, b := range source {
@@ -263,7 +264,7 @@ func (s *Syncer) targetPrefixes(ctx context.Context, source []cluster.Binding) (
 		return nil, err
 	}
 	for prefix, name := range probes {
-		if cluster.Classify(meta.Topics[name].Err) != cluster.Authorization {
+		if errclass.Of(meta.Topics[name].Err) != errclass.Authorization {
 			prefixes[prefix] = strings.TrimSuffix(name, probe)
 		}
 	}
@@ -308,11 +309,11 @@ func (r *aclRound) applyChanges(ctx context.Context) (err error) {
 }
 
 func (r *aclRound) mustWait(c *Change) bool {
-	return r.failed[c.binding.Principal] || r.failed[cluster.AnyPrincipal] || c.binding.Principal == cluster.AnyPrincipal && len(r.failed) > 0
+	return r.failed[c.binding.Principal] || r.failed[admin.AnyPrincipal] || c.binding.Principal == admin.AnyPrincipal && len(r.failed) > 0
 }
 
-func bindingsOf(changes []*Change) []cluster.Binding {
-	bindings := make([]cluster.Binding, len(changes))
+func bindingsOf(changes []*Change) []admin.Binding {
+	bindings := make([]admin.Binding, len(changes))
 	for i, c := range changes {
 		bindings[i] = c.binding
 	}
@@ -327,7 +328,7 @@ func (r *aclRound) create(ctx context.Context, changes []*Change) (err error) {
 		return err
 	}
 	failed := r.deps.Target.Admin.CreateBindings(ctx, bindingsOf(changes))
-	var rejected []cluster.Binding
+	var rejected []admin.Binding
 	for _, c := range changes {
 		err = cmp.Or(err, c.finish(failed[c.binding]))
 		if c.Status == Blocked {
@@ -340,7 +341,7 @@ func (r *aclRound) create(ctx context.Context, changes []*Change) (err error) {
 // delete deletes ACLs and then removes their records.
 func (r *aclRound) delete(ctx context.Context, changes []*Change) (err error) {
 	failed := r.deps.Target.Admin.DeleteBindings(ctx, bindingsOf(changes))
-	var deleted []cluster.Binding
+	var deleted []admin.Binding
 	for _, c := range changes {
 		err = cmp.Or(err, c.finish(failed[c.binding]))
 		if c.Status == applied {

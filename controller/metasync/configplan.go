@@ -7,7 +7,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
@@ -256,6 +257,6 @@ func (t *topicConfigs) unsafeWithout(policy topicconfig.Policy, accepted map[str
 
 // needsOperator reports whether a request fails until an operator changes something.
 func needsOperator(err error) bool {
-	class := cluster.Classify(err)
-	return class == cluster.Invalid || class == cluster.Authorization || errors.Is(err, cluster.ErrNoAuthorizer)
+	class := errclass.Of(err)
+	return class == errclass.Invalid || class == errclass.Authorization || errors.Is(err, admin.ErrNoAuthorizer)
 }

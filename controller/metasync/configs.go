@@ -8,7 +8,8 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/internal/writers"
@@ -36,7 +37,7 @@ type configRound struct {
 
 // described holds the configs of some topics, or the reasons why they are unknown.
 type described struct {
-	settings map[string]cluster.TopicSettings
+	settings map[string]admin.TopicSettings
 	failed   map[string]error
 }
 
@@ -163,7 +164,7 @@ func (r *configRound) unreadable(t *topicConfigs, err error) {
 	case !needsOperator(err):
 		status = Waiting
 		r.err = cmp.Or(r.err, err)
-	case errors.Is(err, cluster.ErrUnsupported): // Kafka 0.10 has no DescribeConfigs, and an alert would never end
+	case errors.Is(err, errclass.ErrUnsupported): // Kafka 0.10 has no DescribeConfigs, and an alert would never end
 		status = Skipped
 	case !r.cfg.Configs.ExistingTopics && !t.record.MayOwn(t.targetID):
 		status = Skipped
@@ -227,7 +228,7 @@ func (r *configRound) send(ctx context.Context, all []*Change, validateOnly bool
 	failed := r.alter(ctx, pending, validateOnly)
 	for topic, changes := range pending {
 		err := failed[topic]
-		if len(changes) > 1 && cluster.Classify(err) == cluster.Invalid {
+		if len(changes) > 1 && errclass.Of(err) == errclass.Invalid {
 			changes = r.accepted(ctx, topic, changes)
 			err = r.alter(ctx, map[string][]*Change{topic: changes}, validateOnly)[topic]
 		}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -58,7 +58,7 @@ func forwardTable(store offsets.DocumentStore) offsets.Table[release] {
 
 // sourceACLs is what a round or a Release has read from the source.
 type sourceACLs struct {
-	all     []cluster.Binding
+	all     []admin.Binding
 	forward map[string]release // by source topic
 	err     error
 }
@@ -77,8 +77,8 @@ func (s *Syncer) readSource(ctx context.Context, topics []string) *sourceACLs {
 // history has the source's current and recently deleted ACLs, so that a Release needs no source.
 type history struct {
 	now      time.Time // not before any time in spans, even if the clock of an earlier leader was ahead
-	spans    map[cluster.Binding]span
-	changed  map[string]cluster.Binding // the spans that differ from the stored ones, by key
+	spans    map[admin.Binding]span
+	changed  map[string]admin.Binding // the spans that differ from the stored ones, by key
 	complete bool
 	releases map[string]release // by target topic
 	forward  map[string]release // by source topic
@@ -86,7 +86,7 @@ type history struct {
 
 // readHistory returns the stored history. If source is not nil, the result includes the changes since the last round.
 func (s *Syncer) readHistory(ctx context.Context, now *snapshot, source *sourceACLs) (h history, err error) {
-	h = history{now: s.clock().UTC(), spans: map[cluster.Binding]span{}, changed: map[string]cluster.Binding{}}
+	h = history{now: s.clock().UTC(), spans: map[admin.Binding]span{}, changed: map[string]admin.Binding{}}
 	if s.deps.Store != nil {
 		if err = h.load(ctx, s.deps.Store); err == nil && source == nil && s.deps.Forward != nil {
 			h.forward, err = forwardTable(s.deps.Store).Get(ctx, now.sourceNames())
@@ -122,8 +122,8 @@ func (h *history) load(ctx context.Context, store Store) error {
 }
 
 // observe compares the history with the source's current ACLs.
-func (h *history) observe(current []cluster.Binding) {
-	listed := make(map[cluster.Binding]bool, len(current))
+func (h *history) observe(current []admin.Binding) {
+	listed := make(map[admin.Binding]bool, len(current))
 	added := span{}
 	if h.complete {
 		added.Since = h.now
@@ -194,7 +194,7 @@ func setRows(ctx context.Context, table offsets.Table[release], keys []string, r
 
 // timed is an ACL of the source with its span.
 type timed struct {
-	cluster.Binding
+	admin.Binding
 	span
 }
 
@@ -211,19 +211,19 @@ const (
 )
 
 // concerns reports whether an ACL allows or prevents an operation. Clients need Describe for every operation.
-func concerns(b cluster.Binding, op kmsg.ACLOperation) bool {
+func concerns(b admin.Binding, op kmsg.ACLOperation) bool {
 	return b.Operation == op || b.Operation == kmsg.ACLOperationAll || b.Deny && b.Operation == kmsg.ACLOperationDescribe
 }
 
 // isAdmin reports whether an ACL allows everything on all resources of its type. It says nothing about who uses a resource.
-func isAdmin(b cluster.Binding) bool {
+func isAdmin(b admin.Binding) bool {
 	return !b.Deny && b.Name == "*" && !b.Prefixed && b.Operation == kmsg.ACLOperationAll
 }
 
 // allowed returns the principals that the ACLs of one resource allow an operation from some host, except for the mirror's
 // own principal. It considers the principals that the ACLs name, and the given others.
-func allowed(acls []cluster.Binding, op kmsg.ACLOperation, mirror string, others ...string) principals {
-	byPrincipal := map[string][]cluster.Binding{}
+func allowed(acls []admin.Binding, op kmsg.ACLOperation, mirror string, others ...string) principals {
+	byPrincipal := map[string][]admin.Binding{}
 	found := principals{}
 	for _, principal := range others {
 		byPrincipal[principal] = nil
@@ -235,9 +235,9 @@ func allowed(acls []cluster.Binding, op kmsg.ACLOperation, mirror string, others
 	}
 	delete(byPrincipal, mirror)
 	for principal, own := range byPrincipal {
-		all := slices.Concat(own, byPrincipal[cluster.AnyPrincipal])
+		all := slices.Concat(own, byPrincipal[admin.AnyPrincipal])
 		for _, allow := range all {
-			overrides := func(d cluster.Binding) bool { return d.Deny && (d.Host == cluster.AnyHost || d.Host == allow.Host) }
+			overrides := func(d admin.Binding) bool { return d.Deny && (d.Host == admin.AnyHost || d.Host == allow.Host) }
 			if !allow.Deny && !slices.ContainsFunc(all, overrides) {
 				found[principal] = true
 			}
@@ -251,7 +251,7 @@ func (set principals) without(other principals) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(set)), func(principal string) bool { return other[principal] })
 }
 
-func existing(acls []timed, t time.Time) (found []cluster.Binding) {
+func existing(acls []timed, t time.Time) (found []admin.Binding) {
 	for _, a := range acls {
 		if a.at(t) {
 			found = append(found, a.Binding)
@@ -309,7 +309,7 @@ func undoStop(acls []timed, what resource, op kmsg.ACLOperation, at time.Time, m
 	for i := range acls {
 		a := &acls[i]
 		// A restored ALLOW for all principals needs all of its exceptions.
-		undone := slices.Contains(restored, a.Principal) || a.Principal == cluster.AnyPrincipal || best[cluster.AnyPrincipal] && a.Deny && a.at(from)
+		undone := slices.Contains(restored, a.Principal) || a.Principal == admin.AnyPrincipal || best[admin.AnyPrincipal] && a.Deny && a.at(from)
 		switch {
 		case len(restored) == 0, other(*a), !undone:
 		case a.at(from):

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -42,7 +43,7 @@ type modelTopic struct {
 	mirrored bool // from the active side to the other one
 	released bool // by a cutover to the active side
 	// earlier has the ACLs that users had created on B before the topic's last promotion to B.
-	earlier map[cluster.Binding]bool
+	earlier map[admin.Binding]bool
 }
 
 // world is two clusters with a Syncer for each direction. Its checks use only the clusters' ACLs and the users' actions.
@@ -54,8 +55,8 @@ type world struct {
 	sides   [2]*clients.Set
 	syncers [2]*Syncer
 	topics  map[string]*modelTopic
-	byUser  [2]map[cluster.Binding]bool // the ACLs that users have created
-	seen    [2][]cluster.Binding        // the ACLs of each side when its direction has last read them
+	byUser  [2]map[admin.Binding]bool // the ACLs that users have created
+	seen    [2][]admin.Binding        // the ACLs of each side when its direction has last read them
 	steps   []string
 	// patterns is true if the route selects its topics with a pattern. discovers is then true for at most one direction.
 	patterns  bool
@@ -69,7 +70,7 @@ func newWorld(t *testing.T, seed uint64, prefix string) *world {
 	w.discovers[sideA] = w.patterns
 	for side, id := range []string{"a", "b"} {
 		_, w.sides[side] = connect(t, cluster.RoleTarget, id, nil, w.prefix[side]+"log", w.prefix[side]+"pay.a", w.prefix[side]+"pay.b")
-		w.byUser[side] = map[cluster.Binding]bool{}
+		w.byUser[side] = map[admin.Binding]bool{}
 		w.grant(side, acls("allow admin alter cluster kafka-cluster")...)
 	}
 	for _, name := range modelTopics {
@@ -116,14 +117,14 @@ func (w *world) list(from int, names []string) (topics []Topic) {
 	return topics
 }
 
-func (w *world) acls(side int) []cluster.Binding {
+func (w *world) acls(side int) []admin.Binding {
 	found, err := w.sides[side].Admin.Bindings(context.WithoutCancel(w.t.Context()))
 	require.NoError(w.t, err)
-	slices.SortFunc(found.All, func(a, b cluster.Binding) int { return strings.Compare(a.String(), b.String()) })
+	slices.SortFunc(found.All, func(a, b admin.Binding) int { return strings.Compare(a.String(), b.String()) })
 	return found.All
 }
 
-func (w *world) grant(side int, all ...cluster.Binding) {
+func (w *world) grant(side int, all ...admin.Binding) {
 	w.step("grant on", side, all)
 	present := w.acls(side)
 	for _, b := range all {
@@ -132,7 +133,7 @@ func (w *world) grant(side int, all ...cluster.Binding) {
 	require.Empty(w.t, w.sides[side].Admin.CreateBindings(w.t.Context(), all))
 }
 
-func (w *world) revoke(side int, all ...cluster.Binding) {
+func (w *world) revoke(side int, all ...admin.Binding) {
 	w.step("revoke on", side, all)
 	for _, b := range all {
 		delete(w.byUser[side], b)
@@ -176,7 +177,7 @@ func producerAccesses() []access {
 
 // clientAccesses returns the requests to groups of the users that may read one of the topics, and the producerAccesses of
 // the users that may write to one of them.
-func (w *world) clientAccesses(side int, all []cluster.Binding, topics []string) []access {
+func (w *world) clientAccesses(side int, all []admin.Binding, topics []string) []access {
 	return slices.DeleteFunc(append(producerAccesses(), accesses(kmsg.ACLResourceTypeGroup, modelGroups, kmsg.ACLOperationRead)...), func(a access) bool {
 		op := kmsg.ACLOperationWrite
 		if a.kind == kmsg.ACLResourceTypeGroup {
@@ -188,7 +189,7 @@ func (w *world) clientAccesses(side int, all []cluster.Binding, topics []string)
 	})
 }
 
-func (w *world) applies(side int, b cluster.Binding, a access) bool {
+func (w *world) applies(side int, b admin.Binding, a access) bool {
 	if a.kind == kmsg.ACLResourceTypeTopic {
 		a.name = w.prefix[side] + a.name
 	}
@@ -196,23 +197,23 @@ func (w *world) applies(side int, b cluster.Binding, a access) bool {
 		(b.Principal == a.user || b.Principal == "User:*") && (b.Operation == a.op || b.Operation == kmsg.ACLOperationAll)
 }
 
-func (w *world) has(side int, all []cluster.Binding, deny bool, a access) bool {
-	return slices.ContainsFunc(all, func(b cluster.Binding) bool { return b.Deny == deny && w.applies(side, b, a) })
+func (w *world) has(side int, all []admin.Binding, deny bool, a access) bool {
+	return slices.ContainsFunc(all, func(b admin.Binding) bool { return b.Deny == deny && w.applies(side, b, a) })
 }
 
 // authorizes decides like Kafka's StandardAuthorizer.
-func (w *world) authorizes(side int, all []cluster.Binding, a access) bool {
+func (w *world) authorizes(side int, all []admin.Binding, a access) bool {
 	return w.has(side, all, false, a) && !w.has(side, all, true, a)
 }
 
 // userDecides reports whether a user has created an ACL for a request. ACL sync never deletes such an ACL.
 func (w *world) userDecides(side int, deny bool, a access) bool {
-	return w.has(side, slices.DeleteFunc(slices.Collect(maps.Keys(w.byUser[side])), func(b cluster.Binding) bool { return !w.byUser[side][b] }), deny, a)
+	return w.has(side, slices.DeleteFunc(slices.Collect(maps.Keys(w.byUser[side])), func(b admin.Binding) bool { return !w.byUser[side][b] }), deny, a)
 }
 
 // expected returns the ACLs of the source whose access a topic's clients must get on the target.
-func (w *world) expected(from int, name string) []cluster.Binding {
-	return slices.DeleteFunc(slices.Clone(w.seen[from]), func(b cluster.Binding) bool {
+func (w *world) expected(from int, name string) []admin.Binding {
+	return slices.DeleteFunc(slices.Clone(w.seen[from]), func(b admin.Binding) bool {
 		return from == sideB && !b.Deny && w.topics[name].earlier[b]
 	})
 }
@@ -330,7 +331,7 @@ func descriptions(changes []Change) (all []string) {
 }
 
 // checkFutureTopic checks the prefixed ACLs of a cutover by their effect on a topic that does not exist yet.
-func (w *world) checkFutureTopic(from int, names []string, released Released, before, after []cluster.Binding) {
+func (w *world) checkFutureTopic(from int, names []string, released Released, before, after []admin.Binding) {
 	to, pay := 1-from, slices.IndexFunc(names, func(name string) bool { return strings.HasPrefix(name, "pay") })
 	mirrored := w.discovers[from] || slices.Contains(w.mirroredFrom(from), "pay.a") || slices.Contains(w.mirroredFrom(from), "pay.b")
 	restored, warned := status.Has(released.Warnings, status.AccessRestored), status.Has(released.Warnings, status.PrefixNotReleased)
@@ -343,15 +344,15 @@ func (w *world) checkFutureTopic(from int, names []string, released Released, be
 			require.True(w.t, warned || w.has(to, after, true, a), "silently lost: %v", a)
 		}
 	}
-	if len(names) == len(modelTopics) && !mirrored && from == sideA && !slices.ContainsFunc(w.seen[from], func(b cluster.Binding) bool { return b.Deny }) {
+	if len(names) == len(modelTopics) && !mirrored && from == sideA && !slices.ContainsFunc(w.seen[from], func(b admin.Binding) bool { return b.Deny }) {
 		for _, a := range futureAccesses() {
-			prefixed := slices.DeleteFunc(slices.Clone(w.seen[from]), func(b cluster.Binding) bool { return !b.Prefixed })
+			prefixed := slices.DeleteFunc(slices.Clone(w.seen[from]), func(b admin.Binding) bool { return !b.Prefixed })
 			require.True(w.t, !w.authorizes(from, prefixed, a) || w.has(to, after, false, a), "a cutover of the whole prefix has lost %v", a)
 		}
 	}
 }
 
-func (w *world) checkReleased(from int, name string, released Released, target []cluster.Binding, othersMoved bool) {
+func (w *world) checkReleased(from int, name string, released Released, target []admin.Binding, othersMoved bool) {
 	to, expected := 1-from, w.expected(from, name)
 	restored := func(scope status.Scope, user string) bool {
 		return slices.ContainsFunc(released.Warnings, func(c status.Condition) bool {
@@ -411,7 +412,7 @@ func (w *world) some(names []string) []string {
 	return []string{pick(w, names...)}
 }
 
-func (w *world) randomACL(side int) cluster.Binding {
+func (w *world) randomACL(side int) admin.Binding {
 	who := pick(w, "allow u", "allow u", "allow v", "allow v", "allow w", "allow w", "allow *", "deny u", "deny v")
 	switch w.rng.IntN(10) {
 	case 0, 1:
@@ -536,7 +537,7 @@ func TestRevocationAfterARoundTripRevokesOnBothClusters(t *testing.T) {
 	w.revoke(sideA, granted...)
 	w.settle()
 	for side := range 2 {
-		require.False(t, slices.ContainsFunc(w.acls(side), func(b cluster.Binding) bool { return b.Principal == "User:u" }), "side %d", side)
+		require.False(t, slices.ContainsFunc(w.acls(side), func(b admin.Binding) bool { return b.Principal == "User:u" }), "side %d", side)
 	}
 }
 

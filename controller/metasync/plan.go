@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 )
 
 // Kind is one of the two things that a Syncer syncs.
@@ -60,10 +60,10 @@ type Change struct {
 	// Marker is true for a marker ACL, which has no effect on clients.
 	Marker bool `json:"-"`
 
-	source  string          // a source topic of Topic, for events
-	binding cluster.Binding // the ACL
-	warn    bool            // the operator gets an event with Reason
-	lost    bool            // the change is Skipped, and a cutover warns that applications lack it
+	source  string        // a source topic of Topic, for events
+	binding admin.Binding // the ACL
+	warn    bool          // the operator gets an event with Reason
+	lost    bool          // the change is Skipped, and a cutover warns that applications lack it
 }
 
 // ID identifies a change within a plan, and defines the order of the plan.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 )
 
 // This file decides which prefixed topic ACLs a Release may create as prefixed ACLs. Such an ACL also applies to the topics
@@ -17,7 +17,7 @@ import (
 
 // prefixedACL is a prefixed or wildcard ALLOW ACL of the source, with the prefix that it has on the target.
 type prefixedACL struct {
-	cluster.Binding
+	admin.Binding
 
 	obstacle string // why the Release must use literal ACLs, or ""
 	earlier  bool   // only topics of earlier cutovers have the ACL
@@ -27,7 +27,7 @@ type prefixedACL struct {
 // result is sorted.
 func (c *choice) prefixedACLs(ctx context.Context, req *Request, others []Topic) (all []prefixedACL) {
 	mayMirror := sync.OnceValue(func() func(string) bool { return c.deps.MayMirror(ctx, req) })
-	target := cluster.NewIndex(c.in.target)
+	target := admin.NewBindingIndex(c.in.target)
 	denies := c.deniesThatCount()
 	mirror := c.deps.Source.Config.Identity().Principal
 	topics := slices.DeleteFunc(slices.Sorted(maps.Keys(c.in.origins)), func(name string) bool { return c.topicClients[name] != nil })
@@ -45,7 +45,7 @@ func (c *choice) prefixedACLs(ctx context.Context, req *Request, others []Topic)
 			continue
 		}
 		foreign := slices.IndexFunc(topics, func(name string) bool { return p.Matches(name) && !target.Covers(literalOn(p.Binding, name)) })
-		denied := slices.IndexFunc(denies, func(d cluster.Binding) bool { return overlap(d, b) && restricts(d, b) })
+		denied := slices.IndexFunc(denies, func(d admin.Binding) bool { return overlap(d, b) && restricts(d, b) })
 		switch {
 		case c.prefixes[prefix] == "":
 			p.obstacle = "the target has no equivalent prefix, or the mirror may not describe all topics with it"
@@ -64,7 +64,7 @@ func (c *choice) prefixedACLs(ctx context.Context, req *Request, others []Topic)
 
 // releasedEarlier reports whether an earlier cutover has created a literal ACL in place of a prefixed ACL that the source
 // still has. In the reverse direction, that could be an ACL that the standby had of its own, which is not copied back.
-func (c *choice) releasedEarlier(b cluster.Binding, source span) bool {
+func (c *choice) releasedEarlier(b admin.Binding, source span) bool {
 	if c.in.reverse || !source.at(c.history.now) {
 		return false
 	}
@@ -77,20 +77,20 @@ func (c *choice) releasedEarlier(b cluster.Binding, source span) bool {
 }
 
 // deniesThatCount returns the source's DENY ACLs on topics, sorted. It omits those that only stop the clients of the topics.
-func (c *choice) deniesThatCount() (denies []cluster.Binding) {
+func (c *choice) deniesThatCount() (denies []admin.Binding) {
 	names := c.now.sourceNames()
 	for b, span := range c.history.spans {
 		if b.Deny && b.Resource == kmsg.ACLResourceTypeTopic && (c.originals[b] || span.at(c.history.now) && !slices.ContainsFunc(names, b.Matches)) {
 			denies = append(denies, b)
 		}
 	}
-	slices.SortFunc(denies, func(a, b cluster.Binding) int { return cmp.Compare(a.String(), b.String()) })
+	slices.SortFunc(denies, func(a, b admin.Binding) int { return cmp.Compare(a.String(), b.String()) })
 	return denies
 }
 
 // narrowed returns a change for each prefixed ACL that allows creating topics on the source, but not on the target. after has
 // the target's ACLs after the Release.
-func narrowed(all []prefixedACL, after cluster.Index) (changes []Change) {
+func narrowed(all []prefixedACL, after admin.BindingIndex) (changes []Change) {
 	for _, p := range all {
 		if creates := p.Operation == kmsg.ACLOperationCreate || p.Operation == kmsg.ACLOperationAll; creates && !p.earlier && !after.Covers(p.Binding) {
 			c := Change{Kind: ACLs, Action: Create, Name: p.String(), binding: p.Binding}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
@@ -44,7 +44,7 @@ type Released struct {
 	// subjects are source topics, the names in client ACLs, or ACLs.
 	Warnings []status.Condition
 
-	ignored []cluster.Binding // see choice
+	ignored []admin.Binding // see choice
 }
 
 // add adds the changes of one kind.
@@ -167,7 +167,7 @@ func (s *Syncer) liftTimestampLimits(ctx context.Context, topics []Topic) (unapp
 type Forecast struct {
 	// ACLs are those that the target need not have while the topics are mirrored: those that the failover would create, and
 	// those that are never copied back.
-	ACLs []cluster.Binding
+	ACLs []admin.Binding
 	// Configs are the configs that the failover would set, by target topic.
 	Configs map[string]map[string]string
 	// Limits have the codes config_differs and prefix_not_released.
@@ -263,7 +263,7 @@ func (r *aclRound) planRelease(ctx context.Context, req *Request, others []Topic
 		}
 	}
 	r.changes = planACLs(r.in)
-	r.changes = append(r.changes, narrowed(prefixed, cluster.NewIndex(r.targetAfter(Pending)))...)
+	r.changes = append(r.changes, narrowed(prefixed, admin.NewBindingIndex(r.targetAfter(Pending)))...)
 	for name, row := range rows {
 		if row.Own == nil && !r.in.reverse {
 			row.Own = c.own(name)
@@ -284,14 +284,14 @@ func (r *releaseRound) warnings(dryRun bool) []status.Condition {
 	if dryRun {
 		done = Pending
 	}
-	after := cluster.NewIndex(r.targetAfter(done))
-	source := cluster.NewIndex(r.chosen.acls)
+	after := admin.NewBindingIndex(r.targetAfter(done))
+	source := admin.NewBindingIndex(r.chosen.acls)
 	found := r.chosen.warnings
 	compare := func(kind kmsg.ACLResourceType, sourceName, targetName string, op kmsg.ACLOperation) {
 		before := allowed(source.On(kind, sourceName), op, "")
 		extra := allowed(slices.DeleteFunc(after.On(kind, targetName), isAdmin), op, r.in.principal).without(before)
 		extra = slices.DeleteFunc(extra, func(principal string) bool { return !r.chosen.clients.overlaps(principal) })
-		if len(extra) > 0 && !before[cluster.AnyPrincipal] {
+		if len(extra) > 0 && !before[admin.AnyPrincipal] {
 			found = append(found, status.ExtraAccess.Of(scopeOf(kind), sourceName, describeAccess(op, resource{kind, targetName}, extra)))
 		}
 	}
@@ -335,18 +335,18 @@ func scopeOf(kind kmsg.ACLResourceType) status.Scope {
 type choice struct {
 	*aclRound
 
-	acls     []cluster.Binding
+	acls     []admin.Binding
 	clients  principals
 	warnings []status.Condition
-	ignored  []cluster.Binding // the ACLs that are not copied back, with the names that they would have on the target
+	ignored  []admin.Binding // the ACLs that are not copied back, with the names that they would have on the target
 
-	foreign           cluster.Index                // the target's ACLs that the route has not created
-	byPrincipal       map[string][]cluster.Binding // the source's client ACLs
-	foreignClientACLs []cluster.Binding
-	clientACLs        map[cluster.Binding]bool     // the chosen client ACLs
-	originals         map[cluster.Binding]bool     // the chosen topic ACLs as the source has them, and its ignored DENY ACLs
-	topicACLs         map[string][]cluster.Binding // the chosen topic ACLs by target topic, with its name
-	topicClients      map[string]principals        // by target topic
+	foreign           admin.BindingIndex         // the target's ACLs that the route has not created
+	byPrincipal       map[string][]admin.Binding // the source's client ACLs
+	foreignClientACLs []admin.Binding
+	clientACLs        map[admin.Binding]bool     // the chosen client ACLs
+	originals         map[admin.Binding]bool     // the chosen topic ACLs as the source has them, and its ignored DENY ACLs
+	topicACLs         map[string][]admin.Binding // the chosen topic ACLs by target topic, with its name
+	topicClients      map[string]principals      // by target topic
 }
 
 // choose returns the choice for the round's topics. at returns the time that counts for a target topic.
@@ -355,10 +355,10 @@ func (r *aclRound) choose(at func(target string) time.Time) *choice {
 		aclRound:     r,
 		clients:      principals{},
 		foreign:      r.in.foreign(),
-		byPrincipal:  map[string][]cluster.Binding{},
-		originals:    map[cluster.Binding]bool{},
-		clientACLs:   map[cluster.Binding]bool{},
-		topicACLs:    map[string][]cluster.Binding{},
+		byPrincipal:  map[string][]admin.Binding{},
+		originals:    map[admin.Binding]bool{},
+		clientACLs:   map[admin.Binding]bool{},
+		topicACLs:    map[string][]admin.Binding{},
 		topicClients: map[string]principals{},
 	}
 	all := slices.Collect(maps.Keys(r.history.spans))
@@ -369,11 +369,11 @@ func (r *aclRound) choose(at func(target string) time.Time) *choice {
 			c.byPrincipal[b.Principal] = append(c.byPrincipal[b.Principal], b)
 		}
 	}
-	c.foreignClientACLs = slices.DeleteFunc(slices.Clone(r.in.target), func(b cluster.Binding) bool {
+	c.foreignClientACLs = slices.DeleteFunc(slices.Clone(r.in.target), func(b admin.Binding) bool {
 		return !isClientACL(b) || r.in.owned[b]
 	})
-	source := cluster.NewIndex(all)
-	target := cluster.NewIndex(r.in.target)
+	source := admin.NewBindingIndex(all)
+	target := admin.NewBindingIndex(r.in.target)
 	done := map[string]bool{}
 	for _, m := range r.now.topics {
 		clients := principals{}
@@ -403,7 +403,7 @@ func (r *aclRound) choose(at func(target string) time.Time) *choice {
 	return c
 }
 
-func (c *choice) clientACLsOf(clients principals) (acls []cluster.Binding) {
+func (c *choice) clientACLsOf(clients principals) (acls []admin.Binding) {
 	for principal, own := range c.byPrincipal {
 		if clients.overlaps(principal) {
 			acls = append(acls, own...)
@@ -414,8 +414,8 @@ func (c *choice) clientACLsOf(clients principals) (acls []cluster.Binding) {
 
 // resolve returns those of the source's ACLs that count at a given time. They are the ACLs of one topic, which has the
 // given names, or client ACLs if the names are empty.
-func (c *choice) resolve(all []cluster.Binding, own ownACLs, at time.Time, source, target string) []cluster.Binding {
-	onTarget := func(b cluster.Binding) cluster.Binding {
+func (c *choice) resolve(all []admin.Binding, own ownACLs, at time.Time, source, target string) []admin.Binding {
+	onTarget := func(b admin.Binding) admin.Binding {
 		if target == "" {
 			return b
 		}
@@ -456,8 +456,8 @@ func (c *choice) resolve(all []cluster.Binding, own ownACLs, at time.Time, sourc
 	}
 	chosen := existing(acls, at)
 	// An ALLOW that the target lacks must not be created without the DENY ACLs that restrict it.
-	return append(chosen, slices.DeleteFunc(existing(ignored, at), func(d cluster.Binding) bool {
-		return !d.Deny || !slices.ContainsFunc(chosen, func(b cluster.Binding) bool {
+	return append(chosen, slices.DeleteFunc(existing(ignored, at), func(d admin.Binding) bool {
+		return !d.Deny || !slices.ContainsFunc(chosen, func(b admin.Binding) bool {
 			return !b.Deny && overlap(onTarget(d), onTarget(b)) && restricts(d, b) && !c.foreign.Covers(onTarget(b))
 		})
 	})...)
@@ -476,7 +476,7 @@ func (c *choice) undoStop(acls []timed, what resource, op kmsg.ACLOperation, at 
 // own returns release.Own for a target topic.
 func (c *choice) own(target string) ownACLs {
 	own := ownACLs{}
-	add := func(b cluster.Binding, chosen []cluster.Binding) {
+	add := func(b admin.Binding, chosen []admin.Binding) {
 		keys := []string{}
 		for _, original := range chosen {
 			for _, original.Operation = range operationsOf(original) {

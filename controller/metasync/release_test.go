@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -104,7 +104,7 @@ func TestStoppingTheClientsOnTheSourceDoesNotLockThemOutOfTheTarget(t *testing.T
 				f.grant(f.deps.Source, clients+"; allow admin alter cluster kafka-cluster")
 				require.NoError(t, f.sync())
 				for _, b := range acls(tc.revoke) { // one at a time
-					require.Empty(t, f.deps.Source.Admin.DeleteBindings(t.Context(), []cluster.Binding{b}))
+					require.Empty(t, f.deps.Source.Admin.DeleteBindings(t.Context(), []admin.Binding{b}))
 					require.NoError(t, f.sync())
 				}
 				f.grant(f.deps.Source, tc.grant)

@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/status"
 )
 
@@ -98,7 +98,7 @@ func (s *Syncer) reportError(kind Kind, err error, reported string) string {
 	s.metrics.failures.WithLabelValues(string(kind)).Inc()
 	problem := err.Error()
 	if !needsOperator(err) { // the text of a network error changes with every attempt
-		problem = cluster.Classify(err).String()
+		problem = errclass.Of(err).String()
 	}
 	switch _, failed := eventTemplates(kind); {
 	case problem == reported:

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -136,7 +137,7 @@ func (f *fixture) requireTargetACLs(text string) {
 	f.t.Helper()
 	found, err := f.deps.Target.Admin.Bindings(f.t.Context())
 	require.NoError(f.t, err)
-	require.ElementsMatch(f.t, acls(text), slices.DeleteFunc(found.All, func(b cluster.Binding) bool { return b == marker("a") }))
+	require.ElementsMatch(f.t, acls(text), slices.DeleteFunc(found.All, func(b admin.Binding) bool { return b == marker("a") }))
 }
 
 // rejectConfig makes the target reject every change of a key, as an AlterConfigPolicy does.
@@ -264,8 +265,8 @@ func TestSourceWithoutAuthorizerDeletesNothingAndIsReportedOnce(t *testing.T) {
 	require.Empty(t, f.Conditions())
 	f.removeAuthorizer()
 	require.NoError(t, f.deps.Source.Admin.SetTopicConfig(t.Context(), "orders", "retention.ms", "-1"))
-	require.ErrorIs(t, f.sync(), cluster.ErrNoAuthorizer)
-	require.ErrorIs(t, f.sync(), cluster.ErrNoAuthorizer)
+	require.ErrorIs(t, f.sync(), admin.ErrNoAuthorizer)
+	require.ErrorIs(t, f.sync(), admin.ErrNoAuthorizer)
 	f.requireTargetACLs("allow u read topic ord+")
 	require.Equal(t, "-1", f.targetConfigs()["retention.ms"], "config sync must continue")
 	require.Equal(t, 1, f.count(events.ACLSyncFailed))

@@ -13,6 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/javaprops"
 	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
@@ -211,12 +212,12 @@ func (f *settingFlags) applyCluster(c *cluster.Config, role string) error {
 		return nil
 	}
 	file := f.text(role + "-config")
-	properties, err := cluster.LoadProperties(file)
+	properties, err := javaprops.Load(file)
 	if err != nil {
 		f.readErrs = append(f.readErrs, &yamlconf.DecodeError{Key: "route." + role})
 		return config.InvalidValue("--"+role+"-config", file, err.Error())
 	}
-	read, err := cluster.FromProperties(c.Name, properties)
+	read, err := javaprops.ToConfig(c.Name, properties)
 	if len(read.Bootstrap) == 0 || f.isSet(role) {
 		read.Bootstrap = c.Bootstrap
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/keytab"
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/javaprops"
 )
 
 // Each login has an example in docs/guides/security.md. It is valid, and means the same as the Java properties in testdata.
@@ -48,9 +48,9 @@ func TestLoginExamples(t *testing.T) {
 		f := Default()
 		require.NoError(t, f.Load(put("causeway.yaml", []byte(example[1]))), login)
 		require.NoError(t, f.Route.Target.Validate(), login)
-		properties, err := cluster.LoadProperties(put("client.properties", []byte(local(string(text)))))
+		properties, err := javaprops.Load(put("client.properties", []byte(local(string(text)))))
 		require.NoError(t, err, login)
-		java, err := cluster.FromProperties("target", properties)
+		java, err := javaprops.ToConfig("target", properties)
 		require.NoError(t, err, login)
 		require.Empty(t, java.Ignored, login)
 		java.SASL.Region = f.Route.Target.SASL.Region // Java has no property for the region

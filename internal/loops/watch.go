@@ -16,7 +16,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 )
 
 // MarkerStore stores loop markers on a cluster as committed offset metadata. *groups.Client implements it.
@@ -274,7 +274,7 @@ func (w *Watch) retry(ctx context.Context, try func(context.Context) error) {
 	defer cancel()
 	for {
 		err := try(ctx)
-		if class := cluster.Classify(err); err == nil || class != cluster.Unreachable && class != cluster.NotFound {
+		if class := errclass.Of(err); err == nil || class != errclass.Unreachable && class != errclass.NotFound {
 			return
 		}
 		if !backoff.Sleep(ctx, retryInterval) {
@@ -574,8 +574,8 @@ func (w *Watch) recordResult(operation string, err error) bool {
 		was = &failure{since: time.Now()}
 		w.failures[operation] = was
 	}
-	class := cluster.Classify(err)
-	if retriable := class == cluster.Unreachable || class == cluster.NotFound; !was.reported && (!retriable || time.Since(was.since) > reportAfter) {
+	class := errclass.Of(err)
+	if retriable := class == errclass.Unreachable || class == errclass.NotFound; !was.reported && (!retriable || time.Since(was.since) > reportAfter) {
 		was.reported = true
 		w.events.Emit(events.Event{
 			Type:     events.LoopsUnseen,

@@ -25,8 +25,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/auth"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
+	"github.com/causeway-mirror/causeway/internal/kafka/javaprops"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -143,10 +146,10 @@ func connectBoth(t *testing.T, cfg cluster.Config) []error {
 	client, err := wire.NewClient(cfg, hclog.NewNullLogger())
 	require.NoError(t, err)
 	defer client.Close()
-	admin := cluster.NewAdmin(cfg, hclog.NewNullLogger())
-	defer func() { require.NoError(t, admin.Close()) }()
+	adminClient := admin.New(cfg, hclog.NewNullLogger())
+	defer func() { require.NoError(t, adminClient.Close()) }()
 	_, dataErr := client.Metadata(t.Context())
-	_, adminErr := admin.BrokerConfig(t.Context())
+	_, adminErr := adminClient.BrokerConfig(t.Context())
 	return []error{dataErr, adminErr}
 }
 
@@ -167,7 +170,7 @@ func succeeds(err error) bool { return err == nil }
 func failsWith(problem auth.Problem) func(error) bool {
 	return func(err error) bool {
 		login, ok := errors.AsType[*auth.Error](err)
-		return ok && login.Problem == problem && cluster.Classify(err) == cluster.Authentication
+		return ok && login.Problem == problem && errclass.Of(err) == errclass.Authentication
 	}
 }
 
@@ -223,7 +226,7 @@ func (l *loginLab) testFailures(t *testing.T) {
 
 func (l *loginLab) testAssertionProperties(t *testing.T) {
 	secure := l.kafka.Secure()
-	cfg, err := cluster.FromProperties("secure", map[string]string{
+	cfg, err := javaprops.ToConfig("secure", map[string]string{
 		"bootstrap.servers": secure.Bootstrap[0], "security.protocol": "SASL_SSL",
 		"ssl.truststore.type": "PEM", "ssl.truststore.location": secure.CAFile,
 		"sasl.mechanism":                              "OAUTHBEARER",

@@ -9,7 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
 
@@ -19,11 +21,11 @@ func TestAlteringAConfigKeepsTheOtherOverrides(t *testing.T) {
 	onVersions(t, []string{kafkatest.Kafka1, kafkatest.Kafka2}, func(r *rig) {
 		t, topic := r.t, r.target+"-altered"
 		r.kafka.CreateTopic(t, topic, 1, map[string]string{"segment.ms": "123456", "retention.ms": "1000"})
-		admin := cluster.NewAdmin(cluster.Config{Name: "target", Bootstrap: r.kafka.Bootstrap()}, hclog.NewNullLogger())
-		t.Cleanup(func() { require.NoError(t, admin.Close()) })
-		require.Empty(t, admin.AlterTopicConfigs(t.Context(), map[string]map[string]string{topic: {"flush.ms": "5"}}, true))
-		require.Equal(t, cluster.Invalid, cluster.Classify(admin.SetTopicConfig(t.Context(), topic, "unknown.config", "1")))
-		require.NoError(t, admin.SetTopicConfig(t.Context(), topic, "retention.ms", "-1"))
+		adminClient := admin.New(cluster.Config{Name: "target", Bootstrap: r.kafka.Bootstrap()}, hclog.NewNullLogger())
+		t.Cleanup(func() { require.NoError(t, adminClient.Close()) })
+		require.Empty(t, adminClient.AlterTopicConfigs(t.Context(), map[string]map[string]string{topic: {"flush.ms": "5"}}, true))
+		require.Equal(t, errclass.Invalid, errclass.Of(adminClient.SetTopicConfig(t.Context(), topic, "unknown.config", "1")))
+		require.NoError(t, adminClient.SetTopicConfig(t.Context(), topic, "retention.ms", "-1"))
 
 		judge := kadm.NewClient(r.kafka.Client(t))
 		r.poll(func() (bool, any) {
@@ -37,7 +39,7 @@ func TestAlteringAConfigKeepsTheOtherOverrides(t *testing.T) {
 			}
 			return maps.Equal(overrides, map[string]string{"segment.ms": "123456", "retention.ms": "-1"}), overrides
 		})
-		_, err := admin.Bindings(t.Context())
-		require.ErrorIs(t, err, cluster.ErrNoAuthorizer)
+		_, err := adminClient.Bindings(t.Context())
+		require.ErrorIs(t, err, admin.ErrNoAuthorizer)
 	})
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
@@ -60,7 +60,7 @@ func TestOldReleasesAreMirroredThroughAKill(t *testing.T) {
 					require.Equal(t, want, dst.TopicConfig(t, topic, key), key)
 				}
 				plan := m.API().CLI("sync", "plan", "-o", "json").OK(t)
-				require.Contains(t, plan, cluster.ErrUnsupported.Error())
+				require.Contains(t, plan, errclass.ErrUnsupported.Error())
 				require.NotContains(t, plan, `"blocked"`)
 			}
 		})

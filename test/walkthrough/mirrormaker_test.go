@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/javaprops"
 	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 )
@@ -21,7 +21,7 @@ import (
 // startMirrorMaker starts the real MirrorMaker 2 with a properties file, and adds the settings for a single broker.
 func startMirrorMaker(t *testing.T, path string) *harness.Process {
 	t.Helper()
-	properties, err := cluster.LoadProperties(path)
+	properties, err := javaprops.Load(path)
 	require.NoError(t, err)
 	for key, value := range properties {
 		properties[key] = strings.ReplaceAll(value, `\`, `\\`) // the harness writes the values without escaping them

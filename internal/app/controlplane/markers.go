@@ -13,7 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/ownership"
@@ -48,7 +48,7 @@ func (c *Controller) changeMarkers(ctx context.Context, change func(stored map[s
 
 // ignoreDenial returns nil if the principal may not use the loop markers. It has then not written any.
 func ignoreDenial(err error) error {
-	if err != nil && cluster.Classify(err) == cluster.Authorization {
+	if err != nil && errclass.Of(err) == errclass.Authorization {
 		return nil
 	}
 	return err

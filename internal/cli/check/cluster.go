@@ -23,6 +23,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/auth"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -145,17 +146,17 @@ func (s *clusterInfo) failure(at result, err error) result {
 		at.Fix = login.Fix
 		return at
 	}
-	switch cluster.Classify(err) {
-	case cluster.Unreachable:
+	switch errclass.Of(err) {
+	case errclass.Unreachable:
 		at.Fix = "check that the broker is running, and check the address and the network"
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) { // the broker accepted the connection and then closed it
 			at.Fix = "if the listener requires TLS or SASL, check the tls and sasl settings of route." + s.role
 		}
-	case cluster.Authentication:
+	case errclass.Authentication:
 		at.Fix = "check the tls and sasl settings of route." + s.role + ", and that the user exists on the broker"
-	case cluster.Authorization:
+	case errclass.Authorization:
 		at.Fix = "grant the missing ACL to the mirror's principal (see docs/reference/acls.md)"
-	case cluster.Invalid, cluster.NotFound, cluster.Exists, cluster.Other:
+	case errclass.Invalid, errclass.NotFound, errclass.Exists, errclass.Other:
 	}
 	return at
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
@@ -44,7 +45,7 @@ func (p *checker) checkGroups(ctx context.Context, source, target *clusterInfo) 
 
 	fetched := source.GroupSync.Fetch(ctx, selected)
 	p.addDeniedGroups(source, "Describe", slices.DeleteFunc(slices.Clone(selected), func(name string) bool {
-		return cluster.Classify(fetched[name].Err) != cluster.Authorization
+		return errclass.Of(fetched[name].Err) != errclass.Authorization
 	}))
 	committed := slices.Clone(selected)
 	for _, name := range selected {

@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"github.com/causeway-mirror/causeway/controller/lag"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 )
 
@@ -27,7 +27,7 @@ func (p *checker) checkProgressGroup(ctx context.Context, source, target *cluste
 		err = source.Groups.CommitGroup(ctx, group, groups.Offsets{{Topic: topic, Partition: math.MaxInt32}: {}}, true)
 	}
 	switch {
-	case cluster.Classify(err) == cluster.Authorization:
+	case errclass.Of(err) == errclass.Authorization:
 		found.Severity = Error
 		found.Reason = err.Error()
 		found.Fix = "grant Read and Delete on the group on the source, or remove this setting"
@@ -35,7 +35,7 @@ func (p *checker) checkProgressGroup(ctx context.Context, source, target *cluste
 		found = source.failure(found, err)
 	default:
 		// The broker checks the ACL before it looks for the group, and a request without partitions deletes nothing.
-		if err = source.Groups.DeleteGroupOffsets(ctx, group, nil); cluster.Classify(err) == cluster.Authorization {
+		if err = source.Groups.DeleteGroupOffsets(ctx, group, nil); errclass.Of(err) == errclass.Authorization {
 			found.Severity = Warning
 			found.Reason = err.Error()
 			found.Fix = "grant Delete on the group; otherwise topics that are no longer mirrored show lag until their offsets expire"

@@ -7,7 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 )
 
@@ -48,7 +50,7 @@ func (p *checker) checkACLSync(ctx context.Context, source, target *clusterInfo,
 		return
 	}
 	for _, t := range pairs {
-		if !slices.ContainsFunc(existing, func(b cluster.Binding) bool { return b.Resource == kmsg.ACLResourceTypeTopic && b.Matches(t.Target) }) {
+		if !slices.ContainsFunc(existing, func(b admin.Binding) bool { return b.Resource == kmsg.ACLResourceTypeTopic && b.Matches(t.Target) }) {
 			p.add(result{
 				Warning, aclSyncKey, "true", "the target topic has no ACL; if the brokers set allow.everyone.if.no.acl.found, " +
 					"the first copied ACL locks out the mirror and all other clients",
@@ -62,17 +64,17 @@ func (p *checker) checkACLSync(ctx context.Context, source, target *clusterInfo,
 }
 
 // listACLs returns the ACLs of a cluster. If they cannot be listed, it adds a finding and returns false.
-func (p *checker) listACLs(ctx context.Context, s *clusterInfo, key string) ([]cluster.Binding, bool) {
+func (p *checker) listACLs(ctx context.Context, s *clusterInfo, key string) ([]admin.Binding, bool) {
 	found, err := s.Admin.Bindings(ctx)
 	switch {
 	case err == nil:
 		return found.All, true
-	case errors.Is(err, cluster.ErrNoAuthorizer):
+	case errors.Is(err, admin.ErrNoAuthorizer):
 		p.add(result{
 			Error, aclSyncKey, "true", "the " + s.role + " cluster has no authorizer, so no ACL would be copied",
 			"set authorizer.class.name on its brokers, or disable ACL sync",
 		})
-	case cluster.Classify(err) == cluster.Authorization:
+	case errclass.Of(err) == errclass.Authorization:
 		p.add(result{
 			Error, key, "no Describe", p.denial(s.role, cluster.ACLOnCluster("Describe")) + ": ACLs cannot be listed",
 			"grant Describe on the cluster",
@@ -123,7 +125,7 @@ func (p *checker) checkInventoryACLs(ctx context.Context, source, target *cluste
 		}
 	}
 	// No group has this name, so only an ACL for all groups allows the request.
-	if _, err := source.Groups.Groups(ctx, "(any group)"); cluster.Classify(err) == cluster.Authorization {
+	if _, err := source.Groups.Groups(ctx, "(any group)"); errclass.Of(err) == errclass.Authorization {
 		denied(source, cluster.GroupACL("Describe", "*"))
 	}
 }

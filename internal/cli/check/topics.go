@@ -21,6 +21,7 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/loops"
@@ -279,8 +280,8 @@ func (s *clusterInfo) readConfigs(ctx context.Context, infos map[string]*topicIn
 	for name, f := range infos {
 		err := failed[name]
 		f.configs = configs[name]
-		f.configsUnsupported = errors.Is(err, cluster.ErrUnsupported)
-		if f.err == nil && err != nil && !f.configsUnsupported && cluster.Classify(err) != cluster.Authorization {
+		f.configsUnsupported = errors.Is(err, errclass.ErrUnsupported)
+		if f.err == nil && err != nil && !f.configsUnsupported && errclass.Of(err) != errclass.Authorization {
 			return err
 		}
 	}
@@ -311,11 +312,11 @@ func (p *checker) checkLeaders(part, topic string, f *topicInfo) {
 // checkTarget checks that a target topic can be written, created or expanded.
 func (p *checker) checkTarget(ctx context.Context, target *clusterInfo, t *topicPair) {
 	f := &t.target
-	switch class := cluster.Classify(f.err); {
-	case class == cluster.NotFound:
+	switch class := errclass.Of(f.err); {
+	case class == errclass.NotFound:
 		p.checkCreation(ctx, target, t)
 		return
-	case class == cluster.Authorization:
+	case class == errclass.Authorization:
 		p.add(result{Error, targetACLKey, "no Describe", p.denial("target", onTopic("Describe")), "grant Write, Read and Describe on the topic"}, t.Target)
 		return
 	case f.err != nil:
@@ -397,15 +398,15 @@ func (p *checker) checkDefaults(target *clusterInfo, t *topicPair) {
 func (s *clusterInfo) creationRejected(at result, err error, acl string) result {
 	at = s.failure(at, err)
 	at.Reason = "the target would reject the request: " + at.Reason
-	switch cluster.Classify(err) {
-	case cluster.Authorization:
+	switch errclass.Of(err) {
+	case errclass.Authorization:
 		if denied, ok := errors.AsType[*cluster.AuthorizationError](err); ok {
 			at.Reason = denied.Denial(onTopic(denied.ACL.Operation))
 		}
 		at.Fix = "grant " + acl + ", or make the change manually"
-	case cluster.Invalid:
+	case errclass.Invalid:
 		at.Fix = "make the change manually, with values that the broker accepts"
-	case cluster.Unreachable, cluster.Authentication, cluster.NotFound, cluster.Exists, cluster.Other:
+	case errclass.Unreachable, errclass.Authentication, errclass.NotFound, errclass.Exists, errclass.Other:
 	}
 	return at
 }
@@ -503,7 +504,7 @@ func (p *checker) checkIDExpiration(ctx context.Context, target *clusterInfo) {
 	switch {
 	case err == nil || errors.Is(err, context.Canceled):
 	case p.file.AtLeastOnce() && ctx.Err() == nil: // no producer ID is used
-	case cluster.Classify(err) == cluster.Authorization:
+	case errclass.Of(err) == errclass.Authorization:
 		p.add(result{Warning, key, "unknown", "the mirror's principal may not read this broker config, so the default of one day is assumed", "grant DescribeConfigs on the cluster if the brokers use a lower value"})
 	default:
 		p.add(target.failure(result{Key: key, Value: "unknown"}, err))
@@ -525,7 +526,7 @@ func (p *checker) checkSelection(ctx context.Context, source *clusterInfo, probl
 	for _, problem := range problems {
 		at := result{Warning, problem.Key, problem.Text, problem.Reason, cmp.Or(problem.Hint, "correct or remove the entry")}
 		switch f := infos[problem.Text]; {
-		case f != nil && cluster.Classify(f.err) == cluster.Authorization:
+		case f != nil && errclass.Of(f.err) == errclass.Authorization:
 			p.add(result{Error, sourceACLKey, "no Describe", p.denial("source", onTopic("Describe")), "grant Read and Describe on the topic"}, problem.Text)
 			continue
 		case problem.Missing():

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
@@ -92,7 +92,7 @@ func (v *verification) checkRetention(ctx context.Context, source, target *side,
 			err = cmp.Or(err, sourceErrs[s])
 			sources = append(sources, topicconfig.Source{Partitions: source.partitions[s], Configs: sourceConfigs[s]})
 		}
-		if class := cluster.Classify(err); class == cluster.Authorization || class == cluster.Invalid {
+		if class := errclass.Of(err); class == errclass.Authorization || class == errclass.Invalid {
 			found.Warnings = append(found.Warnings, fmt.Sprintf("the retention of target topic %s was not compared: %v", name, err))
 			continue
 		} else if err != nil {

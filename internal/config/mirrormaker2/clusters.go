@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/javaprops"
 )
 
 // clusters collects the connection settings of the flows.
@@ -83,7 +84,7 @@ func (c *clusters) parse(alias string, values, origins map[string]string) cluste
 		return alias + "." + name
 	}
 	supplyLogin(values)
-	config, errs := cluster.ParseProperties(alias, values)
+	config, errs := javaprops.Parse(alias, values)
 	for _, err := range errs {
 		kind := Unconverted
 		if strings.HasPrefix(err.Key, "ssl.") || strings.HasPrefix(err.Key, "sasl.login.refresh.") {

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/javaprops"
 )
 
 // The classes of the connectors, without the suffix Connector, which Kafka Connect does not require.
@@ -54,7 +54,7 @@ func (c connectorConfig) aliases() (from, to string) {
 func (s *source) findConnectors(value any, name string) {
 	e := newElement(value, name)
 	name = cmp.Or(e.get("name").text(), e.get("metadata", "name").text(), e.get("info", "name").text(), name)
-	e = newElement(value, cmp.Or(name, cluster.SimpleName(e.get("connector.class").text())))
+	e = newElement(value, cmp.Or(name, javaprops.SimpleName(e.get("connector.class").text())))
 	switch kind := e.get("kind").text(); {
 	case kind == "KafkaMirrorMaker2":
 		s.addResource(e)
@@ -78,7 +78,7 @@ func (s *source) findConnectors(value any, name string) {
 func (s *source) addConnector(class, config element) {
 	c := connector{
 		path:   class.path,
-		class:  strings.TrimSuffix(cluster.SimpleName(class.text()), "Connector"),
+		class:  strings.TrimSuffix(javaprops.SimpleName(class.text()), "Connector"),
 		config: connectorConfig{},
 	}
 	if !slices.Contains([]string{sourceClass, checkpointClass, heartbeatClass}, c.class) {

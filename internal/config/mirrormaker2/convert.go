@@ -11,7 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/javaprops"
 )
 
 // Result is a converted configuration.
@@ -39,7 +39,7 @@ func ConvertFile(path string) (Result, error) {
 	}
 	text = bytes.TrimPrefix(text, []byte("\ufeff"))
 	if !jsonStart.Match(text) && !kubernetesKind.Match(text) {
-		properties, loadErr := cluster.LoadProperties(path)
+		properties, loadErr := javaprops.Load(path)
 		if loadErr != nil {
 			return Result{}, loadErr
 		}
@@ -64,7 +64,7 @@ func ConvertFile(path string) (Result, error) {
 // Convert converts the properties of MirrorMaker 2. It returns an error if they define no replication flow.
 func Convert(properties map[string]string) (Result, error) {
 	s := newSource(properties)
-	aliases := cluster.SplitList(s.first("", "clusters").value)
+	aliases := javaprops.SplitList(s.first("", "clusters").value)
 	if len(aliases) == 0 {
 		return Result{}, errors.New("the property clusters is missing; the file must be the mm2.properties of connect-mirror-maker.sh, " +
 			"a KafkaMirrorMaker2 resource of Strimzi, or the JSON of the connectors")

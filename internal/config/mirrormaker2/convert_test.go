@@ -10,7 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/javaprops"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -48,7 +48,7 @@ func filter(r route) (config.Filter, error) {
 
 func TestTypicalFile(t *testing.T) {
 	t.Parallel()
-	given, err := cluster.LoadProperties("testdata/mm2.properties")
+	given, err := javaprops.Load("testdata/mm2.properties")
 	require.NoError(t, err)
 	result, err := Convert(given)
 	require.NoError(t, err)

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/javaprops"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 )
 
@@ -186,7 +186,7 @@ func (f flow) policy(source string) (rename string, exclude []string) {
 
 	from := f.get(f.from, "source.cluster.alias").value
 	to := f.get(f.to, "target.cluster.alias").value
-	switch class := f.get("DefaultReplicationPolicy", "replication.policy.class"); cluster.SimpleName(class.value) {
+	switch class := f.get("DefaultReplicationPolicy", "replication.policy.class"); javaprops.SimpleName(class.value) {
 	case "DefaultReplicationPolicy":
 		if separator != "" { // a name with the target's alias as a prefix, also after other prefixes, has come from the target
 			exclude = append(exclude, `(.*`+quoted+`)?`+regexp.QuoteMeta(to)+quoted+`.+`)
@@ -250,7 +250,7 @@ func (f flow) checkClasses() {
 		{"value.converter", "ByteArrayConverter"},
 		{"header.converter", "ByteArrayConverter"},
 	} {
-		if class := f.get(known[1], known[0]); cluster.SimpleName(class.value) != known[1] {
+		if class := f.get(known[1], known[0]); javaprops.SimpleName(class.value) != known[1] {
 			f.note(Unconverted, class.key, "Java classes cannot be loaded; the route behaves as with "+known[1])
 		}
 	}

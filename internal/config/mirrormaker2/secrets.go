@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/javaprops"
 	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
@@ -111,7 +112,7 @@ func (s *source) provider(value string) (class, location, key string) {
 	if m == nil {
 		return "", "", ""
 	}
-	return cluster.SimpleName(strings.TrimSpace(cmp.Or(s.properties["config.providers."+m[1]+".class"], s.providers[m[1]]))), m[2], m[3]
+	return javaprops.SimpleName(strings.TrimSpace(cmp.Or(s.properties["config.providers."+m[1]+".class"], s.providers[m[1]]))), m[2], m[3]
 }
 
 // isFile reports whether a value refers to the whole content of a file, or of a key of a Secret that the chart can mount.

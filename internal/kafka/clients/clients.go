@@ -25,6 +25,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -41,10 +42,10 @@ type Set struct {
 
 	// Data and DataAdmin are reserved for the worker's connector. Partitions wait for their requests.
 	Data      *wire.Client
-	DataAdmin *cluster.Admin
+	DataAdmin *admin.Client
 	// Control and Admin serve the controller, the checks and the commands.
 	Control *wire.Client
-	Admin   *cluster.Admin
+	Admin   *admin.Client
 	// Groups serves the calls for one group, such as the loop markers, which must work on every link on which the data
 	// path works. GroupSync has a shorter timeout, so that one unresponsive coordinator does not delay all groups.
 	Groups, GroupSync *groups.Client
@@ -63,7 +64,7 @@ type Set struct {
 func New(role string, cfg cluster.Config, log hclog.Logger) (*Set, error) {
 	cfg = cfg.WithRole(role)
 	log = log.Named(role)
-	s := &Set{Config: cfg, DataAdmin: cluster.NewAdmin(cfg, log), Admin: cluster.NewAdmin(cfg, log)}
+	s := &Set{Config: cfg, DataAdmin: admin.New(cfg, log), Admin: admin.New(cfg, log)}
 	s.unreachable = status.TargetUnreachable
 	if role == cluster.RoleSource {
 		s.unreachable = status.SourceUnreachable

@@ -8,31 +8,9 @@ import (
 
 	"github.com/IBM/sarama"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 )
-
-// The roles that a cluster can have in a route.
-const (
-	RoleSource = "source"
-	RoleTarget = "target"
-)
-
-// WithRole returns a copy of the configuration whose errors name the cluster as the route's source or target. All
-// clients that are created from that copy share their tokens and tickets, so do not change its SASL settings.
-func (c Config) WithRole(role string) Config {
-	c.role = role
-	return c.withSharedLogin()
-}
-
-// Label names the cluster in error messages, such as "target cluster dca1".
-func (c Config) Label() string {
-	switch {
-	case c.role == "":
-		return c.Name
-	case c.Name == "" || c.Name == c.role:
-		return c.role + " cluster"
-	}
-	return c.role + " cluster " + c.Name
-}
 
 // ACL is an operation on a resource, in the terms of kafka-acls.sh.
 type ACL struct {
@@ -66,13 +44,13 @@ func (c Config) Identity() Identity {
 	switch {
 	case c.SASL.DelegationToken:
 		id.Principal = "<owner of the delegation token>"
-	case strings.EqualFold(c.SASL.Mechanism, mechanismMSK):
+	case strings.EqualFold(c.SASL.Mechanism, MechanismMSK):
 		id.Principal = "<IAM identity " + cmp.Or(c.SASL.RoleARN, "of the AWS credentials") + ", which needs an IAM policy instead of an ACL>"
-	case strings.EqualFold(c.SASL.Mechanism, mechanismKerberos):
+	case strings.EqualFold(c.SASL.Mechanism, MechanismKerberos):
 		// Kafka's default rule removes the host and the realm.
 		name, _, _ := strings.Cut(strings.ReplaceAll(c.SASL.Principal, "/", "@"), "@")
 		id.Principal = "User:" + name
-	case strings.EqualFold(c.SASL.Mechanism, mechanismOAuth):
+	case strings.EqualFold(c.SASL.Mechanism, MechanismOAuth):
 		id.Principal = "<subject of the OAUTHBEARER token>"
 	case c.SASL.Mechanism != "":
 		id.Principal = "User:" + c.SASL.Username
@@ -88,7 +66,7 @@ func (c Config) Identity() Identity {
 // Denied returns an *AuthorizationError if err is an authorization failure. It returns any other err, including nil,
 // unchanged. Brokers do not report which ACL is missing, so the caller passes the ACL that its request needs.
 func (id Identity) Denied(needed ACL, err error) error {
-	if Classify(err) != Authorization {
+	if errclass.Of(err) != errclass.Authorization {
 		return err
 	}
 	return &AuthorizationError{Identity: id, ACL: needed, Err: err}
@@ -97,14 +75,6 @@ func (id Identity) Denied(needed ACL, err error) error {
 // Denial describes a missing ACL, such as "source cluster sjc1 denies Read on topic orders to principal User:mirror".
 func (id Identity) Denial(missing ACL) string {
 	return fmt.Sprintf("%s denies %s to principal %s", id.Cluster, missing, id.Principal)
-}
-
-// denied is like Identity.Denied, but reads the client certificate only after an authorization failure.
-func (a *Admin) denied(needed ACL, err error) error {
-	if Classify(err) != Authorization {
-		return err
-	}
-	return a.cfg.Identity().Denied(needed, err)
 }
 
 // AuthorizationError reports that a broker rejected a request because the principal lacks an ACL.
@@ -117,7 +87,7 @@ type AuthorizationError struct {
 // Error names the Kafka error code, the cluster, the principal, the operation and the resource.
 func (e *AuthorizationError) Error() string {
 	text := e.Denial(e.ACL)
-	if code, ok := protocolCode(e.Err); ok {
+	if code, ok := errclass.Code(e.Err); ok {
 		text = kerr.TypedErrorForCode(code).Message + ": " + text
 	}
 	if topic, ok := errors.AsType[*sarama.TopicError](e.Err); ok && topic.ErrMsg != nil {

@@ -31,9 +31,10 @@ type Config struct {
 	Monitor *network.Monitor `json:"-" yaml:"-"`
 	// Ignored is a sorted list of the keys in the Java properties file that Causeway ignores. The caller can log them.
 	Ignored []string `json:"-" yaml:"-"`
+	// KeyNames maps keys of the configuration file to the names that errors use instead. It holds the Java property
+	// names if the configuration came from a properties file.
+	KeyNames map[string]string `json:"-" yaml:"-"`
 
-	// java is true if the configuration came from a properties file. Errors then use the Java property names.
-	java bool
 	// role is RoleSource or RoleTarget, or empty if the cluster is not part of a route. See WithRole.
 	role string
 	// login is nil unless the copies of this Config share one SASL mechanism. See WithRole.
@@ -223,3 +224,27 @@ type Assertion struct {
 
 // EffectiveClientID returns ClientID or its default.
 func (c Config) EffectiveClientID() string { return cmp.Or(c.ClientID, DefaultClientID) }
+
+// The roles that a cluster can have in a route.
+const (
+	RoleSource = "source"
+	RoleTarget = "target"
+)
+
+// WithRole returns a copy of the configuration whose errors name the cluster as the route's source or target. All
+// clients that are created from that copy share their tokens and tickets, so do not change its SASL settings.
+func (c Config) WithRole(role string) Config {
+	c.role = role
+	return c.WithSharedLogin()
+}
+
+// Label names the cluster in error messages, such as "target cluster dca1".
+func (c Config) Label() string {
+	switch {
+	case c.role == "":
+		return c.Name
+	case c.Name == "" || c.Name == c.role:
+		return c.role + " cluster"
+	}
+	return c.role + " cluster " + c.Name
+}

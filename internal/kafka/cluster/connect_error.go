@@ -11,6 +11,8 @@ import (
 	"os"
 	"strings"
 	"syscall"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // DialError reports that the TCP connection or the TLS handshake to an address failed.
@@ -58,26 +60,6 @@ func WithoutAddresses(err error) string {
 		cause = call.Err
 	}
 	return strings.Replace(err.Error(), socket.Error(), cause.Error(), 1)
-}
-
-// explainConnect shortens an error from sarama.NewClient to a single cause. The original error lists one failure for
-// each bootstrap address. errors.Is and errors.As still find all the failures.
-func (c Config) explainConnect(err error) error {
-	if failure, ok := errors.AsType[*AuthenticationError](err); ok {
-		return &rewordedError{
-			message: "cannot connect to " + strings.Join(c.Bootstrap, ",") + ": " + failure.Error(),
-			err:     err,
-		}
-	}
-	var cause error
-	if broker, ok := errors.AsType[*BrokerError](err); ok {
-		cause = broker
-	} else if dial, ok := errors.AsType[*DialError](err); ok && Classify(dial) == Classify(err) {
-		cause = dial
-	} else {
-		return fmt.Errorf("cannot connect: %w", err)
-	}
-	return &rewordedError{message: cause.Error() + OtherFailures(len(c.Bootstrap)-1), err: err}
 }
 
 // OtherFailures returns a note that other broker addresses failed too. The note is appended to an error message that
@@ -146,20 +128,22 @@ func (e *DisconnectError) Unwrap() error { return e.Err }
 // ExplainDisconnect returns a *DisconnectError if err shows that the peer closed the connection. It returns any other
 // err unchanged, such as a timeout or a close by this process.
 func (c Config) ExplainDisconnect(stage Stage, err error) error {
-	if wraps[*DisconnectError](err) {
+	if _, explained := errors.AsType[*DisconnectError](err); explained {
 		return err
 	}
 	alert, ok := errors.AsType[*net.OpError](err)
 	certificateAlert := ok && alert.Op == "remote error" && strings.Contains(alert.Err.Error(), "certificate")
 	closed := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) ||
 		errors.Is(err, syscall.EPIPE)
+	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
+
 	cause := CauseUnknown
 	switch {
 	case certificateAlert && c.TLS.HasClientCertificate():
 		cause = CauseClientCertificateRejected
 	case certificateAlert:
 		cause = CauseClientCertificateRequired
-	case wraps[tls.RecordHeaderError](err): // the peer responded to the handshake with something other than a TLS record
+	case notTLS: // the peer responded to the handshake with something other than a TLS record
 		cause = CauseListenerWithoutTLS
 	case !closed:
 		return err
@@ -191,3 +175,27 @@ func FirstBytesCause(received []byte) DisconnectCause {
 	}
 	return CauseUnknown
 }
+
+// ExplainGroupError adds the usual causes and their remedies to COORDINATOR_NOT_AVAILABLE in the response to a request for
+// a group. Only the brokers' logs have the actual cause. It returns any other err, including nil, unchanged.
+func ExplainGroupError(err error) error {
+	if !errors.Is(err, kerr.CoordinatorNotAvailable) {
+		return err
+	}
+	return fmt.Errorf("the cluster has no group coordinator for the group; if topic __consumer_offsets is missing, start more "+
+		"brokers or lower offsets.topic.replication.factor, and otherwise restore its offline or under-replicated partitions: %w", err)
+}
+
+// BrokerError is a failure of a Dialer's connection to one address.
+type BrokerError struct {
+	Address string
+	Err     error
+}
+
+// Error names the address.
+func (e *BrokerError) Error() string {
+	return fmt.Sprintf("broker %s: %s", e.Address, WithoutAddresses(e.Err))
+}
+
+// Unwrap returns the cause.
+func (e *BrokerError) Unwrap() error { return e.Err }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/test/certtest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -19,15 +20,15 @@ func TestKeytoolStores(t *testing.T) {
 		t.Skipf("needs the keytool of a JDK: %v", err)
 	}
 	for _, row := range []struct{ name, kind, keyPassword string }{
-		{"jks", "JKS", storePassword},
+		{"jks", "JKS", certtest.StorePassword},
 		{"jks with a key password", "JKS", "k3y-secret"},
-		{"pkcs12", "PKCS12", storePassword},
+		{"pkcs12", "PKCS12", certtest.StorePassword},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
 			run := func(args ...string) {
-				args = append(args, "-storepass", storePassword, "-storetype", row.kind, "-noprompt")
+				args = append(args, "-storepass", certtest.StorePassword, "-storetype", row.kind, "-noprompt")
 				out, err := exec.CommandContext(t.Context(), keytool, args...).CombinedOutput()
 				require.NoError(t, err, string(out))
 			}
@@ -37,10 +38,12 @@ func TestKeytoolStores(t *testing.T) {
 			run("-genkeypair", "-keyalg", "EC", "-alias", "me", "-dname", "CN=me", "-keystore", keys, "-keypass", row.keyPassword, "-ext", "san=dns:broker")
 			run("-exportcert", "-rfc", "-alias", "me", "-keystore", keys, "-file", cert)
 			run("-importcert", "-alias", "ca", "-keystore", trust, "-file", cert)
-			got, err := FromProperties("x", sslWith(
-				"ssl.truststore.location", trust, "ssl.truststore.password", storePassword, "ssl.truststore.type", row.kind,
-				"ssl.keystore.location", keys, "ssl.keystore.password", storePassword, "ssl.keystore.type", row.kind, "ssl.key.password", row.keyPassword))
-			require.NoError(t, err)
+			got := Config{TLS: TLS{
+				TrustStore:  Store{Location: trust, Type: row.kind, Password: certtest.StorePassword},
+				KeyStore:    Store{Location: keys, Type: row.kind, Password: certtest.StorePassword},
+				KeyPassword: Secret(row.keyPassword),
+			}}
+			require.NoError(t, got.TLS.Validate())
 
 			pair, err := got.clientCertificates()
 			require.NoError(t, err)
@@ -51,8 +54,8 @@ func TestKeytoolStores(t *testing.T) {
 			require.Equal(t, pair[0].Leaf.Raw, trusted[0].Raw)
 
 			got.TLS.ServerName = "broker" // client and server use the same self-signed certificate
-			self := &identity{cert: pair[0].Leaf, ca: &authority{cert: pair[0].Leaf}}
-			server := newTLSServer(t, withKey(t, self, pair[0].PrivateKey), self.ca, nil)
+			self := &certtest.KeyPair{Cert: pair[0].Leaf, CA: &certtest.Authority{Cert: pair[0].Leaf}}
+			server := newTLSServer(t, withKey(t, self, pair[0].PrivateKey), self.CA, nil)
 			name, err := dialAndRead(t, got, server.address)
 			require.NoError(t, err)
 			require.Equal(t, "me", name)

@@ -17,19 +17,21 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/auth"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 )
 
 // The supported SASL mechanisms.
 const (
-	mechanismPlain    = "PLAIN"
-	mechanismScram256 = "SCRAM-SHA-256"
-	mechanismScram512 = "SCRAM-SHA-512"
-	mechanismOAuth    = "OAUTHBEARER"
-	mechanismKerberos = "GSSAPI"
-	// mechanismMSK is sent as OAUTHBEARER. The IAM listener of Amazon MSK accepts both.
-	mechanismMSK = "AWS_MSK_IAM"
+	MechanismPlain    = "PLAIN"
+	MechanismScram256 = "SCRAM-SHA-256"
+	MechanismScram512 = "SCRAM-SHA-512"
+	MechanismOAuth    = "OAUTHBEARER"
+	MechanismKerberos = "GSSAPI"
+	// MechanismMSK is sent as OAUTHBEARER. The IAM listener of Amazon MSK accepts both.
+	MechanismMSK = "AWS_MSK_IAM"
 
-	mechanismHint = "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI or AWS_MSK_IAM"
+	// MechanismHint is the hint of an error about sasl.mechanism.
+	MechanismHint = "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI or AWS_MSK_IAM"
 )
 
 // Mechanism is a SASL mechanism that learns when a broker has rejected its credentials.
@@ -51,8 +53,8 @@ type sharedLogin struct {
 	err       error
 }
 
-// withSharedLogin returns a Config whose copies all use one mechanism. Do not change its SASL settings afterwards.
-func (c Config) withSharedLogin() Config {
+// WithSharedLogin returns a Config whose copies all use one mechanism. Do not change its SASL settings afterwards.
+func (c Config) WithSharedLogin() Config {
 	if c.login == nil && c.SASL.Mechanism != "" {
 		c.login = &sharedLogin{}
 	}
@@ -74,21 +76,21 @@ func (c Config) newMechanism() (Mechanism, error) {
 	switch strings.ToUpper(s.Mechanism) {
 	case "":
 		return nil, nil //nolint:nilnil // nil means no SASL, as documented
-	case mechanismPlain:
+	case MechanismPlain:
 		return uncached{plain.Plain(func(context.Context) (plain.Auth, error) {
 			password, err := s.Password.orFile(s.PasswordFile)
 			return plain.Auth{User: s.Username, Pass: password}, err
 		})}, nil
-	case mechanismScram256:
+	case MechanismScram256:
 		return uncached{scram.Sha256(s.scram)}, nil
-	case mechanismScram512:
+	case MechanismScram512:
 		return uncached{scram.Sha512(s.scram)}, nil
-	case mechanismOAuth, mechanismMSK:
+	case MechanismOAuth, MechanismMSK:
 		return bearer{TokenSource: c.tokenSource(), extensions: s.Extensions}, nil
-	case mechanismKerberos:
+	case MechanismKerberos:
 		return s.kerberos().Mechanism(), nil
 	default:
-		return nil, c.withUserKey(unknownMechanism(s.Mechanism))
+		return nil, c.withUserKey(UnknownMechanism(s.Mechanism))
 	}
 }
 
@@ -114,7 +116,7 @@ type bearer struct {
 }
 
 // Name implements sasl.Mechanism.
-func (bearer) Name() string { return mechanismOAuth }
+func (bearer) Name() string { return MechanismOAuth }
 
 // Authenticate implements sasl.Mechanism.
 func (b bearer) Authenticate(ctx context.Context, address string) (sasl.Session, []byte, error) {
@@ -141,14 +143,14 @@ func (s *bearerSession) Challenge(challenge []byte) (done bool, response []byte,
 	return false, []byte{1}, nil
 }
 
-// unknownMechanism returns the error for an unsupported SASL mechanism.
-func unknownMechanism(name string) *ConfigError {
-	return &ConfigError{Key: "sasl.mechanism", Value: name, Reason: "this mechanism is not supported", Hint: mechanismHint}
+// UnknownMechanism returns the error for an unsupported SASL mechanism.
+func UnknownMechanism(name string) *ConfigError {
+	return &ConfigError{Key: "sasl.mechanism", Value: name, Reason: "this mechanism is not supported", Hint: MechanismHint}
 }
 
 var errExchange = errors.New("the broker ended the SASL exchange before it was complete")
 
-// Login is the SASL exchange on one connection. Package wire and Admin both use it.
+// Login is the SASL exchange on one connection. Package wire and Dialer both use it.
 type Login struct {
 	SASL      SASL
 	Mechanism Mechanism
@@ -202,7 +204,7 @@ func (l Login) Run(ctx context.Context) (lifetime time.Duration, err error) {
 func (l Login) handshake(ctx context.Context) error {
 	req := &kmsg.SASLHandshakeRequest{Version: l.MaxVersion(kmsg.SASLHandshake.Int16()), Mechanism: l.Mechanism.Name()}
 	if req.Version < 1 || l.MaxVersion(kmsg.SASLAuthenticate.Int16()) < 0 {
-		return fmt.Errorf("cannot use SaslAuthenticate: %w (SASL requires Kafka 1.0 or later)", ErrUnsupported)
+		return fmt.Errorf("cannot use SaslAuthenticate: %w (SASL requires Kafka 1.0 or later)", errclass.ErrUnsupported)
 	}
 	r, err := l.Call(ctx, req)
 	if err != nil {
@@ -262,12 +264,12 @@ func (e *AuthenticationError) Error() string {
 		return text + ": the listener probably does not use SASL (remove the sasl settings or use the SASL port)"
 	case errors.Is(code, kerr.UnsupportedSaslMechanism):
 		advice = "check sasl.mechanism"
-	case e.Mechanism == mechanismOAuth:
+	case e.Mechanism == MechanismOAuth:
 		advice = "check the token settings and the clock of this host"
-	case e.Mechanism == mechanismMSK:
+	case e.Mechanism == MechanismMSK:
 		advice = "check that sasl.region is the cluster's region, that the IAM policy allows kafka-cluster:Connect, and " +
 			"the clock of this host"
-	case e.Mechanism == mechanismKerberos:
+	case e.Mechanism == MechanismKerberos:
 		advice = "check sasl.service_name, the clocks of this host and of the broker, and the broker's keytab"
 	}
 	if e.Message != "" {
@@ -279,7 +281,11 @@ func (e *AuthenticationError) Error() string {
 // Unwrap returns the cause.
 func (e *AuthenticationError) Unwrap() error { return e.Err }
 
-// Is makes sarama recognize rejected credentials. It would otherwise send them to every other bootstrap address too.
+// Is matches errclass.ErrLoginFailed. It also makes sarama recognize rejected credentials.
+// sarama would otherwise send them to every other bootstrap address too.
 func (e *AuthenticationError) Is(target error) bool {
+	if target == errclass.ErrLoginFailed {
+		return true
+	}
 	return target == sarama.ErrSASLAuthenticationFailed && errors.Is(e.Err, kerr.SaslAuthenticationFailed)
 }

@@ -15,14 +15,17 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
+	"github.com/causeway-mirror/causeway/test/certtest"
 )
 
 // withKey sets the private key of an identity.
-func withKey(t *testing.T, i *identity, key any) *identity {
+func withKey(t *testing.T, i *certtest.KeyPair, key any) *certtest.KeyPair {
 	t.Helper()
 	own, ok := key.(*ecdsa.PrivateKey)
 	require.True(t, ok)
-	i.key = own
+	i.Key = own
 	return i
 }
 
@@ -44,13 +47,13 @@ func TestMechanismFirstMessage(t *testing.T) {
 	require.Contains(t, firstMessage(t, SASL{Mechanism: "SCRAM-SHA-512", Username: "u", Password: "p", DelegationToken: true}), ",tokenauth=true")
 	require.Equal(t, "n,,\x01auth=Bearer t0ken\x01a=b\x01\x01", firstMessage(t, SASL{Mechanism: "OAUTHBEARER", Token: "t0ken", Extensions: map[string]string{"a": "b"}}))
 	_, err := Config{SASL: SASL{Mechanism: "X"}}.Mechanism()
-	require.Equal(t, Invalid, Classify(err))
+	require.Equal(t, errclass.Invalid, errclass.Of(err))
 }
 
 // Passwords and tokens in files are read for each connection.
 func TestSecretFilesRotate(t *testing.T) {
 	t.Parallel()
-	path := write(t, "secret", "one\n")
+	path := certtest.WriteFile(t, "secret", "one\n")
 	for _, s := range []SASL{{Mechanism: "PLAIN", Username: "u", PasswordFile: path}, {Mechanism: "OAUTHBEARER", TokenFile: path}} {
 		mechanism, err := Config{SASL: s}.Mechanism()
 		require.NoError(t, err)
@@ -113,7 +116,7 @@ func newEndpoint(t *testing.T, start func(http.Handler) *httptest.Server) *endpo
 func TestTokenEndpoint(t *testing.T) {
 	t.Parallel()
 	e := newEndpoint(t, httptest.NewServer)
-	s := SASL{Mechanism: "OAUTHBEARER", TokenEndpoint: e.URL, ClientID: "id", ClientSecretFile: write(t, "s", "s3cret\n"), Scope: "a b"}
+	s := SASL{Mechanism: "OAUTHBEARER", TokenEndpoint: e.URL, ClientID: "id", ClientSecretFile: certtest.WriteFile(t, "s", "s3cret\n"), Scope: "a b"}
 	token := Config{SASL: s}.tokenSource().Token
 	for range 3 {
 		got, err := token(t.Context())
@@ -168,8 +171,8 @@ func TestTokenEndpointOverTLS(t *testing.T) {
 	e := newEndpoint(t, httptest.NewTLSServer)
 	s := SASL{Mechanism: "OAUTHBEARER", TokenEndpoint: e.URL, ClientID: "id", ClientSecret: "s3cret", Scope: "a b"}
 	_, err := Config{SASL: s}.tokenSource().Token(t.Context())
-	require.Equal(t, Authentication, Classify(err))
-	got, err := Config{SASL: s, TLS: TLS{CAFile: write(t, "ca", pemOf(e.Certificate()))}}.tokenSource().Token(t.Context())
+	require.Equal(t, errclass.Authentication, errclass.Of(err))
+	got, err := Config{SASL: s, TLS: TLS{CAFile: certtest.WriteFile(t, "ca", certtest.PEM(e.Certificate()))}}.tokenSource().Token(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, "t0ken", got)
 }

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"regexp"
 	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/redact"
@@ -97,17 +96,6 @@ func (s Store) MarshalJSON() ([]byte, error) { return json.Marshal(s.masked()) }
 // Format masks secrets.
 func (s Store) Format(f fmt.State, verb rune) {
 	_, _ = fmt.Fprintf(f, fmt.FormatString(f, verb), s.masked())
-}
-
-var propertyName = regexp.MustCompile(`^(acks|retries|[a-z][\w-]*(\.[a-z][\w-]*)+)$`)
-
-// printableKey masks a key that does not look like a Kafka property. If a multi-line value lacks its trailing
-// backslashes, Java's format turns each following line into a key, and such a line can be part of a secret.
-func printableKey(key string) string {
-	if propertyName.MatchString(key) {
-		return key
-	}
-	return redact.Mask
 }
 
 // unreadableSecret returns the error for a secret's file that cannot be read.

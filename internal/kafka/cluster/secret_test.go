@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -14,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/causeway-mirror/causeway/internal/redact"
+	"github.com/causeway-mirror/causeway/test/certtest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -71,11 +70,11 @@ func TestYAMLForm(t *testing.T) {
 // Errors in a YAML configuration name the YAML key.
 func TestValidate(t *testing.T) {
 	t.Parallel()
-	ca := newAuthority(t, "ca")
-	me, other := ca.issue(t, "me"), ca.issue(t, "other")
-	certFile, keyFile := write(t, "c", me.chainPEM()), write(t, "k", me.keyPEM(t, ""))
-	otherKey, lockedKey := write(t, "o", other.keyPEM(t, "")), write(t, "l", me.keyPEM(t, "pw"))
-	secretFile, emptyFile := write(t, "s", "secret\n"), write(t, "e", "\n")
+	ca := certtest.NewAuthority(t, "ca")
+	me, other := ca.Issue(t, "me"), ca.Issue(t, "other")
+	certFile, keyFile := certtest.WriteFile(t, "c", me.ChainPEM()), certtest.WriteFile(t, "k", me.KeyPEM(t, ""))
+	otherKey, lockedKey := certtest.WriteFile(t, "o", other.KeyPEM(t, "")), certtest.WriteFile(t, "l", me.KeyPEM(t, "pw"))
+	secretFile, emptyFile := certtest.WriteFile(t, "s", "secret\n"), certtest.WriteFile(t, "e", "\n")
 	with := func(change func(*Config)) Config {
 		cfg := Config{Name: "x", Bootstrap: []string{"a:1"}}
 		change(&cfg)
@@ -120,11 +119,5 @@ func TestValidate(t *testing.T) {
 	} {
 		fmt.Fprintf(&results, "# %s\n%v\n", row.name, row.give.Validate())
 	}
-	testkit.Golden(t, "testdata/validate.txt", withoutTempDir(t, results.String()))
-}
-
-// withoutTempDir replaces the test's temporary directories in a text.
-func withoutTempDir(t *testing.T, text string) string {
-	t.Helper()
-	return regexp.MustCompile(regexp.QuoteMeta(filepath.Dir(t.TempDir()))+`/\d+`).ReplaceAllString(text, "DIR")
+	testkit.Golden(t, "testdata/validate.txt", certtest.WithoutTempDir(t, results.String()))
 }

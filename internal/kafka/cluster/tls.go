@@ -60,7 +60,7 @@ func (c Config) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, &DialError{Address: address, Err: err}
 	}
-	conn = c.Monitor.Watch(ctx, conn, address, c.probe(address))
+	conn = c.Monitor.Watch(ctx, conn, address, c.Probe(address))
 	if secure == nil {
 		return conn, nil
 	}

@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
+	"github.com/causeway-mirror/causeway/test/certtest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
@@ -23,16 +25,16 @@ type tlsServer struct {
 
 // newTLSServer starts a server with the given identity. If clients is not nil, the server requires client certificates
 // signed by that CA.
-func newTLSServer(t *testing.T, own *identity, clients *authority, change func(*tls.Config)) *tlsServer {
+func newTLSServer(t *testing.T, own *certtest.KeyPair, clients *certtest.Authority, change func(*tls.Config)) *tlsServer {
 	t.Helper()
 	s := &tlsServer{}
-	certificate := own.tls()
+	certificate := own.TLS()
 	s.show.Store(&certificate)
 	cfg := &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.show.Load(), nil }}
 	if clients != nil {
 		cfg.ClientAuth = tls.RequireAndVerifyClientCert
 		cfg.ClientCAs = x509.NewCertPool()
-		cfg.ClientCAs.AddCert(clients.cert)
+		cfg.ClientCAs.AddCert(clients.Cert)
 	}
 	if change != nil {
 		change(cfg)
@@ -89,10 +91,10 @@ func dialAndRead(t *testing.T, cfg Config, address string) (string, error) {
 // Mutual TLS works with every supported certificate format.
 func TestMutualTLS(t *testing.T) {
 	t.Parallel()
-	ca := newAuthority(t, "ca")
-	me := ca.issue(t, "me")
-	server := newTLSServer(t, ca.issue(t, "broker"), ca, nil)
-	caFile := write(t, "ca.pem", pemOf(ca.cert))
+	ca := certtest.NewAuthority(t, "ca")
+	me := ca.Issue(t, "me")
+	server := newTLSServer(t, ca.Issue(t, "broker"), ca, nil)
+	caFile := certtest.WriteFile(t, "ca.pem", certtest.PEM(ca.Cert))
 	joined := func(text string) string { // joins lines, like continuation lines in a properties file
 		out := []byte(text)
 		for i, c := range out {
@@ -106,15 +108,15 @@ func TestMutualTLS(t *testing.T) {
 		name string
 		tls  TLS
 	}{
-		{"pem files", TLS{CAFile: caFile, CertFile: write(t, "c", me.chainPEM()), KeyFile: write(t, "k", me.keyPEM(t, ""))}},
-		{"encrypted key", TLS{CAFile: caFile, CertFile: write(t, "c", me.chainPEM()), KeyFile: write(t, "k", me.keyPEM(t, "pw")), KeyPasswordFile: write(t, "p", "pw\n")}},
-		{"one pem file", TLS{CAFile: caFile, KeyStore: Store{Location: write(t, "c", me.keyPEM(t, "")+me.chainPEM())}}},
-		{"chain in the wrong order", TLS{CAFile: caFile, KeyStore: Store{Location: write(t, "c", pemOf(ca.cert)+pemOf(me.cert)+me.keyPEM(t, ""))}}},
-		{"inline pem", TLS{TrustStore: Store{Certificates: joined(pemOf(ca.cert))}, KeyStore: Store{Certificates: joined(me.chainPEM()), Key: Secret(joined(me.keyPEM(t, "")))}}},
-		{"pkcs12", TLS{TrustStore: Store{Location: write(t, "t", ca.trustPKCS12(t)), Password: storePassword}, KeyStore: Store{Location: write(t, "k", me.pkcs12(t)), Password: storePassword}}},
-		{"pkcs12 called jks", TLS{TrustStore: Store{Location: write(t, "t", ca.trustPKCS12(t)), Type: "JKS", Password: storePassword}, KeyStore: Store{Location: write(t, "k", me.pkcs12(t)), Type: "JKS", PasswordFile: write(t, "p", storePassword)}}},
-		{"jks", TLS{TrustStore: Store{Location: write(t, "t", ca.trustJKS(t)), Password: storePassword}, KeyStore: Store{Location: write(t, "k", me.jks(t, storePassword)), Password: storePassword}}},
-		{"jks with a key password, trust unchecked", TLS{KeyPassword: "k3y-secret", TrustStore: Store{Location: write(t, "t", ca.trustJKS(t))}, KeyStore: Store{Location: write(t, "k", me.jks(t, "k3y-secret")), Password: storePassword}}},
+		{"pem files", TLS{CAFile: caFile, CertFile: certtest.WriteFile(t, "c", me.ChainPEM()), KeyFile: certtest.WriteFile(t, "k", me.KeyPEM(t, ""))}},
+		{"encrypted key", TLS{CAFile: caFile, CertFile: certtest.WriteFile(t, "c", me.ChainPEM()), KeyFile: certtest.WriteFile(t, "k", me.KeyPEM(t, "pw")), KeyPasswordFile: certtest.WriteFile(t, "p", "pw\n")}},
+		{"one pem file", TLS{CAFile: caFile, KeyStore: Store{Location: certtest.WriteFile(t, "c", me.KeyPEM(t, "")+me.ChainPEM())}}},
+		{"chain in the wrong order", TLS{CAFile: caFile, KeyStore: Store{Location: certtest.WriteFile(t, "c", certtest.PEM(ca.Cert)+certtest.PEM(me.Cert)+me.KeyPEM(t, ""))}}},
+		{"inline pem", TLS{TrustStore: Store{Certificates: joined(certtest.PEM(ca.Cert))}, KeyStore: Store{Certificates: joined(me.ChainPEM()), Key: Secret(joined(me.KeyPEM(t, "")))}}},
+		{"pkcs12", TLS{TrustStore: Store{Location: certtest.WriteFile(t, "t", ca.TrustPKCS12(t)), Password: certtest.StorePassword}, KeyStore: Store{Location: certtest.WriteFile(t, "k", me.PKCS12(t)), Password: certtest.StorePassword}}},
+		{"pkcs12 called jks", TLS{TrustStore: Store{Location: certtest.WriteFile(t, "t", ca.TrustPKCS12(t)), Type: "JKS", Password: certtest.StorePassword}, KeyStore: Store{Location: certtest.WriteFile(t, "k", me.PKCS12(t)), Type: "JKS", PasswordFile: certtest.WriteFile(t, "p", certtest.StorePassword)}}},
+		{"jks", TLS{TrustStore: Store{Location: certtest.WriteFile(t, "t", ca.TrustJKS(t)), Password: certtest.StorePassword}, KeyStore: Store{Location: certtest.WriteFile(t, "k", me.JKS(t, certtest.StorePassword)), Password: certtest.StorePassword}}},
+		{"jks with a key password, trust unchecked", TLS{KeyPassword: "k3y-secret", TrustStore: Store{Location: certtest.WriteFile(t, "t", ca.TrustJKS(t))}, KeyStore: Store{Location: certtest.WriteFile(t, "k", me.JKS(t, "k3y-secret")), Password: certtest.StorePassword}}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
@@ -126,7 +128,7 @@ func TestMutualTLS(t *testing.T) {
 			require.Equal(t, "me", name)
 			end, err := cfg.CertificateExpiry()
 			require.NoError(t, err)
-			require.WithinDuration(t, me.cert.NotAfter, end, time.Second)
+			require.WithinDuration(t, me.Cert.NotAfter, end, time.Second)
 		})
 	}
 }
@@ -134,12 +136,12 @@ func TestMutualTLS(t *testing.T) {
 // An untrusted peer is rejected with an authentication error.
 func TestTLSRejectsUntrustedPeers(t *testing.T) {
 	t.Parallel()
-	ca, foreign := newAuthority(t, "ca"), newAuthority(t, "foreign")
-	caFile, foreignFile := write(t, "ca.pem", pemOf(ca.cert)), write(t, "foreign.pem", pemOf(foreign.cert))
-	me, stranger := ca.issue(t, "me"), foreign.issue(t, "me")
-	mutual := newTLSServer(t, ca.issue(t, "broker"), ca, nil)
-	open := newTLSServer(t, ca.issue(t, "broker"), nil, nil)
-	old := newTLSServer(t, ca.issue(t, "broker"), nil, func(c *tls.Config) { c.MaxVersion = tls.VersionTLS12 })
+	ca, foreign := certtest.NewAuthority(t, "ca"), certtest.NewAuthority(t, "foreign")
+	caFile, foreignFile := certtest.WriteFile(t, "ca.pem", certtest.PEM(ca.Cert)), certtest.WriteFile(t, "foreign.pem", certtest.PEM(foreign.Cert))
+	me, stranger := ca.Issue(t, "me"), foreign.Issue(t, "me")
+	mutual := newTLSServer(t, ca.Issue(t, "broker"), ca, nil)
+	open := newTLSServer(t, ca.Issue(t, "broker"), nil, nil)
+	old := newTLSServer(t, ca.Issue(t, "broker"), nil, func(c *tls.Config) { c.MaxVersion = tls.VersionTLS12 })
 	for _, row := range []struct {
 		name   string
 		server *tlsServer
@@ -154,8 +156,8 @@ func TestTLSRejectsUntrustedPeers(t *testing.T) {
 		{"host not checked", open, TLS{CAFile: caFile, SkipHostname: true}, true},
 		{"host not checked, wrong CA", open, TLS{CAFile: foreignFile, SkipHostname: true}, false},
 		{"no certificate", mutual, TLS{CAFile: caFile, ServerName: "broker"}, false},
-		{"client certificate from another CA", mutual, TLS{CAFile: caFile, ServerName: "broker", CertFile: write(t, "c", stranger.chainPEM()), KeyFile: write(t, "k", stranger.keyPEM(t, ""))}, false},
-		{"valid client certificate", mutual, TLS{CAFile: caFile, ServerName: "broker", CertFile: write(t, "c", me.chainPEM()), KeyFile: write(t, "k", me.keyPEM(t, ""))}, true},
+		{"client certificate from another CA", mutual, TLS{CAFile: caFile, ServerName: "broker", CertFile: certtest.WriteFile(t, "c", stranger.ChainPEM()), KeyFile: certtest.WriteFile(t, "k", stranger.KeyPEM(t, ""))}, false},
+		{"valid client certificate", mutual, TLS{CAFile: caFile, ServerName: "broker", CertFile: certtest.WriteFile(t, "c", me.ChainPEM()), KeyFile: certtest.WriteFile(t, "k", me.KeyPEM(t, ""))}, true},
 		{"old version", old, TLS{CAFile: caFile, ServerName: "broker"}, true},
 		{"old version not allowed", old, TLS{CAFile: caFile, ServerName: "broker", MinVersion: tls.VersionTLS13}, false},
 	} {
@@ -167,7 +169,7 @@ func TestTLSRejectsUntrustedPeers(t *testing.T) {
 				return
 			}
 			require.Error(t, err)
-			require.Equal(t, Authentication, Classify(err), "%v", err)
+			require.Equal(t, errclass.Authentication, errclass.Of(err), "%v", err)
 		})
 	}
 }
@@ -175,14 +177,14 @@ func TestTLSRejectsUntrustedPeers(t *testing.T) {
 // After the files are replaced, new connections use the new certificates without a restart.
 func TestRotation(t *testing.T) {
 	t.Parallel()
-	before, after := newAuthority(t, "before"), newAuthority(t, "after")
-	old, renewed := before.issue(t, "old"), after.issue(t, "renewed")
+	before, after := certtest.NewAuthority(t, "before"), certtest.NewAuthority(t, "after")
+	old, renewed := before.Issue(t, "old"), after.Issue(t, "renewed")
 	both := func(c *tls.Config) {
-		c.ClientCAs.AddCert(after.cert)
+		c.ClientCAs.AddCert(after.Cert)
 	}
-	server := newTLSServer(t, before.issue(t, "broker"), before, both)
-	caFile, store := write(t, "ca.pem", pemOf(before.cert)), write(t, "me.p12", old.pkcs12(t))
-	cfg := Config{TLS: TLS{CAFile: caFile, ServerName: "broker", KeyStore: Store{Location: store, Password: storePassword}}}
+	server := newTLSServer(t, before.Issue(t, "broker"), before, both)
+	caFile, store := certtest.WriteFile(t, "ca.pem", certtest.PEM(before.Cert)), certtest.WriteFile(t, "me.p12", old.PKCS12(t))
+	cfg := Config{TLS: TLS{CAFile: caFile, ServerName: "broker", KeyStore: Store{Location: store, Password: certtest.StorePassword}}}
 	kept, err := cfg.TLSConfig()
 	require.NoError(t, err)
 
@@ -190,7 +192,7 @@ func TestRotation(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "old", name)
 
-	require.NoError(t, os.WriteFile(store, renewed.pkcs12(t), 0o600))
+	require.NoError(t, os.WriteFile(store, renewed.PKCS12(t), 0o600))
 	name, err = dialAndRead(t, cfg, server.address)
 	require.NoError(t, err)
 	require.Equal(t, "renewed", name)
@@ -203,11 +205,11 @@ func TestRotation(t *testing.T) {
 	require.Equal(t, "renewed", string(text))
 	require.NoError(t, conn.Close())
 
-	certificate := after.issue(t, "broker").tls()
+	certificate := after.Issue(t, "broker").TLS()
 	server.show.Store(&certificate)
 	_, err = dialAndRead(t, cfg, server.address)
-	require.Equal(t, Authentication, Classify(err))
-	require.NoError(t, os.WriteFile(caFile, []byte(pemOf(after.cert)), 0o600))
+	require.Equal(t, errclass.Authentication, errclass.Of(err))
+	require.NoError(t, os.WriteFile(caFile, []byte(certtest.PEM(after.Cert)), 0o600))
 	name, err = dialAndRead(t, cfg, server.address)
 	require.NoError(t, err)
 	require.Equal(t, "renewed", name)

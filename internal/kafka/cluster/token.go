@@ -22,8 +22,8 @@ const defaultUnsecuredLifetime = time.Hour
 
 // The values of SASL.Provider.
 const (
-	providerGoogle = "google"
-	providerAzure  = "azure"
+	ProviderGoogle = "google"
+	ProviderAzure  = "azure"
 )
 
 // Unsecured describes an unsigned token (RFC 7519 §6), like those that Java's unsecured login creates for test
@@ -39,7 +39,7 @@ type Unsecured struct {
 func (c Config) tokenSource() auth.TokenSource {
 	s := c.SASL
 	switch {
-	case strings.EqualFold(s.Mechanism, mechanismMSK):
+	case strings.EqualFold(s.Mechanism, MechanismMSK):
 		return auth.AWS{
 			Region:      cmp.Or(s.Region, mskRegion(c.Bootstrap)),
 			Profile:     s.Profile,
@@ -48,9 +48,9 @@ func (c Config) tokenSource() auth.TokenSource {
 			SessionName: s.RoleSessionName,
 			ExternalID:  s.ExternalID.Reveal(),
 		}.Source()
-	case s.Provider == providerGoogle:
+	case s.Provider == ProviderGoogle:
 		return auth.Google{Principal: s.Principal}.Source()
-	case s.Provider == providerAzure:
+	case s.Provider == ProviderAzure:
 		scope := cmp.Or(s.Scope, eventHubsScope(c.Bootstrap))
 		return auth.Azure{ClientID: s.ClientID, TenantID: s.TenantID, Scope: scope, Roots: c.issuerRoots}.Source()
 	case s.Unsecured != nil:

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/auth"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/redact"
 )
 
@@ -45,6 +46,9 @@ func (f *ConfigError) Error() string {
 // Unwrap returns the cause.
 func (f *ConfigError) Unwrap() error { return f.Err }
 
+// Is gives the error the class errclass.Invalid.
+func (*ConfigError) Is(target error) bool { return target == errclass.ErrInvalidConfig }
+
 // Validate reports all errors in the configuration at once. It reads the files that the configuration names, so a wrong
 // store password is detected at startup instead of on the first connection. It does not use the network.
 func (c Config) Validate() error {
@@ -53,13 +57,13 @@ func (c Config) Validate() error {
 			Key:    "bootstrap",
 			Reason: "no broker is configured",
 			Hint:   "set one or more host:port addresses",
-		}), c.check())
+		}), c.ValidateWithoutBrokers())
 	}
-	return c.check()
+	return c.ValidateWithoutBrokers()
 }
 
-// check is like Validate, but does not require bootstrap brokers, which may be configured outside a properties file.
-func (c Config) check() error {
+// ValidateWithoutBrokers is like Validate, but does not require bootstrap brokers, which may be configured outside a properties file.
+func (c Config) ValidateWithoutBrokers() error {
 	var v validator
 	v.bootstrap(c.Bootstrap)
 	v.errs = append(v.errs, c.tlsErrors()...)
@@ -72,54 +76,13 @@ func (c Config) check() error {
 	return errors.Join(errs...)
 }
 
-// javaNames maps configuration file keys to Java property names, for errors about a properties file.
-func javaNames() map[string]string {
-	return map[string]string{ //nolint:gosec // these are names of settings
-		"bootstrap":                   "bootstrap.servers",
-		"tls.enabled":                 "security.protocol",
-		"tls.truststore":              "ssl.truststore.location",
-		"tls.truststore.location":     "ssl.truststore.location",
-		"tls.truststore.type":         "ssl.truststore.type",
-		"tls.truststore.password":     "ssl.truststore.password",
-		"tls.truststore.certificates": "ssl.truststore.certificates",
-		"tls.keystore":                "ssl.keystore.location",
-		"tls.keystore.location":       "ssl.keystore.location",
-		"tls.keystore.type":           "ssl.keystore.type",
-		"tls.keystore.password":       "ssl.keystore.password",
-		"tls.keystore.key":            "ssl.keystore.key",
-		"tls.keystore.certificates":   "ssl.keystore.certificate.chain",
-		"tls.key_password":            "ssl.key.password",
-		"sasl.username":               "sasl.jaas.config: username",
-		"sasl.password":               "sasl.jaas.config: password",
-		"sasl.token":                  "sasl.jaas.config: token",
-		"sasl.token_file":             "sasl.oauthbearer.token.endpoint.url",
-		"sasl.token_endpoint":         "sasl.oauthbearer.token.endpoint.url",
-		"sasl.client_id":              "sasl.jaas.config: clientId",
-		"sasl.client_secret":          "sasl.jaas.config: clientSecret",
-		"sasl.extensions":             "sasl.jaas.config: extension",
-
-		"sasl.principal":               "sasl.jaas.config: principal",
-		"sasl.keytab_file":             "sasl.jaas.config: keyTab",
-		"sasl.role_arn":                "sasl.jaas.config: awsRoleArn",
-		"sasl.sts_region":              "sasl.jaas.config: awsStsRegion",
-		"sasl.tenant_id":               "sasl.jaas.config: tenantId",
-		"sasl.assertion.file":          "sasl.oauthbearer.assertion.file",
-		"sasl.assertion.key_file":      "sasl.oauthbearer.assertion.private.key.file",
-		"sasl.assertion.key_password":  "sasl.oauthbearer.assertion.private.key.passphrase",
-		"sasl.assertion.algorithm":     "sasl.oauthbearer.assertion.algorithm",
-		"sasl.assertion.issuer":        "sasl.oauthbearer.assertion.claim.iss",
-		"sasl.assertion.template_file": "sasl.oauthbearer.assertion.template.file",
-	}
-}
-
-// withUserKey changes the key in a ConfigError to the Java property name, if the configuration came from a properties
-// file.
+// withUserKey changes the key in a ConfigError to the name under which the user wrote the setting.
 func (c Config) withUserKey(err error) error {
 	configErr, ok := errors.AsType[*ConfigError](err)
-	if !c.java || !ok {
+	if !ok {
 		return err
 	}
-	if name, ok := javaNames()[configErr.Key]; ok {
+	if name, ok := c.KeyNames[configErr.Key]; ok {
 		renamed := *configErr
 		renamed.Key = name
 		return &renamed
@@ -216,24 +179,24 @@ func (v *validator) sasl(s SASL, bootstrap []string) {
 	switch strings.ToUpper(s.Mechanism) {
 	case "":
 		v.reject(s.Username != "" || s.Password != "" || s.PasswordFile != "" || tokenSources > 0,
-			"sasl.mechanism", "", "is missing, but credentials are set", mechanismHint)
-	case mechanismPlain, mechanismScram256, mechanismScram512:
+			"sasl.mechanism", "", "is missing, but credentials are set", MechanismHint)
+	case MechanismPlain, MechanismScram256, MechanismScram512:
 		v.reject(s.Username == "", "sasl.username", "", "is missing", s.Mechanism+" needs a user name")
 		v.secret("sasl.password", s.Password, s.PasswordFile, s.Mechanism+" needs a password or a password file")
-	case mechanismKerberos:
+	case MechanismKerberos:
 		v.kerberos(s)
-	case mechanismMSK:
+	case MechanismMSK:
 		v.msk(s, bootstrap)
-	case mechanismOAuth:
+	case MechanismOAuth:
 		v.reject(tokenSources != 1, "sasl.token", "", strconv.Itoa(tokenSources)+" token sources are configured, but exactly one is required",
 			"set either a token, a token file, a token endpoint or a provider")
 		v.provider(s)
 		v.oauth(s)
 	default:
-		v.errs = append(v.errs, unknownMechanism(s.Mechanism))
+		v.errs = append(v.errs, UnknownMechanism(s.Mechanism))
 		return
 	}
-	v.reject(tokenSources > 0 && s.Mechanism != "" && !strings.EqualFold(s.Mechanism, mechanismOAuth), "sasl.token", "",
+	v.reject(tokenSources > 0 && s.Mechanism != "" && !strings.EqualFold(s.Mechanism, MechanismOAuth), "sasl.token", "",
 		"requires OAUTHBEARER, but the mechanism is "+s.Mechanism, "remove the token, token endpoint or provider, or change the mechanism")
 	v.unusedLoginKeys(s)
 }
@@ -298,14 +261,14 @@ func (v *validator) unusedLoginKeys(s SASL) {
 			v.reject(!used && setting[1] != "", "sasl."+setting[0], "", "is used only with "+login, "remove it, or correct sasl.mechanism")
 		}
 	}
-	only(is(mechanismMSK), "the mechanism AWS_MSK_IAM",
+	only(is(MechanismMSK), "the mechanism AWS_MSK_IAM",
 		[2]string{"region", s.Region}, [2]string{"profile", s.Profile}, [2]string{"role_arn", s.RoleARN},
 		[2]string{"role_session_name", s.RoleSessionName}, [2]string{"external_id", s.ExternalID.Reveal()}, [2]string{"sts_region", s.STSRegion})
-	only(is(mechanismKerberos), "the mechanism GSSAPI",
+	only(is(MechanismKerberos), "the mechanism GSSAPI",
 		[2]string{"keytab_file", s.KeytabFile}, [2]string{"service_name", s.ServiceName}, [2]string{"krb5_config_file", s.Krb5ConfigFile})
-	only(is(mechanismKerberos) || s.Provider == providerGoogle, "the mechanism GSSAPI or the provider google", [2]string{"principal", s.Principal})
-	only(s.Provider == providerAzure, "the provider azure", [2]string{"tenant_id", s.TenantID})
-	only(!is(mechanismMSK) && !is(mechanismKerberos) && s.Provider == "", "PLAIN and SCRAM",
+	only(is(MechanismKerberos) || s.Provider == ProviderGoogle, "the mechanism GSSAPI or the provider google", [2]string{"principal", s.Principal})
+	only(s.Provider == ProviderAzure, "the provider azure", [2]string{"tenant_id", s.TenantID})
+	only(!is(MechanismMSK) && !is(MechanismKerberos) && s.Provider == "", "PLAIN and SCRAM",
 		[2]string{"username", s.Username}, [2]string{"password", s.Password.Reveal()}, [2]string{"password_file", s.PasswordFile})
 	only(s.Provider == "", "a token endpoint",
 		[2]string{"client_secret", s.ClientSecret.Reveal()}, [2]string{"client_secret_file", s.ClientSecretFile})
@@ -317,7 +280,7 @@ func (v *validator) unusedLoginKeys(s SASL) {
 // wrong address, and it would send the token of the host's cloud identity there in clear text. A Google token is valid
 // for all Google Cloud APIs.
 func (v *validator) cloudTLS(c Config) {
-	cloud := strings.EqualFold(c.SASL.Mechanism, mechanismMSK) || c.SASL.Provider != ""
+	cloud := strings.EqualFold(c.SASL.Mechanism, MechanismMSK) || c.SASL.Provider != ""
 	v.reject(cloud && !c.TLS.On(), "tls.enabled", "", "does not enable TLS, so the token of the cloud identity would be sent in clear text",
 		"set tls.enabled: true, or security.protocol=SASL_SSL in a properties file")
 }
@@ -347,7 +310,7 @@ func (v *validator) kerberos(s SASL) {
 }
 
 func (v *validator) provider(s SASL) {
-	v.reject(!slices.Contains([]string{"", providerGoogle, providerAzure}, s.Provider), "sasl.provider", s.Provider,
+	v.reject(!slices.Contains([]string{"", ProviderGoogle, ProviderAzure}, s.Provider), "sasl.provider", s.Provider,
 		"is not a known provider", "use google or azure; for Amazon MSK, use the mechanism AWS_MSK_IAM")
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -267,7 +268,7 @@ func (c *Client) Producers(ctx context.Context, topics []string) (ids map[string
 		failed[p.Topic] = err
 	}
 	for p, producers := range c.wire.ActiveProducers(ctx, leaders) {
-		if err := producers.Err; err != nil && !errors.Is(err, wire.ErrUnsupported) && cluster.Classify(err) != cluster.Authorization {
+		if err := producers.Err; err != nil && !errors.Is(err, wire.ErrUnsupported) && errclass.Of(err) != errclass.Authorization {
 			failed[p.Topic] = err
 		}
 		for _, producer := range producers.Active {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 )
 
 // Listing holds the groups of a cluster. Brokers silently omit the groups that the principal may not describe.
@@ -199,7 +200,7 @@ func (c *Client) CreateCoordinators(ctx context.Context, group, transactionalID 
 		if key == "" {
 			continue
 		}
-		if _, err := c.findCoordinator(ctx, int8(keyType), key); err != nil && cluster.Classify(err) != cluster.Authorization {
+		if _, err := c.findCoordinator(ctx, int8(keyType), key); err != nil && errclass.Of(err) != errclass.Authorization {
 			return fmt.Errorf("%s: find the coordinator of %s: %w", c.wire.Label(), key, err)
 		}
 	}
@@ -232,7 +233,7 @@ func (c *Client) groupError(operation, group string, err error) error {
 	if _, fromBroker := errors.AsType[*kerr.Error](err); !fromBroker {
 		return err // a connection error names the cluster and the broker
 	}
-	if cluster.Classify(err) == cluster.Authorization {
+	if errclass.Of(err) == errclass.Authorization {
 		return c.wire.Denied(cluster.GroupACL(operation, group), err)
 	}
 	return fmt.Errorf("%s: %w", c.wire.Label(), cluster.ExplainGroupError(err))

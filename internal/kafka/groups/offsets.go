@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -45,7 +46,7 @@ func (c *Client) Fetch(ctx context.Context, names []string) map[string]Fetched {
 // that the principal may not describe.
 func (c *Client) CheckStable(ctx context.Context, names []string) error {
 	for group, result := range c.fetchAll(ctx, names, true) {
-		if result.Err != nil && cluster.Classify(result.Err) != cluster.Authorization {
+		if result.Err != nil && errclass.Of(result.Err) != errclass.Authorization {
 			return fmt.Errorf("read the stable offsets of group %s: %w", group, result.Err)
 		}
 	}

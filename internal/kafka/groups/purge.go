@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -73,7 +73,7 @@ func (c *Client) Purged(ctx context.Context, starts map[route.Partition]route.Of
 		for _, name := range PurgingGroups(p.Topic) {
 			if committed, exists := fetched[name].Offsets[p]; exists && committed.Offset >= start {
 				purged[p] = true
-			} else if cluster.Classify(fetched[name].Err) != cluster.Authorization {
+			} else if errclass.Of(fetched[name].Err) != errclass.Authorization {
 				failure = cmp.Or(failure, fetched[name].Err)
 			}
 		}

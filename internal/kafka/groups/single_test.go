@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/kfaketest"
@@ -60,7 +61,7 @@ func checkGroupMetadata(t *testing.T, c *Client, topic string) {
 		require.Equal(t, []string{group}, groups)
 	}
 	err = c.SaveGroupMetadata(ctx, group, map[string]string{topic: "kept", "nosuch": "no"})
-	require.Equal(t, cluster.NotFound, cluster.Classify(err), "%v", err)
+	require.Equal(t, errclass.NotFound, errclass.Of(err), "%v", err)
 	metadata, err := c.GroupMetadata(ctx, group)
 	require.NoError(t, err)
 	require.Equal(t, map[string]string{topic: "kept"}, metadata, "a failed topic does not prevent the commit of other topics")
@@ -84,7 +85,7 @@ func TestGroupsReportsMissingDescribeACL(t *testing.T) {
 		return resp, nil, true
 	})
 	_, err := c.Groups(t.Context(), "notes.")
-	require.Equal(t, cluster.Authorization, cluster.Classify(err), "%v", err)
+	require.Equal(t, errclass.Authorization, errclass.Of(err), "%v", err)
 }
 
 func TestLargeCommitsAreSplit(t *testing.T) {
@@ -176,7 +177,7 @@ func TestSingleGroupOnRealBrokers(t *testing.T) {
 
 			err = c.DeleteGroupOffsets(ctx, group, []route.Partition{p})
 			if version == kafkatest.Kafka0 {
-				require.ErrorIs(t, err, cluster.ErrUnsupported)
+				require.ErrorIs(t, err, errclass.ErrUnsupported)
 				return
 			}
 			require.NoError(t, err)

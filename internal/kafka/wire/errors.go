@@ -9,11 +9,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 )
 
 var (
 	// ErrUnsupported means that the broker supports no usable version of a request.
-	ErrUnsupported = cluster.ErrUnsupported
+	ErrUnsupported = errclass.ErrUnsupported
 
 	// ErrClosed is the cause in a LinkError when this process closed the connection or the client.
 	ErrClosed = errors.New("the connection was closed by this process")
@@ -78,7 +79,7 @@ type allFailedError struct{ errs []error }
 // before that of a bootstrap address. Ties are broken alphabetically so that the message is stable across retries.
 func (e *allFailedError) Error() string {
 	rank := func(err error) int {
-		if cluster.Classify(err) != cluster.Unreachable {
+		if errclass.Of(err) != errclass.Unreachable {
 			return 0
 		}
 		if link, ok := errors.AsType[*LinkError](err); ok && link.Broker >= 0 {

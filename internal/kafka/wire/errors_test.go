@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/test/kfaketest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -42,9 +43,9 @@ func TestConnectionErrorsAreOneActionableLine(t *testing.T) {
 
 	denied.Bootstrap = []string{addr}
 	for _, cfg := range []cluster.Config{denied, down} {
-		admin := cluster.NewAdmin(cfg, hclog.NewNullLogger())
-		_, err = admin.BrokerConfig(t.Context())
-		admin.Close()
+		adminClient := admin.New(cfg, hclog.NewNullLogger())
+		_, err = adminClient.BrokerConfig(t.Context())
+		adminClient.Close()
 		require.Error(t, err)
 		messages = append(messages, err.Error())
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -39,7 +39,7 @@ func (m *Metadata) CheckTarget() error {
 	return nil
 }
 
-// BootstrapTopic returns one of the topics, for cluster.Admin.SetBootstrapTopic. It returns "" if the principal may
+// BootstrapTopic returns one of the topics, for admin.Client.SetBootstrapTopic. It returns "" if the principal may
 // describe none of them, or if the broker would create a missing topic (see withoutAutoCreation).
 func (m *Metadata) BootstrapTopic() string {
 	for name, t := range m.Topics {
@@ -89,7 +89,7 @@ func (c *Client) HiddenTopics(ctx context.Context, topics ...string) (map[string
 	}
 	hidden := map[string]error{}
 	for name, topic := range m.Topics {
-		if cluster.Classify(topic.Err) == cluster.Authorization {
+		if errclass.Of(topic.Err) == errclass.Authorization {
 			hidden[name] = topic.Err
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -55,7 +56,7 @@ type Log struct {
 	client     *kgo.Client               // produces
 	wire       *wire.Client              // fetches
 	conn       atomic.Pointer[wire.Conn] // the reader's latest connection
-	admin      *cluster.Admin
+	admin      *admin.Client
 	stop       func()
 	running    sync.WaitGroup
 	throttle   throttleClock
@@ -127,7 +128,7 @@ func Open(ctx context.Context, cfg Config, log hclog.Logger) (*Log, error) {
 		return nil, fmt.Errorf("state topic %s: %w", cfg.Topic, err)
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	l.admin = cluster.NewAdmin(cfg.Cluster, log)
+	l.admin = admin.New(cfg.Cluster, log)
 	l.stop = cancel
 	l.admin.SetBootstrapTopic(cfg.Topic)
 	l.running.Go(func() { l.read(ctx) })

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/kv"
@@ -45,9 +46,9 @@ func (c Config) topicConfigs(replicas int) map[string]string {
 }
 
 // Spec describes the state topic that is created on a cluster with the given number of brokers.
-func (c Config) Spec(brokers int) cluster.TopicSpec {
+func (c Config) Spec(brokers int) admin.TopicSpec {
 	replicas := cmp.Or(c.ReplicationFactor, min(brokers, maxReplicas))
-	return cluster.TopicSpec{
+	return admin.TopicSpec{
 		Name:              c.Topic,
 		Partitions:        1,
 		ReplicationFactor: int16(replicas),
@@ -59,17 +60,17 @@ func (c Config) Spec(brokers int) cluster.TopicSpec {
 var errUnsafe = errors.New("the topic cannot hold state safely")
 
 // CheckTopic returns an error if an existing topic cannot hold state safely, or if its configs cannot be read.
-func CheckTopic(ctx context.Context, admin *cluster.Admin, topic string, partitions int) error {
-	_, err := checkedConfigs(ctx, admin, topic, partitions)
+func CheckTopic(ctx context.Context, adminClient *admin.Client, topic string, partitions int) error {
+	_, err := checkedConfigs(ctx, adminClient, topic, partitions)
 	return err
 }
 
 // checkedConfigs is like CheckTopic, but also returns the configs that this package uses.
-func checkedConfigs(ctx context.Context, admin *cluster.Admin, topic string, partitions int) (map[string]string, error) {
+func checkedConfigs(ctx context.Context, adminClient *admin.Client, topic string, partitions int) (map[string]string, error) {
 	if partitions != 1 {
 		return nil, fmt.Errorf("%w: it has %d partitions, but must have exactly one; %s", errUnsafe, partitions, repair)
 	}
-	configs, failed := admin.DescribeTopicConfigs(ctx, []string{cleanupPolicy, uncleanElection, segmentBytes, dirtyRatio}, topic)
+	configs, failed := adminClient.DescribeTopicConfigs(ctx, []string{cleanupPolicy, uncleanElection, segmentBytes, dirtyRatio}, topic)
 	if err := failed[topic]; err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/javaprops"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 )
 
@@ -68,7 +69,7 @@ func (c Clusters) config(name string, client map[string]string) (cluster.Config,
 		maps.Copy(all, c.Security)
 	}
 	all["bootstrap.servers"] = servers
-	cfg, err := cluster.FromProperties(name, all)
+	cfg, err := javaprops.ToConfig(name, all)
 	if err != nil {
 		return cfg, err
 	}

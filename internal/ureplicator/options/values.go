@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/javaprops"
 	"github.com/causeway-mirror/causeway/internal/redact"
 	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
@@ -130,7 +130,7 @@ func (v *values) seconds(name string) time.Duration {
 
 // properties reads the properties file that an option names.
 func (v *values) properties(name string) (map[string]string, error) {
-	all, err := cluster.LoadProperties(v.text(name))
+	all, err := javaprops.Load(v.text(name))
 	if err != nil {
 		return nil, invalid(name, v.text(name), err.Error())
 	}

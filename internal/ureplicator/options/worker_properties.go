@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/javaprops"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/federation"
 	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
@@ -49,7 +50,7 @@ func (r *workerReader) readCluster(f propertiesFile, role string, into *cluster.
 	}
 	switch {
 	case r.federated == nil:
-		if *into, err = cluster.FromProperties(role, client); err == nil {
+		if *into, err = javaprops.ToConfig(role, client); err == nil {
 			err = into.Validate()
 		}
 	case role == cluster.RoleSource:

@@ -1,4 +1,4 @@
-package cluster
+package admin
 
 import (
 	"sync/atomic"
@@ -9,12 +9,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func TestAdminWithABootstrapTopicDoesNotListAllTopics(t *testing.T) {
+func TestClientWithABootstrapTopicDoesNotListAllTopics(t *testing.T) {
 	t.Parallel()
 	for _, topic := range []string{"orders", "missing"} {
 		t.Run(topic, func(t *testing.T) {
 			t.Parallel()
-			fake, admin := newCluster(t, nil, kfake.AllowAutoTopicCreation())
+			fake, client := newCluster(t, nil, kfake.AllowAutoTopicCreation())
 			var listings atomic.Int32
 			fake.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {
 				if metadata, ok := req.(*kmsg.MetadataRequest); ok && metadata.Topics == nil {
@@ -22,10 +22,10 @@ func TestAdminWithABootstrapTopicDoesNotListAllTopics(t *testing.T) {
 				}
 				return nil, nil, false
 			})
-			admin.SetBootstrapTopic(topic)
-			require.NoError(t, admin.CreateTopic(t.Context(), TopicSpec{Name: "payments", Partitions: 1, ReplicationFactor: 1}))
+			client.SetBootstrapTopic(topic)
+			require.NoError(t, client.CreateTopic(t.Context(), TopicSpec{Name: "payments", Partitions: 1, ReplicationFactor: 1}))
 			require.Zero(t, listings.Load())
-			topics, err := partitionCounts(t.Context(), admin)
+			topics, err := partitionCounts(t.Context(), client)
 			require.NoError(t, err)
 			require.Contains(t, topics, "payments")
 			require.NotContains(t, topics, "missing")

@@ -1,4 +1,4 @@
-package cluster
+package javaprops
 
 import (
 	"errors"
@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
 // loginModule is one login module of a JAAS configuration. Its options contain secrets and must not appear in errors.
@@ -127,29 +129,29 @@ func unquoteJAAS(text string, quote byte) (value, rest string, closed bool) {
 }
 
 // apply copies the login module's options into s. The module must match the SASL mechanism.
-func (l *loginModule) apply(s *SASL) error {
+func (l *loginModule) apply(s *cluster.SASL) error {
 	class := SimpleName(l.module)
 	var matches bool
-	var read func(*SASL, option) bool
+	var read func(*cluster.SASL, option) bool
 	switch class {
 	case "PlainLoginModule":
-		matches = s.Mechanism == mechanismPlain
+		matches = s.Mechanism == cluster.MechanismPlain
 		read = readPlain
 	case "ScramLoginModule":
-		matches = s.Mechanism == mechanismScram256 || s.Mechanism == mechanismScram512
+		matches = s.Mechanism == cluster.MechanismScram256 || s.Mechanism == cluster.MechanismScram512
 		read = readScram
 	case "OAuthBearerLoginModule":
-		matches = s.Mechanism == mechanismOAuth
+		matches = s.Mechanism == cluster.MechanismOAuth
 		read = readOAuth
-		if s.Mechanism == mechanismMSK { // selected by the callback handler class
+		if s.Mechanism == cluster.MechanismMSK { // selected by the callback handler class
 			matches = true
 			read = readAWS
 		}
 	case "Krb5LoginModule":
-		matches = s.Mechanism == mechanismKerberos
+		matches = s.Mechanism == cluster.MechanismKerberos
 		read = readKerberos
 	case "IAMLoginModule":
-		matches = s.Mechanism == mechanismMSK
+		matches = s.Mechanism == cluster.MechanismMSK
 		read = readAWS
 	default:
 		return fmt.Errorf("the login module %s is not supported", class)
@@ -162,19 +164,19 @@ func (l *loginModule) apply(s *SASL) error {
 			return fmt.Errorf("option %d is not supported for %s, or its value is invalid", i+1, class)
 		}
 	}
-	if u := s.Unsecured; u != nil {
-		return u.checkPrincipal(l.options)
+	if s.Unsecured != nil {
+		return checkPrincipal(s.Unsecured.Claims, l.options)
 	}
 	return nil
 }
 
 // readPlain applies a PLAIN option. It returns false if the option is not supported.
-func readPlain(s *SASL, o option) bool {
+func readPlain(s *cluster.SASL, o option) bool {
 	return o.assign(map[string]*string{"username": &s.Username, "password": (*string)(&s.Password)})
 }
 
 // readScram applies a SCRAM option. It returns false if the option is not supported.
-func readScram(s *SASL, o option) bool {
+func readScram(s *cluster.SASL, o option) bool {
 	if o.name == "tokenauth" {
 		s.DelegationToken = strings.EqualFold(o.value, "true")
 		return true
@@ -183,7 +185,7 @@ func readScram(s *SASL, o option) bool {
 }
 
 // readOAuth applies an OAUTHBEARER option. It returns false if the option is unsupported or invalid.
-func readOAuth(s *SASL, o option) bool {
+func readOAuth(s *cluster.SASL, o option) bool {
 	if name, ok := cutAny(o.name, "extension_", "unsecuredLoginExtension_"); ok {
 		if s.Extensions == nil {
 			s.Extensions = map[string]string{}
@@ -210,12 +212,12 @@ func readOAuth(s *SASL, o option) bool {
 }
 
 // readUnsecured applies an option of Java's unsecured OAUTHBEARER login, which uses unsigned tokens.
-func readUnsecured(s *SASL, o option) bool {
+func readUnsecured(s *cluster.SASL, o option) bool {
 	if !strings.HasPrefix(o.name, "unsecuredLogin") {
 		return false
 	}
 	if s.Unsecured == nil {
-		s.Unsecured = &Unsecured{Claims: map[string]any{}}
+		s.Unsecured = &cluster.Unsecured{Claims: map[string]any{}}
 	}
 	u := s.Unsecured
 	if name, ok := cutAny(o.name, "unsecuredLoginStringClaim_"); ok {
@@ -241,7 +243,7 @@ func readUnsecured(s *SASL, o option) bool {
 		u.Lifetime = time.Duration(seconds) * time.Second
 		return err == nil && seconds > 0
 	case "unsecuredLoginPrincipalClaimName", "unsecuredLoginScopeClaimName":
-		// Both options are accepted but not used here. The method checkPrincipal reads the principal claim name, and
+		// Both options are accepted but not used here. checkPrincipal reads the principal claim name, and
 		// only brokers use the scope claim name.
 		return true
 	}
@@ -249,14 +251,14 @@ func readUnsecured(s *SASL, o option) bool {
 }
 
 // checkPrincipal verifies that the claims include the principal.
-func (u *Unsecured) checkPrincipal(options []option) error {
+func checkPrincipal(claims map[string]any, options []option) error {
 	principal := "sub"
 	for _, o := range options {
 		if o.name == "unsecuredLoginPrincipalClaimName" {
 			principal = o.value
 		}
 	}
-	if name, ok := u.Claims[principal].(string); !ok || name == "" {
+	if name, ok := claims[principal].(string); !ok || name == "" {
 		return errors.New("does not name the principal; set the JAAS option unsecuredLoginStringClaim_sub")
 	}
 	return nil

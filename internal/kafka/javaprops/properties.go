@@ -1,4 +1,4 @@
-package cluster
+package javaprops
 
 import (
 	"cmp"
@@ -10,11 +10,13 @@ import (
 	"strings"
 
 	"github.com/magiconair/properties"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
-// LoadProperties reads a properties file in the same way as Java clients: ISO 8859-1 with \u escapes, and no expansion
+// Load reads a properties file in the same way as Java clients: ISO 8859-1 with \u escapes, and no expansion
 // of ${...}.
-func LoadProperties(path string) (map[string]string, error) {
+func Load(path string) (map[string]string, error) {
 	loader := properties.Loader{Encoding: properties.ISO_8859_1, DisableExpansion: true}
 	loaded, err := loader.LoadFile(path)
 	if err != nil {
@@ -23,24 +25,24 @@ func LoadProperties(path string) (map[string]string, error) {
 	return loaded.Map(), nil
 }
 
-// FromProperties converts Java client properties to a Config. docs/guides/security.md lists the supported keys. An unsupported
+// ToConfig converts Java client properties to a Config. docs/guides/security.md lists the supported keys. An unsupported
 // security key is an error, because ignoring it could make the connection less secure than intended. Other unsupported
 // keys are listed in Config.Ignored.
 //
 // All errors are reported together, under their Java property names. bootstrap.servers is optional here, because the
 // brokers are often configured elsewhere; Validate requires them.
-func FromProperties(name string, p map[string]string) (Config, error) {
-	cfg, invalid := ParseProperties(name, p)
+func ToConfig(name string, p map[string]string) (cluster.Config, error) {
+	cfg, invalid := Parse(name, p)
 	var errs []error
 	for _, err := range invalid {
 		errs = append(errs, err)
 	}
-	return cfg, errors.Join(append(errs, cfg.check())...)
+	return cfg, errors.Join(append(errs, cfg.ValidateWithoutBrokers())...)
 }
 
-// ParseProperties is like FromProperties, but does not validate the result. It reads no key store or other file.
-func ParseProperties(name string, p map[string]string) (Config, []*ConfigError) {
-	r := &javaReader{cfg: Config{Name: name, java: true}, given: p}
+// Parse is like ToConfig, but does not validate the result. It reads no key store or other file.
+func Parse(name string, p map[string]string) (cluster.Config, []*cluster.ConfigError) {
+	r := &reader{cfg: cluster.Config{Name: name, KeyNames: javaNames()}, given: p}
 	keys := javaKeys()
 	for _, key := range slices.Sorted(maps.Keys(p)) {
 		value := strings.TrimSpace(p[key])
@@ -61,11 +63,11 @@ func isSecurityKey(key string) bool {
 	return strings.HasPrefix(key, "ssl.") || strings.HasPrefix(key, "sasl.") || strings.HasPrefix(key, "security.")
 }
 
-// javaReader builds a Config from Java properties.
-type javaReader struct {
-	cfg   Config
+// reader builds a Config from Java properties.
+type reader struct {
+	cfg   cluster.Config
 	given map[string]string
-	errs  []*ConfigError
+	errs  []*cluster.ConfigError
 
 	encrypted, authenticated bool // from security.protocol
 	unknownProtocol          bool // security.protocol has an unknown value
@@ -74,12 +76,12 @@ type javaReader struct {
 	serviceName              string // sasl.kerberos.service.name
 }
 
-func (r *javaReader) addError(key, value, reason, hint string) {
-	r.errs = append(r.errs, &ConfigError{Key: key, Value: value, Reason: reason, Hint: hint})
+func (r *reader) addError(key, value, reason, hint string) {
+	r.errs = append(r.errs, &cluster.ConfigError{Key: key, Value: value, Reason: reason, Hint: hint})
 }
 
 // rejectKey records an error for an unsupported security key. The value is omitted because it may be a secret.
-func (r *javaReader) rejectKey(key string) {
+func (r *reader) rejectKey(key string) {
 	reason := "this security setting is not supported"
 	hint := "remove it; docs/guides/security.md lists the supported settings"
 	for prefix, why := range map[string]string{
@@ -104,40 +106,40 @@ func (r *javaReader) rejectKey(key string) {
 }
 
 // javaKeys maps each supported key to the function that applies it.
-func javaKeys() map[string]func(r *javaReader, key, value string) {
-	keys := map[string]func(r *javaReader, key, value string){
-		"bootstrap.servers": func(r *javaReader, _, v string) { r.cfg.Bootstrap = SplitList(v) },
-		"client.id":         func(r *javaReader, _, v string) { r.cfg.ClientID = v },
-		"client.rack":       func(r *javaReader, _, v string) { r.cfg.ClientRack = v },
-		"security.protocol": (*javaReader).protocol,
+func javaKeys() map[string]func(r *reader, key, value string) {
+	keys := map[string]func(r *reader, key, value string){
+		"bootstrap.servers": func(r *reader, _, v string) { r.cfg.Bootstrap = SplitList(v) },
+		"client.id":         func(r *reader, _, v string) { r.cfg.ClientID = v },
+		"client.rack":       func(r *reader, _, v string) { r.cfg.ClientRack = v },
+		"security.protocol": (*reader).protocol,
 
-		"ssl.truststore.location":               func(r *javaReader, _, v string) { r.cfg.TLS.TrustStore.Location = v },
-		"ssl.truststore.password":               func(r *javaReader, k, _ string) { r.cfg.TLS.TrustStore.Password = r.secret(k) },
-		"ssl.truststore.type":                   func(r *javaReader, _, v string) { r.cfg.TLS.TrustStore.Type = v },
-		"ssl.truststore.certificates":           func(r *javaReader, _, v string) { r.cfg.TLS.TrustStore.Certificates = v },
-		"ssl.keystore.location":                 func(r *javaReader, _, v string) { r.cfg.TLS.KeyStore.Location = v },
-		"ssl.keystore.password":                 func(r *javaReader, k, _ string) { r.cfg.TLS.KeyStore.Password = r.secret(k) },
-		"ssl.keystore.type":                     func(r *javaReader, _, v string) { r.cfg.TLS.KeyStore.Type = v },
-		"ssl.keystore.key":                      func(r *javaReader, _, v string) { r.cfg.TLS.KeyStore.Key = Secret(v) },
-		"ssl.keystore.certificate.chain":        func(r *javaReader, _, v string) { r.cfg.TLS.KeyStore.Certificates = v },
-		"ssl.key.password":                      func(r *javaReader, k, _ string) { r.cfg.TLS.KeyPassword = r.secret(k) },
-		"ssl.endpoint.identification.algorithm": (*javaReader).endpointIdentification,
-		"ssl.enabled.protocols":                 (*javaReader).enabledProtocols,
-		"ssl.protocol":                          (*javaReader).sslProtocol,
+		"ssl.truststore.location":               func(r *reader, _, v string) { r.cfg.TLS.TrustStore.Location = v },
+		"ssl.truststore.password":               func(r *reader, k, _ string) { r.cfg.TLS.TrustStore.Password = r.secret(k) },
+		"ssl.truststore.type":                   func(r *reader, _, v string) { r.cfg.TLS.TrustStore.Type = v },
+		"ssl.truststore.certificates":           func(r *reader, _, v string) { r.cfg.TLS.TrustStore.Certificates = v },
+		"ssl.keystore.location":                 func(r *reader, _, v string) { r.cfg.TLS.KeyStore.Location = v },
+		"ssl.keystore.password":                 func(r *reader, k, _ string) { r.cfg.TLS.KeyStore.Password = r.secret(k) },
+		"ssl.keystore.type":                     func(r *reader, _, v string) { r.cfg.TLS.KeyStore.Type = v },
+		"ssl.keystore.key":                      func(r *reader, _, v string) { r.cfg.TLS.KeyStore.Key = cluster.Secret(v) },
+		"ssl.keystore.certificate.chain":        func(r *reader, _, v string) { r.cfg.TLS.KeyStore.Certificates = v },
+		"ssl.key.password":                      func(r *reader, k, _ string) { r.cfg.TLS.KeyPassword = r.secret(k) },
+		"ssl.endpoint.identification.algorithm": (*reader).endpointIdentification,
+		"ssl.enabled.protocols":                 (*reader).enabledProtocols,
+		"ssl.protocol":                          (*reader).sslProtocol,
 
-		"sasl.mechanism":                                    func(r *javaReader, _, v string) { r.cfg.SASL.Mechanism = strings.ToUpper(v) },
-		"sasl.jaas.config":                                  (*javaReader).jaas,
-		"sasl.oauthbearer.token.endpoint.url":               (*javaReader).endpoint,
-		"sasl.oauthbearer.scope":                            func(r *javaReader, _, v string) { r.cfg.SASL.Scope = v },
-		"sasl.oauthbearer.client.credentials.client.id":     func(r *javaReader, _, v string) { r.cfg.SASL.ClientID = v },
-		"sasl.oauthbearer.client.credentials.client.secret": func(r *javaReader, k, _ string) { r.cfg.SASL.ClientSecret = r.secret(k) },
+		"sasl.mechanism":                                    func(r *reader, _, v string) { r.cfg.SASL.Mechanism = strings.ToUpper(v) },
+		"sasl.jaas.config":                                  (*reader).jaas,
+		"sasl.oauthbearer.token.endpoint.url":               (*reader).endpoint,
+		"sasl.oauthbearer.scope":                            func(r *reader, _, v string) { r.cfg.SASL.Scope = v },
+		"sasl.oauthbearer.client.credentials.client.id":     func(r *reader, _, v string) { r.cfg.SASL.ClientID = v },
+		"sasl.oauthbearer.client.credentials.client.secret": func(r *reader, k, _ string) { r.cfg.SASL.ClientSecret = r.secret(k) },
 	}
 	maps.Copy(keys, loginKeys())
 	return keys
 }
 
 // secret returns the untrimmed value, because a password may end with a space.
-func (r *javaReader) secret(key string) Secret { return Secret(r.given[key]) }
+func (r *reader) secret(key string) cluster.Secret { return cluster.Secret(r.given[key]) }
 
 // SplitList splits a comma-separated list, trims the items and drops empty ones.
 func SplitList(value string) []string {
@@ -152,7 +154,7 @@ func SplitList(value string) []string {
 }
 
 // protocol reads security.protocol.
-func (r *javaReader) protocol(key, value string) {
+func (r *reader) protocol(key, value string) {
 	switch strings.ToUpper(value) {
 	case "PLAINTEXT", "":
 	case "SSL":
@@ -169,7 +171,7 @@ func (r *javaReader) protocol(key, value string) {
 }
 
 // endpointIdentification reads ssl.endpoint.identification.algorithm. An empty value disables host name verification.
-func (r *javaReader) endpointIdentification(key, value string) {
+func (r *reader) endpointIdentification(key, value string) {
 	switch strings.ToLower(value) {
 	case "https":
 	case "":
@@ -191,7 +193,7 @@ func tlsVersion(name string) (uint16, bool) {
 }
 
 // enabledProtocols reads ssl.enabled.protocols, the allowed TLS versions.
-func (r *javaReader) enabledProtocols(key, value string) {
+func (r *reader) enabledProtocols(key, value string) {
 	var versions []uint16
 	for _, name := range SplitList(value) {
 		version, known := tlsVersion(name)
@@ -211,7 +213,7 @@ func (r *javaReader) enabledProtocols(key, value string) {
 }
 
 // sslProtocol reads ssl.protocol, the highest allowed TLS version.
-func (r *javaReader) sslProtocol(key, value string) {
+func (r *reader) sslProtocol(key, value string) {
 	version, known := tlsVersion(value)
 	if !known && value != "TLS" && value != "" {
 		r.addError(key, value, "is not a supported TLS version", "use TLSv1.2 or TLSv1.3")
@@ -223,7 +225,7 @@ func (r *javaReader) sslProtocol(key, value string) {
 }
 
 // endpoint reads the token endpoint URL. As in Java, a file: URL names a file that contains the token.
-func (r *javaReader) endpoint(_, value string) {
+func (r *reader) endpoint(_, value string) {
 	if path, isFile := strings.CutPrefix(value, "file:"); isFile {
 		r.cfg.SASL.TokenFile = strings.TrimPrefix(path, "//")
 		return
@@ -232,7 +234,7 @@ func (r *javaReader) endpoint(_, value string) {
 }
 
 // jaas reads sasl.jaas.config.
-func (r *javaReader) jaas(key, _ string) {
+func (r *reader) jaas(key, _ string) {
 	parsed, err := parseJAAS(r.given[key])
 	if err != nil {
 		r.addError(key, "", err.Error(), `example: org.apache.kafka.common.security.plain.PlainLoginModule required username="…" password="…";`)
@@ -243,23 +245,23 @@ func (r *javaReader) jaas(key, _ string) {
 
 // finish applies the settings that depend on several keys. As in Java, security.protocol alone determines whether TLS
 // and SASL are used. The keys of an unused protocol are listed as ignored.
-func (r *javaReader) finish() {
+func (r *reader) finish() {
 	if r.encrypted {
 		r.cfg.TLS.Enabled = true
 	} else {
-		r.cfg.TLS = TLS{}
+		r.cfg.TLS = cluster.TLS{}
 		r.ignore("ssl.")
 	}
-	mechanism := cmp.Or(r.cfg.SASL.Mechanism, mechanismKerberos) // Java's default
+	mechanism := cmp.Or(r.cfg.SASL.Mechanism, cluster.MechanismKerberos) // Java's default
 	r.cfg.SASL.Mechanism = mechanism
-	known := []string{mechanismPlain, mechanismScram256, mechanismScram512, mechanismOAuth, mechanismKerberos, mechanismMSK}
+	known := []string{cluster.MechanismPlain, cluster.MechanismScram256, cluster.MechanismScram512, cluster.MechanismOAuth, cluster.MechanismKerberos, cluster.MechanismMSK}
 	unknown := !slices.Contains(known, mechanism)
 	if unknown && (r.authenticated || r.unknownProtocol) {
-		is := unknownMechanism(mechanism)
+		is := cluster.UnknownMechanism(mechanism)
 		r.addError("sasl.mechanism", mechanism, is.Reason, is.Hint)
 	}
 	if !r.authenticated {
-		r.cfg.SASL = SASL{}
+		r.cfg.SASL = cluster.SASL{}
 		r.ignore("sasl.")
 		return
 	}
@@ -268,34 +270,34 @@ func (r *javaReader) finish() {
 		r.applyLogin()
 	}
 	if unknown {
-		r.cfg.SASL = SASL{} // so that validation does not report the same error again
+		r.cfg.SASL = cluster.SASL{} // so that validation does not report the same error again
 	}
 	r.finishLogin()
 }
 
 // applyLogin takes credentials from the login module.
-func (r *javaReader) applyLogin() {
+func (r *reader) applyLogin() {
 	if r.login == nil {
-		if r.cfg.SASL.Mechanism == mechanismOAuth || r.cfg.SASL.Mechanism == mechanismMSK {
+		if r.cfg.SASL.Mechanism == cluster.MechanismOAuth || r.cfg.SASL.Mechanism == cluster.MechanismMSK {
 			return
 		}
 		if r.given["sasl.mechanism"] == "" {
-			r.addError("sasl.mechanism", "", "is missing, and Java's default GSSAPI (Kerberos) needs a login module", mechanismHint)
+			r.addError("sasl.mechanism", "", "is missing, and Java's default GSSAPI (Kerberos) needs a login module", cluster.MechanismHint)
 		}
 		if _, given := r.given["sasl.jaas.config"]; !given {
 			r.addError("sasl.jaas.config", "", "is missing; JAAS files are not read", "copy the login module from the JAAS file into this property")
 		}
-		r.cfg.SASL = SASL{} // so that validation does not report the same error again
+		r.cfg.SASL = cluster.SASL{} // so that validation does not report the same error again
 		return
 	}
 	if err := r.login.apply(&r.cfg.SASL); err != nil {
 		r.addError("sasl.jaas.config", "", err.Error(), "docs/guides/security.md shows the options of each login module")
-		r.cfg.SASL = SASL{}
+		r.cfg.SASL = cluster.SASL{}
 	}
 }
 
 // ignore adds the supported keys with the given prefix to Config.Ignored. Unsupported keys were already rejected.
-func (r *javaReader) ignore(prefix string) {
+func (r *reader) ignore(prefix string) {
 	known := javaKeys()
 	for key := range r.given {
 		if _, ok := known[key]; ok && strings.HasPrefix(key, prefix) {

@@ -1,15 +1,15 @@
-package cluster
+package admin
 
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/IBM/sarama"
 	"github.com/rcrowley/go-metrics"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
 // adminTimeout is how long the controller may take to apply a change. The response can arrive slightly later.
@@ -19,18 +19,14 @@ const adminTimeout = 20 * time.Second
 type session struct {
 	admin  sarama.ClusterAdmin // nil until connect succeeded
 	client sarama.Client       // the client that admin uses
-	dialer *sessionDialer
+	dialer *cluster.Dialer
 }
 
-// connect creates the sarama client. If it fails, no client remains open. See Admin.SetBootstrapTopic for topic.
-func (s *session) connect(cfg Config, topic string) error {
-	var err error
-	if s.dialer.mechanism, err = cfg.Mechanism(); err != nil {
-		return err
-	}
+// connect creates the sarama client. If it fails, no client remains open. See Client.SetBootstrapTopic for topic.
+func (s *session) connect(cfg cluster.Config, topic string) error {
 	client, err := newSaramaClient(cfg.Bootstrap, saramaConfig(cfg, s.dialer), topic)
 	if err != nil {
-		return cfg.explainConnect(err)
+		return explainConnect(cfg.Bootstrap, err)
 	}
 	if s.admin, err = sarama.NewClusterAdminFromClient(client); err != nil {
 		s.admin = nil
@@ -66,7 +62,7 @@ func newSaramaClient(bootstrap []string, settings *sarama.Config, topic string) 
 
 // close closes the client. It aborts the connections first, because sarama would otherwise wait for in-flight requests.
 func (s *session) close() {
-	s.dialer.abort()
+	s.dialer.Abort()
 	if s.admin != nil {
 		_ = s.admin.Close() // the connections are already closed
 	}
@@ -75,7 +71,7 @@ func (s *session) close() {
 // saramaConfig converts cfg to a sarama configuration. The dialer handles TLS and SASL, so sarama and the data path use
 // the same code and share their tokens and tickets. sarama's own Kerberos login would send two requests to the KDC for
 // every connection, and could not be canceled.
-func saramaConfig(cfg Config, dialer *sessionDialer) *sarama.Config {
+func saramaConfig(cfg cluster.Config, dialer *cluster.Dialer) *sarama.Config {
 	out := sarama.NewConfig()
 	out.ClientID = cfg.EffectiveClientID()
 	out.MetricRegistry = noHistograms{out.MetricRegistry}
@@ -102,18 +98,6 @@ func (r noHistograms) GetOrRegister(name string, metric any) any {
 	return r.Registry.GetOrRegister(name, metric)
 }
 
-// ErrUnsupported means that the brokers do not have a request, because of their Kafka version or because they are not
-// Apache Kafka. For example, Kafka 0.10 has no DescribeConfigs.
-var ErrUnsupported = errors.New("the broker does not support this request")
-
-// explainUnsupported makes sarama's error for an unsupported request match ErrUnsupported.
-func explainUnsupported(err error) error {
-	if errors.Is(err, sarama.ErrUnsupportedVersion) {
-		return fmt.Errorf("%w: %w", ErrUnsupported, err)
-	}
-	return err
-}
-
 // newestVersion returns the newest version of a request that a broker supports, or -1 if it supports none.
 func newestVersion(broker *sarama.Broker, key kmsg.Key) (int16, error) {
 	versions, err := broker.ApiVersions(&sarama.ApiVersionsRequest{})
@@ -126,28 +110,4 @@ func newestVersion(broker *sarama.Broker, key kmsg.Key) (int16, error) {
 		}
 	}
 	return -1, nil
-}
-
-// rewordedError is an error with a different message.
-type rewordedError struct {
-	message string
-	err     error
-}
-
-func (e *rewordedError) Error() string { return e.message }
-func (e *rewordedError) Unwrap() error { return e.err }
-
-// withKafkaNames replaces sarama's own descriptions in an error message with Kafka's error names, which operators can
-// search for. Some of sarama's descriptions are misleading, such as "we should never receive this!!!".
-func withKafkaNames(err error) error {
-	if err == nil {
-		return nil
-	}
-	message := strings.ReplaceAll(err.Error(), sarama.ErrOutOfBrokers.Error(), "no broker is reachable")
-	for code := int16(-1); code <= lastCode; code++ {
-		if known := kerr.TypedErrorForCode(code); known != nil && known.Code == code && errors.Is(err, sarama.KError(code)) {
-			message = strings.ReplaceAll(message, sarama.KError(code).Error(), known.Error())
-		}
-	}
-	return &rewordedError{message: strings.ReplaceAll(message, "\n", "; "), err: err}
 }

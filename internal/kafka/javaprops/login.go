@@ -1,4 +1,4 @@
-package cluster
+package javaprops
 
 import (
 	"cmp"
@@ -6,40 +6,42 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
 // loginKeys maps the properties of Kerberos and of OAuth assertions (KIP-1139, KIP-1258) to the functions that apply them.
-func loginKeys() map[string]func(r *javaReader, key, value string) {
+func loginKeys() map[string]func(r *reader, key, value string) {
 	const assertion = "sasl.oauthbearer.assertion."
-	return map[string]func(r *javaReader, key, value string){
-		"sasl.login.callback.handler.class":    (*javaReader).callbackHandler,
-		"sasl.client.callback.handler.class":   (*javaReader).callbackHandler,
-		"sasl.oauthbearer.jwt.retriever.class": (*javaReader).retriever,
+	return map[string]func(r *reader, key, value string){
+		"sasl.login.callback.handler.class":    (*reader).callbackHandler,
+		"sasl.client.callback.handler.class":   (*reader).callbackHandler,
+		"sasl.oauthbearer.jwt.retriever.class": (*reader).retriever,
 
-		assertion + "file":                   func(r *javaReader, _, v string) { r.cfg.SASL.Assertion.File = v },
-		assertion + "private.key.file":       func(r *javaReader, _, v string) { r.cfg.SASL.Assertion.KeyFile = v },
-		assertion + "private.key.passphrase": func(r *javaReader, k, _ string) { r.cfg.SASL.Assertion.KeyPassword = r.secret(k) },
-		assertion + "algorithm":              func(r *javaReader, _, v string) { r.cfg.SASL.Assertion.Algorithm = v },
-		assertion + "template.file":          func(r *javaReader, _, v string) { r.cfg.SASL.Assertion.TemplateFile = v },
-		assertion + "claim.iss":              func(r *javaReader, _, v string) { r.cfg.SASL.Assertion.Issuer = v },
-		assertion + "claim.sub":              func(r *javaReader, _, v string) { r.cfg.SASL.Assertion.Subject = v },
-		assertion + "claim.aud":              func(r *javaReader, _, v string) { r.cfg.SASL.Assertion.Audience = v },
-		assertion + "claim.exp.seconds":      func(r *javaReader, k, v string) { r.cfg.SASL.Assertion.Lifetime = r.seconds(k, v) },
-		assertion + "claim.nbf.seconds":      func(r *javaReader, k, v string) { r.cfg.SASL.Assertion.Backdate = r.seconds(k, v) },
-		assertion + "claim.jti.include":      (*javaReader).noEffect, // every assertion has an ID
+		assertion + "file":                   func(r *reader, _, v string) { r.cfg.SASL.Assertion.File = v },
+		assertion + "private.key.file":       func(r *reader, _, v string) { r.cfg.SASL.Assertion.KeyFile = v },
+		assertion + "private.key.passphrase": func(r *reader, k, _ string) { r.cfg.SASL.Assertion.KeyPassword = r.secret(k) },
+		assertion + "algorithm":              func(r *reader, _, v string) { r.cfg.SASL.Assertion.Algorithm = v },
+		assertion + "template.file":          func(r *reader, _, v string) { r.cfg.SASL.Assertion.TemplateFile = v },
+		assertion + "claim.iss":              func(r *reader, _, v string) { r.cfg.SASL.Assertion.Issuer = v },
+		assertion + "claim.sub":              func(r *reader, _, v string) { r.cfg.SASL.Assertion.Subject = v },
+		assertion + "claim.aud":              func(r *reader, _, v string) { r.cfg.SASL.Assertion.Audience = v },
+		assertion + "claim.exp.seconds":      func(r *reader, k, v string) { r.cfg.SASL.Assertion.Lifetime = r.seconds(k, v) },
+		assertion + "claim.nbf.seconds":      func(r *reader, k, v string) { r.cfg.SASL.Assertion.Backdate = r.seconds(k, v) },
+		assertion + "claim.jti.include":      (*reader).noEffect, // every assertion has an ID
 
-		"sasl.kerberos.service.name":               func(r *javaReader, _, v string) { r.serviceName = v },
-		"sasl.kerberos.kinit.cmd":                  (*javaReader).noEffect, // tickets always come from the keytab
-		"sasl.kerberos.min.time.before.relogin":    (*javaReader).noEffect,
-		"sasl.kerberos.ticket.renew.jitter":        (*javaReader).noEffect,
-		"sasl.kerberos.ticket.renew.window.factor": (*javaReader).noEffect,
+		"sasl.kerberos.service.name":               func(r *reader, _, v string) { r.serviceName = v },
+		"sasl.kerberos.kinit.cmd":                  (*reader).noEffect, // tickets always come from the keytab
+		"sasl.kerberos.min.time.before.relogin":    (*reader).noEffect,
+		"sasl.kerberos.ticket.renew.jitter":        (*reader).noEffect,
+		"sasl.kerberos.ticket.renew.window.factor": (*reader).noEffect,
 	}
 }
 
 // noEffect accepts a key that only tunes Java's implementation.
-func (r *javaReader) noEffect(key, _ string) { r.cfg.Ignored = append(r.cfg.Ignored, key) }
+func (r *reader) noEffect(key, _ string) { r.cfg.Ignored = append(r.cfg.Ignored, key) }
 
-func (r *javaReader) seconds(key, value string) time.Duration {
+func (r *reader) seconds(key, value string) time.Duration {
 	seconds, err := strconv.ParseUint(value, 10, 31)
 	if err != nil {
 		r.addError(key, value, "is not a number of seconds", "example: 300")
@@ -51,7 +53,7 @@ func (r *javaReader) seconds(key, value string) time.Duration {
 func SimpleName(class string) string { return class[strings.LastIndexByte(class, '.')+1:] }
 
 // retriever reads sasl.oauthbearer.jwt.retriever.class.
-func (r *javaReader) retriever(key, class string) {
+func (r *reader) retriever(key, class string) {
 	switch SimpleName(class) {
 	case "DefaultJwtRetriever", "ClientCredentialsJwtRetriever", "FileJwtRetriever": // the other keys select the same behavior
 	case "JwtBearerJwtRetriever":
@@ -76,7 +78,7 @@ const (
 )
 
 // callbackHandler reads a callback handler class. This package implements the behavior of the well-known classes.
-func (r *javaReader) callbackHandler(key, class string) {
+func (r *reader) callbackHandler(key, class string) {
 	switch SimpleName(class) {
 	case "":
 	case "OAuthBearerLoginCallbackHandler", "JaasClientOauthLoginCallbackHandler": // Kafka and Strimzi
@@ -84,29 +86,29 @@ func (r *javaReader) callbackHandler(key, class string) {
 	case "IAMClientCallbackHandler", "IAMOAuthBearerLoginCallbackHandler":
 		r.handler = handlerAWS
 	case "GcpLoginCallbackHandler":
-		r.handler = providerGoogle
+		r.handler = cluster.ProviderGoogle
 	case "KafkaOAuth2AuthenticateCallbackHandler", "AzureManagedIdentityCallbackHandler", "AzureEntraLoginCallbackHandler":
-		r.handler = providerAzure // Spring Cloud Azure, Conduktor and Kafbat
+		r.handler = cluster.ProviderAzure // Spring Cloud Azure, Conduktor and Kafbat
 	default:
 		r.addError(key, printableClass(class), "Java classes cannot be loaded", "docs/guides/security.md lists the classes that have an equivalent")
 	}
 }
 
 // selectLogin applies the callback handler, which decides the options that the login module accepts.
-func (r *javaReader) selectLogin() {
+func (r *reader) selectLogin() {
 	s := &r.cfg.SASL
 	switch {
-	case r.handler == handlerAWS && s.Mechanism == mechanismOAuth:
-		s.Mechanism = mechanismMSK
-	case r.handler == providerGoogle, r.handler == providerAzure:
+	case r.handler == handlerAWS && s.Mechanism == cluster.MechanismOAuth:
+		s.Mechanism = cluster.MechanismMSK
+	case r.handler == cluster.ProviderGoogle, r.handler == cluster.ProviderAzure:
 		s.Provider = r.handler
 	}
 }
 
 // finishLogin applies the rules of the Java client that involve both the properties and the login module.
-func (r *javaReader) finishLogin() {
+func (r *reader) finishLogin() {
 	s := &r.cfg.SASL
-	if s.Mechanism == mechanismKerberos { // templates often set the service name for every mechanism
+	if s.Mechanism == cluster.MechanismKerberos { // templates often set the service name for every mechanism
 		s.ServiceName = cmp.Or(s.ServiceName, r.serviceName)
 	}
 	if r.handler == handlerEndpoint && s.Mechanism != "" && s.TokenEndpoint == "" && s.TokenFile == "" && s.Token == "" {
@@ -115,17 +117,17 @@ func (r *javaReader) finishLogin() {
 	// An assertion file takes precedence over a private key, and both over a client secret (KIP-1258).
 	switch a := s.Assertion; {
 	case a.File != "":
-		s.Assertion = Assertion{File: a.File, BearerGrant: a.BearerGrant}
+		s.Assertion = cluster.Assertion{File: a.File, BearerGrant: a.BearerGrant}
 		s.ClientSecret = ""
 	case a.KeyFile != "":
 		s.ClientSecret = ""
 	case s.ClientSecret != "" && !a.BearerGrant:
-		s.Assertion = Assertion{}
+		s.Assertion = cluster.Assertion{}
 	}
 }
 
 // readKerberos applies an option of Krb5LoginModule. It returns false if the option is not supported.
-func readKerberos(s *SASL, o option) bool {
+func readKerberos(s *cluster.SASL, o option) bool {
 	switch o.name {
 	case "principal":
 		s.Principal = o.value
@@ -143,7 +145,7 @@ func readKerberos(s *SASL, o option) bool {
 }
 
 // readAWS applies an option of the aws-msk-iam-auth library. It returns false if the option is not supported.
-func readAWS(s *SASL, o option) bool {
+func readAWS(s *cluster.SASL, o option) bool {
 	javaOnly := []string{"awsDebugCreds", "awsMaxRetries", "awsMaxBackOffTimeMs"} // these options only tune the Java library
 	return slices.Contains(javaOnly, o.name) || o.assign(map[string]*string{
 		"awsProfileName":     &s.Profile,

@@ -1,4 +1,4 @@
-package cluster
+package admin
 
 import (
 	"context"
@@ -9,12 +9,15 @@ import (
 	"strconv"
 
 	"github.com/IBM/sarama"
+
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 )
 
 // TopicConfigs returns the effective configs of the topics, including broker defaults. Sensitive configs are omitted.
 // If some topics fail, it returns the other topics together with the error.
-func (a *Admin) TopicConfigs(ctx context.Context, topics ...string) (map[string]map[string]string, error) {
-	configs, failed := a.DescribeTopicConfigs(ctx, nil, topics...)
+func (c *Client) TopicConfigs(ctx context.Context, topics ...string) (map[string]map[string]string, error) {
+	configs, failed := c.DescribeTopicConfigs(ctx, nil, topics...)
 	var errs []error
 	for _, topic := range topics {
 		errs = append(errs, failed[topic])
@@ -25,10 +28,10 @@ func (a *Admin) TopicConfigs(ctx context.Context, topics ...string) (map[string]
 
 // DescribeTopicConfigs returns the effective values of the named configs, or of all configs if names is nil. Every
 // topic appears in exactly one of the two maps, so that the error of one topic does not affect the others.
-func (a *Admin) DescribeTopicConfigs(ctx context.Context, names []string, topics ...string) (
+func (c *Client) DescribeTopicConfigs(ctx context.Context, names []string, topics ...string) (
 	configs map[string]map[string]string, failed map[string]error,
 ) {
-	settings, failed := a.DescribeTopicSettings(ctx, names, topics...)
+	settings, failed := c.DescribeTopicSettings(ctx, names, topics...)
 	configs = make(map[string]map[string]string, len(settings))
 	for topic, s := range settings {
 		configs[topic] = s.Effective
@@ -37,13 +40,13 @@ func (a *Admin) DescribeTopicConfigs(ctx context.Context, names []string, topics
 }
 
 // DescribeTopicSettings is like DescribeTopicConfigs, but also returns which configs are set on the topics themselves.
-func (a *Admin) DescribeTopicSettings(ctx context.Context, names []string, topics ...string) (
+func (c *Client) DescribeTopicSettings(ctx context.Context, names []string, topics ...string) (
 	configs map[string]TopicSettings, failed map[string]error,
 ) {
 	configs = map[string]TopicSettings{}
 	failed = map[string]error{}
 	for chunk := range slices.Chunk(topics, maxTopicsPerDescribe) {
-		a.describeTopicSettings(ctx, names, chunk, configs, failed)
+		c.describeTopicSettings(ctx, names, chunk, configs, failed)
 	}
 	return configs, failed
 }
@@ -52,16 +55,16 @@ func (a *Admin) DescribeTopicSettings(ctx context.Context, names []string, topic
 const maxTopicsPerDescribe = 500
 
 // describeTopicSettings sends one request, and adds each topic to configs or to failed.
-func (a *Admin) describeTopicSettings(ctx context.Context, names, topics []string, configs map[string]TopicSettings, failed map[string]error) {
+func (c *Client) describeTopicSettings(ctx context.Context, names, topics []string, configs map[string]TopicSettings, failed map[string]error) {
 	resources := make([]*sarama.ConfigResource, 0, len(topics))
 	for _, topic := range topics {
 		resources = append(resources, &sarama.ConfigResource{Type: sarama.TopicResource, Name: topic, ConfigNames: names})
 	}
-	results, err := do(ctx, a, "describe topic configs", func(s *session) ([]*sarama.ConfigResourceResult, error) {
+	results, err := do(ctx, c, "describe topic configs", func(s *session) ([]*sarama.ConfigResourceResult, error) {
 		return s.admin.DescribeConfigs(resources, sarama.DescribeConfigsOptions{})
 	})
 	if err == nil {
-		err = fmt.Errorf("describe topic configs on %s: %w", a.cfg.Label(), sarama.ErrIncompleteResponse)
+		err = fmt.Errorf("describe topic configs on %s: %w", c.cfg.Label(), sarama.ErrIncompleteResponse)
 	}
 	for _, topic := range topics {
 		failed[topic] = err
@@ -69,8 +72,8 @@ func (a *Admin) describeTopicSettings(ctx context.Context, names, topics []strin
 	for _, result := range results {
 		values, err := settingsOf(result)
 		if err != nil {
-			failed[result.Name] = fmt.Errorf("describe topic configs on %s: %w", a.cfg.Label(),
-				withKafkaNames(a.denied(TopicACL("DescribeConfigs", result.Name), err)))
+			failed[result.Name] = fmt.Errorf("describe topic configs on %s: %w", c.cfg.Label(),
+				withKafkaNames(c.denied(cluster.TopicACL("DescribeConfigs", result.Name), err)))
 			continue
 		}
 		configs[result.Name] = values
@@ -113,10 +116,10 @@ const Inherit = "\x00inherit"
 
 // AlterTopicConfigs sets configs, given by topic and key, and leaves all other configs unchanged. It returns the errors
 // by topic. The broker applies either all changes of a topic or none. With validateOnly, nothing is changed.
-func (a *Admin) AlterTopicConfigs(ctx context.Context, changes map[string]map[string]string, validateOnly bool) map[string]error {
+func (c *Client) AlterTopicConfigs(ctx context.Context, changes map[string]map[string]string, validateOnly bool) map[string]error {
 	failed := map[string]error{}
 	for topics := range slices.Chunk(slices.Sorted(maps.Keys(changes)), maxTopicsPerRequest) {
-		results, err := do(ctx, a, "alter topic configs", func(s *session) (map[string]error, error) {
+		results, err := do(ctx, c, "alter topic configs", func(s *session) (map[string]error, error) {
 			return s.alterTopicConfigs(topics, changes, validateOnly)
 		})
 		for _, topic := range topics {
@@ -124,8 +127,8 @@ func (a *Admin) AlterTopicConfigs(ctx context.Context, changes map[string]map[st
 			case err != nil:
 				failed[topic] = err
 			case results[topic] != nil:
-				failed[topic] = fmt.Errorf("alter the configs of topic %s on %s: %w", topic, a.cfg.Label(),
-					withKafkaNames(a.denied(TopicACL("AlterConfigs", topic), results[topic])))
+				failed[topic] = fmt.Errorf("alter the configs of topic %s on %s: %w", topic, c.cfg.Label(),
+					withKafkaNames(c.denied(cluster.TopicACL("AlterConfigs", topic), results[topic])))
 			}
 		}
 	}
@@ -202,14 +205,14 @@ func (s *session) replaceTopicConfigs(topic string, changes map[string]string, v
 }
 
 // SetTopicConfig sets one topic config and leaves the others unchanged.
-func (a *Admin) SetTopicConfig(ctx context.Context, topic, key, value string) error {
-	return a.AlterTopicConfigs(ctx, map[string]map[string]string{topic: {key: value}}, false)[topic]
+func (c *Client) SetTopicConfig(ctx context.Context, topic, key, value string) error {
+	return c.AlterTopicConfigs(ctx, map[string]map[string]string{topic: {key: value}}, false)[topic]
 }
 
 // BrokerConfig returns the configs of the first broker that responds, such as min.insync.replicas and
 // message.max.bytes. Sensitive configs are omitted.
-func (a *Admin) BrokerConfig(ctx context.Context) (map[string]string, error) {
-	return do(ctx, a, "describe broker configs", func(s *session) (map[string]string, error) {
+func (c *Client) BrokerConfig(ctx context.Context) (map[string]string, error) {
+	return do(ctx, c, "describe broker configs", func(s *session) (map[string]string, error) {
 		brokers, _, err := s.admin.DescribeCluster()
 		if err != nil {
 			return nil, err
@@ -218,8 +221,8 @@ func (a *Admin) BrokerConfig(ctx context.Context) (map[string]string, error) {
 		for _, broker := range brokers {
 			var settings map[string]string
 			settings, err = s.brokerSettings(broker.ID())
-			if err == nil || Classify(err) == Authorization { // all brokers have the same ACLs
-				return settings, a.denied(ACLOnCluster("DescribeConfigs"), err)
+			if err == nil || errclass.Of(err) == errclass.Authorization { // all brokers have the same ACLs
+				return settings, c.denied(cluster.ACLOnCluster("DescribeConfigs"), err)
 			}
 		}
 		return nil, err

@@ -1,12 +1,21 @@
-package cluster
+package admin
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
+	"github.com/causeway-mirror/causeway/internal/kafka/javaprops"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
+)
+
+const (
+	plainModule = "org.apache.kafka.common.security.plain.PlainLoginModule required "
+	scramModule = "org.apache.kafka.common.security.scram.ScramLoginModule required "
+	oauthModule = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required "
 )
 
 // startSecure starts a broker that accepts all four SASL mechanisms over TLS.
@@ -34,14 +43,14 @@ func TestRealBrokers(t *testing.T) {
 				"SCRAM-SHA-512": scramModule + `username="` + secure.User + `" password="` + secure.Password + `";`,
 				"OAUTHBEARER":   oauthModule + `unsecuredLoginStringClaim_sub="bob";`,
 			} {
-				cfg, err := FromProperties("real", map[string]string{
+				cfg, err := javaprops.ToConfig("real", map[string]string{
 					"security.protocol": "SASL_SSL", "sasl.mechanism": mechanism, "sasl.jaas.config": jaas,
 					"ssl.truststore.type": "PEM", "ssl.truststore.location": secure.CAFile,
 				})
 				require.NoError(t, err)
 				cfg.Bootstrap = secure.Bootstrap
-				administer(t, newAdmin(t, cfg), "made-with-"+mechanism)
-				ping, err := cfg.probe(secure.Bootstrap[0])(t.Context())
+				administer(t, newClient(t, cfg), "made-with-"+mechanism)
+				ping, err := cfg.Probe(secure.Bootstrap[0])(t.Context())
 				require.NoError(t, err)
 				for range 3 {
 					_, err = ping()
@@ -49,48 +58,48 @@ func TestRealBrokers(t *testing.T) {
 				}
 			}
 			for _, mechanism := range []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"} {
-				_, err := newAdmin(t, Config{
-					Name: "real", Bootstrap: secure.Bootstrap, TLS: TLS{CAFile: secure.CAFile, CertFile: secure.CertFile, KeyFile: secure.KeyFile},
-					SASL: SASL{Mechanism: mechanism, Username: secure.User, Password: "wr0ng"},
+				_, err := newClient(t, cluster.Config{
+					Name: "real", Bootstrap: secure.Bootstrap, TLS: cluster.TLS{CAFile: secure.CAFile, CertFile: secure.CertFile, KeyFile: secure.KeyFile},
+					SASL: cluster.SASL{Mechanism: mechanism, Username: secure.User, Password: "wr0ng"},
 				}).BrokerConfig(t.Context())
-				require.Equal(t, Authentication, Classify(err), "%v", err)
+				require.Equal(t, errclass.Authentication, errclass.Of(err), "%v", err)
 				require.NotContains(t, err.Error(), "wr0ng")
 			}
-			_, err := newAdmin(t, Config{Name: "real", Bootstrap: secure.Bootstrap, TLS: TLS{CAFile: secure.CAFile}, SASL: SASL{Mechanism: "OAUTHBEARER", Token: "a.b.c"}}).BrokerConfig(t.Context())
-			require.Equal(t, Authentication, Classify(err), "%v", err)
+			_, err := newClient(t, cluster.Config{Name: "real", Bootstrap: secure.Bootstrap, TLS: cluster.TLS{CAFile: secure.CAFile}, SASL: cluster.SASL{Mechanism: "OAUTHBEARER", Token: "a.b.c"}}).BrokerConfig(t.Context())
+			require.Equal(t, errclass.Authentication, errclass.Of(err), "%v", err)
 		})
 	}
 }
 
-// administer exercises the topic and config methods of Admin.
-func administer(t *testing.T, admin *Admin, topic string) {
+// administer exercises the topic and config methods of Client.
+func administer(t *testing.T, client *Client, topic string) {
 	t.Helper()
 	ctx := t.Context()
 	spec := TopicSpec{Name: topic, Partitions: 2, ReplicationFactor: -1, Configs: map[string]string{"compression.type": "producer", "max.message.bytes": "4242"}}
-	require.NoError(t, admin.CreateTopic(ctx, spec))
-	require.NoError(t, admin.CreateTopic(ctx, spec))
-	require.NoError(t, errorOf(admin.CreatePartitions(ctx, topic, 3)))
-	require.NoError(t, errorOf(admin.CreatePartitions(ctx, topic, 3)))
-	require.NoError(t, errorOf(admin.CreatePartitions(ctx, topic, 2)))
+	require.NoError(t, client.CreateTopic(ctx, spec))
+	require.NoError(t, client.CreateTopic(ctx, spec))
+	require.NoError(t, errorOf(client.CreatePartitions(ctx, topic, 3)))
+	require.NoError(t, errorOf(client.CreatePartitions(ctx, topic, 3)))
+	require.NoError(t, errorOf(client.CreatePartitions(ctx, topic, 2)))
 	testkit.AwaitTrue(t, func() bool {
-		topics, err := partitionCounts(ctx, admin)
+		topics, err := partitionCounts(ctx, client)
 		return err == nil && topics[topic] == 3
 	})
-	configs, err := admin.TopicConfigs(ctx, topic)
+	configs, err := client.TopicConfigs(ctx, topic)
 	require.NoError(t, err)
 	require.Equal(t, "4242", configs[topic]["max.message.bytes"])
 	require.Equal(t, "CreateTime", configs[topic]["message.timestamp.type"])
-	broker, err := admin.BrokerConfig(ctx)
+	broker, err := client.BrokerConfig(ctx)
 	require.NoError(t, err)
 	for _, key := range []string{"min.insync.replicas", "message.max.bytes", "producer.id.expiration.ms", "compression.type", "log.message.timestamp.type"} {
 		require.NotEmpty(t, broker[key], key)
 	}
 
-	require.Equal(t, NotFound, Classify(errorOf(admin.CreatePartitions(ctx, "nosuch", 2))))
-	_, err = admin.TopicConfigs(ctx, "nosuch")
-	require.Equal(t, NotFound, Classify(err), "%v", err)
-	require.Equal(t, Invalid, Classify(admin.CreateTopic(ctx, TopicSpec{Name: "in valid", Partitions: 1, ReplicationFactor: 1})))
-	require.Equal(t, Invalid, Classify(admin.CreateTopic(ctx, TopicSpec{Name: "wide", Partitions: 1, ReplicationFactor: 9})))
-	err = admin.CreateTopic(ctx, TopicSpec{Name: "odd", Partitions: 1, ReplicationFactor: 1, Configs: map[string]string{"no.such": "1"}})
-	require.Equal(t, Invalid, Classify(err), "%v", err)
+	require.Equal(t, errclass.NotFound, errclass.Of(errorOf(client.CreatePartitions(ctx, "nosuch", 2))))
+	_, err = client.TopicConfigs(ctx, "nosuch")
+	require.Equal(t, errclass.NotFound, errclass.Of(err), "%v", err)
+	require.Equal(t, errclass.Invalid, errclass.Of(client.CreateTopic(ctx, TopicSpec{Name: "in valid", Partitions: 1, ReplicationFactor: 1})))
+	require.Equal(t, errclass.Invalid, errclass.Of(client.CreateTopic(ctx, TopicSpec{Name: "wide", Partitions: 1, ReplicationFactor: 9})))
+	err = client.CreateTopic(ctx, TopicSpec{Name: "odd", Partitions: 1, ReplicationFactor: 1, Configs: map[string]string{"no.such": "1"}})
+	require.Equal(t, errclass.Invalid, errclass.Of(err), "%v", err)
 }

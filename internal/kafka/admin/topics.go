@@ -1,4 +1,4 @@
-package cluster
+package admin
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 )
 
 // TopicSpec is a topic to be created.
@@ -26,24 +27,24 @@ type TopicSpec struct {
 
 // CreateTopic creates a topic. It succeeds if the topic already exists, regardless of its settings, because two workers
 // may create the same topic concurrently.
-func (a *Admin) CreateTopic(ctx context.Context, spec TopicSpec) error {
-	return a.CreateTopics(ctx, spec)[spec.Name]
+func (c *Client) CreateTopic(ctx context.Context, spec TopicSpec) error {
+	return c.CreateTopics(ctx, spec)[spec.Name]
 }
 
 // CreateTopics is like CreateTopic, but batches many topics into each request. It returns the errors by topic name. The
 // names must be unique.
-func (a *Admin) CreateTopics(ctx context.Context, specs ...TopicSpec) map[string]error {
-	return a.createTopics(ctx, "create topic", specs, false)
+func (c *Client) CreateTopics(ctx context.Context, specs ...TopicSpec) map[string]error {
+	return c.createTopics(ctx, "create topic", specs, false)
 }
 
 // DeleteTopic starts the deletion of a topic. It succeeds if the topic does not exist.
-func (a *Admin) DeleteTopic(ctx context.Context, topic string) error {
-	_, err := do(ctx, a, "delete topic "+topic, func(s *session) (struct{}, error) {
+func (c *Client) DeleteTopic(ctx context.Context, topic string) error {
+	_, err := do(ctx, c, "delete topic "+topic, func(s *session) (struct{}, error) {
 		err := s.admin.DeleteTopic(topic)
 		if errors.Is(err, sarama.ErrUnknownTopicOrPartition) {
 			err = nil
 		}
-		return struct{}{}, a.denied(TopicACL("Delete", topic), err)
+		return struct{}{}, c.denied(cluster.TopicACL("Delete", topic), err)
 	})
 	return err
 }
@@ -55,7 +56,7 @@ const (
 	maxPartitionsPerRequest = 2000
 )
 
-func (a *Admin) createTopics(ctx context.Context, operation string, specs []TopicSpec, validateOnly bool) map[string]error {
+func (c *Client) createTopics(ctx context.Context, operation string, specs []TopicSpec, validateOnly bool) map[string]error {
 	failed := map[string]error{}
 	for len(specs) > 0 {
 		details := map[string]*sarama.TopicDetail{}
@@ -68,14 +69,14 @@ func (a *Admin) createTopics(ctx context.Context, operation string, specs []Topi
 			details[specs[0].Name] = specs[0].detail()
 			specs = specs[1:]
 		}
-		topicErrs, err := do(ctx, a, operation, func(s *session) (map[string]error, error) { return s.createTopics(details, validateOnly) })
+		topicErrs, err := do(ctx, c, operation, func(s *session) (map[string]error, error) { return s.createTopics(details, validateOnly) })
 		for name := range details {
 			switch {
 			case err != nil:
 				failed[name] = fmt.Errorf("topic %s: %w", name, err)
 			case topicErrs[name] != nil:
-				failed[name] = fmt.Errorf("%s %s on %s: %w", operation, name, a.cfg.Label(),
-					withKafkaNames(a.denied(TopicACL("Create", name), topicErrs[name])))
+				failed[name] = fmt.Errorf("%s %s on %s: %w", operation, name, c.cfg.Label(),
+					withKafkaNames(c.denied(cluster.TopicACL("Create", name), topicErrs[name])))
 			}
 		}
 	}
@@ -96,27 +97,27 @@ func (s TopicSpec) detail() *sarama.TopicDetail {
 
 // CreatePartitions increases a topic's partition count to count. It succeeds without a change if the topic already has
 // at least that many partitions, and added is then false.
-func (a *Admin) CreatePartitions(ctx context.Context, topic string, count int32) (added bool, err error) {
-	return a.createPartitions(ctx, "create partitions of", topic, count, false)
+func (c *Client) CreatePartitions(ctx context.Context, topic string, count int32) (added bool, err error) {
+	return c.createPartitions(ctx, "create partitions of", topic, count, false)
 }
 
 // TryPartitions checks whether CreatePartitions would succeed, without creating anything (KIP-195, validate only).
-func (a *Admin) TryPartitions(ctx context.Context, topic string, count int32) error {
-	_, err := a.createPartitions(ctx, "validate adding partitions to", topic, count, true)
+func (c *Client) TryPartitions(ctx context.Context, topic string, count int32) error {
+	_, err := c.createPartitions(ctx, "validate adding partitions to", topic, count, true)
 	return err
 }
 
-func (a *Admin) createPartitions(
+func (c *Client) createPartitions(
 	ctx context.Context, operation, topic string, count int32, validateOnly bool,
 ) (added bool, err error) {
 	attempts := 0
-	return do(ctx, a, operation+" "+topic, func(s *session) (bool, error) {
+	return do(ctx, c, operation+" "+topic, func(s *session) (bool, error) {
 		attempts++
 		err := s.admin.CreatePartitions(topic, count, nil, validateOnly)
-		if errors.Is(err, sarama.ErrInvalidPartitions) && s.hasPartitions(ctx, topic, count, a.metadataDelay) {
+		if errors.Is(err, sarama.ErrInvalidPartitions) && s.hasPartitions(ctx, topic, count, c.metadataDelay) {
 			return attempts > 1, nil // the response to an earlier attempt may have been lost
 		}
-		return err == nil, a.denied(TopicACL("Alter", topic), err)
+		return err == nil, c.denied(cluster.TopicACL("Alter", topic), err)
 	})
 }
 
@@ -165,17 +166,8 @@ func (s *session) hasPartitions(ctx context.Context, topic string, count int32, 
 }
 
 // TryTopics checks whether CreateTopics would succeed, without creating anything (KIP-4, validate only).
-func (a *Admin) TryTopics(ctx context.Context, specs ...TopicSpec) map[string]error {
-	return a.createTopics(ctx, "try to create topic", specs, true)
-}
-
-// RejectionReason returns the broker's error code and message for a rejected topic. It removes the text that Admin adds
-// to the error. It returns any other error unchanged.
-func RejectionReason(err error) error {
-	if rejected, ok := errors.AsType[*sarama.TopicError](err); ok {
-		return withKafkaNames(rejected)
-	}
-	return err
+func (c *Client) TryTopics(ctx context.Context, specs ...TopicSpec) map[string]error {
+	return c.createTopics(ctx, "try to create topic", specs, true)
 }
 
 // adaptToBroker prepares a CreateTopics request for an old controller. Before version 4 of the request (Kafka 2.4,

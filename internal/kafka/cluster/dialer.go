@@ -3,61 +3,70 @@ package cluster
 import (
 	"context"
 	"encoding/binary"
-	"fmt"
+	"errors"
 	"io"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/network"
 )
 
-// sessionDialer opens the connections of one session. It tracks them so that abort can close them all.
-type sessionDialer struct {
+// Dialer opens connections that have completed the TLS handshake and the SASL login, for a client that does neither
+// itself. It tracks the connections, so that Abort can close them all.
+type Dialer struct {
 	cfg       Config
-	ctx       context.Context //nolint:containedctx // sarama passes no context to its dialer; abort cancels this one
-	mechanism Mechanism       // nil without SASL; set before the first Dial
+	ctx       context.Context //nolint:containedctx // sarama passes no context to its dialer; Abort cancels this one
+	mechanism Mechanism       // nil without SASL
 
 	mu      sync.Mutex // guards the fields below
-	open    map[*sessionConn]struct{}
+	open    map[*trackedConn]struct{}
 	aborted bool
 	// expires is when the first SASL session that Dial opened is about to end. sarama cannot renew those sessions,
-	// so the Admin replaces all connections before its next call.
+	// so the admin client replaces all connections before its next call.
 	expires time.Time
 
 	cancel context.CancelFunc
 }
 
-// newSessionDialer returns a dialer that inherits the values of ctx, but not its cancellation.
-func newSessionDialer(ctx context.Context, cfg Config) *sessionDialer {
-	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	return &sessionDialer{cfg: cfg, ctx: ctx, open: map[*sessionConn]struct{}{}, cancel: cancel}
-}
-
-// Dial opens a connection for sarama.
-func (l *sessionDialer) Dial(_, address string) (net.Conn, error) {
-	conn, err := l.cfg.Dial(l.ctx, address)
+// NewDialer returns a dialer that inherits the values of ctx, but not its cancellation.
+func NewDialer(ctx context.Context, cfg Config) (*Dialer, error) {
+	mechanism, err := cfg.Mechanism()
 	if err != nil {
 		return nil, err
 	}
-	tracked := &sessionConn{
-		Conn:   &explainingConn{Conn: conn, cfg: l.cfg, address: address, stage: StageAPIVersions},
-		dialer: l,
+
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	return &Dialer{cfg: cfg, ctx: ctx, mechanism: mechanism, open: map[*trackedConn]struct{}{}, cancel: cancel}, nil
+}
+
+// Dial opens a connection. It implements the proxy.Dialer that sarama uses.
+func (d *Dialer) Dial(_, address string) (net.Conn, error) {
+	conn, err := d.cfg.Dial(d.ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	tracked := &trackedConn{
+		Conn:   &explainingConn{Conn: conn, cfg: d.cfg, address: address, stage: StageAPIVersions},
+		dialer: d,
 		socket: network.SocketOf(conn),
 	}
-	if err := l.logIn(l.ctx, tracked, address); err != nil {
+	if err := d.logIn(d.ctx, tracked, address); err != nil {
 		_ = conn.Close()
 		return nil, err
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.aborted {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.aborted {
 		_ = conn.Close()
 		return nil, net.ErrClosed
 	}
-	l.open[tracked] = struct{}{}
+	d.open[tracked] = struct{}{}
 	return tracked, nil
 }
 
@@ -69,8 +78,8 @@ const (
 )
 
 // logIn authenticates a new connection before sarama gets it.
-func (l *sessionDialer) logIn(ctx context.Context, conn net.Conn, address string) error {
-	if l.mechanism == nil {
+func (d *Dialer) logIn(ctx context.Context, conn net.Conn, address string) error {
+	if d.mechanism == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
@@ -78,12 +87,12 @@ func (l *sessionDialer) logIn(ctx context.Context, conn net.Conn, address string
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
 	started := time.Now()
 	var versions kmsg.ApiVersionsResponse
-	if err := l.roundTrip(conn, &kmsg.ApiVersionsRequest{}, &versions); err != nil {
+	if err := d.roundTrip(conn, &kmsg.ApiVersionsRequest{}, &versions); err != nil {
 		return err
 	}
 	lifetime, err := Login{
-		SASL:      l.cfg.SASL,
-		Mechanism: l.mechanism,
+		SASL:      d.cfg.SASL,
+		Mechanism: d.mechanism,
 		Address:   address,
 		MaxVersion: func(key int16) int16 {
 			for _, api := range versions.ApiKeys {
@@ -95,20 +104,20 @@ func (l *sessionDialer) logIn(ctx context.Context, conn net.Conn, address string
 		},
 		Call: func(_ context.Context, request kmsg.Request) (kmsg.Response, error) {
 			response := request.ResponseKind()
-			return response, l.roundTrip(conn, request, response)
+			return response, d.roundTrip(conn, request, response)
 		},
 	}.Run(ctx)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if due := started.Add(lifetime / 5 * 4); lifetime > 0 && (l.expires.IsZero() || due.Before(l.expires)) {
-		l.expires = due
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if due := started.Add(lifetime / 5 * 4); lifetime > 0 && (d.expires.IsZero() || due.Before(d.expires)) {
+		d.expires = due
 	}
 	return err
 }
 
 // roundTrip sends one request of the login, or a ping, and reads its response.
-func (l *sessionDialer) roundTrip(conn net.Conn, request kmsg.Request, response kmsg.Response) error {
-	format := kmsg.NewRequestFormatter(kmsg.FormatterClientID(l.cfg.EffectiveClientID()))
+func (d *Dialer) roundTrip(conn net.Conn, request kmsg.Request, response kmsg.Response) error {
+	format := kmsg.NewRequestFormatter(kmsg.FormatterClientID(d.cfg.EffectiveClientID()))
 	if _, err := conn.Write(format.AppendRequest(nil, request, 0)); err != nil {
 		return err
 	}
@@ -127,34 +136,34 @@ func (l *sessionDialer) roundTrip(conn net.Conn, request kmsg.Request, response 
 	return response.ReadFrom(body)
 }
 
-// abort closes all connections and makes later dials fail. It is idempotent.
-func (l *sessionDialer) abort() {
-	l.cancel()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.aborted = true
-	for tracked := range l.open {
+// Abort closes all connections and makes later dials fail. It is idempotent.
+func (d *Dialer) Abort() {
+	d.cancel()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.aborted = true
+	for tracked := range d.open {
 		_ = tracked.Conn.Close()
 	}
-	clear(l.open)
+	clear(d.open)
 }
 
-// broken reports whether the connections must be replaced, because abort was called or a SASL session is about to end.
-func (l *sessionDialer) broken() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.aborted || (!l.expires.IsZero() && time.Now().After(l.expires))
+// Broken reports whether the connections must be replaced, because Abort was called or a SASL session is about to end.
+func (d *Dialer) Broken() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.aborted || (!d.expires.IsZero() && time.Now().After(d.expires))
 }
 
-// sessionConn is a connection that a sessionDialer tracks.
-type sessionConn struct {
+// trackedConn is a connection that a Dialer tracks.
+type trackedConn struct {
 	net.Conn
-	dialer *sessionDialer
+	dialer *Dialer
 	socket *network.Socket // nil without Config.Monitor
 }
 
 // Close closes the connection and stops tracking it.
-func (c *sessionConn) Close() error {
+func (c *trackedConn) Close() error {
 	c.dialer.mu.Lock()
 	delete(c.dialer.open, c)
 	c.dialer.mu.Unlock()
@@ -218,23 +227,29 @@ func (c *explainingConn) explainLocked(err error) error {
 		return c.err
 	}
 	err = c.cfg.ExplainDisconnect(c.stage, err)
-	if !wraps[*DisconnectError](err) {
+	if _, disconnected := errors.AsType[*DisconnectError](err); !disconnected {
 		return err
 	}
 	c.err = &BrokerError{Address: c.address, Err: err}
 	return c.err
 }
 
-// BrokerError is a failure of the admin client's connection to one address.
-type BrokerError struct {
-	Address string
-	Err     error
+// IdleConnectionsRespond pings the connections that have been idle for too long. sarama would wait 30 seconds on
+// a connection that a NAT gateway has forgotten, and a request such as CreateTopics may then have an unknown outcome. No
+// request may be in flight.
+func (d *Dialer) IdleConnectionsRespond() bool {
+	d.mu.Lock()
+	open := slices.Collect(maps.Keys(d.open))
+	d.mu.Unlock()
+	var pings errgroup.Group
+	for _, conn := range open {
+		if conn.socket != nil && conn.socket.Idle() >= d.cfg.Monitor.Config().MaxIdle {
+			pings.Go(func() error {
+				defer time.AfterFunc(d.cfg.Monitor.Config().ResponseTimeout, d.Abort).Stop()
+				_ = conn.SetDeadline(time.Time{}) // sarama's deadline has expired; a failure also fails the request
+				return d.roundTrip(conn, &kmsg.ApiVersionsRequest{}, &kmsg.ApiVersionsResponse{})
+			})
+		}
+	}
+	return pings.Wait() == nil
 }
-
-// Error names the address.
-func (e *BrokerError) Error() string {
-	return fmt.Sprintf("broker %s: %s", e.Address, WithoutAddresses(e.Err))
-}
-
-// Unwrap returns the cause.
-func (e *BrokerError) Unwrap() error { return e.Err }

@@ -1,11 +1,10 @@
-package cluster
+package errclass
 
 import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"os"
@@ -49,19 +48,31 @@ func (c Class) String() string {
 	return names[c]
 }
 
-// Classify returns the class of an error from Admin or from package wire. It returns Other for nil.
-func Classify(err error) Class {
+// ErrUnsupported means that the brokers do not have a request, because of their Kafka version or because they are not
+// Apache Kafka. For example, Kafka 0.10 has no DescribeConfigs.
+var ErrUnsupported = errors.New("the broker does not support this request")
+
+// The error types of package cluster match these errors, which determine their class.
+var (
+	// ErrInvalidConfig has the class Invalid.
+	ErrInvalidConfig = errors.New("invalid connection settings")
+	// ErrLoginFailed has the class Authentication, unless the error also contains a Kafka error code.
+	ErrLoginFailed = errors.New("SASL authentication failed")
+)
+
+// Of returns the class of an error from any of the Kafka clients. It returns Other for nil.
+func Of(err error) Class {
 	if err == nil {
 		return Other
 	}
-	if wraps[*ConfigError](err) {
+	if errors.Is(err, ErrInvalidConfig) {
 		return Invalid
 	}
-	if code, ok := protocolCode(err); ok {
+	if code, ok := Code(err); ok {
 		return classOfCode(code)
 	}
 	switch {
-	case isTLS(err), wraps[*AuthenticationError](err), wraps[*auth.Error](err):
+	case isTLS(err), errors.Is(err, ErrLoginFailed), wraps[*auth.Error](err):
 		return Authentication
 	case wraps[sarama.ConfigurationError](err):
 		return Invalid
@@ -77,8 +88,8 @@ func wraps[E error](err error) bool {
 	return found
 }
 
-// protocolCode finds the Kafka error code in an error from sarama or from the data path's client.
-func protocolCode(err error) (int16, bool) {
+// Code finds the Kafka error code in an error from sarama or from the data path's client.
+func Code(err error) (int16, bool) {
 	if saramaErr, ok := errors.AsType[sarama.KError](err); ok {
 		return int16(saramaErr), true
 	}
@@ -86,7 +97,7 @@ func protocolCode(err error) (int16, bool) {
 		return wireErr.Code, true
 	}
 	// sarama wraps some codes in a way that only errors.Is can match.
-	for code := int16(1); code <= lastCode; code++ {
+	for code := int16(1); code <= MaxCode; code++ {
 		if errors.Is(err, sarama.KError(code)) {
 			return code, true
 		}
@@ -94,8 +105,8 @@ func protocolCode(err error) (int16, bool) {
 	return 0, false
 }
 
-// lastCode is greater than every Kafka error code.
-const lastCode = 150
+// MaxCode is greater than every Kafka error code.
+const MaxCode = 150
 
 // classOfCode returns the class of a Kafka error code. Unlisted codes are Other.
 func classOfCode(code int16) Class {
@@ -147,13 +158,3 @@ func isNetwork(err error) bool {
 
 // unknownTopicID is UNKNOWN_TOPIC_ID (KIP-516), which sarama has no name for.
 const unknownTopicID = 100
-
-// ExplainGroupError adds the usual causes and their remedies to COORDINATOR_NOT_AVAILABLE in the response to a request for
-// a group. Only the brokers' logs have the actual cause. It returns any other err, including nil, unchanged.
-func ExplainGroupError(err error) error {
-	if !errors.Is(err, kerr.CoordinatorNotAvailable) {
-		return err
-	}
-	return fmt.Errorf("the cluster has no group coordinator for the group; if topic __consumer_offsets is missing, start more "+
-		"brokers or lower offsets.topic.replication.factor, and otherwise restore its offline or under-replicated partitions: %w", err)
-}
