@@ -22,7 +22,7 @@ func TestPartitionAddedLaterIsCopiedFromItsStart(t *testing.T) {
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 100})
 	c, stop := start(t, k.Bootstrap(), k.Bootstrap(), t.TempDir(), func(cfg *connector.Config) { cfg.Start = connector.StartLatest })
 	first := route.Partition{Topic: topic}
-	c.Add(first)
+	c.Assignment.Add(first)
 	awaitCopied(t, c, first)
 
 	admin := kadm.NewClient(k.Client(t))
@@ -30,7 +30,7 @@ func TestPartitionAddedLaterIsCopiedFromItsStart(t *testing.T) {
 	require.NoError(t, err)
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 1000, First: 100})
 	added := route.Partition{Topic: topic, Partition: 1}
-	c.Add(added)
+	c.Assignment.Add(added)
 	awaitCopied(t, c, first, added)
 	stop()
 

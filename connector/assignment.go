@@ -2,64 +2,56 @@ package connector
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"maps"
-	"slices"
-	"sync"
-	"time"
 
-	"github.com/causeway-mirror/causeway/connector/topics"
-	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/offsets"
 )
+
+// Assignment adds partitions to this worker and removes them. It implements statemodel.Partitions.
+type Assignment struct {
+	table   *partitionTable
+	claims  *claims
+	drainer *drainer
+}
 
 // Online records this worker as the owner in the partition's checkpoint, and assigns the partition to this worker. It
 // waits only for the checkpoint store; the partition starts in the background. It returns an error only if ctx ends or
 // the store has failed. Online is idempotent.
-func (c *Connector) Online(ctx context.Context, p route.Partition) error {
-	if err := c.claims.claim(ctx, p); err != nil {
+func (a *Assignment) Online(ctx context.Context, p route.Partition) error {
+	if err := a.claims.claim(ctx, p); err != nil {
 		return fmt.Errorf("claim %s: %w", p, err)
 	}
-	c.Add(p)
+	a.Add(p)
 	return nil
 }
 
 // Add assigns partitions to this worker without recording the owner in their checkpoints first. It returns immediately
 // and is idempotent.
-func (c *Connector) Add(parts ...route.Partition) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (a *Assignment) Add(parts ...route.Partition) {
+	a.table.mu.Lock()
+	defer a.table.mu.Unlock()
 	for _, source := range parts {
-		if c.parts[source] == nil {
-			c.parts[source] = newPartition(source, make(chan struct{}))
+		if a.table.parts[source] == nil {
+			a.table.parts[source] = newPartition(source, make(chan struct{}))
 		}
-		c.parts[source].unassigned = false
+		a.table.parts[source].unassigned = false
 	}
-	c.requestStart()
+	a.table.requestStart()
 }
 
 // Offline stops fetching a partition, waits for its in-flight batches, commits its checkpoint, and removes it. After
 // the shutdown timeout, Offline stops waiting and emits an event. It returns an error only if ctx ends; the partition
 // is then still removed in the background. Offline is idempotent.
-func (c *Connector) Offline(ctx context.Context, source route.Partition) error {
-	c.mu.Lock()
-	p := c.parts[source]
+func (a *Assignment) Offline(ctx context.Context, source route.Partition) error {
+	a.table.mu.Lock()
+	p := a.table.parts[source]
 	if p == nil {
-		c.mu.Unlock()
+		a.table.mu.Unlock()
 		return nil
 	}
-	p.unassigned = true
-	c.drainLocked(ctx, p)
-	if p.lane == nil {
-		delete(c.parts, source)
-		close(p.removed)
-		if p.spill != nil {
-			c.drains.Go(func() { c.closeSpill(p) })
-		}
-	}
-	c.mu.Unlock()
+	a.drainer.removeLocked(ctx, p)
+	a.table.mu.Unlock()
+
 	select {
 	case <-p.removed:
 		return nil
@@ -68,28 +60,20 @@ func (c *Connector) Offline(ctx context.Context, source route.Partition) error {
 	}
 }
 
-// Has reports whether a partition is assigned to this worker.
-func (c *Connector) Has(source route.Partition) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	p := c.parts[source]
-	return p != nil && !p.unassigned
-}
-
 // Suspend stops all fetching and sending until Resume is called. It is used while this worker does not know whether it
 // still owns its partitions. It does not block.
-func (c *Connector) Suspend() { c.setSuspended(true) }
+func (a *Assignment) Suspend() { a.setSuspended(true) }
 
 // Resume restarts fetching and sending after Suspend. Before the worker sends a partition's next batch, it checks again
 // which sequence numbers the target already has.
-func (c *Connector) Resume() { c.setSuspended(false) }
+func (a *Assignment) Resume() { a.setSuspended(false) }
 
-func (c *Connector) setSuspended(suspended bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.suspended = suspended
-	for _, p := range c.parts {
-		c.updateSpillHoldLocked(p)
+func (a *Assignment) setSuspended(suspended bool) {
+	a.table.mu.Lock()
+	defer a.table.mu.Unlock()
+	a.table.suspended = suspended
+	for _, p := range a.table.parts {
+		a.table.updateSpillHoldLocked(p)
 		switch {
 		case p.lane == nil:
 		case suspended:
@@ -100,157 +84,5 @@ func (c *Connector) setSuspended(suspended bool) {
 	}
 }
 
-// SourceTopics returns the source topics that have a partition on this worker.
-func (c *Connector) SourceTopics() map[string]bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	names := map[string]bool{}
-	for p := range c.parts {
-		names[p.Topic] = true
-	}
-	return names
-}
-
-// topicAssignment groups the source topics of this worker by their target topics. It omits source topics whose target
-// topic is not known yet.
-func (c *Connector) topicAssignment() topics.Assignment {
-	targetOf := map[string]string{}
-	a := topics.Assignment{Groups: topics.Groups{}, Reports: map[string]bool{}}
-	c.mu.Lock()
-	for _, p := range c.parts {
-		if target := p.target.Topic; target != "" {
-			targetOf[p.source.Topic] = target
-			a.Reports[target] = a.Reports[target] || p.source.Partition == 0
-		}
-	}
-	c.mu.Unlock()
-	for _, source := range slices.Sorted(maps.Keys(targetOf)) {
-		a.Groups[targetOf[source]] = append(a.Groups[targetOf[source]], source)
-	}
-	return a
-}
-
-// claims stores the name of the owning worker in each checkpoint. The name is informational and does not fence other
-// workers; sequence numbers prevent duplicates. The updates are batched: one caller reads and writes the checkpoints
-// for all waiting callers.
-type claims struct {
-	store  offsets.Store
-	worker string
-	writer chan struct{} // a semaphore, held by the caller that writes the pending updates
-
-	mu      sync.Mutex
-	waiting []*claim // guarded by mu
-}
-
-type claim struct {
-	partition route.Partition
-	done      chan struct{} // closed when err is set
-	err       error
-}
-
-func newClaims(store offsets.Store, worker string) *claims {
-	return &claims{store: store, worker: worker, writer: make(chan struct{}, 1)}
-}
-
-const (
-	claimBase  = 50 * time.Millisecond
-	claimLimit = 2 * time.Second
-)
-
-// claim records this worker as the owner in a partition's checkpoint, if the partition has one. It waits while the
-// store is unavailable.
-func (c *claims) claim(ctx context.Context, p route.Partition) error {
-	own := &claim{partition: p, done: make(chan struct{})}
-	c.put(own)
-	pause := backoff.New(claimBase, claimLimit)
-	for {
-		select {
-		case <-own.done:
-			return own.err
-		case <-ctx.Done():
-			return ctx.Err()
-		case c.writer <- struct{}{}:
-		}
-		// After a failure, keep the lock during the backoff, because other callers would get the same store error.
-		if !c.serve(ctx) {
-			_ = pause.Wait(ctx) // the select above handles a canceled ctx
-		}
-		<-c.writer
-	}
-}
-
-func (c *claims) put(all ...*claim) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.waiting = append(c.waiting, all...)
-}
-
-// serve writes all pending owner updates to the store. If the store is unavailable or ctx has ended, it queues the
-// updates again and returns false.
-func (c *claims) serve(ctx context.Context) bool {
-	c.mu.Lock()
-	all := c.waiting
-	c.waiting = nil
-	c.mu.Unlock()
-	if len(all) == 0 {
-		return true
-	}
-	parts := make([]route.Partition, len(all))
-	for i := range all {
-		parts[i] = all[i].partition
-	}
-	err := c.write(ctx, parts)
-	if ctx.Err() != nil || errors.Is(err, offsets.ErrUnavailable) {
-		c.put(all...)
-		return false
-	}
-	for _, one := range all {
-		one.err = err
-		close(one.done)
-	}
-	return true
-}
-
-// write records this worker as the owner in the checkpoints of the partitions. It ignores errors that affect a single
-// checkpoint, because they are reported when that partition starts.
-func (c *claims) write(ctx context.Context, parts []route.Partition) error {
-	known, err := c.store.Load(ctx, parts)
-	if _, failed := errors.AsType[*offsets.StorageError](err); failed || errors.Is(err, offsets.ErrUnavailable) {
-		return err
-	}
-	var own []offsets.Checkpoint
-	for _, at := range known {
-		if !at.Foreign && at.Writer != c.worker {
-			at.Writer = c.worker
-			own = append(own, at)
-		}
-	}
-	if len(own) == 0 {
-		return nil
-	}
-	// A conflict means that another owner has stored a newer checkpoint, which the partition loads when it starts.
-	if err := c.store.Save(ctx, own); !errors.Is(err, offsets.ErrConflict) {
-		return err
-	}
-	return nil
-}
-
-// markInUse clears the Clean flag of the checkpoints, and stores this worker as their Writer and as one of their Owners.
-// It must succeed before the first batch is sent, so that after a crash the next owner knows that batches may have been
-// in flight, and so that a cutover fences this worker. A conflict is an error, because the checkpoint may be sealed.
-func (c *claims) markInUse(ctx context.Context, checkpoints map[route.Partition]offsets.Checkpoint) error {
-	var changed []offsets.Checkpoint
-	for _, at := range checkpoints {
-		at.Clean = false
-		at.Writer = c.worker
-		changed = append(changed, at)
-	}
-	if len(changed) == 0 {
-		return nil
-	}
-	err := c.store.Save(ctx, changed)
-	if err != nil && !errors.Is(err, offsets.ErrConflict) {
-		return offsets.WrapError("store checkpoints", err)
-	}
-	return err
-}
+// HasTopic reports whether a source topic has a partition on this worker.
+func (a *Assignment) HasTopic(topic string) bool { return a.table.sourceTopics()[topic] }

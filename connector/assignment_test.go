@@ -107,20 +107,20 @@ func TestLaneResumesFromNewerStoredEpoch(t *testing.T) {
 	}
 	load(0)
 	ours, _ := startOn(t, k.Bootstrap(), k.Bootstrap(), store, nil)
-	ours.Add(part)
+	ours.Assignment.Add(part)
 	awaitCopied(t, ours, part)
 	testkit.AwaitTrue(t, func() bool { c, _ := store.at(t, part); return c.SourceOffset == 100 })
 
-	ours.Suspend()
+	ours.Assignment.Suspend()
 	theirs, stop := startOn(t, k.Bootstrap(), k.Bootstrap(), store, func(cfg *connector.Config) { cfg.Isolation = connector.ReadUncommitted })
-	theirs.Add(part)
+	theirs.Assignment.Add(part)
 	load(100)
 	caughtUp(t, theirs, topic)
 	stop()
 	c, _ := store.at(t, part)
 	require.Equal(t, int16(1), c.ProducerEpoch)
 
-	ours.Resume()
+	ours.Assignment.Resume()
 	load(200)
 	caughtUp(t, ours, topic)
 	equal(t, k, topic)
@@ -136,20 +136,20 @@ func TestOfflinePartitionIsCommittedAndRemoved(t *testing.T) {
 	c, _ := startOn(t, k.Bootstrap(), k.Bootstrap(), store, func(cfg *connector.Config) { cfg.CommitInterval = time.Hour })
 	both := parts(topic, 2)
 	for _, p := range both {
-		require.NoError(t, c.Online(t.Context(), p))
-		require.NoError(t, c.Online(t.Context(), p))
+		require.NoError(t, c.Assignment.Online(t.Context(), p))
+		require.NoError(t, c.Assignment.Online(t.Context(), p))
 	}
 	awaitCopied(t, c, both...)
 	acked := stateOf(c, both[0]).Acked
-	require.NoError(t, c.Offline(t.Context(), both[0]))
+	require.NoError(t, c.Assignment.Offline(t.Context(), both[0]))
 	at, ok := store.at(t, both[0])
 	require.True(t, ok)
 	require.Equal(t, acked, at.SourceOffset)
 	require.True(t, at.Clean)
-	require.NoError(t, c.Offline(t.Context(), both[0]), "Offline is idempotent")
+	require.NoError(t, c.Assignment.Offline(t.Context(), both[0]), "Offline is idempotent")
 	require.Len(t, c.Shown(), 1)
 
-	require.NoError(t, c.Online(t.Context(), both[0]))
+	require.NoError(t, c.Assignment.Online(t.Context(), both[0]))
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, First: 1000, Records: 1000})
 	caughtUp(t, c, topic)
 	equal(t, k, topic)
@@ -166,13 +166,13 @@ func TestOnlineAndOfflineDoNotWaitForKafka(t *testing.T) {
 	c, _ := startOn(t, []string{"127.0.0.1:1"}, []string{"127.0.0.1:1"}, store, nil)
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
-	require.NoError(t, c.Online(ctx, part))
+	require.NoError(t, c.Assignment.Online(ctx, part))
 	at, _ := store.at(t, part)
 	require.Equal(t, "w1", at.Writer, "not claimed")
 	require.True(t, at.Clean, "a claim must not change Clean")
-	require.NoError(t, c.Online(ctx, route.Partition{Topic: "nowhere", Partition: 1}), "without a checkpoint there is nothing to claim")
+	require.NoError(t, c.Assignment.Online(ctx, route.Partition{Topic: "nowhere", Partition: 1}), "without a checkpoint there is nothing to claim")
 	awaitState(t, c, part, status.StateStarting)
-	require.NoError(t, c.Offline(ctx, part))
+	require.NoError(t, c.Assignment.Offline(ctx, part))
 	require.Len(t, c.Shown(), 1)
 }
 
@@ -188,19 +188,19 @@ func TestUnavailableStoreIsRetried(t *testing.T) {
 	load(0)
 	c, stop := startOn(t, k.Bootstrap(), k.Bootstrap(), store, nil)
 	both := parts(topic, 2)
-	require.NoError(t, c.Online(t.Context(), both[0]))
+	require.NoError(t, c.Assignment.Online(t.Context(), both[0]))
 	awaitCopied(t, c, both[0])
 
 	store.down.Store(true)
 	claimed := make(chan error, 1)
-	go func() { claimed <- c.Online(t.Context(), both[1]) }() // the test waits for this goroutine
+	go func() { claimed <- c.Assignment.Online(t.Context(), both[1]) }() // the test waits for this goroutine
 	before := stateOf(c, both[0]).Acked
 	load(1000)
 	testkit.AwaitTrue(t, func() bool { return stateOf(c, both[0]).Acked > before }, "a running partition must continue")
 	requests := store.failedCalls.Load()
 	testkit.AwaitTrue(t, func() bool { return store.failedCalls.Load() > requests+2 })
 	require.Empty(t, claimed)
-	c.Add(both[1]) // assign the partition without writing to the store
+	c.Assignment.Add(both[1]) // assign the partition without writing to the store
 	testkit.AwaitTrue(t, func() bool { return strings.Contains(stateOf(c, both[1]).Reason, offsets.ErrUnavailable.Error()) })
 	require.Equal(t, status.StateStarting, stateOf(c, both[1]).State, "an unavailable store must not halt a partition")
 
@@ -223,12 +223,12 @@ func TestPartitionStartedWhileSuspendedWaitsForResume(t *testing.T) {
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 100})
 	c, _ := startOn(t, k.Bootstrap(), k.Bootstrap(), newFlakyStore(t), nil)
 	part := route.Partition{Topic: topic}
-	c.Suspend()
-	require.NoError(t, c.Online(t.Context(), part))
+	c.Assignment.Suspend()
+	require.NoError(t, c.Assignment.Online(t.Context(), part))
 	testkit.AwaitTrue(t, func() bool { return stateOf(c, part).Acked >= 0 })
 	require.False(t, stateOf(c, part).Copying)
 	require.Zero(t, stateOf(c, part).Position, "fetched while suspended")
-	c.Resume()
+	c.Assignment.Resume()
 	caughtUp(t, c, topic)
 	equal(t, k, topic)
 }

@@ -33,8 +33,8 @@ func (s *damagedStore) Load(ctx context.Context, parts []route.Partition) (map[r
 
 // restarted waits until all stopping partitions have stopped, and returns the topics whose partition is not running.
 func restarted(c *Connector) []string {
-	c.drains.Wait()
-	return c.newStartAttempt().names()
+	c.drainer.background.Wait()
+	return c.starter.newAttempt().names()
 }
 
 // Regression test: the worker must notice a deleted checkpoint even if the partition is idle and commits nothing.
@@ -44,12 +44,12 @@ func TestCheckpointOfAnIdlePartitionIsReloaded(t *testing.T) {
 	c := idleOn(t, store, io.Discard)
 	for _, name := range []string{"t", "u", "v", "w"} {
 		topic, _ := assignTopic(t, c, name, nil)
-		require.NoError(t, c.startTopic(t.Context(), topic))
+		require.NoError(t, c.starter.startTopic(t.Context(), topic))
 	}
-	now, reloads := time.Now(), &checkpointReloads{due: map[route.Partition]laneCheckpoint{}}
+	now := time.Now()
 	reloadAfter := func(d time.Duration) []string {
 		now = now.Add(d)
-		c.reloadCheckpoints(t.Context(), reloads, now)
+		c.reloader.tick(t.Context(), now)
 		return restarted(c)
 	}
 	require.Empty(t, reloadAfter(0))
@@ -66,12 +66,12 @@ func TestLateReloadDoesNotRestartTheNextLane(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)
 	topic, old := assignOne(t, c, nil)
-	require.NoError(t, c.startTopic(t.Context(), topic))
+	require.NoError(t, c.starter.startTopic(t.Context(), topic))
 	at, _ := old.lane.TakeReloadRequest()
 	due := map[route.Partition]laneCheckpoint{old.source: {old, at}}
-	c.mu.Lock()
-	c.drainLocked(t.Context(), old)
-	c.mu.Unlock()
+	c.table.mu.Lock()
+	c.drainer.drainLocked(t.Context(), old)
+	c.table.mu.Unlock()
 	require.Equal(t, []string{"t"}, restarted(c))
 
 	known, err := c.deps.Store.Load(t.Context(), []route.Partition{old.source})
@@ -80,9 +80,9 @@ func TestLateReloadDoesNotRestartTheNextLane(t *testing.T) {
 	next := was
 	next.ProducerEpoch++
 	require.NoError(t, c.deps.Store.Begin(t.Context(), &was, next))
-	topic.parts = []*partition{c.parts[old.source]}
-	require.NoError(t, c.startTopic(t.Context(), topic))
+	topic.parts = []*partition{c.table.parts[old.source]}
+	require.NoError(t, c.starter.startTopic(t.Context(), topic))
 
-	require.NoError(t, c.reload(t.Context(), due))
+	require.NoError(t, c.reloader.reload(t.Context(), due))
 	require.Empty(t, restarted(c))
 }

@@ -36,11 +36,11 @@ func TestSlowClaimDoesNotRestoreCleanFlag(t *testing.T) {
 	_, part := assignOne(t, c, func(at *offsets.Checkpoint) { at.Clean, at.Writer = true, "a" })
 	store := c.deps.Store
 	slow := newClaims(&betweenStore{store, func() {
-		require.NoError(t, c.claims.claim(t.Context(), part.source))
+		require.NoError(t, c.starter.claims.claim(t.Context(), part.source))
 		known, err := store.Load(t.Context(), []route.Partition{part.source})
 		require.NoError(t, err)
 		require.True(t, known[part.source].Clean, "a claim must not change Clean")
-		require.NoError(t, c.claims.markInUse(t.Context(), known))
+		require.NoError(t, c.starter.claims.markInUse(t.Context(), known))
 	}}, "b")
 	require.NoError(t, slow.claim(t.Context(), part.source))
 	known, err := store.Load(t.Context(), []route.Partition{part.source})
@@ -54,7 +54,7 @@ func TestWriterIsStoredBeforeTheLaneRuns(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)
 	pair, part := assignOne(t, c, func(at *offsets.Checkpoint) { at.Writer = "an earlier name of this worker" })
-	require.NoError(t, c.startTopic(t.Context(), pair))
+	require.NoError(t, c.starter.startTopic(t.Context(), pair))
 	known, err := c.deps.Store.Load(t.Context(), []route.Partition{part.source})
 	require.NoError(t, err)
 	require.Equal(t, "w1", known[part.source].Writer)

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/handler"
-	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
 )
@@ -28,34 +28,53 @@ var (
 // ResetRejected reports whether err means that the offset of a reset is invalid. Such a reset must not be retried.
 func ResetRejected(err error) bool { return recovery.ResetRejected(err) }
 
+// Commands carries out the commands and applies the settings that come from operators and from the leader.
+type Commands struct {
+	table   *partitionTable
+	drainer *drainer
+	mirror  *mirror.Mirror
+	handler *handler.Handler
+
+	limiting         sync.Mutex // makes limitTopic atomic; taken before the table's lock
+	configuredLimits []string   // the topics that had limits in the handler at the last limitConfiguredTopics
+}
+
+// Has reports whether a partition is assigned to this worker, which must then carry out the commands for it.
+func (c *Commands) Has(source route.Partition) bool {
+	c.table.mu.Lock()
+	defer c.table.mu.Unlock()
+	p := c.table.parts[source]
+	return p != nil && !p.unassigned
+}
+
 // Reset drains a partition and restarts it from another offset, in a new producer epoch. It returns when the new
 // checkpoint is stored or the reset is rejected, and waits while a cluster or the store is unavailable. It can return
 // *recovery.RangeError, *recovery.NoMatchError, ErrNotAssigned, ErrBusy or the error of r.SaveFrom. If ctx ends, the
 // reset is canceled.
-func (c *Connector) Reset(ctx context.Context, source route.Partition, r Reset) error {
+func (c *Commands) Reset(ctx context.Context, source route.Partition, r Reset) error {
 	request := &recovery.ResetRequest{Reset: r, Result: make(chan error, 1)}
-	c.mu.Lock()
-	p := c.parts[source]
+	c.table.mu.Lock()
+	p := c.table.parts[source]
 	switch {
 	case p == nil || p.unassigned:
-		c.mu.Unlock()
+		c.table.mu.Unlock()
 		return fmt.Errorf("reset %s: %w", source, ErrNotAssigned)
 	case !p.resume.Reset.CompareAndSwap(nil, request):
-		c.mu.Unlock()
+		c.table.mu.Unlock()
 		return fmt.Errorf("reset %s: %w", source, ErrBusy)
 	}
-	c.drainLocked(ctx, p)
-	c.mu.Unlock()
-	c.requestStart()
+	c.drainer.drainLocked(ctx, p)
+	c.table.mu.Unlock()
+	c.table.requestStart()
 	select {
 	case err := <-request.Result:
 		return err
 	case <-p.removed:
 		return fmt.Errorf("reset %s: %w", source, ErrNotAssigned)
 	case <-ctx.Done():
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if current := c.parts[source]; current != nil { // a restart may have replaced p with a new value
+		c.table.mu.Lock()
+		defer c.table.mu.Unlock()
+		if current := c.table.parts[source]; current != nil { // a restart may have replaced p with a new value
 			current.resume.Reset.CompareAndSwap(request, nil)
 		}
 		return fmt.Errorf("reset %s: %w", source, ctx.Err())
@@ -63,40 +82,43 @@ func (c *Connector) Reset(ctx context.Context, source route.Partition, r Reset) 
 }
 
 // Retry retries a halted partition at once. It returns false if the partition is not on this worker.
-func (c *Connector) Retry(source route.Partition) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	p := c.parts[source]
+func (c *Commands) Retry(source route.Partition) bool {
+	c.table.mu.Lock()
+	defer c.table.mu.Unlock()
+	p := c.table.parts[source]
 	if p == nil {
 		return false
 	}
 	if p.lane != nil {
 		p.lane.Retry()
 	}
-	c.requestStart()
+	c.table.requestStart()
 	return true
 }
 
+// CommitCheckpoints commits the changed checkpoints now; see mirror.Mirror.CommitCheckpoints.
+func (c *Commands) CommitCheckpoints(ctx context.Context) { c.mirror.CommitCheckpoints(ctx) }
+
 // Configure replaces the pauses and limits of a topic. They also apply to partitions that are assigned later. It does
 // not block. The topic route.AllTopics pauses the whole route.
-func (c *Connector) Configure(topic string, t route.TopicSettings) {
+func (c *Commands) Configure(topic string, t route.TopicSettings) {
 	t = t.Clone()
-	c.mu.Lock()
-	was := c.settings[topic]
-	c.settings[topic] = t
+	c.table.mu.Lock()
+	was := c.table.settings[topic]
+	c.table.settings[topic] = t
 	if t.IsZero() {
-		delete(c.settings, topic)
+		delete(c.table.settings, topic)
 	}
-	for source, p := range c.parts {
+	for source, p := range c.table.parts {
 		if source.Topic != topic && topic != route.AllTopics {
 			continue
 		}
 		if p.lane != nil {
-			p.lane.Pause(c.pausedLocked(source))
+			p.lane.Pause(c.table.pausedLocked(source))
 		}
-		c.updateSpillHoldLocked(p)
+		c.table.updateSpillHoldLocked(p)
 	}
-	c.mu.Unlock()
+	c.table.mu.Unlock()
 	c.limitTopic(topic)
 	for number := range was.Partitions {
 		if _, still := t.Partitions[number]; !still {
@@ -110,61 +132,41 @@ func (c *Connector) Configure(topic string, t route.TopicSettings) {
 
 // SetAgreement sets the check that compares a topic's settings with those of the leader, and returns the config keys
 // that differ. The partitions of such a topic stop at once, and wait until a later check passes. It does not block.
-func (c *Connector) SetAgreement(ctx context.Context, disagreement func(handler.Topic) []string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.disagreement = disagreement
-	for _, p := range c.parts {
+func (c *Commands) SetAgreement(ctx context.Context, disagreement func(handler.Topic) []string) {
+	c.table.mu.Lock()
+	defer c.table.mu.Unlock()
+	c.table.disagreement = disagreement
+	for _, p := range c.table.parts {
 		if p.state == running && len(disagreement(p.mapping)) > 0 {
-			c.drainLocked(ctx, p)
+			c.drainer.drainLocked(ctx, p)
 		}
 	}
-	c.requestStart()
+	c.table.requestStart()
 }
 
-func (c *Connector) mismatchLocked(t handler.Topic) []string {
-	if c.disagreement == nil {
-		return nil
-	}
-	return c.disagreement(t)
-}
-
-// Reconfigure applies a reloaded configuration. It updates the topic selection, which is used for loop detection and
-// for merged topics, and applies the Handler's current topic rate limits. Calls must not overlap.
-func (c *Connector) Reconfigure(selection loops.Selection) {
-	c.loops.SetSelection(&selection)
-	c.topics.SetSelection(&selection)
-	c.limitConfiguredTopics()
-}
+// SetLimits sets the rate limits for all partitions together.
+func (c *Commands) SetLimits(l mirror.Limits) { c.mirror.SetLimits(l) }
 
 // limitConfiguredTopics applies the topic rate limits from the configuration, and removes the limits that are no longer
 // configured.
-func (c *Connector) limitConfiguredTopics() {
+func (c *Commands) limitConfiguredTopics() {
 	before := c.configuredLimits
-	c.configuredLimits = slices.Collect(maps.Keys(c.deps.Handler.Limits()))
+	c.configuredLimits = slices.Collect(maps.Keys(c.handler.Limits()))
 	for _, topic := range slices.Concat(before, c.configuredLimits) {
 		c.limitTopic(topic)
 	}
 }
 
 // limitTopic applies an operator's rate limits to a topic. The configuration's limits apply where the operator set none.
-func (c *Connector) limitTopic(topic string) {
+func (c *Commands) limitTopic(topic string) {
 	c.limiting.Lock()
 	defer c.limiting.Unlock()
-	c.mu.Lock()
-	set := c.settings[topic].Limits
-	c.mu.Unlock()
-	configured := c.deps.Handler.Limits()[topic]
+	c.table.mu.Lock()
+	set := c.table.settings[topic].Limits
+	c.table.mu.Unlock()
+	configured := c.handler.Limits()[topic]
 	c.mirror.SetTopicLimits(topic, mirror.Limits{
 		RecordsPerSecond: cmp.Or(set.RecordsPerSecond, configured.RecordsPerSecond),
 		BytesPerSecond:   cmp.Or(set.BytesPerSecond, float64(configured.BytesPerSecond)),
 	})
 }
-
-// pausedLocked reports whether an operator has paused a partition.
-func (c *Connector) pausedLocked(p route.Partition) bool {
-	return c.settings[p.Topic].IsPaused(p.Partition) || c.settings[route.AllTopics].Paused
-}
-
-// SetLimits sets the rate limits for all partitions together.
-func (c *Connector) SetLimits(l mirror.Limits) { c.mirror.SetLimits(l) }

@@ -27,16 +27,16 @@ func TestWaitDoesNotSucceedRightAfterTheTargetTopicIsDeleted(t *testing.T) {
 	cl := kfaketest.NewClient(t, kc, kgo.DefaultProduceTopic("orders"))
 	produce(t, cl, kgo.StringRecord("x"))
 	c, _ := start(t, kc.ListenAddrs(), kc.ListenAddrs(), t.TempDir(), func(cfg *connector.Config) { cfg.LoopInterval = time.Hour })
-	c.Add(parts("orders", 1)...)
+	c.Assignment.Add(parts("orders", 1)...)
 	caughtUp(t, c, "orders")
 
 	_, err := kadm.NewClient(cl).DeleteTopic(t.Context(), "orders-copy")
 	require.NoError(t, err)
-	_, ok, err := c.WaitCaughtUp(t.Context(), "orders", 0)
+	_, ok, err := c.Waiter.WaitCaughtUp(t.Context(), "orders", 0)
 	require.False(t, ok, "deleted")
 	require.Error(t, err)
 	require.NoError(t, kc.CreateTopic("orders-copy", 1, nil))
-	_, ok, err = c.WaitCaughtUp(t.Context(), "orders", 0)
+	_, ok, err = c.Waiter.WaitCaughtUp(t.Context(), "orders", 0)
 	require.False(t, ok, "recreated")
 	require.Error(t, err)
 }
@@ -65,14 +65,14 @@ func TestWaitFailsWhenTheTargetHasDeletedRecordsThatTheSourceRetains(t *testing.
 			caughtUp(t, l.connector, "orders")
 
 			require.NoError(t, l.target.DeleteRecords("orders-copy", 0, 1))
-			_, ok, err := l.connector.WaitCaughtUp(t.Context(), "orders", 0)
+			_, ok, err := l.connector.Waiter.WaitCaughtUp(t.Context(), "orders", 0)
 			require.Equal(t, test.ok, ok, err)
 			require.Equal(t, test.ok, err == nil, err)
 			require.Equal(t, !test.ok, l.reports(status.TargetDeletedRecords))
 
 			latest, err := route.ParseOffsetSpec("latest")
 			require.NoError(t, err)
-			require.NoError(t, l.connector.Reset(t.Context(), parts("orders", 1)[0], connector.Reset{To: latest}))
+			require.NoError(t, l.connector.Commands.Reset(t.Context(), parts("orders", 1)[0], connector.Reset{To: latest}))
 			caughtUp(t, l.connector, "orders") // the operator has accepted the loss
 			require.False(t, l.reports(status.TargetDeletedRecords))
 		})
@@ -80,7 +80,7 @@ func TestWaitFailsWhenTheTargetHasDeletedRecordsThatTheSourceRetains(t *testing.
 }
 
 func (l *configFixture) reports(code status.Code) bool {
-	return status.Has(l.connector.Partitions()[0].Conditions, code)
+	return status.Has(l.connector.Status.Partitions()[0].Conditions, code)
 }
 
 func (l *configFixture) awaitReport(code status.Code, want bool) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -20,14 +19,12 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
-	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/purgatory"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
 	"github.com/causeway-mirror/causeway/internal/spill"
-	"github.com/causeway-mirror/causeway/internal/writers"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
 	"github.com/causeway-mirror/causeway/producer"
@@ -56,168 +53,62 @@ type Deps struct {
 // function returns an error, it is called again later for all topics.
 type AdmitFunc func(ctx context.Context, sourceID, targetID string, targets map[string]string) (rejected map[string]error, err error)
 
-// Connector is one route on one worker.
+// Connector is one route on one worker. It runs the route's components, and stops them in the right order. Callers use
+// the exported components directly. No component refers to the Connector.
 type Connector struct {
+	Assignment *Assignment
+	Commands   *Commands
+	Status     *Status
+	Translator *Translator
+	Waiter     *Waiter
+
 	cfg  Config
 	deps Deps
 
-	// The Kafka clients and the data path.
-	source, target *wire.Client
-	pool           *slab.Pool
-	fetchers       *fetcher.Fetchers
-	spill          *spill.Manager // nil if spill is off; OpenSpill sets it with mu held
-	mirror         *mirror.Mirror
-	producer       *producer.Producer
+	// The data path.
+	pool     *slab.Pool
+	fetchers *fetcher.Fetchers
+	mirror   *mirror.Mirror
+	producer *producer.Producer
+	waits    *purgatory.Purgatory[string]
 
 	// The components that decide when and from which offset partitions start.
-	claims       *claims
-	recovery     *recovery.Resolver
-	padder       *padding.Padder
-	topics       *topics.Manager
+	topics    *topics.Manager
+	loops     *loops.Watch
+	loopCheck *loops.Checker
+	padder    *padding.Padder
+	recovery  *recovery.Resolver
+
+	// The partitions, and the components that start and stop them.
+	table   *partitionTable
+	starter *starter
+	drainer *drainer
+	spiller *spiller
+
+	// The periodic checks.
 	conflicts    *topics.ConflictMonitor
-	loops        *loops.Watch
-	loopCheck    *loops.Checker
-	targetLoss   recovery.LossChecker
+	reloader     *checkpointReloader
+	poller       *sourcePoller
 	transactions *transactionMonitor
-
-	startRequests chan struct{}                // wakes startLoop
-	drains        sync.WaitGroup               // the partitions that are being drained in the background
-	shutdownStart atomic.Pointer[time.Time]    // nil until BeginShutdown is called
-	waits         *purgatory.Purgatory[string] // callers of WaitCaughtUp, by source topic
-
-	// mu guards the fields below and the partitions. It is taken before the locks of lanes, the fetcher and the producer.
-	mu        sync.Mutex
-	parts     map[route.Partition]*partition
-	suspended bool
-	settings  map[string]route.TopicSettings // pauses and rate limits that operators have set, by topic
-	// disagreement returns the config keys that keep this worker from copying a topic. It is nil until SetAgreement is called.
-	disagreement func(handler.Topic) []string
-
-	limiting         sync.Mutex // makes limitTopic atomic; taken before mu
-	configuredLimits []string   // the topics that had limits in the Handler at the last Reconfigure
+	targets      *targetMonitor
 }
 
 // requestTimeout limits the lookups of the background checks.
 const requestTimeout = clients.DataTimeout
 
-// New builds a Connector. It does no I/O.
-func New(cfg Config, deps Deps) *Connector {
-	c := &Connector{
-		cfg:           cfg,
-		deps:          deps,
-		startRequests: make(chan struct{}, 1),
-		source:        deps.Source.Data,
-		target:        deps.Target.Data,
-		parts:         map[route.Partition]*partition{},
-		settings:      map[string]route.TopicSettings{},
+// OpenSpill opens and locks the spill directory, if spill is on. Run calls it if necessary, and closes the directory.
+func (c *Connector) OpenSpill() error {
+	if !c.cfg.spills() {
+		return nil
 	}
-	c.buildDataPath()
-	c.buildComponents()
-	c.registerMetrics()
-	return c
-}
-
-func (c *Connector) buildDataPath() {
-	log := c.deps.Log
-	registerer := c.deps.Registerer
-	label := c.deps.Route.Key()
-	c.pool = c.deps.Buffers
-	if c.pool == nil {
-		c.pool = slab.NewPool(slab.NewBudget(c.cfg.bufferBytes()), IdleBytes(c.cfg.MemoryBytes))
-	}
-	c.waits = purgatory.New[string]("positions", label, registerer)
-	c.mirror = mirror.New(c.cfg.mirror(), mirror.Deps{
-		Saver:      c.deps.Store,
+	return c.spiller.open(spill.Config{Spill: c.cfg.Spill, Retry: c.cfg.Timers.SpillRetryInterval}, spill.Deps{
 		Events:     c.deps.Events,
 		Pool:       c.pool,
-		Log:        log.Named("mirror"),
-		Registerer: registerer,
-		Route:      label,
-		Worker:     c.deps.Worker,
-		Moved:      func(p route.Partition) { c.waits.Signal(p.Topic) },
+		Space:      c.deps.SpillSpace,
+		Log:        c.deps.Log.Named("spill"),
+		Registerer: c.deps.Registerer,
+		Route:      c.deps.Route.Key(),
 	})
-	c.mirror.SetLimits(c.cfg.Limits)
-	c.limitConfiguredTopics()
-	c.producer = producer.New(c.cfg.producer(), producer.Deps{
-		Client:     c.target,
-		Log:        log.Named("producer"),
-		Registerer: registerer,
-		Route:      label,
-	})
-	c.fetchers = fetcher.New(c.cfg.fetcher(c.deps.Source.Config.ClientRack), fetcher.Deps{
-		Client:     c.source,
-		Pool:       c.pool,
-		Log:        log.Named("fetcher"),
-		Registerer: registerer,
-		Route:      label,
-		Purged:     c.deps.Source.Groups.Purged,
-	})
-}
-
-func (c *Connector) buildComponents() {
-	cfg := c.cfg
-	deps := c.deps
-	c.loops = loops.NewWatch(loops.Config{Route: deps.Route.String(), Selection: &cfg.Selection, Drop: cfg.DropLoops},
-		deps.Source.Groups, deps.Target.Groups, deps.Log.Named("loops"), deps.Events)
-	c.claims = newClaims(deps.Store, deps.Worker)
-	c.topics = topics.NewManager(cfg.topics(), topics.Deps{
-		Log:         deps.Log,
-		Events:      deps.Events,
-		Handler:     deps.Handler,
-		Store:       deps.Store,
-		Source:      c.source,
-		Target:      c.target,
-		SourceAdmin: deps.Source.DataAdmin,
-		TargetAdmin: deps.Target.DataAdmin,
-		Writers:     writers.NewRegistry(deps.Route, deps.Source.Config.Bootstrap, deps.Target.Groups, deps.Store),
-	})
-	c.conflicts = topics.NewConflictMonitor(c.topics, c.topicAssignment)
-	c.padder = padding.New(cfg.Padding, padding.Deps{
-		Log:      deps.Log.Named("padding"),
-		Source:   c.source,
-		Target:   c.target,
-		Policies: c.topics,
-		Codecs:   cfg.TargetCodecs,
-		Held:     c.held,
-		Wake:     c.requestStart,
-		Limiter:  func(p route.Partition) padding.Limiter { return c.mirror.RateLimiter(p) },
-	})
-	c.recovery = recovery.New(cfg.recovery(deps), recovery.Deps{
-		Log:             deps.Log,
-		Events:          deps.Events,
-		Store:           deps.Store,
-		Source:          c.source,
-		Target:          c.target,
-		Topics:          c.topics,
-		MarkedProducers: c.loops.Producers,
-		DiscardSource:   c.discardSource,
-		Padder:          c.padder,
-		Wake:            c.requestStart,
-	})
-	c.loopCheck = loops.NewChecker(loops.CheckerConfig{
-		Interval: cfg.LoopInterval,
-		Wait:     cfg.LoopWait,
-		Drop:     cfg.DropLoops,
-	}, loops.CheckerDeps{
-		Watch:        c.loops,
-		Store:        deps.Store,
-		ProducerID:   c.recovery.ProducerID,
-		Assigned:     c.SourceTopics,
-		StopRejected: c.stopLooping,
-		Wake:         c.requestStart,
-	})
-	c.targetLoss = recovery.LossChecker{
-		Route:         deps.Route.Key(),
-		Source:        c.source,
-		Target:        c.target,
-		Store:         deps.Store,
-		Handler:       deps.Handler,
-		Topics:        c.topics,
-		Replaced:      c.recovery.Replaced,
-		ReadCommitted: cfg.readCommitted(),
-		DropLoops:     cfg.DropLoops,
-	}
-	c.transactions = &transactionMonitor{stallTimeout: cfg.TransactionStallTimeout, events: deps.Events}
 }
 
 // Run mirrors until ctx ends. It then drains and commits all partitions. An error means that the store has failed or
@@ -242,23 +133,23 @@ func (c *Connector) Run(ctx context.Context) error {
 	g.Go(func() error { return c.mirror.Run(work) })
 	g.Go(func() error { return c.producer.Run(work) })
 	g.Go(func() error { return c.fetchers.Run(work) })
-	if c.spill != nil {
-		g.Go(func() error { return c.spill.Run(work) })
+	if c.spiller.manager != nil {
+		g.Go(func() error { return c.spiller.manager.Run(work) })
 	}
 	background, endBackground := context.WithCancel(ctx)
 	context.AfterFunc(work, endBackground) // stop the background checks if the fetcher, mirror or producer fails
 	monitors := c.startMonitors(background)
-	err := c.startLoop(background)
+	err := c.starter.run(background)
 	endBackground()
 	monitors.Wait()
-	err = errors.Join(err, c.drainAll(work))
-	c.drains.Wait() // each drain has its own deadline
+	err = errors.Join(err, c.drainer.drainAll(work))
+	c.drainer.background.Wait() // each drain has its own deadline
 	c.recovery.Wait()
 	c.padder.Wait()
 	stop()
 	err = errors.Join(g.Wait(), err)
-	if c.spill != nil {
-		err = errors.Join(err, c.spill.Close())
+	if c.spiller.manager != nil {
+		err = errors.Join(err, c.spiller.manager.Close())
 	}
 	return c.reportStoreFailure(err)
 }
@@ -294,23 +185,39 @@ func (c *Connector) startMonitors(ctx context.Context) *sync.WaitGroup {
 		})
 	}
 	timers := c.cfg.Timers
-	reloads := &checkpointReloads{due: map[route.Partition]laneCheckpoint{}}
-	every(timers.RestartInterval, c.restartStale)
-	every(reloadTick, func(ctx context.Context) { c.reloadCheckpoints(ctx, reloads, time.Now()) })
-	every(timers.PollInterval, c.checkSizeLimits)
-	every(timers.PollInterval, c.checkTruncation)
-	every(timers.PollInterval, c.refreshLag)
-	every(c.cfg.LoopInterval, c.checkTargets)
+	every(timers.RestartInterval, c.drainer.restartStale)
+	every(reloadTick, func(ctx context.Context) { c.reloader.tick(ctx, time.Now()) })
+	every(timers.PollInterval, c.targets.checkSizeLimits)
+	every(timers.PollInterval, c.poller.checkTruncation)
+	every(timers.PollInterval, c.poller.refreshLag)
+	every(c.cfg.LoopInterval, c.targets.checkTargets)
 	if c.cfg.PreserveOffsets {
-		every(timers.PollInterval, c.checkOffsets)
+		alignment := &alignmentMonitor{table: c.table, events: c.deps.Events}
+		every(timers.PollInterval, alignment.check)
 	}
 	if c.cfg.readCommitted() {
-		every(min(timers.PollInterval, c.cfg.TransactionStallTimeout), func(ctx context.Context) {
-			c.transactions.update(c.sourceLogOffsets(ctx), time.Now())
-		})
+		every(min(timers.PollInterval, c.cfg.TransactionStallTimeout), c.poller.checkTransactions)
 	}
 	monitors.Go(func() { c.conflicts.Run(ctx, c.cfg.LoopInterval, timers.RestartInterval) })
 	monitors.Go(func() { c.loopCheck.Run(ctx) })
 	monitors.Go(func() { c.loops.RunLookups(ctx) })
 	return &monitors
+}
+
+// BeginShutdown starts the shutdown timeout for all later drains. A worker first releases its partitions, and then stops
+// Run. If the store is unavailable, each of these steps would otherwise wait for a full timeout of its own.
+func (c *Connector) BeginShutdown() { c.drainer.shutdownStart.CompareAndSwap(nil, new(time.Now())) }
+
+// Reconfigure applies a reloaded configuration. It updates the topic selection, which is used for loop detection and
+// for merged topics, and applies the Handler's current topic rate limits. Calls must not overlap.
+func (c *Connector) Reconfigure(selection loops.Selection) {
+	c.loops.SetSelection(&selection)
+	c.topics.SetSelection(&selection)
+	c.Commands.limitConfiguredTopics()
+}
+
+// SetTransactionStallTimeout changes Config.TransactionStallTimeout. The new value also applies to the transactions that
+// are already open, from the next check on.
+func (c *Connector) SetTransactionStallTimeout(d time.Duration) {
+	c.transactions.setStallTimeout(d)
 }

@@ -151,7 +151,7 @@ func TestTopicIsCopiedAndResumed(t *testing.T) {
 
 	for round := range 3 {
 		c, stop := start(t, k.Bootstrap(), k.Bootstrap(), state, nil)
-		c.Add(parts...)
+		c.Assignment.Add(parts...)
 		caughtUp(t, c, "copied")
 		stop()
 		d := kafkatest.Compare(t, k.Bootstrap(), k.Bootstrap(), "copied", "copied-copy")

@@ -21,7 +21,7 @@ func TestRejectedTopicCreationHaltsOnlyThatTopic(t *testing.T) {
 	store := openDir(t, t.TempDir())
 	c, eventLog, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, nil)
 	part := route.Partition{Topic: "clash.of_names"}
-	c.Add(part)
+	c.Assignment.Add(part)
 	awaitState(t, c, part, status.StateHalted)
 	require.Contains(t, stateOf(c, part).Reason, "clash_of.names-copy", "the reason names the colliding topic")
 	require.Contains(t, eventTypes(eventLog, part), events.PartitionHalted)

@@ -31,7 +31,7 @@ func ConfigForTests() Config {
 
 // Shown returns the partitions as the API would show them.
 func (c *Connector) Shown() []status.Partition {
-	r := status.Report{Partitions: c.Partitions()}
+	r := status.Report{Partitions: c.Status.Partitions()}
 	r.Derive()
 	return r.Partitions
 }

@@ -70,7 +70,7 @@ func TestPartitionHaltsWhenItsCheckpointIsDeleted(t *testing.T) {
 			load(0)
 			c, eventLog, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, nil)
 			part := route.Partition{Topic: tc.topic}
-			c.Add(part)
+			c.Assignment.Add(part)
 			testkit.AwaitTrue(t, func() bool { return stateOf(c, part).Committed == 100 })
 
 			group := "/gone-" + tc.topic + "/consumers/g/"
@@ -85,7 +85,7 @@ func TestPartitionHaltsWhenItsCheckpointIsDeleted(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 			defer cancel()
 			if tc.reset {
-				require.NoError(t, c.Reset(ctx, part, connector.Reset{To: offsetSpec(t, "target")}))
+				require.NoError(t, c.Commands.Reset(ctx, part, connector.Reset{To: offsetSpec(t, "target")}))
 			} else {
 				ends, err := kadm.NewClient(k.Client(t)).ListEndOffsets(t.Context(), tc.topic+"-copy") // the operator looks up how much was copied
 				require.NoError(t, err)
@@ -124,10 +124,10 @@ func TestRemovedTopicIsCopiedWhenAddedAgain(t *testing.T) {
 		require.NoError(t, err)
 		c, stop := startOn(t, k.Bootstrap(), k.Bootstrap(), store, nil)
 		part := route.Partition{Topic: topic}
-		c.Add(part)
+		c.Assignment.Add(part)
 		if first > 0 { // the target has records of this route, so the operator has to decide where to start
 			awaitState(t, c, part, status.StateHalted)
-			require.NoError(t, c.Reset(t.Context(), part, connector.Reset{To: offsetSpec(t, "earliest")}))
+			require.NoError(t, c.Commands.Reset(t.Context(), part, connector.Reset{To: offsetSpec(t, "earliest")}))
 		}
 		caughtUp(t, c, topic)
 		stop()

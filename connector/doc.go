@@ -5,8 +5,9 @@
 // partition has been drained and committed. A cluster error, a topic error or an unavailable checkpoint store never
 // ends Run: the operation is retried, and the error is shown in the status. A permanent failure of the store ends Run.
 //
-// Online and Offline assign and unassign partitions. They wait for the store and for batches in flight, but never for
-// an unreachable Kafka cluster. Configure, Retry and Reset carry out an operator's commands.
+// [Assignment] assigns and unassigns partitions. It waits for the store and for batches in flight, but never for an
+// unreachable Kafka cluster. [Commands] carries out an operator's commands. [Status], [Translator] and [Waiter] serve
+// queries. DESIGN.md lists the other components.
 //
 // The decisions are made in the subpackages:
 //

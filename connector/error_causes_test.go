@@ -162,7 +162,7 @@ func testMissingACLs(t *testing.T, k *kafkatest.Cluster) {
 	cfg.On.Refused, cfg.DeadLetter = mirror.DeadLetter, "dlq-{topic}"
 	o := startObserved(t, secureConfig(k, "src"), secureConfig(k, "dst"), cfg)
 	for _, c := range cases {
-		o.Add(route.Partition{Topic: c.topic})
+		o.Assignment.Add(route.Partition{Topic: c.topic})
 	}
 	for _, c := range cases {
 		o.requireHalted(t, c.topic, c.want)
@@ -196,7 +196,7 @@ func testRequestSizeLimit(t *testing.T, k *kafkatest.Cluster, prefix string, tar
 	produce(t, client, random(record, 900_000))
 
 	o := startObserved(t, cluster.Config{Name: "src", Bootstrap: source.Bootstrap()}, target, testConfig())
-	o.Add(slices.Concat(parts(backlog, 16), parts(batches, 1), parts(record, 1))...)
+	o.Assignment.Add(slices.Concat(parts(backlog, 16), parts(batches, 1), parts(record, 1))...)
 	o.requireHalted(t, record, "socket.request.max.bytes")
 	o.requireHalted(t, record, " 500000 ")
 	for _, topic := range []string{backlog, batches} {
@@ -204,7 +204,7 @@ func testRequestSizeLimit(t *testing.T, k *kafkatest.Cluster, prefix string, tar
 		diff := kafkatest.Compare(t, source.Bootstrap(), k.Bootstrap(), topic, topic+"-copy")
 		require.True(t, diff.Equal(), diff.String())
 	}
-	require.Empty(t, o.BrokerConditions())
+	require.Empty(t, o.Status.BrokerConditions())
 	for _, e := range o.events.Since(0) {
 		require.False(t, e.Type == events.PartitionHalted && e.Topic != record, "another partition halted: %+v", e)
 	}

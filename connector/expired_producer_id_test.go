@@ -33,7 +33,7 @@ func TestResumesAfterOldTimestampsExpireTheProducerID(t *testing.T) {
 	for range 2 {
 		write(10)
 		c, stop := start(t, k.Bootstrap(), k.Bootstrap(), state, nil)
-		c.Add(p)
+		c.Assignment.Add(p)
 		awaitCopied(t, c, p)
 		stop()
 		set := kadm.TopicsSet{}

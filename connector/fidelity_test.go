@@ -27,7 +27,7 @@ func caughtUp(t testing.TB, c *connector.Connector, topic string) {
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
 	testkit.Await(t, func() error { // the topic may be unknown to the brokers for a moment
-		lag, ok, err := c.WaitCaughtUp(ctx, topic, 0)
+		lag, ok, err := c.Waiter.WaitCaughtUp(ctx, topic, 0)
 		if ok {
 			return nil
 		}
@@ -83,7 +83,7 @@ func TestC1AbortedAndOpenTransactionsAreNotCopied(t *testing.T) {
 		produce(t, cl, &kgo.Record{Value: fmt.Appendf(nil, "open %d", i)})
 	}
 	c, _ := start(t, k.Bootstrap(), k.Bootstrap(), t.TempDir(), nil)
-	c.Add(parts("txn", 1)...)
+	c.Assignment.Add(parts("txn", 1)...)
 	testkit.AwaitTrue(t, func() bool {
 		p := c.Shown()[0]
 		return p.LagRecords == 0 && p.HeldBackRecords == 10
@@ -115,7 +115,7 @@ func TestC3NullsHeadersAndUnusualRecordsArePreserved(t *testing.T) {
 		&kgo.Record{Value: []byte("hundred"), Headers: hundred},
 	)
 	c, _ := start(t, k.Bootstrap(), k.Bootstrap(), t.TempDir(), nil)
-	c.Add(parts("odd", 1)...)
+	c.Assignment.Add(parts("odd", 1)...)
 	caughtUp(t, c, "odd")
 	equal(t, k, "odd")
 	rs := read(t, k.Bootstrap(), "odd-copy", 8)
@@ -145,7 +145,7 @@ func TestCompactedBatchesAreCopiedWithoutOffsetGaps(t *testing.T) {
 	}
 	testkit.AwaitTrue(t, func() bool { return kept() < 1000 }, "the cleaner did not run")
 	c, _ := start(t, k.Bootstrap(), k.Bootstrap(), t.TempDir(), nil)
-	c.Add(parts("thin", 1)...)
+	c.Assignment.Add(parts("thin", 1)...)
 	caughtUp(t, c, "thin")
 	p := c.Shown()[0]
 	require.Less(t, p.TargetEnd, p.SourceEnd, "no record was compacted, so the test proves nothing")
@@ -160,7 +160,7 @@ func TestC2DeletedKeyIsAbsentAfterCleaningTheCopy(t *testing.T) {
 	cl := k.Client(t, kgo.DefaultProduceTopic("gone"))
 	produce(t, cl, &kgo.Record{Key: []byte("k1"), Value: []byte("v1")}, &kgo.Record{Key: []byte("k1")}, &kgo.Record{Key: []byte("k2"), Value: []byte{}})
 	c, _ := start(t, k.Bootstrap(), k.Bootstrap(), t.TempDir(), nil)
-	c.Add(parts("gone", 1)...)
+	c.Assignment.Add(parts("gone", 1)...)
 	caughtUp(t, c, "gone")
 	equal(t, k, "gone")
 	testkit.AwaitTrue(t, func() bool {
@@ -190,7 +190,7 @@ func TestC4TimestampTypes(t *testing.T) {
 					kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 100, Codec: codec})
 					started := time.Now()
 					c, _ := start(t, k.Bootstrap(), k.Bootstrap(), t.TempDir(), nil)
-					c.Add(parts(topic, 1)...)
+					c.Assignment.Add(parts(topic, 1)...)
 					caughtUp(t, c, topic)
 					d, err := kafkatest.CompareTopics(t.Context(), kafkatest.Comparison{
 						Source: k.Bootstrap(), Target: k.Bootstrap(), Topic: topic, ToTopic: topic + "-copy", IgnoreTimestamps: dst == "LogAppendTime",
@@ -223,7 +223,7 @@ func TestC5UnsupportedFormatsAreConverted(t *testing.T) { //nolint:tparallel // 
 		k.CreateTopic(t, "zstd", 2, nil)
 		kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: "zstd", Records: 1000, Codec: "zstd"})
 		c, stop := start(t, k.Bootstrap(), k.ProxyBootstrap(), t.TempDir(), nil)
-		c.Add(parts("zstd", 2)...)
+		c.Assignment.Add(parts("zstd", 2)...)
 		caughtUp(t, c, "zstd")
 		require.Equal(t, "rewrite", c.Shown()[0].Path)
 		stop()
@@ -238,7 +238,7 @@ func TestC5UnsupportedFormatsAreConverted(t *testing.T) { //nolint:tparallel // 
 		}
 		require.NoError(t, old.Flush(t.Context()))
 		c, stop := start(t, k.Bootstrap(), k.Bootstrap(), t.TempDir(), nil)
-		c.Add(parts("old", 2)...)
+		c.Assignment.Add(parts("old", 2)...)
 		caughtUp(t, c, "old")
 		require.Equal(t, "rewrite", c.Shown()[0].Path)
 		stop()
@@ -251,7 +251,7 @@ func TestC5UnsupportedFormatsAreConverted(t *testing.T) { //nolint:tparallel // 
 		store := openDir(t, t.TempDir())
 		log := newLogRecorder(t)
 		c, _, stop := startLogged(t, bootstraps{k.Bootstrap(), k.Bootstrap()}, store, log, func(*connector.Config, *handler.Config) {})
-		c.Add(parts("gzip", 2)...)
+		c.Assignment.Add(parts("gzip", 2)...)
 		caughtUp(t, c, "gzip")
 		require.Equal(t, "raw", c.Shown()[0].Path)
 		require.Equal(t, 1, log.count(recompresses("gzip-copy", "gzip")))
@@ -267,7 +267,7 @@ func TestOversizedBatchIsSplit(t *testing.T) {
 	k.CreateTopic(t, "large-copy", 1, map[string]string{"max.message.bytes": "20000"})
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: "large", Records: 2000, ValueBytes: 500, Codec: "none"})
 	c, _ := start(t, k.Bootstrap(), k.Bootstrap(), t.TempDir(), nil)
-	c.Add(parts("large", 1)...)
+	c.Assignment.Add(parts("large", 1)...)
 	caughtUp(t, c, "large")
 	require.Equal(t, "rewrite", c.Shown()[0].Path)
 	equal(t, k, "large")

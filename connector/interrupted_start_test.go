@@ -49,12 +49,12 @@ func TestInterruptedFirstStartStillStartsAtLatest(t *testing.T) {
 	require.NoError(t, offsets.SaveFirstDiscovery(t.Context(), store, offsets.NoRoute(), map[string]int32{"orders": 2}))
 	interrupted := &interruptedStore{Store: store}
 	c, stop := startOn(t, kc.ListenAddrs(), kc.ListenAddrs(), interrupted, latest)
-	c.Add(parts("orders", 2)...)
+	c.Assignment.Add(parts("orders", 2)...)
 	testkit.AwaitTrue(t, func() bool { return interrupted.calls.Load() > 1 })
 	stop()
 
 	c, stop = start(t, kc.ListenAddrs(), kc.ListenAddrs(), state, latest)
-	c.Add(append(parts("orders", 2), route.Partition{Topic: "later"})...)
+	c.Assignment.Add(append(parts("orders", 2), route.Partition{Topic: "later"})...)
 	awaitCopied(t, c, append(parts("orders", 2), route.Partition{Topic: "later"})...)
 	produce(t, cl, record("orders", 0), record("orders", 1))
 	awaitTarget := func(topic string, p int32, want int64) {

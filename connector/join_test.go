@@ -102,7 +102,7 @@ func TestReverseDirectionCreatesATopicWithItsFormerReplicationFactor(t *testing.
 		func(cfg *connector.Config, _ *handler.Config) {
 			cfg.TopicConfigs = topicconfig.Policy{Overrides: map[string]string{"retention.ms": "5000"}}.Reverse()
 		})
-	l.connector.Add(parts("orders", 1)...)
+	l.connector.Assignment.Add(parts("orders", 1)...)
 
 	l.requireCreated("orders-copy", map[string]string{"retention.ms": "-1"})
 	require.Equal(t, 2, target.TopicInfo("orders-copy").NumReplicas)

@@ -22,13 +22,13 @@ func TestLagGrowsWhileNothingIsFetched(t *testing.T) {
 			cl := kfaketest.NewClient(t, source, kgo.DefaultProduceTopic("orders"))
 			produce(t, cl, kgo.StringRecord("x"))
 			c, _ := start(t, source.ListenAddrs(), target.ListenAddrs(), t.TempDir(), nil)
-			c.Add(parts("orders", 1)...)
+			c.Assignment.Add(parts("orders", 1)...)
 			awaitCopied(t, c, parts("orders", 1)...)
 			switch why {
 			case "limited":
-				c.Configure("orders", route.TopicSettings{Settings: route.Settings{Limits: route.Limits{RecordsPerSecond: 0.001}}})
+				c.Commands.Configure("orders", route.TopicSettings{Settings: route.Settings{Limits: route.Limits{RecordsPerSecond: 0.001}}})
 			case "paused":
-				c.Configure("orders", route.TopicSettings{Settings: route.Settings{Paused: true}})
+				c.Commands.Configure("orders", route.TopicSettings{Settings: route.Settings{Paused: true}})
 			default:
 				target.Close()
 			}

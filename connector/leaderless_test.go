@@ -31,7 +31,7 @@ func TestPartitionThatCannotStartDoesNotBlockOthers(t *testing.T) {
 	state := t.TempDir()
 	produce(t, cl, &kgo.Record{Topic: "orders", Partition: 0, Value: []byte("a")})
 	c, stop := start(t, kc.ListenAddrs(), kc.ListenAddrs(), state, nil)
-	c.Add(old)
+	c.Assignment.Add(old)
 	awaitCopied(t, c, old)
 	stop()
 
@@ -56,7 +56,7 @@ func TestPartitionThatCannotStartDoesNotBlockOthers(t *testing.T) {
 	})
 	produce(t, cl, &kgo.Record{Topic: "orders", Partition: 0, Value: []byte("b")})
 	c, stop = start(t, kc.ListenAddrs(), kc.ListenAddrs(), state, nil)
-	c.Add(old, fresh)
+	c.Assignment.Add(old, fresh)
 	testkit.AwaitTrue(t, func() bool { return stateOf(c, old).Acked == 2 })
 	stop()
 }
@@ -68,7 +68,7 @@ func TestNonexistentPartitionDoesNotHaltOthers(t *testing.T) {
 	kc, cl := twoOrders(t)
 	produce(t, cl, &kgo.Record{Topic: "orders", Partition: 0, Value: []byte("a")}, &kgo.Record{Topic: "orders", Partition: 1, Value: []byte("b")})
 	c, stop := start(t, kc.ListenAddrs(), kc.ListenAddrs(), t.TempDir(), nil)
-	c.Add(parts("orders", 4)...)
+	c.Assignment.Add(parts("orders", 4)...)
 	awaitCopied(t, c, route.Partition{Topic: "orders"})
 	awaitCopied(t, c, route.Partition{Topic: "orders", Partition: 1})
 	s := c.Shown()

@@ -34,7 +34,7 @@ func TestLoopAmongRunningRoutesIsStopped(t *testing.T) {
 			cfg.LoopInterval, hc.Rename = interval, "{topic}"
 		})
 		for _, topic := range topics {
-			c.Add(parts(topic, 1)...)
+			c.Assignment.Add(parts(topic, 1)...)
 			awaitCopied(t, c, parts(topic, 1)...)
 		}
 		return c, eventLog
@@ -43,9 +43,9 @@ func TestLoopAmongRunningRoutesIsStopped(t *testing.T) {
 	second, _ := startRoute("b", "c", 2*time.Second, "ring")
 	first, _ := startRoute("a", "b", 50*time.Millisecond, "ring")
 	last, eventLog := startRoute("c", "a", 50*time.Millisecond, "alone")
-	last.Add(parts("ring", 1)...)
+	last.Assignment.Add(parts("ring", 1)...)
 
-	testkit.AwaitTrue(t, func() bool { return len(last.Excluded()) == 1 })
+	testkit.AwaitTrue(t, func() bool { return len(last.Status.Excluded()) == 1 })
 	testkit.AwaitTrue(t, func() bool { return last.Shown()[1].State == status.StateHalted })
 	require.Contains(t, last.Shown()[1].Reason, "replication loop")
 	var rejected []events.Event
@@ -62,8 +62,8 @@ func TestLoopAmongRunningRoutesIsStopped(t *testing.T) {
 	appendRecord(t, clusters["c"], "alone")
 	testkit.AwaitTrue(t, func() bool { return end("c", "ring") == 1 && end("a", "alone") == 1 })
 	require.Equal(t, before+1, end("a", "ring"))
-	require.Empty(t, first.Excluded())
-	require.Empty(t, second.Excluded())
+	require.Empty(t, first.Status.Excluded())
+	require.Empty(t, second.Status.Excluded())
 }
 
 // startDropping starts a route with `loops: drop` that keeps topic names.
@@ -97,15 +97,15 @@ func TestTwoWayRoutesDropMirroredBatches(t *testing.T) {
 			require.Equal(t, sum, k.PartitionInfo("both", 0).HighWatermark)
 		}
 	}
-	forward.Add(parts("both", 1)...)
-	back.Add(parts("both", 1)...)
+	forward.Assignment.Add(parts("both", 1)...)
+	back.Assignment.Add(parts("both", 1)...)
 	holds()
 	writeTo(t, a, 2)
 	writeTo(t, b, 2)
 	sum += 4
 	holds()
-	require.Empty(t, forward.Excluded())
-	require.Empty(t, back.Excluded())
+	require.Empty(t, forward.Status.Excluded())
+	require.Empty(t, back.Status.Excluded())
 	testkit.AwaitTrue(t, func() bool { // the last mirrored batch may not have been fetched yet
 		return int64(forward.Shown()[0].Acked) == sum
 	}, "dropped batches must advance the acknowledged offset")
@@ -148,7 +148,7 @@ func TestNothingIsSentBeforeProducerIDIsInMarker(t *testing.T) {
 		return resp, nil, true
 	})
 	forward := startDropping(t, a, b)
-	forward.Add(parts("both", 1)...)
+	forward.Assignment.Add(parts("both", 1)...)
 	testkit.AwaitTrue(t, func() bool { return strings.Contains(forward.Shown()[0].Reason, "loop marker") })
 	require.Zero(t, b.PartitionInfo("both", 0).HighWatermark)
 	denied.Store(false)

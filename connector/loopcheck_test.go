@@ -66,7 +66,7 @@ func TestUnavailableGroupCoordinatorDoesNotDelayPartitionsWithCheckpoints(t *tes
 	later := route.Partition{Topic: "later"}
 	fresh := route.Partition{Topic: "new"}
 	c, _, stop := startSameName(t, a, b, dir, func(*connector.Config) {})
-	c.Add(old, later)
+	c.Assignment.Add(old, later)
 	awaitCopied(t, c, old, later)
 	stop()
 
@@ -78,15 +78,15 @@ func TestUnavailableGroupCoordinatorDoesNotDelayPartitionsWithCheckpoints(t *tes
 		return func() bool { return b.PartitionInfo(p.Topic, 0).HighWatermark == 1 }
 	}
 	c, waiting, stop := startSameName(t, a, b, dir, func(cfg *connector.Config) { cfg.LoopWait = time.Hour })
-	c.Add(old, fresh)
+	c.Assignment.Add(old, fresh)
 	testkit.AwaitTrue(t, copied(old))
-	c.Add(later) // while loop detection is waiting for the coordinator
+	c.Assignment.Add(later) // while loop detection is waiting for the coordinator
 	testkit.AwaitTrue(t, copied(later))
 	testkit.AwaitTrue(t, func() bool { return strings.Contains(stateOf(c, fresh).Reason, "group coordinator") })
 	stop()
 
 	c, bounded, _ := startSameName(t, a, b, dir, func(cfg *connector.Config) { cfg.LoopWait = 100 * time.Millisecond })
-	c.Add(fresh)
+	c.Assignment.Add(fresh)
 	testkit.AwaitTrue(t, copied(fresh), "the wait of a new topic is bounded")
 	for _, e := range append(waiting.Since(0), bounded.Since(0)...) {
 		require.NotEqual(t, events.RouteDegraded, e.Type)
@@ -102,7 +102,7 @@ func TestLoopingTopicWithCheckpointIsStoppedAndStaysStopped(t *testing.T) {
 	dir := t.TempDir()
 	ring := route.Partition{Topic: "ring"}
 	forward, _, _ := startSameName(t, a, b, t.TempDir(), func(*connector.Config) {})
-	forward.Add(ring)
+	forward.Assignment.Add(ring)
 	awaitCopied(t, forward, ring)
 
 	// Hide the loop marker of the forward route, so that the reverse route detects no loop and stores a checkpoint.
@@ -113,14 +113,14 @@ func TestLoopingTopicWithCheckpointIsStoppedAndStaysStopped(t *testing.T) {
 		return req.ResponseKind(), nil, hidden.Load()
 	})
 	reverse, _, stop := startSameName(t, b, a, dir, func(*connector.Config) {})
-	reverse.Add(ring)
+	reverse.Assignment.Add(ring)
 	awaitCopied(t, reverse, ring)
 	stop()
 	hidden.Store(false)
 
 	halted := func() bool { return stateOf(reverse, ring).State == status.StateHalted }
 	reverse, _, stop = startSameName(t, b, a, dir, func(cfg *connector.Config) { cfg.LoopInterval = time.Hour })
-	reverse.Add(ring)
+	reverse.Assignment.Add(ring)
 	testkit.AwaitTrue(t, halted)
 	stop()
 
@@ -131,7 +131,7 @@ func TestLoopingTopicWithCheckpointIsStoppedAndStaysStopped(t *testing.T) {
 		return nil, nil, false
 	})
 	reverse, _, _ = startSameName(t, b, a, dir, func(*connector.Config) {})
-	reverse.Add(ring)
+	reverse.Assignment.Add(ring)
 	testkit.AwaitTrue(t, halted)
 	require.Zero(t, a.PartitionInfo("ring", 0).HighWatermark, "a record was copied in a loop")
 }

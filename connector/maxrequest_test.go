@@ -30,7 +30,7 @@ func TestMaxRequestSizeBoundsProduceRequests(t *testing.T) {
 		return nil, nil, false
 	})
 	c, _, _ := startSameName(t, a, b, t.TempDir(), func(cfg *connector.Config) { cfg.MaxRequestBytes = limit })
-	c.Add(parts("t", 1)...)
+	c.Assignment.Add(parts("t", 1)...)
 	awaitCopied(t, c, parts("t", 1)...)
 	require.EqualValues(t, 100, b.PartitionInfo("t", 0).HighWatermark)
 	require.False(t, exceeded.Load())

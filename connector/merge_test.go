@@ -34,7 +34,7 @@ func TestTinyBatchesOfAllCodecsAreMerged(t *testing.T) {
 				})
 			}
 			c, _ := start(t, k.Bootstrap(), k.Bootstrap(), t.TempDir(), func(cfg *connector.Config) { cfg.Merge = row.merge })
-			c.Add(parts(topic, 1)...)
+			c.Assignment.Add(parts(topic, 1)...)
 			caughtUp(t, c, topic)
 			equal(t, k, topic)
 			if row.path != "" {

@@ -29,7 +29,7 @@ func TestBatchesAreSplitToTheCurrentTargetLimit(t *testing.T) {
 			}
 			load(0)
 			c, stop := start(t, k.Bootstrap(), k.Bootstrap(), filepath.Join(t.TempDir(), "state"), nil)
-			c.Add(route.Partition{Topic: topic})
+			c.Assignment.Add(route.Partition{Topic: topic})
 			caughtUp(t, c, topic)
 			for name, value := range row.then {
 				_, err := kadm.NewClient(k.Client(t)).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: name, Value: &value}}, topic+"-copy")

@@ -74,7 +74,7 @@ func (r *recoveryFixture) start(start string) {
 	r.t.Helper()
 	store := openDir(r.t, r.state)
 	r.c, r.events, r.stop = startWith(r.t, r.k.Bootstrap(), r.k.Bootstrap(), store, func(cfg *connector.Config) { cfg.Start = start })
-	r.c.Add(r.part)
+	r.c.Assignment.Add(r.part)
 }
 
 // mirrorOnce writes records, mirrors them and stops.
@@ -94,7 +94,7 @@ func (r *recoveryFixture) backup() string {
 }
 
 func (r *recoveryFixture) reset(to string) error {
-	return r.c.Reset(r.t.Context(), r.part, connector.Reset{To: offsetSpec(r.t, to)})
+	return r.c.Commands.Reset(r.t.Context(), r.part, connector.Reset{To: offsetSpec(r.t, to)})
 }
 
 func (r *recoveryFixture) targetEnd() int {

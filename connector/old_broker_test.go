@@ -32,7 +32,7 @@ func TestUnsupportedKafkaVersionIsNamedAsTheReason(t *testing.T) {
 				addrs[name] = kc.ListenAddrs()
 			}
 			c, _ := start(t, addrs["source"], addrs["target"], t.TempDir(), nil)
-			c.Add(parts("orders", 1)...)
+			c.Assignment.Add(parts("orders", 1)...)
 			testkit.AwaitTrue(t, func() bool {
 				reason := c.Shown()[0].Reason
 				return strings.HasPrefix(reason, side) && strings.Contains(reason, old.want.Error())

@@ -30,9 +30,9 @@ func TestOutageOfEitherClusterIsReportedQuickly(t *testing.T) {
 			cl := kfaketest.NewClient(t, clusters["source"], kgo.DefaultProduceTopic("orders"))
 			produce(t, cl, kgo.StringRecord("x"))
 			c, _ := start(t, clusters["source"].ListenAddrs(), clusters["target"].ListenAddrs(), t.TempDir(), shortTimers)
-			c.Add(parts("orders", 1)...)
+			c.Assignment.Add(parts("orders", 1)...)
 			awaitCopied(t, c, parts("orders", 1)...)
-			require.Empty(t, c.BrokerConditions())
+			require.Empty(t, c.Status.BrokerConditions())
 			clusters[side].Close()
 			if side == "target" { // the producer detects the outage when it has something to send
 				produce(t, cl, kgo.StringRecord("y"))
@@ -80,7 +80,7 @@ func TestTargetRejectingConnectionsIsReportedQuickly(t *testing.T) {
 	require.Contains(t, awaitBroker(t, c, status.TargetBrokerUnreachable), "target cluster")
 	d.rejecting.Store(false)
 	o.requireExactCopy()
-	testkit.AwaitTrue(t, func() bool { return len(c.BrokerConditions()) == 0 })
+	testkit.AwaitTrue(t, func() bool { return len(c.Status.BrokerConditions()) == 0 })
 }
 
 // Regression test: the route must quickly be reported as degraded if one partition leader fails, even though the rest
@@ -119,7 +119,7 @@ func TestOnlyThePartitionsOfADeadSourceBrokerAreFailing(t *testing.T) {
 	})
 	c, _, _ := startSameName(t, source, fakeCluster(t, "b"), t.TempDir(), shortTimers)
 	both := parts("orders", 2)
-	c.Add(both...)
+	c.Assignment.Add(both...)
 	awaitCopied(t, c, both...)
 	dead.Store(true)
 	awaitBroker(t, c, status.SourceBrokerUnreachable)
@@ -135,7 +135,7 @@ func TestOnlyThePartitionsOfADeadSourceBrokerAreFailing(t *testing.T) {
 func awaitBroker(t testing.TB, c *connector.Connector, code status.Code) (message string) {
 	t.Helper()
 	testkit.AwaitTrue(t, func() bool {
-		condition, found := status.Find(c.BrokerConditions(), code)
+		condition, found := status.Find(c.Status.BrokerConditions(), code)
 		message = condition.Message
 		return found
 	}, code)

@@ -101,13 +101,28 @@ func (p *partition) successor() *partition {
 	return next
 }
 
-// activeLocked lists the running partitions whose lanes are not idle. Frequent checks use it, so that their cost does
-// not grow with the number of idle partitions.
-func (c *Connector) activeLocked() (parts []*partition) {
-	for _, lane := range c.mirror.ActiveLanes() {
-		if p := c.parts[lane.Source()]; p != nil && p.lane == lane && p.state == running {
-			parts = append(parts, p)
-		}
+// position returns the acknowledged source and target offsets of a running partition.
+func (p *partition) position() recovery.AckedPosition {
+	copied := p.lane.HasCopied() // read first, so that it is never true for older offsets
+	s := p.lane.Status()
+	return recovery.AckedPosition{
+		Source:      p.source,
+		Target:      p.target,
+		TargetID:    p.planned.ID,
+		SourceEnd:   s.Acked,
+		TargetEnd:   s.TargetEnd,
+		Copied:      copied,
+		SourceStart: s.SourceStart,
+		Expired:     p.targetCheck.expired && p.targetCheck.targetEnd == s.TargetEnd,
 	}
-	return parts
+}
+
+func compareSources(a, b *partition) int { return a.source.Compare(b.source) }
+
+func sourcesOf(parts []*partition) []route.Partition {
+	sources := make([]route.Partition, len(parts))
+	for i, p := range parts {
+		sources[i] = p.source
+	}
+	return sources
 }

@@ -35,7 +35,7 @@ func TestSourceThatGrowsBeyondItsTargetLosesNothing(t *testing.T) {
 	c, _, stop := startAs(t, k.Bootstrap(), k.Bootstrap(), store, modulo)
 	first, added := route.Partition{Topic: topic}, route.Partition{Topic: topic, Partition: 1}
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: topic, Records: 100})
-	c.Add(first)
+	c.Assignment.Add(first)
 	awaitCopied(t, c, first)
 
 	admin := kadm.NewClient(k.Client(t))
@@ -46,7 +46,7 @@ func TestSourceThatGrowsBeyondItsTargetLosesNothing(t *testing.T) {
 	testkit.AwaitTrue(t, func() bool { // until the brokers know the new partition
 		return cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Partition: 1, Value: value}).FirstErr() == nil
 	})
-	c.Add(added)
+	c.Assignment.Add(added)
 	for i := range 2 * each {
 		cl.Produce(t.Context(), &kgo.Record{Topic: topic, Partition: int32(i % 2), Value: value}, nil)
 	}
@@ -84,7 +84,7 @@ func TestPartitionMovesAfterTargetPartitionsAreAdded(t *testing.T) {
 	}
 	write(10)
 	c, _, stop := run()
-	c.Add(both...)
+	c.Assignment.Add(both...)
 	awaitCopied(t, c, both...)
 	stop()
 	admin := kadm.NewClient(cl)
@@ -94,7 +94,7 @@ func TestPartitionMovesAfterTargetPartitionsAreAdded(t *testing.T) {
 	write(5)
 	for i := range 2 { // only the first run moves the partition
 		c, eventLog, stop := run()
-		c.Add(both...)
+		c.Assignment.Add(both...)
 		awaitCopied(t, c, both...)
 		if i == 0 {
 			require.Equal(t, []events.Type{events.TargetChanged}, eventTypes(eventLog, both[1]))

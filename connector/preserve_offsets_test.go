@@ -61,7 +61,7 @@ func (r *paddingRig) restart(t *testing.T, change func(*connector.Config)) {
 		r.source = r.k.Bootstrap()
 	}
 	r.Connector, r.events, r.stop = startWith(t, r.source, r.k.Bootstrap(), store, change)
-	r.Add(r.partition(0), r.partition(1))
+	r.Assignment.Add(r.partition(0), r.partition(1))
 }
 
 func (r *paddingRig) partition(n int32) route.Partition {
@@ -116,7 +116,7 @@ func (r *paddingRig) reset(t *testing.T, n int32, to string) error {
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
-	return r.Reset(ctx, r.partition(n), connector.Reset{To: spec})
+	return r.Commands.Reset(ctx, r.partition(n), connector.Reset{To: spec})
 }
 
 func (r *paddingRig) emitted(kind events.Type) bool {

@@ -45,7 +45,7 @@ func TestRecompressingTargetLogsOneWarning(t *testing.T) {
 	store := openDir(t, t.TempDir())
 	log := newLogRecorder(t)
 	c, _, _ := startLogged(t, bootstraps{kc.ListenAddrs(), kc.ListenAddrs()}, store, log, func(*connector.Config, *handler.Config) {})
-	c.Add(all...)
+	c.Assignment.Add(all...)
 	testkit.AwaitTrue(t, func() bool { return log.count(recompresses("orders-copy", "gzip")) == 1 })
 	awaitCopied(t, c, all...)
 	require.Equal(t, 1, log.count("compression_type="))

@@ -47,7 +47,7 @@ func TestRecreatedTopicIsNotCaughtUpUntilCopied(t *testing.T) {
 	c, log, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, func(cfg *connector.Config) {
 		cfg.LoopInterval = time.Hour // the periodic check must not be needed
 	})
-	c.Add(parts(topic, 3)...)
+	c.Assignment.Add(parts(topic, 3)...)
 	caughtUp(t, c, topic)
 
 	k.RecreateTopic(t, topic, 3)
@@ -81,15 +81,15 @@ func TestTargetRecreatedWhileStoppedIsReported(t *testing.T) {
 	k.CreateTopic(t, p.Topic, 1, nil)
 	kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: p.Topic, Records: 10})
 	c, stop := start(t, k.Bootstrap(), k.Bootstrap(), state, nil)
-	c.Add(p)
+	c.Assignment.Add(p)
 	caughtUp(t, c, p.Topic)
 	stop()
 
 	k.RecreateTopic(t, p.Topic+"-copy", 1)
 	store := openDir(t, state)
 	c, log, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, nil)
-	c.Add(p)
+	c.Assignment.Add(p)
 	testkit.AwaitTrue(t, func() bool { return slices.Contains(eventTypes(log, p), events.PartitionHalted) })
 	require.Equal(t, []events.Type{events.TargetChanged, events.PartitionHalted}, eventTypes(log, p))
-	require.Never(t, func() bool { return c.Retry(p) && len(eventTypes(log, p)) > 2 }, 400*time.Millisecond, 50*time.Millisecond, "the event was emitted again at a retry")
+	require.Never(t, func() bool { return c.Commands.Retry(p) && len(eventTypes(log, p)) > 2 }, 400*time.Millisecond, 50*time.Millisecond, "the event was emitted again at a retry")
 }

@@ -23,7 +23,7 @@ func TestRejectedResetIsStoredAsAnEvent(t *testing.T) {
 	caughtUp(t, l.connector, "orders")
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
-	rejection := l.connector.Reset(ctx, route.Partition{Topic: "orders"}, connector.Reset{To: offsetSpec(t, "5")})
+	rejection := l.connector.Commands.Reset(ctx, route.Partition{Topic: "orders"}, connector.Reset{To: offsetSpec(t, "5")})
 	require.True(t, connector.ResetRejected(rejection), "%v", rejection)
 
 	require.NoError(t, l.events.Flush(ctx))

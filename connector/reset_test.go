@@ -64,12 +64,12 @@ func TestResetMovesTheCheckpointInANewEpoch(t *testing.T) {
 	store := newFlakyStore(t)
 	part := route.Partition{Topic: topic}
 	c, eventLog, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, nil)
-	c.Add(part)
+	c.Assignment.Add(part)
 	started := write(t, cl, 0, 10)
 	caughtUp(t, c, topic)
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
-	reset := func(to string) error { return c.Reset(ctx, part, connector.Reset{To: offsetSpec(t, to)}) }
+	reset := func(to string) error { return c.Commands.Reset(ctx, part, connector.Reset{To: offsetSpec(t, to)}) }
 
 	var want []string
 	epoch := int16(0)
@@ -99,12 +99,12 @@ func TestResetMovesTheCheckpointInANewEpoch(t *testing.T) {
 	}
 
 	// Skipped records are reported, and the records after them are copied.
-	c.Configure(topic, route.TopicSettings{Settings: route.Settings{Paused: true}})
+	c.Commands.Configure(topic, route.TopicSettings{Settings: route.Settings{Paused: true}})
 	write(t, cl, 10, 20)
 	require.NoError(t, reset("15"))
 	require.Contains(t, eventTypes(eventLog, part), events.RangeSkipped)
 	testkit.AwaitTrue(t, func() bool { return stateOf(c, part).State == status.StatePaused }, "a reset must not resume a paused partition")
-	c.Configure(topic, route.TopicSettings{})
+	c.Commands.Configure(topic, route.TopicSettings{})
 	caughtUp(t, c, topic)
 	want = append(want, numbers(15, 20)...)
 	require.Equal(t, want, values(t, k, topic, len(want)))
@@ -119,7 +119,7 @@ func TestResetMovesTheCheckpointInANewEpoch(t *testing.T) {
 	caughtUp(t, c, topic)
 	now, _ := store.at(t, part)
 	require.Equal(t, at.ProducerEpoch, now.ProducerEpoch)
-	require.ErrorIs(t, c.Reset(ctx, route.Partition{Topic: "nowhere"}, connector.Reset{}), connector.ErrNotAssigned)
+	require.ErrorIs(t, c.Commands.Reset(ctx, route.Partition{Topic: "nowhere"}, connector.Reset{}), connector.ErrNotAssigned)
 }
 
 func TestResetToLatestStaysBeforeOpenTransactions(t *testing.T) {
@@ -134,13 +134,13 @@ func TestResetToLatestStaysBeforeOpenTransactions(t *testing.T) {
 	store := newFlakyStore(t)
 	part := route.Partition{Topic: topic}
 	c, _ := startOn(t, k.Bootstrap(), k.Bootstrap(), store, nil)
-	c.Configure(topic, route.TopicSettings{Settings: route.Settings{Paused: true}})
-	c.Add(part)
-	require.NoError(t, c.Reset(t.Context(), part, connector.Reset{To: offsetSpec(t, "latest")}))
+	c.Commands.Configure(topic, route.TopicSettings{Settings: route.Settings{Paused: true}})
+	c.Assignment.Add(part)
+	require.NoError(t, c.Commands.Reset(t.Context(), part, connector.Reset{To: offsetSpec(t, "latest")}))
 	at, _ := store.at(t, part)
 	require.Equal(t, route.Offset(5), at.SourceOffset)
 	require.NoError(t, open.EndTransaction(t.Context(), kgo.TryCommit))
-	c.Configure(topic, route.TopicSettings{})
+	c.Commands.Configure(topic, route.TopicSettings{})
 	caughtUp(t, c, topic)
 	require.Equal(t, []string{"5"}, values(t, k, topic, 1))
 }
@@ -156,21 +156,21 @@ func TestInterruptedResetIsNotAppliedTwice(t *testing.T) {
 	store := newFlakyStore(t)
 	part := route.Partition{Topic: topic}
 	c, _ := startOn(t, k.Bootstrap(), k.Bootstrap(), store, nil)
-	c.Add(part)
+	c.Assignment.Add(part)
 	caughtUp(t, c, topic)
 
 	interrupted := errors.New("interrupted")
 	var saved route.ProducerEpoch
 	r := connector.Reset{To: offsetSpec(t, "earliest"), SaveFrom: func(_ context.Context, from route.ProducerEpoch) error { saved = from; return interrupted }}
-	require.ErrorIs(t, c.Reset(t.Context(), part, r), interrupted)
+	require.ErrorIs(t, c.Commands.Reset(t.Context(), part, r), interrupted)
 	at, _ := store.at(t, part)
 	require.Equal(t, route.ProducerEpoch{ProducerID: at.ProducerID, Epoch: 0}, saved)
 	require.Zero(t, at.ProducerEpoch, "the reset must not be applied before From is saved")
 
 	r.From, r.SaveFrom = &saved, nil
-	require.NoError(t, c.Reset(t.Context(), part, r), "From is saved and the reset is not applied yet")
+	require.NoError(t, c.Commands.Reset(t.Context(), part, r), "From is saved and the reset is not applied yet")
 	caughtUp(t, c, topic)
-	require.NoError(t, c.Reset(t.Context(), part, r), "From is saved and the reset is already applied")
+	require.NoError(t, c.Commands.Reset(t.Context(), part, r), "From is saved and the reset is already applied")
 	caughtUp(t, c, topic)
 	at, _ = store.at(t, part)
 	require.Equal(t, int16(1), at.ProducerEpoch)
@@ -189,7 +189,7 @@ func TestResetResumesPartitionWithRecreatedTarget(t *testing.T) {
 	part := route.Partition{Topic: topic}
 	state := t.TempDir()
 	c, stop := start(t, k.Bootstrap(), k.Bootstrap(), state, nil)
-	c.Add(part)
+	c.Assignment.Add(part)
 	caughtUp(t, c, topic)
 	stop()
 
@@ -201,20 +201,20 @@ func TestResetResumesPartitionWithRecreatedTarget(t *testing.T) {
 		return err == nil && !topics.Has(topic+"-copy")
 	})
 	c, _ = start(t, k.Bootstrap(), k.Bootstrap(), state, nil)
-	c.Add(part)
+	c.Assignment.Add(part)
 	awaitState(t, c, part, status.StateHalted)
-	require.NoError(t, c.Reset(t.Context(), part, connector.Reset{To: offsetSpec(t, "2")}))
+	require.NoError(t, c.Commands.Reset(t.Context(), part, connector.Reset{To: offsetSpec(t, "2")}))
 	caughtUp(t, c, topic)
 	require.Equal(t, numbers(2, 5), values(t, k, topic, 3))
 
 	unreachable, _ := startOn(t, []string{"127.0.0.1:1"}, k.Bootstrap(), newFlakyStore(t), nil)
-	unreachable.Add(part)
+	unreachable.Assignment.Add(part)
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	require.ErrorIs(t, unreachable.Reset(ctx, part, connector.Reset{}), context.DeadlineExceeded)
+	require.ErrorIs(t, unreachable.Commands.Reset(ctx, part, connector.Reset{}), context.DeadlineExceeded)
 	again, cancel2 := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel2()
-	require.ErrorIs(t, unreachable.Reset(again, part, connector.Reset{}), context.DeadlineExceeded, "the first reset was canceled, so the second is not rejected as busy")
+	require.ErrorIs(t, unreachable.Commands.Reset(again, part, connector.Reset{}), context.DeadlineExceeded, "the first reset was canceled, so the second is not rejected as busy")
 }
 
 func TestRetryResumesHaltedPartitionImmediately(t *testing.T) {
@@ -228,17 +228,17 @@ func TestRetryResumesHaltedPartitionImmediately(t *testing.T) {
 		cfg.Timers.HaltRetryInterval = time.Hour
 	})
 	part := route.Partition{Topic: topic}
-	c.Add(part)
+	c.Assignment.Add(part)
 	produce(t, cl, &kgo.Record{Value: make([]byte, 5000)})
 	awaitState(t, c, part, status.StateHalted)
 	_, err := kadm.NewClient(cl).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "max.message.bytes", Value: new("100000")}}, topic+"-copy")
 	require.NoError(t, err)
 	testkit.AwaitTrue(t, func() bool {
-		require.True(t, c.Retry(part))
+		require.True(t, c.Commands.Retry(part))
 		return stateOf(c, part).State == status.StateMirroring
 	})
 	caughtUp(t, c, topic)
-	require.False(t, c.Retry(route.Partition{Topic: "nowhere"}))
+	require.False(t, c.Commands.Retry(route.Partition{Topic: "nowhere"}))
 }
 
 func TestSettingsApplyToPartitionsAssignedLater(t *testing.T) {
@@ -253,14 +253,14 @@ func TestSettingsApplyToPartitionsAssignedLater(t *testing.T) {
 	set := route.TopicSettings{}
 	set.Set(0, route.Settings{Paused: true})
 	set.Set(1, route.Settings{Limits: route.Limits{RecordsPerSecond: limit}})
-	c.Configure(topic, set)
+	c.Commands.Configure(topic, set)
 	started := time.Now()
-	c.Add(both...)
+	c.Assignment.Add(both...)
 	acked := func(p route.Partition) int { return int(max(stateOf(c, p).Acked, 0)) }
 	testkit.AwaitTrue(t, func() bool { return stateOf(c, both[0]).State == status.StatePaused && acked(both[1]) >= 2*limit })
 	require.Zero(t, acked(both[0]), "copied records while paused")
 	require.Less(t, acked(both[1]), int((time.Since(started).Seconds()+2)*limit), "faster than the limit")
-	c.Configure(topic, route.TopicSettings{})
+	c.Commands.Configure(topic, route.TopicSettings{})
 	caughtUp(t, c, topic)
 	equal(t, k, topic)
 }

@@ -56,7 +56,7 @@ func TestRestrictedTargetNeedsAtLeastOnceDelivery(t *testing.T) {
 	seen := watchTarget(b)
 
 	c, _, stop := startSameName(t, a, b, dir, func(*connector.Config) {})
-	c.Add(parts("t", partitions)...)
+	c.Assignment.Add(parts("t", partitions)...)
 	testkit.AwaitTrue(t, func() bool { return c.Shown()[0].State == status.StateHalted })
 	require.Contains(t, c.Shown()[0].Reason, route.AtLeastOnceHint)
 	stop()
@@ -66,7 +66,7 @@ func TestRestrictedTargetNeedsAtLeastOnceDelivery(t *testing.T) {
 		cfg.TargetCodecs = mirror.Codecs{batch.Gzip}
 		cfg.MaxRequestBytes = limit
 	})
-	c.Add(parts("t", partitions)...)
+	c.Assignment.Add(parts("t", partitions)...)
 	awaitCopied(t, c, parts("t", partitions)...)
 	stop()
 	seen.mu.Lock()
@@ -111,13 +111,13 @@ func TestAtLeastOncePartitionThatWaitsForAThrottledCommitIsNotDegraded(t *testin
 			cfg.AtLeastOnce, hc.Rename = true, "{topic}"
 		})
 		appendRecord(t, a, "t")
-		c.Add(parts("t", 1)...)
+		c.Assignment.Add(parts("t", 1)...)
 		awaitCopied(t, c, parts("t", 1)...)
 		store.delayed.Store(true)
 		defer store.delayed.Store(false)
 		testkit.AwaitTrue(t, func() bool {
 			appendRecord(t, a, "t")
-			return status.Has(c.Partitions()[0].Conditions, status.StateUnavailable)
+			return status.Has(c.Status.Partitions()[0].Conditions, status.StateUnavailable)
 		})
 		store.throttled.Store(true)
 		shown := c.Shown()[0]

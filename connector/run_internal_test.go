@@ -47,8 +47,8 @@ func idleWithBroker(t testing.TB) (*Connector, *kfake.Cluster) {
 	t.Helper()
 	broker := kfaketest.NewCluster(t, kfake.SeedTopics(1, "t"))
 	c := idleAt(t, broker.ListenAddrs(), newStore(t), io.Discard)
-	t.Cleanup(c.source.Close)
-	t.Cleanup(c.target.Close)
+	t.Cleanup(c.deps.Source.Data.Close)
+	t.Cleanup(c.deps.Target.Data.Close)
 	return c, broker
 }
 
@@ -88,10 +88,10 @@ func assignTopic(t testing.TB, c *Connector, topic string, change func(*offsets.
 		change(&at)
 	}
 	require.NoError(t, c.deps.Store.Begin(t.Context(), nil, at))
-	c.Add(p)
+	c.Assignment.Add(p)
 	align, err := c.deps.Handler.Align(topic, 1, 1)
 	require.NoError(t, err)
-	part := c.parts[p]
+	part := c.table.parts[p]
 	meta := wire.TopicMetadata{Partitions: []wire.PartitionMetadata{{Replicas: []int32{0}}}}
 	pair := topics.Pair{Mapping: handler.Topic{Source: topic, Target: topic}, Alignment: align, Source: meta, Target: meta}
 	return &topicStart{Pair: pair, parts: []*partition{part}}, part
@@ -119,9 +119,9 @@ func TestPartitionOfflineDuringStartIsNotFetched(t *testing.T) {
 	c := idle(t, h)
 	pair, part := assignOne(t, c, nil)
 	part.haltReported = true // so that its recovery is logged
-	h.then = func() { require.NoError(t, c.Offline(t.Context(), part.source)) }
-	require.NoError(t, c.startTopic(t.Context(), pair))
-	c.drains.Wait()
+	h.then = func() { require.NoError(t, c.Assignment.Offline(t.Context(), part.source)) }
+	require.NoError(t, c.starter.startTopic(t.Context(), pair))
+	c.drainer.background.Wait()
 	require.Nil(t, h.then)
 	require.Zero(t, reflect.ValueOf(c.fetchers).Elem().FieldByName("members").Len())
 }
@@ -132,7 +132,7 @@ func TestNewEpochAfterACleanStopEmitsNoWarning(t *testing.T) {
 	c, _ := idleWithBroker(t)
 	pair, part := assignOne(t, c, func(at *offsets.Checkpoint) { at.Clean = true })
 	pair.Mapping.Fingerprint = "1:changed"
-	require.NoError(t, c.startTopic(t.Context(), pair))
+	require.NoError(t, c.starter.startTopic(t.Context(), pair))
 	known, err := c.deps.Store.Load(t.Context(), []route.Partition{part.source})
 	require.NoError(t, err)
 	at := known[part.source]

@@ -37,12 +37,12 @@ func TestFencedWorkerWritesNothingAndResumesFromASeed(t *testing.T) {
 	c, _ := startOn(t, kc.ListenAddrs(), kc.ListenAddrs(), store, func(cfg *connector.Config) {
 		cfg.Spill.Dir, cfg.Spill.MaxBytes = t.TempDir(), 1<<30
 	})
-	c.Add(p)
+	c.Assignment.Add(p)
 	caughtUp(t, c, "orders")
-	require.NoError(t, c.Offline(t.Context(), p))
+	require.NoError(t, c.Assignment.Offline(t.Context(), p))
 	require.Empty(t, load().Owners.List(), "a clean stop needs no fence")
 
-	c.Add(p)
+	c.Assignment.Add(p)
 	caughtUp(t, c, "orders")
 	var sealed offsets.Checkpoint
 	testkit.AwaitTrue(t, func() bool {
@@ -58,7 +58,7 @@ func TestFencedWorkerWritesNothingAndResumesFromASeed(t *testing.T) {
 
 	produce(t, cl, kgo.StringRecord("stranded"))
 	testkit.AwaitTrue(t, func() bool {
-		s := c.Partitions()[0]
+		s := c.Status.Partitions()[0]
 		return s.LastError == offsets.ErrSealed.Error() && status.Has(s.Conditions, status.PartitionNotStarted)
 	})
 	require.EqualValues(t, 2, kc.PartitionInfo(target.Topic, 0).HighWatermark, "one record and the marker")

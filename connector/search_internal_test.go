@@ -27,11 +27,11 @@ func TestOfflineCancelsTheSearchesOfAPartition(t *testing.T) {
 			close(searching)
 			return nil, nil, true // no response, so the search hangs until its request times out
 		})
-		require.NoError(t, c.startTopic(t.Context(), topic))
+		require.NoError(t, c.starter.startTopic(t.Context(), topic))
 		<-searching
 		require.Equal(t, starting, part.state)
 
-		require.NoError(t, c.Offline(t.Context(), part.source))
+		require.NoError(t, c.Assignment.Offline(t.Context(), part.source))
 		started := time.Now()
 		c.recovery.Wait()
 		require.Less(t, time.Since(started), requestTimeout/2, "the search has waited for its request timeout")

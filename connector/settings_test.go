@@ -23,7 +23,7 @@ func TestOperatorLimitOverridesConfiguredLimit(t *testing.T) {
 	c, _, _ := startAs(t, k.Bootstrap(), k.Bootstrap(), store, func(_ *connector.Config, h *handler.Config) {
 		h.Overrides = map[string]handler.TopicConfig{p.Topic: {Limits: handler.Limits{RecordsPerSecond: 10}}}
 	})
-	c.Add(p)
+	c.Assignment.Add(p)
 	// Check the configured rate limit twice: at the start, and after the operator's rate limit is removed.
 	for round := range 2 {
 		first := 2 * each * round
@@ -31,8 +31,8 @@ func TestOperatorLimitOverridesConfiguredLimit(t *testing.T) {
 		testkit.AwaitTrue(t, func() bool { return int(stateOf(c, p).Acked) > first })
 		kafkatest.Load(t, k.Bootstrap(), kafkatest.LoadOptions{Topic: p.Topic, First: first + each, Records: each, BatchBytes: 4096})
 		require.Never(t, func() bool { return int(stateOf(c, p).Acked) == first+2*each }, 500*time.Millisecond, 50*time.Millisecond)
-		c.Configure(p.Topic, route.TopicSettings{Settings: route.Settings{Limits: route.Limits{RecordsPerSecond: 1e6}}})
+		c.Commands.Configure(p.Topic, route.TopicSettings{Settings: route.Settings{Limits: route.Limits{RecordsPerSecond: 1e6}}})
 		caughtUp(t, c, p.Topic)
-		c.Configure(p.Topic, route.TopicSettings{})
+		c.Commands.Configure(p.Topic, route.TopicSettings{})
 	}
 }

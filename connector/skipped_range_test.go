@@ -88,7 +88,7 @@ func TestSkippedRangeEventIsStoredBeforeTheCheckpoint(t *testing.T) {
 	state := t.TempDir()
 	write(2)
 	c, stop := start(t, k.Bootstrap(), k.Bootstrap(), state, nil)
-	c.Add(part)
+	c.Assignment.Add(part)
 	caughtUp(t, c, "short")
 	stop()
 
@@ -101,7 +101,7 @@ func TestSkippedRangeEventIsStoredBeforeTheCheckpoint(t *testing.T) {
 	store := openDir(t, state)
 	ordered := &orderedStore{Store: store}
 	c, stop = startOn(t, k.Bootstrap(), k.Bootstrap(), ordered, nil)
-	c.Add(part)
+	c.Assignment.Add(part)
 	testkit.AwaitTrue(t, func() bool {
 		saved := ordered.recorded()
 		return len(saved) > 0 && saved[len(saved)-1] == "offset 5"

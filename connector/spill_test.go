@@ -69,7 +69,7 @@ func (o *outage) start(change func(*connector.Config)) (c *connector.Connector, 
 			change(cfg)
 		}
 	})
-	c.Add(parts("orders", 1)...)
+	c.Assignment.Add(parts("orders", 1)...)
 	return c, stop
 }
 
@@ -230,11 +230,11 @@ func TestSpillWithoutLaneObeysLimitsAndPauses(t *testing.T) {
 		o.awaitSpilled(1500)
 		const atOnce = 4 << 20 // the largest fetch response
 		require.Greater(t, time.Since(started).Seconds(), float64(1500*outageRecord-2*atOnce)/perSecond)
-		c.Configure("orders", route.TopicSettings{Settings: route.Settings{Paused: true}})
+		c.Commands.Configure("orders", route.TopicSettings{Settings: route.Settings{Paused: true}})
 		o.produce(100)
 		time.Sleep(5 * time.Second)
 		require.LessOrEqual(t, o.spilled(), int64(1600*outageRecord), "fetched records while paused")
-		c.Configure("orders", route.TopicSettings{})
+		c.Commands.Configure("orders", route.TopicSettings{})
 		o.awaitSpilled(1600)
 		o.targetDown.Store(false)
 		o.requireExactCopy()
@@ -294,7 +294,7 @@ func copyAgain(t testing.TB, c *connector.Connector) {
 	t.Helper()
 	to, err := route.ParseOffsetSpec(route.OffsetTarget)
 	require.NoError(t, err)
-	require.NoError(t, c.Reset(t.Context(), parts("orders", 1)[0], connector.Reset{To: to}))
+	require.NoError(t, c.Commands.Reset(t.Context(), parts("orders", 1)[0], connector.Reset{To: to}))
 }
 
 // Regression test: copying a recreated target topic again must never move the checkpoint forward to the source's log start offset.
@@ -330,7 +330,7 @@ func TestRecreatedTargetDoesNotHideSourceGap(t *testing.T) {
 	o.restoreTargetWithoutTopic()
 	store := openDir(t, o.state)
 	c, log, stop := startWith(t, o.source.ListenAddrs(), o.target.ListenAddrs(), store, nil)
-	c.Add(parts("orders", 1)...)
+	c.Assignment.Add(parts("orders", 1)...)
 	copyAgain(t, c)
 	o.awaitCopied(10)
 	require.Contains(t, eventTypes(log, parts("orders", 1)[0]), events.RangeSkipped)
@@ -480,11 +480,11 @@ func TestHaltEndsAfterPauseWithDiskOnlySpill(t *testing.T) {
 	caughtUp(t, c, "orders")
 	denied := o.deny()
 	o.awaitState(c, status.StateHalted)
-	c.Configure("orders", route.TopicSettings{Settings: route.Settings{Paused: true}})
+	c.Commands.Configure("orders", route.TopicSettings{Settings: route.Settings{Paused: true}})
 	require.True(t, status.Has(c.Shown()[0].Conditions, status.PartitionPaused))
 	require.True(t, status.Has(c.Shown()[0].Conditions, status.ACLMissing), "a pause must not hide a halt")
 	denied.Remove()
-	c.Configure("orders", route.TopicSettings{})
+	c.Commands.Configure("orders", route.TopicSettings{})
 	o.awaitState(c, status.StateMirroring)
 	o.produce(20)
 	o.requireExactCopy()
@@ -503,7 +503,7 @@ func TestResetDoesNotSendTheSpillOfARecreatedTopicWithoutID(t *testing.T) {
 	require.NoError(t, err)
 	results := make(chan error, 2)
 	for range 2 { // send two resets; when one fails with ErrBusy, the other is known to be pending
-		go func() { results <- c.Reset(t.Context(), parts("orders", 1)[0], connector.Reset{To: to}) }()
+		go func() { results <- c.Commands.Reset(t.Context(), parts("orders", 1)[0], connector.Reset{To: to}) }()
 	}
 	require.ErrorIs(t, <-results, connector.ErrBusy)
 	o.targetDown.Store(false)

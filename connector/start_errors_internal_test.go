@@ -26,17 +26,17 @@ func TestPartitionThatHaltsAtItsStartIsCountedAndNamed(t *testing.T) {
 	c := idle(t, io.Discard)
 	pair, part := assignOne(t, c, nil)
 	require.Equal(t, status.StateStarting, c.Shown()[0].State)
-	c.setTargets(pair, pair.TargetOf)
-	c.markFailed(pair.parts, status.TargetTopicUnusable.Haltf("no such target"))
+	c.table.setTargets(pair, pair.TargetOf)
+	c.starter.reporter.markFailed(pair.parts, status.TargetTopicUnusable.Haltf("no such target"))
 	s := c.Shown()[0]
 	require.Equal(t, status.StateHalted, s.State)
 	require.Equal(t, "t", s.TargetTopic)
 	require.EqualValues(t, -1, s.LagRecords)
 
-	c.markFailed(pair.parts, io.EOF)
+	c.starter.reporter.markFailed(pair.parts, io.EOF)
 	require.True(t, status.Has(c.Shown()[0].Conditions, status.TargetTopicUnusable), "a retriable error must not hide the halt")
-	c.markFailed(pair.parts, status.TargetTopicUnusable.Haltf("again"))
-	require.NoError(t, c.startTopic(t.Context(), pair))
+	c.starter.reporter.markFailed(pair.parts, status.TargetTopicUnusable.Haltf("again"))
+	require.NoError(t, c.starter.startTopic(t.Context(), pair))
 	require.Equal(t, status.StateStarting, c.Shown()[0].State)
 	require.NotNil(t, part.lane)
 	emitted := c.deps.Events.Since(0)
@@ -50,7 +50,7 @@ func TestPartitionThatHaltsAtItsStartIsCountedAndNamed(t *testing.T) {
 func TestUnknownTargetShowsSourcePartitionNumber(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)
-	c.Add(route.Partition{Topic: "t", Partition: 3})
+	c.Assignment.Add(route.Partition{Topic: "t", Partition: 3})
 	require.EqualValues(t, 3, c.Shown()[0].TargetPartition)
 }
 
@@ -64,14 +64,14 @@ func TestNewPartitionsThatCannotStartAreLoggedOnce(t *testing.T) {
 	fresh, leaderless := newPartition(route.Partition{Topic: "t", Partition: 1}, nil), newPartition(route.Partition{Topic: "t", Partition: 2}, nil)
 	topic.parts = append(topic.parts, fresh, leaderless)
 	topic.Source.Partitions = []wire.PartitionMetadata{{}, {Partition: 1}, {Partition: 2, Leader: -1}}
-	require.NoError(t, c.startTopic(t.Context(), topic))
+	require.NoError(t, c.starter.startTopic(t.Context(), topic))
 	require.Equal(t, running, old.state)
 	require.Equal(t, 1, strings.Count(logged.String(), "[WARN]"), logged.String())
 	require.Contains(t, logged.String(), "partitions=2 first=t-1")
 	require.Equal(t, leaderless.reason, fresh.reason)
 
 	logged.Reset()
-	c.markFailed([]*partition{fresh}, status.TargetTopicUnusable.Haltf("no such target"))
+	c.starter.reporter.markFailed([]*partition{fresh}, status.TargetTopicUnusable.Haltf("no such target"))
 	require.NotContains(t, logged.String(), "[WARN]", "the event of a halt is logged, so a warning would repeat it")
 }
 
@@ -81,9 +81,9 @@ func TestShutdownDuringAStartIsNotLogged(t *testing.T) {
 	var logged bytes.Buffer
 	c := idle(t, &logged)
 	topic, _ := assignOne(t, c, nil)
-	c.markFailed(topic.parts, fmt.Errorf("target: %w", context.Canceled))
+	c.starter.reporter.markFailed(topic.parts, fmt.Errorf("target: %w", context.Canceled))
 	require.Empty(t, logged.String())
-	c.markFailed(topic.parts, fmt.Errorf("target: %w", context.DeadlineExceeded))
+	c.starter.reporter.markFailed(topic.parts, fmt.Errorf("target: %w", context.DeadlineExceeded))
 	require.Contains(t, logged.String(), "[WARN]")
 }
 
@@ -93,30 +93,30 @@ func TestMissingSourceTopicHaltsOnlyItself(t *testing.T) {
 	c := idle(t, io.Discard)
 	topic, part := assignOne(t, c, nil)
 	now := time.Now()
-	c.markSourceMissing(topic.parts, kerr.UnknownTopicOrPartition, now)
+	c.starter.reporter.markSourceMissing(topic.parts, kerr.UnknownTopicOrPartition, now)
 	require.Equal(t, starting, part.state, "a broker that has just started knows no topic")
 	now = now.Add(c.cfg.Timers.MissingTopicAfter)
-	c.markSourceMissing(topic.parts, nil, now)
+	c.starter.reporter.markSourceMissing(topic.parts, nil, now)
 	require.Equal(t, halted, part.state)
 
-	c.markSourceMissing(topic.parts, kerr.LeaderNotAvailable, now)
+	c.starter.reporter.markSourceMissing(topic.parts, kerr.LeaderNotAvailable, now)
 	require.Equal(t, starting, part.state)
-	c.markSourceMissing(topic.parts, kerr.TopicAuthorizationFailed, now)
+	c.starter.reporter.markSourceMissing(topic.parts, kerr.TopicAuthorizationFailed, now)
 	require.Equal(t, halted, part.state)
 	require.Equal(t, status.ACLMissing, part.halt.Code)
 
-	c.markFailed(topic.parts, status.TargetTopicUnusable.Haltf("create target topic: %w", kerr.ClusterAuthorizationFailed))
+	c.starter.reporter.markFailed(topic.parts, status.TargetTopicUnusable.Haltf("create target topic: %w", kerr.ClusterAuthorizationFailed))
 	require.Equal(t, status.ACLMissing, part.halt.Code)
 }
 
 func TestMissingSourceTopicStopsByPolicy(t *testing.T) {
 	t.Parallel()
 	c := idle(t, io.Discard)
-	c.cfg.On.Deleted = mirror.Stop
+	c.starter.reporter.on.Deleted = mirror.Stop
 	topic, part := assignOne(t, c, nil)
 	part.missingSince = time.Now().Add(-c.cfg.Timers.MissingTopicAfter)
 	for range 2 {
-		c.newStartAttempt().mapTopics(&wire.Metadata{Topics: map[string]wire.TopicMetadata{"t": {Err: kerr.UnknownTopicOrPartition}}})
+		c.starter.newAttempt().mapTopics(&wire.Metadata{Topics: map[string]wire.TopicMetadata{"t": {Err: kerr.UnknownTopicOrPartition}}})
 		s := c.Shown()[0]
 		require.Equal(t, []string{"stopped", mirror.ReasonDeleted, ""}, []string{string(s.State), s.Reason, s.LastError})
 	}
@@ -124,6 +124,6 @@ func TestMissingSourceTopicStopsByPolicy(t *testing.T) {
 	require.Len(t, emitted, 1)
 	require.Equal(t, []any{events.TopicDeleted, events.Warning}, []any{emitted[0].Type, emitted[0].Severity})
 
-	c.markFailed(topic.parts, kerr.LeaderNotAvailable)
+	c.starter.reporter.markFailed(topic.parts, kerr.LeaderNotAvailable)
 	require.Equal(t, status.StateStarting, c.Shown()[0].State)
 }

@@ -2,8 +2,8 @@ package connector
 
 import (
 	"cmp"
-	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -11,27 +11,51 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/causeway-mirror/causeway/connector/padding"
+	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/fetcher"
+	"github.com/causeway-mirror/causeway/internal/human"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
+	"github.com/causeway-mirror/causeway/internal/loops"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/producer"
 )
 
+// Status reports the facts and the conditions of this worker's partitions. It changes nothing, and does no I/O.
+type Status struct {
+	cfg    Config
+	worker string
+	table  *partitionTable
+
+	// The components that contribute conditions.
+	source, target *clients.Set
+	store          offsets.Store
+	fetchers       *fetcher.Fetchers
+	producer       *producer.Producer
+	spiller        *spiller
+	padder         *padding.Padder
+	transactions   *transactionMonitor
+	conflicts      *topics.ConflictMonitor
+	loops          *loops.Watch
+}
+
 // Partitions returns the facts and the conditions of the assigned partitions, sorted by topic and partition. It does no I/O.
-func (c *Connector) Partitions() []status.Partition {
-	c.mu.Lock()
-	parts := slices.Collect(maps.Values(c.parts))
-	c.mu.Unlock()
+func (r *Status) Partitions() []status.Partition {
+	r.table.mu.Lock()
+	parts := slices.Collect(maps.Values(r.table.parts))
+	r.table.mu.Unlock()
 	slices.SortFunc(parts, compareSources) // sort the partitions first, because sorting the larger status values is slower
 	all := make([]status.Partition, len(parts))
-	c.mu.Lock()
+	r.table.mu.Lock()
 	for i, p := range parts {
-		all[i] = c.statusLocked(p)
+		all[i] = r.statusLocked(p)
 	}
-	c.mu.Unlock()
-	sourceDown := status.Has(c.deps.Source.Status().Conditions, status.SourceUnreachable)
-	throttled := cmp.Or(c.source.ThrottleReason(), c.target.ThrottleReason())
-	stateThrottled, _ := status.Find(offsets.Conditions(c.deps.Store), status.Throttled)
+	r.table.mu.Unlock()
+	sourceDown := status.Has(r.source.Status().Conditions, status.SourceUnreachable)
+	throttled := cmp.Or(r.source.Data.ThrottleReason(), r.target.Data.ThrottleReason())
+	stateThrottled, _ := status.Find(offsets.Conditions(r.store), status.Throttled)
 	throttled = cmp.Or(throttled, stateThrottled.Message)
 	for i := range all {
 		s := &all[i]
@@ -40,15 +64,15 @@ func (c *Connector) Partitions() []status.Partition {
 			s.Conditions = slices.DeleteFunc(s.Conditions, func(one status.Condition) bool { return one.Code == status.StateUnavailable })
 			s.Copying = true
 		}
-		c.addSpill(s, parts[i])
+		r.addSpill(s, parts[i])
 		// The outage of the whole source is one condition, not one for each partition.
 		if (s.Copying || status.Has(s.Conditions, status.PartitionNotStarted)) && !sourceDown {
-			c.addFetchError(s)
+			r.addFetchError(s)
 		}
-		if c.cfg.readCommitted() {
-			c.transactions.apply(s)
+		if r.cfg.readCommitted() {
+			r.transactions.apply(s)
 		}
-		if risk := c.conflicts.Risk(s.Topic); risk != "" {
+		if risk := r.conflicts.Risk(s.Topic); risk != "" {
 			s.Add(status.ConfigConflict, risk)
 		}
 		if throttled != "" && s.LagRecords != 0 && (s.Copying || status.Has(s.Conditions, status.PartitionNotStarted)) {
@@ -60,27 +84,46 @@ func (c *Connector) Partitions() []status.Partition {
 
 // BrokerConditions returns the conditions of the brokers that the data path needs. Its cost does not depend on the number
 // of partitions. The client sets report the outage of a whole cluster.
-func (c *Connector) BrokerConditions() (all []status.Condition) {
-	if e, down := errors.AsType[*fetcher.UnreachableError](c.fetchers.Reachable()); down && c.lasting(e.Since) {
+func (r *Status) BrokerConditions() (all []status.Condition) {
+	if e, down := errors.AsType[*fetcher.UnreachableError](r.fetchers.Reachable()); down && r.lasting(e.Since) {
 		all = append(all, status.SourceBrokerUnreachable.OfRoute(e.Error()).From(e.Since))
 	}
-	if since, err := c.producer.Reachable(); err != nil && c.lasting(since) {
+	if since, err := r.producer.Reachable(); err != nil && r.lasting(since) {
 		all = append(all, status.TargetBrokerUnreachable.OfRoute(err.Error()).From(since))
 	}
 	return all
 }
 
+// Excluded lists the assigned topics that are not copied because they would form a replication loop.
+func (r *Status) Excluded() []status.Excluded {
+	looping := r.loops.Rejected()
+	all := []status.Excluded{}
+	for _, topic := range slices.Sorted(maps.Keys(looping)) {
+		all = append(all, status.Excluded{Topic: topic, Reason: looping[topic].Error()})
+	}
+	return all
+}
+
 // lasting reports whether a failure has lasted long enough to be a condition.
-func (c *Connector) lasting(since time.Time) bool {
-	return time.Since(since) >= c.cfg.Timers.FailingAfter
+func (r *Status) lasting(since time.Time) bool {
+	return time.Since(since) >= r.cfg.Timers.FailingAfter
+}
+
+// inactiveReasonLocked returns why a halted or stopped partition is not mirrored, or "" for any other partition.
+func (r *Status) inactiveReasonLocked(p *partition) string {
+	s := r.statusLocked(p)
+	if halt := s.Halt(); halt != nil {
+		return "the partition is not being mirrored: " + halt.Message
+	}
+	return ""
 }
 
 // statusLocked returns the status of a partition's lane, or the reason why the partition has no lane.
-func (c *Connector) statusLocked(p *partition) (s status.Partition) {
-	paused := c.pausedLocked(p.source)
+func (r *Status) statusLocked(p *partition) (s status.Partition) {
+	paused := r.table.pausedLocked(p.source)
 	if p.lane != nil {
 		s = p.lane.Status()
-		c.addOffsetsLocked(&s, p)
+		r.addOffsetsLocked(&s, p)
 		if check := &p.targetCheck; check.code != "" && check.targetEnd == s.TargetEnd {
 			s.Add(check.code, check.message)
 		}
@@ -93,14 +136,14 @@ func (c *Connector) statusLocked(p *partition) (s status.Partition) {
 		switch {
 		case len(p.mismatch) > 0:
 			s.LastError = ""
-			s.Add(status.FingerprintMismatch, "process "+c.deps.Worker+" has another value of "+strings.Join(p.mismatch, ", "))
+			s.Add(status.FingerprintMismatch, "process "+r.worker+" has another value of "+strings.Join(p.mismatch, ", "))
 		case p.state == stopped:
 			s.LastError = ""
 			s.Add(status.SourceTopicDeleted, p.reason)
 		case p.halt != nil:
 			s.Conditions = append(s.Conditions, *p.halt)
 		case p.state == awaitingPadding:
-			c.addPadding(&s, paused)
+			r.addPadding(&s, paused)
 		case !paused:
 			s.Add(status.PartitionNotStarted, p.reason)
 		}
@@ -108,24 +151,69 @@ func (c *Connector) statusLocked(p *partition) (s status.Partition) {
 	if paused {
 		s.Add(status.PartitionPaused, "by an operator")
 	}
-	s.Worker = c.deps.Worker
+	s.Worker = r.worker
 	s.Delivery = route.ExactlyOnce
-	if c.cfg.AtLeastOnce {
+	if r.cfg.AtLeastOnce {
 		s.Delivery = route.AtLeastOnce
 	}
 	return s
 }
 
-// addSpill adds the state of a partition's spill files to its status. Files that are not open yet count too, because the
-// controller must not move a partition that has spilled data.
-func (c *Connector) addSpill(s *status.Partition, p *partition) {
-	if !c.cfg.spills() {
+// addPadding adds the progress of a partition that waits for its padding. LastError must hold the partition's reason.
+func (r *Status) addPadding(s *status.Partition, paused bool) {
+	message := s.LastError
+	s.LastError = ""
+	if p, ok := r.padder.Progress(s.Source(), time.Now()); ok {
+		s.Padding = &status.PaddingProgress{From: p.From, Reached: p.Reached, To: p.To, SecondsRemaining: -1}
+		message = fmt.Sprintf("padded the target partition to offset %s of %s", human.Count(p.Reached), human.Count(p.To))
+		switch {
+		case p.Surveying:
+			message = "estimating the offset gaps of the compacted source partition"
+		case p.Postponed:
+			message += "; the filler records are removed when the topic's other partitions have copied their old records, " +
+				"because a lower max.compaction.lag.ms would make those partitions roll too many segments"
+		case p.Cleaning:
+			message += "; waiting for the target's log cleaner to remove the filler records"
+		case p.Remaining >= 0:
+			s.Padding.SecondsRemaining = p.Remaining.Seconds()
+			message += ", about " + p.Remaining.Round(time.Second).String() + " left"
+		}
+		if p.Err != nil {
+			s.LastError = p.Err.Error()
+			message += "; retrying: " + s.LastError
+			if r.lasting(p.FailingSince) {
+				s.Add(status.TargetFailing, message)
+			}
+		}
+	}
+	if !paused {
+		s.Add(status.PartitionPadding, message)
+	}
+}
+
+// addOffsetsLocked adds whether the records of a running partition have the same offsets on both clusters.
+func (r *Status) addOffsetsLocked(s *status.Partition, p *partition) {
+	if !r.cfg.PreserveOffsets {
 		return
 	}
-	c.mu.Lock()
-	disk := c.spill
+	a := p.lane.Alignment()
+	s.ShiftedOffsets = a.Shifted
+	s.Offsets, s.OffsetsReason = judgeOffsets(a, p.resume.NotPadded)
+	if s.Offsets != status.AlignmentIdentical {
+		s.Add(status.OffsetsDiffer, s.OffsetsReason)
+	}
+}
+
+// addSpill adds the state of a partition's spill files to its status. Files that are not open yet count too, because the
+// controller must not move a partition that has spilled data.
+func (r *Status) addSpill(s *status.Partition, p *partition) {
+	if !r.cfg.spills() {
+		return
+	}
+	r.table.mu.Lock()
+	disk := r.spiller.manager
 	open := p.spill
-	c.mu.Unlock()
+	r.table.mu.Unlock()
 	if disk != nil {
 		s.SpilledBytes = disk.ClosedBytes(p.source)
 	}
@@ -143,15 +231,15 @@ func (c *Connector) addSpill(s *status.Partition, p *partition) {
 
 // addFetchError adds the error that the fetcher is retrying for a partition. The lane does not see such errors, and its
 // log end offset is out of date.
-func (c *Connector) addFetchError(s *status.Partition) {
-	failure := c.fetchers.RetryStatus(s.Source())
+func (r *Status) addFetchError(s *status.Partition) {
+	failure := r.fetchers.RetryStatus(s.Source())
 	if failure == nil {
 		return
 	}
 	if slices.Contains([]string{"INCONSISTENT_TOPIC_ID", "UNKNOWN_TOPIC_ID", "UNKNOWN_TOPIC_OR_PARTITION"}, failure.Code) {
 		s.LagRecords, s.LagBytes = -1, -1 // the known end offset may belong to a deleted topic
 	}
-	if !c.lasting(failure.Since) {
+	if !r.lasting(failure.Since) {
 		return
 	}
 	s.Copying = false
@@ -164,16 +252,3 @@ func (c *Connector) addFetchError(s *status.Partition) {
 		s.Add(status.SourceFailing, "source: fetch requests fail with "+failure.Code)
 	}
 }
-
-// Excluded lists the assigned topics that are not copied because they would form a replication loop.
-func (c *Connector) Excluded() []status.Excluded {
-	looping := c.loops.Rejected()
-	all := []status.Excluded{}
-	for _, topic := range slices.Sorted(maps.Keys(looping)) {
-		all = append(all, status.Excluded{Topic: topic, Reason: looping[topic].Error()})
-	}
-	return all
-}
-
-// CommitCheckpoints commits the changed checkpoints now; see mirror.Mirror.CommitCheckpoints.
-func (c *Connector) CommitCheckpoints(ctx context.Context) { c.mirror.CommitCheckpoints(ctx) }

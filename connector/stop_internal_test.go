@@ -45,7 +45,7 @@ func withLanes(t *testing.T, lanes int) (*Connector, *saveStore) {
 	for i := range lanes {
 		topic := fmt.Sprint("t", i)
 		pair, part := assignTopic(t, c, topic, nil)
-		require.NoError(t, c.startTopic(t.Context(), pair))
+		require.NoError(t, c.starter.startTopic(t.Context(), pair))
 		require.NotNil(t, part.lane)
 	}
 	return c, store
@@ -59,9 +59,9 @@ func TestShutdownIsBoundedForAllLanesTogether(t *testing.T) {
 		c, store := withLanes(t, 8)
 		save := blockUntilDone
 		store.save.Store(&save)
-		c.cfg.ShutdownTimeout = 100 * time.Millisecond
+		c.drainer.timeout = 100 * time.Millisecond
 		started := time.Now()
-		require.NoError(t, c.drainAll(t.Context()))
+		require.NoError(t, c.drainer.drainAll(t.Context()))
 		require.Less(t, time.Since(started), 2*finalCommitTimeout)
 	})
 }
@@ -70,15 +70,15 @@ func TestShutdownIsBoundedForAllLanesTogether(t *testing.T) {
 func TestDrainsOfAShutdownShareOneDeadline(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := &Connector{cfg: Config{ShutdownTimeout: 30 * time.Second}}
+		c := &Connector{drainer: &drainer{timeout: 30 * time.Second}}
 		started := time.Now()
 		c.BeginShutdown()
 		for range 2 {
-			_, commit, cancel := c.drainDeadlines(t.Context())
+			_, commit, cancel := c.drainer.deadlines(t.Context())
 			<-commit.Done()
 			cancel()
 		}
-		require.Less(t, time.Since(started), c.cfg.ShutdownTimeout)
+		require.Less(t, time.Since(started), c.drainer.timeout)
 	})
 }
 
@@ -88,24 +88,24 @@ func TestOfflineDuringShutdownDoesNotDrainTwice(t *testing.T) {
 	t.Parallel()
 	c, store := withLanes(t, 1)
 	p := route.Partition{Topic: "t0"}
-	before := c.parts[p]
+	before := c.table.parts[p]
 	offlineErr := make(chan error, 1)
 	save := func(context.Context) error { // called while the partition is draining
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		offlineErr <- c.Offline(ctx, p)
+		offlineErr <- c.Assignment.Offline(ctx, p)
 		return nil
 	}
 	store.save.Store(&save)
-	require.NoError(t, c.drainAll(t.Context()))
+	require.NoError(t, c.drainer.drainAll(t.Context()))
 	require.ErrorIs(t, <-offlineErr, context.Canceled, "the partition is not removed yet")
-	c.drains.Wait()
-	require.Same(t, before, c.parts[p], "drained twice")
+	c.drainer.background.Wait()
+	require.Same(t, before, c.table.parts[p], "drained twice")
 
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
-	require.NoError(t, c.Offline(ctx, p))
-	require.Same(t, before, c.parts[p], "drained again after the shutdown")
+	require.NoError(t, c.Assignment.Offline(ctx, p))
+	require.Same(t, before, c.table.parts[p], "drained again after the shutdown")
 }
 
 // Regression test: if the disk is full at the final commit, the shutdown must return an error.
@@ -116,5 +116,5 @@ func TestStoreFailureAtFinalCommitIsReturned(t *testing.T) {
 		return &offsets.StorageError{Op: "save checkpoints", Path: "state", Err: syscall.ENOSPC}
 	}
 	store.save.Store(&full)
-	require.ErrorIs(t, c.drainAll(t.Context()), syscall.ENOSPC)
+	require.ErrorIs(t, c.drainer.drainAll(t.Context()), syscall.ENOSPC)
 }

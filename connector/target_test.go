@@ -29,7 +29,7 @@ func startMonitoring(t *testing.T, k *kafkatest.Cluster, topic string, create bo
 		h.PartitionMismatch = handler.Modulo
 		cfg.AddPartitions = create
 	})
-	c.Add(parts(topic, 2)...)
+	c.Assignment.Add(parts(topic, 2)...)
 	caughtUp(t, c, topic)
 	return c, log
 }
@@ -118,7 +118,7 @@ func TestTargetGrownWithItsSourceEmitsNoWarning(t *testing.T) {
 	admin := kadm.NewClient(k.Client(t))
 	_, err := admin.CreatePartitions(t.Context(), 1, topic)
 	require.NoError(t, err)
-	c.Add(parts(topic, 3)...)
+	c.Assignment.Add(parts(topic, 3)...)
 	awaitCopied(t, c, parts(topic, 3)...)
 	// The warning for this change proves that the target has been checked again.
 	_, err = admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "compression.type", Value: new("lz4")}}, topic+"-copy")
@@ -157,7 +157,7 @@ func (o *outage) startMonitoring() *events.Log {
 		cfg.AddPartitions = false
 	})
 	o.produce(10)
-	c.Add(parts("orders", 1)...)
+	c.Assignment.Add(parts("orders", 1)...)
 	o.requireExactCopy()
 	return log
 }

@@ -51,7 +51,7 @@ func (l *configFixture) mirror(change func(*connector.Config, *handler.Config)) 
 				change(cfg, h)
 			}
 		})
-	l.connector.Add(parts("orders", 1)...)
+	l.connector.Assignment.Add(parts("orders", 1)...)
 }
 
 func (l *configFixture) admin(c *kfake.Cluster) *kadm.Client {
@@ -252,10 +252,10 @@ func TestOnlyTheOwnerOfPartitionZeroReportsAConflict(t *testing.T) {
 	require.NoError(t, l.source.CreateTopic("stock", 2, nil))
 	require.NoError(t, l.target.CreateTopic("stock-copy", 2, map[string]string{"retention.ms": "1000"}))
 	l.mirror(nil)
-	l.connector.Add(parts("stock", 2)[1])
+	l.connector.Assignment.Add(parts("stock", 2)[1])
 	testkit.AwaitTrue(t, func() bool { return l.connector.Shown()[1].State == status.StateDegraded })
 	require.Empty(t, l.awaitEvents(events.ConfigConflict, 0))
-	l.connector.Add(parts("stock", 2)[0])
+	l.connector.Assignment.Add(parts("stock", 2)[0])
 	require.Len(t, l.awaitEvents(events.ConfigConflict, 1), 1)
 }
 

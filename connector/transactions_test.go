@@ -31,9 +31,9 @@ func TestHangingTransactionDoesNotLookCaughtUp(t *testing.T) {
 			c, log, _ := startWith(t, k.Bootstrap(), k.Bootstrap(), store, func(cfg *connector.Config) {
 				cfg.TransactionStallTimeout = 200 * time.Millisecond
 			})
-			c.Add(parts(topic, 1)...)
+			c.Assignment.Add(parts(topic, 1)...)
 			caughtUp(t, c, topic)
-			c.Configure(topic, route.TopicSettings{Settings: route.Settings{Paused: mode == "paused"}})
+			c.Commands.Configure(topic, route.TopicSettings{Settings: route.Settings{Paused: mode == "paused"}})
 
 			open := k.Client(t, kgo.TransactionalID(topic), kgo.TransactionTimeout(5*time.Minute), kgo.DefaultProduceTopic(topic))
 			require.NoError(t, open.BeginTransaction())
@@ -41,7 +41,7 @@ func TestHangingTransactionDoesNotLookCaughtUp(t *testing.T) {
 			produce(t, plain, kgo.StringRecord("held back"), kgo.StringRecord("held back"))
 			ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 			defer cancel()
-			_, ok, _ := c.WaitCaughtUp(ctx, topic, 0)
+			_, ok, _ := c.Waiter.WaitCaughtUp(ctx, topic, 0)
 			require.False(t, ok)
 
 			stalls := func() (n int) {
@@ -58,7 +58,7 @@ func TestHangingTransactionDoesNotLookCaughtUp(t *testing.T) {
 			})
 
 			require.NoError(t, open.EndTransaction(t.Context(), kgo.TryAbort))
-			c.Configure(topic, route.TopicSettings{})
+			c.Commands.Configure(topic, route.TopicSettings{})
 			caughtUp(t, c, topic)
 			testkit.AwaitTrue(t, func() bool {
 				p := c.Shown()[0]

@@ -53,7 +53,7 @@ func TestDescribeConfigsErrorsAtStart(t *testing.T) {
 			require.NoError(t, cl.ProduceSync(t.Context(), kgo.StringRecord("one")).FirstErr())
 
 			c, stop := start(t, kc.ListenAddrs(), kc.ListenAddrs(), t.TempDir(), nil)
-			c.Add(route.Partition{Topic: "orders"})
+			c.Assignment.Add(route.Partition{Topic: "orders"})
 			testkit.AwaitTrue(t, func() bool {
 				info := kc.PartitionInfo("orders-copy", 0)
 				return info != nil && info.HighWatermark == 1

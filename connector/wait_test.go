@@ -24,13 +24,13 @@ func TestWaitOnAWorkerCountsOnlyItsPartitions(t *testing.T) {
 
 	c, stop := start(t, kc.ListenAddrs(), kc.ListenAddrs(), t.TempDir(), func(*connector.Config) {})
 	defer stop()
-	require.NoError(t, c.Online(t.Context(), route.Partition{Topic: "orders"}))
+	require.NoError(t, c.Assignment.Online(t.Context(), route.Partition{Topic: "orders"}))
 	awaitCopied(t, c, route.Partition{Topic: "orders"})
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
-	remainingLag, ok, err := c.WaitCaughtUp(ctx, "orders", 0)
+	remainingLag, ok, err := c.Waiter.WaitCaughtUp(ctx, "orders", 0)
 	require.NoError(t, err)
 	require.True(t, ok, "%d behind", remainingLag)
-	_, _, err = c.WaitCaughtUp(t.Context(), "others", 1)
+	_, _, err = c.Waiter.WaitCaughtUp(t.Context(), "others", 1)
 	require.ErrorContains(t, err, "others")
 }

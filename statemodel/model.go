@@ -25,7 +25,7 @@ const (
 	Error   State = "ERROR"
 )
 
-// Partitions starts and stops partitions. connector.Connector implements it. Calls for different partitions are
+// Partitions starts and stops partitions. connector.Assignment implements it. Calls for different partitions are
 // concurrent, but calls for the same partition never overlap.
 type Partitions interface {
 	// Online records this worker as the owner of a partition and starts the partition. It waits only for the checkpoint

@@ -20,7 +20,7 @@ const (
 	commandRetryDelay = time.Second
 )
 
-// dataPath applies settings and commands. *connector.Connector implements it.
+// dataPath applies settings and commands. *connector.Commands implements it.
 type dataPath interface {
 	Configure(topic string, t route.TopicSettings)
 	Has(p route.Partition) bool

@@ -20,8 +20,8 @@ func (w *Worker) Report() *status.Report {
 	now := time.Now()
 	r := &status.Report{
 		Observation: status.Observation{Conditions: w.conditions(now)},
-		Partitions:  w.data.Partitions(),
-		Excluded:    w.data.Excluded(),
+		Partitions:  w.data.Status.Partitions(),
+		Excluded:    w.data.Status.Excluded(),
 	}
 	w.partitionsSince.Stamp(now, nil, r.Partitions)
 	// During an outage the log end offsets are out of date, so a lag of 0 proves nothing.
@@ -43,7 +43,7 @@ func (w *Worker) conditions(now time.Time) []status.Condition {
 	source := w.deps.Source.Status()
 	target := w.deps.Target.Status()
 	all := slices.Concat(source.Current(now, status.SourceUnknown), target.Current(now, status.TargetUnknown),
-		w.data.BrokerConditions(), w.mappings.Conditions(), w.expiry.conditions(), memoryConditions(), offsets.Conditions(w.deps.Store))
+		w.data.Status.BrokerConditions(), w.mappings.Conditions(), w.expiry.conditions(), memoryConditions(), offsets.Conditions(w.deps.Store))
 	membership := w.deps.Member.Status()
 	switch since, suspended := w.model.Suspended(); {
 	case w.draining.Load():
@@ -67,21 +67,21 @@ func (w *Worker) conditions(now time.Time) []status.Condition {
 func (w *Worker) Status() *status.Status { return status.OfWorker(w.deps.ID, w.Report(), time.Now()) }
 
 // Excluded implements api.Mirror.
-func (w *Worker) Excluded() []status.Excluded { return w.data.Excluded() }
+func (w *Worker) Excluded() []status.Excluded { return w.data.Status.Excluded() }
 
 // ConfirmTarget checks that the target still has the records that it has acknowledged, for this worker's partitions of a
 // topic ("" means all topics). It does not wait for the lag, and succeeds if the worker has no such partition.
 func (w *Worker) ConfirmTarget(ctx context.Context, topic string) error {
-	if topic != "" && !w.data.SourceTopics()[topic] {
+	if topic != "" && !w.data.Assignment.HasTopic(topic) {
 		return nil
 	}
 	_, _, err := w.WaitCaughtUp(ctx, topic, math.MaxInt64)
 	return err
 }
 
-// WaitCaughtUp implements api.Mirror; see connector.Connector.WaitCaughtUp.
+// WaitCaughtUp implements api.Mirror; see connector.Waiter.WaitCaughtUp.
 func (w *Worker) WaitCaughtUp(ctx context.Context, topic string, lag int64) (present int64, ok bool, err error) {
-	if present, ok, err = w.data.WaitCaughtUp(ctx, topic, lag); err != nil {
+	if present, ok, err = w.data.Waiter.WaitCaughtUp(ctx, topic, lag); err != nil {
 		return 0, false, fmt.Errorf("check the offsets: %w", err)
 	}
 	return present, ok, nil
@@ -89,7 +89,7 @@ func (w *Worker) WaitCaughtUp(ctx context.Context, topic string, lag int64) (pre
 
 // Translate implements api.Translator.
 func (w *Worker) Translate(ctx context.Context, p route.Partition, at route.Offset) (route.Translation, error) {
-	one, err := w.data.Translate(ctx, p, at)
+	one, err := w.data.Translator.Translate(ctx, p, at)
 	if errors.Is(err, connector.ErrNotAssigned) {
 		err = fmt.Errorf("%w: %w", route.ErrNotFound, err)
 	}
@@ -98,7 +98,7 @@ func (w *Worker) Translate(ctx context.Context, p route.Partition, at route.Offs
 
 // TranslateGroup implements api.Translator.
 func (w *Worker) TranslateGroup(ctx context.Context, group string) (all []route.Translation, err error) {
-	found, err := w.data.TranslateGroup(ctx, group)
+	found, err := w.data.Translator.TranslateGroup(ctx, group)
 	for _, one := range found {
 		all = append(all, translated(one))
 	}

@@ -81,7 +81,7 @@ func idleWorker(t testing.TB, store *failingStore) (*Worker, map[string]*kfake.C
 		running.Go(func() { job(t.Context()) })
 	}
 	t.Cleanup(running.Wait)
-	w.data.Add(route.Partition{Topic: "idle"})
+	w.data.Assignment.Add(route.Partition{Topic: "idle"})
 	testkit.AwaitTrue(t, func() bool { return w.Status().Route.CaughtUp && w.Status().Route.Healthy })
 	return w, fakes
 }
@@ -108,7 +108,7 @@ func TestReportsOfAnIdleWorkerAreEqual(t *testing.T) {
 		require.Zero(t, w.Report().Partitions[0].RecoveryPointSeconds)
 		require.NoError(t, w.ConfirmTarget(t.Context(), "idle"))
 		require.NoError(t, w.ConfirmTarget(t.Context(), "on-another-worker"))
-		w.data.Configure("idle", route.TopicSettings{Settings: route.Settings{Paused: true}}) // conditions must not change either
+		w.data.Commands.Configure("idle", route.TopicSettings{Settings: route.Settings{Paused: true}}) // conditions must not change either
 		encoded := func() string {
 			text, err := json.Marshal(w.Report())
 			require.NoError(t, err)

@@ -105,7 +105,7 @@ func New(f *config.File, deps Deps) (*Worker, error) {
 		Buffers:    w.share.buffers,
 		SpillSpace: w.share.spill,
 	})
-	w.model = statemodel.New(statemodel.Deps{Partitions: w.data, Events: deps.Events, Log: deps.Log.Named("states")})
+	w.model = statemodel.New(statemodel.Deps{Partitions: w.data.Assignment, Events: deps.Events, Log: deps.Log.Named("states")})
 	deps.Registry.MustRegister(newCertificates(name.Key(), w.expiry.clusters...), newReportMetrics(name.Key(), w.Report))
 	if f.OnDisk() {
 		deps.Registry.MustRegister(newDisk(name.Key(), f.Offsets.Dir))
@@ -143,7 +143,7 @@ func (w *Worker) exitError(err error) error {
 // Participate joins the deployment, and executes the controller's transitions and commands until ctx ends. It then
 // releases the partitions and leaves. Mirror must run until Participate has returned.
 func (w *Worker) Participate(ctx context.Context) error {
-	h := newHandler(w.model, w.data, w.deps.Log)
+	h := newHandler(w.model, w.data.Commands, w.deps.Log)
 	h.agree = func(leader route.Fingerprints) { w.compare(ctx, func(c *comparison) { c.leader = leader }) }
 	return w.deps.Member.Run(ctx, h)
 }
@@ -168,7 +168,7 @@ func (w *Worker) compare(ctx context.Context, change func(*comparison)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	change(c)
-	w.data.SetAgreement(ctx, c.own.Disagreement(w.deps.Handler, c.leader))
+	w.data.Commands.SetAgreement(ctx, c.own.Disagreement(w.deps.Handler, c.leader))
 }
 
 // Session returns the ID of the worker's session, or "" while the worker has not joined.
@@ -217,11 +217,11 @@ func (w *Worker) reloadHooks() []config.Hook {
 
 // SetRecordRate overrides the configured rate limit route.limits.records_per_second.
 func (w *Worker) SetRecordRate(perSecond float64) {
-	w.data.SetLimits(mirror.Limits{
+	w.data.Commands.SetLimits(mirror.Limits{
 		RecordsPerSecond: perSecond,
 		BytesPerSecond:   float64(w.file.Load().Route.Limits.BytesPerSecond),
 	})
 }
 
 // CommitCheckpoints commits the changed checkpoints now, and waits until that has been attempted or ctx ends.
-func (w *Worker) CommitCheckpoints(ctx context.Context) { w.data.CommitCheckpoints(ctx) }
+func (w *Worker) CommitCheckpoints(ctx context.Context) { w.data.Commands.CommitCheckpoints(ctx) }

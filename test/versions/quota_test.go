@@ -44,7 +44,7 @@ func TestQuotaIsReportedAsThrottlingAndNotAsAnOutage(t *testing.T) {
 				r.start()
 				r.poll(func() (bool, any) {
 					s := r.shown()
-					require.False(t, status.Has(r.connector.BrokerConditions(), status.SourceBrokerUnreachable))
+					require.False(t, status.Has(r.connector.Status.BrokerConditions(), status.SourceBrokerUnreachable))
 					throttled := r.counter("causeway_throttle_seconds_total", side) > 0
 					return throttled && s.Throttled != "" && s.Acked > 0, s
 				})

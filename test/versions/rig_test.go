@@ -120,7 +120,7 @@ func (r *rig) start() {
 		}
 	}
 	t.Cleanup(r.stop)
-	c.Add(r.partition())
+	c.Assignment.Add(r.partition())
 }
 
 // values returns n record values, numbered consecutively from first.
@@ -154,7 +154,7 @@ func (r *rig) recreate(topic string) {
 
 // shown returns the partition as the API would show it.
 func (r *rig) shown() status.Partition {
-	report := status.Report{Partitions: r.connector.Partitions()}
+	report := status.Report{Partitions: r.connector.Status.Partitions()}
 	report.Derive()
 	return report.Partitions[0]
 }

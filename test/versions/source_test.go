@@ -78,7 +78,7 @@ func TestRecreatedSourceHaltsWithoutTrafficUntilReset(t *testing.T) {
 
 		earliest, err := route.ParseOffsetSpec("earliest")
 		require.NoError(r.t, err)
-		require.NoError(r.t, r.connector.Reset(r.t.Context(), r.partition(), connector.Reset{To: earliest}))
+		require.NoError(r.t, r.connector.Commands.Reset(r.t.Context(), r.partition(), connector.Reset{To: earliest}))
 		r.awaitCopied(30)
 		r.awaitTarget(slices.Concat(values(0, 1), values(1000, 30)))
 	})
@@ -154,10 +154,10 @@ func TestSourceRecreatedDuringAPauseIsNotSkipped(t *testing.T) {
 		r.produce(0, 50)
 		r.start()
 		r.awaitCopied(50)
-		r.connector.Configure(r.source, route.TopicSettings{Settings: route.Settings{Paused: true}})
+		r.connector.Commands.Configure(r.source, route.TopicSettings{Settings: route.Settings{Paused: true}})
 		r.recreate(r.source)
 		r.produce(1000, 80)
-		r.connector.Configure(r.source, route.TopicSettings{})
+		r.connector.Commands.Configure(r.source, route.TopicSettings{})
 		r.awaitTarget(slices.Concat(values(0, 50), values(1000, 80)))
 	})
 }

@@ -26,7 +26,7 @@ func (r *rig) copyAgain() {
 	})
 	to, err := route.ParseOffsetSpec(route.OffsetTarget)
 	require.NoError(r.t, err)
-	require.NoError(r.t, r.connector.Reset(r.t.Context(), r.partition(), connector.Reset{To: to}))
+	require.NoError(r.t, r.connector.Commands.Reset(r.t.Context(), r.partition(), connector.Reset{To: to}))
 }
 
 func TestRecreatedTargetIsNoticedWithoutTraffic(t *testing.T) {

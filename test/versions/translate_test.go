@@ -42,9 +42,9 @@ func TestTranslateRejectsChangedLogs(t *testing.T) {
 				r.produce(0, copied)
 				r.start()
 				r.awaitCopied(copied)
-				r.connector.Suspend()
+				r.connector.Assignment.Suspend()
 				row.change(r)
-				got, err := r.connector.Translate(t.Context(), r.partition(), copied)
+				got, err := r.connector.Translator.Translate(t.Context(), r.partition(), copied)
 				require.NoError(t, err)
 				require.Equal(t, row.exact, got.Exact, "%+v", got)
 				if row.exact {

@@ -3,12 +3,14 @@ package connector
 import (
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 	"maps"
 	"slices"
 
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/connector/topics"
+	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -16,41 +18,52 @@ import (
 	"github.com/causeway-mirror/causeway/mirror"
 )
 
+// targetMonitor detects target topics that have changed or lost records, and restarts the affected partitions.
+type targetMonitor struct {
+	on             mirror.Policies
+	table          *partitionTable
+	drainer        *drainer
+	source, target *wire.Client
+	handler        *handler.Handler
+	topics         *topics.Manager
+	loss           recovery.LossChecker
+}
+
 // checkTargets detects external changes to target topics, most of which are not visible in Produce responses.
-func (c *Connector) checkTargets(ctx context.Context) {
+func (m *targetMonitor) checkTargets(ctx context.Context) {
 	byTarget := map[string][]*partition{}
-	c.mu.Lock()
-	for _, p := range c.parts {
+	m.table.mu.Lock()
+	for _, p := range m.table.parts {
 		if p.target.Topic != "" {
 			byTarget[p.target.Topic] = append(byTarget[p.target.Topic], p)
 		}
 	}
 	// Hold the lock, or this call could remove the cached topic of a partition that is just starting.
-	c.topics.Retain(func(target string) bool { return byTarget[target] != nil })
-	c.mu.Unlock()
+	m.topics.Retain(func(target string) bool { return byTarget[target] != nil })
+	m.table.mu.Unlock()
 	for names := range slices.Chunk(slices.Sorted(maps.Keys(byTarget)), topics.MaxPerRequest) {
-		target, err := c.checkTargetChanges(ctx, names, byTarget)
+		target, err := m.checkTargetChanges(ctx, names, byTarget)
 		if err != nil {
 			return // the status reports an unreachable target
 		}
-		c.checkTargetLoss(ctx, target, byTarget) // this check runs last, because it waits for every partition leader
+		m.checkTargetLoss(ctx, target, byTarget) // this check runs last, because it waits for every partition leader
 	}
 }
 
 // checkTargetChanges reports changed target topics, and restarts the partitions whose settings are now out of date.
-func (c *Connector) checkTargetChanges(ctx context.Context, names []string, byTarget map[string][]*partition) (*wire.Metadata, error) {
+func (m *targetMonitor) checkTargetChanges(ctx context.Context, names []string, byTarget map[string][]*partition) (*wire.Metadata, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	target, err := c.target.Metadata(ctx, names...)
+	target, err := m.target.Metadata(ctx, names...)
 	if err != nil {
 		return nil, err
 	}
-	configs := c.topics.WatchedConfigs(ctx, names) // configs that cannot be read count as unchanged
+	configs := m.topics.WatchedConfigs(ctx, names) // configs that cannot be read count as unchanged
 	for _, name := range names {
 		if now := topics.NewSnapshot(target.Topics[name], configs[name]); now.Partitions > 0 { // a missing topic is handled by checkTargetLoss
 			sources := topicsOf(slices.Values(sourcesOf(byTarget[name])))
-			c.restartOutdated(ctx, byTarget[name], sources, now)
-			c.topics.ReportChanges(ctx, name, sources, now)
+			m.restartOutdated(ctx, byTarget[name], sources, now)
+			m.topics.ReportChanges(ctx, name, sources, now)
 		}
 	}
 	return target, nil
@@ -67,27 +80,27 @@ func topicsOf(parts iter.Seq[route.Partition]) []string {
 
 // restartOutdated restarts the partitions that use outdated settings for the given target topic. It skips a partition
 // if the restart would fail.
-func (c *Connector) restartOutdated(ctx context.Context, parts []*partition, sources []string, now topics.Snapshot) {
-	c.mu.Lock()
-	some := slices.ContainsFunc(parts, func(p *partition) bool { return c.outdatedLocked(p, now) })
-	c.mu.Unlock()
+func (m *targetMonitor) restartOutdated(ctx context.Context, parts []*partition, sources []string, now topics.Snapshot) {
+	m.table.mu.Lock()
+	some := slices.ContainsFunc(parts, func(p *partition) bool { return m.outdatedLocked(p, now) })
+	m.table.mu.Unlock()
 	if !some {
 		return
 	}
-	source, err := c.source.Metadata(ctx, sources...)
+	source, err := m.source.Metadata(ctx, sources...)
 	if err != nil {
 		return // the restart would fail too; the next check tries again
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	m.table.mu.Lock()
+	defer m.table.mu.Unlock()
 	for _, p := range parts {
 		// Skip the restart in two cases. If the source topic was deleted or has more partitions than the target, a
 		// restart would halt the partition. If the source topic was recreated, a restart would set aside the spill
 		// files, which still have undelivered records of the old topic.
 		t := source.Topics[p.source.Topic]
-		_, err := c.deps.Handler.Align(p.source.Topic, int32(len(t.Partitions)), now.Partitions)
-		if err == nil && !p.sourceID.Differs(t.ID) && c.outdatedLocked(p, now) {
-			c.drainLocked(ctx, p)
+		_, err := m.handler.Align(p.source.Topic, int32(len(t.Partitions)), now.Partitions)
+		if err == nil && !p.sourceID.Differs(t.ID) && m.outdatedLocked(p, now) {
+			m.drainer.drainLocked(ctx, p)
 		}
 	}
 }
@@ -95,9 +108,9 @@ func (c *Connector) restartOutdated(ctx context.Context, parts []*partition, sou
 // outdatedLocked reports whether a partition's target topic has changed, so that the partition's settings are out of
 // date. It returns false for a halted partition, because a config change must not end a halt that needs an operator's
 // decision.
-func (c *Connector) outdatedLocked(p *partition, now topics.Snapshot) bool {
+func (m *targetMonitor) outdatedLocked(p *partition, now topics.Snapshot) bool {
 	was := p.planned
-	if c.suspended || p.state != running || was.ID.Differs(now.ID) || p.lane.Halted() {
+	if m.table.suspended || p.state != running || was.ID.Differs(now.ID) || p.lane.Halted() {
 		return false
 	}
 	if now.Partitions > was.Partitions && p.source.Partition%now.Partitions != p.target.Partition {
@@ -113,31 +126,65 @@ func (c *Connector) outdatedLocked(p *partition, now topics.Snapshot) bool {
 // A partition whose target has a different topic ID is restarted, which applies the target_lost policy immediately. A
 // missing topic or a short log can also be caused by a broker with stale metadata. In those two cases the worker checks
 // again which records the target has, to find out whether records were really lost.
-func (c *Connector) checkTargetLoss(ctx context.Context, target *wire.Metadata, byTarget map[string][]*partition) {
+func (m *targetMonitor) checkTargetLoss(ctx context.Context, target *wire.Metadata, byTarget map[string][]*partition) {
 	var positions []recovery.AckedPosition
 	checked := map[route.Partition]*partition{}
-	c.mu.Lock()
+	m.table.mu.Lock()
 	for name := range target.Topics {
 		for _, p := range byTarget[name] {
-			if p.state == running && !c.suspended {
+			if p.state == running && !m.table.suspended {
 				checked[p.source], positions = p, append(positions, p.position())
 			}
 		}
 	}
-	c.mu.Unlock()
+	m.table.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	for position, err := range c.targetLoss.Compare(ctx, target, positions) {
+	for position, err := range m.loss.Compare(ctx, target, positions) {
 		p := checked[position.Source]
-		c.recordTargetCheck(p, position, err)
+		m.recordTargetCheck(p, position, err)
 		if errors.Is(err, recovery.ErrTargetRecreated) {
-			c.mu.Lock()
-			c.drainLocked(ctx, p)
-			c.mu.Unlock()
+			m.table.mu.Lock()
+			m.drainer.drainLocked(ctx, p)
+			m.table.mu.Unlock()
 		} else if errors.Is(err, recovery.ErrTargetLost) {
 			p.lane.RecheckTarget()
 		}
 	}
+}
+
+// confirmNoLoss runs the periodic check for data loss now, for the given source partitions, and returns the first
+// error. It omits partitions whose target partition is empty.
+func (m *targetMonitor) confirmNoLoss(ctx context.Context, sources []route.Partition) error {
+	var positions []recovery.AckedPosition
+	checked := map[route.Partition]*partition{}
+	targets := map[string]bool{}
+	m.table.mu.Lock()
+	for _, source := range sources {
+		if p := m.table.parts[source]; p != nil && p.lane != nil {
+			checked[source] = p
+			positions = append(positions, p.position())
+		}
+	}
+	m.table.mu.Unlock()
+	positions = slices.DeleteFunc(positions, func(p recovery.AckedPosition) bool { return p.TargetEnd <= 0 })
+	if len(positions) == 0 {
+		return nil
+	}
+	for i := range positions {
+		targets[positions[i].Target.Topic] = true
+	}
+	target, err := m.target.Metadata(ctx, slices.Collect(maps.Keys(targets))...)
+	if err != nil {
+		return fmt.Errorf("target: %w", err)
+	}
+	for position, err := range m.loss.Compare(ctx, target, positions) {
+		m.recordTargetCheck(checked[position.Source], position, err)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // targetCheck is the latest result of the check for data loss. It holds only until the target acknowledges another batch.
@@ -149,7 +196,7 @@ type targetCheck struct {
 }
 
 // recordTargetCheck keeps a result of the check for data loss, so that the status agrees with WaitCaughtUp.
-func (c *Connector) recordTargetCheck(p *partition, at recovery.AckedPosition, err error) {
+func (m *targetMonitor) recordTargetCheck(p *partition, at recovery.AckedPosition, err error) {
 	result := targetCheck{targetEnd: at.TargetEnd, expired: at.Expired}
 	switch {
 	case errors.Is(err, recovery.ErrTargetEmptied):
@@ -161,62 +208,46 @@ func (c *Connector) recordTargetCheck(p *partition, at recovery.AckedPosition, e
 	case err != nil:
 		return // an outage has its own condition, and does not show that an earlier problem has ended
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	m.table.mu.Lock()
+	defer m.table.mu.Unlock()
 	p.targetCheck = result
-}
-
-// position returns the acknowledged source and target offsets of a running partition.
-func (p *partition) position() recovery.AckedPosition {
-	copied := p.lane.HasCopied() // read first, so that it is never true for older offsets
-	s := p.lane.Status()
-	return recovery.AckedPosition{
-		Source:      p.source,
-		Target:      p.target,
-		TargetID:    p.planned.ID,
-		SourceEnd:   s.Acked,
-		TargetEnd:   s.TargetEnd,
-		Copied:      copied,
-		SourceStart: s.SourceStart,
-		Expired:     p.targetCheck.expired && p.targetCheck.targetEnd == s.TargetEnd,
-	}
 }
 
 // checkSizeLimits handles the partitions whose target has rejected a batch as too large. If the topic's limit has
 // changed, a restart splits batches to the new limit. Otherwise a single record is too large, and max.message.bytes is
 // raised if the route's policy allows that.
-func (c *Connector) checkSizeLimits(ctx context.Context) {
+func (m *targetMonitor) checkSizeLimits(ctx context.Context) {
 	byTarget := map[string][]*partition{}
-	c.mu.Lock()
-	for _, p := range c.activeLocked() {
+	m.table.mu.Lock()
+	for _, p := range m.table.activeLocked() {
 		if _, _, rejected := p.lane.RejectedForSize(); rejected {
 			byTarget[p.target.Topic] = append(byTarget[p.target.Topic], p)
 		}
 	}
-	c.mu.Unlock()
+	m.table.mu.Unlock()
 	if len(byTarget) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	for target, configs := range c.topics.WatchedConfigs(ctx, slices.Sorted(maps.Keys(byTarget))) {
+	for target, configs := range m.topics.WatchedConfigs(ctx, slices.Sorted(maps.Keys(byTarget))) {
 		now := topics.Snapshot{Configs: configs}
 		largest := 0
 		source := route.Partition{}
-		c.mu.Lock()
+		m.table.mu.Lock()
 		for _, p := range byTarget[target] {
 			switch limit, size, rejected := p.lane.RejectedForSize(); {
 			case !rejected || p.state != running:
 			case now.BatchLimit() > 0 && now.BatchLimit() != limit:
-				c.drainLocked(ctx, p)
+				m.drainer.drainLocked(ctx, p)
 			case size > largest:
 				largest = size
 				source = p.source
 			}
 		}
-		c.mu.Unlock()
-		if c.cfg.On.Oversized == mirror.Raise { // after the limit is raised, the next periodic check restarts the partitions
-			c.topics.RaiseLimit(ctx, target, now, source, largest)
+		m.table.mu.Unlock()
+		if m.on.Oversized == mirror.Raise { // after the limit is raised, the next periodic check restarts the partitions
+			m.topics.RaiseLimit(ctx, target, now, source, largest)
 		}
 	}
 }

@@ -9,13 +9,21 @@ import (
 	"math"
 	"slices"
 
-	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
+	"github.com/causeway-mirror/causeway/internal/purgatory"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 var errNoLocalPartition = errors.New("none of its partitions is assigned to this worker")
+
+// Waiter waits until the target has the records of source topics.
+type Waiter struct {
+	table   *partitionTable
+	source  *wire.Client
+	targets *targetMonitor
+	waits   *purgatory.Purgatory[string] // callers of WaitCaughtUp, by source topic
+}
 
 // WaitCaughtUp waits until a topic has caught up, or until ctx ends. It first lists the log end offsets of the source
 // topic, once. The lag is the number of unacknowledged records before those offsets. The topic has caught up when its
@@ -23,21 +31,21 @@ var errNoLocalPartition = errors.New("none of its partitions is assigned to this
 //
 // If topic is empty, it waits for all topics, with the same number of requests. The lag argument then applies to each
 // topic separately, and remainingLag is the sum.
-func (c *Connector) WaitCaughtUp(ctx context.Context, topic string, lag int64) (remainingLag int64, ok bool, err error) {
+func (w *Waiter) WaitCaughtUp(ctx context.Context, topic string, lag int64) (remainingLag int64, ok bool, err error) {
 	names := []string{topic}
 	if topic == "" {
-		names = slices.Sorted(maps.Keys(c.SourceTopics()))
+		names = slices.Sorted(maps.Keys(w.table.sourceTopics()))
 		if len(names) == 0 {
 			return 0, true, nil
 		}
 	}
-	backlogs, err := c.listBacklogs(ctx, names)
+	backlogs, err := w.listBacklogs(ctx, names)
 	if err != nil {
 		return 0, false, err
 	}
 	ok = true
 	for name, b := range backlogs {
-		c.waits.Wait(ctx, 0, func() bool { return b.count(lag) <= lag }, name)
+		w.waits.Wait(ctx, 0, func() bool { return b.count(lag) <= lag }, name)
 		remaining := b.count(math.MaxInt64)
 		remainingLag = remainingLag + remaining
 		ok = ok && remaining <= lag
@@ -47,13 +55,17 @@ func (c *Connector) WaitCaughtUp(ctx context.Context, topic string, lag int64) (
 	}
 	// Check the target for data loss now, so that lost records are not reported as copied. For an idle partition, the
 	// loss would otherwise be found only at the next periodic check.
-	err = c.confirmTarget(ctx, backlogs)
+	var sources []route.Partition
+	for _, b := range backlogs {
+		sources = slices.AppendSeq(sources, maps.Keys(b.ends))
+	}
+	err = w.targets.confirmNoLoss(ctx, sources)
 	return remainingLag, err == nil, err
 }
 
 // listBacklogs lists the log end offsets of this worker's partitions of the named source topics.
-func (c *Connector) listBacklogs(ctx context.Context, names []string) (map[string]*backlog, error) {
-	meta, err := c.source.Metadata(ctx, names...)
+func (w *Waiter) listBacklogs(ctx context.Context, names []string) (map[string]*backlog, error) {
+	meta, err := w.source.Metadata(ctx, names...)
 	if err != nil {
 		return nil, fmt.Errorf("source: %w", err)
 	}
@@ -67,21 +79,21 @@ func (c *Connector) listBacklogs(ctx context.Context, names []string) (map[strin
 		if len(source.Partitions) == 0 {
 			return nil, fmt.Errorf("source topic %s: %w", topic, cmp.Or(source.Err, topics.ErrUnknown))
 		}
-		c.mu.Lock()
+		w.table.mu.Lock()
 		for _, p := range source.Partitions {
-			if key := (route.Partition{Topic: topic, Partition: p.Partition}); c.parts[key] != nil {
-				leaders[key], acked[key] = p.Leader, c.ackedOffsetLocked(key, source.ID)
+			if key := (route.Partition{Topic: topic, Partition: p.Partition}); w.table.parts[key] != nil {
+				leaders[key], acked[key] = p.Leader, w.table.ackedOffsetLocked(key, source.ID)
 			}
 		}
-		c.mu.Unlock()
+		w.table.mu.Unlock()
 		if len(leaders) == before {
 			return nil, fmt.Errorf("source topic %s: %w", topic, errNoLocalPartition)
 		}
-		backlogs[topic] = &backlog{c: c, id: source.ID, ends: map[route.Partition]wire.ListedOffset{}}
+		backlogs[topic] = &backlog{table: w.table, id: source.ID, ends: map[route.Partition]wire.ListedOffset{}}
 	}
 	// Wait for the log end offset, not the last stable offset, because an open transaction also blocks the committed
 	// records after it.
-	ends, err := c.source.ListOffsets(ctx, leaders, wire.AtEnd, false)
+	ends, err := w.source.ListOffsets(ctx, leaders, wire.AtEnd, false)
 	if err != nil {
 		return nil, fmt.Errorf("source: %w", err)
 	}
@@ -97,56 +109,10 @@ func (c *Connector) listBacklogs(ctx context.Context, names []string) (map[strin
 	return backlogs, nil
 }
 
-// ackedOffsetLocked returns the acknowledged source offset of a partition. It returns 0 if the partition is not running
-// or is reading a topic with a different topic ID.
-func (c *Connector) ackedOffsetLocked(source route.Partition, id route.TopicID) route.Offset {
-	if p := c.parts[source]; p != nil && p.lane != nil {
-		if s := p.lane.Status(); !s.SourceTopicID.Differs(id) { // otherwise the topic was recreated, and nothing is copied yet
-			return s.Acked
-		}
-	}
-	return 0
-}
-
-// confirmTarget runs the periodic check for data loss now, for the partitions of the backlogs, and returns the first
-// error. It omits partitions whose target partition is empty.
-func (c *Connector) confirmTarget(ctx context.Context, backlogs map[string]*backlog) error {
-	var positions []recovery.AckedPosition
-	checked := map[route.Partition]*partition{}
-	targets := map[string]bool{}
-	c.mu.Lock()
-	for _, b := range backlogs {
-		for source := range b.ends {
-			if p := c.parts[source]; p != nil && p.lane != nil {
-				checked[source], positions = p, append(positions, p.position())
-			}
-		}
-	}
-	c.mu.Unlock()
-	positions = slices.DeleteFunc(positions, func(p recovery.AckedPosition) bool { return p.TargetEnd <= 0 })
-	if len(positions) == 0 {
-		return nil
-	}
-	for i := range positions {
-		targets[positions[i].Target.Topic] = true
-	}
-	target, err := c.target.Metadata(ctx, slices.Collect(maps.Keys(targets))...)
-	if err != nil {
-		return fmt.Errorf("target: %w", err)
-	}
-	for position, err := range c.targetLoss.Compare(ctx, target, positions) {
-		c.recordTargetCheck(checked[position.Source], position, err)
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // backlog counts the records of a topic that the target has not acknowledged yet, up to a fixed end offset in each
 // partition.
 type backlog struct {
-	c       *Connector
+	table   *partitionTable
 	id      route.TopicID
 	ends    map[route.Partition]wire.ListedOffset
 	slowest route.Partition // the partition whose lag exceeded the limit at the last count
@@ -156,9 +122,11 @@ type backlog struct {
 // every acknowledgement, and a topic may have thousands of partitions. It therefore first checks the partition that
 // exceeded the limit in the previous call.
 func (b *backlog) count(limit int64) (total int64) {
-	b.c.mu.Lock()
-	defer b.c.mu.Unlock()
-	remaining := func(p route.Partition) int64 { return max(int64(b.ends[p].Offset-b.c.ackedOffsetLocked(p, b.id)), 0) }
+	b.table.mu.Lock()
+	defer b.table.mu.Unlock()
+	remaining := func(p route.Partition) int64 {
+		return max(int64(b.ends[p].Offset-b.table.ackedOffsetLocked(p, b.id)), 0)
+	}
 	if n := remaining(b.slowest); n > limit {
 		return n
 	}
