@@ -16,6 +16,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/config/agreement"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -400,7 +401,7 @@ func TestSecondTeamCannotTakeOverTheNameDuringARestart(t *testing.T) {
 	first.end(t)
 	state := func() map[string]string {
 		values := map[string]string{}
-		for _, r := range d.onTarget.Records(first.initial.StateName()) {
+		for _, r := range d.onTarget.Records(first.initial.Coordination.StateName()) {
 			if key := string(r.Key); strings.Contains(key, "/") { // the other records are the barriers of readers
 				values[key] = string(r.Value)
 			}
@@ -414,7 +415,7 @@ func TestSecondTeamCannotTakeOverTheNameDuringARestart(t *testing.T) {
 	}
 	for _, f := range []*config.File{d.file(including("two")), d.file(including("two"), otherRoute), d.file(including("two", "shared"), otherRoute)} {
 		ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
-		require.ErrorIs(t, Run(ctx, f, bothRoles()), config.ErrOtherDeployment)
+		require.ErrorIs(t, Run(ctx, f, bothRoles()), agreement.ErrOtherDeployment)
 		cancel()
 	}
 	require.Equal(t, before, state())

@@ -17,7 +17,7 @@ import (
 
 // forbidden returns an error for each topic that the route of f must not copy. targets maps source topics to target
 // topics.
-func (rs *Routes) forbidden(ctx context.Context, f *config.File, targets map[string]string) (map[string]error, error) {
+func (rs *Routes) forbidden(ctx context.Context, f *config.Route, targets map[string]string) (map[string]error, error) {
 	filter, _ := f.Filter() // the file was validated
 	found := map[string]error{}
 	for topic, target := range targets {
@@ -70,7 +70,7 @@ func (rs *Routes) admit(r *Route) connector.AdmitFunc {
 // allowed then fails to start.
 func (rs *Routes) reauthorizeLocked(next *config.File) {
 	for _, s := range rs.slots {
-		if s.entry.Origin == route.OriginAPI && !rs.file.SameAuthority(next, &s.entry.Spec) {
+		if s.entry.Origin == route.OriginAPI && !rs.file.Authority().SameFor(&s.entry.Spec, next.Authority()) {
 			s.retired = true
 		}
 	}

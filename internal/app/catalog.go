@@ -39,7 +39,7 @@ var (
 type catalog struct {
 	coordination.Catalog
 
-	location string        // see config.File.StateLocation
+	location string        // see config.Coordination.StateLocation
 	reading  backoff.Mutex // a lock that keeps an older content from replacing a newer one
 	reread   chan struct{} // makes follow read
 
@@ -110,7 +110,7 @@ func (rs *Routes) read(ctx context.Context, c *catalog) error {
 	}
 	defer c.reading.Unlock()
 	rs.mu.Lock()
-	allowed := c.location == config.SharedLocation || c.inUse || slices.Contains(rs.file.RuntimeTargets(), c.location)
+	allowed := c.location == config.SharedLocation || c.inUse || slices.Contains(rs.file.Authority().Targets(), c.location)
 	named := c.named
 	rs.mu.Unlock()
 	if !allowed && !named {
@@ -143,7 +143,7 @@ func (rs *Routes) read(ctx context.Context, c *catalog) error {
 // CreateState creates the state topic for the routes into a target if it is missing, and returns when this process has built
 // those routes. After that target was replaced, the routes of the file then start with an empty state. Add does this too.
 func (rs *Routes) CreateState(ctx context.Context, target string) error {
-	location := rs.listed.Load().file.StateLocation(target)
+	location := rs.listed.Load().file.Coordination.StateLocation(target)
 	i := slices.IndexFunc(rs.catalogs, func(c *catalog) bool { return c.location == location })
 	if i < 0 {
 		return errNoCatalog
@@ -167,7 +167,7 @@ func (rs *Routes) anyReadLocked() bool {
 
 // holdsLocked reports whether the state of a route belongs in the location of a catalog.
 func (rs *Routes) holdsLocked(c *catalog, spec *route.Spec) bool {
-	return rs.file.StateLocation(spec.Target) == c.location
+	return rs.file.Coordination.StateLocation(spec.Target) == c.location
 }
 
 // mergeLocked computes the list of stored routes from the catalogs, and why that list may be incomplete.

@@ -71,7 +71,7 @@ func scheme(s config.Server) string {
 // directions. It is a hash, because GET /healthz needs no token.
 func (p *Process) deploymentID() string {
 	f := p.initial
-	if !f.OnKafka() || !p.program.Worker || !p.program.Controller {
+	if !f.Coordination.OnKafka() || !p.program.Worker || !p.program.Controller {
 		return "" // another process of `causeway run` cannot stand in for this one
 	}
 	sorted := func(c cluster.Config) []string { return slices.Sorted(slices.Values(c.Bootstrap)) }

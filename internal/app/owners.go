@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/causeway-mirror/causeway/internal/config/agreement"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
@@ -63,8 +64,8 @@ func (p *Process) findConflict(ctx context.Context, spec *route.Spec) (string, e
 		return "", err
 	}
 	mapping, mappingErr := f.Handler()
-	source, sourceErr := p.connect(cluster.RoleSource, f.Route.Source, p.log)
-	target, targetErr := p.connect(cluster.RoleTarget, f.Route.Target, p.log)
+	source, sourceErr := p.connect(cluster.RoleSource, f.Source, p.log)
+	target, targetErr := p.connect(cluster.RoleTarget, f.Target, p.log)
 	defer func() {
 		source.Close()
 		target.Close()
@@ -86,7 +87,7 @@ func (p *Process) findConflict(ctx context.Context, spec *route.Spec) (string, e
 		return ownership.Scope{Source: sourceID, Target: targetID}, nil
 	}
 	owners := p.owners(&Route{initial: f, backend: backend, source: source, target: target}, scope)
-	targets, err := owners.Targets(ctx, f.RouteCheck(mapping).TargetTopic)
+	targets, err := owners.Targets(ctx, agreement.RouteCheck(f, mapping).TargetTopic)
 	if err != nil {
 		return "", err
 	}

@@ -49,10 +49,10 @@ type Program struct {
 	// ResetError disables offset resets: every request to reset a partition fails with this error.
 	ResetError error
 	// AdaptRoute completes the configuration of one route before the route is built.
-	AdaptRoute func(f *config.File) error
+	AdaptRoute func(f *config.Route) error
 	// ProcessAPI and RouteAPI add uReplicator's REST API to the API servers of the process and of each route.
 	ProcessAPI func(routes *Routes) api.Deps
-	RouteAPI   func(f *config.File, r *Route) http.Handler
+	RouteAPI   func(f *config.Route, r *Route) http.Handler
 }
 
 // Process holds what all routes of one process share.
@@ -140,7 +140,7 @@ func (p *Process) label() route.Route {
 	if one, err := p.initial.ForRoute(&route.Spec{Name: route.DefaultName}); err == nil {
 		return one.RouteName()
 	}
-	return route.Route{Name: p.initial.ClusterName()}
+	return route.Route{Name: p.initial.Coordination.ClusterName()}
 }
 
 func (p *Process) identity(r route.Route) api.Identity {

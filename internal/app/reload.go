@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/config/agreement"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/redact"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -131,9 +132,9 @@ func (rs *Routes) reload(next *config.File) error {
 }
 
 // reloadHooks lists the keys that a running process applies.
-func (rs *Routes) reloadHooks() []config.Hook {
+func (rs *Routes) reloadHooks() []config.Hook[config.File] {
 	p := rs.process
-	return []config.Hook{
+	return []config.Hook[config.File]{
 		{Keys: []string{"log.level"}, Apply: func(f *config.File) { p.log.SetLevel(hclog.LevelFromString(f.Log.Level)) }},
 		{Keys: []string{"routes", "route.topics.include"}, Apply: func(f *config.File) { p.backend.Reconfigure(f) }},
 		{
@@ -150,7 +151,7 @@ func (rs *Routes) reloadHooks() []config.Hook {
 
 // readMapping returns the topic mapping of a route. It returns nil if only the workers know the mapping, for example
 // because a process without a worker does not have the mapping file.
-func (p *Process) readMapping(f *config.File) (*handler.Handler, error) {
+func (p *Process) readMapping(f *config.Route) (*handler.Handler, error) {
 	mapping, err := f.Handler()
 	if !p.program.Worker && errors.Is(err, fs.ErrNotExist) {
 		p.log.Warn("the names of target topics are shown only after a worker has reported them", "error", err)
@@ -160,7 +161,7 @@ func (p *Process) readMapping(f *config.File) (*handler.Handler, error) {
 }
 
 // checkReload compares a new configuration of the route with the one that the route started with. It changes nothing.
-func (r *Route) checkReload(next *config.File, mapping *handler.Handler) error {
+func (r *Route) checkReload(next *config.Route, mapping *handler.Handler) error {
 	if keys := r.initial.RestartKeys(next); len(keys) > 0 {
 		return &restartError{keys: keys}
 	}
@@ -168,12 +169,12 @@ func (r *Route) checkReload(next *config.File, mapping *handler.Handler) error {
 		return nil
 	}
 	if mapping == nil {
-		return config.InvalidValue("route.topics.mapping_file", next.Route.Topics.MappingFile, "does not exist")
+		return config.InvalidValue("route.topics.mapping_file", next.Topics.MappingFile, "does not exist")
 	}
 	// Producer sequence numbers depend on how the records of a topic are mapped to the target. A change is therefore safe
 	// only when a partition starts from its checkpoint.
 	topics, published := r.mirroredTopics()
-	disagreement := r.file.Load().Disagreement(r.handler, published)
+	disagreement := agreement.Disagreement(r.file.Load(), r.handler, published)
 	for _, topic := range topics {
 		key := r.handler.ChangedKey(mapping, topic)
 		if current, _ := r.handler.Topic(topic); key != "" && len(disagreement(current)) == 0 { // otherwise it waits for a reload
@@ -201,7 +202,7 @@ func (r *Route) mirroredTopics() (topics []string, published route.Fingerprints)
 }
 
 // reconfigure applies a configuration that checkReload has accepted.
-func (r *Route) reconfigure(next *config.File, mapping *handler.Handler) {
+func (r *Route) reconfigure(next *config.Route, mapping *handler.Handler) {
 	r.file.Store(next)
 	r.nextMapping = mapping
 	r.reload(next)
@@ -214,12 +215,12 @@ func (r *Route) reconfigure(next *config.File, mapping *handler.Handler) {
 }
 
 // reloadHooks lists the keys that a running route applies itself.
-func (r *Route) reloadHooks() []config.Hook {
-	return []config.Hook{
-		{Keys: []string{"log.level"}, Apply: func(f *config.File) { r.Log.SetLevel(hclog.LevelFromString(f.Log.Level)) }},
+func (r *Route) reloadHooks() []config.Hook[config.Route] {
+	return []config.Hook[config.Route]{
+		{Keys: []string{"log.level"}, Apply: func(f *config.Route) { r.Log.SetLevel(hclog.LevelFromString(f.Log.Level)) }},
 		{
 			Keys: []string{"route.topics.mapping", "route.topics.mapping_file", "route.topics.overrides"},
-			Apply: func(*config.File) {
+			Apply: func(*config.Route) {
 				if r.handler != nil {
 					r.handler.Replace(r.nextMapping) // before the worker, which reads the limits of the topics from the handler
 				}

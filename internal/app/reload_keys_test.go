@@ -38,7 +38,7 @@ func startLiveMirror(t *testing.T) *liveMirror {
 	f.Route.Source.Bootstrap = source.ListenAddrs()
 	f.Route.Target.Bootstrap = target.ListenAddrs()
 	f.Route.TransactionStallTimeout = yamlconf.Duration(time.Hour)
-	prog.Log = f.Logger("causeway", t.Output())
+	prog.Log = f.Log.Logger("causeway", t.Output())
 	p, err := launch(t, f, prog)
 	require.NoError(t, err)
 	m := &liveMirror{t: t, process: p.Process, onSource: kafkatest.NewSite(t, source.ListenAddrs())}

@@ -54,7 +54,7 @@ func TestReloadAppliesAllOrNothing(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			initial, prog := unreachable(t), bothRoles()
-			prog.Log = initial.Logger("causeway", io.Discard)
+			prog.Log = initial.Log.Logger("causeway", io.Discard)
 			p := open(t, initial, prog)
 			r, _ := p.routes.Route(route.DefaultName)
 			r.mirror = runningOrders{}

@@ -180,7 +180,7 @@ func TestRouteCanBeAddedAgainAfterTheClusterWithItsStateWasReplaced(t *testing.T
 	ctx, d := t.Context(), newRollout(t, "orders")
 	edits := []fileEdit{including("orders"), allowAllDirections}
 	processes := []*mirrorProcess{d.start("p1", edits...), d.start("p2", edits...)}
-	own := processes[0].route.initial.Route
+	own := processes[0].route.initial.RouteSection
 	back := route.Spec{Name: "back", Source: own.Target.Name, Target: own.Source.Name}
 	onAll := func(what string, holds func(*mirrorProcess) bool) {
 		t.Helper()
@@ -203,7 +203,7 @@ func TestRouteCanBeAddedAgainAfterTheClusterWithItsStateWasReplaced(t *testing.T
 	replace(t, &d.source, "rebuilt")
 	onAll("the route has ended", func(p *mirrorProcess) bool { return len(p.routes.Hosted()) == 1 })
 	require.ErrorIs(t, processes[0].routes.Problem(), errLost)
-	require.Nil(t, d.source.TopicInfo(processes[0].initial.StateName()))
+	require.Nil(t, d.source.TopicInfo(processes[0].initial.Coordination.StateName()))
 	addBack()
 	for _, p := range processes {
 		r, _ := p.routes.Route(route.DefaultName)
@@ -222,12 +222,12 @@ func TestRouteOfTheFileWaitsAfterTheClusterWithItsStateWasReplaced(t *testing.T)
 	replace(t, &d.target, "rebuilt")
 	testkit.AwaitTrue(t, func() bool { return p.routes.Hosted()[0].Err != nil }, "the route has failed")
 	require.ErrorIs(t, p.routes.Hosted()[0].Err, errReplaced)
-	require.Nil(t, d.target.TopicInfo(p.initial.StateName()))
+	require.Nil(t, d.target.TopicInfo(p.initial.Coordination.StateName()))
 	require.Zero(t, ordersOn(d.target))
 
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 	defer cancel()
-	require.NoError(t, p.routes.CreateState(ctx, p.route.initial.Route.Target.Name))
+	require.NoError(t, p.routes.CreateState(ctx, p.route.initial.Target.Name))
 	testkit.AwaitTrue(t, func() bool { return ordersOn(d.target) == 3 }, "the new target has all records")
 	p.end(t)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/app/controlplane"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/config/agreement"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
@@ -38,13 +39,13 @@ type Route struct {
 	Worker     *worker.Worker           // nil unless the process has this role
 	Controller *controlplane.Controller // nil unless the process has this role
 
-	initial        *config.File                // the configuration that the route started with
-	file           atomic.Pointer[config.File] // the latest accepted configuration
-	registry       *prometheus.Registry        // every metric in it needs the label route
+	initial        *config.Route                // the configuration that the route started with
+	file           atomic.Pointer[config.Route] // the latest accepted configuration
+	registry       *prometheus.Registry         // every metric in it needs the label route
 	events         *events.History
 	handler        *handler.Handler // the topic mapping; nil if only the workers know it
 	nextMapping    *handler.Handler // the mapping that checkReload has accepted; reload copies it into handler
-	reload         func(*config.File)
+	reload         func(*config.Route)
 	source, target *clients.Set // nil if uReplicator's options do not name the cluster
 	backend        *RouteBackend
 	check          *coordination.RouteCheck
@@ -59,9 +60,9 @@ type Route struct {
 	selfCopyAt, promotedAt time.Time
 }
 
-// buildRoute builds the route that f.Route describes, for any roles and any backend. It does no network I/O, because a
+// buildRoute builds the route that f describes, for any roles and any backend. It does no network I/O, because a
 // request of the API may be waiting for it. Route.run starts the components.
-func (p *Process) buildRoute(ctx context.Context, f *config.File) (_ *Route, err error) {
+func (p *Process) buildRoute(ctx context.Context, f *config.Route) (_ *Route, err error) {
 	if p.program.AdaptRoute != nil {
 		if err = p.program.AdaptRoute(f); err != nil {
 			return nil, err
@@ -77,8 +78,8 @@ func (p *Process) buildRoute(ctx context.Context, f *config.File) (_ *Route, err
 	// What both roles use: the topic mapping, one client set for each cluster, and the route's part of the backend.
 	var handlerErr, sourceErr, targetErr, backendErr error
 	r.handler, handlerErr = p.readMapping(f)
-	r.source, sourceErr = p.connect(cluster.RoleSource, f.Route.Source, r.Log)
-	r.target, targetErr = p.connect(cluster.RoleTarget, f.Route.Target, r.Log)
+	r.source, sourceErr = p.connect(cluster.RoleSource, f.Source, r.Log)
+	r.target, targetErr = p.connect(cluster.RoleTarget, f.Target, r.Log)
 	r.backend, backendErr = p.backend.OpenRoute(ctx, f, r.registry, r.Log)
 	if err = errors.Join(handlerErr, sourceErr, targetErr, backendErr); err != nil {
 		return nil, err
@@ -117,7 +118,7 @@ func (p *Process) buildRoute(ctx context.Context, f *config.File) (_ *Route, err
 }
 
 // newRoute returns a route that has only its log, its metrics and its events.
-func (p *Process) newRoute(f *config.File) *Route {
+func (p *Process) newRoute(f *config.Route) *Route {
 	name := f.RouteName()
 	r := &Route{
 		Log:      p.log.With("route", name.Key()),
@@ -144,7 +145,7 @@ func (p *Process) connect(role string, cfg cluster.Config, log hclog.Logger) (*c
 // routeCheck returns the check that compares the configuration of r with the route record in the backend.
 func (p *Process) routeCheck(r *Route) *coordination.RouteCheck {
 	f := r.initial
-	c := f.RouteCheck(r.handler)
+	c := agreement.RouteCheck(f, r.handler)
 	c.Log = r.Log
 	c.Store = r.backend.Coordinator
 	c.Owners = p.owners(r, c.Scope)

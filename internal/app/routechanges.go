@@ -39,7 +39,7 @@ func (rs *Routes) Check(ctx context.Context, spec route.Spec) error {
 }
 
 // Resolve implements controlplane.Routes.
-func (rs *Routes) Resolve(spec route.Spec) (*config.File, error) {
+func (rs *Routes) Resolve(spec route.Spec) (*config.Route, error) {
 	return rs.listed.Load().file.ForRoute(&spec)
 }
 
@@ -48,7 +48,7 @@ func (rs *Routes) catalogFor(ctx context.Context, spec *route.Spec) (*catalog, e
 	if len(rs.catalogs) == 0 {
 		return nil, errNoCatalog
 	}
-	location := rs.listed.Load().file.StateLocation(spec.Target)
+	location := rs.listed.Load().file.Coordination.StateLocation(spec.Target)
 	c := rs.catalogs[max(0, slices.IndexFunc(rs.catalogs, func(c *catalog) bool { return c.location == location }))]
 	if c.location == location { // otherwise the target is unknown, and the edit reports that
 		switch err := rs.readNow(ctx, c); {
@@ -72,7 +72,7 @@ func (rs *Routes) adding(spec *route.Spec) edit {
 		if err := rs.checkCount(countRoutes(f, c.Routes) + 1); err != nil {
 			return fmt.Errorf("%w: %w", route.ErrInvalid, err)
 		}
-		return f.AddRoute(c, *spec)
+		return f.Authority().AddRoute(c, *spec)
 	}
 }
 
@@ -103,7 +103,7 @@ func (rs *Routes) Remove(ctx context.Context, name string) error {
 	}
 	for _, key := range keys {
 		err := rs.changeStored(ctx, key, func(c *coordination.StoredRoutes, f *config.File) error {
-			_, err := f.RemoveRoute(c, key)
+			_, err := f.Authority().RemoveRoute(c, key)
 			return err
 		})
 		if err != nil {
@@ -154,7 +154,7 @@ func (rs *Routes) catalogOf(name string) *catalog {
 	defer rs.mu.Unlock()
 	for _, c := range rs.catalogs {
 		if slices.ContainsFunc(rs.stored, func(spec route.Spec) bool {
-			return spec.Name == name && c.location == cmp.Or(spec.FoundOn, rs.file.StateLocation(spec.Target))
+			return spec.Name == name && c.location == cmp.Or(spec.FoundOn, rs.file.Coordination.StateLocation(spec.Target))
 		}) {
 			return c
 		}

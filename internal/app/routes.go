@@ -107,7 +107,7 @@ func (rs *Routes) checkCount(routes int) error {
 	if !rs.process.program.Worker {
 		return nil
 	}
-	return rs.process.initial.CheckMemory(routes)
+	return rs.process.initial.Worker.CheckMemory(routes)
 }
 
 func withName(name string, err error) error {
@@ -390,7 +390,7 @@ func (rs *Routes) Problem() error {
 // CatalogProblem implements controlplane.Routes.
 func (rs *Routes) CatalogProblem(target string) error {
 	l := rs.listed.Load()
-	return l.unread[l.file.StateLocation(target)]
+	return l.unread[l.file.Coordination.StateLocation(target)]
 }
 
 // Route returns a route that has been built and has not failed.

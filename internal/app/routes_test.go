@@ -75,7 +75,7 @@ func (s *scripted) opener(local *config.File) func(context.Context, *config.File
 	}
 }
 
-func (s *scripted) OpenRoute(ctx context.Context, f *config.File, reg prometheus.Registerer, log hclog.Logger) (*RouteBackend, error) {
+func (s *scripted) OpenRoute(ctx context.Context, f *config.Route, reg prometheus.Registerer, log hclog.Logger) (*RouteBackend, error) {
 	r, err := s.Backend.OpenRoute(ctx, f, reg, log)
 	name := f.RouteName().Key()
 	if err == nil {
@@ -203,7 +203,7 @@ func TestRejectedReloadChangesNoRoute(t *testing.T) {
 		require.ErrorAs(t, h.reload(next), new(*restartError))
 		synctest.Wait()
 		require.Len(t, h.Entries(), 2)
-		require.Equal(t, []string{"one"}, h.built(t, "a").file.Load().Route.Topics.Include)
+		require.Equal(t, []string{"one"}, h.built(t, "a").file.Load().Topics.Include)
 	})
 }
 

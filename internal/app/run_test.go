@@ -202,7 +202,7 @@ func TestIgnoredPropertiesAreLoggedOnce(t *testing.T) {
 	f, prog := unreachable(t), bothRoles()
 	f.Route.Source.Ignored = []string{"acks", "group.id"}
 	var text bytes.Buffer
-	prog.Log = f.Logger("causeway", &text)
+	prog.Log = f.Log.Logger("causeway", &text)
 	p := newProcess(f, prog)
 	require.NoError(t, errors.Join(p.open(t.Context()), p.abandon()))
 	require.Equal(t, 1, strings.Count(text.String(), `cluster=source keys="acks,group.id"`))

@@ -62,7 +62,7 @@ func (l *listing) lostClusters(ctx context.Context) map[string]bool {
 	for _, r := range l.built {
 		if status.Has(r.source.Status().Conditions, status.SourceUnreachable) && r.promoted(ctx) &&
 			!status.Has(r.server.Status(ctx).Route.Conditions, status.FailedBack) {
-			lost[r.initial.Route.Source.Name] = true
+			lost[r.initial.Source.Name] = true
 		}
 	}
 	return lost

@@ -16,6 +16,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/config/agreement"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
@@ -47,7 +48,7 @@ type state struct {
 	file      atomic.Pointer[config.File] // the latest accepted configuration
 	node      coordination.NodeConfig
 	reloaded  atomic.Bool          // a reload is a deliberate change, so it ends the check of location.admit
-	locations map[string]*location // by config.File.StateLocation; a reload cannot change the clusters
+	locations map[string]*location // by config.Coordination.StateLocation; a reload cannot change the clusters
 }
 
 // location is a place that holds state, or may hold it later. It is opened at its first use, because that creates the
@@ -93,7 +94,7 @@ func OpenState(ctx context.Context, f *config.File, node coordination.NodeConfig
 	s := &state{node: node, locations: map[string]*location{}}
 	s.file.Store(f)
 	for target := range f.NamedClusters() {
-		l := &location{state: s, name: f.StateLocation(target), cluster: f.StateClusterOf(target), log: log}
+		l := &location{state: s, name: f.Coordination.StateLocation(target), cluster: f.StateClusterOf(target), log: log}
 		l.opened = make(chan struct{}, 1)
 		l.changed = make(chan struct{}, 1)
 		s.locations[l.name] = l
@@ -111,7 +112,7 @@ func OpenState(ctx context.Context, f *config.File, node coordination.NodeConfig
 
 func stateOnTarget(f *config.File) bool {
 	onTarget := func(r route.Spec) bool { return f.StateClusterOf(r.Target).Name == r.Target }
-	return f.OnKafka() && slices.ContainsFunc(f.RouteSpecs(), onTarget)
+	return f.Coordination.OnKafka() && slices.ContainsFunc(f.RouteSpecs(), onTarget)
 }
 
 // Catalogs implements Backend.
@@ -124,8 +125,8 @@ func (s *state) Catalogs() map[string]coordination.Catalog {
 }
 
 // OpenRoute implements Backend. The key of the route's state is its name, so a renamed cluster keeps its checkpoints.
-func (s *state) OpenRoute(ctx context.Context, f *config.File, _ prometheus.Registerer, _ hclog.Logger) (*RouteBackend, error) {
-	l := s.locations[s.file.Load().StateLocation(f.Route.Target.Name)]
+func (s *state) OpenRoute(ctx context.Context, f *config.Route, _ prometheus.Registerer, _ hclog.Logger) (*RouteBackend, error) {
+	l := s.locations[s.file.Load().Coordination.StateLocation(f.Target.Name)]
 	c, err := l.open(ctx, false)
 	if err != nil {
 		return nil, err
@@ -180,7 +181,7 @@ func (s *state) Reconfigure(f *config.File) {
 	for _, l := range s.locations {
 		l.mu.Lock()
 		if c := l.current.Load(); c != nil {
-			c.node.Describe(f.RouteDigests(l.name))
+			c.node.Describe(agreement.RouteDigests(f, l.name))
 		}
 		l.mu.Unlock()
 	}
@@ -231,7 +232,7 @@ func (l *location) open(ctx context.Context, acceptNew bool) (*connection, error
 		replaced: replaced,
 		lost:     make(chan struct{}),
 	}
-	c.node.Describe(l.state.file.Load().RouteDigests(l.name))
+	c.node.Describe(agreement.RouteDigests(l.state.file.Load(), l.name))
 	l.current.Store(c)
 	backoff.Wake(l.opened)
 	backoff.Wake(l.changed)
@@ -265,7 +266,7 @@ func (l *location) monitor(ctx context.Context, c *connection) error {
 
 func (l *location) openStore(ctx context.Context, onReplaced func()) (kv.Store, coordination.Group, error) {
 	f := l.state.file.Load()
-	if f.OnDisk() {
+	if f.Coordination.OnDisk() {
 		store, err := bolt.Open(f.Offsets.Dir)
 		if err != nil {
 			return nil, nil, fmt.Errorf("offsets.dir (--state) %q: %w", f.Offsets.Dir, err)
@@ -275,11 +276,11 @@ func (l *location) openStore(ctx context.Context, onReplaced func()) (kv.Store, 
 	topic := statelog.DefaultConfig()
 	group := coordination.DefaultKafkaGroup()
 	topic.Cluster = l.cluster
-	topic.Topic = f.StateName()
+	topic.Topic = f.Coordination.StateName()
 	topic.ReplicationFactor = f.Coordination.Kafka.ReplicationFactor
 	topic.Cluster.Monitor = network.NewMonitor(network.DefaultMonitorConfig(), l.log)
 	group.Cluster = topic.Cluster
-	group.Name = f.StateName()
+	group.Name = f.Coordination.StateName()
 	group.SessionTimeout = f.Coordination.SessionTimeout.Duration()
 	topic.Timeout = max(group.SessionTimeout, minStateTimeout)
 	if l.name != config.SharedLocation { // the targets of a shared location still work, so running partitions continue
@@ -289,11 +290,11 @@ func (l *location) openStore(ctx context.Context, onReplaced func()) (kv.Store, 
 	return store, group, err
 }
 
-// admit waits until the store is readable, and compares the file with the stored state (see config.File.CheckDeployment).
+// admit waits until the store is readable, and compares the file with the stored state (see agreement.CheckDeployment).
 // Each route calls it before its first write. The first success is final, so the check never ends a running route. A
 // state directory has no default name that two deployments could share, and only a leader could do harm.
 func (l *location) admit(ctx context.Context, node *coordination.Node) error {
-	for f := l.state.file.Load(); f.OnKafka() && l.state.node.Candidate && !l.admitted.Load() && !l.state.reloaded.Load(); {
+	for f := l.state.file.Load(); f.Coordination.OnKafka() && l.state.node.Candidate && !l.admitted.Load() && !l.state.reloaded.Load(); {
 		if stored, err := node.Selections(ctx); err == nil { // Node.Problem reports the problem of the store
 			return l.admitOnce(f, stored)
 		}
@@ -310,7 +311,7 @@ func (l *location) admitOnce(f *config.File, stored map[string]coordination.Stor
 	if l.admitted.Load() {
 		return nil
 	}
-	err := f.CheckDeployment(l.name, stored)
+	err := agreement.CheckDeployment(f, l.name, stored)
 	l.admitted.Store(err == nil)
 	return err
 }
@@ -319,7 +320,7 @@ func (l *location) admitOnce(f *config.File, stored map[string]coordination.Stor
 func (l *location) Read(ctx context.Context) ([]byte, error) {
 	c := l.current.Load()
 	if c == nil {
-		err := FindStateTopic(ctx, l.cluster, l.state.file.Load().StateName(), l.log)
+		err := FindStateTopic(ctx, l.cluster, l.state.file.Load().Coordination.StateName(), l.log)
 		if err == nil {
 			c, err = l.open(ctx, true)
 		}

@@ -76,7 +76,7 @@ const maxConcurrentChecks = 8
 
 // checkAll returns the findings of all routes, in the order of the routes. Each route has its own timeout, so that an
 // unreachable cluster does not use up the time of the other routes.
-func (c *checkCommand) checkAll(ctx context.Context, routes []*config.File) (*check.Report, error) {
+func (c *checkCommand) checkAll(ctx context.Context, routes []*config.Route) (*check.Report, error) {
 	reports := make([]*check.Report, len(routes))
 	var checks errgroup.Group
 	checks.SetLimit(maxConcurrentChecks)
@@ -85,7 +85,7 @@ func (c *checkCommand) checkAll(ctx context.Context, routes []*config.File) (*ch
 			limited, cancel := context.WithTimeout(ctx, c.timeout)
 			defer cancel()
 			// Wait up to 3 s for open transactions to end, or less if the timeout is short.
-			reports[i], err = check.Run(limited, check.Config{File: f, TransactionWait: min(3*time.Second, c.timeout/20)})
+			reports[i], err = check.Run(limited, check.Config{Route: f, TransactionWait: min(3*time.Second, c.timeout/20)})
 			return err
 		})
 	}

@@ -94,7 +94,7 @@ func (f *apiFlags) open() (*client.Client, error) {
 		}
 	}
 	s.Log = config.Default().Log // the log section of the file is for the mirror
-	logErr := errors.Join(applyKeyFlags(f.cmd.Flags(), &s, "log-level", "log-format"), s.ValidateLog())
+	logErr := errors.Join(applyKeyFlags(f.cmd.Flags(), s.Keys(), "log-level", "log-format"), s.Log.Validate())
 	roots, caErr := network.ReadCertPool(f.caFile)
 	if caErr != nil {
 		caErr = config.Unreadable("--api-ca", f.caFile, caErr)
@@ -104,7 +104,7 @@ func (f *apiFlags) open() (*client.Client, error) {
 	}
 	token := func() (string, error) { return config.ReadToken("--token-file", f.tokenFile) }
 	cfg := client.Config{URL: address, Token: token, RootCAs: roots, DialTimeout: f.dialTimeout}
-	c := client.New(cfg, s.Logger("causeway", f.cmd.ErrOrStderr()))
+	c := client.New(cfg, s.Log.Logger("causeway", f.cmd.ErrOrStderr()))
 	c.Route = f.route
 	return c, nil
 }

@@ -51,14 +51,15 @@ func newConfigShow(stdout io.Writer) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			var shown any = s
 			if routes.api.route != "" {
 				selected, routeErr := routes.routes(ctx, &s, f.config)
 				if routeErr != nil {
 					return routeErr
 				}
-				s = *selected[0]
+				shown = selected[0]
 			}
-			text, err := yaml.Marshal(s)
+			text, err := yaml.Marshal(shown)
 			if err != nil {
 				return fmt.Errorf("failed to encode the configuration: %w", err)
 			}

@@ -104,10 +104,10 @@ func addKeyFlags(cmd *cobra.Command, names ...string) {
 	}
 }
 
-// applyKeyFlags overrides the keys of s whose flags are named and were set on the command line.
-func applyKeyFlags(set *pflag.FlagSet, s *config.File, names ...string) error {
+// applyKeyFlags overrides the keys whose flags are named and were set on the command line.
+func applyKeyFlags(set *pflag.FlagSet, keys []config.Key, names ...string) error {
 	var errs []error
-	for _, k := range s.Keys() {
+	for _, k := range keys {
 		name, _, _ := k.Flag()
 		if !slices.Contains(names, name) || !set.Changed(name) {
 			continue
@@ -167,7 +167,7 @@ func (f *settingFlags) defaults() (_ config.File, separate bool) {
 	if c.Backend == config.BackendZooKeeper || c.Backend == "" && c.ZooKeeper != "" {
 		return config.Default(), true
 	}
-	return config.DefaultForRun(), named.OnKafka()
+	return config.DefaultForRun(), named.Coordination.OnKafka()
 }
 
 // loadFor starts from the given defaults, applies the configuration file and then the flags, and validates the result.
@@ -179,7 +179,7 @@ func (f *settingFlags) loadFor(s config.File, validateFile func(*config.File) er
 		fileErr = s.Load(f.config)
 	}
 	flagErr := errors.Join(f.applyCluster(&s.Route.Source, cluster.RoleSource), f.applyCluster(&s.Route.Target, cluster.RoleTarget),
-		applyKeyFlags(f.set, &s, f.keyFlags...))
+		applyKeyFlags(f.set, s.Keys(), f.keyFlags...))
 	if f.isSet("state") && s.Offsets.Dir == "" { // for example, an unset shell variable, which must not select Kafka
 		flagErr = errors.Join(flagErr, config.InvalidValue("--state", "", "must be set to a directory"))
 	}
@@ -251,28 +251,26 @@ func splitList(text string) []string {
 
 // validateRun reports every setting that is invalid for the command run.
 func validateRun(s *config.File) error {
-	if s.OnZooKeeper() {
+	if s.Coordination.OnZooKeeper() {
 		return config.InvalidValue("coordination.backend", s.Coordination.Backend, "must be kafka or local for `causeway run`; "+
 			"with coordination.zookeeper, run causeway-worker and causeway-controller")
 	}
-	return errors.Join(validateSettings(s), requireTopics(s))
+	return errors.Join(validateSettings(s), s.EachRoute(requireTopics))
 }
 
 // validateSettings reports every setting that is invalid for any program.
 func validateSettings(s *config.File) error {
 	validateBackend := s.ValidateCoordination
-	if s.OnDisk() {
+	if s.Coordination.OnDisk() {
 		validateBackend = s.ValidateBackend
 	}
-	return errors.Join(s.ValidateRoute(), s.ValidateMapping(), validateBackend(), s.ValidateWorker(), s.ValidateController(),
-		s.ValidateOffsets(), s.ValidateLog(), s.ValidateServer())
+	return errors.Join(s.ValidateRoute(), s.ValidateMapping(), validateBackend(), s.ValidateWorker(), s.Controller.Validate(),
+		s.ValidateOffsets(), s.Log.Validate(), s.Server.Validate())
 }
 
-func requireTopics(s *config.File) error {
-	return s.EachRoute(func(s *config.File) error {
-		if len(s.Route.Topics.Include) > 0 {
-			return nil
-		}
-		return config.InvalidValue(config.IncludeKey, "", "must list at least one topic or pattern")
-	})
+func requireTopics(cfg *config.Route) error {
+	if len(cfg.Topics.Include) > 0 {
+		return nil
+	}
+	return config.InvalidValue("route.topics.include", "", "must list at least one topic or pattern")
 }

@@ -44,7 +44,7 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 				return gateway.ExecuteContext(ctx)
 			}
 			return program.WithLogFormat(s.Log.Format, demo.Run(ctx, cfg, &s, demo.Console{
-				Log:      s.Logger("causeway", logs),
+				Log:      s.Log.Logger("causeway", logs),
 				Printf:   screen.printf,
 				Progress: func(ctx context.Context, snapshot func() []status.Route) { showProgress(ctx, screen, snapshot) },
 			}))
@@ -74,6 +74,6 @@ func demoSettings(listen string, flags *settingFlags) config.File {
 	s.Worker.CommitInterval = yamlconf.Duration(time.Second)
 	s.Server.Listen = listen
 	s.Log.Level = "warn"
-	_ = applyKeyFlags(flags.set, &s, flags.keyFlags...) // only sizes can fail
+	_ = applyKeyFlags(flags.set, s.Keys(), flags.keyFlags...) // only sizes can fail
 	return s
 }

@@ -27,7 +27,7 @@ func (r *routeSelector) register(cmd *cobra.Command) {
 
 // routes returns the configuration of the route that --route names, or else of each route of the file f, which was read
 // from path. It returns at least one route or an error.
-func (r *routeSelector) routes(ctx context.Context, f *config.File, path string) ([]*config.File, error) {
+func (r *routeSelector) routes(ctx context.Context, f *config.File, path string) ([]*config.Route, error) {
 	specs := f.RouteSpecs()
 	if name := nameOfSelector(r.api.route); f.HasRoute(name) {
 		specs = []route.Spec{{Name: name}}
@@ -42,7 +42,7 @@ func (r *routeSelector) routes(ctx context.Context, f *config.File, path string)
 	if len(specs) == 0 {
 		return nil, errors.New("the configuration file has no routes; select a route that was added at run time with --route")
 	}
-	all := make([]*config.File, len(specs))
+	all := make([]*config.Route, len(specs))
 	for i := range specs {
 		var err error
 		if all[i], err = f.ForRoute(&specs[i]); err != nil {
@@ -120,4 +120,4 @@ func specNames(specs []route.Spec) string {
 }
 
 // routeName returns the name of the route of a configuration that routeSelector.routes has returned.
-func routeName(f *config.File) string { return f.RouteName().Key() }
+func routeName(f *config.Route) string { return f.RouteName().Key() }

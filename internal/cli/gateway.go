@@ -102,13 +102,13 @@ func (c *gatewayCommand) run(ctx context.Context, stdout, stderr io.Writer) erro
 	}
 	quotas, quotasErr := c.cfg.quotas()
 	ports, portsErr := c.cfg.brokerPorts()
-	if err := errors.Join(upstreamErr, quotasErr, portsErr, c.cfg.Proxy.Validate(), c.cfg.Proxy.TLS.Check(), f.ValidateLog()); err != nil {
+	if err := errors.Join(upstreamErr, quotasErr, portsErr, c.cfg.Proxy.Validate(), c.cfg.Proxy.TLS.Check(), f.Log.Validate()); err != nil {
 		return err
 	}
 	c.cfg.Proxy.Connections.Overrides = quotas
 	screen, logs, finish := openConsole(c.text("log-format"), stdout, stderr)
 	defer finish()
-	deps := gateway.Deps{Log: f.Logger("causeway", logs), Route: cmp.Or(follow.Route, "gateway")}
+	deps := gateway.Deps{Log: f.Log.Logger("causeway", logs), Route: cmp.Or(follow.Route, "gateway")}
 	if len(follow.Target.Bootstrap) > 0 {
 		var mirror apiPool
 		defer mirror.close()

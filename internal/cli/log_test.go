@@ -26,7 +26,7 @@ func TestAuditLogIgnoresLogLevel(t *testing.T) {
 			text bytes.Buffer
 		)
 		s.Log.Level = level
-		log, reg := s.Logger("causeway", &text), prometheus.NewRegistry()
+		log, reg := s.Log.Logger("causeway", &text), prometheus.NewRegistry()
 		server := apitest.New(t, api.DefaultConfig(), api.Deps{
 			Log: log.Named("api"), Mirror: &fakeMirror{}, Events: events.NewLog(route.Route{}, "w1", 1, log, reg), Registry: reg, Fallback: http.NotFoundHandler(),
 		})
@@ -43,7 +43,7 @@ func TestLogSuppressesRepeatedWarningsButNotEvents(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) { // synctest ensures that no timer outlives the test
 		var text bytes.Buffer
-		log := (&config.File{}).Logger("causeway", &text)
+		log := (&config.File{}).Log.Logger("causeway", &text)
 		eventLog := events.NewLog(route.Route{}, "w1", 1, log.Named("events"), prometheus.NewRegistry())
 		defer eventLog.Close()
 		for range 50 {

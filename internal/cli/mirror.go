@@ -52,7 +52,7 @@ func runMirror(ctx context.Context, f *config.File, prog app.Program, stdout, st
 	prog.Worker = true
 	prog.Controller = true
 	prog.OpenBackend = app.OpenState
-	prog.ID, prog.Log, prog.Hangups = f.WorkerID("causeway"), f.Logger("causeway", logs), program.HostOf(ctx).Hangups()
+	prog.ID, prog.Log, prog.Hangups = f.WorkerID("causeway"), f.Log.Logger("causeway", logs), program.HostOf(ctx).Hangups()
 	prog.Started = func(ctx context.Context, p *app.Process) {
 		screen.printf("starting %s, API and UI at %s", describeRoutes(f), p.ListenURL())
 		prog.Log.Info("joining the deployment", "api", p.Address(), "name", f.Coordination.Name, "id", prog.ID, "version", program.Version())
@@ -65,7 +65,7 @@ func runMirror(ctx context.Context, f *config.File, prog app.Program, stdout, st
 func describeRoutes(f *config.File) string {
 	if specs := f.RouteSpecs(); len(specs) == 1 {
 		if one, err := f.ForRoute(&specs[0]); err == nil {
-			return "mirror " + clusterName(one.Route.Source) + " -> " + clusterName(one.Route.Target)
+			return "mirror " + clusterName(one.Source) + " -> " + clusterName(one.Target)
 		}
 	}
 	return human.Plural(len(f.RouteSpecs()), "route") + " between " + human.Plural(len(f.NamedClusters()), "cluster")

@@ -88,7 +88,7 @@ func secureZooKeeper(ctx context.Context, stdout io.Writer, out output, path, ol
 	if err := f.Load(path); err != nil {
 		return err
 	}
-	if !f.OnZooKeeper() {
+	if !f.Coordination.OnZooKeeper() {
 		return config.InvalidValue("coordination.backend", f.Coordination.Backend, "stores nothing in ZooKeeper")
 	}
 	if err := errors.Join(f.ValidateCoordination(), f.ValidateOffsets()); err != nil {

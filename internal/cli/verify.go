@@ -69,7 +69,7 @@ func (v *verifyCommand) run(ctx context.Context) error {
 	if err != nil {
 		return &exitError{exitIncomparable, err}
 	}
-	if !routes[0].OnDisk() && !v.flags.isSet("topics") {
+	if !routes[0].Coordination.OnDisk() && !v.flags.isSet("topics") {
 		fmt.Fprintln(v.stderr, "only topics that match route.topics.include are compared; use --topics to compare topics that were added manually")
 	}
 	if len(routes) > 1 {
@@ -100,7 +100,7 @@ type routeResult struct {
 }
 
 // compareAll compares one route after the other. A route that cannot be compared does not stop the others.
-func (v *verifyCommand) compareAll(ctx context.Context, routes []*config.File) error {
+func (v *verifyCommand) compareAll(ctx context.Context, routes []*config.Route) error {
 	results := make([]routeResult, len(routes))
 	for i, f := range routes {
 		found, err := v.compare(ctx, f)
@@ -141,18 +141,18 @@ func verifyExit(results ...routeResult) error {
 }
 
 // settings validates the flags of verify, and returns the configuration of each route to compare.
-func (v *verifyCommand) settings(ctx context.Context) ([]*config.File, error) {
+func (v *verifyCommand) settings(ctx context.Context) ([]*config.Route, error) {
 	defaults, _ := v.flags.defaults()
 	s, err := v.flags.loadFor(defaults, validateSettings)
 	errs := []error{err, v.parseFrom(), config.Positive("--timeout", yamlconf.Duration(v.timeout))}
 	if !(v.sample > 0 && v.sample <= 1) {
 		errs = append(errs, config.InvalidValue("--sample", fmt.Sprint(v.sample), "must be more than 0 and at most 1"))
 	}
-	if !s.OnDisk() && v.from == "checkpoint" {
+	if !s.Coordination.OnDisk() && v.from == "checkpoint" {
 		errs = append(errs, config.InvalidValue("--from", v.from, "needs the state directory of the mirror (--state); with the state in Kafka or ZooKeeper, use --from earliest"))
 	}
 	if v.routes.api.route == "" && !v.flags.isSet("topics") {
-		errs = append(errs, requireTopics(&s))
+		errs = append(errs, s.EachRoute(requireTopics))
 	}
 	if err = errors.Join(errs...); err != nil {
 		return nil, err
@@ -167,7 +167,7 @@ func (v *verifyCommand) settings(ctx context.Context) ([]*config.File, error) {
 	v.routes.noteScope(ctx, v.stderr, &s, v.flags.config)
 	for _, f := range routes {
 		// Validate again, because the flags can be invalid, and the route of --route may list no topics.
-		if err = errors.Join(applyKeyFlags(v.flags.set, f, selectionFlags...), f.ValidateRoute(), requireTopics(f)); err != nil {
+		if err = errors.Join(applyKeyFlags(v.flags.set, f.Keys(), selectionFlags...), f.Validate(), requireTopics(f)); err != nil {
 			return nil, err
 		}
 	}
@@ -188,7 +188,7 @@ func (v *verifyCommand) parseFrom() error {
 
 // history sets the directions, the cutovers and the known gaps of a comparison from the running mirror.
 func (v *verifyCommand) history(ctx context.Context, cfg *verify.Config) {
-	name := nameOfSelector(cmp.Or(v.routes.api.route, routeName(cfg.File)))
+	name := nameOfSelector(cmp.Or(v.routes.api.route, routeName(cfg.Route)))
 	known := *cfg
 	known.Promotions = map[string]verify.Promotion{}
 	err := v.routes.queryMirror(ctx, v.flags.config, func(ctx context.Context, c *client.Client) error {
@@ -212,7 +212,7 @@ func (v *verifyCommand) addDirection(ctx context.Context, c *client.Client, info
 		return err
 	}
 	gaps, err := c.Gaps(ctx)
-	r := &cfg.File.Route
+	r := cfg.Route
 	count := 0
 	cfg.Gaps = append(cfg.Gaps, gaps...)
 	cfg.Reversed = info.Source == r.Target.Name && info.Target == r.Source.Name
@@ -266,9 +266,9 @@ func rangeNotes(t *table, found *verify.Result) {
 	}
 }
 
-func (v *verifyCommand) compare(ctx context.Context, s *config.File) (found verify.Result, err error) {
+func (v *verifyCommand) compare(ctx context.Context, s *config.Route) (found verify.Result, err error) {
 	cfg := verify.Config{
-		File:        s,
+		Route:       s,
 		Timeout:     v.timeout,
 		Sample:      v.sample,
 		Since:       v.since,

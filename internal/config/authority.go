@@ -1,78 +1,52 @@
 package config
 
 import (
-	"errors"
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
+// Authority decides what the routes that are added at run time may do.
+//
 // The state is usually on the target, which is often the less trusted cluster, and a stored record does not prove that
 // it came from the API. Each process therefore derives from its own file what stored routes and stored assignments may
-// do. ForRoute checks a route, and Filter.Permit checks a topic. docs/guides/api-access.md describes the rules.
+// do. File.ForRoute checks a route, and Filter.Permit checks a topic. docs/guides/api-access.md describes the rules.
+type Authority struct{ file *File }
 
-// RuntimeRoutes limits the routes that are added at run time.
-type RuntimeRoutes struct {
-	// The clusters and topics that [routes added at run time](../guides/api-access.md#stored-state) may use. If unset, these are the
-	// directions of the file's routes without their excluded topics, and the failback of promoted topics. An empty
-	// list allows nothing.
-	Allow AllowList `yaml:"allow,omitempty" reload:"process"`
-}
-
-// AllowList is the value of runtime_routes.allow. It is nil if the key is not set.
-type AllowList []AllowedRoute
-
-// IsZero implements yaml.IsZeroer. Without it, an empty list would be omitted, and would then be read as the default.
-func (l AllowList) IsZero() bool { return l == nil }
-
-// AllowedRoute is one entry of runtime_routes.allow.
-type AllowedRoute struct {
-	Source   string   `yaml:"source"`              // the name of the cluster to read from
-	Target   string   `yaml:"target"`              // the name of the cluster to write to
-	Topics   []string `yaml:"topics,omitempty"`    // patterns (RE2) of the allowed topics; if empty, all topics are allowed
-	Exclude  []string `yaml:"exclude,omitempty"`   // patterns of topics that are not allowed, even if they match topics
-	SyncACLs bool     `yaml:"sync_acls,omitempty"` // whether the routes may sync ACLs
-
-	excludeTargets []string // like Exclude, but for the target topics
-}
-
-const allowKey = "runtime_routes.allow"
+// AllowKey is the key that limits the routes that are added at run time.
+const AllowKey = "runtime_routes.allow"
 
 // grants returns the permissions for run-time routes in all directions. They are the entries of runtime_routes.allow, or
 // by default the directions of the file's routes.
-func (f *File) grants() (all []AllowedRoute) {
-	if f.Server.ReadOnly {
+func (a Authority) grants() (all []AllowedRoute) {
+	if a.file.Server.ReadOnly {
 		return nil
 	}
-	if f.RuntimeRoutes.Allow != nil {
-		return slices.Clone(f.RuntimeRoutes.Allow)
+	if a.file.RuntimeRoutes.Allow != nil {
+		return slices.Clone(a.file.RuntimeRoutes.Allow)
 	}
-	routes := f.expand().routes
+	routes := a.file.expand().routes
 	for i := range routes {
 		all = append(all, AllowedRoute{Source: routes[i].Source, Target: routes[i].Target})
 	}
 	return all
 }
 
-// NeedsPromotion reports whether f is a reverse direction that only the default allows. It may then copy only the topics
-// that the route selects and that its forward direction has promoted.
-func (f *File) NeedsPromotion() bool {
-	return f.Route.Topics.Reversed && f.RuntimeRoutes.Allow == nil && !f.Compat.Unrestricted
-}
-
-// RuntimeTargets returns the sorted names of the clusters that run-time routes may write to. By default they include the
+// Targets returns the sorted names of the clusters that run-time routes may write to. By default they include the
 // sources of the file's routes, because a failback writes there.
-func (f *File) RuntimeTargets() (names []string) {
-	if f.Compat.Unrestricted {
-		return sortedKeys(f.NamedClusters())
+func (a Authority) Targets() (names []string) {
+	if a.file.Compat.Unrestricted {
+		return sortedKeys(a.file.NamedClusters())
 	}
-	for _, g := range f.grants() {
+	for _, g := range a.grants() {
 		names = append(names, g.Target)
-		if f.RuntimeRoutes.Allow == nil {
+		if a.file.RuntimeRoutes.Allow == nil {
 			names = append(names, g.Source)
 		}
 	}
@@ -80,35 +54,22 @@ func (f *File) RuntimeTargets() (names []string) {
 	return slices.Compact(names)
 }
 
-// validateAllow validates runtime_routes.allow.
-func (f *File) validateAllow() error {
-	var errs []error
-	clusters := f.NamedClusters()
-	for i, entry := range f.RuntimeRoutes.Allow {
-		key := fmt.Sprintf("%s[%d].", allowKey, i)
-		_, topicsErr := compilePatterns(key+"topics", "topics", entry.Topics)
-		_, excludeErr := compilePatterns(key+"exclude", "topics", entry.Exclude)
-		errs = append(errs, checkCluster(key+"source", entry.Source, clusters), checkCluster(key+"target", entry.Target, clusters), topicsErr, excludeErr)
-	}
-	return errors.Join(errs...)
-}
-
 // restrict applies the file to one, which is the configuration of the run-time route spec. The route gets its grants,
 // and the filters, transforms and group excludes of the file's routes in its direction. An error wraps
 // route.ErrNotAllowed.
-func (f *File) restrict(one *File, spec *route.Spec) error {
-	if f.Compat.Unrestricted {
+func (a Authority) restrict(one *Route, spec *route.Spec) error {
+	if a.file.Compat.Unrestricted {
 		return nil
 	}
-	one.stored = true
-	excluded, syncsACLs := f.inherit(one, spec.Like)
+	one.restricted = true
+	excluded, syncsACLs := a.inherit(one, spec.Like)
 	reason := "it has no entry from " + spec.Source + " to " + spec.Target
-	for _, g := range f.grants() {
-		switch byDefault := f.RuntimeRoutes.Allow == nil; {
+	for _, g := range a.grants() {
+		switch byDefault := a.file.RuntimeRoutes.Allow == nil; {
 		case byDefault && g.Source == spec.Target && g.Target == spec.Source && one.copiesNothing() && spec.OffsetsGroup == "":
 			one.granted = append(one.granted, AllowedRoute{Exclude: []string{".*"}}) // it can replace a lost state topic after a failback
 		case g.Source != spec.Source || g.Target != spec.Target:
-		case one.Route.Sync.ACLs.Enabled && !g.SyncACLs && !syncsACLs:
+		case one.Sync.ACLs.Enabled && !g.SyncACLs && !syncsACLs:
 			reason = "ACL sync from " + g.Source + " to " + g.Target + " needs an entry with sync_acls: true"
 		case spec.OffsetsGroup != "" && byDefault: // it could be the group of a consumer or of another route
 			reason = "offsets_group needs an entry from " + g.Source + " to " + g.Target
@@ -119,20 +80,20 @@ func (f *File) restrict(one *File, spec *route.Spec) error {
 		}
 	}
 	if one.NeedsPromotion() {
-		f.grantFailback(one, excluded)
+		a.grantFailback(one, excluded)
 	}
 	switch {
-	case f.Server.ReadOnly:
+	case a.file.Server.ReadOnly:
 		return fmt.Errorf("%w by server.read_only: a read-only process runs only the routes of its file", route.ErrNotAllowed)
 	case len(one.granted) == 0:
-		return fmt.Errorf("%w by %s: %s", route.ErrNotAllowed, allowKey, reason)
-	case one.Route.Topics.Reversed: // it need not copy all topics that the route names
+		return fmt.Errorf("%w by %s: %s", route.ErrNotAllowed, AllowKey, reason)
+	case one.Topics.Reversed: // it need not copy all topics that the route names
 		return nil
 	}
 	// Discovery skips the forbidden topics that a pattern matches. A topic that the route names is an error instead.
 	filter, _ := one.Filter() // ForRoute has already reported any error
 	for _, topic := range slices.Concat(selection.Literals(spec.Topics), sortedKeys(spec.Mapping)) {
-		if err := filter.Permit(topic, one.targetName(topic)); err != nil {
+		if err := filter.Permit(topic, one.TargetName(topic)); err != nil {
 			return err
 		}
 	}
@@ -141,96 +102,107 @@ func (f *File) restrict(one *File, spec *route.Spec) error {
 
 // grantFailback adds the default grant of a reverse direction. A route that was added at run time stays within the limits
 // of the file's routes in its forward direction. excluded holds the excluded topics of those in the reverse direction.
-func (f *File) grantFailback(one *File, excluded []string) {
-	if f.HasRoute(route.NameOf(one.RouteName().Key())) { // the file has defined all of its settings
+func (a Authority) grantFailback(one *Route, excluded []string) {
+	if a.file.HasRoute(route.NameOf(one.RouteName().Key())) { // the file has defined all of its settings
 		one.granted = []AllowedRoute{{}}
 		return
 	}
 	forward := *one
-	r := &forward.Route
-	r.Source, r.Target = r.Target, r.Source
-	originals, syncsACLs := f.inherit(&forward, "")
-	inFile := slices.ContainsFunc(f.grants(), func(g AllowedRoute) bool { return g.Source == r.Source.Name && g.Target == r.Target.Name })
-	if inFile && (syncsACLs || !r.Sync.ACLs.Enabled) {
+	forward.Source, forward.Target = forward.Target, forward.Source
+	originals, syncsACLs := a.inherit(&forward, "")
+	inFile := slices.ContainsFunc(a.grants(), func(g AllowedRoute) bool { return g.Source == forward.Source.Name && g.Target == forward.Target.Name })
+	if inFile && (syncsACLs || !forward.Sync.ACLs.Enabled) {
 		one.granted = append(one.granted, AllowedRoute{Exclude: excluded, excludeTargets: originals})
-		one.Route.Sync.Groups = r.Sync.Groups
+		one.Sync.Groups = forward.Sync.Groups
 	}
 }
 
 // inherit copies the filters, transforms and group excludes of the file's routes between the same clusters to the run-time
 // route one. It returns the excluded topics of those routes, and whether one of them syncs ACLs. If several have a filter or
 // a transform for a topic, the route called like takes precedence, and then the first one.
-func (f *File) inherit(one *File, like string) (excluded []string, syncsACLs bool) {
-	own := &one.Route
-	own.Topics.Overrides = map[string]handler.TopicConfig{}
-	_ = f.EachRoute(func(other *File) error {
-		r := &other.Route
-		if sameNames := r.Source.Name == own.Source.Name && r.Target.Name == own.Target.Name; !sameNames && !one.SameClusters(other) {
+func (a Authority) inherit(one *Route, like string) (excluded []string, syncsACLs bool) {
+	one.Topics.Overrides = map[string]handler.TopicConfig{}
+	_ = a.file.EachRoute(func(other *Route) error {
+		if sameNames := other.Source.Name == one.Source.Name && other.Target.Name == one.Target.Name; !sameNames && !sameClusters(one, other) {
 			return nil
 		}
-		for topic, settings := range r.Topics.Overrides {
-			_, found := own.Topics.Overrides[topic]
+		for topic, settings := range other.Topics.Overrides {
+			_, found := one.Topics.Overrides[topic]
 			if (settings.Filter != nil || settings.Transform != nil) && (!found || other.RouteName().Key() == like) {
-				own.Topics.Overrides[topic] = settings
+				one.Topics.Overrides[topic] = settings
 			}
 		}
-		if groups := &own.Sync.Groups; len(groups.Include) > 0 {
-			groups.Exclude = slices.Concat(groups.Exclude, r.Sync.Groups.Exclude)
+		if groups := &one.Sync.Groups; len(groups.Include) > 0 {
+			groups.Exclude = slices.Concat(groups.Exclude, other.Sync.Groups.Exclude)
 		}
-		excluded = append(excluded, r.Topics.Exclude...)
-		syncsACLs = syncsACLs || r.Sync.ACLs.Enabled
+		excluded = append(excluded, other.Topics.Exclude...)
+		syncsACLs = syncsACLs || other.Sync.ACLs.Enabled
 		return nil
 	})
 	return excluded, syncsACLs
 }
 
-func (f *File) copiesNothing() bool {
-	r := &f.Route
-	return len(r.Topics.Include)+len(r.Topics.Mapping)+len(r.Sync.Groups.Include) == 0 && !r.Sync.ACLs.Enabled && !r.Topics.Reversed
+// SameFor reports whether a run-time route has the same grants and the same inherited settings under both authorities.
+func (a Authority) SameFor(spec *route.Spec, next Authority) bool {
+	before, err := a.file.ForRoute(spec)
+	if err != nil {
+		return false
+	}
+	after, err := next.file.ForRoute(spec)
+	if err != nil {
+		return false
+	}
+	sameGrants := reflect.DeepEqual(before.granted, after.granted)
+	sameOverrides := reflect.DeepEqual(before.Topics.Overrides, after.Topics.Overrides)
+	return sameGrants && sameOverrides && reflect.DeepEqual(before.Sync, after.Sync)
 }
 
-// SameAuthority reports whether a run-time route has the same grants and the same inherited settings with both files.
-func (f *File) SameAuthority(next *File, spec *route.Spec) bool {
-	a, errA := f.ForRoute(spec)
-	b, errB := next.ForRoute(spec)
-	return errA == nil && errB == nil && reflect.DeepEqual(a.granted, b.granted) &&
-		reflect.DeepEqual(a.Route.Topics.Overrides, b.Route.Topics.Overrides) && reflect.DeepEqual(a.Route.Sync, b.Route.Sync)
-}
-
-// permit is a compiled grant. It reports whether the grant covers copying a source topic to a target topic.
-type permit func(topic, target string) bool
-
-// compilePermit returns the permit for a route that has the given topic mapping.
-func compilePermit(g *AllowedRoute, mapping map[string]string) permit {
-	var patterns, targets Filter // ValidateRoute has already reported any error
-	patterns.include, _ = compilePatterns("", "", g.Topics)
-	patterns.exclude, _ = compilePatterns("", "", g.Exclude)
-	targets.exclude, _ = compilePatterns("", "", g.excludeTargets)
-	included := func(topic string) bool { return len(g.Topics) == 0 || patterns.included(topic) }
-	// A mapping can name any existing topic, so its target must be an allowed topic too.
-	return func(topic, target string) bool {
-		mapped := mapping[topic] != "" || mapping[target] == topic // a reverse direction reads the mapping backwards
-		return included(topic) && patterns.Exclusion(topic) == "" && targets.Exclusion(target) == "" && (!mapped || included(target))
+// AddRoute adds a run-time route to c. The error wraps route.ErrInvalid if the route is invalid with this file, or if
+// it conflicts with another route.
+func (a Authority) AddRoute(c *coordination.StoredRoutes, spec route.Spec) error {
+	if i := slices.IndexFunc(c.Routes, named(spec.Like)); i >= 0 { // only a route of the file has further settings
+		like := &c.Routes[i]
+		spec.Like = like.Like
+		spec.SyncACLs = spec.SyncACLs || like.SyncACLs
+		if len(spec.Groups) == 0 {
+			spec.Groups = like.Groups
+		}
 	}
-}
-
-// Permit returns an error that wraps route.ErrNotAllowed unless the file allows the route to copy a source topic to a
-// target topic, whatever the stored assignment says. See also File.NeedsPromotion.
-func (f Filter) Permit(topic, target string) error {
-	reason := ""
-	switch {
-	case f.unrestricted:
-	case selection.Internal(topic):
-		reason = "it is an internal topic"
-	case f.Exclusion(topic) != "":
-		reason = "it " + f.Exclusion(topic)
-	case f.selectedOnly && f.SkipReason(topic, false) != "":
-		reason = "route.topics.include does not select it, and with server.read_only or in a failback only selected topics are mirrored"
-	case f.stored && !slices.ContainsFunc(f.permits, func(covers permit) bool { return covers(topic, target) }):
-		reason = allowKey + " does not cover copying it to topic " + target
+	err := checkOverlap(a.file, &spec, append(a.file.RouteSpecs(), c.Routes...))
+	if i := slices.IndexFunc(c.Removed, named(spec.Name)); i >= 0 && (c.Removed[i].Source != spec.Source || c.Removed[i].Target != spec.Target) {
+		err = InvalidValue("name", spec.Name, fmt.Sprintf("holds the checkpoints of a route from %s to %s; choose another name",
+			c.Removed[i].Source, c.Removed[i].Target))
 	}
-	if reason != "" {
-		return fmt.Errorf("topic %s is %w: %s", topic, route.ErrNotAllowed, reason)
+	if err != nil {
+		return fmt.Errorf("%w: %s", route.ErrInvalid, strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
+	c.Routes, c.Removed = append(c.Routes, spec), slices.DeleteFunc(c.Removed, named(spec.Name))
 	return nil
+}
+
+// RemoveRoute removes a run-time route from c, and returns it.
+func (a Authority) RemoveRoute(c *coordination.StoredRoutes, name string) (route.Spec, error) {
+	i := slices.IndexFunc(c.Routes, named(name))
+	switch {
+	case a.file.HasRoute(name):
+		return route.Spec{}, fmt.Errorf("%w: route %s is defined by the configuration file or the flags; change it there, or pause it",
+			route.ErrUnsupported, name)
+	case i < 0:
+		return route.Spec{}, &route.NotFoundError{What: "route", Name: name}
+	}
+	spec := c.Routes[i]
+	c.Routes = slices.Delete(c.Routes, i, i+1)
+	c.Removed = append(c.Removed, route.Spec{
+		Name:         name,
+		Source:       spec.Source,
+		Target:       spec.Target,
+		Rename:       spec.Rename,
+		Like:         spec.Like,
+		OffsetsGroup: spec.OffsetsGroup,
+	})
+	return spec, nil
+}
+
+func named(name string) func(route.Spec) bool {
+	return func(s route.Spec) bool { return s.Name == name }
 }

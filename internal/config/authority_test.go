@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/causeway-mirror/causeway/internal/app/controlplane"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
@@ -94,12 +95,12 @@ func TestReverseDirectionHasOnlyTheSettingsOfTheFile(t *testing.T) {
 	})
 	require.NoError(t, err)
 	require.True(t, one.NeedsPromotion())
-	require.False(t, one.Route.Sync.ACLs.Enabled)
-	require.Equal(t, []string{"app.*"}, one.Route.Sync.Groups.Include)
+	require.False(t, one.Sync.ACLs.Enabled)
+	require.Equal(t, []string{"app.*"}, one.Sync.Groups.Include)
 	h, err := one.Handler()
 	require.NoError(t, err)
 	require.Equal(t, "orders", h.TargetName("a.orders"))
-	discovery := one.Discovery(h)
+	discovery := controlplane.ControllerConfig(one, h).Discovery
 	for topic, allowed := range map[string]bool{"a.orders": true, "orders": false, "evil": false, "a.payouts": false, "a.ordeals": false} {
 		require.Equal(t, allowed, discovery.Permit(topic, h.TargetName(topic)) == nil, topic)
 		require.Equal(t, allowed, discovery.SkipReason(topic) == "", topic)
@@ -114,13 +115,13 @@ func TestReverseDirectionOfAStoredRouteKeepsTheExcludesOfTheFile(t *testing.T) {
 	})
 	require.NoError(t, err)
 	require.True(t, one.NeedsPromotion())
-	require.True(t, one.Route.PreserveOffsets)
-	require.Equal(t, []string{"app-secret"}, one.Route.Sync.Groups.Exclude)
-	require.Empty(t, one.Route.Topics.Overrides)
+	require.True(t, one.PreserveOffsets)
+	require.Equal(t, []string{"app-secret"}, one.Sync.Groups.Exclude)
+	require.Empty(t, one.Topics.Overrides)
 	h, err := one.Handler()
 	require.NoError(t, err)
 	for topic, allowed := range map[string]bool{"x.payments": true, "x.salaries": false, "evil": false} {
-		require.Equal(t, allowed, one.Discovery(h).Permit(topic, h.TargetName(topic)) == nil, topic)
+		require.Equal(t, allowed, controlplane.ControllerConfig(one, h).Discovery.Permit(topic, h.TargetName(topic)) == nil, topic)
 	}
 }
 
@@ -128,8 +129,8 @@ func TestStoredRouteKeepsTheFiltersAndExcludesOfTheFile(t *testing.T) {
 	t.Parallel()
 	one, err := loadText(t, guardedRoutes).ForRoute(&route.Spec{Name: "x", Source: "a", Target: "b", Topics: []string{".*"}, Groups: []string{".*"}})
 	require.NoError(t, err)
-	require.Equal(t, []string{"app-secret"}, one.Route.Sync.Groups.Exclude)
-	discovery := one.Discovery(nil)
+	require.Equal(t, []string{"app-secret"}, one.Sync.Groups.Exclude)
+	discovery := controlplane.ControllerConfig(one, nil).Discovery
 	require.Empty(t, discovery.SkipReason("payments"))
 	require.NotEmpty(t, discovery.SkipReason("salaries"))
 	require.ErrorIs(t, discovery.Permit("salaries", "salaries"), route.ErrNotAllowed)
@@ -138,8 +139,8 @@ func TestStoredRouteKeepsTheFiltersAndExcludesOfTheFile(t *testing.T) {
 	f := loadText(t, guardedRoutes+"runtime_routes: {allow: [{source: alias, target: b, sync_acls: true}]}")
 	one, err = f.ForRoute(&route.Spec{Name: "x", Source: "alias", Target: "b", Like: "a-c"})
 	require.NoError(t, err)
-	require.NotNil(t, one.Route.Topics.Overrides["orders"].Filter)
-	require.False(t, one.Route.Sync.Configs.ExistingTopics)
+	require.NotNil(t, one.Topics.Overrides["orders"].Filter)
+	require.False(t, one.Sync.Configs.ExistingTopics)
 }
 
 func TestAllowListSurvivesPrintingAndNamesTheTargets(t *testing.T) {
@@ -152,7 +153,7 @@ func TestAllowListSurvivesPrintingAndNamesTheTargets(t *testing.T) {
 	} {
 		text, err := yaml.Marshal(loadText(t, guardedRoutes+more))
 		require.NoError(t, err)
-		require.Equal(t, want, loadText(t, string(text)).RuntimeTargets(), more)
+		require.Equal(t, want, loadText(t, string(text)).Authority().Targets(), more)
 	}
 	err := loadText(t, guardedRoutes+"runtime_routes: {allow: [{source: x, target: b, topics: ['(']}]}").ValidateRoute()
 	require.ErrorContains(t, err, "runtime_routes.allow[0].source")

@@ -2,32 +2,22 @@ package config
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"io"
 	"os"
-	"path/filepath"
-	"slices"
-	"strings"
-
-	"github.com/hashicorp/go-hclog"
+	"time"
 
 	"github.com/causeway-mirror/causeway/handler"
-	"github.com/causeway-mirror/causeway/internal/kafka/batch"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
-	"github.com/causeway-mirror/causeway/internal/status"
-	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
-// File is the configuration of all Causeway programs. docs/reference/configuration.md is generated from the comments on its
-// fields and on the fields of its sections.
+// File is the configuration of a process, as the user has written it. The components of a route take a Route instead
+// (see ForRoute). docs/reference/configuration.md is generated from the comments on the fields of File and its sections.
 type File struct {
 	// One route and its two clusters. It is shorthand for an entry of Routes with the name `default`.
-	Route Route `yaml:"route"`
+	Route RouteSection `yaml:"route"`
 	// The named clusters of a deployment with [several routes](../guides/routes.md). Each has the same keys as route.source.
 	Clusters map[string]cluster.Config `yaml:"clusters,omitempty"`
 	// The routes between the named clusters. Each also has all other keys of the section route.
@@ -41,293 +31,6 @@ type File struct {
 	Log           Log           `yaml:"log"`
 
 	Compat Compat `yaml:"-"`
-
-	routeName string // set by ForRoute, except for the default route
-	stored    bool   // set by ForRoute for a run-time route, which may copy only the topics that granted covers
-	granted   []AllowedRoute
-	state     *cluster.Config // set by ForRoute, whose result no longer names the other clusters
-}
-
-// Route defines the source cluster, the target cluster and the topics to mirror.
-type Route struct {
-	ID     string         `yaml:"id" default:"1"` // distinguishes several routes between the same two clusters
-	Source cluster.Config `yaml:"source"`         // the cluster to read from
-	Target cluster.Config `yaml:"target"`         // the cluster to write to
-
-	RouteSettings `yaml:",inline"`
-}
-
-// RouteSettings are the settings of a route other than its identity.
-type RouteSettings struct {
-	Topics    Topics    `yaml:"topics"`
-	Sync      Sync      `yaml:"sync"`
-	Readiness Readiness `yaml:"readiness"`
-	// The start position of the topics that are found at the first start: earliest, latest, a time (RFC 3339) or a
-	// duration ago, such as 24h. With `target`, every partition without a checkpoint resumes after the last record of
-	// its target partition.
-	Start string `yaml:"start" fingerprint:"true" default:"earliest" suggest:"earliest latest" flag:"start POSITION" help:"start POSITION of the topics found at the first start: earliest, latest, a time (RFC 3339) or a duration ago (24h); \"target\" resumes every partition that has no checkpoint after the last record of its target partition"`
-	// The isolation level for reading the source. With `read_uncommitted`, open and aborted transactions are copied too.
-	Isolation string `yaml:"isolation" fingerprint:"true" default:"read_committed" oneof:"read_committed read_uncommitted" flag:"isolation LEVEL" help:"isolation LEVEL for reading the source: read_committed or read_uncommitted"`
-	// The delivery guarantee. Use [at-least-once](../guides/restricted-targets.md) for a target that has no idempotent producers
-	// or denies Read.
-	Delivery string `yaml:"delivery" fingerprint:"true" default:"exactly-once" oneof:"exactly-once at-least-once" flag:"delivery GUARANTEE" help:"delivery GUARANTEE: exactly-once, or at-least-once for a target that has no idempotent producers or denies Read"`
-	// The policy for each kind of failure.
-	On         map[string]string `yaml:"on" fingerprint:"true"`
-	DeadLetter DeadLetter        `yaml:"dead_letter"`
-	// The compression codecs that the target accepts: none, gzip, snappy, lz4 or zstd. Other batches are recompressed
-	// with the first codec in the list. An empty list accepts all codecs.
-	TargetCodecs []string `yaml:"target_codecs" flag:"target-codecs CODEC,..." help:"compression codecs that the target accepts, as CODEC,...; other batches are recompressed with the first one"`
-	// How to handle a replication loop: `refuse` does not mirror the topic, and `drop` skips the records that the
-	// opposite route wrote. `drop` is **experimental**.
-	Loops  string `yaml:"loops" fingerprint:"true" default:"refuse" oneof:"refuse drop"`
-	Limits Limits `yaml:"limits"`
-
-	// Give records the [same offsets](../guides/preserve-offsets.md) on the target as on the source. A topic with
-	// transactions, compaction or a filter needs an ACL on the target cluster.
-	PreserveOffsets bool `yaml:"preserve_offsets" fingerprint:"true" flag:"preserve-offsets" help:"give records the same offsets on the target as on the source"`
-	// How long an open transaction on the source may hold back records before the partition is reported as at risk.
-	TransactionStallTimeout yamlconf.Duration `yaml:"transaction_stall_timeout" default:"30s" above:"0s" reload:"worker"`
-	// A consumer group on the source to which the mirror [commits its progress](../concepts/lag.md#show-the-lag-in-kafkas-tools), so
-	// that Kafka's tools show its lag. No consumer may use the group. Empty disables the commits.
-	ProgressGroup string `yaml:"progress_group" flag:"progress-group GROUP" help:"commit the mirror's progress to this consumer GROUP on the source, so that Kafka's tools show its lag"`
-}
-
-// Sync defines what the route copies in addition to records.
-type Sync struct {
-	Groups  GroupSync          `yaml:"groups"`
-	Configs topicconfig.Policy `yaml:"configs"` // which [topic configs](../guides/topic-configs.md) are copied, synced and compared
-	ACLs    ACLSync            `yaml:"acls"`
-}
-
-// Readiness configures the [failover readiness](../guides/disaster-recovery.md#the-inventory).
-type Readiness struct {
-	// Items of the inventory that a failover need not cover, each as `CODE` or `CODE:PATTERN`, such as
-	// `group_not_selected:test-.*`. A pattern (RE2) must match the whole subject.
-	Ignore []string `yaml:"ignore" reload:"controller"`
-}
-
-// Ignored parses the entries.
-func (r Readiness) Ignored() ([]status.Ignore, error) {
-	var all []status.Ignore
-	var errs []error
-	for i, text := range r.Ignore {
-		if entry, err := status.ParseIgnore(text); err != nil {
-			errs = append(errs, InvalidValue(fmt.Sprintf("route.readiness.ignore[%d]", i), text, err.Error()))
-		} else {
-			all = append(all, entry)
-		}
-	}
-	return all, errors.Join(errs...)
-}
-
-// ACLSync configures [ACL sync](../guides/acl-sync.md).
-type ACLSync struct {
-	// Whether to copy the ACLs of mirrored topics and of consumer groups to the target. A cutover adds those of transactional IDs.
-	Enabled bool `yaml:"enabled" flag:"sync-acls" help:"copy topic and group ACLs to the target; write permissions are withheld"`
-}
-
-// GroupSync selects the consumer groups whose [offsets are synced](../guides/consumer-groups.md) to the target.
-type GroupSync struct {
-	// Patterns (RE2) of the groups to sync; a pattern must match the whole name; if empty, group sync is off.
-	Include []string `yaml:"include" flag:"groups REGEX,..." help:"consumer groups whose offsets are synced to the target, as REGEX,... (RE2; must match the whole name)"`
-	// Patterns of groups that are not synced, even if they are included.
-	Exclude []string `yaml:"exclude"`
-	// The topics that groups write, as {GROUP_PATTERN: [TOPIC_PATTERN]}. A commit of such a group is synced only after these
-	// topics are [mirrored up to the time of the commit](../guides/consumer-groups.md#groups-that-write-topics).
-	Outputs map[string][]string `yaml:"outputs"`
-	// How often the offsets are synced. The minimum keeps a typo from overloading the group coordinators.
-	Interval yamlconf.Duration `yaml:"interval" default:"5s" min:"100ms" flag:"sync-interval" help:"how often the offsets of consumer groups are synced"`
-}
-
-// DeadLetter defines where rejected records are written if a policy in route.on is dead-letter.
-type DeadLetter struct {
-	Topic string `yaml:"topic" fingerprint:"true"` // the name of the dead-letter topic on the target; {topic} is the source topic
-}
-
-// Limits sets the maximum rate at which each worker reads from the source. 0 means no limit.
-type Limits struct {
-	// The rate in records, for all partitions of a worker together.
-	RecordsPerSecond float64 `yaml:"records_per_second" min:"0" reload:"worker"`
-	// The rate in bytes, for all partitions of a worker together.
-	BytesPerSecond yamlconf.Bytes `yaml:"bytes_per_second" reload:"worker"`
-}
-
-// Topics selects the topics to mirror and defines their names on the target.
-type Topics struct {
-	// Patterns (RE2) of the topics to mirror. A pattern must match the whole name. A topic that starts with __ must be
-	// listed by its literal name.
-	Include []string `yaml:"include" reload:"process worker controller" flag:"topics REGEX,..." help:"topics to mirror, as REGEX,... (RE2; must match the whole name)"`
-	// Patterns of topics that are not mirrored, even if they are included.
-	Exclude []string `yaml:"exclude" reload:"worker controller" flag:"exclude REGEX,..." help:"topics to exclude, as REGEX,... (RE2; must match the whole name)"`
-	// Whether to create missing topics on the target, and to add missing partitions to existing ones (see
-	// partition_mismatch). If false, the mirror does neither, and discovery skips missing topics unless the workers spill.
-	Create bool `yaml:"create" default:"true" flag:"create-topics" help:"create missing topics on the target"`
-	// How often to check the source for new topics and partitions.
-	DiscoverInterval yamlconf.Duration `yaml:"discover_interval" default:"30s" above:"0s"`
-
-	// The replication factor of created topics; 0 or -1 uses the target's default.replication.factor. It does not apply to
-	// the source after a failback.
-	ReplicationFactor int `yaml:"replication_factor" min:"-1" max:"32767"`
-
-	handler.Config `yaml:",inline"`
-
-	// ModuloAsFallback is set by uReplicator's options. Their workers add partitions, and use modulo only if that fails.
-	ModuloAsFallback bool `yaml:"-"`
-}
-
-// AddsPartitions reports whether the route adds partitions to an existing target topic that has fewer than its source
-// topic. Kafka cannot remove a partition, and the topic's other producers then map their keys to other partitions. With
-// modulo, the operator has declared that the target topic has fewer partitions on purpose.
-func (t Topics) AddsPartitions() bool {
-	return t.Create && (t.PartitionMismatch != handler.Modulo || t.ModuloAsFallback)
-}
-
-// Worker configures the process that copies records.
-type Worker struct {
-	// The name of the worker; defaults to the host name, plus a random suffix with the kafka backend, and to local
-	// with a state directory.
-	ID string `yaml:"id" flag:"id ID" help:"ID of the process in its deployment (default: the host name and a random suffix; local with --state)"`
-	// Number of streams that mirror partitions in parallel.
-	Streams int `yaml:"streams" default:"4" min:"1" flag:"streams" help:"number of streams that mirror partitions in parallel"`
-	// Number of fetchers per source broker.
-	Fetchers int `yaml:"fetchers" default:"4" min:"1" flag:"fetchers" help:"number of fetchers per source broker"`
-	// The memory limit for the process. One large batch needs the minimum, and each route needs 4MiB.
-	Memory yamlconf.Bytes `yaml:"memory" default:"256MiB" min:"64MiB" flag:"memory SIZE" help:"memory limit for the process, as a SIZE such as 512MiB"`
-	Spill  Spill          `yaml:"spill"`
-	// Maximum in-flight bytes per target broker, or auto to tune it automatically.
-	InFlight string `yaml:"in_flight" default:"auto"`
-	// Maximum size of a Produce request, including all headers; larger batches are split; 0 uses only the broker's
-	// limit.
-	MaxRequestSize yamlconf.Bytes `yaml:"max_request_size" min:"16KiB" max:"64MiB" flag:"max-request-size SIZE" help:"maximum SIZE of a Produce request, including all headers; 0 uses only the broker's limit"`
-	// Whether to merge consecutive small batches; false keeps the batch boundaries of the source.
-	MergeBatches bool `yaml:"merge_batches" default:"true" flag:"merge-batches" help:"merge consecutive small batches; false keeps the batch boundaries of the source"`
-	// How long records may wait to share a request; higher values cost latency and save CPU. The maximum is below
-	// the one second after which a fetcher treats a partition as idle.
-	Linger yamlconf.Duration `yaml:"linger" default:"20ms" min:"0" max:"500ms" flag:"linger" help:"how long records may wait to share a request; 0 gives the lowest latency"`
-	// How often checkpoints are committed.
-	CommitInterval yamlconf.Duration `yaml:"commit_interval" default:"5s" min:"10ms" flag:"commit-interval" help:"how often checkpoints are committed"`
-	// How long to wait for in-flight batches at shutdown.
-	ShutdownTimeout yamlconf.Duration `yaml:"shutdown_timeout" default:"30s" above:"0s"`
-}
-
-// Spill configures the buffering of batches on disk while the target is unavailable.
-type Spill struct {
-	// The spill directory; with a state directory, it defaults to the subdirectory spill of offsets.dir.
-	Dir string `yaml:"dir"`
-	// Maximum total size of the spill files of all routes; 0 disables spilling.
-	MaxBytes yamlconf.Bytes `yaml:"max_bytes" min:"64MiB" flag:"spill-max SIZE" help:"maximum SIZE of the data buffered on disk while the target is unavailable; 0 disables spilling"`
-
-	// A stalled partition refills memory_capacity before it writes to disk; a restart refetches those batches.
-	MemoryFirst bool `yaml:"memory_first"`
-	// Maximum batches in memory per partition; 0 sends every batch through the disk.
-	MemoryCapacity int `yaml:"memory_capacity" advanced:"true"`
-	// Maximum bytes in memory per partition; 0 is limited only by worker.memory.
-	ByteCapacity yamlconf.Bytes `yaml:"byte_capacity" advanced:"true"`
-	// Percentage of byte_capacity that is kept free.
-	ByteCapacityBufferPercentage int `yaml:"byte_capacity_buffer_percentage" advanced:"true"`
-	// Assumed batch size; at most byte_capacity / avg_item_size batches stay in memory.
-	AvgItemSize yamlconf.Bytes `yaml:"avg_item_size" advanced:"true"`
-	// Maximum batches on disk per partition; 0 disables spilling.
-	OverflowCapacity int64 `yaml:"overflow_capacity" advanced:"true"`
-	// How long the target must accept no data before its partitions spill.
-	OverflowTimeout yamlconf.Duration `yaml:"overflow_timeout" advanced:"true"`
-	// A partition stops spilling when this percentage of its memory is free.
-	OverflowDeactivationThreshold int `yaml:"overflow_deactivation_threshold" advanced:"true"`
-}
-
-// Coordination configures how workers and controllers coordinate.
-type Coordination struct {
-	// [kafka](../guides/run.md), zookeeper or local. If empty, `causeway run` uses local if offsets.dir is set, and otherwise
-	// kafka. The other programs use zookeeper.
-	Backend string `yaml:"backend"`
-	// The name of the deployment with the kafka backend; each deployment needs its own.
-	Name  string       `yaml:"name" default:"causeway" flag:"name NAME" help:"NAME of the deployment of \"causeway run\"; processes with the same name share the work and the state topic"`
-	Kafka KafkaBackend `yaml:"kafka"`
-	// The connection string, HOST:PORT,... with an optional /chroot; required with the zookeeper backend.
-	ZooKeeper string `yaml:"zookeeper"`
-	// The name of the Helix cluster; each deployment needs its own; a named route uses CLUSTER-NAME.
-	Cluster string `yaml:"cluster" default:"causeway"`
-	// The time after which a silent worker or leader is considered lost; defaults to 10s with the kafka backend.
-	SessionTimeout yamlconf.Duration `yaml:"session_timeout" default:"30s" min:"1s"`
-
-	ZooKeeperSecurity `yaml:",inline"`
-}
-
-// KafkaBackend configures the state topic of the kafka backend.
-type KafkaBackend struct {
-	// If empty, each route keeps its state on its own target. Otherwise the cluster that holds the state of all routes: the
-	// name of a cluster, or source or target for a cluster of the section route.
-	Cluster string `yaml:"cluster"`
-	// Replication factor of a new state topic; 0 uses 3, or the number of brokers if that is lower.
-	ReplicationFactor int `yaml:"replication_factor" min:"0" max:"32767"`
-}
-
-// Offsets defines where checkpoints are stored.
-type Offsets struct {
-	// Follows from coordination.backend: zookeeper, kafka, or file for the local backend.
-	Store string `yaml:"store" default:"zookeeper"`
-	// The connection string for checkpoints; defaults to coordination.zookeeper.
-	ZooKeeper string `yaml:"zookeeper"`
-	// The consumer group name for the checkpoints; defaults to causeway-SOURCE-TARGET, with the cluster names.
-	Group string `yaml:"group"`
-	// The [state directory](../guides/run.md#keep-the-state-in-a-directory) of `causeway run`. Setting it selects the local backend,
-	// with which it defaults to ./causeway-state.
-	Dir string `yaml:"dir" flag:"state DIR" help:"local directory DIR that holds the state of a single process (default: the state is in Kafka)"`
-	// The connection string for checkpoints by the name of the source cluster, as in
-	// [federated uReplicator](../guides/migrate-federated.md). It overrides offsets.zookeeper for the routes from that cluster.
-	BySource map[string]string `yaml:"zookeeper_by_source,omitempty"`
-
-	ZooKeeperSecurity `yaml:",inline"`
-}
-
-// Controller configures how partitions are assigned to workers.
-type Controller struct {
-	// The name of the controller; defaults to the host name.
-	ID        string    `yaml:"id"`
-	Rebalance Rebalance `yaml:"rebalance"`
-	// How often to compare the Helix ideal states with the states that workers report.
-	ValidateInterval yamlconf.Duration `yaml:"validate_interval" default:"1m" above:"0s"`
-	// How often to measure the lag.
-	LagInterval yamlconf.Duration `yaml:"lag_interval" default:"10s" above:"0s"`
-	// Number of spare workers, which get partitions only when another worker is lost.
-	StandbyWorkers int    `yaml:"standby_workers" min:"0"`
-	Stuck          Stuck  `yaml:"stuck"`
-	Backup         Backup `yaml:"backup"`
-	// Whether a route that has no stored state mirrors nothing until `causeway restore` has run.
-	AwaitRestore bool `yaml:"await_restore" flag:"await-restore" help:"after the state was lost: a route without state mirrors nothing until \"causeway restore\" has run"`
-}
-
-// Rebalance defines when partitions move between workers.
-type Rebalance struct {
-	// How long to wait before reassigning partitions after a worker is lost or joins.
-	Delay yamlconf.Duration `yaml:"delay" min:"0s"`
-	// How long balancing waits for the next worker during a rolling restart; defaults to 0s with the kafka backend.
-	SettleTime yamlconf.Duration `yaml:"settle_time" default:"30s" min:"0s"`
-	// Minimum time between two moves that balance the load.
-	MinInterval yamlconf.Duration `yaml:"min_interval" default:"10s" min:"0s"`
-	// Maximum ratio of a worker's load to its fair share.
-	Threshold float64 `yaml:"threshold" default:"1.2" min:"1"`
-}
-
-// Stuck defines how partitions that make no progress are handled.
-type Stuck struct {
-	// How long a partition may make no progress before it moves to another worker.
-	After yamlconf.Duration `yaml:"after" default:"20m" min:"0s"`
-	// Maximum number of such moves; 0 disables them.
-	MaxMoves int `yaml:"max_moves" default:"3" min:"0"`
-}
-
-// Backup defines where the controller saves the backups that `causeway restore` reads.
-type Backup struct {
-	Dir string `yaml:"dir"` // the directory that receives a backup every minute, if anything has changed; empty disables backups
-}
-
-// Log sets the log level and format.
-type Log struct {
-	// The lowest level that is logged: trace, debug, info, warn, error or off.
-	Level string `yaml:"level" default:"info" suggest:"trace debug info warn error off" reload:"process route" flag:"log-level LEVEL" help:"log LEVEL: trace, debug, info, warn, error or off"`
-	// The format of log lines.
-	Format string `yaml:"format" default:"text" oneof:"text json" flag:"log-format FORMAT" help:"log FORMAT: text or json"`
 }
 
 // Default returns the default configuration.
@@ -359,42 +62,23 @@ func defaultRouteSettings() RouteSettings {
 	return s
 }
 
-// Spill returns the configuration of the spill queues. The spill directory is worker.spill.dir, or by default a
-// subdirectory of the state directory. If there is neither, the field Dir is empty.
-func (f *File) Spill() queue.Config {
-	w := &f.Worker.Spill
-	c := queue.DefaultConfig()
-	c.Dir = w.Dir
-	c.MaxBytes = int64(w.MaxBytes)
-	c.MemoryFirst = w.MemoryFirst
-	if c.Dir == "" && f.OnDisk() {
-		c.Dir = filepath.Join(routeDir(f.Offsets.Dir, f.routeName), "spill")
-	}
-	c.Limits = queue.Limits{
-		MemoryCapacity:                w.MemoryCapacity,
-		ByteCapacity:                  int64(w.ByteCapacity),
-		ByteCapacityBufferPercentage:  w.ByteCapacityBufferPercentage,
-		AvgItemSize:                   int64(w.AvgItemSize),
-		OverflowCapacity:              w.OverflowCapacity,
-		OverflowTimeout:               w.OverflowTimeout.Duration(),
-		OverflowDeactivationThreshold: w.OverflowDeactivationThreshold,
-	}
-	return c
+// DefaultForRun returns the defaults of `causeway run`. They leave the backend open, so call SelectBackend after the
+// file and the flags have been applied.
+func DefaultForRun() File {
+	f := Default()
+	f.UseKafka()
+	f.Coordination.Backend = ""
+	f.Offsets.Store = ""
+	f.Server.Listen = "127.0.0.1:8080"
+	return f
 }
-
-// Values of offsets.store.
-const (
-	StoreZooKeeper = "zookeeper"
-	StoreFile      = "file"
-	StoreKafka     = "kafka"
-)
 
 // Load reads a YAML file into f. Keys that the file does not set keep their values. Each line of a parse error includes
 // the file name and line number.
 func (f *File) Load(path string) error {
-	wasOnKafka := f.OnKafka()
+	wasOnKafka := f.Coordination.OnKafka()
 	err := LoadInto(path, f)
-	if f.OnKafka() && !wasOnKafka {
+	if f.Coordination.OnKafka() && !wasOnKafka {
 		f.UseKafka()
 		return LoadInto(path, f) // the file overrides the defaults of its backend
 	}
@@ -413,94 +97,52 @@ func LoadInto(path string, into any) error {
 	return nil
 }
 
-// RouteName returns the route's identity, as used in metrics and logs.
-func (f *File) RouteName() route.Route {
-	return route.Route{Source: f.Route.Source.Name, Target: f.Route.Target.Name, ID: f.Route.ID, Name: f.routeName}
+// UseKafka selects the Kafka backend and sets the defaults that differ for that backend.
+func (f *File) UseKafka() {
+	f.Coordination.Backend = BackendKafka
+	f.Coordination.SessionTimeout = yamlconf.Duration(10 * time.Second)
+	f.Offsets.Store = StoreKafka
+	f.Controller.Rebalance.SettleTime = 0 // a process that joins gets its share at once
 }
 
-// UniformRenamePattern returns the template for target topic names, with {topic} as the only placeholder. It returns ""
-// if no single template applies to all topics, for example because a mapping is configured.
-func (f *File) UniformRenamePattern() string {
-	t := &f.Route.Topics
-	if len(t.Mapping) > 0 || t.MappingFile != "" || t.Reversed && f.RenamePattern() != "{topic}" {
-		return ""
+// SelectBackend fills in coordination.backend and the keys that follow from it, unless they are set. Anything that
+// refers to a state directory or to ZooKeeper selects that backend. A mirror that started with empty state in Kafka
+// instead would halt or copy its topics again.
+func (f *File) SelectBackend() {
+	c := &f.Coordination
+	o := &f.Offsets
+	switch {
+	case c.Backend != "":
+	case c.ZooKeeper != "":
+		c.Backend = BackendZooKeeper
+	case o.Dir != "" || o.Store == StoreFile:
+		c.Backend = BackendLocal
+	default:
+		c.Backend = BackendKafka
 	}
-	return f.RenamePattern()
-}
-
-// RenamePattern returns route.topics.rename with the cluster names filled in.
-func (f *File) RenamePattern() string {
-	return strings.NewReplacer("{source}", f.Route.Source.Name, "{target}", f.Route.Target.Name).Replace(cmp.Or(f.Route.Topics.Rename, "{topic}"))
-}
-
-// Handler compiles the route's topic mapping, filters and transforms. It reads the mapping file. The result is nil
-// with Compat.MappingUnknown.
-func (f *File) Handler() (*handler.Handler, error) {
-	if f.Compat.MappingUnknown {
-		return nil, nil //nolint:nilnil // nil means that the mapping is unknown
+	o.Store = cmp.Or(o.Store, f.Coordination.store())
+	if f.Coordination.OnDisk() {
+		o.Dir = cmp.Or(o.Dir, defaultStateDir)
 	}
-	h, err := handler.New(f.Route.Topics.Config, f.Route.Source.Name, f.Route.Target.Name)
-	return h, TopicErrors(err)
 }
 
 // WorkerID returns worker.id if it is set, otherwise the host name. If the host name is unknown, it returns fallback.
 // With the Kafka backend, each call adds a new random suffix to the default.
-func (f *File) WorkerID(fallback string) string { return f.processID(f.Worker.ID, fallback) }
+func (f *File) WorkerID(fallback string) string {
+	return f.Coordination.processID(f.Worker.ID, fallback)
+}
 
 // ControllerID is like WorkerID, for controller.id.
-func (f *File) ControllerID(fallback string) string { return f.processID(f.Controller.ID, fallback) }
-
-// HostName returns name if it is not empty, otherwise the name of this host. If that is unknown too, it returns
-// fallback.
-func HostName(name, fallback string) string {
-	host, _ := os.Hostname() // empty after an error
-	return cmp.Or(name, host, fallback)
+func (f *File) ControllerID(fallback string) string {
+	return f.Coordination.processID(f.Controller.ID, fallback)
 }
 
-// Group returns the consumer group name under which checkpoints are stored.
-func (f *File) Group() string {
-	return cmp.Or(f.Offsets.Group, "causeway-"+f.Route.Source.Name+"-"+f.Route.Target.Name)
-}
+// Keys returns all keys of the configuration, in the order of their declaration. A list or a map is one key.
+func (f *File) Keys() []Key { return keysOf("", f) }
 
-// OffsetsZooKeeper returns the connection string of the ZooKeeper ensemble that stores checkpoints. It is empty
-// with Compat.NoCheckpoints.
-func (f *File) OffsetsZooKeeper() string {
-	if f.Compat.NoCheckpoints {
-		return ""
-	}
-	return cmp.Or(f.Offsets.BySource[f.Route.Source.Name], f.Offsets.ZooKeeper, f.Coordination.ZooKeeper)
-}
+// RestartKeys returns the changed keys that need a restart to take effect. It does not look into the list routes, so
+// call Route.RestartKeys for each route too.
+func (f *File) RestartKeys(next *File) []string { return restartKeys(f.Keys(), next.Keys()) }
 
-// InFlight returns the limit of in-flight bytes per target broker. 0 means that the producer tunes the limit.
-func (f *File) InFlight() (int64, error) {
-	if f.Worker.InFlight == "auto" || f.Worker.InFlight == "" {
-		return 0, nil
-	}
-	var b yamlconf.Bytes
-	if err := b.UnmarshalText([]byte(f.Worker.InFlight)); err != nil || b == 0 {
-		return 0, InvalidValue("worker.in_flight", f.Worker.InFlight, "must be auto or a size such as 8MiB")
-	}
-	return int64(b), nil
-}
-
-// AtLeastOnce reports whether the route writes without an idempotent producer.
-func (f *File) AtLeastOnce() bool { return f.Route.Delivery == route.AtLeastOnce }
-
-// TargetCodecs parses route.target_codecs.
-func (f *File) TargetCodecs() ([]batch.Codec, error) {
-	known := []batch.Codec{batch.None, batch.Gzip, batch.Snappy, batch.Lz4, batch.Zstd}
-	var codecs []batch.Codec
-	for i, name := range f.Route.TargetCodecs {
-		at := slices.IndexFunc(known, func(c batch.Codec) bool { return c.String() == name })
-		if at < 0 {
-			return nil, InvalidValue(fmt.Sprintf("route.target_codecs[%d]", i), name, "must be none, gzip, snappy, lz4 or zstd")
-		}
-		codecs = append(codecs, known[at])
-	}
-	return codecs, nil
-}
-
-// Logger returns a logger that writes to w with the configured level and format.
-func (f *File) Logger(name string, w io.Writer) hclog.Logger {
-	return program.NewLogger(name, f.Log.Level, f.Log.Format, w)
-}
+// Authority returns the rules that the file sets for the routes that are added at run time.
+func (f *File) Authority() Authority { return Authority{file: f} }

@@ -20,9 +20,6 @@ type Key struct {
 	value reflect.Value
 }
 
-// Keys returns all keys of the configuration, in the order of their declaration. A list or a map is one key.
-func (f *File) Keys() []Key { return keysOf("", f) }
-
 // declaredKeys returns all keys, for callers that read only their names and tags.
 var declaredKeys = sync.OnceValue(new(File).Keys) //nolint:gochecknoglobals // a cache of the struct tags, which never change
 
@@ -48,6 +45,21 @@ func keysOf(prefix string, section any) []Key {
 
 // Field returns a pointer to the field that holds the key's value.
 func (k Key) Field() any { return k.value.Addr().Interface() }
+
+// ReloadedBy returns the components that apply a new value of the key. If there are none, a change needs a restart.
+func (k Key) ReloadedBy() []Component {
+	var all []Component
+	for name := range strings.FieldsSeq(k.tag.Get("reload")) {
+		all = append(all, Component(name))
+	}
+	return all
+}
+
+// Value returns the key's value.
+func (k Key) Value() any { return k.value.Interface() }
+
+// DecidesRecords reports whether the key decides, for all topics of a route, which records are copied or how.
+func (k Key) DecidesRecords() bool { return k.tag.Get("fingerprint") != "" }
 
 // Flag returns the name of the flag that sets the key, or "" if there is none. placeholder is the word that stands for
 // the flag's value in its help text, or "".
@@ -164,4 +176,18 @@ func withFlag(name string) string {
 		}
 	}
 	return name
+}
+
+// changedKeys compares the keys of two values of one type, and returns those that differ.
+func changedKeys(before, after []Key) []Key {
+	var changed []Key
+	for i, k := range after {
+		a := before[i].value
+		b := k.value
+		bothEmpty := (a.Kind() == reflect.Slice || a.Kind() == reflect.Map) && a.Len()+b.Len() == 0
+		if !bothEmpty && !reflect.DeepEqual(a.Interface(), b.Interface()) {
+			changed = append(changed, k)
+		}
+	}
+	return changed
 }

@@ -4,8 +4,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/causeway-mirror/causeway/controller"
 )
 
 func TestTagsOfEveryKeyAreConsistent(t *testing.T) {
@@ -34,18 +32,9 @@ func TestHooksMustCoverExactlyTheReloadableKeys(t *testing.T) {
 		}
 	}
 	applied := false
-	apply := func(*File) { applied = true }
-	Hooks(InWorker, Hook{keys, apply})(&File{})
+	apply := func(*Route) { applied = true }
+	Hooks(InWorker, Hook[Route]{keys, apply})(&Route{})
 	require.True(t, applied)
-	require.Panics(t, func() { Hooks(InWorker, Hook{keys[1:], apply}) }, "a key claims to reload without a hook")
-	require.Panics(t, func() { Hooks(InWorker, Hook{append(keys, "worker.streams"), apply}) }, "a reload would reject the key")
-}
-
-// The controller keeps its own defaults and validation, because uReplicator's options allow other values than the file.
-func TestControllerDefaultsEqualThoseOfTheFile(t *testing.T) {
-	t.Parallel()
-	got, want := new(Default()).ControllerConfig(nil), controller.DefaultConfig()
-	require.Equal(t, want.Discovery.Interval, got.Discovery.Interval)
-	got.Discovery, got.Backup = want.Discovery, want.Backup
-	require.Equal(t, want, got)
+	require.Panics(t, func() { Hooks(InWorker, Hook[Route]{keys[1:], apply}) }, "a key claims to reload without a hook")
+	require.Panics(t, func() { Hooks(InWorker, Hook[Route]{append(keys, "worker.streams"), apply}) }, "a reload would reject the key")
 }

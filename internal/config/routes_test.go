@@ -24,7 +24,7 @@ func loadRoutes(t *testing.T, text string) (*File, error) {
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	f := Default()
 	err := f.Load(path)
-	if f.OnKafka() {
+	if f.Coordination.OnKafka() {
 		err = errors.Join(err, f.ValidateCoordination())
 	}
 	return &f, errors.Join(err, f.ValidateRoute())
@@ -42,18 +42,18 @@ func TestNamedRoutesHaveDefaultsAndTheirOwnState(t *testing.T) {
 	first, err := f.ForRoute(&specs[0])
 	require.NoError(t, err)
 	require.Equal(t, []string{"@a@b@1", "causeway", "causeway-a-b", "state/spill"},
-		[]string{first.RouteName().String(), first.Coordination.Cluster, first.Group(), first.Spill().Dir})
+		[]string{first.RouteName().String(), first.Coordination.Cluster, first.Group(), first.SpillDir()})
 	second, err := f.ForRoute(&specs[1])
 	require.NoError(t, err)
 	require.Equal(t, []string{"a-c", "causeway-a-c", "causeway-a-c-a-c", "state/routes/a-c/spill"},
-		[]string{second.RouteName().String(), second.Coordination.Cluster, second.Group(), second.Spill().Dir})
-	require.True(t, second.Route.Topics.Create)
-	require.Equal(t, []string{"c:1"}, second.Route.Target.Bootstrap)
+		[]string{second.RouteName().String(), second.Coordination.Cluster, second.Group(), second.SpillDir()})
+	require.True(t, second.Topics.Create)
+	require.Equal(t, []string{"c:1"}, second.Target.Bootstrap)
 
 	back, err := f.ForRoute(&route.Spec{Name: "a-c.reverse", Source: "c", Target: "a"})
 	require.NoError(t, err)
-	require.Equal(t, "read_uncommitted", back.Route.Isolation)
-	require.Equal(t, []string{"a:1"}, back.Route.Target.Bootstrap)
+	require.Equal(t, "read_uncommitted", back.Isolation)
+	require.Equal(t, []string{"a:1"}, back.Target.Bootstrap)
 }
 
 func TestInvalidRoutesNameTheKey(t *testing.T) {
@@ -82,7 +82,7 @@ func TestInvalidRoutesNameTheKey(t *testing.T) {
 func TestSectionRouteIsShorthandForTheDefaultRoute(t *testing.T) {
 	t.Parallel()
 	const topics = "topics: {include: [orders]}"
-	var resolved []File
+	var resolved []Route
 	for _, text := range []string{
 		"route: {source: {name: a, bootstrap: ['a:1']}, target: {name: b, bootstrap: ['b:1']}, " + topics + "}",
 		threeClusters + "routes: [{name: default, source: a, target: b, " + topics + "}]",

@@ -110,9 +110,8 @@ func (a *ServerAuth) validate() error {
 	return err
 }
 
-// ValidateServer validates the server section and the files that it refers to.
-func (f *File) ValidateServer() error {
-	s := &f.Server
+// Validate validates the server section and the files that it refers to.
+func (s *Server) Validate() error {
 	errs := []error{
 		validateListen(s.Listen), s.TLS.validate(), s.Auth.validate(), validateOverrides(s.MaxConnectionsOf),
 		validateKeys("server", s),

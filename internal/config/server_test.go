@@ -26,7 +26,7 @@ func TestServerWithCertificateAndToken(t *testing.T) {
 	require.False(t, f.Server.TLS.Enabled())
 	f.Server.TLS = ServerTLS{CertFile: cert, KeyFile: key, CAFile: ca.File}
 	f.Server.Auth.TokenFile = fileWith(t, "\n s3cret-token \r\n")
-	require.NoError(t, f.ValidateServer())
+	require.NoError(t, f.Server.Validate())
 	require.True(t, f.Server.TLS.Enabled())
 }
 
@@ -49,7 +49,7 @@ func TestServerErrorsAreReportedWithoutSecrets(t *testing.T) {
 	tr.Replay(func(section string) string {
 		f := Default()
 		require.NoError(t, yamlconf.Decode([]byte("server: {"+section+"}"), &f, nil))
-		err := f.ValidateServer()
+		err := f.Server.Validate()
 		require.Error(t, err, section)
 		require.NotRegexp(t, "s3cret|BEGIN", err.Error())
 		return err.Error()

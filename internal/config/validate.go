@@ -4,199 +4,88 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
-
-	"github.com/hashicorp/go-hclog"
-
-	"github.com/causeway-mirror/causeway/handler"
-	"github.com/causeway-mirror/causeway/internal/route"
-	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// validateOneRoute validates the settings of a file that ForRoute has returned.
-func (f *File) validateOneRoute() error {
-	r := &f.Route
-	_, codecErr := f.TargetCodecs()
-	_, filterErr := f.Filter()
-	_, ignoreErr := r.Readiness.Ignored()
-	errs := []error{
-		TopicErrors(r.Topics.Validate()),
-		PrefixEach(r.Sync.Configs.Validate(), "route.sync.configs."),
-		validateKeys("route", r),
-		f.validateCombinations(),
-		codecErr,
-		filterErr,
-		ignoreErr,
-		r.Sync.Groups.validate(),
-		validateStart(r.Start),
-		validatePolicies(r.On),
-		validateDeadLetter(r.DeadLetter.Topic),
-		validateProgressGroup(r.ProgressGroup),
-	}
-	for _, name := range []struct{ key, value string }{
-		{"route.source.name (--source-name)", r.Source.Name}, {"route.target.name (--target-name)", r.Target.Name}, {"route.id", r.ID},
-	} {
-		if name.value == "" || strings.ContainsAny(name.value, "@/ ") {
-			errs = append(errs, InvalidValue(name.key, name.value, "must not be empty or contain @, / or spaces"))
+// ValidateRoute validates the clusters, and the topics and policies of every route.
+func (f *File) ValidateRoute() error {
+	routes := f.expand().routes
+	specs := f.RouteSpecs()
+	errs := []error{f.validateClusters(len(routes) > len(f.Routes)), f.validateAllow()}
+	for i := range routes {
+		one, err := f.resolve(&routes[i])
+		if err == nil {
+			err = errors.Join(checkOverlap(f, &specs[i], specs[:i]), one.Validate())
 		}
-	}
-	for _, topic := range r.Topics.Include {
-		target := f.targetName(topic)
-		renamed := plainName.MatchString(topic) && target != topic && r.Topics.Mapping[topic] == "" && r.Topics.MappingFile == ""
-		if renamed && !r.Topics.Reversed && selection.InternalTarget(target) {
-			errs = append(errs, InvalidValue("route.topics.rename", r.Topics.Rename, "maps "+topic+" to "+target+", which "+selection.ReasonInternalTarget))
-		}
-	}
-	if SameCluster(r.Source.Bootstrap, r.Target.Bootstrap) && cmp.Or(r.Topics.Rename, "{topic}") == "{topic}" && len(r.Topics.Mapping) == 0 && r.Topics.MappingFile == "" {
-		errs = append(errs, InvalidValue("route.target (--target)", strings.Join(r.Target.Bootstrap, ","), "is the same cluster as the source, so each topic would be mirrored onto itself; use another target or set route.topics.rename"))
+		errs = append(errs, routes[i].asWritten(err))
 	}
 	return errors.Join(errs...)
 }
 
-// validateCombinations rejects the route settings that are valid alone, but not together.
-func (f *File) validateCombinations() error {
-	r := &f.Route
-	const atLeastOnce, dropLoops = "route.delivery: at-least-once", "route.loops: drop"
+// validateClusters validates the section `clusters`, and the clusters of the section `route` if that defines a route.
+// Otherwise no key of the section `route` may be set.
+func (f *File) validateClusters(shorthand bool) error {
 	var errs []error
-	conflict := func(both bool, key, value, other, why string) {
-		if both {
-			errs = append(errs, InvalidValue(key, value, "cannot be combined with "+other+", because "+why))
+	if shorthand {
+		errs = append(errs, PrefixEach(f.Route.Source.Validate(), "route.source (--source): "),
+			PrefixEach(f.Route.Target.Validate(), "route.target (--target): "))
+	} else {
+		for _, key := range changedKeys(keysOf("route.", new(Default().Route)), keysOf("route.", &f.Route)) {
+			errs = append(errs, fmt.Errorf("%s: has no effect without route.source and route.target; "+
+				"remove the key or its flag, and set it in each entry of routes", key.Name))
 		}
 	}
-	drop := r.Loops == LoopsDrop
-	existing := r.Sync.Configs.ExistingTopics
-	conflict(drop && f.AtLeastOnce(), "route.loops", LoopsDrop, atLeastOnce,
-		"the opposite route recognizes mirrored records by their producer ID")
-	conflict(drop && r.On["foreign_writer"] == "halt", "route.loops", LoopsDrop, "route.on.foreign_writer: halt",
-		"other producers write to both clusters in a two-way mirror")
-	conflict(r.PreserveOffsets && f.AtLeastOnce(), "route.preserve_offsets", "true", atLeastOnce,
-		"a record that is stored twice shifts all later offsets")
-	conflict(r.PreserveOffsets && drop, "route.preserve_offsets", "true", dropLoops,
-		"the opposite route would copy the filler records, and offsets differ when producers write to both clusters")
-	conflict(existing && drop, "route.sync.configs.existing_topics", "true", dropLoops,
-		"the routes in both directions would overwrite each other's topic configs")
-	if existing && !r.Sync.Configs.Enabled {
-		errs = append(errs, InvalidValue("route.sync.configs.existing_topics", "true", "has no effect, because route.sync.configs.enabled is false"))
+	for _, name := range sortedKeys(f.Clusters) {
+		key := "clusters." + name
+		c := f.Clusters[name]
+		switch {
+		case !validName.MatchString(name):
+			errs = append(errs, InvalidValue("clusters", name, nameRule))
+		case c.Name != "" && c.Name != name:
+			errs = append(errs, InvalidValue(key+".name", c.Name, "must be omitted, because the key is the name of the cluster"))
+		case shorthand && (name == f.Route.Source.Name || name == f.Route.Target.Name):
+			errs = append(errs, InvalidValue("clusters", name, "is already the name of route.source or route.target"))
+		default:
+			c.Name = name
+			errs = append(errs, PrefixEach(c.Validate(), key+": "))
+		}
 	}
 	return errors.Join(errs...)
 }
 
-// validate validates route.sync.groups.
-func (g GroupSync) validate() error {
-	_, includeErr := compilePatterns("route.sync.groups.include", "groups", g.Include)
-	_, excludeErr := compilePatterns("route.sync.groups.exclude", "groups", g.Exclude)
-	writers := slices.Sorted(maps.Keys(g.Outputs))
-	_, writersErr := compilePatterns("route.sync.groups.outputs", "groups", writers)
-	errs := []error{includeErr, excludeErr, writersErr}
-	for _, group := range writers {
-		key := "route.sync.groups.outputs." + group
-		_, err := compilePatterns(key, "topics", g.Outputs[group])
-		errs = append(errs, err)
-		if len(g.Outputs[group]) == 0 {
-			errs = append(errs, InvalidValue(key, "[]", "must list the patterns of the topics that the groups write"))
-		}
-	}
-	const off = `has no effect, because group sync is off; set route.sync.groups.include (--groups), for example to ".*"`
-	if len(g.Include) == 0 && len(g.Exclude) > 0 {
-		errs = append(errs, InvalidValue("route.sync.groups.exclude", strings.Join(g.Exclude, ","), off))
-	} else if len(g.Include) == 0 && len(writers) > 0 {
-		errs = append(errs, InvalidValue("route.sync.groups.outputs", strings.Join(writers, ","), off))
+// validateAllow validates runtime_routes.allow.
+func (f *File) validateAllow() error {
+	var errs []error
+	clusters := f.NamedClusters()
+	for i, entry := range f.RuntimeRoutes.Allow {
+		key := fmt.Sprintf("%s[%d].", AllowKey, i)
+		_, topicsErr := compilePatterns(key+"topics", "topics", entry.Topics)
+		_, excludeErr := compilePatterns(key+"exclude", "topics", entry.Exclude)
+		errs = append(errs, checkCluster(key+"source", entry.Source, clusters), checkCluster(key+"target", entry.Target, clusters), topicsErr, excludeErr)
 	}
 	return errors.Join(errs...)
-}
-
-// validateProgressGroup rejects names that were probably not meant as a group name, and the names of loop markers.
-func validateProgressGroup(name string) error {
-	const key = "route.progress_group"
-	switch {
-	case name == "true" || name == "false" || name != strings.TrimSpace(name) || len(name) > 255:
-		return InvalidValue(key, name, "must be the name of a consumer group, such as causeway-sjc1-dca1, with at most 255 characters")
-	case strings.HasPrefix(name, "__"):
-		return InvalidValue(key, name, "must not start with __, which is reserved for internal groups")
-	}
-	return nil
 }
 
 // ValidateMapping validates the mapping file, and the rename template with the cluster names filled in.
 func (f *File) ValidateMapping() error {
-	return f.EachRoute(func(f *File) error {
-		return TopicErrors(f.Route.Topics.ValidateNames(f.Route.Source.Name, f.Route.Target.Name))
+	return f.EachRoute(func(r *Route) error {
+		return TopicErrors(r.Topics.ValidateNames(r.Source.Name, r.Target.Name))
 	})
-}
-
-// TopicErrors rewrites the errors of a handler configuration to use the full configuration keys and flag names.
-func TopicErrors(err error) error {
-	return mapErrors(err, func(err error) error {
-		if keyErr, ok := errors.AsType[*handler.ConfigError](err); ok && keyErr.Key == "rename" {
-			return InvalidValue("route.topics.rename", keyErr.Value, keyErr.Reason)
-		}
-		return fmt.Errorf("route.topics.%w", err)
-	})
-}
-
-// LoopsDrop is the value of route.loops that lets two routes mirror a topic in both directions under the same name.
-// Each route skips the records that the other route wrote.
-const LoopsDrop = "drop"
-
-// LoopsDropWarning is what the log and `causeway check` say about a route that uses LoopsDrop.
-const LoopsDropWarning = "two-way mirroring under the same topic name is experimental, and may change or be removed"
-
-// validateDeadLetter validates the name template of dead-letter topics by substituting an example topic name.
-func validateDeadLetter(topic string) error {
-	name := strings.ReplaceAll(topic, "{topic}", "t")
-	if !plainName.MatchString(name) || name == "." || name == ".." || topic == "{topic}" {
-		return InvalidValue("route.dead_letter.topic", topic, "must be a valid topic name that differs from the source topic; {topic} is replaced with the source topic")
-	}
-	if selection.InternalTarget(name) {
-		return InvalidValue("route.dead_letter.topic", topic, selection.ReasonInternalTarget)
-	}
-	return nil
-}
-
-func validatePolicies(on map[string]string) error {
-	known := route.Policies()
-	var errs []error
-	for _, key := range sortedKeys(on) {
-		can, ok := known[key]
-		switch {
-		case !ok:
-			errs = append(errs, InvalidValue("route.on."+key, on[key], "unknown key; valid keys are "+strings.Join(sortedKeys(known), ", ")))
-		case !slices.Contains(can, on[key]):
-			errs = append(errs, InvalidValue("route.on."+key, on[key], "must be one of "+strings.Join(can, ", ")))
-		}
-	}
-	return errors.Join(errs...)
 }
 
 // ValidateWorker validates the worker section. The limits of the spill queue are checked even if spilling is disabled.
 func (f *File) ValidateWorker() error {
-	_, inFlightErr := f.InFlight()
-	spill := f.Spill()
-	errs := []error{validateKeys("worker", &f.Worker), inFlightErr, PrefixEach(spill.Limits.Validate(), "worker.spill.")}
-	if spill.MaxBytes != 0 && spill.Dir == "" {
+	_, inFlightErr := f.Worker.InFlightBytes()
+	spill := &f.Worker.Spill
+	errs := []error{validateKeys("worker", &f.Worker), inFlightErr, PrefixEach(spill.Limits().Validate(), "worker.spill.")}
+	if spill.MaxBytes != 0 && f.SectionRoute().SpillDir() == "" {
 		errs = append(errs, InvalidValue("worker.spill.dir", "", "is required without a state directory (--state)"))
 	}
 	return errors.Join(errs...)
-}
-
-// memoryPerRoute is how much of worker.memory each route needs: its connections, goroutines and metrics, and a
-// guaranteed minimum of buffers that is worth a Fetch request.
-const memoryPerRoute = 4 << 20
-
-// CheckMemory returns an error if worker.memory is too small for a number of routes.
-func (f *File) CheckMemory(routes int) error {
-	needed := int64(routes) * memoryPerRoute
-	if int64(f.Worker.Memory) >= needed {
-		return nil
-	}
-	return InvalidValue("worker.memory", f.Worker.Memory.String(), fmt.Sprintf(
-		"is too small for %d routes, because each route needs %dMiB; raise it to at least %dMiB in every process, or remove a route",
-		routes, memoryPerRoute>>20, needed>>20))
 }
 
 // ValidateCoordination validates the coordination section.
@@ -241,8 +130,8 @@ func validateZooKeeper(key, text string) error {
 
 // ValidateOffsets validates the offsets section. Each backend supports only its own store.
 func (f *File) ValidateOffsets() error {
-	errs := []error{OneOf("offsets.store", f.Offsets.Store, f.store()), validateKeys("offsets", &f.Offsets), f.Offsets.Validate("offsets")}
-	if f.Offsets.Dir != "" && !f.OnDisk() {
+	errs := []error{OneOf("offsets.store", f.Offsets.Store, f.Coordination.store()), validateKeys("offsets", &f.Offsets), f.Offsets.Validate("offsets")}
+	if f.Offsets.Dir != "" && !f.Coordination.OnDisk() {
 		errs = append(errs, InvalidValue("offsets.dir", f.Offsets.Dir, "needs `causeway run` with coordination.backend: local, "+
 			"but the backend is "+cmp.Or(f.Coordination.Backend, BackendZooKeeper)+", which stores the checkpoints itself"))
 	}
@@ -255,39 +144,38 @@ func (f *File) ValidateOffsets() error {
 			errs = append(errs, unknownCluster("offsets.zookeeper_by_source", name, clusters))
 		}
 	}
-	if group := f.Group(); strings.Contains(group, "/") {
+	if group := f.SectionRoute().Group(); strings.Contains(group, "/") {
 		errs = append(errs, InvalidValue("offsets.group", group, "must not contain /"))
 	}
 	return errors.Join(errs...)
 }
 
-// ValidateController validates the controller section.
-func (f *File) ValidateController() error { return validateKeys("controller", &f.Controller) }
+// stateName matches the names that can be part of a topic name, or of a key in the state topic.
+var stateName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,200}$`)
 
-// ValidateLog validates the log section.
-func (f *File) ValidateLog() error {
-	levelErr := error(nil)
-	if hclog.LevelFromString(f.Log.Level) == hclog.NoLevel {
-		levelErr = InvalidValue("log.level", f.Log.Level, "must be trace, debug, info, warn, error or off")
+// ValidateBackend validates the settings of the Kafka backend or the local backend, and rejects the settings that these
+// backends do not support.
+func (f *File) ValidateBackend() error {
+	const stateNameRule = "must be 1 to 200 letters, digits, dots, underscores or hyphens"
+	c := &f.Coordination
+	var errs []error
+	rejectIf := func(invalid bool, key, value, reason string) {
+		if invalid {
+			errs = append(errs, InvalidValue(key, value, reason))
+		}
 	}
-	return errors.Join(levelErr, validateKeys("log", &f.Log))
-}
+	rejectIf(!stateName.MatchString(c.Name), "coordination.name", c.Name, stateNameRule)
+	rejectIf(f.Worker.ID != "" && !stateName.MatchString(f.Worker.ID), "worker.id", f.Worker.ID, stateNameRule)
+	if e := f.expand(); e.stateRole == "" && c.Kafka.Cluster != "" && f.Coordination.OnKafka() {
+		errs = append(errs, unknownCluster("coordination.kafka.cluster", c.Kafka.Cluster, e.clusters))
+	}
 
-// validateStart accepts earliest, latest, target, a time or a positive duration.
-func validateStart(text string) error {
-	if text == "earliest" || text == "latest" || text == "target" {
-		return nil
-	}
-	if _, err := time.Parse(time.RFC3339, text); err == nil {
-		return nil
-	}
-	if d, err := time.ParseDuration(text); err == nil && d > 0 {
-		return nil
-	}
-	return InvalidValue("route.start", text, "must be earliest, latest, target, a time (RFC 3339) or a duration such as 24h")
-}
-
-// SameCluster reports whether two lists of bootstrap servers have an address in common.
-func SameCluster(a, b []string) bool {
-	return slices.ContainsFunc(a, func(address string) bool { return slices.Contains(b, address) })
+	unsupported := "is not supported with coordination.backend: " + c.Backend
+	defaults := Default()
+	rejectIf(c.ZooKeeper != "", "coordination.zookeeper", c.ZooKeeper, unsupported+"; remove it, or run causeway-worker and causeway-controller on ZooKeeper")
+	rejectIf(c.Auth != ZooKeeperAuth{} || c.TLS.On(), "coordination.auth, coordination.tls", "", unsupported+", because they are for ZooKeeper")
+	rejectIf(c.Cluster != defaults.Coordination.Cluster, "coordination.cluster", c.Cluster, unsupported+"; use coordination.name")
+	rejectIf(f.Offsets.ZooKeeper != "", "offsets.zookeeper", f.Offsets.ZooKeeper, unsupported+", which stores the checkpoints itself")
+	rejectIf(f.Offsets.Group != "", "offsets.group", f.Offsets.Group, unsupported+"; use coordination.name")
+	return errors.Join(errs...)
 }

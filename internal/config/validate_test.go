@@ -30,7 +30,7 @@ func validateAll(t *testing.T, text string) error {
 	f.Coordination.ZooKeeper = "zk1:2181,zk2:2181/chroot"
 	require.NoError(t, yamlconf.Decode([]byte(text), &f, nil))
 	return errors.Join(f.ValidateRoute(), f.ValidateWorker(), f.ValidateCoordination(), f.ValidateOffsets(),
-		f.ValidateController(), f.ValidateServer(), f.ValidateLog())
+		f.Controller.Validate(), f.Server.Validate(), f.Log.Validate())
 }
 
 func TestEveryErrorNamesItsKey(t *testing.T) {
@@ -57,7 +57,7 @@ func TestStripFlagNames(t *testing.T) {
 	t.Parallel()
 	f := Default()
 	f.Server.Listen, f.Route.Source.Name = "8080", ""
-	err := StripFlagNames(errors.Join(f.ValidateServer(), f.ValidateRoute()))
+	err := StripFlagNames(errors.Join(f.Server.Validate(), f.ValidateRoute()))
 	require.ErrorContains(t, err, `server.listen "8080"`)
 	require.ErrorContains(t, err, "route.source: bootstrap: ")
 	require.NotContains(t, err.Error(), "(--")
@@ -71,26 +71,11 @@ func TestNamesHaveDefaults(t *testing.T) {
 	f := Default()
 	f.Route.Source.Name, f.Route.Target.Name = "sjc1", "dca1"
 	f.Coordination.ZooKeeper = "zk1:2181"
-	require.Equal(t, "causeway-sjc1-dca1", f.Group())
-	require.Equal(t, "zk1:2181", f.OffsetsZooKeeper())
+	require.Equal(t, "causeway-sjc1-dca1", f.SectionRoute().Group())
+	require.Equal(t, "zk1:2181", f.SectionRoute().OffsetsZooKeeper())
 	require.NotEmpty(t, f.WorkerID("w"))
 	f.Worker.ID = "w9"
 	f.Offsets.Group = "g"
 	f.Offsets.ZooKeeper = "zk9:2181"
-	require.Equal(t, []string{"w9", "g", "zk9:2181"}, []string{f.WorkerID("w"), f.Group(), f.OffsetsZooKeeper()})
-}
-
-func TestSpillDirDefaultsToStateDir(t *testing.T) {
-	t.Parallel()
-	f := Default()
-	f.Coordination.Backend = BackendLocal
-	f.Offsets.Dir = "/var/lib/causeway"
-	f.Worker.Spill.MaxBytes = 1 << 30
-	require.NoError(t, f.ValidateWorker())
-	require.Equal(t, "/var/lib/causeway/spill", f.Spill().Dir)
-	require.NoError(t, f.Spill().Validate())
-	f.Worker.Spill.Dir = "/big"
-	require.Equal(t, "/big", f.Spill().Dir)
-	f.Worker.Spill.MemoryFirst = true
-	require.True(t, f.Spill().MemoryFirst)
+	require.Equal(t, []string{"w9", "g", "zk9:2181"}, []string{f.WorkerID("w"), f.SectionRoute().Group(), f.SectionRoute().OffsetsZooKeeper()})
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/config/agreement"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/kv"
 	"github.com/causeway-mirror/causeway/internal/kv/statelog"
@@ -152,7 +153,7 @@ func TestFiftyProcessesWithALongIncludeListLeaveTheGroupMetadataEmpty(t *testing
 	}
 	nodes := make([]*running, 50)
 	for i := range nodes {
-		nodes[i] = e.start(fmt.Sprintf("p%02d", i), nil, map[string]route.Digests{coordinationtest.RouteName: f.Fingerprints(nil)[route.AllTopics]})
+		nodes[i] = e.start(fmt.Sprintf("p%02d", i), nil, map[string]route.Digests{coordinationtest.RouteName: agreement.Fingerprints(f.SectionRoute(), nil)[route.AllTopics]})
 	}
 	awaitRoster(t, "p00", len(nodes), nodes...)
 	var group kmsg.DescribeGroupsResponseGroup

@@ -39,7 +39,7 @@ func (b *backend) Catalogs() map[string]coordination.Catalog {
 }
 
 // OpenRoute implements app.Backend.
-func (b *backend) OpenRoute(ctx context.Context, f *config.File, reg prometheus.Registerer, log hclog.Logger) (*app.RouteBackend, error) {
+func (b *backend) OpenRoute(ctx context.Context, f *config.Route, reg prometheus.Registerer, log hclog.Logger) (*app.RouteBackend, error) {
 	r, err := b.Route(ctx, f, reg, log)
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller/lag"
+	"github.com/causeway-mirror/causeway/internal/app/controlplane"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/options"
 )
@@ -86,7 +87,7 @@ server: {listen: "127.0.0.1:0"}
 	for _, args := range [][]string{{"--config", path}, {"-config", path}, {"--config=" + path}} {
 		s, err := controllerCommand(options.Controller()).read(args)
 		require.NoError(t, err)
-		f, cfg := s.File, s.File.ControllerConfig(nil)
+		f, cfg := s.File, controlplane.ControllerConfig(s.File.SectionRoute(), nil)
 		require.Equal(t, "c1", f.ControllerID(""))
 		require.Equal(t, 6*time.Second, f.Coordination.SessionTimeout.Duration())
 		require.Equal(t, 3*time.Second, cfg.Rebalance.Delay)
@@ -94,8 +95,8 @@ server: {listen: "127.0.0.1:0"}
 		require.Equal(t, lag.StuckConfig{After: 5 * time.Minute, MaxMoves: 3}, cfg.Stuck)
 		require.Empty(t, cfg.Discovery.SkipReason("orders.eu"))
 		require.NotEmpty(t, cfg.Discovery.SkipReason("orders.tmp"))
-		require.Equal(t, "causeway-sjc1-dca1", f.Group())
-		require.Equal(t, "zk:2181/x", f.OffsetsZooKeeper())
+		require.Equal(t, "causeway-sjc1-dca1", f.SectionRoute().Group())
+		require.Equal(t, "zk:2181/x", f.SectionRoute().OffsetsZooKeeper())
 	}
 }
 

@@ -79,11 +79,11 @@ func (c *command) read(args []string) (options.Result, error) {
 func (c *command) load(path string) (*config.File, error) {
 	f := config.Default()
 	fileErr := f.Load(path)
-	validateRole := f.ValidateController
+	validateRole := f.Controller.Validate
 	if c.program.Worker {
 		validateRole = f.ValidateWorker
 	}
-	invalid := errors.Join(f.ValidateRoute(), validateRole(), f.ValidateCoordination(), f.ValidateOffsets(), f.ValidateServer(), f.ValidateLog())
+	invalid := errors.Join(f.ValidateRoute(), validateRole(), f.ValidateCoordination(), f.ValidateOffsets(), f.Server.Validate(), f.Log.Validate())
 	return &f, config.JoinFileErrors(path, fileErr, invalid)
 }
 
@@ -93,7 +93,7 @@ func (c *command) serve(ctx context.Context, parsed options.Result, stderr io.Wr
 	prog := c.program
 	queue := program.NewOutputQueue()
 	defer queue.Serve()(program.LogFlushTimeout)
-	log := f.Logger("causeway", queue.To(stderr))
+	log := f.Log.Logger("causeway", queue.To(stderr))
 	for _, warning := range parsed.Warnings {
 		log.Warn("legacy option ignored or overridden", "warning", warning)
 	}
@@ -108,11 +108,11 @@ func (c *command) serve(ctx context.Context, parsed options.Result, stderr io.Wr
 	started := false
 	prog.Started = func(_ context.Context, p *app.Process) {
 		started = true
-		log.Info(message, "api", p.Address(), "cluster", f.ClusterName(), "id", prog.ID, "version", program.Version())
+		log.Info(message, "api", p.Address(), "cluster", f.Coordination.ClusterName(), "id", prog.ID, "version", program.Version())
 	}
 	onZooKeeper := &backend{}
 	prog.OpenBackend = app.OpenState
-	if f.OnZooKeeper() {
+	if f.Coordination.OnZooKeeper() {
 		prog.OpenBackend = onZooKeeper.open
 	}
 	if fed := parsed.Federation; fed != nil {
@@ -148,12 +148,12 @@ func federate(prog *app.Program, fed federation.Process, routes *ledRoutes) {
 }
 
 // controllerAPI returns the REST API of uReplicator's controller for a route.
-func controllerAPI(f *config.File, r *app.Route) http.Handler {
+func controllerAPI(f *config.Route, r *app.Route) http.Handler {
 	return rest.NewController(rest.ConfigOf(f), r.Controller.Term, r.Log.Named("api"))
 }
 
 // rateLimiter returns the REST API of uReplicator's worker for a route. Its only endpoint sets the rate limit.
-func rateLimiter(f *config.File, r *app.Route) http.Handler {
+func rateLimiter(f *config.Route, r *app.Route) http.Handler {
 	return rest.NewRateLimiter(func(recordsPerSecond float64) error {
 		if f.Compat.FixedRate {
 			return errNoLimiter

@@ -149,7 +149,7 @@ func TestConfigurationFile(t *testing.T) {
 		s, err := workerCommand().read(args)
 		require.NoError(t, err)
 		require.Equal(t, "w9", s.File.WorkerID(""))
-		require.Equal(t, "causeway-sjc1-dca1", s.File.Group())
+		require.Equal(t, "causeway-sjc1-dca1", s.File.SectionRoute().Group())
 		require.Equal(t, ":8080", s.File.Server.Listen)
 		require.Equal(t, "read_committed", s.File.Route.Isolation)
 	}
@@ -245,7 +245,7 @@ func TestWorkerServesTLSAndPublishesAnHTTPSAddress(t *testing.T) {
 	s.Server.TLS = config.ServerTLS{CertFile: cert, KeyFile: key}
 	s.Server.Auth.TokenFile = filepath.Join(t.TempDir(), "token")
 	require.NoError(t, os.WriteFile(s.Server.Auth.TokenFile, []byte("s3cret"), 0o600))
-	require.NoError(t, s.ValidateServer())
+	require.NoError(t, s.Server.Validate())
 	p, stop := startWorker(t, s)
 	require.True(t, strings.HasPrefix(p.Address(), "https://127.0.0.1:"), p.Address())
 	peers := api.NewPeerTransport(ca.File, "")

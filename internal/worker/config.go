@@ -6,6 +6,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/spill/queue"
 	"github.com/causeway-mirror/causeway/mirror"
 )
 
@@ -13,16 +14,16 @@ import (
 // be enabled in a release binary.
 var shortTimers string
 
-// Config converts the configuration file to a connector configuration. A duration in route.start is subtracted from the
+// Config converts the configuration of a route to a connector configuration. A duration in route.start is subtracted from the
 // given current time to get the start time.
-func Config(f *config.File, now time.Time) (connector.Config, error) {
-	inFlight, err := f.InFlight()
+func Config(f *config.Route, now time.Time) (connector.Config, error) {
+	inFlight, err := f.Worker.InFlightBytes()
 	if err != nil {
 		return connector.Config{}, err
 	}
 	cfg := connector.DefaultConfig()
 	cfg.AtLeastOnce = f.AtLeastOnce()
-	if cfg.TargetCodecs, err = f.TargetCodecs(); err != nil {
+	if cfg.TargetCodecs, err = f.Codecs(); err != nil {
 		return connector.Config{}, err
 	}
 	if shortTimers != "" {
@@ -39,35 +40,45 @@ func Config(f *config.File, now time.Time) (connector.Config, error) {
 	cfg.Linger = f.Worker.Linger.Duration()
 	cfg.CommitInterval = f.Worker.CommitInterval.Duration()
 	cfg.ShutdownTimeout = f.Worker.ShutdownTimeout.Duration()
-	cfg.Isolation = f.Route.Isolation
-	cfg.CreateTopics = f.Route.Topics.Create
-	cfg.AddPartitions = f.Route.Topics.AddsPartitions()
-	cfg.ReplicationFactor = int16(f.Route.Topics.ReplicationFactor)
-	cfg.TopicConfigs = f.Route.Sync.Configs
+	cfg.Isolation = f.Isolation
+	cfg.CreateTopics = f.Topics.Create
+	cfg.AddPartitions = f.Topics.AddsPartitions()
+	cfg.ReplicationFactor = int16(f.Topics.ReplicationFactor)
+	cfg.TopicConfigs = f.Sync.Configs
 	cfg.Limits = mirror.Limits{
-		RecordsPerSecond: f.Route.Limits.RecordsPerSecond,
-		BytesPerSecond:   float64(f.Route.Limits.BytesPerSecond),
+		RecordsPerSecond: f.Limits.RecordsPerSecond,
+		BytesPerSecond:   float64(f.Limits.BytesPerSecond),
 	}
 	cfg.Selection = Selection(f)
-	cfg.DropLoops = f.Route.Loops == config.LoopsDrop
-	cfg.LoopInterval = f.Route.Topics.DiscoverInterval.Duration()
-	cfg.TransactionStallTimeout = f.Route.TransactionStallTimeout.Duration()
-	cfg.On = mirror.PoliciesOf(f.Route.On)
-	cfg.Spill = f.Spill()
-	cfg.DeadLetter = f.Route.DeadLetter.Topic
-	cfg.Start = f.Route.Start
-	cfg.PreserveOffsets = f.Route.PreserveOffsets
-	if back, err := time.ParseDuration(f.Route.Start); err == nil {
+	cfg.DropLoops = f.Loops == config.LoopsDrop
+	cfg.LoopInterval = f.Topics.DiscoverInterval.Duration()
+	cfg.TransactionStallTimeout = f.TransactionStallTimeout.Duration()
+	cfg.On = mirror.PoliciesOf(f.On)
+	cfg.Spill = SpillConfig(f)
+	cfg.DeadLetter = f.DeadLetter.Topic
+	cfg.Start = f.Start
+	cfg.PreserveOffsets = f.PreserveOffsets
+	if back, err := time.ParseDuration(f.Start); err == nil {
 		cfg.Start = now.Add(-back).UTC().Format(time.RFC3339)
 	}
 	return cfg, nil
 }
 
 // Selection returns the topic patterns and the rename rule of the route.
-func Selection(f *config.File) loops.Selection {
+func Selection(f *config.Route) loops.Selection {
 	return loops.Selection{
-		Include: f.Route.Topics.Include,
-		Exclude: f.Route.Topics.Exclude,
+		Include: f.Topics.Include,
+		Exclude: f.Topics.Exclude,
 		Rename:  f.UniformRenamePattern(),
 	}
+}
+
+// SpillConfig returns the configuration of the route's spill queues. Its Dir is empty if there is no spill directory.
+func SpillConfig(f *config.Route) queue.Config {
+	spill := queue.DefaultConfig()
+	spill.Dir = f.SpillDir()
+	spill.MaxBytes = int64(f.Worker.Spill.MaxBytes)
+	spill.MemoryFirst = f.Worker.Spill.MemoryFirst
+	spill.Limits = f.Worker.Spill.Limits()
+	return spill
 }

@@ -27,7 +27,7 @@ func TestPartitionsAreAddedOnlyAsConfigured(t *testing.T) {
 		f.Route.Topics.Create = row.create
 		f.Route.Topics.PartitionMismatch = row.mismatch
 		f.Route.Topics.ModuloAsFallback = row.fallback
-		c, err := Config(&f, time.Now())
+		c, err := Config(f.SectionRoute(), time.Now())
 		require.NoError(t, err)
 		require.Equal(t, row.adds, c.AddPartitions, name)
 	}
@@ -40,12 +40,27 @@ func TestConnectorConfig(t *testing.T) {
 	f.Route.Start = "24h"
 	f.Worker.InFlight = "4MiB"
 	f.Worker.Memory = yamlconf.Bytes(1 << 30)
-	c, err := Config(&f, time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))
+	c, err := Config(f.SectionRoute(), time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))
 	require.NoError(t, err)
 	require.Equal(t, "2026-01-01T03:04:05Z", c.Start)
 	require.Equal(t, int64(4<<20), c.InFlightBytes)
 	require.Equal(t, int64(1<<30), c.MemoryBytes)
 	require.Equal(t, mirror.Policies{Truncated: mirror.Continue, Recreated: mirror.Continue, Diverged: mirror.Recopy, Deleted: mirror.Halt, TargetLost: mirror.Halt, ForeignWriter: mirror.Continue, Oversized: mirror.Halt, Refused: mirror.Skip}, c.On)
 	require.Equal(t, "{topic}.dead-letter", c.DeadLetter)
-	require.Equal(t, f.Spill(), c.Spill)
+	require.Equal(t, SpillConfig(f.SectionRoute()), c.Spill)
+}
+
+func TestSpillDirDefaultsToStateDir(t *testing.T) {
+	t.Parallel()
+	f := config.Default()
+	f.Coordination.Backend = config.BackendLocal
+	f.Offsets.Dir = "/var/lib/causeway"
+	f.Worker.Spill.MaxBytes = 1 << 30
+	require.NoError(t, f.ValidateWorker())
+	require.Equal(t, "/var/lib/causeway/spill", SpillConfig(f.SectionRoute()).Dir)
+	require.NoError(t, SpillConfig(f.SectionRoute()).Validate())
+	f.Worker.Spill.Dir = "/big"
+	require.Equal(t, "/big", SpillConfig(f.SectionRoute()).Dir)
+	f.Worker.Spill.MemoryFirst = true
+	require.True(t, SpillConfig(f.SectionRoute()).MemoryFirst)
 }

@@ -29,7 +29,7 @@ func (w *Worker) Monitor(ctx context.Context) {
 			degraded = announce(w.deps.Events, degraded, w.conditions(time.Now()))
 		}
 	})
-	interval := w.file.Load().Route.Topics.DiscoverInterval.Duration()
+	interval := w.file.Load().Topics.DiscoverInterval.Duration()
 	for running := true; running; running = backoff.Sleep(ctx, interval) {
 		w.checkMappingFile(ctx)
 	}
@@ -77,8 +77,8 @@ func (w *Worker) checkMappingFile(ctx context.Context) {
 }
 
 // readMappingFile reads the source topics that checkMappingFile looks for.
-func (w *Worker) readMappingFile(f *config.File) {
-	topics := &f.Route.Topics
+func (w *Worker) readMappingFile(f *config.Route) {
+	topics := &f.Topics
 	w.mapped.Store(&selection.Lists{Settings: selection.Entries("mapping file "+topics.MappingFile, topics.MappingFileTopics()...)})
 }
 

@@ -45,7 +45,7 @@ type share struct {
 func (r *Resources) join() (*share, error) {
 	r.joining.Lock()
 	defer r.joining.Unlock()
-	if err := r.file.CheckMemory(r.memory.Budgets() + 1); err != nil {
+	if err := r.file.Worker.CheckMemory(r.memory.Budgets() + 1); err != nil {
 		return nil, err
 	}
 	return &share{buffers: r.buffers.For(r.memory.Join()), spill: r.spill.Join()}, nil

@@ -73,7 +73,7 @@ func idleWorker(t testing.TB, store *failingStore) (*Worker, map[string]*kfake.C
 	deps.Events = events.NewLog(route.Route{}, "w1", 100, log, deps.Registry)
 	deps.Handler, err = handler.New(handler.DefaultConfig(), "source", "target")
 	require.NoError(t, err)
-	w, err := New(&f, deps)
+	w, err := New(f.SectionRoute(), deps)
 	require.NoError(t, err)
 	require.False(t, w.Status().Route.Healthy, "nothing is known about the clusters yet")
 	var running sync.WaitGroup

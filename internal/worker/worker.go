@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/config/agreement"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
@@ -55,8 +56,8 @@ type Deps struct {
 // api.Translator. The caller runs Mirror, Participate and Monitor at the same time.
 type Worker struct {
 	deps     Deps
-	file     atomic.Pointer[config.File] // the latest accepted configuration
-	reload   func(*config.File)
+	file     atomic.Pointer[config.Route] // the latest accepted configuration
+	reload   func(*config.Route)
 	share    *share
 	data     *connector.Connector
 	model    *statemodel.Model
@@ -71,8 +72,8 @@ type Worker struct {
 	ownSince, partitionsSince status.Tracker
 }
 
-// New builds the worker of the route that f.Route describes. It does no network I/O. The caller must call Close.
-func New(f *config.File, deps Deps) (*Worker, error) {
+// New builds the worker of the route that f describes. It does no network I/O. The caller must call Close.
+func New(f *config.Route, deps Deps) (*Worker, error) {
 	cfg, err := Config(f, time.Now())
 	if err != nil {
 		return nil, err
@@ -84,7 +85,7 @@ func New(f *config.File, deps Deps) (*Worker, error) {
 	name := f.RouteName()
 	w.reload = config.Hooks(config.InWorker, w.reloadHooks()...)
 	w.expiry.log = deps.Events
-	w.expiry.clusters = []cluster.Config{f.Route.Source, f.Route.Target}
+	w.expiry.clusters = []cluster.Config{f.Source, f.Target}
 	w.file.Store(f)
 	w.readMappingFile(f)
 	if w.share, err = deps.Resources.join(); err != nil {
@@ -107,7 +108,7 @@ func New(f *config.File, deps Deps) (*Worker, error) {
 	})
 	w.model = statemodel.New(statemodel.Deps{Partitions: w.data.Assignment, Events: deps.Events, Log: deps.Log.Named("states")})
 	deps.Registry.MustRegister(newCertificates(name.Key(), w.expiry.clusters...), newReportMetrics(name.Key(), w.Report))
-	if f.OnDisk() {
+	if f.Coordination.OnDisk() {
 		deps.Registry.MustRegister(newDisk(name.Key(), f.Offsets.Dir))
 	}
 	for _, c := range w.expiry.clusters {
@@ -151,7 +152,7 @@ func (w *Worker) Participate(ctx context.Context) error {
 // comparison holds the two configurations that must agree on a topic before the worker copies it.
 type comparison struct {
 	mu     sync.Mutex
-	own    *config.File
+	own    *config.Route
 	leader route.Fingerprints
 }
 
@@ -168,7 +169,7 @@ func (w *Worker) compare(ctx context.Context, change func(*comparison)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	change(c)
-	w.data.Commands.SetAgreement(ctx, c.own.Disagreement(w.deps.Handler, c.leader))
+	w.data.Commands.SetAgreement(ctx, agreement.Disagreement(c.own, w.deps.Handler, c.leader))
 }
 
 // Session returns the ID of the worker's session, or "" while the worker has not joined.
@@ -185,30 +186,30 @@ func (w *Worker) SetDraining() {
 func (w *Worker) Close() { w.share.leave() }
 
 // Reconfigure applies a reloaded configuration file.
-func (w *Worker) Reconfigure(f *config.File) { w.reload(f) }
+func (w *Worker) Reconfigure(f *config.Route) { w.reload(f) }
 
 // reloadHooks lists the keys that a running worker applies.
-func (w *Worker) reloadHooks() []config.Hook {
-	return []config.Hook{
-		{Keys: config.TopicKeys(), Apply: func(f *config.File) { w.data.Reconfigure(Selection(f)) }},
+func (w *Worker) reloadHooks() []config.Hook[config.Route] {
+	return []config.Hook[config.Route]{
+		{Keys: config.TopicKeys(), Apply: func(f *config.Route) { w.data.Reconfigure(Selection(f)) }},
 		{
 			Keys: config.TopicKeys(),
-			Apply: func(f *config.File) {
+			Apply: func(f *config.Route) {
 				w.compare(context.Background(), func(c *comparison) { c.own = f }) //nolint:forbidigo // a drain has its own deadline
 			},
 		},
 		{Keys: []string{"route.topics.mapping_file"}, Apply: w.readMappingFile},
 		{
 			Keys: []string{"route.transaction_stall_timeout"},
-			Apply: func(f *config.File) {
-				w.data.SetTransactionStallTimeout(f.Route.TransactionStallTimeout.Duration())
+			Apply: func(f *config.Route) {
+				w.data.SetTransactionStallTimeout(f.TransactionStallTimeout.Duration())
 			},
 		},
 		{
 			Keys: []string{"route.limits.records_per_second", "route.limits.bytes_per_second"},
-			Apply: func(f *config.File) {
-				if w.file.Swap(f).Route.Limits != f.Route.Limits { // otherwise a limit from SetRecordRate stays in effect
-					w.SetRecordRate(f.Route.Limits.RecordsPerSecond)
+			Apply: func(f *config.Route) {
+				if w.file.Swap(f).Limits != f.Limits { // otherwise a limit from SetRecordRate stays in effect
+					w.SetRecordRate(f.Limits.RecordsPerSecond)
 				}
 			},
 		},
@@ -219,7 +220,7 @@ func (w *Worker) reloadHooks() []config.Hook {
 func (w *Worker) SetRecordRate(perSecond float64) {
 	w.data.Commands.SetLimits(mirror.Limits{
 		RecordsPerSecond: perSecond,
-		BytesPerSecond:   float64(w.file.Load().Route.Limits.BytesPerSecond),
+		BytesPerSecond:   float64(w.file.Load().Limits.BytesPerSecond),
 	})
 }
 

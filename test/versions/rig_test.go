@@ -67,7 +67,7 @@ func onVersions(t *testing.T, versions []string, test func(r *rig)) {
 func newRig(t *testing.T, kafka *kafkatest.Cluster) *rig {
 	t.Helper()
 	topic := strings.NewReplacer("/", "-", ".", "-").Replace(t.Name())
-	cfg, err := worker.Config(new(config.Default()), time.Now())
+	cfg, err := worker.Config(new(config.Default()).SectionRoute(), time.Now())
 	require.NoError(t, err)
 	r := &rig{
 		t: t, kafka: kafka, source: topic, target: topic + "-copy", state: t.TempDir(),

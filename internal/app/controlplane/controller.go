@@ -91,9 +91,9 @@ type Backend interface {
 type Controller struct {
 	*controller.Controller
 
-	file        *config.File // the configuration at the start; a reload changes none of the keys that are read from it
+	file        *config.Route // the configuration at the start; a reload changes none of the keys that are read from it
 	deps        Deps
-	reload      func(*config.File)
+	reload      func(*config.Route)
 	workers     *workerPool
 	deadLetters *deadletter.Queue // nil without the target cluster
 
@@ -102,7 +102,7 @@ type Controller struct {
 	configs   *metasync.Syncer  // nil with config.Compat.ClustersOnly
 	inventory *inventory.Job    // nil if cutovers is nil
 
-	stateOnSource bool       // see config.File.StateOnSource
+	stateOnSource bool       // see config.Route.StateOnSource
 	marking       sync.Mutex // serializes the changes of the loop markers
 	created       time.Time
 	recovery      lag.Monitor
@@ -115,14 +115,14 @@ type Controller struct {
 	lastVerdict   atomic.Pointer[completeVerdict]
 }
 
-// New returns the controller of the route that f.Route describes. The caller must have validated f. New does no network
+// New returns the controller of the route that f describes. The caller must have validated f. New does no network
 // I/O.
-func New(f *config.File, deps Deps) (*Controller, error) {
+func New(f *config.Route, deps Deps) (*Controller, error) {
 	c := &Controller{file: f, deps: deps, stateOnSource: f.StateOnSource(), created: time.Now()}
 	c.leader.Store(&leaderLookup{})
-	c.topicKeys.Store(&f.Route.Topics)
+	c.topicKeys.Store(&f.Topics)
 	c.reload = config.Hooks(config.InController, c.reloadHooks()...)
-	cfg := f.ControllerConfig(deps.Handler)
+	cfg := ControllerConfig(f, deps.Handler)
 	cfg.ResetError = deps.ResetError
 	c.workers = newWorkerPool(deps.Coordinator, &http.Client{Transport: deps.Transport}, route.Direction(f.RouteName().Key()), c.liveWorkers, deps.Log.Named("workers"))
 	if deps.Worker != nil {
@@ -166,7 +166,7 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 		inputs.MarkedPromoted = c.markedPromoted
 		inputs.FailedBack = c.failedBack
 		inputs.MarkedTopics = c.markedTopics
-		if !f.OnZooKeeper() { // ZooKeeper has its own snapshots, and reading all checkpoints every minute would load it
+		if !f.Coordination.OnZooKeeper() { // ZooKeeper has its own snapshots, and reading all checkpoints every minute would load it
 			inputs.Contents = func(ctx context.Context) (*offsets.Contents, error) { return offsets.ReadContents(ctx, deps.Store) }
 			inputs.RestoreContents = c.cutovers.Restore
 		}
@@ -182,7 +182,7 @@ func New(f *config.File, deps Deps) (*Controller, error) {
 
 // buildFeatures builds cutovers, group sync, config sync and the inventory.
 func (c *Controller) buildFeatures() {
-	if len(c.file.Route.Sync.Groups.Include) > 0 {
+	if len(c.file.Sync.Groups.Include) > 0 {
 		c.groups = c.newGroupSync()
 	}
 	if !c.file.Compat.ClustersOnly {
@@ -228,7 +228,7 @@ func (c *Controller) Monitor(ctx context.Context) {
 	jobs.Go(func() {
 		c.recovery.Run(ctx, interval, c, lag.NewSource(c.deps.Source.Control), c.deps.Log.Named("progress"))
 	})
-	if group := c.file.Route.ProgressGroup; group != "" {
+	if group := c.file.ProgressGroup; group != "" {
 		publisher := lag.NewPublisher(group, c.deps.Source.Groups, c.deps.Events)
 		backoff.Every(ctx, interval, func() {
 			if state, ok := c.groupState(ctx); ok {
@@ -239,24 +239,24 @@ func (c *Controller) Monitor(ctx context.Context) {
 }
 
 // Reconfigure applies the reloadable keys of a reloaded and validated file.
-func (c *Controller) Reconfigure(f *config.File) { c.reload(f) }
+func (c *Controller) Reconfigure(f *config.Route) { c.reload(f) }
 
 // reloadHooks lists the keys that a running controller applies.
-func (c *Controller) reloadHooks() []config.Hook {
-	return []config.Hook{
+func (c *Controller) reloadHooks() []config.Hook[config.Route] {
+	return []config.Hook[config.Route]{
 		{
 			Keys: config.TopicKeys(),
-			Apply: func(f *config.File) {
-				c.topicKeys.Store(&f.Route.Topics)
-				c.SetDiscovery(f.ControllerConfig(c.deps.Handler).Discovery)
+			Apply: func(f *config.Route) {
+				c.topicKeys.Store(&f.Topics)
+				c.SetDiscovery(ControllerConfig(f, c.deps.Handler).Discovery)
 			},
 		},
 		{Keys: []string{"route.readiness.ignore"}, Apply: c.ignoreItems},
 	}
 }
 
-func (c *Controller) ignoreItems(f *config.File) {
-	ignored, _ := f.Route.Readiness.Ignored() // f has been validated
+func (c *Controller) ignoreItems(f *config.Route) {
+	ignored, _ := f.Readiness.Ignored() // f has been validated
 	c.ignored.Store(&ignored)
 }
 
@@ -329,7 +329,7 @@ func (c *Controller) API() api.Deps {
 	return deps
 }
 
-func (c *Controller) readCommitted() bool { return c.file.Route.Isolation != "read_uncommitted" }
+func (c *Controller) readCommitted() bool { return c.file.Isolation != "read_uncommitted" }
 
 // targetName returns a topic's name on the target, or "" if only the workers know it.
 func (c *Controller) targetName(topic string) string {

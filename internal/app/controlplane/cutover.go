@@ -22,9 +22,9 @@ func (c *Controller) newCutovers() *cutover.Manager {
 	cfg.AtLeastOnce = c.file.AtLeastOnce()
 	cfg.Spills = c.file.Worker.Spill.MaxBytes > 0
 	cfg.ReadOnly = c.file.Server.ReadOnly
-	cfg.CreatesTopics = c.file.Route.Topics.Create
-	cfg.AddsPartitions = c.file.Route.Topics.AddsPartitions()
-	cfg.SyncsConfigs = c.file.Route.Sync.Configs.Enabled
+	cfg.CreatesTopics = c.file.Topics.Create
+	cfg.AddsPartitions = c.file.Topics.AddsPartitions()
+	cfg.SyncsConfigs = c.file.Sync.Configs.Enabled
 	records := func(topic string) func(*batch.Record) (batch.Verdict, error) {
 		return mappingOf(c.deps.Handler, topic).Records
 	}
@@ -45,7 +45,7 @@ func (c *Controller) newCutovers() *cutover.Manager {
 			Name:          name.Target,
 			Client:        c.deps.Target.Control,
 			ReadCommitted: c.readCommitted(),
-			Filled:        c.file.Route.PreserveOffsets,
+			Filled:        c.file.PreserveOffsets,
 		},
 		Inventory:      c.inventory,
 		Mirror:         &cutoverMirror{c},
@@ -59,7 +59,7 @@ func (c *Controller) newCutovers() *cutover.Manager {
 		AddedHeaders:   func(topic string) []batch.Header { return mappingOf(c.deps.Handler, topic).AddedHeaders },
 	}
 	deps.Source.Groups, deps.Target.Groups = c.deps.Source.GroupSync, c.deps.Target.GroupSync
-	deps.SyncsGroup = new(c.file.Route.Sync.Groups.Selection()).Selects
+	deps.SyncsGroup = new(c.file.Sync.Groups.Selection()).Selects
 	if c.groups != nil {
 		deps.Groups = c.groups
 	}

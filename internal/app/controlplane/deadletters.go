@@ -19,7 +19,7 @@ func (c *Controller) newDeadLetterQueue() *deadletter.Queue {
 		return nil
 	}
 	var claim func(ctx context.Context, source string, id int64) error
-	if c.file.Route.Loops == config.LoopsDrop {
+	if c.file.Loops == config.LoopsDrop {
 		// The route in the opposite direction must recognize the producer ID of a replay, or it would copy the replayed
 		// dead letters back to their source.
 		claim = func(ctx context.Context, source string, id int64) error {
@@ -32,7 +32,7 @@ func (c *Controller) newDeadLetterQueue() *deadletter.Queue {
 // RetryDeadLetters implements api.DeadLetterStore.
 func (c *Controller) RetryDeadLetters(ctx context.Context, topic string) (r api.DeadLetters, err error) {
 	r.Topic = topic
-	r.DeadLetterTopic = deadletter.Topic(c.file.Route.DeadLetter.Topic, topic)
+	r.DeadLetterTopic = deadletter.Topic(c.file.DeadLetter.Topic, topic)
 	if err = c.checkDeadLetters(topic); err != nil {
 		return r, err
 	}
@@ -52,7 +52,7 @@ func (c *Controller) DeadLetters(ctx context.Context, topic string) ([]deadlette
 	if err := c.checkDeadLetters(topic); err != nil {
 		return nil, err
 	}
-	return c.deadLetters.List(ctx, topic, deadletter.Topic(c.file.Route.DeadLetter.Topic, topic))
+	return c.deadLetters.List(ctx, topic, deadletter.Topic(c.file.DeadLetter.Topic, topic))
 }
 
 // checkDeadLetters returns an error unless the topic is mirrored and its dead letters can be read.

@@ -21,7 +21,7 @@ func TestDeadLettersAreNotReplayedIfTheProducerIDCannotBeClaimed(t *testing.T) {
 	k := kfaketest.NewCluster(t, kfake.SeedTopics(1, "orders", "orders.dead-letter"))
 	f := config.Default()
 	f.Route.Target.Bootstrap = k.ListenAddrs()
-	c := &Controller{file: &f, deps: Deps{Log: hclog.NewNullLogger(), Target: clientsOf(t, cluster.RoleTarget, f.Route.Target)}}
+	c := &Controller{file: f.SectionRoute(), deps: Deps{Log: hclog.NewNullLogger(), Target: clientsOf(t, cluster.RoleTarget, f.Route.Target)}}
 	retry := func() error {
 		_, err := c.newDeadLetterQueue().Replay(t.Context(), "orders", "orders.dead-letter")
 		return err

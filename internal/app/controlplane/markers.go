@@ -193,7 +193,7 @@ func (m *cutoverMirror) MarkedTopics(ctx context.Context, allRoutes bool) (topic
 // markedPromoted implements controller.Deps.MarkedPromoted.
 func (c *Controller) markedPromoted(ctx context.Context) (topics []string, err error) {
 	marks, err := c.marks(ctx, c.markerGroup())
-	if err != nil && ignoreDenial(err) == nil && c.file.Route.Start == connector.StartTarget {
+	if err != nil && ignoreDenial(err) == nil && c.file.Start == connector.StartTarget {
 		c.deps.Events.Emit(events.Event{
 			Type:     events.LoopsUnseen,
 			Severity: events.Warning,

@@ -22,7 +22,7 @@ type Routes interface {
 	// target, or nil. The loss of another cluster must not change the verdict on this route.
 	CatalogProblem(target string) error
 	// Resolve returns the configuration that a route has or would have. It does no I/O.
-	Resolve(spec route.Spec) (*config.File, error)
+	Resolve(spec route.Spec) (*config.Route, error)
 	// Check is like Add, but changes nothing.
 	Check(ctx context.Context, spec route.Spec) error
 	Add(ctx context.Context, spec route.Spec) error
@@ -127,9 +127,9 @@ func sameCluster(a, b *cluster.Config) bool {
 
 func (c *Controller) sharesCluster(other *Controller) bool {
 	uses := func(one *cluster.Config) bool {
-		return sameCluster(one, &c.file.Route.Source) || sameCluster(one, &c.file.Route.Target)
+		return sameCluster(one, &c.file.Source) || sameCluster(one, &c.file.Target)
 	}
-	return uses(&other.file.Route.Source) || uses(&other.file.Route.Target)
+	return uses(&other.file.Source) || uses(&other.file.Target)
 }
 
 // Others implements cutover.Opposite.
@@ -138,7 +138,7 @@ func (o opposite) Others() cutover.Others {
 	if o.deps.Routes == nil {
 		return found
 	}
-	own := &o.file.Route
+	own := o.file
 	entries := o.deps.Routes.Entries()
 	for i := range entries {
 		key := entries[i].Name
@@ -146,7 +146,7 @@ func (o opposite) Others() cutover.Others {
 		if !running || route.NameOf(key) == route.NameOf(o.key()) {
 			continue
 		}
-		other := &c.file.Route
+		other := c.file
 		toSource := sameCluster(&other.Target, &own.Source)
 		toTarget := sameCluster(&other.Target, &own.Target)
 		if _, err := c.Term(); err != nil && (toSource || toTarget) {

@@ -29,8 +29,8 @@ import (
 
 func (c *Controller) newGroupSync() *groupsync.Syncer {
 	cfg := groupsync.DefaultConfig()
-	cfg.Groups = c.file.Route.Sync.Groups.Selection()
-	cfg.Interval = c.file.Route.Sync.Groups.Interval.Duration()
+	cfg.Groups = c.file.Sync.Groups.Selection()
+	cfg.Interval = c.file.Sync.Groups.Interval.Duration()
 	return groupsync.New(cfg, groupsync.Deps{
 		Log:        c.deps.Log.Named("groups"),
 		Registerer: c.deps.Registry,
@@ -164,7 +164,7 @@ func (c *Controller) mayMirror(ctx context.Context, req *metasync.Request) func(
 	if !req.WholeRoute {
 		discoveries = append(discoveries, c.mayDiscover(ctx, req.Topics))
 	}
-	own := &c.file.Route.Target
+	own := &c.file.Target
 	unknown := false
 	if c.deps.Routes != nil {
 		unknown = c.deps.Routes.CatalogProblem(own.Name) != nil
@@ -173,7 +173,7 @@ func (c *Controller) mayMirror(ctx context.Context, req *metasync.Request) func(
 			switch other, running := c.deps.Routes.Controller(entries[i].Name); {
 			case !running:
 				unknown = unknown || entries[i].Target == own.Name
-			case other != c && sameCluster(&other.file.Route.Target, own):
+			case other != c && sameCluster(&other.file.Target, own):
 				discoveries = append(discoveries, other.mayDiscover(ctx, nil))
 				for _, t := range other.syncedTopics() {
 					names = append(names, t.Target)
@@ -234,14 +234,14 @@ func (forwardDocuments) SwapDocument(context.Context, string, []byte, []byte) er
 	return errors.ErrUnsupported
 }
 
-func metaSyncConfig(f *config.File) metasync.Config {
+func metaSyncConfig(f *config.Route) metasync.Config {
 	return metasync.Config{
-		Configs:         f.Route.Sync.Configs,
-		ACLs:            f.Route.Sync.ACLs.Enabled,
-		Interval:        f.Route.Topics.DiscoverInterval.Duration(),
+		Configs:         f.Sync.Configs,
+		ACLs:            f.Sync.ACLs.Enabled,
+		Interval:        f.Topics.DiscoverInterval.Duration(),
 		Timeout:         syncTimeout,
-		RaisesSizeLimit: mirror.PoliciesOf(f.Route.On).Oversized == mirror.Raise,
-		DropLoops:       f.Route.Loops == config.LoopsDrop,
+		RaisesSizeLimit: mirror.PoliciesOf(f.On).Oversized == mirror.Raise,
+		DropLoops:       f.Loops == config.LoopsDrop,
 	}
 }
 
@@ -259,8 +259,8 @@ func (c *Controller) newInventory() *inventory.Job {
 		deps.AfterFailover = c.configs.AfterFailover
 	}
 	return inventory.New(inventory.Config{
-		Groups:      c.file.Route.Sync.Groups.Selection(),
-		Configs:     c.file.Route.Sync.Configs,
+		Groups:      c.file.Sync.Groups.Selection(),
+		Configs:     c.file.Sync.Configs,
 		AtLeastOnce: c.file.AtLeastOnce(),
 	}, deps)
 }
@@ -317,7 +317,7 @@ func mappingOf(h *handler.Handler, topic string) (mapping handler.Topic) {
 
 // PlanSync returns the sync plan of a route that has not run yet. It reads both clusters but no stored state, and it
 // plans for the topics that the patterns in f select. The caller must have validated f.
-func PlanSync(ctx context.Context, f *config.File) (plan metasync.Plan, err error) {
+func PlanSync(ctx context.Context, f *config.Route) (plan metasync.Plan, err error) {
 	h, err := f.Handler()
 	if err != nil {
 		return plan, err
@@ -328,11 +328,11 @@ func PlanSync(ctx context.Context, f *config.File) (plan metasync.Plan, err erro
 	}
 	var topics []metasync.Topic
 	deps := metasync.Deps{Route: f.RouteName(), TargetName: h.TargetName, Topics: func() []metasync.Topic { return topics }}
-	if deps.Source, err = clients.New(cluster.RoleSource, f.Route.Source, hclog.NewNullLogger()); err != nil {
+	if deps.Source, err = clients.New(cluster.RoleSource, f.Source, hclog.NewNullLogger()); err != nil {
 		return plan, err
 	}
 	defer deps.Source.Close()
-	if deps.Target, err = clients.New(cluster.RoleTarget, f.Route.Target, hclog.NewNullLogger()); err != nil {
+	if deps.Target, err = clients.New(cluster.RoleTarget, f.Target, hclog.NewNullLogger()); err != nil {
 		return plan, err
 	}
 	defer deps.Target.Close()
@@ -346,7 +346,7 @@ func PlanSync(ctx context.Context, f *config.File) (plan metasync.Plan, err erro
 			topics = append(topics, t)
 		}
 	}
-	if config.SameCluster(f.Route.Source.Bootstrap, f.Route.Target.Bootstrap) { // discovery skips the route's own target topics
+	if config.SameCluster(f.Source.Bootstrap, f.Target.Bootstrap) { // discovery skips the route's own target topics
 		selected := slices.Clone(topics)
 		topics = slices.DeleteFunc(topics, func(t metasync.Topic) bool {
 			return slices.ContainsFunc(selected, func(other metasync.Topic) bool { return other.Target == t.Source })

@@ -136,7 +136,7 @@ func (c *Controller) processConditions() []status.Condition {
 		all = append(all, status.Draining.OfRoute(""))
 	}
 	if c.deps.Routes != nil {
-		if err := c.deps.Routes.CatalogProblem(c.file.Route.Target.Name); err != nil {
+		if err := c.deps.Routes.CatalogProblem(c.file.Target.Name); err != nil {
 			all = append(all, status.Condition{
 				Code:    status.RoutesUnknown,
 				Scope:   status.ScopeDeployment,

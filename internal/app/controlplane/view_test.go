@@ -29,9 +29,9 @@ import (
 
 // withoutFeatures returns a controller that has no Kafka clusters and no checkpoint store.
 func withoutFeatures(inner *controller.Controller, pool *workerPool, id string) *Controller {
-	c := &Controller{Controller: inner, file: &config.File{}, workers: pool, deps: Deps{ID: id}, created: time.Now()}
+	c := &Controller{Controller: inner, file: &config.Route{}, workers: pool, deps: Deps{ID: id}, created: time.Now()}
 	c.leader.Store(&leaderLookup{})
-	c.ignoreItems(&config.File{})
+	c.ignoreItems(&config.Route{})
 	return c
 }
 

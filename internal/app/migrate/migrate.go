@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/causeway-mirror/causeway/internal/config"
+	"github.com/causeway-mirror/causeway/internal/config/agreement"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
@@ -119,7 +120,7 @@ func (m *migration) readOld(ctx context.Context) error {
 			m.warn("the checkpoints and promotions of route %s were not copied, because --from does not have that route; %s", name, addRouteHint)
 		}
 	}
-	if m.from.OnZooKeeper() && len(m.from.Clusters) > 0 {
+	if m.from.Coordination.OnZooKeeper() && len(m.from.Clusters) > 0 {
 		m.warn("ZooKeeper does not list the routes that were removed from the file, so their checkpoints were not copied; %s", addRouteHint)
 	}
 	return nil
@@ -128,7 +129,7 @@ func (m *migration) readOld(ctx context.Context) error {
 const addRouteHint = "to keep them, add the route to both files, and repeat the command before you start the mirror"
 
 // pair holds the configuration of one route on both backends.
-type pair struct{ from, to *config.File }
+type pair struct{ from, to *config.Route }
 
 // pairRoutes checks every route before anything is written. It includes the removed routes, which continue from their
 // checkpoints if they are added again.
@@ -143,7 +144,7 @@ func (m *migration) pairRoutes() ([]pair, error) {
 			continue
 		}
 		if err == nil {
-			err = requireNoSpill(p.from.Spill().Dir)
+			err = requireNoSpill(p.from.SpillDir())
 		}
 		if err != nil {
 			return nil, config.PrefixEach(err, "route "+spec.Name+": ")
@@ -210,7 +211,7 @@ func (m *migration) copyRoutes(ctx context.Context, pairs []pair) (skipped []pai
 
 // copyRoute connects to the new store only when there is state to copy, because that creates the state topic.
 func (m *migration) copyRoute(ctx context.Context, p pair) error {
-	from := m.open[location(m.from, p.from.Route.Target.Name)]
+	from := m.open[location(m.from, p.from.Target.Name)]
 	return from.asLeader(ctx, p.from, func(ctx context.Context, old *side, oldCluster coordination.Cluster) error {
 		all, err := old.export(ctx, oldCluster, m.result.Routes > 0)
 		if err != nil {
@@ -219,7 +220,7 @@ func (m *migration) copyRoute(ctx context.Context, p pair) error {
 		m.result.Checkpoints += len(all.checkpoints)
 		m.result.Settings += len(all.settings)
 		m.result.Commands += len(all.commands)
-		to, err := m.connect(ctx, m.to, p.to.Route.Target.Name)
+		to, err := m.connect(ctx, m.to, p.to.Target.Name)
 		if err != nil || to == from {
 			return err
 		}
@@ -244,7 +245,7 @@ func requireNoSpill(dir string) error {
 	return nil
 }
 
-func (d *deployment) asLeader(ctx context.Context, f *config.File, do func(context.Context, *side, coordination.Cluster) error) error {
+func (d *deployment) asLeader(ctx context.Context, f *config.Route, do func(context.Context, *side, coordination.Cluster) error) error {
 	s, err := d.open(ctx, f)
 	if err != nil {
 		return err
@@ -297,7 +298,7 @@ func (s *side) add(ctx context.Context, c coordination.Cluster, all *state) erro
 
 // identity returns the part of the route record that follows from the side's configuration.
 func (s *side) identity() coordination.Route {
-	return s.file.RouteCheck(nil).Route
+	return agreement.RouteCheck(s.file, nil).Route
 }
 
 func (*side) merge(record *coordination.Route, other coordination.Route) error {
@@ -313,7 +314,7 @@ func (*side) merge(record *coordination.Route, other coordination.Route) error {
 
 // forBackend returns a stored route without the fields that the backend of f does not have.
 func forBackend(spec route.Spec, f *config.File) route.Spec {
-	if !f.OnZooKeeper() {
+	if !f.Coordination.OnZooKeeper() {
 		spec.OffsetsGroup = ""
 	}
 	return spec

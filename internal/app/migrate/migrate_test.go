@@ -64,15 +64,16 @@ func exampleWithOwners(t *testing.T) *state {
 	}
 }
 
-func asLeader(ctx context.Context, f *config.File, log hclog.Logger, do func(context.Context, *side, coordination.Cluster) error) error {
-	d, err := connect(ctx, f, f.Route.Target.Name, log)
+func asLeader(ctx context.Context, f *config.Route, log hclog.Logger, do func(context.Context, *side, coordination.Cluster) error) error {
+	file := &config.File{Route: f.RouteSection, Coordination: f.Coordination, Offsets: f.Offsets}
+	d, err := connect(ctx, file, f.Target.Name, log)
 	if err != nil {
 		return err
 	}
 	return errors.Join(d.asLeader(ctx, f, do), d.close())
 }
 
-func fill(t *testing.T, f *config.File, all *state) {
+func fill(t *testing.T, f *config.Route, all *state) {
 	t.Helper()
 	require.NoError(t, asLeader(t.Context(), f, hclog.NewNullLogger(), func(ctx context.Context, s *side, c coordination.Cluster) error {
 		return s.add(ctx, c, all)
@@ -90,17 +91,17 @@ func TestEverythingSurvivesARoundTripThroughKafkaAndAnInterruption(t *testing.T)
 	log := hclog.NewNullLogger()
 	kafka.UseKafka()
 	kafka.Route.Target.Bootstrap = c.ListenAddrs()
-	fill(t, first, exampleWithOwners(t))
+	fill(t, first.SectionRoute(), exampleWithOwners(t))
 	interrupted := example(t)
 	interrupted.checkpoints, interrupted.documents = nil, nil
-	fill(t, &kafka, interrupted)
+	fill(t, kafka.SectionRoute(), interrupted)
 
 	_, err = Run(t.Context(), first, &kafka, log)
 	require.NoError(t, err)
 	_, err = Run(t.Context(), &kafka, last, log)
 	require.NoError(t, err)
 	var got *state
-	require.NoError(t, asLeader(t.Context(), last, log, func(ctx context.Context, s *side, c coordination.Cluster) (err error) {
+	require.NoError(t, asLeader(t.Context(), last.SectionRoute(), log, func(ctx context.Context, s *side, c coordination.Cluster) (err error) {
 		got, err = s.read(ctx, c)
 		return err
 	}))
@@ -116,7 +117,7 @@ func TestRoutesThatWereAddedAtRunTimeAreMigratedToo(t *testing.T) {
 	writeCatalog(t, from, map[string]any{"v": 1, "routes": []any{back}})
 	old, err := from.ForRoute(back)
 	require.NoError(t, err)
-	fill(t, from, example(t))
+	fill(t, from.SectionRoute(), example(t))
 	fill(t, old, example(t))
 
 	result, err := Run(t.Context(), from, to, log)
@@ -141,11 +142,11 @@ func TestUnsafeMigrationsAreRefused(t *testing.T) {
 	from, log := directory(t), hclog.NewNullLogger()
 	_, err := Run(t.Context(), from, directory(t), log)
 	require.ErrorIs(t, err, ErrNoState)
-	fill(t, from, example(t))
+	fill(t, from.SectionRoute(), example(t))
 
 	used, other := directory(t), example(t)
 	other.excluded["another"] = true
-	fill(t, used, other)
+	fill(t, used.SectionRoute(), other)
 	_, err = Run(t.Context(), from, used, log)
 	require.ErrorIs(t, err, ErrDifferentState)
 
@@ -154,7 +155,7 @@ func TestUnsafeMigrationsAreRefused(t *testing.T) {
 	_, err = Run(t.Context(), from, renamed, log)
 	require.ErrorAs(t, err, new(*coordination.RouteMismatchError))
 
-	spilled := filepath.Join(from.Spill().Dir, "orders-1")
+	spilled := filepath.Join(from.SectionRoute().SpillDir(), "orders-1")
 	require.NoError(t, os.MkdirAll(spilled, 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(spilled, "00000000000000000005.spill"), nil, 0o600))
 	_, err = Run(t.Context(), from, directory(t), log)
@@ -165,7 +166,7 @@ func TestStateOfARunningMirrorIsNotMigrated(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) { // opening a locked store waits for bolt.LockTimeout
 		from := directory(t)
-		fill(t, from, example(t))
+		fill(t, from.SectionRoute(), example(t))
 		running, err := storetest.OpenDir(from.Offsets.Dir)
 		require.NoError(t, err)
 		defer running.Close()
@@ -216,7 +217,7 @@ func TestRouteWithoutCheckpointsKeepsItsTopicsAndItsPause(t *testing.T) {
 	_, err := Run(t.Context(), from, to, hclog.NewNullLogger())
 	require.ErrorIs(t, err, ErrNoState, "no route has checkpoints")
 
-	fill(t, from, example(t))
+	fill(t, from.SectionRoute(), example(t))
 	_, err = Run(t.Context(), from, to, hclog.NewNullLogger())
 	require.NoError(t, err)
 	got := stateOf(t, to, spec)
@@ -228,7 +229,7 @@ func TestRemovedRouteKeepsItsCheckpoints(t *testing.T) {
 	t.Parallel()
 	from, to := directory(t), directory(t)
 	spec := &route.Spec{Name: "default.reverse", Source: "target", Target: "source"}
-	fill(t, from, example(t))
+	fill(t, from.SectionRoute(), example(t))
 	storeRoutes(t, from, "removed", map[*route.Spec]*state{spec: example(t)})
 	_, err := Run(t.Context(), from, to, hclog.NewNullLogger())
 	require.NoError(t, err)
@@ -271,7 +272,7 @@ func TestMissingStateTopicIsNotCreated(t *testing.T) {
 
 	_, err = Run(t.Context(), &from, directory(t), hclog.NewNullLogger())
 	require.ErrorIs(t, err, ErrNoState)
-	require.Nil(t, c.TopicInfo(from.StateName()))
+	require.Nil(t, c.TopicInfo(from.Coordination.StateName()))
 	require.ErrorContains(t, err, "offsets.dir")
 }
 
@@ -280,7 +281,7 @@ func TestRouteThatWasRemovedFromTheFileIsReported(t *testing.T) {
 	from := directory(t)
 	gone, err := from.ForRoute(&route.Spec{Name: "gone", Source: "source", Target: "target"})
 	require.NoError(t, err)
-	fill(t, from, example(t))
+	fill(t, from.SectionRoute(), example(t))
 	fill(t, gone, example(t))
 	result, err := Run(t.Context(), from, directory(t), hclog.NewNullLogger())
 	require.NoError(t, err)
@@ -342,11 +343,11 @@ func TestEachRouteMovesToTheStoreOfItsTarget(t *testing.T) {
 
 	onB := file("coordination: {kafka: {cluster: b}}")
 	migrate(first, onB)
-	require.Nil(t, clusters["a"].TopicInfo(onB.StateName()))
+	require.Nil(t, clusters["a"].TopicInfo(onB.Coordination.StateName()))
 	migrate(onB, onTargets)
 	require.Equal(t, []route.Spec{added}, catalog(onTargets, "c"))
 	require.Empty(t, catalog(onTargets, "b"))
-	require.Nil(t, clusters["d"].TopicInfo(onB.StateName()), "no route writes to this cluster")
+	require.Nil(t, clusters["d"].TopicInfo(onB.Coordination.StateName()), "no route writes to this cluster")
 	onA := file("coordination: {kafka: {cluster: a}}")
 	migrate(onTargets, onA)
 	migrate(onA, last)

@@ -43,7 +43,7 @@ type store interface {
 // side is the coordination state and the checkpoint store of one route in one backend.
 type side struct {
 	id          string // of this process
-	file        *config.File
+	file        *config.Route
 	location    string // for messages
 	store       store
 	coordinator coordination.Coordinator
@@ -55,13 +55,14 @@ type side struct {
 // location identifies the store that holds the checkpoints of the routes into a target, and describes it.
 func location(f *config.File, target string) string {
 	switch {
-	case f.OnKafka():
-		return fmt.Sprintf("topic %s on %s", f.StateName(), slices.Sorted(slices.Values(f.StateClusterOf(target).Bootstrap)))
-	case f.OnDisk():
+	case f.Coordination.OnKafka():
+		return fmt.Sprintf("topic %s on %s", f.Coordination.StateName(), slices.Sorted(slices.Values(f.StateClusterOf(target).Bootstrap)))
+	case f.Coordination.OnDisk():
 		dir, _ := filepath.Abs(f.Offsets.Dir) // empty after an error
 		return "directory " + cmp.Or(dir, f.Offsets.Dir)
 	}
-	return fmt.Sprintf("group %s in ZooKeeper %s", f.Group(), f.OffsetsZooKeeper())
+	main := f.SectionRoute()
+	return fmt.Sprintf("group %s in ZooKeeper %s", main.Group(), main.OffsetsZooKeeper())
 }
 
 func fileTargets(f *config.File) (names []string) {
@@ -76,12 +77,12 @@ func locations(f *config.File) string {
 	targets := fileTargets(f)
 	all := []string{}
 	if len(targets) == 0 {
-		targets = f.RuntimeTargets()
+		targets = f.Authority().Targets()
 	}
 	for _, target := range targets {
 		all = append(all, location(f, target))
 	}
-	if f.OnKafka() && f.Coordination.Kafka.Cluster == "" && len(f.Clusters) > 0 {
+	if f.Coordination.OnKafka() && f.Coordination.Kafka.Cluster == "" && len(f.Clusters) > 0 {
 		all = append(all, "the targets of run-time routes")
 	}
 	return human.And(slices.Compact(slices.Sorted(slices.Values(all))))
@@ -106,17 +107,17 @@ type deployment struct {
 
 // requireStore returns ErrNoState if the state file or the state topic is missing, because connect would create it.
 func requireStore(ctx context.Context, f *config.File, target string, log hclog.Logger) error {
-	if f.OnDisk() && !bolt.Exists(f.Offsets.Dir) {
+	if f.Coordination.OnDisk() && !bolt.Exists(f.Offsets.Dir) {
 		return ErrNoState
 	}
-	if !f.OnKafka() {
+	if !f.Coordination.OnKafka() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
 	defer cancel()
-	err := app.FindStateTopic(ctx, f.StateClusterOf(target), f.StateName(), log)
+	err := app.FindStateTopic(ctx, f.StateClusterOf(target), f.Coordination.StateName(), log)
 	// A source normally denies access to the topic, and the mirror then has no state there.
-	onlySource := f.StateLocation(target) == target && !slices.Contains(fileTargets(f), target)
+	onlySource := f.Coordination.StateLocation(target) == target && !slices.Contains(fileTargets(f), target)
 	if errors.Is(err, app.ErrNoState) && (onlySource || !errors.Is(err, kerr.TopicAuthorizationFailed)) {
 		return ErrNoState
 	}
@@ -131,7 +132,7 @@ func connect(ctx context.Context, f *config.File, target string, log hclog.Logge
 		target:   target,
 		log:      log,
 	}
-	if f.OnZooKeeper() {
+	if f.Coordination.OnZooKeeper() {
 		zk, err := zookeeper.NewDeployment(f, zookeeper.Process{ID: d.id, Controller: true}, log)
 		if err != nil {
 			return nil, err
@@ -149,7 +150,7 @@ func connect(ctx context.Context, f *config.File, target string, log hclog.Logge
 		return nil, err
 	}
 	d.state = state
-	d.catalog = state.Catalogs()[f.StateLocation(target)]
+	d.catalog = state.Catalogs()[f.Coordination.StateLocation(target)]
 	d.close = state.Close
 	return d, nil
 }
@@ -163,11 +164,11 @@ func (d *deployment) storedRoutes(ctx context.Context) ([]string, error) {
 }
 
 // open connects to the side of the route that f describes. The caller must close the result.
-func (d *deployment) open(ctx context.Context, f *config.File) (*side, error) {
+func (d *deployment) open(ctx context.Context, f *config.Route) (*side, error) {
 	s := &side{id: d.id, file: f, location: d.location}
 	if d.state != nil {
 		here := *f // on the other side, this store may hold the routes into other targets too
-		here.Route.Target.Name = d.target
+		here.Target.Name = d.target
 		stored, err := d.state.OpenRoute(ctx, &here, prometheus.NewRegistry(), d.log)
 		if err != nil {
 			return nil, err

@@ -17,7 +17,7 @@ const stateKey = "offsets.dir (--state)"
 // Config describes one run of the checks.
 type Config struct {
 	// File is the validated configuration of the mirror.
-	File *config.File
+	Route *config.Route
 	// TransactionWait is how long the check waits for an open transaction on the source to end. A transaction that is
 	// still open after this time is reported.
 	TransactionWait time.Duration
@@ -27,7 +27,7 @@ type Config struct {
 type checker struct {
 	Report
 
-	file            *config.File
+	file            *config.Route
 	handler         *handler.Handler
 	filter          config.Filter
 	transactionWait time.Duration
@@ -36,13 +36,13 @@ type checker struct {
 // Run runs all checks, but skips the checks of a cluster that is unreachable. If ctx interrupts a request, that is
 // listed in the report. An error means that the configuration is invalid.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
-	p := &checker{file: cfg.File, transactionWait: cfg.TransactionWait}
-	r := &cfg.File.Route
+	p := &checker{file: cfg.Route, transactionWait: cfg.TransactionWait}
+	r := cfg.Route
 	var err error
 	if p.handler, err = handler.New(r.Topics.Config, r.Source.Name, r.Target.Name); err != nil {
 		return nil, config.TopicErrors(err)
 	}
-	if p.filter, err = cfg.File.Filter(); err != nil {
+	if p.filter, err = cfg.Route.Filter(); err != nil {
 		return nil, err
 	}
 	source, err := newClusterInfo(cluster.RoleSource, r.Source)
@@ -61,11 +61,11 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	p.checkDelivery(target)
 	p.checkExperimental()
 	switch {
-	case p.file.OnKafka():
+	case p.file.Coordination.OnKafka():
 		if err = p.checkState(ctx, source, target); err != nil {
 			return nil, err
 		}
-	case p.file.OnZooKeeper():
+	case p.file.Coordination.OnZooKeeper():
 		p.checkZooKeeperTrees(ctx)
 	default:
 		p.checkStateDir(p.file.Offsets.Dir)

@@ -81,14 +81,19 @@ func (l *fixture) record(req kmsg.Request) {
 
 // file returns a configuration for the two clusters. The arguments add YAML keys to the topics section, to both cluster
 // sections and to the top level.
-func (l *fixture) file(t *testing.T, topics, security, more string) *config.File {
+func (l *fixture) file(t *testing.T, topics, security, more string) *config.Route {
 	t.Helper()
 	addresses := func(c *kfake.Cluster) string { return `"` + strings.Join(c.ListenAddrs(), `", "`) + `"` }
 	return parse(t, fmt.Sprintf("route:\n  source: {name: a, bootstrap: [%s]%s}\n  target: {name: b, bootstrap: [%s]%s}\n  topics: {%s}\n%s",
 		addresses(l.source), security, addresses(l.target), security, topics, more))
 }
 
-func parse(t *testing.T, text string) *config.File {
+func parse(t *testing.T, text string) *config.Route {
+	t.Helper()
+	return parseFile(t, text).SectionRoute()
+}
+
+func parseFile(t *testing.T, text string) *config.File {
 	t.Helper()
 	f := config.DefaultForRun()
 	require.NoError(t, yamlconf.Decode([]byte(text), &f, nil))
@@ -100,9 +105,9 @@ func parse(t *testing.T, text string) *config.File {
 }
 
 // check runs the checks and asserts that they do not modify either cluster.
-func (l *fixture) check(t *testing.T, file *config.File) *Report {
+func (l *fixture) check(t *testing.T, file *config.Route) *Report {
 	t.Helper()
-	report, err := Run(t.Context(), Config{File: file})
+	report, err := Run(t.Context(), Config{Route: file})
 	require.NoError(t, err)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -273,7 +278,7 @@ func TestCheckAcceptsClusterConfigWithoutTopics(t *testing.T) {
 	require.NotContains(t, fmt.Sprint(r.Findings), "offsets.dir")
 	require.Equal(t, 2, strings.Count(fmt.Sprint(r.Findings), `coordination.auth ""`), "the coordination nodes and the offsets are open")
 	requireCounts(t, r, 0, 3)
-	file.Route.Topics.Include = []string{"orders"}
+	file.Topics.Include = []string{"orders"}
 	r = l.check(t, file)
 	require.Zero(t, r.Count(Error), r.Findings)
 	requireFinding(t, r, OK, "coordination.zookeeper", zookeeper.Addr().String())
@@ -411,8 +416,8 @@ func TestCheckSeesOneClusterUnderTwoAddresses(t *testing.T) {
 	require.NoError(t, l.source.CreateTopic("orders", 1, nil))
 	at := l.source.ListenAddrs()
 	file := l.file(t, `include: [orders]`, "", "")
-	file.Route.Source.Bootstrap, file.Route.Target.Bootstrap = at[:1], at[1:]
-	requireFinding(t, l.check(t, file), Error, "route.topics.rename (--rename)", file.Route.Topics.Rename, "orders")
+	file.Source.Bootstrap, file.Target.Bootstrap = at[:1], at[1:]
+	requireFinding(t, l.check(t, file), Error, "route.topics.rename (--rename)", file.Topics.Rename, "orders")
 }
 
 func TestCheckWarnsOfNonEmptyTargetWithoutCheckpoints(t *testing.T) {

@@ -362,7 +362,7 @@ func (p *checker) checkDelivery(target *clusterInfo) {
 
 // checkExperimental warns about the experimental features that the route uses.
 func (p *checker) checkExperimental() {
-	if p.file.Route.Loops == config.LoopsDrop {
+	if p.file.Loops == config.LoopsDrop {
 		p.add(result{
 			Warning, "route.loops", config.LoopsDrop, config.LoopsDropWarning,
 			"use refuse, and give the copies other names with route.topics.rename, such as {source}.{topic}",

@@ -44,7 +44,7 @@ func (t *topicPair) configSources() (sources []topicconfig.Source, partitions in
 // validateCreation sends a worker's CreateTopics request with ValidateOnly set. If the target would create the topic,
 // it saves the resulting topic configs and returns true. Otherwise it adds a finding to the report.
 func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, t *topicPair, at result) bool {
-	policy := p.file.Route.Sync.Configs
+	policy := p.file.Sync.Configs
 	sources, partitions := t.configSources()
 	if policy.NeedsSource() && slices.ContainsFunc(sources, func(s topicconfig.Source) bool { return s.Configs == nil }) {
 		if t.source.err == nil && t.source.configs == nil {
@@ -58,7 +58,7 @@ func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, t *
 	creator := topics.Creator{
 		Admin:             target.Admin,
 		Policy:            policy,
-		ReplicationFactor: int16(p.file.Route.Topics.ReplicationFactor),
+		ReplicationFactor: int16(p.file.Topics.ReplicationFactor),
 		Defaults:          topicconfig.BrokerDefaults(target.configs),
 		ValidateOnly:      true,
 	}
@@ -95,14 +95,14 @@ func (p *checker) checkConflicts(t *topicPair) {
 	}
 	sources, partitions := t.configSources()
 	// The target's partition count stays as it is, unless a worker creates the topic or adds the missing partitions.
-	grows := p.file.Route.Topics.AddsPartitions() || p.file.Route.Topics.Create && t.target.partitions == 0
+	grows := p.file.Topics.AddsPartitions() || p.file.Topics.Create && t.target.partitions == 0
 	if !grows || t.target.partitions > partitions {
 		partitions = t.target.partitions
 	}
 	target := topicconfig.Target{Partitions: partitions, Configs: t.target.configs}
 	shared := p.writes[t.Target]
 	target.Configs = shared.afterJoining(t, sources, target)
-	for _, c := range p.file.Route.Sync.Configs.SharedWith(shared.others).Conflicts(sources, target) {
+	for _, c := range p.file.Sync.Configs.SharedWith(shared.others).Conflicts(sources, target) {
 		level := Warning
 		hint := topicconfig.IntendedHint
 		switch {

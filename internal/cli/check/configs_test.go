@@ -13,7 +13,7 @@ import (
 
 // problems runs the check and returns the severity of each warning and error. The map key is the topic name and the
 // config key, separated by a space.
-func (l *fixture) problems(t *testing.T, file *config.File) map[string]Severity {
+func (l *fixture) problems(t *testing.T, file *config.Route) map[string]Severity {
 	t.Helper()
 	problems := map[string]Severity{}
 	for _, f := range l.check(t, file).Findings {

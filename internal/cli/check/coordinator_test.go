@@ -12,5 +12,5 @@ func TestCheckReportsAnOffsetsTopicThatCannotBeCreated(t *testing.T) {
 	l := newFixture(t, nil, []kfake.Opt{kfake.BrokerConfigs(map[string]string{"offsets.topic.replication.factor": "3"})})
 	l.reads = []string{"Heartbeat"}
 	f := l.file(t, "include: [orders]", "", "coordination: {backend: kafka}")
-	require.Contains(t, requireFinding(t, l.check(t, f), Error, "group coordinator", f.StateName()).Fix, "offsets.topic.replication.factor")
+	require.Contains(t, requireFinding(t, l.check(t, f), Error, "group coordinator", f.Coordination.StateName()).Fix, "offsets.topic.replication.factor")
 }

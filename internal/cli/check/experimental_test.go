@@ -10,10 +10,10 @@ import (
 
 func TestLoopsDropIsReportedAsExperimental(t *testing.T) {
 	t.Parallel()
-	p := &checker{file: new(config.Default())}
+	p := &checker{file: new(config.Default()).SectionRoute()}
 	p.checkExperimental()
 	require.Empty(t, p.Findings)
-	p.file.Route.Loops = config.LoopsDrop
+	p.file.Loops = config.LoopsDrop
 	p.checkExperimental()
 	require.Equal(t, 1, p.Count(Warning))
 }

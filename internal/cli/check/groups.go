@@ -22,7 +22,7 @@ import (
 
 // checkGroups checks the patterns and the ACLs of consumer group sync.
 func (p *checker) checkGroups(ctx context.Context, source, target *clusterInfo) {
-	patterns := p.file.Route.Sync.Groups.Selection()
+	patterns := p.file.Sync.Groups.Selection()
 	if !patterns.Enabled() {
 		return
 	}
@@ -30,7 +30,7 @@ func (p *checker) checkGroups(ctx context.Context, source, target *clusterInfo) 
 	if err != nil || listing.Err != nil {
 		p.add(source.failure(result{
 			Key:   selection.GroupsKey,
-			Value: strings.Join(p.file.Route.Sync.Groups.Include, ","),
+			Value: strings.Join(p.file.Sync.Groups.Include, ","),
 		}, cmp.Or(err, listing.Err)))
 		return
 	}
@@ -52,7 +52,7 @@ func (p *checker) checkGroups(ctx context.Context, source, target *clusterInfo) 
 		committed = append(committed, groupsync.MarkerGroup(name))
 	}
 	p.addDeniedGroups(target, "Read", target.unreadableGroups(ctx, committed))
-	if p.file.Route.Loops == config.LoopsDrop {
+	if p.file.Loops == config.LoopsDrop {
 		p.add(result{
 			Warning, selection.GroupsKey, "route.loops: drop",
 			"a synced offset accounts only for the records that this route has copied, so a group can skip records that were produced on the target",

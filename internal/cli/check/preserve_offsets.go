@@ -37,7 +37,7 @@ func (l logRanges) after(from map[route.Partition]wire.ListedOffset, part route.
 
 // checkPreservedOffsets predicts which topics will not have identical offsets, and estimates the padding time.
 func (p *checker) checkPreservedOffsets(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
-	if !p.file.Route.PreserveOffsets {
+	if !p.file.PreserveOffsets {
 		return
 	}
 	logs, err := p.listRanges(ctx, source, target, pairs)
@@ -105,7 +105,7 @@ func (p *checker) listRanges(ctx context.Context, source, target *clusterInfo, p
 // sharesPartitions reports whether several source partitions are copied into one target partition.
 func (p *checker) sharesPartitions(t *topicPair) bool {
 	hasFewer := t.target.partitions > 0 && t.target.partitions < t.source.partitions
-	return len(t.merged) > 1 || hasFewer && !p.file.Route.Topics.AddsPartitions()
+	return len(t.merged) > 1 || hasFewer && !p.file.Topics.AddsPartitions()
 }
 
 // countFillers returns how many offsets the padding of a topic takes. It reports target partitions that are not empty.

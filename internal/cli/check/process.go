@@ -34,7 +34,7 @@ func listensOnLoopback(ctx context.Context, listen string) bool {
 // checkSpill checks that the disk has room for worker.spill.max_bytes. Without this check, a disk that is too small
 // would be noticed only during a target outage.
 func (p *checker) checkSpill() {
-	cfg := p.file.Spill()
+	cfg := worker.SpillConfig(p.file)
 	if cfg.MaxBytes == 0 {
 		return
 	}
@@ -42,7 +42,7 @@ func (p *checker) checkSpill() {
 	info, err := os.Stat(cfg.Dir)
 	missing := errors.Is(err, os.ErrNotExist)
 	switch {
-	case missing && !p.file.OnDisk():
+	case missing && !p.file.Coordination.OnDisk():
 		at.Reason = "does not exist on this host; run the check on a worker's host to check the free space"
 	case err != nil && !missing:
 		at.Severity = Error
@@ -92,7 +92,7 @@ func (p *checker) checkStateDir(dir string) {
 	info, err := os.Stat(dir)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		at.Reason = "does not exist yet; the mirror will start at route.start (" + p.file.Route.Start + ")"
+		at.Reason = "does not exist yet; the mirror will start at route.start (" + p.file.Start + ")"
 	case err != nil:
 		at.Severity = Error
 		at.Reason = err.Error()

@@ -12,7 +12,7 @@ import (
 // checkProgressGroup checks that the mirror may commit to route.progress_group. It commits nothing. topic is any
 // selected source topic.
 func (p *checker) checkProgressGroup(ctx context.Context, source, target *clusterInfo, topic string) {
-	group := p.file.Route.ProgressGroup
+	group := p.file.ProgressGroup
 	if group == "" {
 		return
 	}

@@ -20,7 +20,7 @@ const sharedKey = "shared target topic"
 
 // write describes how the checked route writes one target topic.
 type write struct {
-	file   *config.File
+	file   *config.Route
 	need   topicconfig.Need
 	others []topicconfig.Need // as published on the target
 	// current has the configs of the target topic. It is nil if the topic does not exist.
@@ -29,7 +29,7 @@ type write struct {
 
 // readWriters finds out which other routes have written the target topics.
 func (p *checker) readWriters(ctx context.Context, target *clusterInfo, pairs []*topicPair) {
-	r := &p.file.Route
+	r := p.file
 	registry := writers.NewRegistry(p.file.RouteName(), r.Source.Bootstrap, target.Groups, nil)
 	published, err := registry.Read(ctx)
 	if err != nil {
@@ -66,7 +66,7 @@ func (w *write) afterJoining(t *topicPair, sources []topicconfig.Source, target 
 	if !topicconfig.AnyManages(w.others) || t.target.operations.Denies(kmsg.ACLOperationAlterConfigs) {
 		return target.Configs
 	}
-	return topicconfig.With(target.Configs, w.file.Route.Sync.Configs.SharedWith(w.others).Raises(sources, target))
+	return topicconfig.With(target.Configs, w.file.Sync.Configs.SharedWith(w.others).Raises(sources, target))
 }
 
 // AddSharedTopics adds a finding with the resulting configs of each target topic that several routes write. The
@@ -84,10 +84,10 @@ func AddSharedTopics(reports []*Report) {
 }
 
 // writesTo returns the writes of all checked routes to a topic on the target of a route.
-func writesTo(reports []*Report, of *config.File, topic string) (found []*write) {
+func writesTo(reports []*Report, of *config.Route, topic string) (found []*write) {
 	for _, report := range reports {
 		w := report.writes[topic]
-		if w != nil && config.SameCluster(w.file.Route.Target.Bootstrap, of.Route.Target.Bootstrap) {
+		if w != nil && config.SameCluster(w.file.Target.Bootstrap, of.Target.Bootstrap) {
 			found = append(found, w)
 		}
 	}
@@ -129,7 +129,7 @@ func sharedConfigs(current map[string]string, needs []topicconfig.Need) map[stri
 // addShared adds the findings of one route about a shared topic.
 func (r *Report) addShared(topic string, own *write, planned []*write, needs []topicconfig.Need) {
 	configs := sharedConfigs(own.current, needs)
-	policy := own.file.Route.Sync.Configs
+	policy := own.file.Sync.Configs
 
 	var names, values []string
 	for i, need := range needs {

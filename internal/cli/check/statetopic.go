@@ -41,7 +41,7 @@ func (p *checker) checkState(ctx context.Context, source, target *clusterInfo) e
 		c.connect(ctx, &p.Report)
 	}
 	if p.checkStateTopic(ctx, c); c.reachable { // not for a failback, because FindCoordinator can create __consumer_offsets
-		p.checkGroupCoordinator(ctx, c, p.file.StateName())
+		p.checkGroupCoordinator(ctx, c, p.file.Coordination.StateName())
 	}
 	if p.file.Coordination.Kafka.Cluster == "" && source.reachable {
 		p.checkFailbackState(ctx, source)
@@ -60,7 +60,7 @@ func (p *checker) checkFailbackState(ctx context.Context, source *clusterInfo) {
 			obstacles = append(obstacles, strings.TrimSuffix(f.Reason, nothingMirrored))
 		}
 	}
-	at := result{OK, failbackKey, p.file.StateName(), "a failback can create or use the topic and the group on the source", ""}
+	at := result{OK, failbackKey, p.file.Coordination.StateName(), "a failback can create or use the topic and the group on the source", ""}
 	if len(obstacles) > 0 {
 		at.Reason = "not needed until `causeway failback`, which would fail now: " + strings.Join(obstacles, "; ")
 	}
@@ -74,7 +74,7 @@ func (p *checker) checkStateTopic(ctx context.Context, c *clusterInfo) {
 	if !c.reachable {
 		return
 	}
-	name := p.file.StateName()
+	name := p.file.Coordination.StateName()
 	denied := func(acl cluster.ACL) {
 		p.add(result{Error, stateTopicKey, name, c.Config.WithRole(c.role).Identity().Denial(acl) + nothingMirrored, "grant " + acl.String()})
 	}

@@ -61,7 +61,7 @@ func TestCheckExaminesTheClusterThatHoldsTheStateOfEachRoute(t *testing.T) {
 		require.NoError(t, c.CreateTopic(name, 1, map[string]string{"cleanup.policy": "delete"}))
 	}
 	check := func(name, stateCluster string) *Report {
-		f := parse(t, fmt.Sprintf(`
+		f := parseFile(t, fmt.Sprintf(`
 clusters: {a: {bootstrap: [%q]}, b: {bootstrap: [%q]}, c: {bootstrap: [%q]}}
 routes: [{name: ab, source: a, target: b, topics: {include: [orders]}}, {name: ba, source: b, target: a, topics: {include: [orders]}}]
 coordination: {backend: kafka, kafka: {cluster: %q}}`, l.source.ListenAddrs()[0], l.target.ListenAddrs()[0], third.ListenAddrs()[0], stateCluster))

@@ -16,7 +16,7 @@ import (
 // checkConfigSync warns about existing target topics whose configs the mirror's principal may not alter. Only a running
 // mirror knows which topics it created, and the ACL is not needed until a config changes, so this is not an error.
 func (p *checker) checkConfigSync(pairs []*topicPair) {
-	if !p.file.Route.Sync.Configs.Enabled {
+	if !p.file.Sync.Configs.Enabled {
 		return
 	}
 	for _, t := range pairs {
@@ -34,7 +34,7 @@ const aclSyncKey = "route.sync.acls.enabled (--sync-acls)"
 
 // checkACLSync checks that both clusters have an authorizer, and that the mirror's principal may use it.
 func (p *checker) checkACLSync(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
-	if !p.file.Route.Sync.ACLs.Enabled {
+	if !p.file.Sync.ACLs.Enabled {
 		return
 	}
 	_, sourceOK := p.listACLs(ctx, source, sourceACLKey)

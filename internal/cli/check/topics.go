@@ -72,7 +72,7 @@ func sides(pairs []*topicPair) (sources, targets []*topicInfo) {
 // checkTopics checks each selected source topic against its existing or future target topic.
 func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) {
 	const key = "route.topics.include (--topics)"
-	if len(p.file.Route.Topics.Include) == 0 { // an empty include list is allowed only for separate controllers and workers
+	if len(p.file.Topics.Include) == 0 { // an empty include list is allowed only for separate controllers and workers
 		p.add(result{Warning, key, "", "no topics are configured, so none were checked", "use --topics to check the topics that you plan to add"})
 		return
 	}
@@ -83,7 +83,7 @@ func (p *checker) checkTopics(ctx context.Context, source, target *clusterInfo) 
 	}
 	pairs := p.selected(ctx, source, listed.Topics)
 	if len(pairs) == 0 {
-		p.add(result{Warning, key, strings.Join(p.file.Route.Topics.Include, ","), "no existing topic would be mirrored", "create the topics or correct the patterns"})
+		p.add(result{Warning, key, strings.Join(p.file.Topics.Include, ","), "no existing topic would be mirrored", "create the topics or correct the patterns"})
 		return
 	}
 	if p.describePairs(ctx, source, target, pairs) {
@@ -120,7 +120,7 @@ func (p *checker) checkSelfCopy(ctx context.Context, source, target *clusterInfo
 	for _, t := range pairs {
 		if t.Source == t.Target {
 			p.add(result{
-				Error, "route.topics.rename (--rename)", p.file.Route.Topics.Rename,
+				Error, "route.topics.rename (--rename)", p.file.Topics.Rename,
 				"the source and target are the same cluster, so the topic would be mirrored onto itself", "use another target cluster, or rename the target topic",
 			}, t.Source)
 		}
@@ -131,7 +131,7 @@ func (p *checker) checkSelfCopy(ctx context.Context, source, target *clusterInfo
 // have written those records in an earlier run that used a different state directory.
 func (p *checker) checkNonEmptyTargets(ctx context.Context, target *clusterInfo, pairs []*topicPair) {
 	s := p.file
-	if _, err := os.Stat(s.Offsets.Dir); !p.file.OnDisk() || s.Route.Start == "latest" || s.Route.Start == "target" || !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(s.Offsets.Dir); !p.file.Coordination.OnDisk() || s.Start == "latest" || s.Start == "target" || !errors.Is(err, os.ErrNotExist) {
 		return
 	}
 	_, topics := sides(pairs)
@@ -164,16 +164,16 @@ func (p *checker) checkLoops(ctx context.Context, source, target *clusterInfo, p
 	cfg := loops.Config{
 		Route:     p.file.RouteName().String(),
 		Selection: new(worker.Selection(p.file)),
-		Drop:      p.file.Route.Loops == config.LoopsDrop,
+		Drop:      p.file.Loops == config.LoopsDrop,
 	}
 	watch := loops.NewWatch(cfg, source.Groups, target.Groups, hclog.NewNullLogger(), nil)
 	looping, err := watch.Preview(ctx, loops.Identity{Source: source.id, Target: target.id, Producer: -1}, topics)
 	if err != nil {
-		p.add(result{Warning, "route.loops", p.file.Route.Loops, cause(err), "grant the missing ACLs (see docs/reference/acls.md); without them, replication loops are not detected"})
+		p.add(result{Warning, "route.loops", p.file.Loops, cause(err), "grant the missing ACLs (see docs/reference/acls.md); without them, replication loops are not detected"})
 		return
 	}
 	for _, topic := range slices.Sorted(maps.Keys(looping)) {
-		p.add(result{Error, "route.loops", p.file.Route.Loops, looping[topic].Error(), "exclude the topic from one of the routes, or rename the target topic"}, topic)
+		p.add(result{Error, "route.loops", p.file.Loops, looping[topic].Error(), "exclude the topic from one of the routes, or rename the target topic"}, topic)
 	}
 }
 
@@ -190,12 +190,12 @@ func (p *checker) selected(ctx context.Context, source *clusterInfo, topics map[
 		t, err := p.handler.Topic(name)
 		if err != nil {
 			reasons[name] = err.Error()
-			p.add(result{Error, "route.topics.rename (--rename)", p.file.Route.Topics.Rename, err.Error(), "exclude the topic, or map it to another target name"}, name)
+			p.add(result{Error, "route.topics.rename (--rename)", p.file.Topics.Rename, err.Error(), "exclude the topic, or map it to another target name"}, name)
 			continue
 		}
 		pairs = append(pairs, &topicPair{Topic: t})
 	}
-	if config.SameCluster(p.file.Route.Source.Bootstrap, p.file.Route.Target.Bootstrap) {
+	if config.SameCluster(p.file.Source.Bootstrap, p.file.Target.Bootstrap) {
 		for _, t := range pairs {
 			reasons[t.Target] = "the source and target are the same cluster, and this topic is the copy of topic " + t.Source
 		}
@@ -346,7 +346,7 @@ func (p *checker) checkTargetACLs(f *topicInfo, topic string) {
 	if f.operations.Denies(kmsg.ACLOperationRead) && !p.file.AtLeastOnce() {
 		const reason = ": after a restart or a lost connection, the mirror cannot determine which records were written, and the partition halts"
 		p.add(result{Error, targetACLKey, "no Read", p.denial("target", onTopic("Read")) + reason, "grant Read on the topic; " + route.AtLeastOnceHint}, topic)
-	} else if f.operations.Denies(kmsg.ACLOperationRead) && len(p.file.Route.Sync.Groups.Include) > 0 {
+	} else if f.operations.Denies(kmsg.ACLOperationRead) && len(p.file.Sync.Groups.Include) > 0 {
 		const reason = ": the offsets of consumer groups cannot be committed"
 		p.add(result{Error, targetACLKey, "no Read", p.denial("target", onTopic("Read")) + reason, "grant Read on the topic"}, topic)
 	}
@@ -355,7 +355,7 @@ func (p *checker) checkTargetACLs(f *topicInfo, topic string) {
 // checkCreation checks that the target would create a missing topic. It does not create the topic.
 func (p *checker) checkCreation(ctx context.Context, target *clusterInfo, t *topicPair) {
 	const key = "route.topics.create (--create-topics)"
-	if !p.file.Route.Topics.Create {
+	if !p.file.Topics.Create {
 		p.add(result{Error, key, "false", "the topic does not exist on the target", "create the topic, or enable topic creation"}, t.Target)
 		return
 	}
@@ -379,7 +379,7 @@ func (p *checker) checkDefaults(target *clusterInfo, t *topicPair) {
 	key := "target default.replication.factor"
 	fix := "increase the default replication factor, set route.topics.replication_factor, or create the topic manually"
 	replicas, err := strconv.ParseInt(target.configs["default.replication.factor"], 10, 64)
-	if n := p.file.Route.Topics.ReplicationFactor; n > 0 {
+	if n := p.file.Topics.ReplicationFactor; n > 0 {
 		key = "route.topics.replication_factor"
 		fix = "increase it"
 		replicas = int64(n)
@@ -420,7 +420,7 @@ func (p *checker) checkGrowth(ctx context.Context, target *clusterInfo, t *topic
 	}
 	_, alignErr := p.handler.Align(t.Source, want, have)
 	at := result{Key: "target partitions", Value: strconv.Itoa(int(have))}
-	if !p.file.Route.Topics.AddsPartitions() {
+	if !p.file.Topics.AddsPartitions() {
 		if alignErr != nil {
 			at.Severity = Error
 			at.Reason = fmt.Sprintf("the source topic has %d partitions, and route.topics.create is false", want)
@@ -541,7 +541,7 @@ func (p *checker) checkSelection(ctx context.Context, source *clusterInfo, probl
 // checkTransactions warns about source partitions in which an open transaction prevents records from being mirrored.
 func (p *checker) checkTransactions(ctx context.Context, source *clusterInfo, pairs []*topicPair) {
 	const key = "source transactions"
-	if p.file.Route.Isolation != connector.ReadCommitted {
+	if p.file.Isolation != connector.ReadCommitted {
 		return
 	}
 	topics, _ := sides(pairs)
@@ -569,9 +569,9 @@ const (
 
 // denial describes a missing ACL with the same message that a running mirror would report.
 func (p *checker) denial(role string, acl cluster.ACL) string {
-	cfg := p.file.Route.Source
+	cfg := p.file.Source
 	if role == cluster.RoleTarget {
-		cfg = p.file.Route.Target
+		cfg = p.file.Target
 	}
 	return cfg.WithRole(role).Identity().Denial(acl)
 }

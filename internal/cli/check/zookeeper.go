@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
 )
 
 // checkZooKeeper reports whether at least one ZooKeeper server responds. A client needs only one reachable server.
@@ -54,7 +55,7 @@ const (
 // checkZooKeeperTrees checks that the ensembles are reachable, that the credentials work, and that no node has an open
 // ACL.
 func (p *checker) checkZooKeeperTrees(ctx context.Context) {
-	trees, err := p.file.ZooKeeperTrees()
+	trees, err := zookeeper.TreesOf(p.file)
 	if err != nil {
 		p.add(result{Error, "coordination.zookeeper", p.file.Coordination.ZooKeeper, err.Error(), "correct the setting"})
 		return

@@ -112,7 +112,7 @@ func Run(ctx context.Context, c Config, f *config.File, out Console) (err error)
 			err = c.playFailover(ctx, started, p.ListenURL(), out)
 		} else if c.Switch {
 			err = c.playSwitch(ctx, started, filepath.Join(dir, "gateway"), p.ListenURL(), out)
-		} else if r, found := p.Routes().Route(f.RouteName().Key()); found {
+		} else if r, found := p.Routes().Route(f.SectionRoute().RouteName().Key()); found {
 			err = c.playMirror(ctx, f, r.Mirror(), out)
 		}
 	}
@@ -182,7 +182,7 @@ func (c Config) generate(ctx context.Context, f *config.File, route api.Mirror, 
 
 // compare reads both clusters with an independent client and prints the result.
 func (c Config) compare(ctx context.Context, f *config.File, sent int64, out Console) error {
-	found, err := verify.Run(ctx, verify.Config{File: f, Timeout: 30 * time.Second, Sample: 1})
+	found, err := verify.Run(ctx, verify.Config{Route: f.SectionRoute(), Timeout: 30 * time.Second, Sample: 1})
 	if err != nil {
 		return fmt.Errorf("could not compare: %w", err)
 	}

@@ -30,7 +30,7 @@ func runWith(t *testing.T, clusters [2]*kfake.Cluster, topic string, cfg Config)
 	f := config.Default()
 	f.Route.Source.Bootstrap, f.Route.Target.Bootstrap = clusters[0].ListenAddrs(), clusters[1].ListenAddrs()
 	f.Route.Source.Name, f.Route.Target.Name, f.Route.Topics.Include = clusterNames[0], clusterNames[1], []string{topic}
-	cfg.File = &f
+	cfg.Route = f.SectionRoute()
 	cfg.Sample = 1
 	cfg.Timeout = max(cfg.Timeout, 20*time.Millisecond)
 	found, err := Run(t.Context(), cfg)

@@ -58,7 +58,7 @@ func run(t *testing.T, source, target *kfake.Cluster, topics, route string) (Res
 	f.Route.Source.Bootstrap, f.Route.Target.Bootstrap = source.ListenAddrs(), target.ListenAddrs()
 	f.Route.Topics.Include = config.SplitPatterns(topics)
 	f.Route.Source.Name = "a"
-	return Run(t.Context(), Config{File: &f, Timeout: 50 * time.Millisecond, Sample: 1})
+	return Run(t.Context(), Config{Route: f.SectionRoute(), Timeout: 50 * time.Millisecond, Sample: 1})
 }
 
 // mustRun is like run, but fails the test on an error.

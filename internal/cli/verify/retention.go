@@ -81,7 +81,7 @@ func (v *verification) checkRetention(ctx context.Context, source, target *side,
 			sourcesOf[t.Target] = append(sourcesOf[t.Target], name)
 		}
 	}
-	policy := v.File.Route.Sync.Configs
+	policy := v.Route.Sync.Configs
 	targets := slices.Sorted(maps.Keys(sourcesOf))
 	sourceConfigs, sourceErrs := source.explain.Admin.DescribeTopicConfigs(ctx, topicconfig.Keys(), names...)
 	targetConfigs, targetErrs := target.explain.Admin.DescribeTopicConfigs(ctx, topicconfig.Keys(), targets...)

@@ -66,7 +66,7 @@ func TestComparisonStartsAtATimeOrAtTheFirstCopy(t *testing.T) {
 			}
 			f := config.Default()
 			f.Route.Source.Bootstrap, f.Route.Target.Bootstrap, f.Route.Topics.Include = source.ListenAddrs(), target.ListenAddrs(), []string{"t"}
-			cfg := Config{File: &f, Timeout: 50 * time.Millisecond, Sample: 1, MirrorStart: c.since == 0}
+			cfg := Config{Route: f.SectionRoute(), Timeout: 50 * time.Millisecond, Sample: 1, MirrorStart: c.since == 0}
 			if c.since != 0 {
 				cfg.Since = second(c.since)
 			}

@@ -36,7 +36,7 @@ const (
 // Config describes one comparison of two clusters.
 type Config struct {
 	// File is the validated configuration of the mirror.
-	File    *config.File
+	Route   *config.Route
 	Timeout time.Duration // how long to wait for a record that is missing on the target
 	Sample  float64       // the fraction of each topic's partitions to compare, in (0, 1]
 	// Checkpoints loads the offsets at which the comparison starts. If it is nil, whole logs are compared.
@@ -162,8 +162,8 @@ func (v Result) compared() string {
 // Run compares the selected topics and stops at the first difference. An error means that the topics could not be
 // compared. The result's Warnings are set even after an error.
 func Run(ctx context.Context, cfg Config) (Result, error) {
-	r := &cfg.File.Route
-	topics, filterErr := cfg.File.Filter()
+	r := cfg.Route
+	topics, filterErr := cfg.Route.Filter()
 	h, handlerErr := handler.New(r.Topics.Config, r.Source.Name, r.Target.Name)
 	if err := errors.Join(filterErr, handlerErr); err != nil {
 		return Result{}, err
@@ -179,12 +179,12 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 }
 
 func (v *verification) run(ctx context.Context) (Result, error) {
-	source, err := openSide(ctx, "source", v.File.Route.Source, v.committed, v.Timeout)
+	source, err := openSide(ctx, "source", v.Route.Source, v.committed, v.Timeout)
 	if err != nil {
 		return Result{}, err
 	}
 	defer source.close()
-	target, err := openSide(ctx, "target", v.File.Route.Target, v.committed, v.Timeout)
+	target, err := openSide(ctx, "target", v.Route.Target, v.committed, v.Timeout)
 	if err != nil {
 		return Result{}, err
 	}
@@ -201,7 +201,7 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 		return found, err
 	}
 	for i := range pairs {
-		pairs[i].retention = expectedCleanup(configs[pairs[i].source.Topic], v.File.Route.Sync.Configs.Overrides, time.Now())
+		pairs[i].retention = expectedCleanup(configs[pairs[i].source.Topic], v.Route.Sync.Configs.Overrides, time.Now())
 		v.applyHistory(source, target, &pairs[i], &found)
 	}
 	if err = v.findStarts(ctx, source, target, pairs); err != nil {
@@ -231,7 +231,7 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 			"use --from earliest to compare all records", human.Plural(found.Partitions, "partition"))
 	}
 	found.Equal = found.Difference == "" && len(found.NotCompared) == 0 && len(found.AtRisk) == 0
-	found.IdenticalOffsets = found.Equal && v.File.Route.PreserveOffsets
+	found.IdenticalOffsets = found.Equal && v.Route.PreserveOffsets
 	return found, nil
 }
 
@@ -399,7 +399,7 @@ func (v *verification) pairs(t handler.Topic, n, m int32, sources, targets map[r
 			source:        s,
 			target:        d,
 			filter:        t.Records,
-			sameOffsets:   v.File.Route.PreserveOffsets,
+			sameOffsets:   v.Route.PreserveOffsets,
 			sourceFrom:    sources[s].start,
 			sourceEnd:     sources[s].end,
 			targetFrom:    targets[d].start,

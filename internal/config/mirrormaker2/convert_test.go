@@ -43,7 +43,7 @@ func keys(result Result, kind Kind) (found []string) {
 func filter(r route) (config.Filter, error) {
 	f := config.Default()
 	f.Route.Topics.Include, f.Route.Topics.Exclude = r.Topics.Include, r.Topics.Exclude
-	return f.Filter()
+	return f.SectionRoute().Filter()
 }
 
 func TestTypicalFile(t *testing.T) {

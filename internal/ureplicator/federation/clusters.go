@@ -12,6 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/javaprops"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
 )
 
 // The prefixes of the keys in uReplicator's clusters.properties. The name of a cluster follows each prefix.
@@ -86,7 +87,7 @@ func (c Clusters) lookUpServers(ctx context.Context, names []string, f *config.F
 		if c.Properties[keyServers+name] != "" || slices.Contains(c.Secure, name) || address == "" {
 			continue
 		}
-		security, err := f.Offsets.Resolve("offsets", address, f.Coordination)
+		security, err := zookeeper.ResolveSecurity(f.Offsets.ZooKeeperSecurity, "offsets", address, f.Coordination)
 		if err != nil {
 			return err
 		}
@@ -111,10 +112,10 @@ func (c Clusters) ZooKeepers(names []string) map[string]string {
 	return addresses
 }
 
-// RequireZooKeeper returns an error if f has no ZooKeeper for the offsets of a source cluster. A default would make the
+// RequireZooKeeper returns an error if the section has no ZooKeeper for the offsets of a source cluster. A default would make the
 // process miss uReplicator's offsets.
-func RequireZooKeeper(f *config.File, source string) error {
-	if f.Offsets.BySource[source] == "" {
+func RequireZooKeeper(section *config.Offsets, source string) error {
+	if section.BySource[source] == "" {
 		return config.InvalidValue(keyZooKeeper+source, "", "is required, because it holds the offsets of this source cluster")
 	}
 	return nil

@@ -16,6 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/rest"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
 )
 
 // requestTimeout limits one operation on ZooKeeper or Kafka, including the wait for a connection.
@@ -45,13 +46,13 @@ func offsetsGroup(p rest.Pipeline) string { return "ureplicator-" + routeName(p)
 
 // isPipeline reports whether the configuration of one route describes a pipeline. A route that was added with
 // `causeway routes add` is not a pipeline, and uReplicator's topic settings do not apply to it.
-func isPipeline(f *config.File) bool {
-	return f.Group() == offsetsGroup(rest.Pipeline{Source: f.Route.Source.Name, Target: f.Route.Target.Name})
+func isPipeline(f *config.Route) bool {
+	return f.Group() == offsetsGroup(rest.Pipeline{Source: f.Source.Name, Target: f.Target.Name})
 }
 
 // connect returns a session with the ZooKeeper of the Helix clusters. It does not wait for the connection.
 func connect(ctx context.Context, f *config.File, log hclog.Logger) (*helix.Session, error) {
-	security, err := f.Coordination.Resolve("coordination", f.Coordination.ZooKeeper, f.Coordination)
+	security, err := zookeeper.ResolveSecurity(f.Coordination.ZooKeeperSecurity, "coordination", f.Coordination.ZooKeeper, f.Coordination)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +96,7 @@ type Process interface {
 	// caller need not call Close.
 	Open(ctx context.Context, f *config.File, routes Routes, log hclog.Logger) error
 	// AdaptRoute completes the configuration of one route before the route is built.
-	AdaptRoute(f *config.File) error
+	AdaptRoute(f *config.Route) error
 	// Handler returns the API of uReplicator's manager, which serves the whole deployment. It is nil for a worker.
 	Handler() http.Handler
 	// Run does the background work. It returns at the latest when ctx ends.
@@ -126,12 +127,12 @@ func (w *Worker) Open(ctx context.Context, f *config.File, _ Routes, log hclog.L
 }
 
 // AdaptRoute implements Process.
-func (w *Worker) AdaptRoute(f *config.File) error {
-	f.Route.Target = w.Targets[f.Route.Target.Name]
+func (w *Worker) AdaptRoute(f *config.Route) error {
+	f.Target = w.Targets[f.Target.Name]
 	if isPipeline(f) {
-		f.Route.RouteSettings = w.Settings
+		f.RouteSettings = w.Settings
 	}
-	return RequireZooKeeper(f, f.Route.Source.Name)
+	return RequireZooKeeper(&f.Offsets, f.Source.Name)
 }
 
 // Handler implements Process.

@@ -19,6 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/rest"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
 )
 
 const (
@@ -83,9 +84,9 @@ func (m *Manager) Open(ctx context.Context, f *config.File, routes Routes, log h
 
 // AdaptRoute implements Process. As with uReplicator's other options, only the workers know the topic mapping of a
 // pipeline, and the configs of its target topics are not changed.
-func (*Manager) AdaptRoute(f *config.File) error {
+func (*Manager) AdaptRoute(f *config.Route) error {
 	if isPipeline(f) {
-		f.Route.Sync.Configs.Enabled = false
+		f.Sync.Configs.Enabled = false
 		f.Compat.MappingUnknown = true
 	}
 	return nil
@@ -152,7 +153,7 @@ func (m *Manager) checkPipeline(ctx context.Context, p rest.Pipeline) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	address := m.file.Offsets.BySource[p.Source]
-	security, err := m.file.Offsets.Resolve("offsets", address, m.file.Coordination)
+	security, err := zookeeper.ResolveSecurity(m.file.Offsets.ZooKeeperSecurity, "offsets", address, m.file.Coordination)
 	if err != nil {
 		return err
 	}

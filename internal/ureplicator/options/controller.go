@@ -11,13 +11,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/internal/app/controlplane"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/program"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/federation"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
 	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
 
@@ -144,7 +145,7 @@ func convertRouteController(v *values, f *config.File) error {
 	}
 	// ValidateController is too strict for these options, because an interval of 0 turns the measurement of lag off.
 	return errors.Join(f.ValidateCoordination(), f.ValidateOffsets(),
-		config.PrefixEach(f.ControllerConfig(nil).Validate(), "controller."))
+		config.PrefixEach(controlplane.ControllerConfig(f.SectionRoute(), nil).Validate(), "controller."))
 }
 
 // readCheckpoints reads the location of the committed offsets.
@@ -166,11 +167,11 @@ func readCheckpoints(v *values, f *config.File) {
 func readClusters(v *values, f *config.File) error {
 	security, err := readZooKeeperSecurity(v, "zookeeperSecurityConfig", f)
 	errs := []error{err}
-	read := func(role, brokers, zookeeper string, own config.ZooKeeperSecurity) cluster.Config {
-		address := v.text(zookeeper)
+	read := func(role, brokers, ensemble string, own config.ZooKeeperSecurity) cluster.Config {
+		address := v.text(ensemble)
 		c := cluster.Config{Name: clusterName(address, role), Bootstrap: v.list(brokers)}
 		if len(c.Bootstrap) == 0 && address != "" && err == nil {
-			resolved, resolveErr := own.Resolve(role, address, f.Coordination)
+			resolved, resolveErr := zookeeper.ResolveSecurity(own, role, address, f.Coordination)
 			c.Lookup = zkconn.BrokerLookup{Address: address, Security: resolved}
 			errs = append(errs, resolveErr)
 		}
@@ -194,8 +195,8 @@ func usesSource(v *values) bool {
 
 // clusterName derives a cluster's name from the last element of its ZooKeeper chroot. Without a chroot, it returns
 // fallback.
-func clusterName(zookeeper, fallback string) string {
-	_, chroot, _ := strings.Cut(strings.TrimSuffix(zookeeper, "/"), "/")
+func clusterName(address, fallback string) string {
+	_, chroot, _ := strings.Cut(strings.TrimSuffix(address, "/"), "/")
 	if name := chroot[strings.LastIndex(chroot, "/")+1:]; name != "" {
 		return name
 	}
@@ -243,11 +244,10 @@ func workerCapacity(v *values, source, target cluster.Config) float64 {
 }
 
 // readDiscovery reads the options that add topics and partitions automatically.
-func readDiscovery(v *values) (controller.Discovery, error) {
-	d := controller.Discovery{
-		Interval:   v.seconds("refreshTimeInSeconds"),
-		NeedTarget: true,
-		Expand:     v.boolean("enableAutoTopicExpansion"),
+func readDiscovery(v *values) (config.AutoWhitelist, error) {
+	d := config.AutoWhitelist{
+		Interval: v.seconds("refreshTimeInSeconds"),
+		Expand:   v.boolean("enableAutoTopicExpansion"),
 	}
 	d.First = min(d.Interval, v.seconds("initWaitTimeInSeconds"))
 	if !v.boolean("enableAutoWhitelist") {

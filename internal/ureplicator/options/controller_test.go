@@ -11,8 +11,10 @@ import (
 
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/lag"
+	"github.com/causeway-mirror/causeway/internal/app/controlplane"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/rest"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
 )
 
 // minimalArgs returns the required command-line options, followed by the given extra arguments.
@@ -25,17 +27,17 @@ func TestOldOptionsKeepTheirDefaults(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "zk:2181/helix", s.File.Coordination.ZooKeeper)
 	require.Equal(t, ":9000", s.File.Server.Listen)
-	c := s.File.ControllerConfig(nil)
+	c := controlplane.ControllerConfig(s.File.SectionRoute(), nil)
 	require.Equal(t, controller.Rebalance{Delay: 2 * time.Minute, MinInterval: 10 * time.Minute, Threshold: 1.2}, c.Rebalance)
 	require.Equal(t, lag.Config{Interval: 5 * time.Minute, MinRecords: 100_000, MinTime: 15 * time.Minute, Valid: 30 * time.Minute}, c.Lag)
 	require.Equal(t, lag.StuckConfig{After: 20 * time.Minute, MaxMoves: 3}, c.Stuck)
 	require.Equal(t, 10*time.Minute, c.Discovery.Interval)
 	require.Equal(t, 2*time.Minute, c.Discovery.First)
 	require.Nil(t, c.Discovery.SkipReason)
-	require.False(t, rest.ConfigOf(s.File).UseSource)
+	require.False(t, rest.ConfigOf(s.File.SectionRoute()).UseSource)
 	require.Equal(t, defaultBackupDir, c.Backup.Dir)
 	require.Equal(t, "env-mirrors", c.Backup.Name)
-	require.Empty(t, s.File.OffsetsZooKeeper(), "without a group nothing is measured")
+	require.Empty(t, s.File.SectionRoute().OffsetsZooKeeper(), "without a group nothing is measured")
 	require.False(t, s.File.Route.Source.Known())
 	require.Empty(t, s.Warnings)
 }
@@ -48,30 +50,30 @@ func TestLegacyOptionsKeepTheirMeaning(t *testing.T) {
 	))
 	require.NoError(t, err)
 	require.Equal(t, "c7", s.File.Controller.ID)
-	require.Equal(t, "sjc", s.File.RouteName().Source)
-	require.Equal(t, "dca", s.File.RouteName().Target)
-	require.Equal(t, "zk:2181/sjc", s.File.OffsetsZooKeeper())
-	require.Equal(t, 3, s.File.ControllerConfig(nil).Rebalance.MaxActive)
-	d := s.File.ControllerConfig(nil).Discovery
+	require.Equal(t, "sjc", s.File.SectionRoute().RouteName().Source)
+	require.Equal(t, "dca", s.File.SectionRoute().RouteName().Target)
+	require.Equal(t, "zk:2181/sjc", s.File.SectionRoute().OffsetsZooKeeper())
+	require.Equal(t, 3, controlplane.ControllerConfig(s.File.SectionRoute(), nil).Rebalance.MaxActive)
+	d := controlplane.ControllerConfig(s.File.SectionRoute(), nil).Discovery
 	require.Equal(t, time.Minute, d.First, "the initial delay does not exceed the discovery interval")
 	require.True(t, d.Expand)
 	require.True(t, d.NeedTarget)
 	require.Empty(t, d.SkipReason("orders"))
 	require.NotEmpty(t, d.SkipReason("tmp.orders"))
 	require.NotEmpty(t, d.SkipReason("__consumer_offsets"))
-	require.True(t, rest.ConfigOf(s.File).UseSource)
+	require.True(t, rest.ConfigOf(s.File.SectionRoute()).UseSource)
 	warnings := strings.Join(s.Warnings, "\n")
 	for _, text := range []string{"-backUpToGit", "-numOffsetThread", "-offsetRefreshIntervalInSec"} {
 		require.Contains(t, warnings, text)
 	}
-	require.Equal(t, 5*time.Minute, s.File.ControllerConfig(nil).Lag.Interval)
+	require.Equal(t, 5*time.Minute, controlplane.ControllerConfig(s.File.SectionRoute(), nil).Lag.Interval)
 }
 
 func TestWorkerCapacityDependsOnTheRegion(t *testing.T) {
 	capacity := func(source, target string) float64 {
 		s, err := Controller().Parse(minimalArgs("-srcKafkaZkPath", source, "-destKafkaZkPath", target, "-maxWorkloadPerWorkerByteWithinRegion", "300", "-maxWorkloadPerWorkerByteCrossRegion", "100"))
 		require.NoError(t, err)
-		return rest.ConfigOf(s.File).WorkerCapacity
+		return rest.ConfigOf(s.File.SectionRoute()).WorkerCapacity
 	}
 	require.InDelta(t, 300, capacity("zk:2181/sjc1", "zk:2181/sjc-agg"), 0)
 	require.InDelta(t, 100, capacity("zk:2181/sjc1", "zk:2181/dca1"), 0)
@@ -96,7 +98,7 @@ func TestOptionsOverrideThePropertiesFile(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, ":9002", s.File.Server.Listen)
 	require.Equal(t, "fromFile", s.File.Coordination.Cluster)
-	require.Equal(t, 7*time.Second, s.File.ControllerConfig(nil).Rebalance.Delay)
+	require.Equal(t, 7*time.Second, controlplane.ControllerConfig(s.File.SectionRoute(), nil).Rebalance.Delay)
 }
 
 func TestTheExamplesNeedNoOtherOption(t *testing.T) {
@@ -104,12 +106,12 @@ func TestTheExamplesNeedNoOtherOption(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, ":9000", s.File.Server.Listen)
 	require.Equal(t, exampleCluster, s.File.Coordination.Cluster)
-	require.Nil(t, s.File.ControllerConfig(nil).Discovery.SkipReason)
+	require.Nil(t, controlplane.ControllerConfig(s.File.SectionRoute(), nil).Discovery.SkipReason)
 	s, err = Controller().Parse([]string{"-example2", "-port", "9009"})
 	require.NoError(t, err)
 	require.Equal(t, ":9009", s.File.Server.Listen)
-	require.NotNil(t, s.File.ControllerConfig(nil).Discovery.SkipReason)
-	require.Equal(t, 10*time.Second, s.File.ControllerConfig(nil).Discovery.First)
+	require.NotNil(t, controlplane.ControllerConfig(s.File.SectionRoute(), nil).Discovery.SkipReason)
+	require.Equal(t, 10*time.Second, controlplane.ControllerConfig(s.File.SectionRoute(), nil).Discovery.First)
 	require.Equal(t, "localhost:2181/cluster1", s.File.Route.Source.Lookup.String())
 }
 
@@ -117,7 +119,7 @@ func TestBootstrapServersReplaceTheZooKeeperAddress(t *testing.T) {
 	s, err := Controller().Parse(minimalArgs("-srcBootstrapServers", "a:9092, b:9092", "-enableSrcKafkaValidation", "true", "-groupId", "g", "-consumerCommitZkPath", "zk:2181"))
 	require.NoError(t, err)
 	require.Equal(t, []string{"a:9092", "b:9092"}, s.File.Route.Source.Bootstrap)
-	require.Equal(t, "zk:2181", s.File.OffsetsZooKeeper())
+	require.Equal(t, "zk:2181", s.File.SectionRoute().OffsetsZooKeeper())
 	require.Empty(t, s.Warnings)
 
 	s, err = Controller().Parse(minimalArgs("-srcBootstrapServers", "a:9092", "-groupId", "g"))
@@ -133,7 +135,7 @@ func TestControllerOptionsCanSecureZooKeeper(t *testing.T) {
 	s, err := Controller().Parse(minimalArgs("-zookeeperSecurityConfig", file, "-groupId", "g", "-consumerCommitZkPath", "zk:2181/offsets",
 		"-srcKafkaZkPath", "a:2181/kafka", "-destKafkaZkPath", "b:2181/kafka"))
 	require.NoError(t, err)
-	trees, err := s.File.ZooKeeperTrees()
+	trees, err := zookeeper.TreesOf(s.File.SectionRoute())
 	require.NoError(t, err)
 	require.Equal(t, zkconn.NewDigest("helix", "a"), trees.Coordination.Security.Digest)
 	require.Equal(t, zkconn.NewDigest("helix", "a"), trees.Offsets.Security.Digest)

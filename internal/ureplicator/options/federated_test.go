@@ -25,7 +25,7 @@ secure.kafka.cluster.servers.b=b:9093
 		"-secure_clusters_set", "b", "-secure_config", f.write("secure.properties", "security.protocol=SSL\n"))
 	require.NoError(t, err)
 	require.Empty(t, s.File.RouteSpecs())
-	fileOf := func(spec route.Spec) (*config.File, error) {
+	fileOf := func(spec route.Spec) (*config.Route, error) {
 		one, err := s.File.ForRoute(&spec)
 		require.NoError(t, err)
 		return one, s.Federation.AdaptRoute(one)
@@ -36,10 +36,10 @@ secure.kafka.cluster.servers.b=b:9093
 	require.Equal(t, "zk-a:2181/kafka", ab.OffsetsZooKeeper())
 	require.Equal(t, "ureplicator-a-b", ab.Group())
 	require.Equal(t, "causeway-prod-a-b", ab.Coordination.Cluster)
-	source, target := ab.Route.Source, ab.Route.Target
+	source, target := ab.Source, ab.Target
 	require.Equal(t, []any{[]string{"a:9092"}, "reader", false}, []any{source.Bootstrap, source.ClientID, source.TLS.On()})
 	require.Equal(t, []any{[]string{"b:9093"}, "writer", true}, []any{target.Bootstrap, target.ClientID, target.TLS.On()})
-	require.Equal(t, []string{"latest", "read_uncommitted", mapping}, []string{ab.Route.Start, ab.Route.Isolation, ab.Route.Topics.MappingFile})
+	require.Equal(t, []string{"latest", "read_uncommitted", mapping}, []string{ab.Start, ab.Isolation, ab.Topics.MappingFile})
 
 	native, err := fileOf(route.Spec{Name: "native", Source: "a", Target: "b", Topics: []string{"x"}, Rename: "a.{topic}"})
 	require.NoError(t, err)

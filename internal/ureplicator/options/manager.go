@@ -89,7 +89,7 @@ func convertManager(v *values, f *config.File, portOption, deploymentOption stri
 	f.Coordination.Cluster = string(cfg.Deployment.Cluster())
 	f.Offsets.BySource = cfg.Clusters.ZooKeepers(slices.Concat(cfg.API.Sources, cfg.API.Targets))
 	for _, source := range cfg.API.Sources {
-		errs = append(errs, federation.RequireZooKeeper(f, source))
+		errs = append(errs, federation.RequireZooKeeper(&f.Offsets, source))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, err

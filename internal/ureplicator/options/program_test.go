@@ -42,6 +42,6 @@ func TestClustersWithTheSameChrootStayApart(t *testing.T) {
 	require.NoError(t, err)
 	one, err := r.File.ForRoute(&r.File.RouteSpecs()[0])
 	require.NoError(t, err)
-	require.Equal(t, "a:2181/kafka", one.Route.Source.Lookup.String())
-	require.Equal(t, "b:2181/kafka", one.Route.Target.Lookup.String())
+	require.Equal(t, "a:2181/kafka", one.Source.Lookup.String())
+	require.Equal(t, "b:2181/kafka", one.Target.Lookup.String())
 }

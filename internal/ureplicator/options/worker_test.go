@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
+	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
 )
 
 // files are the properties files of a uReplicator worker in a temporary directory.
@@ -66,8 +67,8 @@ fetch.message.max.bytes=1048576
 	require.Equal(t, "mirrors", s.File.Coordination.Cluster)
 	require.Equal(t, []string{"src1:9092", "src2:9092"}, s.File.Route.Source.Bootstrap)
 	require.Equal(t, []string{"dst1:9092"}, s.File.Route.Target.Bootstrap)
-	require.Equal(t, "zk9:2181/commit", s.File.OffsetsZooKeeper(), "the commit ZooKeeper wins")
-	require.Equal(t, "mirror-group", s.File.Group())
+	require.Equal(t, "zk9:2181/commit", s.File.SectionRoute().OffsetsZooKeeper(), "the commit ZooKeeper wins")
+	require.Equal(t, "mirror-group", s.File.SectionRoute().Group())
 	require.Equal(t, "earliest", s.File.Route.Start)
 	require.Equal(t, []int{5, 3}, []int{s.File.Worker.Fetchers, s.File.Worker.Streams})
 	require.Equal(t, 5*time.Second, s.File.Worker.CommitInterval.Duration())
@@ -89,7 +90,7 @@ func TestLegacyDefaultsApply(t *testing.T) {
 	require.NoError(t, err)
 	require.Regexp(t, `^uReplicator-\d{13}$`, s.File.Worker.ID)
 	require.Equal(t, "testMirrorMaker", s.File.Coordination.Cluster)
-	require.Equal(t, "ureplicator", s.File.Group())
+	require.Equal(t, "ureplicator", s.File.SectionRoute().Group())
 	require.Equal(t, "latest", s.File.Route.Start)
 	require.Equal(t, "read_uncommitted", s.File.Route.Isolation)
 	require.Equal(t, []int{3, 2}, []int{s.File.Worker.Fetchers, s.File.Worker.Streams})
@@ -120,7 +121,7 @@ func TestWorkerOptionsCanSecureZooKeeper(t *testing.T) {
 	file := f.write("zookeeper.yaml", "coordination: {auth: {username: helix, password: a}}\noffsets: {auth: {username: offsets, password: b}}\n")
 	s, err := f.read("-zookeeper_security_config", file)
 	require.NoError(t, err)
-	trees, err := s.File.ZooKeeperTrees()
+	trees, err := zookeeper.TreesOf(s.File.SectionRoute())
 	require.NoError(t, err)
 	require.Equal(t, zkconn.NewDigest("helix", "a"), trees.Coordination.Security.Digest)
 	require.Equal(t, zkconn.NewDigest("offsets", "b"), trees.Offsets.Security.Digest)

@@ -29,14 +29,14 @@ const (
 const minLagAge = 30 * time.Second
 
 // ConfigOf returns the settings for the configuration of one route.
-func ConfigOf(f *config.File) Config {
-	cfg := Config{Cluster: f.ClusterName(), WorkerCapacity: workerCapacity, DedicatedRatio: dedicatedRatio, UseSource: true}
+func ConfigOf(f *config.Route) Config {
+	cfg := Config{Cluster: f.Coordination.ClusterName(), WorkerCapacity: workerCapacity, DedicatedRatio: dedicatedRatio, UseSource: true}
 	if t := f.Compat.Tuning; t != nil {
 		cfg.WorkerCapacity = t.WorkerCapacity
 		cfg.DedicatedRatio = t.DedicatedRatio
 		cfg.UseSource = t.UseSource
 	}
-	if interval := f.Controller.LagInterval.Duration(); interval > 0 && !f.Compat.NoCheckpoints && f.Route.Source.Known() {
+	if interval := f.Controller.LagInterval.Duration(); interval > 0 && !f.Compat.NoCheckpoints && f.Source.Known() {
 		cfg.MaxLagAge = max(2*interval, minLagAge)
 	}
 	return cfg

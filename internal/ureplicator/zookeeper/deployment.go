@@ -55,12 +55,12 @@ type Deployment struct {
 
 // NewDeployment returns the deployment that f describes. It does no network I/O. The caller must call Close.
 func NewDeployment(f *config.File, p Process, log hclog.Logger) (*Deployment, error) {
-	trees, err := f.ZooKeeperTrees()
+	trees, err := TreesOf(f.SectionRoute())
 	if err != nil {
 		return nil, err
 	}
 	d := &Deployment{main: helix.Cluster(f.Coordination.Cluster), process: p, log: log}
-	cfg := helixConfig(f, trees)
+	cfg := helixConfig(&f.Coordination, trees)
 	if p.Controller {
 		d.Election = NewElection()
 	}
@@ -80,12 +80,12 @@ func NewDeployment(f *config.File, p Process, log hclog.Logger) (*Deployment, er
 	return d, nil
 }
 
-func helixConfig(f *config.File, trees config.ZooKeeperTrees) helix.Config {
+func helixConfig(section *config.Coordination, trees Trees) helix.Config {
 	return helix.Config{
-		ZooKeeper:      f.Coordination.ZooKeeper,
-		Cluster:        helix.Cluster(f.Coordination.Cluster),
+		ZooKeeper:      section.ZooKeeper,
+		Cluster:        helix.Cluster(section.Cluster),
 		Security:       trees.Coordination.Security,
-		SessionTimeout: f.Coordination.SessionTimeout.Duration(),
+		SessionTimeout: section.SessionTimeout.Duration(),
 	}
 }
 
@@ -131,13 +131,13 @@ type Route struct {
 	Alone  *Coordinator
 	Shared ownership.Store
 
-	trees config.ZooKeeperTrees
+	trees Trees
 	log   hclog.Logger
 }
 
 // Route connects to the route that f describes. It succeeds even if ZooKeeper is down. The caller must call Close.
-func (d *Deployment) Route(ctx context.Context, f *config.File, reg prometheus.Registerer, log hclog.Logger) (*Route, error) {
-	trees, err := f.ZooKeeperTrees()
+func (d *Deployment) Route(ctx context.Context, f *config.Route, reg prometheus.Registerer, log hclog.Logger) (*Route, error) {
+	trees, err := TreesOf(f)
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +152,7 @@ func (d *Deployment) Route(ctx context.Context, f *config.File, reg prometheus.R
 		},
 	}
 	if d.process.Controller {
-		if r.Alone, err = d.newCoordinator(helixConfig(f, trees), reg, log); err != nil {
+		if r.Alone, err = d.newCoordinator(helixConfig(&f.Coordination, trees), reg, log); err != nil {
 			return nil, err
 		}
 		r.Coordinator = d.Follow(r.Alone)
@@ -162,7 +162,7 @@ func (d *Deployment) Route(ctx context.Context, f *config.File, reg prometheus.R
 		common.session = r.Alone.withSession
 	} else {
 		cfg := helix.DefaultParticipantConfig()
-		cfg.Config, cfg.Instance = helixConfig(f, trees), d.process.ID
+		cfg.Config, cfg.Instance = helixConfig(&f.Coordination, trees), d.process.ID
 		if err = cfg.Validate(); err != nil {
 			return nil, config.PrefixEach(err, "coordination: ")
 		}
@@ -180,7 +180,7 @@ func (d *Deployment) Route(ctx context.Context, f *config.File, reg prometheus.R
 	return r, nil
 }
 
-func openOffsets(ctx context.Context, f *config.File, trees config.ZooKeeperTrees, group string, log hclog.Logger) (*zkoffsets.Store, error) {
+func openOffsets(ctx context.Context, f *config.Route, trees Trees, group string, log hclog.Logger) (*zkoffsets.Store, error) {
 	cfg := zkoffsets.DefaultConfig()
 	cfg.Address = trees.Offsets.Address
 	cfg.Group = group
@@ -208,7 +208,7 @@ func (r *Route) Close() error {
 // Secure applies the configured ACL to the znodes that hold the coordination data and the offsets of all routes, and
 // calls secured for each tree. It fails if the ACL cannot be applied to one of those trees.
 func Secure(ctx context.Context, f *config.File, oldPassword string, secured func(zkconn.Tree, zkconn.Report)) error {
-	trees, err := f.ZooKeeperTrees()
+	trees, err := TreesOf(f.SectionRoute())
 	if err != nil {
 		return err
 	}
@@ -232,7 +232,7 @@ func Secure(ctx context.Context, f *config.File, oldPassword string, secured fun
 	specs := f.RouteSpecs()
 	secure(trees.Coordination)
 	if len(errs) == 0 {
-		catalog := NewCatalog(helixConfig(f, trees), hclog.NewNullLogger())
+		catalog := NewCatalog(helixConfig(&f.Coordination, trees), hclog.NewNullLogger())
 		defer catalog.Close()
 		readCtx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
@@ -243,7 +243,7 @@ func Secure(ctx context.Context, f *config.File, oldPassword string, secured fun
 	for i := range specs {
 		one, err := f.ForRoute(&specs[i])
 		if err == nil {
-			trees, err = one.ZooKeeperTrees()
+			trees, err = TreesOf(one)
 		}
 		if err != nil {
 			errs = append(errs, config.PrefixEach(err, "route "+specs[i].Name+": "))

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -77,7 +76,7 @@ func (f *File) expand() expansion {
 	}
 	e.clusters[source.Name], e.clusters[target.Name] = source, target
 	e.routes = slices.Concat([]NamedRoute{{
-		Name:          f.RouteName().Key(),
+		Name:          route.DefaultName,
 		Source:        source.Name,
 		Target:        target.Name,
 		RouteSettings: f.Route.RouteSettings,
@@ -100,6 +99,15 @@ func (f *File) expand() expansion {
 
 // NamedClusters returns all clusters by name, including the two clusters of the section `route`.
 func (f *File) NamedClusters() map[string]cluster.Config { return f.expand().clusters }
+
+// StateClusterOf returns the cluster that holds the state of the routes into a target, which is the name of a cluster.
+func (f *File) StateClusterOf(target string) cluster.Config {
+	e := f.expand()
+	if f.Coordination.Kafka.Cluster == "" {
+		return e.clusters[target].WithRole(cluster.RoleTarget)
+	}
+	return e.state.WithRole(e.stateRole)
+}
 
 func (f *File) findRoute(name string) (NamedRoute, bool) {
 	all := f.expand().routes
@@ -140,15 +148,14 @@ func (f *File) RouteSpecs() []route.Spec {
 	return specs
 }
 
-// ForRoute returns the configuration of one route, in which the section `route` describes that route and the state has
-// the route's own location. If the file defines a route with the name of spec, the other fields of spec are ignored.
-// Otherwise spec is validated, and the errors are *ValueError values. The result shares its maps and slices with f.
+// ForRoute resolves one direction of a route. If the file defines a route with the name of spec, the other fields of
+// spec are ignored. Otherwise spec is validated. The result shares its maps and slices with f.
 //
 // If the file does not allow spec, the error wraps route.ErrNotAllowed. The result then still locates the route's state,
 // unless spec.FoundOn is set.
-func (f *File) ForRoute(spec *route.Spec) (*File, error) {
+func (f *File) ForRoute(spec *route.Spec) (*Route, error) {
 	if r, found := f.findRoute(spec.Name); found {
-		return f.only(&r)
+		return f.resolve(&r)
 	}
 	r, err := f.routeOf(spec)
 	if route.IsReverse(spec.Name) && spec.FoundOn == "" {
@@ -157,14 +164,14 @@ func (f *File) ForRoute(spec *route.Spec) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	one, err := f.only(&r)
+	one, err := f.resolve(&r)
 	if err != nil {
 		return nil, err
 	}
-	if err = one.validateOneRoute(); err != nil {
+	if err = one.Validate(); err != nil {
 		return one, renameKeys(err, "")
 	}
-	return one, f.restrict(one, spec)
+	return one, f.Authority().restrict(one, spec)
 }
 
 // routeOf converts the definition of a run-time route.
@@ -208,7 +215,7 @@ func (f *File) routeOf(spec *route.Spec) (NamedRoute, error) {
 }
 
 // reverseOf returns the reverse direction of a route. It has the settings of the route, so that a round trip changes
-// nothing. The patterns and the mapping still name the topics of the route's source (see File.Filter). The replication
+// nothing. The patterns and the mapping still name the topics of the route's source (see Route.Filter). The replication
 // factor and the config overrides are settings for the route's target, so they do not apply to the route's source.
 func (f *File) reverseOf(spec *route.Spec) (r NamedRoute, err error) {
 	forward := *spec
@@ -232,13 +239,32 @@ func (f *File) reverseOf(spec *route.Spec) (r NamedRoute, err error) {
 	return NamedRoute{Name: spec.Name, Source: spec.Source, Target: spec.Target, RouteSettings: s}, nil
 }
 
-// only returns a copy of f that has r as its only route.
-func (f *File) only(r *NamedRoute) (*File, error) {
-	one := *f
-	one.Clusters, one.Routes, one.state = nil, nil, new(f.StateClusterOf(r.Target))
-	if r.shorthand { // its clusters are not looked up by name, because they may have the same name
-		return &one, nil
+// SectionRoute returns the route that the section `route` describes, without validating it. Use ForRoute if the file
+// may have named routes. The result shares its maps and slices with f.
+func (f *File) SectionRoute() *Route { return f.newRoute(&f.Route) }
+
+// newRoute combines the clusters and settings of a route with the sections that all routes share.
+func (f *File) newRoute(section *RouteSection) *Route {
+	return &Route{
+		RouteSection:  *section,
+		RuntimeRoutes: f.RuntimeRoutes,
+		Worker:        f.Worker,
+		Coordination:  f.Coordination,
+		Offsets:       f.Offsets,
+		Controller:    f.Controller,
+		Server:        f.Server,
+		Log:           f.Log,
+		Compat:        f.Compat,
+		stateCluster:  f.StateClusterOf(section.Target.Name),
 	}
+}
+
+// resolve looks up the clusters of a route, and gives its state a location. It validates only the route's identity.
+func (f *File) resolve(r *NamedRoute) (*Route, error) {
+	if r.shorthand { // its clusters are not looked up by name, because they may have the same name
+		return f.SectionRoute(), nil
+	}
+
 	clusters := f.NamedClusters()
 	var errs []error
 	if !validName.MatchString(route.NameOf(r.Name)) {
@@ -253,21 +279,18 @@ func (f *File) only(r *NamedRoute) (*File, error) {
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	one.Route = Route{ID: f.Route.ID, Source: clusters[r.Source], Target: clusters[r.Target], RouteSettings: r.RouteSettings}
+
+	one := f.newRoute(&RouteSection{
+		ID:            f.Route.ID,
+		Source:        clusters[r.Source],
+		Target:        clusters[r.Target],
+		RouteSettings: r.RouteSettings,
+	})
 	if r.Name != route.DefaultName {
 		one.separateState(r.Name)
 	}
 	one.Offsets.Group = cmp.Or(r.OffsetsGroup, one.Offsets.Group)
-	return &one, nil
-}
-
-// separateState gives a named route its own directories, Helix cluster and offsets group. These names are part of the
-// stored format.
-func (f *File) separateState(name string) {
-	f.routeName = name
-	f.Coordination.Cluster = RouteCluster(f.Coordination.Cluster, name)
-	f.Offsets.Group = f.Group() + "-" + name
-	f.Worker.Spill.Dir, f.Controller.Backup.Dir = routeDir(f.Worker.Spill.Dir, name), routeDir(f.Controller.Backup.Dir, name)
+	return one, nil
 }
 
 // RouteCluster returns the Helix cluster of a route. main is coordination.cluster.
@@ -276,14 +299,6 @@ func RouteCluster(main, name string) string {
 		return main
 	}
 	return main + "-" + name
-}
-
-// routeDir returns the subdirectory of a named route. The default route, whose name is empty, uses dir itself.
-func routeDir(dir, name string) string {
-	if dir == "" || name == "" {
-		return dir
-	}
-	return filepath.Join(dir, "routes", name)
 }
 
 // checkCluster returns an error unless name is one of the clusters.
@@ -302,10 +317,10 @@ func unknownCluster(key, name string, clusters map[string]cluster.Config) error 
 
 // EachRoute calls validate with the configuration of each route of the file. The errors name the keys as the user wrote
 // them. It skips the routes whose name or clusters are invalid, which ValidateRoute reports.
-func (f *File) EachRoute(validate func(*File) error) error {
+func (f *File) EachRoute(validate func(*Route) error) error {
 	var errs []error
 	for _, r := range f.expand().routes {
-		if one, err := f.only(&r); err == nil {
+		if one, err := f.resolve(&r); err == nil {
 			errs = append(errs, r.asWritten(validate(one)))
 		}
 	}
@@ -323,109 +338,4 @@ func (r *NamedRoute) asWritten(err error) error {
 // renameKeys replaces the prefix "route." in each joined error, and removes the flag names.
 func renameKeys(err error, prefix string) error {
 	return mapErrors(StripFlagNames(err), func(e error) error { return &rewordedError{prefix + strings.TrimPrefix(e.Error(), "route."), e} })
-}
-
-// ValidateRoute validates the clusters, and the topics and policies of every route.
-func (f *File) ValidateRoute() error {
-	routes := f.expand().routes
-	specs := f.RouteSpecs()
-	errs := []error{f.validateClusters(len(routes) > len(f.Routes)), f.validateAllow()}
-	for i := range routes {
-		one, err := f.only(&routes[i])
-		if err == nil {
-			err = errors.Join(f.CheckOverlap(&specs[i], specs[:i]), one.validateOneRoute())
-		}
-		errs = append(errs, routes[i].asWritten(err))
-	}
-	return errors.Join(errs...)
-}
-
-// validateClusters validates the section `clusters`, and the clusters of the section `route` if that defines a route.
-// Otherwise no key of the section `route` may be set.
-func (f *File) validateClusters(shorthand bool) error {
-	var errs []error
-	if shorthand {
-		errs = append(errs, PrefixEach(f.Route.Source.Validate(), "route.source (--source): "),
-			PrefixEach(f.Route.Target.Validate(), "route.target (--target): "))
-	} else {
-		for _, key := range changedKeys(keysOf("route.", new(Default().Route)), keysOf("route.", &f.Route)) {
-			errs = append(errs, fmt.Errorf("%s: has no effect without route.source and route.target; "+
-				"remove the key or its flag, and set it in each entry of routes", key.Name))
-		}
-	}
-	for _, name := range sortedKeys(f.Clusters) {
-		key := "clusters." + name
-		c := f.Clusters[name]
-		switch {
-		case !validName.MatchString(name):
-			errs = append(errs, InvalidValue("clusters", name, nameRule))
-		case c.Name != "" && c.Name != name:
-			errs = append(errs, InvalidValue(key+".name", c.Name, "must be omitted, because the key is the name of the cluster"))
-		case shorthand && (name == f.Route.Source.Name || name == f.Route.Target.Name):
-			errs = append(errs, InvalidValue("clusters", name, "is already the name of route.source or route.target"))
-		default:
-			c.Name = name
-			errs = append(errs, PrefixEach(c.Validate(), key+": "))
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// CheckOverlap returns a *ValueError if a route has the name or the checkpoints of another route, or if the patterns show
-// that both routes would copy a topic to the same target topic. It cannot detect every overlap of two patterns.
-func (f *File) CheckOverlap(spec *route.Spec, others []route.Spec) error {
-	own, err := f.ForRoute(spec)
-	if err != nil {
-		return err
-	}
-	for i := range others {
-		name := others[i].Name
-		if strings.EqualFold(name, spec.Name) { // some file systems ignore case
-			return InvalidValue("name", spec.Name, "is already the name of another route")
-		}
-		other, _ := f.ForRoute(&others[i]) // a route that is not allowed counts too, because a reload may allow it again
-		if other == nil {
-			continue
-		}
-		if f.Offsets.Store == StoreZooKeeper && own.Group() == other.Group() && own.OffsetsZooKeeper() == other.OffsetsZooKeeper() {
-			return InvalidValue("offsets_group", own.Group(), "already holds the checkpoints of route "+name)
-		}
-		if topic := cmp.Or(own.commonTopic(other), other.commonTopic(own)); topic != "" {
-			return InvalidValue("topics", topic, "is also copied to the same target topic by route "+name+
-				", so every record would be stored twice; exclude it from one route, or use another rename")
-		}
-	}
-	return nil
-}
-
-// SameClusters reports whether the bootstrap servers show that two routes have the same source and the same target.
-func (f *File) SameClusters(other *File) bool {
-	a := &f.Route
-	b := &other.Route
-	return SameCluster(a.Source.Bootstrap, b.Source.Bootstrap) && SameCluster(a.Target.Bootstrap, b.Target.Bootstrap)
-}
-
-// commonTopic returns an include pattern of f that other also copies to the same target topic, or "".
-func (f *File) commonTopic(other *File) string {
-	a := &f.Route
-	b := &other.Route
-	if !f.SameClusters(other) || a.Topics.Reversed || b.Topics.Reversed { // a failback checks the owner of each topic
-		return ""
-	}
-	own, _ := f.Filter() // invalid patterns are reported elsewhere
-	theirs, _ := other.Filter()
-	for _, text := range a.Topics.Include {
-		samePattern := slices.Contains(b.Topics.Include, text) && slices.Equal(a.Topics.Exclude, b.Topics.Exclude)
-		selectedByBoth := plainName.MatchString(text) && len(b.Topics.Include) > 0 && own.SkipReason(text, false) == "" && theirs.SkipReason(text, false) == ""
-		sameTarget := f.targetName(text) == other.targetName(text) && a.Topics.MappingFile == b.Topics.MappingFile
-		if sameTarget && (samePattern || selectedByBoth) {
-			return text
-		}
-	}
-	return ""
-}
-
-// targetName returns the target topic of a source topic, without regard to the mapping file.
-func (f *File) targetName(topic string) string {
-	return cmp.Or(f.Route.Topics.Mapping[topic], strings.ReplaceAll(f.RenamePattern(), "{topic}", topic))
 }

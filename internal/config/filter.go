@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/yamlconf"
 )
@@ -36,26 +37,26 @@ type pattern struct {
 var plainName = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
 
 // Filter compiles the topic patterns.
-func (f *File) Filter() (Filter, error) {
-	include, includeErr := compilePatterns("route.topics.include", "topics", f.Route.Topics.Include)
-	exclude, excludeErr := compilePatterns("route.topics.exclude", "topics", f.Route.Topics.Exclude)
+func (r *Route) Filter() (Filter, error) {
+	include, includeErr := compilePatterns("route.topics.include", "topics", r.Topics.Include)
+	exclude, excludeErr := compilePatterns("route.topics.exclude", "topics", r.Topics.Exclude)
 	filter := Filter{
 		include:      include,
 		exclude:      exclude,
-		lists:        f.topicLists(),
-		unrestricted: f.Compat.Unrestricted,
-		stored:       f.stored,
-		selectedOnly: len(include) > 0 && (f.Server.ReadOnly || f.NeedsPromotion()),
+		lists:        topicLists(r),
+		unrestricted: r.Compat.Unrestricted,
+		stored:       r.restricted,
+		selectedOnly: len(include) > 0 && (r.Server.ReadOnly || r.NeedsPromotion()),
 	}
-	if f.Route.Topics.Reversed && f.UniformRenamePattern() != "{topic}" {
+	if r.Topics.Reversed && r.UniformRenamePattern() != "{topic}" {
 		filter.lists = selection.Lists{}
 		filter.original = func(string) string { return "" }
-		if h, _ := f.Handler(); h != nil { // only a controller may lack the mapping file, and it cannot fail back then
+		if h, _ := r.Handler(); h != nil { // only a controller may lack the mapping file, and it cannot fail back then
 			filter.original = h.TargetName
 		}
 	}
-	for i := range f.granted {
-		filter.permits = append(filter.permits, compilePermit(&f.granted[i], f.Route.Topics.Mapping))
+	for i := range r.granted {
+		filter.permits = append(filter.permits, compilePermit(&r.granted[i], r.Topics.Mapping))
 	}
 	return filter, errors.Join(includeErr, excludeErr)
 }
@@ -100,24 +101,6 @@ func compilePattern(text string) (pattern, error) {
 // IncludeKey is how messages refer to the setting that selects the topics to mirror.
 const IncludeKey = "route.topics.include (--topics)"
 
-// topicLists returns all settings of the configuration file that refer to source topics.
-func (f *File) topicLists() selection.Lists {
-	t := &f.Route.Topics
-	overrides := slices.Sorted(maps.Keys(t.Overrides))
-	if f.stored { // they belong to the routes of the file, so this route need not select their topics
-		overrides = nil
-	}
-	return selection.Lists{
-		Include: selection.Entries(IncludeKey, t.Include...),
-		Exclude: selection.Entries("route.topics.exclude (--exclude)", t.Exclude...),
-		Settings: slices.Concat(
-			selection.Entries("route.topics.overrides", overrides...),
-			selection.Entries("route.topics.mapping", slices.Sorted(maps.Keys(t.Mapping))...),
-			selection.Entries("route.topics.mapping_file", t.MappingFileTopics()...),
-		),
-	}
-}
-
 // Lists returns the topic lists that were in the configuration file when this filter was compiled.
 func (f Filter) Lists() selection.Lists { return f.lists }
 
@@ -141,6 +124,54 @@ func (f Filter) SkipReason(topic string, internal bool) string {
 		return "matches no include pattern"
 	}
 	return ""
+}
+
+// DiscoverySkipReason is like SkipReason, but also skips the topics that a run-time route is not allowed to copy.
+// targetName returns the target topic of a source topic.
+func (f Filter) DiscoverySkipReason(topic string, targetName func(string) string) string {
+	reason := f.SkipReason(topic, false)
+	if reason == "" && f.stored && f.Permit(topic, targetName(topic)) != nil {
+		return AllowKey + " does not cover it"
+	}
+	return reason
+}
+
+// Permit returns an error that wraps route.ErrNotAllowed unless the file allows the route to copy a source topic to a
+// target topic, whatever the stored assignment says. See also Route.NeedsPromotion.
+func (f Filter) Permit(topic, target string) error {
+	reason := ""
+	switch {
+	case f.unrestricted:
+	case selection.Internal(topic):
+		reason = "it is an internal topic"
+	case f.Exclusion(topic) != "":
+		reason = "it " + f.Exclusion(topic)
+	case f.selectedOnly && f.SkipReason(topic, false) != "":
+		reason = "route.topics.include does not select it, and with server.read_only or in a failback only selected topics are mirrored"
+	case f.stored && !slices.ContainsFunc(f.permits, func(covers permit) bool { return covers(topic, target) }):
+		reason = AllowKey + " does not cover copying it to topic " + target
+	}
+	if reason != "" {
+		return fmt.Errorf("topic %s is %w: %s", topic, route.ErrNotAllowed, reason)
+	}
+	return nil
+}
+
+// permit is a compiled grant. It reports whether the grant covers copying a source topic to a target topic.
+type permit func(topic, target string) bool
+
+// compilePermit returns the permit for a route that has the given topic mapping.
+func compilePermit(g *AllowedRoute, mapping map[string]string) permit {
+	var patterns, targets Filter // ValidateRoute has already reported any error
+	patterns.include, _ = compilePatterns("", "", g.Topics)
+	patterns.exclude, _ = compilePatterns("", "", g.Exclude)
+	targets.exclude, _ = compilePatterns("", "", g.excludeTargets)
+	included := func(topic string) bool { return len(g.Topics) == 0 || patterns.included(topic) }
+	// A mapping can name any existing topic, so its target must be an allowed topic too.
+	return func(topic, target string) bool {
+		mapped := mapping[topic] != "" || mapping[target] == topic // a reverse direction reads the mapping backwards
+		return included(topic) && patterns.Exclusion(topic) == "" && targets.Exclusion(target) == "" && (!mapped || included(target))
+	}
 }
 
 func (f Filter) nameOf(topic string) string {
@@ -173,4 +204,22 @@ func SplitPatterns(list string) []string {
 		parts[i] = strings.TrimSpace(parts[i])
 	}
 	return parts
+}
+
+// topicLists returns all settings of the configuration file that refer to source topics.
+func topicLists(r *Route) selection.Lists {
+	t := &r.Topics
+	overrides := slices.Sorted(maps.Keys(t.Overrides))
+	if r.restricted { // they belong to the routes of the file, so this route need not select their topics
+		overrides = nil
+	}
+	return selection.Lists{
+		Include: selection.Entries(IncludeKey, t.Include...),
+		Exclude: selection.Entries("route.topics.exclude (--exclude)", t.Exclude...),
+		Settings: slices.Concat(
+			selection.Entries("route.topics.overrides", overrides...),
+			selection.Entries("route.topics.mapping", slices.Sorted(maps.Keys(t.Mapping))...),
+			selection.Entries("route.topics.mapping_file", t.MappingFileTopics()...),
+		),
+	}
 }

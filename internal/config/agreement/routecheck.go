@@ -1,34 +1,35 @@
-package config
+package agreement
 
 import (
 	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 )
 
 // RouteCheck returns the part of a route check that follows from a validated file. h is nil if the process does not know
 // the topic mapping.
-func (f *File) RouteCheck(h *handler.Handler) *coordination.RouteCheck {
-	if f.Compat.ClustersOnly {
+func RouteCheck(cfg *config.Route, h *handler.Handler) *coordination.RouteCheck {
+	if cfg.Compat.ClustersOnly {
 		return &coordination.RouteCheck{}
 	}
 	c := &coordination.RouteCheck{
-		Route:           coordination.Route{Rename: f.RenamePattern()},
-		SourceBootstrap: f.Route.Source.Bootstrap,
-		TargetBootstrap: f.Route.Target.Bootstrap,
+		Route:           coordination.Route{Rename: cfg.RenamePattern()},
+		SourceBootstrap: cfg.Source.Bootstrap,
+		TargetBootstrap: cfg.Target.Bootstrap,
 	}
 	switch {
-	case f.OnZooKeeper():
-		c.Route.Group = f.Group()
-	case f.OnDisk():
-		c.Route.ID, c.Hint = f.Route.ID, mismatchHint("state directory (--state)")
+	case cfg.Coordination.OnZooKeeper():
+		c.Route.Group = cfg.Group()
+	case cfg.Coordination.OnDisk():
+		c.Route.ID, c.Hint = cfg.ID, mismatchHint("state directory (--state)")
 	default:
-		c.Route.ID, c.Hint = f.Route.ID, mismatchHint("coordination.name (--name)")
+		c.Route.ID, c.Hint = cfg.ID, mismatchHint("coordination.name (--name)")
 	}
-	filter, _ := f.Filter() // ValidateRoute has already reported any error
+	filter, _ := cfg.Filter() // ValidateRoute has already reported any error
 	c.TargetTopic = func(topic string) string {
 		// Skip topics that the configuration does not select, because an operator may remove a topic's mapping together
 		// with its include pattern. The worker checks the topics that were added by hand.
-		if h == nil || filter.Exclusion(topic) != "" || len(f.Route.Topics.Include) > 0 && filter.SkipReason(topic, false) != "" {
+		if h == nil || filter.Exclusion(topic) != "" || len(cfg.Topics.Include) > 0 && filter.SkipReason(topic, false) != "" {
 			return ""
 		}
 		return h.TargetName(topic)

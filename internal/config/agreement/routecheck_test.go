@@ -1,9 +1,11 @@
-package config
+package agreement
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/causeway-mirror/causeway/internal/config"
 )
 
 func TestMappingOfATopicMayBeRemovedTogetherWithItsSelection(t *testing.T) {
@@ -14,10 +16,10 @@ func TestMappingOfATopicMayBeRemovedTogetherWithItsSelection(t *testing.T) {
 	}{
 		{compared: true}, {include: []string{"ord.*"}, compared: true}, {include: []string{"clicks"}}, {exclude: []string{"orders"}},
 	} {
-		f := Default()
-		f.Route.Topics.Include, f.Route.Topics.Exclude = row.include, row.exclude
+		f := new(config.Default()).SectionRoute()
+		f.Topics.Include, f.Topics.Exclude = row.include, row.exclude
 		h, err := f.Handler()
 		require.NoError(t, err)
-		require.Equal(t, row.compared, f.RouteCheck(h).TargetTopic("orders") != "", "%+v", row)
+		require.Equal(t, row.compared, RouteCheck(f, h).TargetTopic("orders") != "", "%+v", row)
 	}
 }

@@ -1,0 +1,71 @@
+package config
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// checkOverlap returns a *ValueError if a route has the name or the checkpoints of another route, or if the patterns show
+// that both routes would copy a topic to the same target topic. It cannot detect every overlap of two patterns.
+func checkOverlap(f *File, spec *route.Spec, others []route.Spec) error {
+	own, err := f.ForRoute(spec)
+	if err != nil {
+		return err
+	}
+	for i := range others {
+		name := others[i].Name
+		if strings.EqualFold(name, spec.Name) { // some file systems ignore case
+			return InvalidValue("name", spec.Name, "is already the name of another route")
+		}
+		other, _ := f.ForRoute(&others[i]) // a route that is not allowed counts too, because a reload may allow it again
+		if other == nil {
+			continue
+		}
+		if f.Offsets.Store == StoreZooKeeper && own.Group() == other.Group() && own.OffsetsZooKeeper() == other.OffsetsZooKeeper() {
+			return InvalidValue("offsets_group", own.Group(), "already holds the checkpoints of route "+name)
+		}
+		if topic := cmp.Or(commonTopic(own, other), commonTopic(other, own)); topic != "" {
+			return InvalidValue("topics", topic, "is also copied to the same target topic by route "+name+
+				", so every record would be stored twice; exclude it from one route, or use another rename")
+		}
+	}
+	return nil
+}
+
+// commonTopic returns an include pattern of own that other also copies to the same target topic, or "".
+func commonTopic(own, other *Route) string {
+	if !sameClusters(own, other) {
+		return ""
+	}
+	if own.Topics.Reversed || other.Topics.Reversed { // a failback checks the owner of each topic
+		return ""
+	}
+
+	ownFilter, _ := own.Filter() // invalid patterns are reported elsewhere
+	otherFilter, _ := other.Filter()
+	sameExcludes := slices.Equal(own.Topics.Exclude, other.Topics.Exclude)
+	sameMappingFile := own.Topics.MappingFile == other.Topics.MappingFile
+	for _, text := range own.Topics.Include {
+		samePattern := sameExcludes && slices.Contains(other.Topics.Include, text)
+		namedByOwn := plainName.MatchString(text) && ownFilter.SkipReason(text, false) == ""
+		selectedByBoth := namedByOwn && len(other.Topics.Include) > 0 && otherFilter.SkipReason(text, false) == ""
+		sameTarget := sameMappingFile && own.TargetName(text) == other.TargetName(text)
+		if sameTarget && (samePattern || selectedByBoth) {
+			return text
+		}
+	}
+	return ""
+}
+
+// sameClusters reports whether the bootstrap servers show that two routes have the same source and the same target.
+func sameClusters(a, b *Route) bool {
+	return SameCluster(a.Source.Bootstrap, b.Source.Bootstrap) && SameCluster(a.Target.Bootstrap, b.Target.Bootstrap)
+}
+
+// SameCluster reports whether two lists of bootstrap servers have an address in common.
+func SameCluster(a, b []string) bool {
+	return slices.ContainsFunc(a, func(address string) bool { return slices.Contains(b, address) })
+}

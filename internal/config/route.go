@@ -1,0 +1,163 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// Route is the resolved configuration of one direction of one route. It is the same for a route of the section `route`,
+// an entry of `routes` and a route that was added at run time. File.ForRoute returns it. Its YAML form is a file that has
+// only this route.
+type Route struct {
+	RouteSection `yaml:"route"`
+
+	// These sections have the values of the file, except for the keys that locate the state (see separateState).
+	RuntimeRoutes RuntimeRoutes `yaml:"runtime_routes,omitempty"`
+	Worker        Worker        `yaml:"worker"`
+	Coordination  Coordination  `yaml:"coordination"`
+	Offsets       Offsets       `yaml:"offsets"`
+	Controller    Controller    `yaml:"controller"`
+	Server        Server        `yaml:"server"`
+	Log           Log           `yaml:"log"`
+	Compat        Compat        `yaml:"-"`
+
+	name         string         // empty for the default route
+	stateCluster cluster.Config // may be neither the source nor the target
+	restricted   bool           // the route was added at run time, and may copy only the topics that granted covers
+	granted      []AllowedRoute
+}
+
+// RouteName returns the route's identity, as used in metrics and logs.
+func (r *Route) RouteName() route.Route {
+	return route.Route{Source: r.Source.Name, Target: r.Target.Name, ID: r.ID, Name: r.name}
+}
+
+// AtLeastOnce reports whether the route writes without an idempotent producer.
+func (r *Route) AtLeastOnce() bool { return r.Delivery == route.AtLeastOnce }
+
+// Codecs parses route.target_codecs.
+func (r *Route) Codecs() ([]batch.Codec, error) {
+	known := []batch.Codec{batch.None, batch.Gzip, batch.Snappy, batch.Lz4, batch.Zstd}
+	var codecs []batch.Codec
+	for i, name := range r.TargetCodecs {
+		at := slices.IndexFunc(known, func(c batch.Codec) bool { return c.String() == name })
+		if at < 0 {
+			return nil, InvalidValue(fmt.Sprintf("route.target_codecs[%d]", i), name, "must be none, gzip, snappy, lz4 or zstd")
+		}
+		codecs = append(codecs, known[at])
+	}
+	return codecs, nil
+}
+
+// UniformRenamePattern returns the template for target topic names, with {topic} as the only placeholder. It returns ""
+// if no single template applies to all topics, for example because a mapping is configured.
+func (r *Route) UniformRenamePattern() string {
+	t := &r.Topics
+	if len(t.Mapping) > 0 || t.MappingFile != "" || t.Reversed && r.RenamePattern() != "{topic}" {
+		return ""
+	}
+	return r.RenamePattern()
+}
+
+// RenamePattern returns route.topics.rename with the cluster names filled in.
+func (r *Route) RenamePattern() string {
+	return strings.NewReplacer("{source}", r.Source.Name, "{target}", r.Target.Name).Replace(cmp.Or(r.Topics.Rename, "{topic}"))
+}
+
+// TargetName returns the target topic of a source topic, without regard to the mapping file.
+func (r *Route) TargetName(topic string) string {
+	return cmp.Or(r.Topics.Mapping[topic], strings.ReplaceAll(r.RenamePattern(), "{topic}", topic))
+}
+
+// Handler compiles the route's topic mapping, filters and transforms. It reads the mapping file. The result is nil
+// with Compat.MappingUnknown.
+func (r *Route) Handler() (*handler.Handler, error) {
+	if r.Compat.MappingUnknown {
+		return nil, nil //nolint:nilnil // nil means that the mapping is unknown
+	}
+	h, err := handler.New(r.Topics.Config, r.Source.Name, r.Target.Name)
+	return h, TopicErrors(err)
+}
+
+// Restricted reports whether the route was added at run time, so that the Authority of the file limits its topics.
+func (r *Route) Restricted() bool { return r.restricted }
+
+// NeedsPromotion reports whether r is a reverse direction that only the default allows. It may then copy only the topics
+// that the route selects and that its forward direction has promoted.
+func (r *Route) NeedsPromotion() bool {
+	return r.Topics.Reversed && r.RuntimeRoutes.Allow == nil && !r.Compat.Unrestricted
+}
+
+func (r *Route) copiesNothing() bool {
+	return len(r.Topics.Include)+len(r.Topics.Mapping)+len(r.Sync.Groups.Include) == 0 && !r.Sync.ACLs.Enabled && !r.Topics.Reversed
+}
+
+// Group returns the consumer group name under which checkpoints are stored.
+func (r *Route) Group() string {
+	return cmp.Or(r.Offsets.Group, "causeway-"+r.Source.Name+"-"+r.Target.Name)
+}
+
+// OffsetsZooKeeper returns the connection string of the ZooKeeper ensemble that stores checkpoints. It is empty
+// with Compat.NoCheckpoints.
+func (r *Route) OffsetsZooKeeper() string {
+	if r.Compat.NoCheckpoints {
+		return ""
+	}
+	return cmp.Or(r.Offsets.BySource[r.Source.Name], r.Offsets.ZooKeeper, r.Coordination.ZooKeeper)
+}
+
+// SpillDir returns worker.spill.dir, or by default a subdirectory of the state directory. It returns "" if there is
+// neither.
+func (r *Route) SpillDir() string {
+	if r.Worker.Spill.Dir == "" && r.Coordination.OnDisk() {
+		return filepath.Join(routeDir(r.Offsets.Dir, r.name), "spill")
+	}
+	return r.Worker.Spill.Dir
+}
+
+// StateCluster returns the cluster that holds the state of the route with the Kafka backend.
+func (r *Route) StateCluster() cluster.Config { return r.stateCluster }
+
+// StateOnSource reports whether the bootstrap servers show that the state of the route is lost together with
+// its source.
+func (r *Route) StateOnSource() bool {
+	state := r.StateCluster().Bootstrap
+	return r.Coordination.OnKafka() && SameCluster(state, r.Source.Bootstrap) && !SameCluster(state, r.Target.Bootstrap)
+}
+
+// separateState gives a named route its own directories, Helix cluster and offsets group. These names are part of the
+// stored format.
+func (r *Route) separateState(name string) {
+	r.name = name
+	r.Coordination.Cluster = RouteCluster(r.Coordination.Cluster, name)
+	r.Offsets.Group = r.Group() + "-" + name
+	r.Worker.Spill.Dir, r.Controller.Backup.Dir = routeDir(r.Worker.Spill.Dir, name), routeDir(r.Controller.Backup.Dir, name)
+}
+
+// routeDir returns the subdirectory of a named route. The default route, whose name is empty, uses dir itself.
+func routeDir(dir, name string) string {
+	if dir == "" || name == "" {
+		return dir
+	}
+	return filepath.Join(dir, "routes", name)
+}
+
+// Keys returns all keys of the route, with the names that they have in a file with the section `route`.
+func (r *Route) Keys() []Key { return keysOf("", r) }
+
+// NonDefaultKeys returns the keys whose values differ from those of Default.
+func (r *Route) NonDefaultKeys() []Key {
+	defaults := Default()
+	return changedKeys(defaults.SectionRoute().Keys(), r.Keys())
+}
+
+// RestartKeys returns the changed keys that need a restart to take effect.
+func (r *Route) RestartKeys(next *Route) []string { return restartKeys(r.Keys(), next.Keys()) }

@@ -1,0 +1,168 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/selection"
+)
+
+// Validate validates the topics and the policies of the route. File.ValidateRoute validates its clusters.
+func (r *Route) Validate() error {
+	_, codecErr := r.Codecs()
+	_, filterErr := r.Filter()
+	_, ignoreErr := r.Readiness.Ignored()
+	errs := []error{
+		TopicErrors(r.Topics.Validate()),
+		PrefixEach(r.Sync.Configs.Validate(), "route.sync.configs."),
+		validateKeys("route", &r.RouteSection),
+		validateCombinations(r),
+		codecErr,
+		filterErr,
+		ignoreErr,
+		r.Sync.Groups.validate(),
+		validateStart(r.Start),
+		validatePolicies(r.On),
+		validateDeadLetter(r.DeadLetter.Topic),
+		validateProgressGroup(r.ProgressGroup),
+	}
+	for _, name := range []struct{ key, value string }{
+		{"route.source.name (--source-name)", r.Source.Name}, {"route.target.name (--target-name)", r.Target.Name}, {"route.id", r.ID},
+	} {
+		if name.value == "" || strings.ContainsAny(name.value, "@/ ") {
+			errs = append(errs, InvalidValue(name.key, name.value, "must not be empty or contain @, / or spaces"))
+		}
+	}
+	for _, topic := range r.Topics.Include {
+		target := r.TargetName(topic)
+		renamed := plainName.MatchString(topic) && target != topic && r.Topics.Mapping[topic] == "" && r.Topics.MappingFile == ""
+		if renamed && !r.Topics.Reversed && selection.InternalTarget(target) {
+			errs = append(errs, InvalidValue("route.topics.rename", r.Topics.Rename, "maps "+topic+" to "+target+", which "+selection.ReasonInternalTarget))
+		}
+	}
+	if SameCluster(r.Source.Bootstrap, r.Target.Bootstrap) && cmp.Or(r.Topics.Rename, "{topic}") == "{topic}" && len(r.Topics.Mapping) == 0 && r.Topics.MappingFile == "" {
+		errs = append(errs, InvalidValue("route.target (--target)", strings.Join(r.Target.Bootstrap, ","), "is the same cluster as the source, so each topic would be mirrored onto itself; use another target or set route.topics.rename"))
+	}
+	return errors.Join(errs...)
+}
+
+// validateCombinations rejects the route settings that are valid alone, but not together.
+func validateCombinations(r *Route) error {
+	const atLeastOnce, dropLoops = "route.delivery: at-least-once", "route.loops: drop"
+	var errs []error
+	conflict := func(both bool, key, value, other, why string) {
+		if both {
+			errs = append(errs, InvalidValue(key, value, "cannot be combined with "+other+", because "+why))
+		}
+	}
+	drop := r.Loops == LoopsDrop
+	existing := r.Sync.Configs.ExistingTopics
+	conflict(drop && r.AtLeastOnce(), "route.loops", LoopsDrop, atLeastOnce,
+		"the opposite route recognizes mirrored records by their producer ID")
+	conflict(drop && r.On["foreign_writer"] == "halt", "route.loops", LoopsDrop, "route.on.foreign_writer: halt",
+		"other producers write to both clusters in a two-way mirror")
+	conflict(r.PreserveOffsets && r.AtLeastOnce(), "route.preserve_offsets", "true", atLeastOnce,
+		"a record that is stored twice shifts all later offsets")
+	conflict(r.PreserveOffsets && drop, "route.preserve_offsets", "true", dropLoops,
+		"the opposite route would copy the filler records, and offsets differ when producers write to both clusters")
+	conflict(existing && drop, "route.sync.configs.existing_topics", "true", dropLoops,
+		"the routes in both directions would overwrite each other's topic configs")
+	if existing && !r.Sync.Configs.Enabled {
+		errs = append(errs, InvalidValue("route.sync.configs.existing_topics", "true", "has no effect, because route.sync.configs.enabled is false"))
+	}
+	return errors.Join(errs...)
+}
+
+// validate validates route.sync.groups.
+func (g GroupSync) validate() error {
+	_, includeErr := compilePatterns("route.sync.groups.include", "groups", g.Include)
+	_, excludeErr := compilePatterns("route.sync.groups.exclude", "groups", g.Exclude)
+	writers := slices.Sorted(maps.Keys(g.Outputs))
+	_, writersErr := compilePatterns("route.sync.groups.outputs", "groups", writers)
+	errs := []error{includeErr, excludeErr, writersErr}
+	for _, group := range writers {
+		key := "route.sync.groups.outputs." + group
+		_, err := compilePatterns(key, "topics", g.Outputs[group])
+		errs = append(errs, err)
+		if len(g.Outputs[group]) == 0 {
+			errs = append(errs, InvalidValue(key, "[]", "must list the patterns of the topics that the groups write"))
+		}
+	}
+	const off = `has no effect, because group sync is off; set route.sync.groups.include (--groups), for example to ".*"`
+	if len(g.Include) == 0 && len(g.Exclude) > 0 {
+		errs = append(errs, InvalidValue("route.sync.groups.exclude", strings.Join(g.Exclude, ","), off))
+	} else if len(g.Include) == 0 && len(writers) > 0 {
+		errs = append(errs, InvalidValue("route.sync.groups.outputs", strings.Join(writers, ","), off))
+	}
+	return errors.Join(errs...)
+}
+
+// validateProgressGroup rejects names that were probably not meant as a group name, and the names of loop markers.
+func validateProgressGroup(name string) error {
+	const key = "route.progress_group"
+	switch {
+	case name == "true" || name == "false" || name != strings.TrimSpace(name) || len(name) > 255:
+		return InvalidValue(key, name, "must be the name of a consumer group, such as causeway-sjc1-dca1, with at most 255 characters")
+	case strings.HasPrefix(name, "__"):
+		return InvalidValue(key, name, "must not start with __, which is reserved for internal groups")
+	}
+	return nil
+}
+
+// TopicErrors rewrites the errors of a handler configuration to use the full configuration keys and flag names.
+func TopicErrors(err error) error {
+	return mapErrors(err, func(err error) error {
+		if keyErr, ok := errors.AsType[*handler.ConfigError](err); ok && keyErr.Key == "rename" {
+			return InvalidValue("route.topics.rename", keyErr.Value, keyErr.Reason)
+		}
+		return fmt.Errorf("route.topics.%w", err)
+	})
+}
+
+// validateDeadLetter validates the name template of dead-letter topics by substituting an example topic name.
+func validateDeadLetter(topic string) error {
+	name := strings.ReplaceAll(topic, "{topic}", "t")
+	if !plainName.MatchString(name) || name == "." || name == ".." || topic == "{topic}" {
+		return InvalidValue("route.dead_letter.topic", topic, "must be a valid topic name that differs from the source topic; {topic} is replaced with the source topic")
+	}
+	if selection.InternalTarget(name) {
+		return InvalidValue("route.dead_letter.topic", topic, selection.ReasonInternalTarget)
+	}
+	return nil
+}
+
+func validatePolicies(on map[string]string) error {
+	known := route.Policies()
+	var errs []error
+	for _, key := range sortedKeys(on) {
+		can, ok := known[key]
+		switch {
+		case !ok:
+			errs = append(errs, InvalidValue("route.on."+key, on[key], "unknown key; valid keys are "+strings.Join(sortedKeys(known), ", ")))
+		case !slices.Contains(can, on[key]):
+			errs = append(errs, InvalidValue("route.on."+key, on[key], "must be one of "+strings.Join(can, ", ")))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// validateStart accepts earliest, latest, target, a time or a positive duration.
+func validateStart(text string) error {
+	if text == "earliest" || text == "latest" || text == "target" {
+		return nil
+	}
+	if _, err := time.Parse(time.RFC3339, text); err == nil {
+		return nil
+	}
+	if d, err := time.ParseDuration(text); err == nil && d > 0 {
+		return nil
+	}
+	return InvalidValue("route.start", text, "must be earliest, latest, target, a time (RFC 3339) or a duration such as 24h")
+}
