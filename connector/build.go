@@ -5,7 +5,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/fetcher"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/purgatory"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/slab"
@@ -71,8 +71,8 @@ func (c *Connector) buildDataPath() {
 }
 
 func (c *Connector) buildTopicChecks() {
-	loopConfig := loops.Config{Route: c.deps.Route.String(), Selection: new(c.cfg.Selection), Drop: c.cfg.DropLoops}
-	c.loops = loops.NewWatch(loopConfig, c.deps.Source.Groups, c.deps.Target.Groups,
+	loopConfig := lineage.Config{Route: c.deps.Route.String(), Selection: new(c.cfg.Selection), Drop: c.cfg.DropLoops}
+	c.loops = lineage.NewWatch(loopConfig, c.deps.Source.Groups, c.deps.Target.Groups,
 		c.deps.Log.Named("loops"), c.deps.Events)
 
 	c.topics = topics.NewManager(c.cfg.topics(), topics.Deps{
@@ -126,25 +126,25 @@ func (c *Connector) buildRecovery() {
 		Limiter:  func(p route.Partition) padding.Limiter { return c.mirror.RateLimiter(p) },
 	})
 	c.recovery = recovery.New(c.cfg.recovery(c.deps), recovery.Deps{
-		Log:             c.deps.Log,
-		Events:          c.deps.Events,
-		Store:           c.deps.Store,
-		Source:          c.deps.Source.Data,
-		Target:          c.deps.Target.Data,
-		Topics:          c.topics,
-		MarkedProducers: c.loops.Producers,
-		DiscardSource:   c.spiller.discardSource,
-		Padder:          c.padder,
-		Wake:            c.table.requestStart,
+		Log:              c.deps.Log,
+		Events:           c.deps.Events,
+		Store:            c.deps.Store,
+		Source:           c.deps.Source.Data,
+		Target:           c.deps.Target.Data,
+		Topics:           c.topics,
+		LineageProducers: c.loops.Producers,
+		DiscardSource:    c.spiller.discardSource,
+		Padder:           c.padder,
+		Wake:             c.table.requestStart,
 	})
 }
 
 func (c *Connector) buildStarter() {
-	c.loopCheck = loops.NewChecker(loops.CheckerConfig{
+	c.loopCheck = lineage.NewChecker(lineage.CheckerConfig{
 		Interval: c.cfg.LoopInterval,
 		Wait:     c.cfg.LoopWait,
 		Drop:     c.cfg.DropLoops,
-	}, loops.CheckerDeps{
+	}, lineage.CheckerDeps{
 		Watch:        c.loops,
 		Store:        c.deps.Store,
 		ProducerID:   c.recovery.ProducerID,

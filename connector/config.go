@@ -8,7 +8,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector/recovery"
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/fetcher"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -67,13 +67,13 @@ type Config struct {
 	Merge bool
 	// Linger is how long a partition that has caught up may wait, so that its records share requests. 0 means no delay.
 	Linger time.Duration
-	// Selection has the patterns that select source topics. They are published in the loop markers for replication loop
+	// Selection has the patterns that select source topics. They are published in the lineage records for replication loop
 	// detection. Selection is empty if topics are added by name.
-	Selection loops.Selection
+	Selection lineage.Selection
 	// DropLoops skips source batches that came from this route's target cluster through another route. If DropLoops is
 	// false, a topic that forms a replication loop is rejected.
 	DropLoops bool
-	// LoopInterval is how often the loop markers on both clusters are read, and the target topics are checked for
+	// LoopInterval is how often the lineage records on both clusters are read, and the target topics are checked for
 	// changes.
 	LoopInterval time.Duration
 	// LoopWait is how long a partition without a checkpoint waits for loop detection to finish. After that time, the

@@ -19,7 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/purgatory"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -74,8 +74,8 @@ type Connector struct {
 
 	// The components that decide when and from which offset partitions start.
 	topics    *topics.Manager
-	loops     *loops.Watch
-	loopCheck *loops.Checker
+	loops     *lineage.Watch
+	loopCheck *lineage.Checker
 	padder    *padding.Padder
 	recovery  *recovery.Resolver
 
@@ -210,7 +210,7 @@ func (c *Connector) BeginShutdown() { c.drainer.shutdownStart.CompareAndSwap(nil
 
 // Reconfigure applies a reloaded configuration. It updates the topic selection, which is used for loop detection and
 // for merged topics, and applies the Handler's current topic rate limits. Calls must not overlap.
-func (c *Connector) Reconfigure(selection loops.Selection) {
+func (c *Connector) Reconfigure(selection lineage.Selection) {
 	c.loops.SetSelection(&selection)
 	c.topics.SetSelection(&selection)
 	c.Commands.limitConfiguredTopics()

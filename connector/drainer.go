@@ -9,7 +9,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/fetcher"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -22,7 +22,7 @@ type drainer struct {
 	spiller  *spiller
 	fetchers *fetcher.Fetchers
 	mirror   *mirror.Mirror
-	loops    *loops.Watch
+	loops    *lineage.Watch
 	events   *events.Log
 
 	background    sync.WaitGroup            // the partitions that are being drained in the background

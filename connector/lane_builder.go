@@ -7,7 +7,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/fetcher"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/purgatory"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/mirror"
@@ -25,7 +25,7 @@ type laneBuilder struct {
 	mirror   *mirror.Mirror
 	producer *producer.Producer
 	topics   *topics.Manager
-	loops    *loops.Watch
+	loops    *lineage.Watch
 	waits    *purgatory.Purgatory[string]
 	events   *events.Log
 }

@@ -119,10 +119,10 @@ func writeTo(t *testing.T, k *kfake.Cluster, records int) {
 	}
 }
 
-// If a batch's producer ID is not listed in a loop marker, the reverse route would copy the batch back to its origin.
-// The worker must therefore send nothing until it has written the loop marker, and the status must show the reason for
+// If a batch's producer ID is not listed in a lineage record, the reverse route would copy the batch back to its origin.
+// The worker must therefore send nothing until it has written the lineage record, and the status must show the reason for
 // the wait.
-func TestNothingIsSentBeforeProducerIDIsInMarker(t *testing.T) {
+func TestNothingIsSentBeforeProducerIDIsInLineageRecord(t *testing.T) {
 	t.Parallel()
 	a, b := fakeCluster(t, "a", "both"), fakeCluster(t, "b", "both")
 	writeTo(t, a, 3)
@@ -149,7 +149,7 @@ func TestNothingIsSentBeforeProducerIDIsInMarker(t *testing.T) {
 	})
 	forward := startDropping(t, a, b)
 	forward.Assignment.Add(parts("both", 1)...)
-	testkit.AwaitTrue(t, func() bool { return strings.Contains(forward.Shown()[0].Reason, "loop marker") })
+	testkit.AwaitTrue(t, func() bool { return strings.Contains(forward.Shown()[0].Reason, "lineage record") })
 	require.Zero(t, b.PartitionInfo("both", 0).HighWatermark)
 	denied.Store(false)
 	awaitCopied(t, forward, parts("both", 1)...)

@@ -105,7 +105,7 @@ func TestLoopingTopicWithCheckpointIsStoppedAndStaysStopped(t *testing.T) {
 	forward.Assignment.Add(ring)
 	awaitCopied(t, forward, ring)
 
-	// Hide the loop marker of the forward route, so that the reverse route detects no loop and stores a checkpoint.
+	// Hide the lineage record of the forward route, so that the reverse route detects no loop and stores a checkpoint.
 	var hidden atomic.Bool
 	hidden.Store(true)
 	b.ControlKey(int16(kmsg.ListGroups), func(req kmsg.Request) (kmsg.Response, error, bool) {

@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -148,8 +148,8 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 			a.exclude(name, err) // the topic may exist, so it must not be treated as missing
 		}
 	}
-	ends := loops.Identity{Source: source.ClusterID, Target: target.ClusterID, Producer: stored.ProducerID}
-	a.checkLoops(ctx, loops.StepAdmit, ends)
+	ends := lineage.Identity{Source: source.ClusterID, Target: target.ClusterID, Producer: stored.ProducerID}
+	a.checkLoops(ctx, lineage.StepAdmit, ends)
 	if len(a.topics) == 0 {
 		return nil
 	}
@@ -168,7 +168,7 @@ func (a *startAttempt) prepareTargets(ctx context.Context, source *wire.Metadata
 			return err
 		}
 	}
-	a.checkLoops(ctx, loops.StepDeclare, ends)
+	a.checkLoops(ctx, lineage.StepDeclare, ends)
 	if len(a.topics) == 0 {
 		return nil
 	}
@@ -207,7 +207,7 @@ func (a *startAttempt) joinTargets(ctx context.Context) {
 }
 
 // admit excludes the topics that Deps.Admit rejects.
-func (a *startAttempt) admit(ctx context.Context, ends loops.Identity) error {
+func (a *startAttempt) admit(ctx context.Context, ends lineage.Identity) error {
 	if a.starter.admit == nil {
 		return nil
 	}
@@ -235,7 +235,7 @@ func (a *startAttempt) targets() map[string]string {
 
 // checkLoops requests one phase of replication loop detection. It removes from this start attempt the topics that would
 // be copied in a loop. It also removes the partitions that must wait for the result.
-func (a *startAttempt) checkLoops(ctx context.Context, step loops.Step, ends loops.Identity) {
+func (a *startAttempt) checkLoops(ctx context.Context, step lineage.Step, ends lineage.Identity) {
 	waiting := map[string][]route.Partition{}
 	for _, name := range a.starter.loopCheck.Request(step, ends, a.targets()) {
 		if t := a.topics[name]; !t.loopExempt {

@@ -12,7 +12,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/mirror"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -68,7 +68,7 @@ func (r *startReporter) markFailed(parts []*partition, err error) {
 		r.table.updateSpillHoldLocked(p)
 	}
 	r.table.mu.Unlock()
-	_, loop := errors.AsType[*loops.LoopError](err)
+	_, loop := errors.AsType[*lineage.LoopError](err)
 	switch {
 	case len(newlyHalted) == 0:
 		if changed && !shutdown {

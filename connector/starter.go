@@ -13,7 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/connector/topics"
 	"github.com/causeway-mirror/causeway/handler"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -39,8 +39,8 @@ type starter struct {
 	owners         *ownership.Table // nil if no other route can write to the target
 	topics         *topics.Manager
 	conflicts      *topics.ConflictMonitor
-	loops          *loops.Watch
-	loopCheck      *loops.Checker
+	loops          *lineage.Watch
+	loopCheck      *lineage.Checker
 
 	// The components that start a partition, in the order of their use.
 	recovery *recovery.Resolver

@@ -16,7 +16,7 @@ import (
 	"github.com/causeway-mirror/causeway/fetcher"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -38,7 +38,7 @@ type Status struct {
 	padder         *padding.Padder
 	transactions   *transactionMonitor
 	conflicts      *topics.ConflictMonitor
-	loops          *loops.Watch
+	loops          *lineage.Watch
 }
 
 // Partitions returns the facts and the conditions of the assigned partitions, sorted by topic and partition. It does no I/O.

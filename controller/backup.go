@@ -190,7 +190,7 @@ func (t *Term) requireRestored(ctx context.Context) error {
 }
 
 // hasState reports whether the route has run with the stored state. A route without topic patterns never stores a first
-// discovery, so its topics and promotions decide. Exclusions are no evidence, because checkMarkers adds them to an empty state.
+// discovery, so its topics and promotions decide. Exclusions are no evidence, because checkLineage adds them to an empty state.
 func (t *Term) hasState(ctx context.Context) (bool, error) {
 	if t.discovers() && t.deps.Checkpoints != nil {
 		r, err := t.deps.Checkpoints.Route(ctx)
@@ -209,7 +209,7 @@ func (t *Term) Restore(ctx context.Context, saved Saved) (result Restored, err e
 	if err = saved.check(); err != nil {
 		return result, err
 	}
-	// The loop markers that show which promotions of the backup are still current are stored under its route name.
+	// The lineage records that show which promotions of the backup are still current are stored under its route name.
 	if saved.Store != nil && t.deps.RestoreContents != nil && saved.Name != t.deps.Route.Key() {
 		return result, &route.InvalidError{
 			Key:   "name",
@@ -218,7 +218,7 @@ func (t *Term) Restore(ctx context.Context, saved Saved) (result Restored, err e
 				"and promotions of the backup; give the route that name, restore the backup, and rename the route afterwards",
 		}
 	}
-	if err = t.checkMarkers(ctx); err != nil && saved.Store != nil {
+	if err = t.checkLineage(ctx); err != nil && saved.Store != nil {
 		return result, err
 	}
 
@@ -349,7 +349,7 @@ func (t *Term) restoreStore(ctx context.Context, saved *Saved) (outdated []route
 	if err != nil {
 		return nil, err
 	}
-	return outdated, errors.Join(t.StopTopics(ctx, slices.Collect(maps.Keys(promoted))), t.checkMarkers(ctx))
+	return outdated, errors.Join(t.StopTopics(ctx, slices.Collect(maps.Keys(promoted))), t.checkLineage(ctx))
 }
 
 // restoreTopics restores the topics that are neither deselected nor promoted.
@@ -366,8 +366,8 @@ func (t *Term) restoreTopics(ctx context.Context, topics []SavedTopic, result *R
 		reason := t.discovery.config.Load().stopReason(topic.Topic, topic.Origin)
 		if promoted[topic.Topic] {
 			reason = ReasonPromoted
-		} else if t.markers.onlyMarked(topic.Topic) {
-			reason = reasonMarked
+		} else if t.lineage.onlyInLineage(topic.Topic) {
+			reason = reasonOnlyInLineage
 		}
 		message := "topic " + topic.Topic + " of the backup was not restored"
 		if reason != "" {

@@ -15,7 +15,7 @@ import (
 )
 
 // This file decides whether the state of a route is complete enough for a backup. A lost state looks like that of a new
-// route, so the evidence comes from the target: its loop markers and its records outlast the state.
+// route, so the evidence comes from the target: its lineage records and its records outlast the state.
 
 // ErrIncomplete means that the state of a route lacks something that the route has, or that this cannot be checked.
 var ErrIncomplete = errors.New("the state of the route is incomplete")
@@ -24,7 +24,7 @@ var ErrIncomplete = errors.New("the state of the route is incomplete")
 // topic name. Every backend has settings, and they outlast the leader.
 const restoreKey = "restore:" + route.AllTopics
 
-// evidenceTimeout limits the read of the loop markers, so that a backup has time left for the other evidence.
+// evidenceTimeout limits the read of the lineage records, so that a backup has time left for the other evidence.
 const evidenceTimeout = 5 * time.Second
 
 const lostStateRemedy = "if the state was lost, run `causeway restore FILE` (docs/guides/backup.md)"
@@ -63,47 +63,47 @@ func (t *Term) findMissingState(ctx context.Context, s *coordination.State, stor
 		return errors.New("the route has not finished its first topic discovery; `causeway status` shows why")
 	}
 
-	marked, err := t.markedTopics(ctx)
+	inLineage, err := t.lineageTopics(ctx)
 	if empty && err != nil {
-		return fmt.Errorf("the route has no topics, and its loop markers on the target cannot be read: %w", err)
+		return fmt.Errorf("the route has no topics, and its lineage records on the target cannot be read: %w", err)
 	}
-	if marked == nil { // without loop markers, any topic of the route may have been copied before
-		marked = map[string]bool{}
+	if inLineage == nil { // without lineage records, any topic of the route may have been copied before
+		inLineage = map[string]bool{}
 		for name := range s.Topics {
-			marked[name] = false
+			inLineage[name] = false
 		}
 	}
 
 	// An exclusion in the configuration is how an operator gives up the state of a topic.
 	if exclusion := t.discovery.config.Load().Exclusion; exclusion != nil {
-		maps.DeleteFunc(marked, func(name string, _ bool) bool { return exclusion(name) != "" })
+		maps.DeleteFunc(inLineage, func(name string, _ bool) bool { return exclusion(name) != "" })
 	}
-	if err := t.findLostPromotion(ctx, marked); err != nil {
+	if err := t.findLostPromotion(ctx, inLineage); err != nil {
 		return err
 	}
-	return t.findLostCheckpoint(ctx, s, store, slices.Sorted(maps.Keys(marked)))
+	return t.findLostCheckpoint(ctx, s, store, slices.Sorted(maps.Keys(inLineage)))
 }
 
-// markedTopics returns the result of Deps.MarkedTopics, or nil if there is none.
-func (t *Term) markedTopics(ctx context.Context) (map[string]bool, error) {
-	if t.deps.MarkedTopics == nil {
-		return nil, nil //nolint:nilnil // the route has no loop markers
+// lineageTopics returns the result of Deps.LineageTopics, or nil if there is none.
+func (t *Term) lineageTopics(ctx context.Context) (map[string]bool, error) {
+	if t.deps.LineageTopics == nil {
+		return nil, nil //nolint:nilnil // the route has no lineage records
 	}
 	ctx, cancel := context.WithTimeout(ctx, evidenceTimeout)
 	defer cancel()
-	return t.deps.MarkedTopics(ctx)
+	return t.deps.LineageTopics(ctx)
 }
 
-// findLostPromotion returns an error for a topic that is promoted according to its loop marker, but not in the store.
-func (t *Term) findLostPromotion(ctx context.Context, marked map[string]bool) error {
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(marked)), func(name string) bool { return !marked[name] })
+// findLostPromotion returns an error for a topic that is promoted according to its lineage record, but not in the store.
+func (t *Term) findLostPromotion(ctx context.Context, inLineage map[string]bool) error {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(inLineage)), func(name string) bool { return !inLineage[name] })
 	recorded, err := t.promoted(ctx, names)
 	if err != nil {
 		return fmt.Errorf("read the promotions: %w", err)
 	}
 	for _, name := range names {
 		if !recorded[name] {
-			return fmt.Errorf("topic %s: %s", name, reasonMarked)
+			return fmt.Errorf("topic %s: %s", name, reasonOnlyInLineage)
 		}
 	}
 	return nil
@@ -133,7 +133,7 @@ func (t *Term) findLostCheckpoint(
 		if _, mirrored := s.Topics[p.Topic]; mirrored {
 			assigned = append(assigned, p)
 		} else if !s.Excluded[p.Topic] {
-			return fmt.Errorf("the route's loop marker on the target lists topic %s, but the state does not; %s; "+
+			return fmt.Errorf("the route's lineage record on the target lists topic %s, but the state does not; %s; "+
 				"otherwise run `causeway topics add %[1]s`, or add the topic to route.topics.exclude", p.Topic, lostStateRemedy)
 		}
 	}

@@ -301,7 +301,7 @@ func TestRouteWithOnlyPromotedTopicsAwaitsNoRestore(t *testing.T) {
 	term.cfg.AwaitRestore = true
 	require.NoError(t, term.StopTopics(t.Context(), []string{"orders"}))
 	_, err := term.Backup(t.Context())
-	require.ErrorIs(t, err, errAwaitRestore, "a loop marker excludes a topic even after the state was lost")
+	require.ErrorIs(t, err, errAwaitRestore, "a lineage record excludes a topic even after the state was lost")
 
 	term.deps.Promoted = func(context.Context, []string) (map[string]bool, error) { return map[string]bool{"orders": true}, nil }
 	_, err = term.Backup(t.Context())

@@ -26,7 +26,7 @@ type Config struct {
 	// uReplicator's workers and tools read the pause from the assignment.
 	PauseAsSetting bool
 	// StartAtTarget is true if partitions without a checkpoint resume by themselves. Discovery then adds no topic before
-	// it knows the promotions in the loop markers. Otherwise such partitions halt.
+	// it knows the promotions in the lineage records. Otherwise such partitions halt.
 	StartAtTarget bool
 	// AwaitRestore keeps topics from being added to a route that has no state, until a backup has been restored.
 	AwaitRestore bool

@@ -43,11 +43,11 @@ type Deps struct {
 	Owners *ownership.Table
 	// Promoted returns those of the topics that are promoted, and must therefore not be mirrored. It may be nil.
 	Promoted func(ctx context.Context, topics []string) (map[string]bool, error)
-	// MarkedPromoted returns the topics that the route's loop markers on the target list as promoted. It may be nil.
-	MarkedPromoted func(ctx context.Context) ([]string, error)
-	// MarkedTopics returns the source topics that the route has copied according to its loop markers, each with true if it
-	// is promoted. The result is nil if the principal may not read the markers. The function may be nil.
-	MarkedTopics func(ctx context.Context) (map[string]bool, error)
+	// LineagePromoted returns the topics that the route's lineage records on the target list as promoted. It may be nil.
+	LineagePromoted func(ctx context.Context) ([]string, error)
+	// LineageTopics returns the source topics that the route has copied according to its lineage records, each with true if it
+	// is promoted. The result is nil if the principal may not read the lineage records. The function may be nil.
+	LineageTopics func(ctx context.Context) (map[string]bool, error)
 	// FailedBack returns the topics that a failback has added to the route. It may be nil.
 	FailedBack func(ctx context.Context) ([]string, error)
 	// Contents reads the checkpoint store for a backup. RestoreContents adds what the store lacks, and returns the
@@ -166,7 +166,7 @@ func (c *Controller) lead(ctx context.Context, cluster coordination.Cluster) err
 		_ = t.stopDeselected(ctx, d) // the first discovery repeats the call, and reports the error
 	}
 	if len(t.Topics()) > 0 { // the same applies to a promotion that an outdated state lacks
-		_ = t.checkMarkers(ctx)
+		_ = t.checkLineage(ctx)
 	}
 	c.deps.Pool.enter(t)
 	defer c.deps.Pool.leave(t)
@@ -201,7 +201,7 @@ type Term struct {
 
 	schedule  *schedule
 	discovery discoveryState
-	markers   markerState
+	lineage   lineageState
 	restoring backoff.Mutex // allows one restore at a time, so that the first to finish does not hide the other
 }
 

@@ -165,7 +165,7 @@ func (t *Term) reconcileTopics(ctx context.Context, d *Discovery) error {
 		return nil
 	}
 	stopErr := errors.Join(t.publish(ctx), t.stopDeselected(ctx, d))
-	if err := t.checkMarkers(ctx); err != nil && t.cfg.StartAtTarget {
+	if err := t.checkLineage(ctx); err != nil && t.cfg.StartAtTarget {
 		return errors.Join(stopErr, err)
 	}
 	if err := t.requireRestored(ctx); err != nil {

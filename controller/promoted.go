@@ -23,74 +23,74 @@ import (
 const ReasonPromoted = "it was promoted, so applications now write to the target; " +
 	"`causeway failback` mirrors it in the opposite direction, and `causeway cutovers undo` resumes it"
 
-// reasonMarked is the reason why a topic is not mirrored whose promotion only the loop markers show.
-const reasonMarked = "the route's loop marker on the target shows that it was promoted, but the state lacks that promotion; " +
+// reasonOnlyInLineage is the reason why a topic is not mirrored whose promotion only the lineage records show.
+const reasonOnlyInLineage = "the route's lineage record on the target shows that it was promoted, but the state lacks that promotion; " +
 	"undo a rename of the route, restore a later backup with `causeway restore`, or run `causeway failover --accept source_reachable --topics TOPIC` " +
 	"if the topic still has checkpoints; otherwise " + ExcludeRemedy
 
 // ExcludeRemedy is the last resort for a lost promotion. Both directions of a route share their exclude patterns.
 const ExcludeRemedy = "add the topic to route.topics.exclude, or if it was failed back, add the clusters of that direction to runtime_routes.allow"
 
-// markerTimeout limits how long an unavailable group coordinator delays a term or a discovery.
-const markerTimeout = 2 * time.Second
+// lineageTimeout limits how long an unavailable group coordinator delays a term or a discovery.
+const lineageTimeout = 2 * time.Second
 
-// markerState is the result of checkMarkers.
-type markerState struct {
-	// mu keeps checkMarkers from acting on a marker that a failback has removed in the meantime.
+// lineageState is the result of checkLineage.
+type lineageState struct {
+	// mu keeps checkLineage from acting on a lineage record that a failback has removed in the meantime.
 	mu sync.Mutex
-	// unrecorded holds the promoted topics that the store lacks. It is nil until the markers have been read.
+	// unrecorded holds the promoted topics that the store lacks. It is nil until the lineage records have been read.
 	unrecorded atomic.Pointer[map[string]bool]
 }
 
-func (m *markerState) onlyMarked(topic string) bool {
+func (m *lineageState) onlyInLineage(topic string) bool {
 	unrecorded := m.unrecorded.Load()
 	return unrecorded != nil && (*unrecorded)[topic]
 }
 
-// OnlyMarked returns the topics whose promotion only the loop markers show. The caller must not change the result.
-func (t *Term) OnlyMarked() map[string]bool {
-	return *cmp.Or(t.markers.unrecorded.Load(), &map[string]bool{})
+// OnlyInLineage returns the topics whose promotion only the lineage records show. The caller must not change the result.
+func (t *Term) OnlyInLineage() map[string]bool {
+	return *cmp.Or(t.lineage.unrecorded.Load(), &map[string]bool{})
 }
 
-// checkMarkers stops and excludes the topics that are promoted according to the loop markers, but not according to the
+// checkLineage stops and excludes the topics that are promoted according to the lineage records, but not according to the
 // store. The state was then lost, truncated or restored from an older backup. The state cannot go back during a term, so
-// the markers are not read again after they have matched the store.
-func (t *Term) checkMarkers(ctx context.Context) error {
-	t.markers.mu.Lock()
-	defer t.markers.mu.Unlock()
-	if known := t.markers.unrecorded.Load(); t.deps.MarkedPromoted == nil || known != nil && len(*known) == 0 {
+// the lineage records are not read again after they have matched the store.
+func (t *Term) checkLineage(ctx context.Context) error {
+	t.lineage.mu.Lock()
+	defer t.lineage.mu.Unlock()
+	if known := t.lineage.unrecorded.Load(); t.deps.LineagePromoted == nil || known != nil && len(*known) == 0 {
 		return nil
 	}
-	limited, cancel := context.WithTimeout(ctx, markerTimeout)
+	limited, cancel := context.WithTimeout(ctx, lineageTimeout)
 	defer cancel()
-	marked, err := t.deps.MarkedPromoted(limited)
+	inLineage, err := t.deps.LineagePromoted(limited)
 	if err != nil {
-		return fmt.Errorf("read the promoted topics from the loop markers on the target: %w", err)
+		return fmt.Errorf("read the promoted topics from the lineage records on the target: %w", err)
 	}
-	recorded, err := t.promoted(ctx, marked)
+	recorded, err := t.promoted(ctx, inLineage)
 	if err != nil {
 		return err
 	}
-	marked = slices.DeleteFunc(marked, func(name string) bool { return recorded[name] })
-	if len(marked) > 0 {
-		if err = t.StopTopics(ctx, marked); err != nil {
+	inLineage = slices.DeleteFunc(inLineage, func(name string) bool { return recorded[name] })
+	if len(inLineage) > 0 {
+		if err = t.StopTopics(ctx, inLineage); err != nil {
 			return err
 		}
 	}
 	unrecorded := map[string]bool{}
-	for _, name := range marked {
+	for _, name := range inLineage {
 		unrecorded[name] = true
-		if !t.markers.onlyMarked(name) {
+		if !t.lineage.onlyInLineage(name) {
 			t.deps.Events.Emit(events.Event{
 				Type:     events.TopicDeselected,
 				Severity: events.Warning,
 				Topic:    name,
-				Reason:   reasonMarked,
+				Reason:   reasonOnlyInLineage,
 				Message:  "topic " + name + " is not mirrored",
 			})
 		}
 	}
-	t.markers.unrecorded.Store(&unrecorded)
+	t.lineage.unrecorded.Store(&unrecorded)
 	return nil
 }
 
@@ -122,8 +122,8 @@ func (t *Term) rejectPromoted(ctx context.Context, topic string) error {
 	switch {
 	case promoted[topic]:
 		return &route.InvalidError{Key: "topic", Value: topic, Reason: ReasonPromoted}
-	case t.markers.onlyMarked(topic):
-		return &route.InvalidError{Key: "topic", Value: topic, Reason: reasonMarked}
+	case t.lineage.onlyInLineage(topic):
+		return &route.InvalidError{Key: "topic", Value: topic, Reason: reasonOnlyInLineage}
 	case t.cluster.State().Excluded[topic]:
 		return err
 	}
@@ -147,8 +147,8 @@ func (t *Term) withoutPromoted(ctx context.Context, found []coordination.Topic, 
 	}
 	report.promoted = promoted
 	for _, name := range names {
-		if report.excluded[name] != "" && t.markers.onlyMarked(name) {
-			report.excluded[name] = reasonMarked
+		if report.excluded[name] != "" && t.lineage.onlyInLineage(name) {
+			report.excluded[name] = reasonOnlyInLineage
 		}
 	}
 	for name := range promoted {
@@ -194,8 +194,8 @@ func resumeAll(settings *route.TopicSettings) {
 // ResumeTopics undoes StopTopics, and resumes paused topics. The argument holds the partition counts. A topic with
 // the count 0 is left to discovery. ResumeTopics is idempotent.
 func (t *Term) ResumeTopics(ctx context.Context, counts map[string]int32) error {
-	t.markers.mu.Lock()
-	defer t.markers.mu.Unlock()
+	t.lineage.mu.Lock()
+	defer t.lineage.mu.Unlock()
 	if err := t.claimReturned(ctx, counts); err != nil {
 		return err
 	}

@@ -39,8 +39,8 @@ func (t *Term) checkSelection(ctx context.Context, source map[string]int32, foun
 		case mirrored && topic.Partitions < source[name]:
 			report(name, fmt.Sprintf("has %d partitions on the source, but only %d are mirrored", source[name], topic.Partitions),
 				"expand the topic")
-		case !mirrored && t.markers.onlyMarked(name) && discovery.unselected(name) == "":
-			report(name, "is not mirrored: "+reasonMarked, "")
+		case !mirrored && t.lineage.onlyInLineage(name) && discovery.unselected(name) == "":
+			report(name, "is not mirrored: "+reasonOnlyInLineage, "")
 		case mirrored || excluded[name] == "" || s.Excluded[name]:
 		case discovery.SameCluster && copies[name] != nil: // the route's own target topics are skipped on purpose
 		case len(discovery.Lists.Include) > 0 && discovery.SkipReason(name) == "":

@@ -96,7 +96,7 @@ func (t *Term) checkStateAllows(ctx context.Context, name string) error {
 	} else if err != nil {
 		return err
 	}
-	if err := t.checkMarkers(ctx); err != nil && t.cfg.StartAtTarget {
+	if err := t.checkLineage(ctx); err != nil && t.cfg.StartAtTarget {
 		return err
 	}
 	if err := t.rejectPromoted(ctx, name); err != nil {

@@ -105,7 +105,7 @@ func (l *Lane) addProgressLocked(s *status.Partition, now time.Time) {
 	case o.targetSuspect():
 		s.Add(status.TargetMayLackRecords, r.lastError)
 	case l.in.lookupTimedOut(now):
-		s.Add(status.SourceFailing, "cannot read the loop markers on the source cluster; waiting, because the next records may have been copied by another route")
+		s.Add(status.SourceFailing, "cannot read the lineage records on the source cluster; waiting, because the next records may have been copied by another route")
 	case !o.idempotent() && o.takeover.Producing() && o.lease.Stalled(now):
 		s.Add(status.StateUnavailable, reasonLeaseStalled)
 	case r.started && brief && o.state() != takeover.Halted:

@@ -76,7 +76,7 @@ func (a *attempt) findLostCheckpoints(ctx context.Context, parts []newPartition)
 			return err
 		}
 		if producers.predatesStore {
-			lost(p, "the route's loop marker on the target shows that the topic was mirrored before, and starting at route.start would skip records")
+			lost(p, "the route's lineage record on the target shows that the topic was mirrored before, and starting at route.start would skip records")
 		}
 	}
 	return unfinished

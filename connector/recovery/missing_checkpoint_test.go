@@ -39,7 +39,7 @@ func TestStartAtTargetHaltsAfterAPromotion(t *testing.T) {
 			require.NoError(t, err)
 			t.Cleanup(func() { f.Wait(); require.NoError(t, empty.Close()) })
 			f.cfg.StartAtTarget, f.cfg.DropLoops = true, row.twoWay
-			f.deps.Store, f.deps.MarkedProducers = empty, func(string) []int64 { return []int64{id} }
+			f.deps.Store, f.deps.LineageProducers = empty, func(string) []int64 { return []int64{id} }
 
 			parts := []*Partition{{Source: p}}
 			var result Result

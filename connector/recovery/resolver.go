@@ -52,8 +52,8 @@ type Deps struct {
 	Source, Target *wire.Client
 	Topics         *topics.Manager // writes dead letters
 	Padder         Padder
-	// MarkedProducers returns the producer IDs in the route's loop marker for a source topic, without I/O.
-	MarkedProducers func(topic string) []int64
+	// LineageProducers returns the producer IDs in the route's lineage record for a source topic, without I/O.
+	LineageProducers func(topic string) []int64
 	// DiscardSource discards a source partition's spill files. It also clears the data that detects a recreated source
 	// topic.
 	DiscardSource func(p route.Partition, reason string) error
@@ -88,7 +88,7 @@ type Result struct {
 	Failures []Failure
 	// ProducerIDs are the producer IDs of the checkpoints, before and after Resolve.
 	ProducerIDs []int64
-	// NewProducerID is set if a new producer ID was allocated and must still be added to the topic's loop marker.
+	// NewProducerID is set if a new producer ID was allocated and must still be added to the topic's lineage record.
 	NewProducerID bool
 }
 

@@ -218,9 +218,9 @@ func (a *attempt) newSearcher(ctx context.Context, p route.Partition) (*targetSe
 
 // knownProducers are the producer IDs with which a route writes one topic.
 type knownProducers struct {
-	lost   []int64        // IDs that are in the route's loop marker on the target, but not in the store
+	lost   []int64        // IDs that are in the route's lineage record on the target, but not in the store
 	stored map[int64]bool // IDs in the store: the route's own ID and the IDs in the topic's checkpoints
-	// predatesStore is set if the loop marker has a producer ID that is older than the current checkpoints. This shows
+	// predatesStore is set if the lineage record has a producer ID that is older than the current checkpoints. This shows
 	// that earlier checkpoints were lost. Recovering another partition's checkpoint can remove the ID from the field
 	// lost, but predatesStore stays set. A recovered checkpoint reuses the old producer ID, and is recognized by its
 	// producer epoch, which is never 0.
@@ -228,10 +228,10 @@ type knownProducers struct {
 }
 
 func (a *attempt) loadProducers(ctx context.Context) (knownProducers, error) {
-	// Read the loop marker before the checkpoints, because workers write a producer ID to a checkpoint first and to the
-	// loop marker afterwards. The loop marker may not exist. By the time a new partition starts, loop detection has
-	// either read the loop markers or reported an error.
-	marked := a.deps.MarkedProducers(a.pair.Mapping.Source)
+	// Read the lineage record before the checkpoints, because workers write a producer ID to a checkpoint first and to the
+	// lineage record afterwards. The lineage record may not exist. By the time a new partition starts, loop detection has
+	// either read the lineage records or reported an error.
+	inLineage := a.deps.LineageProducers(a.pair.Mapping.Source)
 	r, err := a.deps.Store.Route(ctx)
 	if err != nil {
 		return knownProducers{}, fmt.Errorf("load route: %w", err)
@@ -247,8 +247,8 @@ func (a *attempt) loadProducers(ctx context.Context) (knownProducers, error) {
 		allocated[at.ProducerID] = allocated[at.ProducerID] || at.ProducerEpoch == 0
 	}
 	delete(stored, -1)
-	predatesStore := slices.ContainsFunc(marked, func(id int64) bool { return !allocated[id] })
-	lost := slices.DeleteFunc(slices.Clone(marked), func(id int64) bool { return stored[id] })
+	predatesStore := slices.ContainsFunc(inLineage, func(id int64) bool { return !allocated[id] })
+	lost := slices.DeleteFunc(slices.Clone(inLineage), func(id int64) bool { return stored[id] })
 	return knownProducers{lost: lost, stored: stored, predatesStore: predatesStore}, nil
 }
 
@@ -266,7 +266,7 @@ func (s *targetSearcher) last(ctx context.Context) (result searchResult, err err
 	return result, wrap("target", err)
 }
 
-// evidence searches the target for records that this route wrote. The loop marker that lists the route's producer IDs
+// evidence searches the target for records that this route wrote. The lineage record that lists the route's producer IDs
 // can expire or be unreadable, and the route may have been renamed. If byContent is true, the function therefore also
 // searches the source for the target's last record. A match counts as evidence of an earlier copy.
 func (s *targetSearcher) evidence(ctx context.Context, byContent bool) (searchResult, error) {

@@ -19,7 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -33,7 +33,7 @@ type Config struct {
 	AddPartitions     bool  // add missing partitions to existing topics
 	ReplicationFactor int16 // replication factor of created topics; 0 means the target's default
 	Policy            topicconfig.Policy
-	Selection         loops.Selection // the source topics that the route selects by name
+	Selection         lineage.Selection // the source topics that the route selects by name
 	RequestTimeout    time.Duration
 	JoinWait          time.Duration // see Manager.Join
 }
@@ -53,7 +53,7 @@ type Deps struct {
 type Manager struct {
 	cfg       Config
 	deps      Deps
-	selection atomic.Pointer[loops.Selection] // the current topic selection; used instead of cfg.Selection
+	selection atomic.Pointer[lineage.Selection] // the current topic selection; used instead of cfg.Selection
 
 	mu           sync.Mutex // guards the maps, whose keys are target topics
 	cache        map[string]*cachedTopic
@@ -75,7 +75,7 @@ func NewManager(cfg Config, deps Deps) *Manager {
 }
 
 // SetSelection replaces Config.Selection.
-func (m *Manager) SetSelection(s *loops.Selection) { m.selection.Store(s) }
+func (m *Manager) SetSelection(s *lineage.Selection) { m.selection.Store(s) }
 
 // Provision creates the missing target topics with one request. With Config.AddPartitions, it adds partitions to target
 // topics that have fewer than their source topic. It returns the errors by source topic, and whether the target's

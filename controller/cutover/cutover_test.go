@@ -22,7 +22,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -98,8 +98,8 @@ func (*fakeRoute) OnlyMarked(context.Context) (map[string]Topic, error) {
 	return map[string]Topic{}, nil
 }
 
-func (*fakeRoute) Marks(context.Context) (map[string]loops.Promotion, error) {
-	return map[string]loops.Promotion{}, nil
+func (*fakeRoute) Marks(context.Context) (map[string]lineage.Promotion, error) {
+	return map[string]lineage.Promotion{}, nil
 }
 
 func (*fakeRoute) MarkedTopics(context.Context, bool) ([]string, error) { return nil, nil }

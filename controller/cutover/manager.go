@@ -19,7 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/admin"
 	"github.com/causeway-mirror/causeway/internal/kafka/batch"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -103,7 +103,7 @@ type Mirror interface {
 	// MarkPromoted lists all promoted topics in the route's loop markers on the target, which outlast the state.
 	MarkPromoted(ctx context.Context) error
 	// Marks returns the promotions that the loop markers list, by source topic.
-	Marks(ctx context.Context) (map[string]loops.Promotion, error)
+	Marks(ctx context.Context) (map[string]lineage.Promotion, error)
 	// MarkedTopics returns the route's source topics that are promoted according to its loop markers, or to those of all routes.
 	MarkedTopics(ctx context.Context, allRoutes bool) ([]string, error)
 	// DeleteLoopMarkers deletes the route's loop markers of the given target topics.

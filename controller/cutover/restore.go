@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -77,7 +77,7 @@ func (t *term) checkClusters(ctx context.Context, saved offsets.Route) (offsets.
 //
 // It also omits a promotion that has ended or was replaced, because a failback from its offsets would duplicate records.
 // A promotion that is still current is added even to an existing document, which a truncation may have left.
-func (t *term) restoreDocuments(ctx context.Context, documents offsets.Documents, marks map[string]loops.Promotion) error {
+func (t *term) restoreDocuments(ctx context.Context, documents offsets.Documents, marks map[string]lineage.Promotion) error {
 	rows, err := cutovers(documents).Load(ctx)
 	if err != nil {
 		return err

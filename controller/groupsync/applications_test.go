@@ -14,7 +14,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -269,8 +269,8 @@ func twoSites(t *testing.T) (there, back *rig) {
 		r.mirrored(0, 100, 0, 100)
 		r.topic.Target = r.source.id + ".orders"
 		r.target.topics[r.topic.Target] = groups.Topic{ID: r.target.topics["orders"].ID, Logs: []wire.LogOffsets{{LogOffsets: route.LogOffsets{End: 100}}}}
-		hops, _ := loops.Format([]loops.Hop{{Route: "back", Cluster: r.source.id, Topic: "orders"}}, loops.MaxBytes)
-		r.target.offsets[loops.Group("back")] = groups.Offsets{{Topic: r.topic.Target}: {Metadata: hops}}
+		hops, _ := lineage.Format([]lineage.Hop{{Route: "back", Cluster: r.source.id, Topic: "orders"}}, lineage.MaxBytes)
+		r.target.offsets[lineage.Group("back")] = groups.Offsets{{Topic: r.topic.Target}: {Metadata: hops}}
 	}
 	return there, back
 }

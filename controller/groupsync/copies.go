@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -19,31 +19,31 @@ import (
 
 const (
 	// mapsGroup has an offset for each partition of a copy. Its metadata is a checkpoint of the route that writes the copy.
-	mapsGroup = loops.SyncPrefix + "@maps"
-	// maxPublishedMap keeps such a checkpoint within loops.MaxBytes, in which the map is in base64.
+	mapsGroup = lineage.SyncPrefix + "@maps"
+	// maxPublishedMap keeps such a checkpoint within lineage.MaxBytes, in which the map is in base64.
 	maxPublishedMap = 2400
 )
 
-// readLoopMarkers sets term.loops. A marker that cannot be read keeps its previous value.
-func (r *round) readLoopMarkers(ctx context.Context) {
+// readLineage sets term.loops. A lineage record that cannot be read keeps its previous value.
+func (r *round) readLineage(ctx context.Context) {
 	if r.source.err != nil || r.source.listing.Err != nil && r.term.loops != nil {
 		return
 	}
 	var names []string
 	for name := range r.source.listing.Groups {
-		if loops.HoldsMarkers(name) {
+		if lineage.HoldsRecords(name) {
 			names = append(names, name)
 		}
 	}
-	found := map[string]loops.Marker{}
+	found := map[string]lineage.Record{}
 	for _, fetched := range r.deps.Source.Fetch(ctx, names) {
 		if fetched.Err != nil {
 			return
 		}
 		for p, committed := range fetched.Offsets {
-			if m, err := loops.Parse(committed.Metadata); err == nil {
+			if m, err := lineage.Parse(committed.Metadata); err == nil {
 				all := found[p.Topic]
-				found[p.Topic] = loops.Marker{
+				found[p.Topic] = lineage.Record{
 					Hops:     append(all.Hops, m.Hops...),
 					Promoted: append(all.Promoted, m.Promoted...),
 				}

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -109,8 +109,8 @@ func TestSummaryIncludesCopyOfTarget(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	copied := route.Partition{Topic: "b.orders"}
-	hops, _ := loops.Format([]loops.Hop{{Route: "back", Cluster: "b", Topic: "orders"}}, loops.MaxBytes)
-	r.source.offsets[loops.Group("back")] = groups.Offsets{copied: {Metadata: hops}}
+	hops, _ := lineage.Format([]lineage.Hop{{Route: "back", Cluster: "b", Topic: "orders"}}, lineage.MaxBytes)
+	r.source.offsets[lineage.Group("back")] = groups.Offsets{copied: {Metadata: hops}}
 	r.source.commit("billing", copied, 700)
 	g := r.billing(Request{})
 	part, reads := g.In(func(topic string) bool { return topic == "orders" })

@@ -19,7 +19,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/offsets"
@@ -115,7 +115,7 @@ func (c *fakeCluster) Commit(_ context.Context, commits map[string]groups.Offset
 		failures[name] = groups.Failures{}
 		for p, committed := range all {
 			err, count := c.commitErr, &c.commits
-			if strings.HasPrefix(name, loops.SyncPrefix) {
+			if strings.HasPrefix(name, lineage.SyncPrefix) {
 				err, count = c.markerErr, &c.markers
 			}
 			if err != nil {

@@ -13,13 +13,13 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
 // MarkerGroup returns the name of the group that holds the markers of a synced group. The name does not depend on the
 // route, so that other routes, also of other deployments, recognize a synced offset.
-func MarkerGroup(group string) string { return loops.SyncPrefix + group }
+func MarkerGroup(group string) string { return lineage.SyncPrefix + group }
 
 // marker is the state that group sync stores for each offset that it commits. It is the metadata string of an offset in
 // the MarkerGroup, because applications parse the metadata of their own offsets. docs/development/formats.md describes the encoding.
@@ -75,7 +75,7 @@ func (m *marker) String() string {
 	for _, s := range m.sources {
 		fields = append(fields, s.partition.Topic, s.topicID, strconv.Itoa(int(s.partition.Partition)), strconv.FormatInt(int64(s.offset), 10))
 	}
-	if text := strings.Join(fields, ","); len(text) <= loops.MaxBytes {
+	if text := strings.Join(fields, ","); len(text) <= lineage.MaxBytes {
 		return text
 	}
 	return strings.Join(fields[:markerFields], ",")
@@ -157,7 +157,7 @@ func (s *side) fetchMarkers(ctx context.Context, c Cluster, seen func(group stri
 		return
 	}
 	for markerGroup, stored := range c.Fetch(ctx, names) {
-		name := strings.TrimPrefix(markerGroup, loops.SyncPrefix)
+		name := strings.TrimPrefix(markerGroup, lineage.SyncPrefix)
 		own := s.offsets[name]
 		for p, committed := range own.Offsets {
 			s.markers[name][p] = parseMarker(stored.Offsets[p]).of(committed, seen(name)[p])
@@ -189,7 +189,7 @@ func (r *round) commit(ctx context.Context, plans map[string]*plan) map[string]g
 	}
 	failures := r.deps.Target.Commit(ctx, commits)
 	for markerGroup, failed := range unmarked {
-		name := strings.TrimPrefix(markerGroup, loops.SyncPrefix)
+		name := strings.TrimPrefix(markerGroup, lineage.SyncPrefix)
 		maps.Copy(failed, failures[name])
 		failures[name] = failed
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -165,12 +165,12 @@ func (r *round) run(ctx, sourceCtx context.Context) {
 	r.term.refiner.request(r.inexact, r.source.err == nil)
 }
 
-// fetchSource reads the groups on the source. Only the target of another route has markers, and it also has loop markers.
+// fetchSource reads the groups on the source. Only the target of another route has markers, and it also has lineage records.
 func (r *round) fetchSource(ctx context.Context) {
 	r.readAssignments(ctx)
 	r.source.fetch(ctx, r.deps.Source, r.names)
 	for name := range r.source.listing.Groups {
-		if strings.HasPrefix(name, loops.GroupPrefix) {
+		if strings.HasPrefix(name, lineage.GroupPrefix) {
 			r.source.fetchMarkers(ctx, r.deps.Source, func(string) markers { return nil })
 			return
 		}
@@ -344,7 +344,7 @@ func (r *round) readTopics(ctx, sourceCtx context.Context) {
 		return c.SourceOffset < furthest[p] || slices.Contains(r.originals, p.Topic) && c.TargetOffset < onTarget[target]
 	})
 	if len(r.topics) < len(names) {
-		r.readLoopMarkers(sourceCtx)
+		r.readLineage(sourceCtx)
 		r.addCopies(sourceCtx, names)
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -150,9 +150,9 @@ type term struct {
 	// sourceStarts holds the last known log start offsets of the source.
 	sourceStarts map[route.Partition]route.Offset
 
-	loops     map[string]loops.Marker // the last known loop markers on the source, by topic
-	surveyed  time.Time               // see surveyInterval
-	producers map[string][]int64      // the last known producer IDs, by source topic
+	loops     map[string]lineage.Record // the last known lineage records on the source, by topic
+	surveyed  time.Time                 // see surveyInterval
+	producers map[string][]int64        // the last known producer IDs, by source topic
 
 	published   groups.Offsets // what this leader has stored in the mapsGroup since publishedAt
 	publishedAt time.Time

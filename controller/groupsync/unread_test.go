@@ -8,7 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/kafka/groups"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -162,8 +162,8 @@ func TestCopyOfTheOtherSiteIsAnExpectedProblem(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	copied := route.Partition{Topic: "b.orders"}
-	marker, _ := loops.Format([]loops.Hop{{Route: "back", Cluster: "b", Topic: "orders"}}, loops.MaxBytes)
-	r.source.offsets[loops.Group("back")] = groups.Offsets{copied: {Metadata: marker}}
+	marker, _ := lineage.Format([]lineage.Hop{{Route: "back", Cluster: "b", Topic: "orders"}}, lineage.MaxBytes)
+	r.source.offsets[lineage.Group("back")] = groups.Offsets{copied: {Metadata: marker}}
 	r.source.commit("billing", copied, 7)
 	r.expect(50, CopyOfTarget)
 	require.Zero(t, r.count(events.GroupSyncFailed))

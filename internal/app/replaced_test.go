@@ -13,7 +13,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/status"
@@ -117,9 +117,9 @@ func TestReplacedSourceIsALostSourceUntilTheRouteIsRebound(t *testing.T) {
 		_, err := r.Controller.API().Cutovers.Start(ctx, cutover.Request{Options: cutover.Options{Kind: cutover.Failover}})
 		return err == nil
 	}, "the failover starts")
-	marks := func() []loops.Promotion {
-		stored, _ := r.target.Groups.GroupMetadata(ctx, loops.Group(r.initial.RouteName().String()))
-		return loops.Promoted(stored["orders"])
+	marks := func() []lineage.Promotion {
+		stored, _ := r.target.Groups.GroupMetadata(ctx, lineage.Group(r.initial.RouteName().String()))
+		return lineage.Promoted(stored["orders"])
 	}
 	testkit.AwaitTrue(t, func() bool {
 		verdict := r.Mirror().Status().Route

@@ -104,7 +104,7 @@ func (g GroupSync) validate() error {
 	return errors.Join(errs...)
 }
 
-// validateProgressGroup rejects names that were probably not meant as a group name, and the names of loop markers.
+// validateProgressGroup rejects names that were probably not meant as a group name, and the names of lineage records.
 func validateProgressGroup(name string) error {
 	const key = "route.progress_group"
 	switch {

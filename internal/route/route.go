@@ -19,7 +19,7 @@ type Route struct {
 // DefaultName is the name of the route that the flags or the route section of the configuration define.
 const DefaultName = "default"
 
-// String identifies the route in what it stores on a cluster, such as loop markers, where the default routes of two
+// String identifies the route in what it stores on a cluster, such as lineage records, where the default routes of two
 // deployments must differ. It returns the name, or @source@target@id for the default route.
 func (r Route) String() string { return cmp.Or(r.Name, "@"+r.Source+"@"+r.Target+"@"+r.ID) }
 

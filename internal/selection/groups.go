@@ -10,7 +10,7 @@ import (
 // GroupsKey is how messages refer to the setting that selects the consumer groups to sync.
 const GroupsKey = "route.sync.groups.include (--groups)"
 
-// OwnGroup reports whether Causeway uses a group for loop markers, dead-letter replays or coordination.
+// OwnGroup reports whether Causeway uses a group for lineage records, dead-letter replays or coordination.
 func OwnGroup(name string) bool {
 	return strings.HasPrefix(name, "__causeway.") || strings.HasPrefix(name, "causeway.dead-letters.") || strings.HasPrefix(name, StatePrefix)
 }

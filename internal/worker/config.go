@@ -5,7 +5,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/connector"
 	"github.com/causeway-mirror/causeway/internal/config"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/spill/queue"
 	"github.com/causeway-mirror/causeway/mirror"
 )
@@ -65,8 +65,8 @@ func Config(f *config.Route, now time.Time) (connector.Config, error) {
 }
 
 // Selection returns the topic patterns and the rename rule of the route.
-func Selection(f *config.Route) loops.Selection {
-	return loops.Selection{
+func Selection(f *config.Route) lineage.Selection {
+	return lineage.Selection{
 		Include: f.Topics.Include,
 		Exclude: f.Topics.Exclude,
 		Rename:  f.UniformRenamePattern(),

@@ -15,15 +15,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
 const (
-	// GroupPrefix is the prefix of the consumer groups that hold needs. The ACL for loop markers covers it.
-	GroupPrefix = loops.SyncPrefix + "@configs@"
+	// GroupPrefix is the prefix of the consumer groups that hold needs. The ACL for lineage records covers it.
+	GroupPrefix = lineage.SyncPrefix + "@configs@"
 	// renewAfter keeps a need well within the week after which brokers expire the offsets of an empty group by default.
 	renewAfter = 12 * time.Hour
 	version    = 1
@@ -33,13 +33,13 @@ const (
 type Registry struct {
 	route         route.Route
 	sourceAddress string
-	target        loops.MarkerStore
+	target        lineage.Store
 	store         offsets.DocumentStore
 	group         atomic.Pointer[string] // nil until the group is known
 }
 
 // NewRegistry returns a Registry. It does no I/O. store is the route's state; without it, the Registry can only read.
-func NewRegistry(r route.Route, sourceBootstrap []string, target loops.MarkerStore, store offsets.DocumentStore) *Registry {
+func NewRegistry(r route.Route, sourceBootstrap []string, target lineage.Store, store offsets.DocumentStore) *Registry {
 	address := strings.Join(slices.Sorted(slices.Values(sourceBootstrap)), ",")
 	return &Registry{route: r, sourceAddress: address, target: target, store: store}
 }
@@ -184,7 +184,7 @@ func (r *Registry) Publish(ctx context.Context, read Published, needs map[string
 // encode returns the text of an entry. If it would exceed the brokers' limit, only the configs that protect records remain.
 func encode(e entry) string {
 	text, _ := json.Marshal(e) // encoding an entry cannot fail
-	if len(text) > loops.MaxBytes {
+	if len(text) > lineage.MaxBytes {
 		e.Configs = maps.Clone(e.Configs)
 		maps.DeleteFunc(e.Configs, func(key, _ string) bool { return !slices.Contains(topicconfig.Keys(), key) })
 		text, _ = json.Marshal(e)

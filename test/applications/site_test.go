@@ -58,7 +58,7 @@ func newSite(t *testing.T) *site {
 	s.guide.Replace(
 		"kafka-a:9092", s.link.Addr(), "kafka-b:9092", s.dca1.address, "127.0.0.1:8080", address, "connect:8083", connect,
 		"/var/lib/kafka-streams", s.stateDir(), "app-mirror", "mirror-"+s.name,
-		"sjc1", "sjc1-"+s.name, "dca1", "dca1-"+s.name, // routes between the same names would share their loop markers
+		"sjc1", "sjc1-"+s.name, "dca1", "dca1-"+s.name, // routes between the same names would share their lineage records
 		"wordcount", s.name, "etl-", s.name+"-", "billing", s.name, "payments", s.name+"-input", "invoices", s.name+"-output",
 		"kafka-console-producer.sh", kafkaTool(t, "org.apache.kafka.tools.ConsoleProducer"),
 		"kafka-streams-application-reset.sh", kafkaTool(t, "org.apache.kafka.tools.StreamsResetter"),

@@ -36,8 +36,8 @@ func TestTwoWayClustersDropReturnedRecords(t *testing.T) {
 		write(l)
 	}
 	forward := a.startDroppingRoute(t, b, topic)
-	// Delete the consumer group that stores the route's loop marker. This simulates the worst case, in which a delayed
-	// write overwrites the loop marker. The workers do not restore the marker during the test, because
+	// Delete the consumer group that stores the route's lineage record. This simulates the worst case, in which a delayed
+	// write overwrites the lineage record. The workers do not restore it during the test, because
 	// discover_interval is long.
 	deleted, err := kadm.NewClient(b.kafka.Client(t)).DeleteGroup(t.Context(), "__causeway.@east@west@1")
 	require.NoError(t, err)

@@ -49,7 +49,7 @@ func newManyRoutes(t *testing.T, backend string) *manyRoutes {
 	return d
 }
 
-// name returns the name of a route. Loop markers are stored under that name, so tests must not share it.
+// name returns the name of a route. Lineage records are stored under that name, so tests must not share it.
 func (d *manyRoutes) name(route string) string { return d.topics[route] }
 
 func (d *manyRoutes) config(id string, routes ...string) string {

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/test/harness"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -300,8 +300,8 @@ func groupSyncACLs(t *testing.T, g *securedCluster) {
 	// Source and target are one cluster here, so the group is exact for only one round. The next round finds the offset of the
 	// copy, which is not mirrored.
 	g.AwaitCommittedOffset(t, group, "copy."+topic, 5)
-	markerACL := cluster.GroupACL("Read", loops.SyncPrefix+group).String()
+	markerACL := cluster.GroupACL("Read", lineage.SyncPrefix+group).String()
 	require.Contains(t, check(), markerACL)
-	g.allow(t, kadm.NewACLs().Groups(loops.SyncPrefix+group).Allow(principal(writer)).Operations(kadm.OpRead))
+	g.allow(t, kadm.NewACLs().Groups(lineage.SyncPrefix+group).Allow(principal(writer)).Operations(kadm.OpRead))
 	testkit.AwaitTrue(t, func() bool { return !strings.Contains(check(), markerACL) })
 }

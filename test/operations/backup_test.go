@@ -162,7 +162,7 @@ func TestRestoreDoesNotUndoALaterCutover(t *testing.T) {
 		d.run("wait --route default --topic orders")
 		require.Equal(t, 8, d.b.count("orders"))
 
-		d.stop() // the loop marker must no longer list the promotion either
+		d.stop() // the lineage record must no longer list the promotion either
 		d.mirror()
 		d.a.write("orders")
 		d.run("wait --route default --topic orders")
@@ -171,11 +171,11 @@ func TestRestoreDoesNotUndoALaterCutover(t *testing.T) {
 }
 
 func TestRestoreOmitsAPromotionThatHasEnded(t *testing.T) {
-	type row struct{ markerDeleted, awaitRestore bool }
+	type row struct{ lineageDeleted, awaitRestore bool }
 	simulateEach(t, map[string]row{
-		"loop marker kept":      {awaitRestore: true},
-		"without await-restore": {},
-		"loop marker deleted":   {markerDeleted: true, awaitRestore: true},
+		"lineage record kept":    {awaitRestore: true},
+		"without await-restore":  {},
+		"lineage record deleted": {lineageDeleted: true, awaitRestore: true},
 	}, func(t *testing.T, d *deployment, row row) {
 		d.a.create("orders", "clicks", "secret")
 		d.a.write("orders")
@@ -187,7 +187,7 @@ func TestRestoreOmitsAPromotionThatHasEnded(t *testing.T) {
 		d.a.write("orders")
 		d.run("wait --route default --topic orders")
 		d.loseState()
-		if row.markerDeleted {
+		if row.lineageDeleted {
 			groups, err := d.b.Admin.ListGroups(t.Context())
 			require.NoError(t, err)
 			_, err = d.b.Admin.DeleteGroups(t.Context(), groups.Groups()...)
@@ -203,7 +203,7 @@ func TestRestoreOmitsAPromotionThatHasEnded(t *testing.T) {
 		}
 		d.run("restore " + d.backup)
 		d.refused("status --route default.forward") // no direction mirrors the topic
-		if row.markerDeleted {
+		if row.lineageDeleted {
 			return
 		}
 

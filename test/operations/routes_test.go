@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/internal/api"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/simulation"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -182,8 +182,8 @@ func TestPromotionOutlastsARenameAndTheLossOfTheState(t *testing.T) {
 		d.startRoutes("{name: new" + settings)
 		d.awaitCondition(status.RouteConflict)
 		testkit.AwaitTrue(t, func() bool {
-			markers, _ := d.b.Admin.FetchOffsets(t.Context(), loops.Group("new"))
-			return len(loops.Promoted(markers["orders"][0].Metadata)) > 0
+			records, _ := d.b.Admin.FetchOffsets(t.Context(), lineage.Group("new"))
+			return len(lineage.Promoted(records["orders"][0].Metadata)) > 0
 		})
 
 		d.loseState()

@@ -103,7 +103,7 @@ type Controller struct {
 	inventory *inventory.Job    // nil if cutovers is nil
 
 	stateOnSource bool       // see config.Route.StateOnSource
-	marking       sync.Mutex // serializes the changes of the loop markers
+	lineageMu     sync.Mutex // serializes the changes of the lineage records
 	created       time.Time
 	recovery      lag.Monitor
 	since         status.Tracker
@@ -163,9 +163,9 @@ func New(f *config.Route, deps Deps) (*Controller, error) {
 		c.buildFeatures()
 		inputs.StartJobs = c.startFeatures
 		inputs.Discovers = c.discovers
-		inputs.MarkedPromoted = c.markedPromoted
+		inputs.LineagePromoted = c.lineagePromoted
 		inputs.FailedBack = c.failedBack
-		inputs.MarkedTopics = c.markedTopics
+		inputs.LineageTopics = c.lineageTopics
 		if !f.Coordination.OnZooKeeper() { // ZooKeeper has its own snapshots, and reading all checkpoints every minute would load it
 			inputs.Contents = func(ctx context.Context) (*offsets.Contents, error) { return offsets.ReadContents(ctx, deps.Store) }
 			inputs.RestoreContents = c.cutovers.Restore
@@ -197,7 +197,7 @@ func (c *Controller) startFeatures(ctx context.Context, t *controller.Term, jobs
 	runCutovers := c.cutovers.Lead(ctx)      // first, because the other jobs need its term
 	jobs.Go(func() { _ = runCutovers(ctx) }) // it returns only the error of ctx
 	jobs.Go(func() { c.inventory.Run(ctx) })
-	jobs.Go(func() { t.Every(ctx, "markers", pollInterval, markInterval, c.renewMarkers) })
+	jobs.Go(func() { t.Every(ctx, "markers", pollInterval, lineageRenewalInterval, c.renewLineage) })
 	if c.groups != nil {
 		jobs.Go(func() { c.groups.Run(ctx) })
 	}

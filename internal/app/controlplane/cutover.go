@@ -172,7 +172,7 @@ func (m *cutoverMirror) Rebind(ctx context.Context) error { return m.controller.
 func (m *cutoverMirror) OnlyMarked(ctx context.Context) (map[string]cutover.Topic, error) {
 	topics := map[string]cutover.Topic{}
 	term, err := m.controller.Term()
-	if err != nil || len(term.OnlyMarked()) == 0 {
+	if err != nil || len(term.OnlyInLineage()) == 0 {
 		return topics, err
 	}
 	stored, err := m.controller.deps.Store.Inventory(ctx)
@@ -181,7 +181,7 @@ func (m *cutoverMirror) OnlyMarked(ctx context.Context) (map[string]cutover.Topi
 	}
 	// A failback would copy a partition without a checkpoint back in full. The count therefore ends before that partition.
 	for _, p := range slices.SortedFunc(slices.Values(stored.Partitions), route.Partition.Compare) {
-		if term.OnlyMarked()[p.Topic] && p.Partition == topics[p.Topic].Partitions {
+		if term.OnlyInLineage()[p.Topic] && p.Partition == topics[p.Topic].Partitions {
 			topics[p.Topic] = cutover.Topic{Target: m.controller.targetName(p.Topic), Partitions: p.Partition + 1}
 		}
 	}
@@ -256,8 +256,8 @@ func (m *cutoverMirror) Resume(ctx context.Context, topics map[string]int32) err
 	if err != nil {
 		return err
 	}
-	if err = m.controller.unmarkPromoted(ctx, topics); err != nil {
-		return fmt.Errorf("remove the promotions from the route's loop markers on the target: %w", err)
+	if err = m.controller.endPromotions(ctx, topics); err != nil {
+		return fmt.Errorf("remove the promotions from the route's lineage records on the target: %w", err)
 	}
 	return term.ResumeTopics(ctx, topics)
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/deadletter"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
@@ -23,7 +23,7 @@ func (c *Controller) newDeadLetterQueue() *deadletter.Queue {
 		// The route in the opposite direction must recognize the producer ID of a replay, or it would copy the replayed
 		// dead letters back to their source.
 		claim = func(ctx context.Context, source string, id int64) error {
-			return loops.Claim(ctx, target.Groups, name, source, id)
+			return lineage.Claim(ctx, target.Groups, name, source, id)
 		}
 	}
 	return deadletter.NewQueue(name, target.Control, target.Groups, claim)

@@ -11,7 +11,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/test/kfaketest"
 )
 
@@ -32,7 +32,7 @@ func TestDeadLettersAreNotReplayedIfTheProducerIDCannotBeClaimed(t *testing.T) {
 	require.NoError(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders.dead-letter"}).FirstErr())
 	f.Route.Loops = config.LoopsDrop
 	err = retry()
-	require.ErrorContains(t, err, loops.ErrUnannounced.Error())
+	require.ErrorContains(t, err, lineage.ErrUnannounced.Error())
 }
 
 func clientsOf(t *testing.T, role string, cfg cluster.Config) *clients.Set {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -45,9 +45,9 @@ func (c *Controller) Rebind(ctx context.Context) error {
 		return fmt.Errorf("%w: a cluster was replaced (%s), but route %s still mirrors %d topics, such as %s; fail them over or remove them first",
 			route.ErrInvalid, change, c.file.RouteName().Key(), len(topics), topics[0])
 	}
-	if !newTarget { // a new target has no loop markers
-		if err = c.releaseMarks(ctx, cmp.Or(stored.SourceCluster, oldSource)); err != nil {
-			return fmt.Errorf("keep the promotions in the route's loop markers on the target: %w", err)
+	if !newTarget { // a new target has no lineage records
+		if err = c.unbindPromotions(ctx, cmp.Or(stored.SourceCluster, oldSource)); err != nil {
+			return fmt.Errorf("keep the promotions in the route's lineage records on the target: %w", err)
 		}
 	}
 	err = offsets.UpdateRoute(ctx, c.deps.Store, stored, func(r *offsets.Route) bool {
@@ -73,17 +73,17 @@ func (c *Controller) Rebind(ctx context.Context) error {
 	return err
 }
 
-// releaseMarks removes the ID of the old source from the promotions in the loop markers. They then match the old and the
-// new source, so an interrupted Rebind loses none. The next renewal of the markers adds the current ID.
-func (c *Controller) releaseMarks(ctx context.Context, oldSource string) error {
-	return ignoreDenial(c.changeMarkers(ctx, func(stored map[string]string) map[string]string {
+// unbindPromotions removes the ID of the old source from the promotions in the lineage records. They then match the old and the
+// new source, so an interrupted Rebind loses none. The next renewal of the lineage records adds the current ID.
+func (c *Controller) unbindPromotions(ctx context.Context, oldSource string) error {
+	return ignoreDenial(c.changeLineage(ctx, func(stored map[string]string) map[string]string {
 		changed := map[string]string{}
 		for target, text := range stored {
-			all := loops.Promoted(text)
+			all := lineage.Promoted(text)
 			for i := range all {
 				if all[i].Cluster == oldSource {
 					all[i].Cluster = ""
-					changed[target] = loops.WithPromoted(text, all)
+					changed[target] = lineage.WithPromoted(text, all)
 				}
 			}
 		}

@@ -21,7 +21,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/kafka/cluster"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 	"github.com/causeway-mirror/causeway/internal/yamlconf"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -183,17 +183,17 @@ func TestCheckReportsTopicProblems(t *testing.T) {
 	testkit.NewTranscript(t).Replay(func(topics string) string { return problemsOf(l.check(t, l.file(t, topics, "", ""))) })
 }
 
-// Simulate a route in the opposite direction. That route has stored a loop marker on our source cluster, which says
+// Simulate a route in the opposite direction. That route has stored a lineage record on our source cluster, which says
 // where the topic was copied from.
 func TestCheckReportsReplicationLoops(t *testing.T) {
 	t.Parallel()
 	here, there := kfake.ClusterID("here"), kfake.ClusterID("there")
 	l := newFixture(t, []kfake.Opt{here, kfake.SeedTopics(1, "orders", "bills")}, []kfake.Opt{there, kfake.SeedTopics(1, "orders", "bills")})
 	now := time.Now().UnixMilli()
-	marker, _ := loops.Format([]loops.Hop{{Route: "@b@a@1", Cluster: "there", Topic: "orders", Since: now, Renewed: now}}, loops.MaxBytes)
+	record, _ := lineage.Format([]lineage.Hop{{Route: "@b@a@1", Cluster: "there", Topic: "orders", Since: now, Renewed: now}}, lineage.MaxBytes)
 	source, err := clients.New(cluster.RoleSource, cluster.Config{Name: "a", Bootstrap: l.source.ListenAddrs()}, hclog.NewNullLogger())
 	require.NoError(t, err)
-	require.NoError(t, source.Groups.SaveGroupMetadata(t.Context(), loops.Group("@b@a@1"), map[string]string{"orders": marker}))
+	require.NoError(t, source.Groups.SaveGroupMetadata(t.Context(), lineage.Group("@b@a@1"), map[string]string{"orders": record}))
 	source.Close()
 	l.mu.Lock()
 	l.changes = nil

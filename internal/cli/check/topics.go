@@ -24,7 +24,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 	"github.com/causeway-mirror/causeway/internal/kafka/logscan"
 	"github.com/causeway-mirror/causeway/internal/kafka/wire"
-	"github.com/causeway-mirror/causeway/internal/loops"
+	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
 	"github.com/causeway-mirror/causeway/internal/topicconfig"
@@ -150,8 +150,8 @@ func (p *checker) checkNonEmptyTargets(ctx context.Context, target *clusterInfo,
 	}
 }
 
-// checkLoops finds topics that other routes would copy back, which creates a replication loop. It reads the loop
-// markers, which record where each topic came from. A failure to read the loop markers is only a warning, because a
+// checkLoops finds topics that other routes would copy back, which creates a replication loop. It reads the lineage
+// records, which say where each topic came from. A failure to read the lineage records is only a warning, because a
 // mirror also runs without them.
 func (p *checker) checkLoops(ctx context.Context, source, target *clusterInfo, pairs []*topicPair) {
 	if source.id == "" || target.id == "" { // the mirror also skips loop detection without cluster IDs
@@ -161,13 +161,13 @@ func (p *checker) checkLoops(ctx context.Context, source, target *clusterInfo, p
 	for _, t := range pairs {
 		topics[t.Source] = t.Target
 	}
-	cfg := loops.Config{
+	cfg := lineage.Config{
 		Route:     p.file.RouteName().String(),
 		Selection: new(worker.Selection(p.file)),
 		Drop:      p.file.Loops == config.LoopsDrop,
 	}
-	watch := loops.NewWatch(cfg, source.Groups, target.Groups, hclog.NewNullLogger(), nil)
-	looping, err := watch.Preview(ctx, loops.Identity{Source: source.id, Target: target.id, Producer: -1}, topics)
+	watch := lineage.NewWatch(cfg, source.Groups, target.Groups, hclog.NewNullLogger(), nil)
+	looping, err := watch.Preview(ctx, lineage.Identity{Source: source.id, Target: target.id, Producer: -1}, topics)
 	if err != nil {
 		p.add(result{Warning, "route.loops", p.file.Loops, cause(err), "grant the missing ACLs (see docs/reference/acls.md); without them, replication loops are not detected"})
 		return

@@ -46,7 +46,7 @@ type Set struct {
 	// Control and Admin serve the controller, the checks and the commands.
 	Control *wire.Client
 	Admin   *admin.Client
-	// Groups serves the calls for one group, such as the loop markers, which must work on every link on which the data
+	// Groups serves the calls for one group, such as the lineage records, which must work on every link on which the data
 	// path works. GroupSync has a shorter timeout, so that one unresponsive coordinator does not delay all groups.
 	Groups, GroupSync *groups.Client
 	// Unbound reaches the cluster that is at the address now, even if it has replaced the route's cluster (see Bind). It

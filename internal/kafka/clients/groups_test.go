@@ -12,8 +12,8 @@ import (
 	"github.com/causeway-mirror/causeway/test/kfaketest"
 )
 
-// If the loop markers cannot be read, topics start unchecked, or with `loops: drop` do not start at all.
-func TestLoopMarkersAreReadFromACoordinatorThatIsTooSlowForGroupSync(t *testing.T) {
+// If the lineage records cannot be read, topics start unchecked, or with `loops: drop` do not start at all.
+func TestLineageRecordsAreReadFromACoordinatorThatIsTooSlowForGroupSync(t *testing.T) {
 	t.Parallel()
 	kfaketest.Simulate(t, func(t *kfaketest.T) {
 		fake := kfaketest.NewCluster(t)
@@ -32,7 +32,7 @@ func TestLoopMarkersAreReadFromACoordinatorThatIsTooSlowForGroupSync(t *testing.
 		})
 
 		go func() {
-			_, readErr := s.Groups.GroupMetadata(t.Context(), "markers")
+			_, readErr := s.Groups.GroupMetadata(t.Context(), "lineage")
 			read <- readErr
 		}()
 		<-received

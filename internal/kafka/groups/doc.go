@@ -2,10 +2,10 @@
 //
 // [Client.List], [Client.Fetch] and [Client.Commit] serve group sync. They talk to all group coordinators in parallel,
 // and report errors per group (docs/adr/022-group-sync.md). The other methods access one group: the progress group, the
-// loop markers or the progress of a dead-letter replay. They wait a few seconds for a coordinator that is moving.
+// lineage records or the progress of a dead-letter replay. They wait a few seconds for a coordinator that is moving.
 //
 // Each call has its own connection to a coordinator, which later calls reuse. A slow call therefore does not delay
-// the loop markers, for which starting partitions wait. Group sync has its own Client, with a shorter timeout.
+// the lineage records, for which starting partitions wait. Group sync has its own Client, with a shorter timeout.
 //
 // A broker that does not respond delays one call by the request timeout. After that, requests to the broker fail
 // immediately until a background probe gets a response. Close waits for these probes.

@@ -128,7 +128,7 @@ func TestDeniedCoordinatorLookupNamesTheACLOfTheCommit(t *testing.T) {
 	require.Equal(t, cluster.GroupACL("Read", "g"), denied.ACL)
 }
 
-// Starting partitions wait for the loop markers, so a commit of group sync must not delay the request for them.
+// Starting partitions wait for the lineage records, so a commit of group sync must not delay the request for them.
 func TestStalledCommitDoesNotDelayAnotherCall(t *testing.T) {
 	t.Parallel()
 	fake, c := newFake(t)
@@ -141,12 +141,12 @@ func TestStalledCommitDoesNotDelayAnotherCall(t *testing.T) {
 	})
 	go func() { failures <- c.Commit(ctx, map[string]Offsets{"synced": {{Topic: "orders"}: {}}}) }()
 	<-received
-	_, err := c.GroupMetadata(t.Context(), "markers")
+	_, err := c.GroupMetadata(t.Context(), "lineage")
 	require.NoError(t, err)
 
 	cancel()
 	require.Contains(t, <-failures, "synced")
-	_, err = c.GroupMetadata(t.Context(), "markers")
+	_, err = c.GroupMetadata(t.Context(), "lineage")
 	require.NoError(t, err, "the connection of the canceled commit is not reused")
 }
 

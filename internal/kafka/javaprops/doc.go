@@ -3,7 +3,8 @@
 //
 // Guarantees:
 //   - ToConfig reports all errors at once, under their Java property names.
-//   - An unsupported security setting is rejected, not ignored.
+//   - A property that starts with "ssl.", "sasl." or "security." is either supported or rejected. As in the Java
+//     client, a supported property is ignored if security.protocol does not use it.
 //   - Secrets never appear in errors, even if the file is malformed.
 //
 // The package does not use the network.

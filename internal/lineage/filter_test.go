@@ -1,4 +1,4 @@
-package loops
+package lineage
 
 import (
 	"testing"
@@ -34,7 +34,7 @@ func (m *mirror) isMirrored(t *testing.T, topic string, id int64) bool {
 }
 
 // The filter must recognize a new producer ID of the reverse route at the first lookup. It must remember the ID after
-// the loop marker expires.
+// the lineage record expires.
 func TestFilterRecognizesReverseRouteIDs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -55,11 +55,11 @@ func TestFilterRecognizesReverseRouteIDs(t *testing.T) {
 		require.Empty(t, forward.review(t.Context()))
 		require.Empty(t, back.review(t.Context()))
 
-		m, err := Parse(w["B"].markers[Group("@A@B@1")]["t"])
+		m, err := Parse(w["B"].records[Group("@A@B@1")]["t"])
 		require.NoError(t, err)
 		require.Equal(t, []int64{forward.ends.Producer, 4711, 4713}, []int64{m.Hops[0].Producers[2], m.Hops[0].Producers[0], m.Hops[0].Producers[1]})
 
-		w["B"].markers[Group("@A@B@1")] = nil // the broker expires the offsets after a week
+		w["B"].records[Group("@A@B@1")] = nil // the broker expires the offsets after a week
 		back = w.dropper("B", "A", "t")
 		require.Empty(t, back.start(t.Context()))
 		go back.RunLookups(t.Context()) // synctest waits for this goroutine
@@ -67,7 +67,7 @@ func TestFilterRecognizesReverseRouteIDs(t *testing.T) {
 	})
 }
 
-func TestLookupWaitsUntilMarkersAreReadable(t *testing.T) {
+func TestLookupWaitsUntilRecordsAreReadable(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := clusters{}
@@ -91,8 +91,8 @@ func TestLookupWaitsUntilMarkersAreReadable(t *testing.T) {
 	})
 }
 
-// A route must not produce with a producer ID that is not stored in a loop marker.
-func TestAnnounceFailsIfMarkerCannotBeWritten(t *testing.T) {
+// A route must not produce with a producer ID that is not stored in a lineage record.
+func TestAnnounceFailsIfRecordCannotBeWritten(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := clusters{}
@@ -105,9 +105,9 @@ func TestAnnounceFailsIfMarkerCannotBeWritten(t *testing.T) {
 			w[side].fail(nil)
 			require.NoError(t, m.Announce(t.Context(), "t", 1))
 		}
-		w["B"].markers[Group("@A@B@1")] = nil // the target topic was recreated
+		w["B"].records[Group("@A@B@1")] = nil // the target topic was recreated
 		require.NoError(t, m.Announce(t.Context(), "t", 1))
-		require.Contains(t, w["B"].markers[Group("@A@B@1")]["t"], `"producers":[1,`)
+		require.Contains(t, w["B"].records[Group("@A@B@1")]["t"], `"producers":[1,`)
 		require.ErrorIs(t, m.Announce(t.Context(), "u", 1), ErrUnannounced)
 		many := make([]int64, 1000)
 		for i := range many {
@@ -115,7 +115,7 @@ func TestAnnounceFailsIfMarkerCannotBeWritten(t *testing.T) {
 		}
 		require.ErrorIs(t, m.Announce(t.Context(), "t", many...), ErrUnannounced)
 		m.review(t.Context())
-		require.Contains(t, w["B"].markers[Group("@A@B@1")]["t"], `"producers":[1,`, "the IDs in use must stay in the marker")
+		require.Contains(t, w["B"].records[Group("@A@B@1")]["t"], `"producers":[1,`, "the IDs in use must stay in the lineage record")
 		require.NoError(t, m.Announce(t.Context(), "t", 2), "the IDs that did not fit must be discarded")
 	})
 }

@@ -1,4 +1,4 @@
-package loops
+package lineage
 
 import (
 	"testing"
@@ -6,13 +6,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// hop returns a loop marker entry for route @from@to@1. since is the time at which the route started.
+// hop returns a lineage record entry for route @from@to@1. since is the time at which the route started.
 func hop(from, to, topic string, since int64, before ...Hop) Hop {
 	currentSelection := &Selection{Include: []string{topic}, Rename: "{topic}"}
 	return Hop{Route: "@" + from + "@" + to + "@1", Cluster: from, Topic: topic, Since: since, Selection: currentSelection, Upstream: before}
 }
 
-// withSelection sets the include pattern and the rename pattern of a loop marker entry.
+// withSelection sets the include pattern and the rename pattern of a lineage record entry.
 func withSelection(h Hop, pattern, rename string) Hop {
 	h.Selection = &Selection{Include: []string{pattern}, Rename: rename}
 	return h

@@ -1,4 +1,4 @@
-package loops
+package lineage
 
 import (
 	"cmp"
@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// claim is a stored entry that says that a route copies a source topic with a certain producer ID. Loop markers are
+// claim is a stored entry that says that a route copies a source topic with a certain producer ID. Lineage records are
 // stored as committed offsets, which have no compare-and-set, so the workers of a route can overwrite each other's
-// loop markers. Each producer ID is therefore also stored as a separate loop marker in its own consumer group.
+// lineage records. Each producer ID is therefore also stored as a separate lineage record in its own consumer group.
 //
 // A stored producer ID record (claim) is never deleted, and every worker writes the same content for it. A delayed
 // write therefore cannot remove a producer ID.
@@ -30,8 +30,8 @@ const claimSeparator = "@@"
 // covers all groups of the mirror.
 const SyncPrefix = GroupPrefix + claimSeparator
 
-// HoldsMarkers reports whether a consumer group holds the loop markers of a route.
-func HoldsMarkers(group string) bool {
+// HoldsRecords reports whether a consumer group holds the lineage records of a route.
+func HoldsRecords(group string) bool {
 	return strings.HasPrefix(group, GroupPrefix) && !strings.Contains(group, claimSeparator)
 }
 
@@ -43,16 +43,16 @@ func (c claim) group() string {
 	return name
 }
 
-// text encodes the stored producer ID as a loop marker without timestamps. Omitting the timestamps has two effects.
-// Every worker writes the same text. Also, loop detection treats this loop marker as expired and ignores it.
+// text encodes the stored producer ID as a lineage record without timestamps. Omitting the timestamps has two effects.
+// Every worker writes the same text. Also, loop detection treats this lineage record as expired and ignores it.
 func (c claim) text() string {
-	return encode(Marker{
+	return encode(Record{
 		Version: version,
 		Hops:    []Hop{{Route: c.route, Cluster: c.from.Cluster, Topic: c.from.Topic, Producers: ids{c.id}, Drop: true}},
 	})
 }
 
-func (c claim) store(ctx context.Context, target MarkerStore) error {
+func (c claim) store(ctx context.Context, target Store) error {
 	if err := target.SaveGroupMetadata(ctx, c.group(), map[string]string{c.target: c.text()}); err != nil {
 		return fmt.Errorf("loop prevention (loops: drop): failed to reserve producer ID %d for topic %s on the target: %w", c.id, c.from.Topic, err)
 	}
@@ -61,16 +61,16 @@ func (c claim) store(ctx context.Context, target MarkerStore) error {
 
 // Claim stores a producer ID on the target, so that the reverse route can recognize the batches with that ID. Workers
 // call Announce instead. Claim is for other processes that write a source topic's records, such as the controller when
-// it replays dead letters. Claim takes the source cluster and the target topic from the route's loop markers. It
-// returns ErrUnannounced if no loop marker lists the topic.
-func Claim(ctx context.Context, target MarkerStore, route, topic string, id int64) error {
+// it replays dead letters. Claim takes the source cluster and the target topic from the route's lineage records. It
+// returns ErrUnannounced if no lineage record lists the topic.
+func Claim(ctx context.Context, target Store, route, topic string, id int64) error {
 	texts, err := target.GroupMetadata(ctx, Group(route))
 	if err != nil {
-		return fmt.Errorf("loop prevention (loops: drop): failed to read this route's loop markers on the target: %w", err)
+		return fmt.Errorf("loop prevention (loops: drop): failed to read this route's lineage records on the target: %w", err)
 	}
 	found := false
 	for to, text := range texts {
-		m, _ := Parse(text) // an invalid loop marker is treated as empty
+		m, _ := Parse(text) // an invalid lineage record is treated as empty
 		for _, h := range m.Hops {
 			if h.Topic != topic {
 				continue
@@ -82,12 +82,12 @@ func Claim(ctx context.Context, target MarkerStore, route, topic string, id int6
 		}
 	}
 	if !found {
-		return fmt.Errorf("%w: no worker has written a loop marker for topic %s", ErrUnannounced, topic)
+		return fmt.Errorf("%w: no worker has written a lineage record for topic %s", ErrUnannounced, topic)
 	}
 	return nil
 }
 
-// isUnrequestedClaim reports whether a consumer group can be skipped when loop markers are read. Some groups exist only
+// isUnrequestedClaim reports whether a consumer group can be skipped when lineage records are read. Some groups exist only
 // to store one producer ID, and there can be one such group for each partition. Such a group is skipped unless a filter
 // is looking up its producer ID.
 func isUnrequestedClaim(group string, requested map[string]map[int64]bool) bool {
@@ -106,7 +106,7 @@ func isUnrequestedClaim(group string, requested map[string]map[int64]bool) bool 
 }
 
 // maybeClaim stores each producer ID in its own consumer group on the target, if the route has `loops: drop`. The reverse
-// route then needs every ID, and other workers can overwrite this route's loop markers. maybeClaim also rewrites
+// route then needs every ID, and other workers can overwrite this route's lineage records. maybeClaim also rewrites
 // IDs that were already stored, because recreating the target topic deletes its committed offsets.
 func (w *Watch) maybeClaim(ctx context.Context, topic, target string, producers ids) error {
 	if !w.cfg.Drop {
@@ -139,9 +139,9 @@ func (w *Watch) maybeRenewClaims(ctx context.Context) {
 	listed := due && err == nil
 	var unrenewedGroups []string
 	for _, group := range groups {
-		markers, failed := w.target.GroupMetadata(ctx, group)
+		records, failed := w.target.GroupMetadata(ctx, group)
 		if failed == nil {
-			failed = w.target.SaveGroupMetadata(ctx, group, markers)
+			failed = w.target.SaveGroupMetadata(ctx, group, records)
 		}
 		if failed != nil { // continue after the error, so that the remaining producer IDs are still renewed
 			unrenewedGroups = append(unrenewedGroups, group)

@@ -1,4 +1,4 @@
-package loops
+package lineage
 
 import (
 	"strings"
@@ -9,20 +9,20 @@ import (
 )
 
 // Two source topics can share a target topic, and only one of them may be promoted.
-func TestWorkerKeepsThePromotionsOfAMarker(t *testing.T) {
+func TestWorkerKeepsThePromotionsOfARecord(t *testing.T) {
 	w := NewWatch(Config{Route: "r"}, nil, nil, hclog.NewNullLogger(), nil)
 	w.setStored(map[string]string{"all": WithPromoted("", []Promotion{{Topic: "orders"}})})
 	hop := Hop{Route: "r", Cluster: "a", Topic: "clicks"}
 	for _, hops := range [][]Hop{nil, {hop}} {
-		m, err := Parse(w.marker("all", hops))
+		m, err := Parse(w.record("all", hops))
 		require.NoError(t, err)
 		require.Equal(t, []Promotion{{Topic: "orders"}}, m.Promoted)
 		require.Len(t, m.Hops, len(hops))
 	}
-	require.Empty(t, WithPromoted(w.marker("all", nil), nil))
+	require.Empty(t, WithPromoted(w.record("all", nil), nil))
 }
 
-func TestPromotionFitsIntoAFullMarker(t *testing.T) {
+func TestPromotionFitsIntoAFullRecord(t *testing.T) {
 	hop := Hop{Route: "r", Cluster: "a", Topic: "orders", Selection: &Selection{Include: []string{strings.Repeat("x", MaxBytes-150)}}}
 	full, _ := Format([]Hop{hop}, MaxBytes)
 	require.Greater(t, len(full), MaxBytes-150)

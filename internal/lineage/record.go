@@ -1,4 +1,4 @@
-package loops
+package lineage
 
 import (
 	"bytes"
@@ -11,20 +11,20 @@ import (
 	"github.com/causeway-mirror/causeway/internal/selection"
 )
 
-// GroupPrefix is the prefix of the consumer groups that hold loop markers.
+// GroupPrefix is the prefix of the consumer groups that hold lineage records.
 const GroupPrefix = "__causeway."
 
-// Group returns the name of the consumer group that holds the loop markers of a route.
+// Group returns the name of the consumer group that holds the lineage records of a route.
 func Group(route string) string { return GroupPrefix + route }
 
-// MaxBytes is the maximum size of a loop marker. It is the default of the broker config offset.metadata.max.bytes.
+// MaxBytes is the maximum size of a lineage record. It is the default of the broker config offset.metadata.max.bytes.
 const MaxBytes = 4096
 
-// maxDepth is the length of the longest chain of routes that a loop marker records. It also stops loop detection from
+// maxDepth is the length of the longest chain of routes that a lineage record lists. It also stops loop detection from
 // running forever when each copy makes the topic name longer.
 const maxDepth = 16
 
-// version is the version of the loop marker format.
+// version is the version of the lineage record format.
 const version = 1
 
 // ClusterTopic identifies a topic on a cluster.
@@ -67,7 +67,7 @@ func (s *Selection) renamed(topic string) (string, bool) {
 	return strings.ReplaceAll(s.Rename, "{topic}", topic), true
 }
 
-// Hop is an entry in a loop marker. It records that one route copies one topic.
+// Hop is an entry in a lineage record. It records that one route copies one topic.
 type Hop struct {
 	Route   string `json:"route"`
 	Cluster string `json:"cluster"` // the ID of the source cluster
@@ -82,9 +82,9 @@ type Hop struct {
 	// Drop is set if the route uses `loops: drop`, and so skips the batches that the reverse route has written.
 	Drop bool `json:"drop,omitempty"`
 	// DroppedIDs lists the producer IDs of the reverse route. This route skips batches with these IDs. The IDs are
-	// stored here because the reverse route's loop marker can expire while its batches are still in the log.
+	// stored here because the reverse route's lineage record can expire while its batches are still in the log.
 	DroppedIDs []int64 `json:"leaves,omitempty"`
-	// CannotReadSource is set if the route cannot read the loop markers on its source, and therefore cannot detect a
+	// CannotReadSource is set if the route cannot read the lineage records on its source, and therefore cannot detect a
 	// loop.
 	CannotReadSource bool       `json:"blind,omitempty"`
 	Selection        *Selection `json:"takes,omitempty"`  // nil if unknown
@@ -94,9 +94,9 @@ type Hop struct {
 // From returns the cluster and the topic that the route copies from.
 func (h *Hop) From() ClusterTopic { return ClusterTopic{h.Cluster, h.Topic} }
 
-// Marker is a loop marker. It belongs to one target topic, and lists the chains of routes that copy records into that
+// Record is a lineage record. It belongs to one target topic, and lists the chains of routes that copy records into that
 // topic.
-type Marker struct {
+type Record struct {
 	Version   int   `json:"v"`
 	Hops      []Hop `json:"hops"`          // one for each source topic; the order has no meaning
 	Truncated bool  `json:"cut,omitempty"` // upstream routes were omitted to fit the size limit
@@ -106,14 +106,14 @@ type Marker struct {
 
 // CopiesFrom reports whether the route still copies a topic of a source cluster, which is given by its ID. A promoted topic
 // keeps its hop, but is no longer copied.
-func (m *Marker) CopiesFrom(cluster string) bool {
+func (m *Record) CopiesFrom(cluster string) bool {
 	return slices.ContainsFunc(m.Hops, func(h Hop) bool {
 		promoted := slices.ContainsFunc(m.Promoted, func(p Promotion) bool { return p.Topic == h.Topic && p.From(cluster) && !p.Ended })
 		return h.Cluster == cluster && !promoted
 	})
 }
 
-// Promotion is an entry in a loop marker. It records that the route has promoted a source topic.
+// Promotion is an entry in a lineage record. It records that the route has promoted a source topic.
 type Promotion struct {
 	Cluster string `json:"cluster"` // the ID of the source cluster; empty if unknown
 	Topic   string `json:"topic"`
@@ -122,38 +122,38 @@ type Promotion struct {
 }
 
 // From reports whether the topic may be on a source cluster. Deployments with different sources can have routes of the
-// same name, and then share their loop markers. An unknown ID matches, so that a promoted topic is never mirrored.
+// same name, and then share their lineage records. An unknown ID matches, so that a promoted topic is never mirrored.
 func (p Promotion) From(cluster string) bool {
 	return p.Cluster == cluster || p.Cluster == "" || cluster == ""
 }
 
-// ErrMarker means that a text is not a loop marker, or has an unsupported version.
-var ErrMarker = errors.New("invalid or unsupported loop marker")
+// ErrInvalidRecord means that a text is not a lineage record, or has an unsupported version.
+var ErrInvalidRecord = errors.New("invalid or unsupported lineage record")
 
-// Parse decodes a loop marker. It ignores unknown fields, so that later releases can add fields. Errors wrap ErrMarker.
-func Parse(text string) (Marker, error) {
-	var m Marker
+// Parse decodes a lineage record. It ignores unknown fields, so that later releases can add fields. Errors wrap ErrInvalidRecord.
+func Parse(text string) (Record, error) {
+	var m Record
 	if err := json.Unmarshal([]byte(text), &m); err != nil {
-		return Marker{}, fmt.Errorf("%w: %w", ErrMarker, err)
+		return Record{}, fmt.Errorf("%w: %w", ErrInvalidRecord, err)
 	}
 	if m.Version != version {
-		return Marker{}, fmt.Errorf("%w: version is %d, expected %d", ErrMarker, m.Version, version)
+		return Record{}, fmt.Errorf("%w: version is %d, expected %d", ErrInvalidRecord, m.Version, version)
 	}
 	for i := range m.Hops {
 		if h := &m.Hops[i]; h.Cluster == "" || h.Topic == "" || h.Route == "" {
-			return Marker{}, fmt.Errorf("%w: an entry in the list of hops lacks its route, cluster or topic", ErrMarker)
+			return Record{}, fmt.Errorf("%w: an entry in the list of hops lacks its route, cluster or topic", ErrInvalidRecord)
 		}
 	}
 	m.Hops = withoutCycles(m.Hops, nil, 0)
 	return m, nil
 }
 
-// Format encodes entries as a loop marker of at most maxBytes. The text is empty if there are no entries or if none
+// Format encodes entries as a lineage record of at most maxBytes. The text is empty if there are no entries or if none
 // fits.
 //
-// If the marker is too long, Format first removes the topic patterns (Selection) of upstream routes, and then those of
+// If the lineage record is too long, Format first removes the topic patterns (Selection) of upstream routes, and then those of
 // all routes. That is safe: a route without patterns is assumed to mirror every topic, so no loop is missed. If the
-// marker is still too long, Format removes the entries of the most distant routes first, and returns true for
+// lineage record is still too long, Format removes the entries of the most distant routes first, and returns true for
 // truncated.
 func Format(hops []Hop, maxBytes int) (text string, truncated bool) {
 	if len(hops) == 0 {
@@ -172,7 +172,7 @@ func Format(hops []Hop, maxBytes int) (text string, truncated bool) {
 			return h, true
 		},
 	} {
-		text = encode(Marker{Version: version, Hops: mapHops(hops, shorten, 0)})
+		text = encode(Record{Version: version, Hops: mapHops(hops, shorten, 0)})
 		if len(text) <= maxBytes {
 			return text, false
 		}
@@ -182,7 +182,7 @@ func Format(hops []Hop, maxBytes int) (text string, truncated bool) {
 			h.Selection = nil
 			return h, depth < depthLimit
 		}, 0)
-		text = encode(Marker{Version: version, Hops: short, Truncated: true})
+		text = encode(Record{Version: version, Hops: short, Truncated: true})
 		if len(text) <= maxBytes {
 			return text, true
 		}
@@ -190,22 +190,22 @@ func Format(hops []Hop, maxBytes int) (text string, truncated bool) {
 	return "", true
 }
 
-// Promoted returns Marker.Promoted of a loop marker. The result is empty if the text is not a loop marker.
+// Promoted returns Record.Promoted of a lineage record. The result is empty if the text is not a lineage record.
 func Promoted(text string) []Promotion {
 	m, _ := Parse(text)
 	return m.Promoted
 }
 
-// WithPromoted returns a loop marker whose field Promoted is replaced. The text of the marker may be empty.
+// WithPromoted returns a lineage record whose field Promoted is replaced. The text of the lineage record may be empty.
 func WithPromoted(text string, promoted []Promotion) string {
-	m, _ := Parse(text) // an invalid loop marker is replaced
+	m, _ := Parse(text) // an invalid lineage record is replaced
 	m.Version = version
 	m.Promoted = promoted
 	if len(m.Hops)+len(m.Promoted) == 0 {
 		return ""
 	}
 	if excess := len(encode(m)) - MaxBytes; excess > 0 {
-		shorter, _ := Format(m.Hops, len(encode(Marker{Version: version, Hops: m.Hops}))-excess-len(`,"cut":true`))
+		shorter, _ := Format(m.Hops, len(encode(Record{Version: version, Hops: m.Hops}))-excess-len(`,"cut":true`))
 		short, _ := Parse(shorter)
 		m.Hops = short.Hops
 		m.Truncated = m.Truncated || short.Truncated
@@ -213,17 +213,17 @@ func WithPromoted(text string, promoted []Promotion) string {
 	return encode(m)
 }
 
-func encode(m Marker) string {
+func encode(m Record) string {
 	var out bytes.Buffer
 	e := json.NewEncoder(&out)
 	e.SetEscapeHTML(false)  // routes and patterns contain characters that would be escaped
-	if e.Encode(m) != nil { // encoding a Marker cannot fail
+	if e.Encode(m) != nil { // encoding a Record cannot fail
 		return ""
 	}
 	return strings.TrimSuffix(out.String(), "\n")
 }
 
-// mapHops copies a tree of loop marker entries and calls the function "change" on each entry. If the function returns
+// mapHops copies a tree of lineage record entries and calls the function "change" on each entry. If the function returns
 // false, the entry is omitted from the copy.
 func mapHops(hops []Hop, change func(h Hop, depth int) (Hop, bool), depth int) []Hop {
 	var out []Hop
@@ -238,8 +238,8 @@ func mapHops(hops []Hop, change func(h Hop, depth int) (Hop, bool), depth int) [
 	return out
 }
 
-// withoutCycles copies a tree of loop marker entries, and omits any entry that is nested inside itself. If a
-// replication loop is already running, the loop markers would otherwise grow each time they are updated.
+// withoutCycles copies a tree of lineage record entries, and omits any entry that is nested inside itself. If a
+// replication loop is already running, the lineage records would otherwise grow each time they are updated.
 func withoutCycles(hops, ancestors []Hop, depth int) []Hop {
 	if depth == maxDepth {
 		return nil

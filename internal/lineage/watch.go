@@ -1,4 +1,4 @@
-package loops
+package lineage
 
 import (
 	"cmp"
@@ -19,46 +19,46 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/errclass"
 )
 
-// MarkerStore stores loop markers on a cluster as committed offset metadata. *groups.Client implements it.
-type MarkerStore interface {
+// Store stores lineage records on a cluster as committed offset metadata. *groups.Client implements it.
+type Store interface {
 	// Groups lists the consumer groups whose names start with prefix.
 	Groups(ctx context.Context, prefix string) ([]string, error)
-	// GroupMetadata reads the loop markers of a consumer group, by topic.
+	// GroupMetadata reads the lineage records of a consumer group, by topic.
 	GroupMetadata(ctx context.Context, group string) (map[string]string, error)
-	// SaveGroupMetadata stores loop markers by topic, and returns when the broker has acknowledged them. An empty text
-	// deletes the loop marker of its topic.
-	SaveGroupMetadata(ctx context.Context, group string, markers map[string]string) error
+	// SaveGroupMetadata stores lineage records by topic, and returns when the broker has acknowledged them. An empty text
+	// deletes the lineage record of its topic.
+	SaveGroupMetadata(ctx context.Context, group string, records map[string]string) error
 }
 
 // timeoutStore applies requestTimeout to each call. The client would otherwise retry for minutes while a group
 // coordinator is unavailable, and starting partitions would wait that long.
-type timeoutStore struct{ markers MarkerStore }
+type timeoutStore struct{ records Store }
 
-// Groups implements [MarkerStore].
+// Groups implements [Store].
 func (b timeoutStore) Groups(ctx context.Context, prefix string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	return b.markers.Groups(ctx, prefix)
+	return b.records.Groups(ctx, prefix)
 }
 
-// GroupMetadata implements [MarkerStore].
+// GroupMetadata implements [Store].
 func (b timeoutStore) GroupMetadata(ctx context.Context, group string) (map[string]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	return b.markers.GroupMetadata(ctx, group)
+	return b.records.GroupMetadata(ctx, group)
 }
 
-// SaveGroupMetadata implements [MarkerStore].
-func (b timeoutStore) SaveGroupMetadata(ctx context.Context, group string, markers map[string]string) error {
+// SaveGroupMetadata implements [Store].
+func (b timeoutStore) SaveGroupMetadata(ctx context.Context, group string, records map[string]string) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	return b.markers.SaveGroupMetadata(ctx, group, markers)
+	return b.records.SaveGroupMetadata(ctx, group, records)
 }
 
 // Intervals and timeouts. By default, brokers expire the offsets of an empty group a week after the commit.
 const (
 	renewAfter     = 12 * time.Hour
-	staleAfter     = 3 * 24 * time.Hour // a loop marker that is not renewed for this long belongs to a route that is assumed to be gone
+	staleAfter     = 3 * 24 * time.Hour // a lineage record that is not renewed for this long belongs to a route that is assumed to be gone
 	requestTimeout = 10 * time.Second   // also how long the first topics wait for an unreachable cluster
 	minWait        = 3 * time.Second    // how long topics that start later wait for an unreachable cluster
 	retryInterval  = 200 * time.Millisecond
@@ -82,11 +82,11 @@ type Identity struct {
 
 func (i Identity) sameClusters(o Identity) bool { return i.Source == o.Source && i.Target == o.Target }
 
-// Watch maintains the loop markers of one route, and rejects topics that would be copied in a loop. It is safe for
+// Watch maintains the lineage records of one route, and rejects topics that would be copied in a loop. It is safe for
 // concurrent use. Methods that take a context do I/O and run one at a time.
 type Watch struct {
 	cfg              Config
-	source, target   MarkerStore
+	source, target   Store
 	events           *events.Log
 	log              hclog.Logger
 	currentSelection atomic.Pointer[Selection] // the current topic patterns; used instead of cfg.Selection
@@ -94,11 +94,11 @@ type Watch struct {
 	ioMu            sync.Mutex // serializes I/O and guards the fields below; taken before mu
 	ends            Identity
 	topics          map[string]*watchedTopic // by source topic
-	upstream        map[string][]Hop         // the loop marker entries last read from the source, including expired ones, by topic
-	stored          map[string]Marker        // this route's loop markers as last read or written, by target topic
-	texts           map[string]string        // the encoded form of the stored loop markers
+	upstream        map[string][]Hop         // the lineage record entries last read from the source, including expired ones, by topic
+	stored          map[string]Record        // this route's lineage records as last read or written, by target topic
+	texts           map[string]string        // the encoded form of the stored lineage records
 	failures        map[string]*failure      // the operations that are failing, by event message
-	truncated       map[string]bool          // target topics whose loop marker exceeded the size limit
+	truncated       map[string]bool          // target topics whose lineage record exceeded the size limit
 	waitUntil       time.Time                // when the initial wait for the clusters ends; zero before the first topic
 	claimsRenewedAt time.Time                // when the stored producer IDs were last renewed
 	unrenewedGroups []string                 // consumer groups of producer IDs whose renewal must be retried
@@ -115,7 +115,7 @@ type Watch struct {
 type watchedTopic struct {
 	target     string
 	since      int64 // in Unix milliseconds
-	declared   bool  // the target topic exists, so its loop marker may be written
+	declared   bool  // the target topic exists, so its lineage record may be written
 	ids        ids   // the producer IDs with which the route writes or has written the topic
 	droppedIDs ids   // the producer IDs whose batches are dropped
 }
@@ -127,7 +127,7 @@ type failure struct {
 }
 
 // NewWatch returns a Watch. It does no I/O.
-func NewWatch(cfg Config, source, target MarkerStore, log hclog.Logger, eventLog *events.Log) *Watch {
+func NewWatch(cfg Config, source, target Store, log hclog.Logger, eventLog *events.Log) *Watch {
 	w := &Watch{
 		cfg:       cfg,
 		source:    timeoutStore{source},
@@ -136,7 +136,7 @@ func NewWatch(cfg Config, source, target MarkerStore, log hclog.Logger, eventLog
 		log:       log,
 		topics:    map[string]*watchedTopic{},
 		upstream:  map[string][]Hop{},
-		stored:    map[string]Marker{},
+		stored:    map[string]Record{},
 		texts:     map[string]string{},
 		failures:  map[string]*failure{},
 		truncated: map[string]bool{},
@@ -149,14 +149,14 @@ func NewWatch(cfg Config, source, target MarkerStore, log hclog.Logger, eventLog
 	return w
 }
 
-// SetSelection replaces the route's include, exclude and rename patterns. The next Review updates the loop markers.
+// SetSelection replaces the route's include, exclude and rename patterns. The next Review updates the lineage records.
 func (w *Watch) SetSelection(s *Selection) { w.currentSelection.Store(s) }
 
 // Admit checks topics for loops before their target topics are created, and returns the rejected topics. The argument
-// topics maps source topics to target topics. The loop markers are read only if a topic is new; otherwise the previous
+// topics maps source topics to target topics. The lineage records are read only if a topic is new; otherwise the previous
 // result applies.
 //
-// Admit waits a limited time for an unreachable cluster. If the loop markers cannot be read, the topics are accepted
+// Admit waits a limited time for an unreachable cluster. If the lineage records cannot be read, the topics are accepted
 // and a loops_unseen event is emitted.
 func (w *Watch) Admit(ctx context.Context, ends Identity, topics map[string]string) map[string]*LoopError {
 	w.ioMu.Lock()
@@ -177,14 +177,14 @@ func (w *Watch) Admit(ctx context.Context, ends Identity, topics map[string]stri
 		}
 	}
 	if fresh {
-		w.retry(ctx, w.readMarkers)
+		w.retry(ctx, w.readRecords)
 		w.evaluate()
 	}
 	return w.rejectedAmong(topics)
 }
 
-// Declare writes the first loop markers of the topics that Admit has accepted, and returns the rejected topics. Call it
-// after the target topics exist. After writing, it reads the loop markers and checks for loops again. If two routes
+// Declare writes the first lineage records of the topics that Admit has accepted, and returns the rejected topics. Call it
+// after the target topics exist. After writing, it reads the lineage records and checks for loops again. If two routes
 // start at the same time, at least one route therefore sees the other.
 func (w *Watch) Declare(ctx context.Context, topics map[string]string) map[string]*LoopError {
 	w.ioMu.Lock()
@@ -196,20 +196,20 @@ func (w *Watch) Declare(ctx context.Context, topics map[string]string) map[strin
 			fresh = true
 		}
 	}
-	if !fresh || len(w.changedMarkers(topics)) == 0 {
+	if !fresh || len(w.changedRecords(topics)) == 0 {
 		return w.rejectedAmong(topics)
 	}
-	w.retry(ctx, func(ctx context.Context) error { return w.write(ctx, w.changedMarkers(topics)) })
-	w.retry(ctx, w.readMarkers)
+	w.retry(ctx, func(ctx context.Context) error { return w.write(ctx, w.changedRecords(topics)) })
+	w.retry(ctx, w.readRecords)
 	w.evaluate()
-	if gone := w.changedMarkers(topics); len(gone) > 0 { // remove the topics that are now rejected from the loop markers
+	if gone := w.changedRecords(topics); len(gone) > 0 { // remove the topics that are now rejected from the lineage records
 		_ = w.write(ctx, gone) // write reports the error, and Review retries
 	}
 	return w.rejectedAmong(topics)
 }
 
-// Review checks the mirrored topics for loops again, renews their loop markers, and returns the rejected topics. It
-// stops tracking the topics that are no longer mirrored on this worker. Their loop markers stay until they expire,
+// Review checks the mirrored topics for loops again, renews their lineage records, and returns the rejected topics. It
+// stops tracking the topics that are no longer mirrored on this worker. Their lineage records stay until they expire,
 // because another worker may have taken those topics over.
 func (w *Watch) Review(ctx context.Context, producer int64, mirrored func() map[string]bool) (rejected []string) {
 	w.maybeRenewClaims(ctx)
@@ -221,12 +221,12 @@ func (w *Watch) Review(ctx context.Context, producer int64, mirrored func() map[
 		return nil
 	}
 	w.ends.Producer = producer
-	_ = w.readSourceMarkers(ctx) // readSourceMarkers reports the error and keeps the previous result
+	_ = w.readSourceRecords(ctx) // readSourceRecords reports the error and keeps the previous result
 	// Partitions cannot start while the I/O lock (ioMu) is held. Both requests to the target therefore share one
 	// timeout, so that an unavailable group coordinator delays the partitions only once.
 	round, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	_ = w.readOwnMarkers(round) // readOwnMarkers reports the error
+	_ = w.readOwnRecords(round) // readOwnRecords reports the error
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -235,7 +235,7 @@ func (w *Watch) Review(ctx context.Context, producer int64, mirrored func() map[
 	for topic, c := range w.topics {
 		all[topic] = c.target
 	}
-	if wanted := w.changedMarkers(all); len(wanted) > 0 {
+	if wanted := w.changedRecords(all); len(wanted) > 0 {
 		_ = w.write(round, wanted) // write reports the error, and the next Review retries
 	}
 	return slices.Sorted(maps.Keys(w.Rejected()))
@@ -248,8 +248,8 @@ func (w *Watch) Rejected() map[string]*LoopError {
 	return maps.Clone(w.rejected)
 }
 
-// Producers returns the producer IDs that this route has used to copy a source topic. The IDs come from the cached loop
-// marker of the topic. The list is empty if the loop marker has expired or could not be read. Producers does no I/O.
+// Producers returns the producer IDs that this route has used to copy a source topic. The IDs come from the cached lineage
+// record of the topic. The list is empty if the lineage record has expired or could not be read. Producers does no I/O.
 func (w *Watch) Producers(topic string) []int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -283,13 +283,13 @@ func (w *Watch) retry(ctx context.Context, try func(context.Context) error) {
 	}
 }
 
-// readMarkers reads the loop markers on the source and this route's own loop markers on the target. A failed read keeps
+// readRecords reads the lineage records on the source and this route's own lineage records on the target. A failed read keeps
 // the previous result.
-func (w *Watch) readMarkers(ctx context.Context) error {
-	return cmp.Or(w.readSourceMarkers(ctx), w.readOwnMarkers(ctx))
+func (w *Watch) readRecords(ctx context.Context) error {
+	return cmp.Or(w.readSourceRecords(ctx), w.readOwnRecords(ctx))
 }
 
-func (w *Watch) readOwnMarkers(ctx context.Context) error {
+func (w *Watch) readOwnRecords(ctx context.Context) error {
 	texts, err := w.target.GroupMetadata(ctx, Group(w.cfg.Route))
 	if w.recordResult(msgOwnRead, err) {
 		w.setStored(texts)
@@ -297,8 +297,8 @@ func (w *Watch) readOwnMarkers(ctx context.Context) error {
 	return err
 }
 
-// readSourceMarkers reads the loop markers on the source and updates the filters.
-func (w *Watch) readSourceMarkers(ctx context.Context) error {
+// readSourceRecords reads the lineage records on the source and updates the filters.
+func (w *Watch) readSourceRecords(ctx context.Context) error {
 	requested := w.pendingLookups()
 	before, err := w.fetchUpstream(ctx, requested)
 	if w.recordResult(msgSourceRead, err) {
@@ -308,13 +308,13 @@ func (w *Watch) readSourceMarkers(ctx context.Context) error {
 	return err
 }
 
-// setStored replaces the cached loop markers of this route. texts is keyed by target topic.
+// setStored replaces the cached lineage records of this route. texts is keyed by target topic.
 func (w *Watch) setStored(texts map[string]string) {
 	w.texts = map[string]string{}
-	w.stored = map[string]Marker{}
+	w.stored = map[string]Record{}
 	for topic, text := range texts {
 		w.texts[topic] = text
-		if m, err := Parse(text); err == nil { // an invalid loop marker is overwritten later
+		if m, err := Parse(text); err == nil { // an invalid lineage record is overwritten later
 			w.stored[topic] = m
 		}
 	}
@@ -332,10 +332,10 @@ func (w *Watch) Preview(ctx context.Context, ends Identity, topics map[string]st
 	}
 	var err error
 	if w.upstream, err = w.fetchUpstream(ctx, nil); err != nil {
-		return nil, fmt.Errorf("read the loop markers on the source: %w", err)
+		return nil, fmt.Errorf("read the lineage records on the source: %w", err)
 	}
-	if err = w.readOwnMarkersIfAny(ctx); err != nil {
-		return nil, fmt.Errorf("read this route's loop markers on the target: %w", err)
+	if err = w.readOwnRecordsIfAny(ctx); err != nil {
+		return nil, fmt.Errorf("read this route's lineage records on the target: %w", err)
 	}
 	// The route does not copy a promoted topic, so the reverse route of a failback forms no loop with it. The cluster ID is
 	// not compared, because the source may have been replaced since the promotion.
@@ -344,14 +344,14 @@ func (w *Watch) Preview(ctx context.Context, ends Identity, topics map[string]st
 	return w.Rejected(), nil
 }
 
-// isPromoted reports whether the route's loop marker lists a source topic as promoted.
+// isPromoted reports whether the route's lineage record lists a source topic as promoted.
 func (w *Watch) isPromoted(topic, target string) bool {
 	return slices.ContainsFunc(w.stored[target].Promoted, func(p Promotion) bool { return p.Topic == topic && !p.Ended })
 }
 
-// readOwnMarkersIfAny reads the route's own loop markers, if the route's consumer group exists. It checks that with
+// readOwnRecordsIfAny reads the route's own lineage records, if the route's consumer group exists. It checks that with
 // ListGroups first, because a FindCoordinator request can make the brokers create __consumer_offsets.
-func (w *Watch) readOwnMarkersIfAny(ctx context.Context) error {
+func (w *Watch) readOwnRecordsIfAny(ctx context.Context) error {
 	own := Group(w.cfg.Route)
 	groups, err := w.target.Groups(ctx, own)
 	if err != nil || !slices.Contains(groups, own) {
@@ -362,14 +362,14 @@ func (w *Watch) readOwnMarkersIfAny(ctx context.Context) error {
 	return err
 }
 
-// fetchUpstream reads all loop markers on the source. It also reads the consumer groups that store the requested
+// fetchUpstream reads all lineage records on the source. It also reads the consumer groups that store the requested
 // producer IDs.
 func (w *Watch) fetchUpstream(ctx context.Context, requested map[string]map[int64]bool) (map[string][]Hop, error) {
 	groups, err := w.source.Groups(ctx, GroupPrefix)
 	if err != nil {
 		return nil, err
 	}
-	// ListGroups silently omits a group whose coordinator is unavailable. The group's loop markers would then appear to
+	// ListGroups silently omits a group whose coordinator is unavailable. The group's lineage records would then appear to
 	// be deleted. To get an error instead, also read every group that is already known.
 	for _, hops := range w.upstream {
 		for _, h := range hops {
@@ -382,14 +382,14 @@ func (w *Watch) fetchUpstream(ctx context.Context, requested map[string]map[int6
 		if strings.HasPrefix(group, SyncPrefix) || isUnrequestedClaim(group, requested) {
 			continue
 		}
-		markers, err := w.source.GroupMetadata(ctx, group)
+		records, err := w.source.GroupMetadata(ctx, group)
 		if err != nil {
 			return nil, err
 		}
-		for topic, text := range markers {
+		for topic, text := range records {
 			m, err := Parse(text)
 			if err != nil {
-				w.log.Debug("ignoring an invalid loop marker", "group", group, "topic", topic, "error", err)
+				w.log.Debug("ignoring an invalid lineage record", "group", group, "topic", topic, "error", err)
 				continue
 			}
 			before[topic] = append(before[topic], m.Hops...)
@@ -398,14 +398,14 @@ func (w *Watch) fetchUpstream(ctx context.Context, requested map[string]map[int6
 	return before, nil
 }
 
-// Fresh returns the loop marker entries that were renewed within staleAfter. That includes entries with a timestamp in
+// Fresh returns the lineage record entries that were renewed within staleAfter. That includes entries with a timestamp in
 // the future.
 func Fresh(hops []Hop) []Hop {
 	oldest := time.Now().Add(-staleAfter).UnixMilli()
 	return slices.DeleteFunc(slices.Clone(hops), func(h Hop) bool { return h.Renewed < oldest })
 }
 
-// ownHop returns the loop marker entry that describes how this route copies a topic.
+// ownHop returns the lineage record entry that describes how this route copies a topic.
 func (w *Watch) ownHop(topic string, c *watchedTopic) Hop {
 	h := Hop{
 		Route:            w.cfg.Route,
@@ -430,7 +430,7 @@ func (w *Watch) ownHop(topic string, c *watchedTopic) Hop {
 	return h
 }
 
-// isOwnHop reports whether a stored loop marker entry describes how this route copies the topic.
+// isOwnHop reports whether a stored lineage record entry describes how this route copies the topic.
 func (w *Watch) isOwnHop(h Hop, topic string) bool {
 	return h.Route == w.cfg.Route && h.Cluster == w.ends.Source && h.Topic == topic
 }
@@ -444,7 +444,7 @@ func (w *Watch) evaluate() {
 		c.ids = c.ids.with(w.announced[topic]...)
 		delete(w.announced, topic)
 		w.mu.Unlock()
-		w.restoreFromMarker(topic, c)
+		w.restoreFromRecord(topic, c)
 		producers[topic] = c.ids
 		hop := w.ownHop(topic, c)
 		hop.Upstream = Fresh(w.upstream[topic])
@@ -458,9 +458,9 @@ func (w *Watch) evaluate() {
 	w.mu.Unlock()
 }
 
-// restoreFromMarker restores a topic's producer IDs and start time from its stored loop marker, which an earlier
+// restoreFromRecord restores a topic's producer IDs and start time from its stored lineage record, which an earlier
 // process may have written. The start time is not restored if `loops: drop` has been turned on or off since then.
-func (w *Watch) restoreFromMarker(topic string, c *watchedTopic) {
+func (w *Watch) restoreFromRecord(topic string, c *watchedTopic) {
 	for _, h := range w.stored[c.target].Hops {
 		if !w.isOwnHop(h, topic) {
 			continue
@@ -472,9 +472,9 @@ func (w *Watch) restoreFromMarker(topic string, c *watchedTopic) {
 	}
 }
 
-// changedMarkers returns the loop markers that need to be rewritten for the given topics. The result is keyed by target
+// changedRecords returns the lineage records that need to be rewritten for the given topics. The result is keyed by target
 // topic.
-func (w *Watch) changedMarkers(topics map[string]string) map[string]string {
+func (w *Watch) changedRecords(topics map[string]string) map[string]string {
 	rejected := w.Rejected()
 	hops := map[string][]Hop{}
 	for topic, target := range topics {
@@ -498,22 +498,22 @@ func (w *Watch) changedMarkers(topics map[string]string) map[string]string {
 	}
 	out := map[string]string{}
 	for target, hops := range hops {
-		if text := w.marker(target, hops); text != w.texts[target] {
+		if text := w.record(target, hops); text != w.texts[target] {
 			out[target] = text
 		}
 	}
 	return out
 }
 
-// marker encodes the loop marker of a target topic. It logs one warning if the marker has to be truncated.
-func (w *Watch) marker(target string, hops []Hop) string {
+// lineage record encodes the lineage record of a target topic. It logs one warning if the lineage record has to be truncated.
+func (w *Watch) record(target string, hops []Hop) string {
 	slices.SortFunc(hops, func(a, b Hop) int { return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Topic, b.Topic)) })
 	text, truncated := Format(hops, MaxBytes)
 	if truncated && w.cfg.Drop {
-		text, truncated = w.shrinkMarker(target, hops)
+		text, truncated = w.shrinkRecord(target, hops)
 	}
 	if truncated && !w.truncated[target] {
-		w.log.Warn("loop marker truncated; loops through many clusters may not be detected", "topic", target)
+		w.log.Warn("lineage record truncated; loops through many clusters may not be detected", "topic", target)
 	}
 	w.truncated[target] = truncated
 	if promoted := w.stored[target].Promoted; len(promoted) > 0 {
@@ -522,8 +522,8 @@ func (w *Watch) marker(target string, hops []Hop) string {
 	return text
 }
 
-// renewed returns this route's loop marker entry for a topic. It keeps the stored timestamp until a renewal is due, so
-// that an unchanged loop marker is not rewritten.
+// renewed returns this route's lineage record entry for a topic. It keeps the stored timestamp until a renewal is due, so
+// that an unchanged lineage record is not rewritten.
 func (w *Watch) renewed(topic string, c *watchedTopic) Hop {
 	now := w.ownHop(topic, c)
 	for _, h := range w.stored[c.target].Hops {
@@ -534,14 +534,14 @@ func (w *Watch) renewed(topic string, c *watchedTopic) Hop {
 	return now
 }
 
-func (w *Watch) write(ctx context.Context, markers map[string]string) error {
-	err := w.target.SaveGroupMetadata(ctx, Group(w.cfg.Route), markers)
+func (w *Watch) write(ctx context.Context, records map[string]string) error {
+	err := w.target.SaveGroupMetadata(ctx, Group(w.cfg.Route), records)
 	if !w.recordResult(msgWrite, err) {
 		return err
 	}
-	for topic, text := range markers {
+	for topic, text := range records {
 		w.texts[topic] = text
-		w.stored[topic], _ = Parse(text) // an empty text gives an empty loop marker
+		w.stored[topic], _ = Parse(text) // an empty text gives an empty lineage record
 	}
 	return nil
 }
@@ -549,9 +549,9 @@ func (w *Watch) write(ctx context.Context, markers map[string]string) error {
 // These are the messages of loops_unseen events. Each message is also the key of the failing operation in
 // Watch.failures.
 const (
-	msgSourceRead  = "cannot read the loop markers on the source; this route cannot detect replication loops"
-	msgOwnRead     = "cannot read this route's loop markers on the target; if a replication loop is found after a restart, this route is treated as the newest route in the loop"
-	msgWrite       = "cannot write this route's loop markers on the target; other routes cannot detect loops through this route"
+	msgSourceRead  = "cannot read the lineage records on the source; this route cannot detect replication loops"
+	msgOwnRead     = "cannot read this route's lineage records on the target; if a replication loop is found after a restart, this route is treated as the newest route in the loop"
+	msgWrite       = "cannot write this route's lineage records on the target; other routes cannot detect loops through this route"
 	msgClaim       = "cannot reserve this route's producer IDs on the target; the route's partitions cannot start"
 	msgRenewClaims = "cannot renew the reservations of this route's producer IDs on the target; after they expire, this route's records may be copied back to the source"
 )
@@ -563,7 +563,7 @@ func (w *Watch) recordResult(operation string, err error) bool {
 	if err == nil {
 		delete(w.failures, operation)
 		if was != nil && was.reported {
-			w.log.Info("loop markers are accessible again", "previous_problem", operation)
+			w.log.Info("lineage records are accessible again", "previous_problem", operation)
 		}
 		return true
 	}

@@ -1,4 +1,4 @@
-package loops
+package lineage
 
 import (
 	"cmp"
@@ -51,7 +51,7 @@ func (e *LoopError) describePath(origin Hop, routes []string) string {
 // wrote.
 //
 // When several routes form a loop, only the most recently started route rejects the topic. Routes that cannot read the
-// loop markers on their source are not counted, because they do not see the loop and would continue to copy. Every
+// lineage records on their source are not counted, because they do not see the loop and would continue to copy. Every
 // route that runs Detect reaches the same decision.
 func Detect(c Candidate) *LoopError {
 	return c.walk(c.Upstream, nil)

@@ -1,4 +1,4 @@
-package loops
+package lineage
 
 import (
 	"fmt"
@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// full returns a loop marker entry with most fields set.
+// full returns a lineage record entry with most fields set.
 func full(before ...Hop) Hop {
 	return Hop{
 		Route: "@sjc1@dca1@1", Cluster: "MkU3OEVBNTcwNTJENDM2Qk", Topic: "orders", Since: 1764525600000, Renewed: 1764525700000, Producers: []int64{4711},
@@ -16,7 +16,7 @@ func full(before ...Hop) Hop {
 	}
 }
 
-// chain returns n nested loop marker entries of different routes, with topic names of the maximum length.
+// chain returns n nested lineage record entries of different routes, with topic names of the maximum length.
 func chain(n int) []Hop {
 	if n == 0 {
 		return nil
@@ -26,14 +26,14 @@ func chain(n int) []Hop {
 	return []Hop{h}
 }
 
-func TestMarkerRoundTrip(t *testing.T) {
+func TestRecordRoundTrip(t *testing.T) {
 	t.Parallel()
 	hops := []Hop{full(full2()), full2()}
 	text, truncated := Format(hops, MaxBytes)
 	require.False(t, truncated)
 	got, err := Parse(text)
 	require.NoError(t, err)
-	require.Equal(t, Marker{Version: 1, Hops: hops}, got)
+	require.Equal(t, Record{Version: 1, Hops: hops}, got)
 	least := formatOf(t, Hop{Route: "@a@b@1", Cluster: "A", Topic: "t", Since: 5})
 	require.JSONEq(t, `{"v":1,"hops":[{"route":"@a@b@1","cluster":"A","topic":"t","since":5}]}`, least)
 }
@@ -53,7 +53,7 @@ func formatOf(t *testing.T, hops ...Hop) string {
 
 // By default, a broker rejects offset metadata of more than 4096 bytes. Format first removes the fields that can be
 // omitted without missing a loop.
-func TestMarkerFitsInOffsetMetadata(t *testing.T) {
+func TestRecordFitsInOffsetMetadata(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{1, 5, 8, 12, maxDepth, 100} {
 		text, _ := Format(chain(n), MaxBytes)
@@ -98,13 +98,13 @@ func TestCyclicHopsAreRecordedOnce(t *testing.T) {
 	require.Empty(t, got[0].Upstream[0].Upstream)
 }
 
-func TestParseRejectsInvalidMarkers(t *testing.T) {
+func TestParseRejectsInvalidRecords(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
 		"", "{", "null", "[]", `{"v":2,"hops":[]}`, `{"hops":[]}`, `{"v":"1"}`, `{"v":1,"hops":[{"route":"r","cluster":"","topic":"t"}]}`,
 	} {
 		_, err := Parse(text)
-		require.ErrorIs(t, err, ErrMarker, text)
+		require.ErrorIs(t, err, ErrInvalidRecord, text)
 	}
 	m, err := Parse(`{"v":1,"hops":[{"route":"r","cluster":"c","topic":"t","later":true}],"more":1}`)
 	require.NoError(t, err, "unknown fields are ignored")
@@ -122,7 +122,7 @@ func TestSelectionMatchesWholeNames(t *testing.T) {
 	require.True(t, (&Selection{Include: []string{".*"}, Exclude: []string{"("}}).Matches("t"))
 }
 
-// FuzzParse checks that Parse and Detect terminate for any text, and that the re-encoded marker fits and can be parsed.
+// FuzzParse checks that Parse and Detect terminate for any text, and that the re-encoded lineage record fits and can be parsed.
 func FuzzParse(f *testing.F) {
 	for _, n := range []int{0, 1, 3} {
 		text, _ := Format(chain(n), MaxBytes)
@@ -150,7 +150,7 @@ func FuzzParse(f *testing.F) {
 
 func TestTargetTopicIsACopyUntilAllItsSourceTopicsArePromoted(t *testing.T) {
 	t.Parallel()
-	m := Marker{Hops: []Hop{{Cluster: "a", Topic: "x"}, {Cluster: "a", Topic: "y"}}, Promoted: []Promotion{{Cluster: "a", Topic: "x"}}}
+	m := Record{Hops: []Hop{{Cluster: "a", Topic: "x"}, {Cluster: "a", Topic: "y"}}, Promoted: []Promotion{{Cluster: "a", Topic: "x"}}}
 	require.True(t, m.CopiesFrom("a"))
 	require.False(t, m.CopiesFrom("b"))
 	m.Promoted = append(m.Promoted, Promotion{Cluster: "a", Topic: "y"})

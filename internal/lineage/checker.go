@@ -1,4 +1,4 @@
-package loops
+package lineage
 
 import (
 	"context"
@@ -41,8 +41,8 @@ type Step int8
 
 // These are the phases of a loop check, in order.
 const (
-	StepAdmit   Step = iota + 1 // read the loop markers, before the target topic is created
-	StepDeclare                 // write this route's loop marker, after the target topic exists
+	StepAdmit   Step = iota + 1 // read the lineage records, before the target topic is created
+	StepDeclare                 // write this route's lineage record, after the target topic exists
 )
 
 // progress is the state of one topic's loop check.
@@ -55,20 +55,20 @@ type progress struct {
 // Checker decides whether a topic may start or must wait for loop detection. There is one for each route on a worker.
 // It is safe for concurrent use.
 //
-// Loop markers are stored as consumer group offsets, so reading them requires the group coordinators. Copying records
+// Lineage records are stored as consumer group offsets, so reading them requires the group coordinators. Copying records
 // does not require the coordinators and should not wait for them. The checks therefore run in the background, in
 // Checker.Run. The goroutine that starts partitions only queues the checks and reads their results:
 //
 //   - A partition with a checkpoint starts at once. If its topic's check then finds a loop, the partition is stopped.
 //   - A new partition waits for the check, for at most CheckerConfig.Wait. So does every partition of a topic that an earlier
 //     check has rejected, because it would otherwise copy records in a loop for a moment after each restart.
-//   - With CheckerConfig.Drop every topic waits without a time limit, because the loop markers decide which records are
+//   - With CheckerConfig.Drop every topic waits without a time limit, because the lineage records decide which records are
 //     copied.
 type Checker struct {
 	cfg    CheckerConfig
 	deps   CheckerDeps
 	queued chan struct{}
-	newIDs chan struct{} // triggers the periodic check early, to add new producer IDs to the loop markers
+	newIDs chan struct{} // triggers the periodic check early, to add new producer IDs to the lineage records
 
 	mu     sync.Mutex // guards the fields below
 	ends   Identity
@@ -91,7 +91,7 @@ func NewChecker(cfg CheckerConfig, deps CheckerDeps) *Checker {
 func (c *Checker) Request(step Step, ends Identity, topics map[string]string) (waiting []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.ends.sameClusters(ends) { // a cluster was replaced, so every topic needs a new check and a new loop marker
+	if !c.ends.sameClusters(ends) { // a cluster was replaced, so every topic needs a new check and a new lineage record
 		clear(c.topics)
 	}
 	c.ends = ends
@@ -236,7 +236,7 @@ func (c *Checker) review(ctx context.Context) {
 	if err != nil { // a store failure is reported by the next checkpoint commit
 		return
 	}
-	var checked []string // the topics whose loop markers have been read
+	var checked []string // the topics whose lineage records have been read
 	c.deps.Watch.Review(ctx, r.ProducerID, func() map[string]bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -254,7 +254,7 @@ func (c *Checker) review(ctx context.Context) {
 	c.storeRejected(ctx, checked)
 }
 
-// withProducerID allocates the route's producer ID if there is none yet. A topic's first loop marker then contains the
+// withProducerID allocates the route's producer ID if there is none yet. A topic's first lineage record then contains the
 // producer ID before the first record is written. If the checkpoints are lost later, the producer ID identifies the
 // route's records on the target.
 func (c *Checker) withProducerID(ctx context.Context, ends Identity) Identity {

@@ -1,4 +1,4 @@
-package loops
+package lineage
 
 import (
 	"context"
@@ -18,17 +18,17 @@ import (
 type hookedStore struct {
 	*fakeCluster
 
-	saving  func(group string, markers map[string]string) error // called before each write; an error fails the write
+	saving  func(group string, records map[string]string) error // called before each write; an error fails the write
 	reading func(group string)
 }
 
-func (l *hookedStore) SaveGroupMetadata(ctx context.Context, group string, markers map[string]string) error {
+func (l *hookedStore) SaveGroupMetadata(ctx context.Context, group string, records map[string]string) error {
 	if l.saving != nil {
-		if err := l.saving(group, markers); err != nil {
+		if err := l.saving(group, records); err != nil {
 			return err
 		}
 	}
-	return l.fakeCluster.SaveGroupMetadata(ctx, group, markers)
+	return l.fakeCluster.SaveGroupMetadata(ctx, group, records)
 }
 
 func (l *hookedStore) GroupMetadata(ctx context.Context, group string) (map[string]string, error) {
@@ -61,9 +61,9 @@ func (w clusters) reverse(t *testing.T) (*mirror, *hookedStore) {
 	return m, source
 }
 
-// No producer ID may be lost when two workers update a loop marker concurrently. The test pauses one worker between its
+// No producer ID may be lost when two workers update a lineage record concurrently. The test pauses one worker between its
 // read and its write, while the other worker stores a producer ID. Neither worker calls Review afterwards, because
-// Review could repair the loop marker and hide a lost update.
+// Review could repair the lineage record and hide a lost update.
 func TestRacingWorkersLoseNoID(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -101,8 +101,8 @@ func TestLateWritesLoseNoID(t *testing.T) {
 		w := clusters{}
 		m, target := w.worker(t, "t")
 		var late []func() error
-		target.saving = func(group string, markers map[string]string) error {
-			late = append([]func() error{func() error { return w["B"].SaveGroupMetadata(t.Context(), group, markers) }}, late...)
+		target.saving = func(group string, records map[string]string) error {
+			late = append([]func() error{func() error { return w["B"].SaveGroupMetadata(t.Context(), group, records) }}, late...)
 			return nil
 		}
 		for id := range int64(3) {
@@ -128,7 +128,7 @@ func TestIDThatCannotBeClaimedIsAnError(t *testing.T) {
 		}
 		return nil
 	}
-	for range 2 { // in the second iteration, the producer ID is already in the loop marker
+	for range 2 { // in the second iteration, the producer ID is already in the lineage record
 		require.ErrorIs(t, m.Announce(t.Context(), "t", 1), kerr.GroupAuthorizationFailed)
 	}
 }
@@ -141,12 +141,12 @@ func TestClaimsOfStoppedWorkerAreRenewed(t *testing.T) {
 		w := clusters{}
 		gone, _ := w.worker(t, "t")
 		require.NoError(t, gone.Announce(t.Context(), "t", 1))
-		delete(w["B"].markers, Group("@A@B@1"))
+		delete(w["B"].records, Group("@A@B@1"))
 		m, target := w.worker(t, "t")
 		var renewed []string
-		target.saving = func(group string, markers map[string]string) error {
+		target.saving = func(group string, records map[string]string) error {
 			if group == "__causeway.@A@B@1@@1" {
-				renewed = append(renewed, markers["t"])
+				renewed = append(renewed, records["t"])
 			}
 			return nil
 		}
@@ -165,7 +165,7 @@ func TestClaimsAreReadOnDemandAndFormNoLoop(t *testing.T) {
 		w := clusters{}
 		m, _ := w.worker(t, "t")
 		require.NoError(t, m.Announce(t.Context(), "t", 1, 2, 3))
-		delete(w["B"].markers, Group("@A@B@1")) // as an operator does for a removed route
+		delete(w["B"].records, Group("@A@B@1")) // as an operator does for a removed route
 		require.Empty(t, w.mirror("B", "A", "t").start(t.Context()))
 		back, source := w.reverse(t)
 		var read []string
@@ -252,9 +252,9 @@ func TestSourceTimeoutIsNotReportedAsTargetError(t *testing.T) {
 	})
 }
 
-// Regression test: a loop marker must not count as deleted when ListGroups omits its consumer group. The bug made a
+// Regression test: a lineage record must not count as deleted when ListGroups omits its consumer group. The bug made a
 // route's producer ID look like an application's ID, so the route's records were copied back to their source.
-func TestUnlistedMarkerIsNotTreatedAsDeleted(t *testing.T) {
+func TestUnlistedRecordIsNotTreatedAsDeleted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := clusters{}

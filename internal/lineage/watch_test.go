@@ -1,4 +1,4 @@
-package loops
+package lineage
 
 import (
 	"context"
@@ -19,10 +19,10 @@ import (
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
-// fakeCluster is an in-memory MarkerStore.
+// fakeCluster is an in-memory Store.
 type fakeCluster struct {
 	mu      sync.Mutex
-	markers map[string]map[string]string // by group, by topic
+	records map[string]map[string]string // by group, by topic
 	fails   error                        // returned by all reads and writes
 	writes  int
 }
@@ -31,7 +31,7 @@ func (b *fakeCluster) Groups(_ context.Context, prefix string) ([]string, error)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var out []string
-	for g := range b.markers {
+	for g := range b.records {
 		if strings.HasPrefix(g, prefix) {
 			out = append(out, g)
 		}
@@ -43,26 +43,26 @@ func (b *fakeCluster) Groups(_ context.Context, prefix string) ([]string, error)
 func (b *fakeCluster) GroupMetadata(_ context.Context, group string) (map[string]string, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return maps.Clone(b.markers[group]), b.fails
+	return maps.Clone(b.records[group]), b.fails
 }
 
-func (b *fakeCluster) SaveGroupMetadata(_ context.Context, group string, markers map[string]string) error {
+func (b *fakeCluster) SaveGroupMetadata(_ context.Context, group string, records map[string]string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.fails != nil {
 		return b.fails
 	}
 	b.writes++
-	if b.markers == nil {
-		b.markers = map[string]map[string]string{}
+	if b.records == nil {
+		b.records = map[string]map[string]string{}
 	}
-	if b.markers[group] == nil {
-		b.markers[group] = map[string]string{}
+	if b.records[group] == nil {
+		b.records[group] = map[string]string{}
 	}
-	for topic, text := range markers {
-		b.markers[group][topic] = text
+	for topic, text := range records {
+		b.records[group][topic] = text
 		if text == "" {
-			delete(b.markers[group], topic)
+			delete(b.records[group], topic)
 		}
 	}
 	return nil
@@ -135,19 +135,19 @@ func TestOnlyTheLoopingTopicIsRejected(t *testing.T) {
 		w := clusters{}
 		forward := w.mirror("A", "B", "t", "u")
 		require.Empty(t, forward.start(t.Context()))
-		require.Empty(t, w["A"].markers, "nothing is written to the source")
+		require.Empty(t, w["A"].records, "nothing is written to the source")
 		time.Sleep(time.Second)
 		back := w.mirror("B", "A", "t", "own")
 		seen, err := NewWatch(back.cfg, w["B"], w["A"], hclog.NewNullLogger(), nil).Preview(t.Context(), back.ends, back.topics)
 		require.NoError(t, err)
-		require.Empty(t, w["A"].markers, "Preview writes nothing")
+		require.Empty(t, w["A"].records, "Preview writes nothing")
 		rejected := back.start(t.Context())
 		require.Equal(t, rejected, seen)
 		require.Len(t, rejected, 1)
 		require.ErrorContains(t, rejected["t"], "@A@B@1")
 		require.ErrorContains(t, rejected["t"], "@B@A@1")
-		require.Contains(t, w["A"].markers[Group("@B@A@1")], "own")
-		require.NotContains(t, w["A"].markers[Group("@B@A@1")], "t")
+		require.Contains(t, w["A"].records[Group("@B@A@1")], "own")
+		require.NotContains(t, w["A"].records[Group("@B@A@1")], "t")
 		require.Empty(t, forward.review(t.Context()), "the older route continues")
 		seen, err = NewWatch(forward.cfg, w["A"], w["B"], hclog.NewNullLogger(), nil).Preview(t.Context(), forward.ends, forward.topics)
 		require.NoError(t, err)
@@ -155,7 +155,7 @@ func TestOnlyTheLoopingTopicIsRejected(t *testing.T) {
 		require.Equal(t, []string{"t"}, back.review(t.Context()))
 
 		// A topic that would form a loop stays rejected after a restart. Mirroring starts once the other route no
-		// longer copies the topic, and its loop marker has expired.
+		// longer copies the topic, and its lineage record has expired.
 		back = w.mirror("B", "A", "t", "own")
 		require.Len(t, back.start(t.Context()), 1)
 		forward = w.mirror("A", "B", "u")
@@ -164,9 +164,9 @@ func TestOnlyTheLoopingTopicIsRejected(t *testing.T) {
 		require.Equal(t, []string{"t"}, back.review(t.Context()), "another worker may have taken the topic over")
 		time.Sleep(staleAfter + time.Hour)
 		require.Empty(t, back.review(t.Context()))
-		require.NotContains(t, w["A"].markers[Group("@B@A@1")], "t", "no marker is written before the target topic exists")
+		require.NotContains(t, w["A"].records[Group("@B@A@1")], "t", "no lineage record is written before the target topic exists")
 		require.Empty(t, back.start(t.Context()))
-		require.Contains(t, w["A"].markers[Group("@B@A@1")], "t")
+		require.Contains(t, w["A"].records[Group("@B@A@1")], "t")
 		require.Empty(t, back.eventTypes())
 	})
 }
@@ -186,7 +186,7 @@ func TestOlderRouteKeepsPriorityAfterRestart(t *testing.T) {
 	})
 }
 
-// Two routes that start at the same time cannot see each other until they have written their loop markers.
+// Two routes that start at the same time cannot see each other until they have written their lineage records.
 func TestRoutesStartingAtTheSameTime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -202,13 +202,13 @@ func TestRoutesStartingAtTheSameTime(t *testing.T) {
 }
 
 // Three routes form a loop, but no route can detect it at startup. Each call of Review adds the known upstream routes
-// to the route's own loop marker. Eventually one route detects the loop.
+// to the route's own lineage record. Eventually one route detects the loop.
 func TestLoopAmongRunningRoutesIsDetected(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := clusters{}
 		all := []*mirror{w.mirror("A", "B", "t"), w.mirror("C", "A", "t"), w.mirror("B", "C", "t")}
-		for _, m := range all { // the loop marker on cluster B does not mention the route from C to A yet
+		for _, m := range all { // the lineage record on cluster B does not mention the route from C to A yet
 			require.Empty(t, m.start(t.Context()))
 			time.Sleep(time.Second)
 		}
@@ -224,11 +224,11 @@ func TestLoopAmongRunningRoutesIsDetected(t *testing.T) {
 		require.Equal(t, []int{2}, rejected, "only the newest route is rejected")
 		require.ErrorContains(t, all[2].Rejected()["t"], "@A@B@1")
 		require.ErrorContains(t, all[2].Rejected()["t"], "@C@A@1")
-		require.Empty(t, w["C"].markers[Group("@B@C@1")])
+		require.Empty(t, w["C"].records[Group("@B@C@1")])
 	})
 }
 
-func TestMarkersAreRenewedAndExpire(t *testing.T) {
+func TestRecordsAreRenewedAndExpire(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := clusters{}
@@ -239,20 +239,20 @@ func TestMarkersAreRenewedAndExpire(t *testing.T) {
 			time.Sleep(30 * time.Second)
 			require.Empty(t, forward.review(t.Context()))
 		}
-		require.Equal(t, written, w["B"].writes, "an unchanged marker is not rewritten")
+		require.Equal(t, written, w["B"].writes, "an unchanged lineage record is not rewritten")
 		time.Sleep(24 * time.Hour)
 		require.Empty(t, forward.review(t.Context()))
-		require.Greater(t, w["B"].writes, written, "the marker is renewed within a day")
+		require.Greater(t, w["B"].writes, written, "the lineage record is renewed within a day")
 		back := w.mirror("B", "A", "t")
 		require.Len(t, back.start(t.Context()), 1)
-		time.Sleep(staleAfter + time.Hour) // the loop marker is not renewed
+		time.Sleep(staleAfter + time.Hour) // the lineage record is not renewed
 		require.Empty(t, back.review(t.Context()))
 	})
 }
 
-// Source topics that are merged into one target topic share one loop marker. Each process preserves the entry that the
+// Source topics that are merged into one target topic share one lineage record. Each process preserves the entry that the
 // other process has written.
-func TestMergedTopicsShareOneMarker(t *testing.T) {
+func TestMergedTopicsShareOneRecord(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := clusters{}
@@ -264,16 +264,16 @@ func TestMergedTopicsShareOneMarker(t *testing.T) {
 			require.Empty(t, one.review(t.Context()))
 			require.Empty(t, other.review(t.Context()))
 		}
-		m, err := Parse(w["B"].markers[Group("@A@B@1")]["all"])
+		m, err := Parse(w["B"].records[Group("@A@B@1")]["all"])
 		require.NoError(t, err)
 		require.Len(t, m.Hops, 2)
 		require.Equal(t, []int64{99}, m.Hops[1].Producers)
 	})
 }
 
-// Topics keep being mirrored if a missing ACL or an unreachable cluster prevents access to the loop markers. Each
+// Topics keep being mirrored if a missing ACL or an unreachable cluster prevents access to the lineage records. Each
 // failing operation is reported once.
-func TestMirroringContinuesWithoutMarkerAccess(t *testing.T) {
+func TestMirroringContinuesWithoutRecordAccess(t *testing.T) {
 	t.Parallel()
 	for name, err := range map[string]error{"missing ACL": kerr.GroupAuthorizationFailed, "unreachable": context.DeadlineExceeded} {
 		t.Run(name, func(t *testing.T) {
@@ -294,7 +294,7 @@ func TestMirroringContinuesWithoutMarkerAccess(t *testing.T) {
 				w["A"].fail(nil)
 				w["B"].fail(nil)
 				require.Empty(t, m.review(t.Context()))
-				m2, parseErr := Parse(w["B"].markers[Group("@A@B@1")]["t"])
+				m2, parseErr := Parse(w["B"].records[Group("@A@B@1")]["t"])
 				require.NoError(t, parseErr)
 				require.False(t, m2.Hops[0].CannotReadSource)
 			})
@@ -310,8 +310,8 @@ func TestPreviewFindsNoLoopForATopicThatWasFailedBack(t *testing.T) {
 		time.Sleep(time.Second)
 		forward := w.mirror("A", "B", "t")
 		for _, ended := range []bool{false, true} {
-			marker := WithPromoted("", []Promotion{{Cluster: "A", Topic: "t", Ended: ended}})
-			require.NoError(t, w["B"].SaveGroupMetadata(t.Context(), Group(forward.cfg.Route), map[string]string{"t": marker}))
+			record := WithPromoted("", []Promotion{{Cluster: "A", Topic: "t", Ended: ended}})
+			require.NoError(t, w["B"].SaveGroupMetadata(t.Context(), Group(forward.cfg.Route), map[string]string{"t": record}))
 			seen, err := NewWatch(forward.cfg, w["A"], w["B"], hclog.NewNullLogger(), nil).Preview(t.Context(), forward.ends, forward.topics)
 			require.NoError(t, err)
 			require.Equal(t, ended, seen["t"] != nil)

@@ -1,4 +1,4 @@
-package loops
+package lineage
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 // Filter identifies the batches that the reverse route wrote to a source topic. The reverse route copies from this
 // route's target back to this route's source. Filter needs only the producer ID in the batch header.
 //
-// Before a route produces with a new producer ID, it stores the ID in a loop marker on its target cluster and waits for
+// Before a route produces with a new producer ID, it stores the ID in a lineage record on its target cluster and waits for
 // the acknowledgement. So when a batch of that route is fetched, the batch's producer ID is already stored. One lookup
 // of each producer ID is therefore enough, and routes do not need to notify each other of new IDs.
 type Filter struct {
@@ -46,7 +46,7 @@ func (s *Filter) Copies(id int64) (copies, known bool) {
 	return s.mirrored[id], s.mirrored[id] || s.ordinary[id]
 }
 
-// Ask requests a lookup of producer IDs in the loop markers. It does not block. The callback done is called from
+// Ask requests a lookup of producer IDs in the lineage records. It does not block. The callback done is called from
 // another goroutine when the lookup has finished.
 func (s *Filter) Ask(ids []int64, done func()) {
 	s.mu.Lock()
@@ -65,13 +65,13 @@ func (s *Filter) pendingIDs() map[int64]bool {
 	return maps.Clone(s.pending)
 }
 
-// update caches the producer IDs of other routes, as listed in their loop markers. The argument "requested" holds the
-// IDs that were already waiting for a lookup when the loop markers were read. If such an ID is in no loop marker, it
+// update caches the producer IDs of other routes, as listed in their lineage records. The argument "requested" holds the
+// IDs that were already waiting for a lookup when the lineage records were read. If such an ID is in no lineage record, it
 // belongs to an application.
 func (s *Filter) update(copies ids, requested map[int64]bool) {
 	s.mu.Lock()
 	for _, id := range copies {
-		s.mirrored[id] = true // keep a route's producer IDs forever, because its batches can outlive its loop marker
+		s.mirrored[id] = true // keep a route's producer IDs forever, because its batches can outlive its lineage record
 	}
 	if len(s.ordinary)+len(requested) > maxOrdinaryIDs {
 		clear(s.ordinary)
@@ -131,7 +131,7 @@ func (w *Watch) pendingLookups() map[string]map[int64]bool {
 }
 
 // updateFilters gives each filter the producer IDs of the reverse routes, which copy from the target topic to the
-// source topic. The argument "requested" holds the IDs that were already waiting for a lookup when the loop markers
+// source topic. The argument "requested" holds the IDs that were already waiting for a lookup when the lineage records
 // were read. Reverse routes without `loops: drop` are included too; in that case, one of the two routes rejects the
 // topic.
 func (w *Watch) updateFilters(requested map[string]map[int64]bool) {
@@ -168,16 +168,16 @@ func (w *Watch) RunLookups(ctx context.Context) {
 func (w *Watch) lookUp(ctx context.Context) bool {
 	w.ioMu.Lock()
 	defer w.ioMu.Unlock()
-	return w.readSourceMarkers(ctx) == nil
+	return w.readSourceRecords(ctx) == nil
 }
 
-// ErrUnannounced means that the producer IDs of a topic cannot be stored in a loop marker. The reverse route would then
+// ErrUnannounced means that the producer IDs of a topic cannot be stored in a lineage record. The reverse route would then
 // be unable to recognize the batches that this route copies.
-var ErrUnannounced = errors.New("loop prevention (loops: drop): cannot store the producer IDs in a loop marker")
+var ErrUnannounced = errors.New("loop prevention (loops: drop): cannot store the producer IDs in a lineage record")
 
 // Announce registers the producer IDs that the route is about to use for copying a source topic. The caller must not
-// produce with an ID before Announce has returned nil. With `loops: drop`, the IDs are stored in the topic's loop
-// marker by then. If other workers can overwrite that marker, each ID is also stored in its own consumer group.
+// produce with an ID before Announce has returned nil. With `loops: drop`, the IDs are stored in the topic's lineage
+// record by then. If other workers can overwrite that lineage record, each ID is also stored in its own consumer group.
 //
 // A *LoopError or ErrUnannounced is permanent. Other errors are retriable.
 func (w *Watch) Announce(ctx context.Context, topic string, producers ...int64) error {
@@ -198,7 +198,7 @@ func (w *Watch) Announce(ctx context.Context, topic string, producers ...int64) 
 	if c == nil {
 		return fmt.Errorf("%w: loop detection does not cover topic %s; it requires both clusters to have a cluster ID", ErrUnannounced, topic)
 	}
-	if err := w.refreshMarkers(ctx); err != nil {
+	if err := w.refreshRecords(ctx); err != nil {
 		return err
 	}
 	w.evaluate()
@@ -206,9 +206,9 @@ func (w *Watch) Announce(ctx context.Context, topic string, producers ...int64) 
 		return why
 	}
 	c.declared = true
-	if markers := w.changedMarkers(map[string]string{topic: c.target}); len(markers) > 0 {
-		if err := w.write(ctx, markers); err != nil {
-			return fmt.Errorf("loop prevention (loops: drop): failed to write the producer IDs of topic %s to the loop marker on the target: %w", topic, err)
+	if records := w.changedRecords(map[string]string{topic: c.target}); len(records) > 0 {
+		if err := w.write(ctx, records); err != nil {
+			return fmt.Errorf("loop prevention (loops: drop): failed to write the producer IDs of topic %s to the lineage record on the target: %w", topic, err)
 		}
 	}
 	wanted := c.ids
@@ -222,18 +222,18 @@ func (w *Watch) Announce(ctx context.Context, topic string, producers ...int64) 
 		before = before.with(h.Producers...)
 	}
 	c.ids = before // the new IDs will not be used
-	return fmt.Errorf("%w: topic %s has %d producer IDs, which exceeds the loop marker's size limit", ErrUnannounced, topic, len(wanted))
+	return fmt.Errorf("%w: topic %s has %d producer IDs, which exceeds the lineage record's size limit", ErrUnannounced, topic, len(wanted))
 }
 
-// shrinkMarker returns a smaller loop marker for a target topic whose full marker is too large. It omits the list of
-// dropped producer IDs (DroppedIDs). The route's own producer IDs must stay in the marker, or the reverse route would
-// copy this route's batches back. If they do not all fit, shrinkMarker returns the stored marker unchanged.
-func (w *Watch) shrinkMarker(target string, hops []Hop) (text string, truncated bool) {
+// shrinkRecord returns a smaller lineage record for a target topic whose full lineage record is too large. It omits the list of
+// dropped producer IDs (DroppedIDs). The route's own producer IDs must stay in the lineage record, or the reverse route would
+// copy this route's batches back. If they do not all fit, shrinkRecord returns the stored lineage record unchanged.
+func (w *Watch) shrinkRecord(target string, hops []Hop) (text string, truncated bool) {
 	for i := range hops {
 		hops[i].DroppedIDs = nil
 	}
 	text, truncated = Format(hops, MaxBytes)
-	m, _ := Parse(text) // an empty text gives an empty loop marker
+	m, _ := Parse(text) // an empty text gives an empty lineage record
 	for _, h := range w.stored[target].Hops {
 		if c := w.topics[h.Topic]; c == nil || c.target != target || !w.isOwnHop(h, h.Topic) {
 			continue
@@ -247,17 +247,17 @@ func (w *Watch) shrinkMarker(target string, hops []Hop) (text string, truncated 
 	return text, truncated
 }
 
-// refreshMarkers reads the loop markers that are needed before a topic starts with `loops: drop`. It reads the loop
-// markers on the source if the last read failed. It always reads the route's own loop markers, because recreating a
-// target topic deletes its marker.
-func (w *Watch) refreshMarkers(ctx context.Context) error {
+// refreshRecords reads the lineage records that are needed before a topic starts with `loops: drop`. It reads the lineage
+// records on the source if the last read failed. It always reads the route's own lineage records, because recreating a
+// target topic deletes its lineage record.
+func (w *Watch) refreshRecords(ctx context.Context) error {
 	if w.failures[msgSourceRead] != nil {
-		if err := w.readSourceMarkers(ctx); err != nil {
-			return fmt.Errorf("loop prevention (loops: drop): failed to read the loop markers on the source: %w", err)
+		if err := w.readSourceRecords(ctx); err != nil {
+			return fmt.Errorf("loop prevention (loops: drop): failed to read the lineage records on the source: %w", err)
 		}
 	}
-	if err := w.readOwnMarkers(ctx); err != nil {
-		return fmt.Errorf("loop prevention (loops: drop): failed to read this route's loop markers on the target: %w", err)
+	if err := w.readOwnRecords(ctx); err != nil {
+		return fmt.Errorf("loop prevention (loops: drop): failed to read this route's lineage records on the target: %w", err)
 	}
 	return nil
 }
