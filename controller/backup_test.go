@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,39 +15,54 @@ import (
 
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/state"
+	"github.com/causeway-mirror/causeway/internal/state/backup"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
+	"github.com/causeway-mirror/causeway/test/storetest"
 )
 
 // termWithTopic returns the leader's Term for a cluster that mirrors one topic. The periodic jobs do not run.
-func termWithTopic(t *testing.T, backup Backup) *Term {
+func termWithTopic(t *testing.T, backups backup.Config) *Term {
 	t.Helper()
 	cfg := DefaultConfig()
-	cfg.Backup = backup
+	cfg.Backup = backups
 	r := newRig(t, cfg, "w1")
 	term := newTerm(r.Controller, r.cluster)
 	require.NoError(t, term.Add(t.Context(), "orders", 2))
 	return term
 }
 
-func restore(ctx context.Context, term *Term, saved Saved) error {
-	_, err := term.Restore(ctx, saved)
+// export returns a backup without the check for completeness.
+func export(t *testing.T, term *Term) state.Snapshot {
+	t.Helper()
+	snapshot, err := state.Export(t.Context(), state.Backend{Cluster: term.cluster}, term.cluster.State(), state.ForBackup)
+	require.NoError(t, err)
+	return *snapshot
+}
+
+func backupDirectory(term *Term) *backup.Directory {
+	return backup.NewDirectory(term.cfg.Backup, term.Backups)
+}
+
+func restore(ctx context.Context, term *Term, saved state.Snapshot) error {
+	_, err := term.Backups.Restore(ctx, saved)
 	return err
 }
 
 func TestBackupIsWrittenOnlyAfterAChange(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new", "backups")
-	term := termWithTopic(t, Backup{Dir: dir, Name: "env-mirrors"})
-	b := newBackups(term)
-	require.NoError(t, b.run(t.Context()))
+	term := termWithTopic(t, backup.Config{Dir: dir, Name: "env-mirrors"})
+	b := backupDirectory(term)
+	require.NoError(t, b.Write(t.Context()))
 	read := func(name string, into any) {
 		text, err := os.ReadFile(filepath.Join(dir, name))
 		require.NoError(t, err)
 		require.NoError(t, json.Unmarshal(text, into))
 	}
-	var saved Saved
+	var saved state.Snapshot
 	read("causeway-backup-env-mirrors.json", &saved)
-	require.Equal(t, []SavedTopic{{Topic: "orders", Partitions: 2, Origin: "manual", Owners: map[int32]string{0: "w1", 1: "w1"}}}, saved.Topics)
+	require.Equal(t, []state.Topic{{Topic: "orders", Partitions: 2, Origin: "manual", Owners: map[int32]string{0: "w1", 1: "w1"}}}, saved.Topics)
 	var ideals []map[string]any
 	read("idealState-backup-env-mirrors", &ideals)
 	require.Equal(t, []map[string]any{{"topic": "orders", "idealStateMeta": map[string]any{
@@ -57,13 +73,13 @@ func TestBackupIsWrittenOnlyAfterAChange(t *testing.T) {
 
 	path := filepath.Join(dir, "causeway-backup-env-mirrors.json")
 	require.NoError(t, os.Remove(path))
-	require.NoError(t, b.run(t.Context()))
+	require.NoError(t, b.Write(t.Context()))
 	require.NoFileExists(t, path, "nothing has changed")
 	require.NoError(t, term.Delete(t.Context(), "orders"))
-	require.NoError(t, b.run(t.Context()))
+	require.NoError(t, b.Write(t.Context()))
 	require.NoFileExists(t, path, "an empty cluster must not overwrite a backup")
 	require.NoError(t, term.Add(t.Context(), "payments", 1))
-	require.NoError(t, b.run(t.Context()))
+	require.NoError(t, b.Write(t.Context()))
 	require.FileExists(t, path)
 }
 
@@ -73,7 +89,7 @@ func TestRestoreNeverStartsBlacklistedPartitions(t *testing.T) {
 	r := newRig(t, DefaultConfig(), "w1")
 	w := &watched{fakeCluster: r.cluster}
 	term := newTerm(r.Controller, w)
-	saved := Saved{Version: SavedVersion, Topics: []SavedTopic{
+	saved := state.Snapshot{Version: state.Version, Topics: []state.Topic{
 		{Topic: "orders", Partitions: 2, Owners: map[int32]string{0: "w1", 1: "w1"}, Off: []int32{1}, Settings: &route.TopicSettings{Settings: route.Settings{Paused: true}}},
 	}}
 	require.NoError(t, restore(t.Context(), term, saved))
@@ -90,9 +106,9 @@ func TestRestoreNeverStartsBlacklistedPartitions(t *testing.T) {
 func TestRestoreKeepsBalancingOff(t *testing.T) {
 	old := newTerm(newRig(t, DefaultConfig(), "w1").Controller, newFakeCluster(t, "w1"))
 	require.NoError(t, old.SetBalancing(t.Context(), false))
-	off := old.save(old.State())
+	off := export(t, old)
 	require.NoError(t, old.SetBalancing(t.Context(), true))
-	on := old.save(old.State())
+	on := export(t, old)
 	on.Time = off.Time
 	require.NotEqual(t, on, off, "disabling balancing must count as a change")
 
@@ -106,7 +122,7 @@ func TestRestoreKeepsBalancingOff(t *testing.T) {
 	require.False(t, term.Balancing(), "a restore must not enable balancing that was disabled after the backup")
 	r.cluster.edit(func(s *coordination.State) { s.Balancing, s.Maintenance = true, true })
 	require.False(t, term.Balancing())
-	require.False(t, term.save(term.State()).BalancingOff, "Helix maintenance mode must not be saved as disabled balancing")
+	require.False(t, export(t, term).BalancingOff, "Helix maintenance mode must not be saved as disabled balancing")
 }
 
 // Regression test: a restore must keep partitions pinned to their workers. Otherwise balancing would move partitions
@@ -116,9 +132,9 @@ func TestRestoreKeepsPins(t *testing.T) {
 	require.NoError(t, old.Add(t.Context(), "orders", 3))
 	require.NoError(t, old.Move(t.Context(), part("orders", 0), "w2"))
 	require.NoError(t, old.Move(t.Context(), part("orders", 1), "w2"))
-	text, err := json.Marshal(old.save(old.State()))
+	text, err := json.Marshal(export(t, old))
 	require.NoError(t, err)
-	var saved Saved
+	var saved state.Snapshot
 	require.NoError(t, json.Unmarshal(text, &saved))
 
 	r := newRig(t, DefaultConfig(), "w1", "w2")
@@ -150,7 +166,7 @@ func (w *watched) Create(ctx context.Context, topics ...coordination.Topic) erro
 }
 
 func (w *watched) Configure(ctx context.Context, topic string, change func(*route.TopicSettings)) error {
-	if topic != restoreKey {
+	if !strings.HasPrefix(topic, "restore:") { // the progress of the restore
 		w.did = append(w.did, "pause "+topic)
 	}
 	return w.fakeCluster.Configure(ctx, topic, change)
@@ -159,10 +175,10 @@ func (w *watched) Configure(ctx context.Context, topic string, change func(*rout
 func TestRestoreRejectsInvalidTopicsAndPartitions(t *testing.T) {
 	r := newRig(t, DefaultConfig(), "w1")
 	term := newTerm(r.Controller, r.cluster)
-	for name, saved := range map[string]Saved{
-		"exclusion": {Version: SavedVersion, Excluded: []string{"a/b"}},
-		"off":       {Version: SavedVersion, Topics: []SavedTopic{{Topic: "t", Partitions: 1, Off: []int32{1}}}},
-		"owner":     {Version: SavedVersion, Topics: []SavedTopic{{Topic: "t", Partitions: 1, Owners: map[int32]string{-1: "w1"}}}},
+	for name, saved := range map[string]state.Snapshot{
+		"exclusion": {Version: state.Version, Excluded: []string{"a/b"}},
+		"off":       {Version: state.Version, Topics: []state.Topic{{Topic: "t", Partitions: 1, Off: []int32{1}}}},
+		"owner":     {Version: state.Version, Topics: []state.Topic{{Topic: "t", Partitions: 1, Owners: map[int32]string{-1: "w1"}}}},
 	} {
 		var invalid *route.InvalidError
 		require.ErrorAs(t, restore(t.Context(), term, saved), &invalid, name)
@@ -175,15 +191,18 @@ func TestRestoreRejectsInvalidTopicsAndPartitions(t *testing.T) {
 func TestBackupFromBeforeTheLossOfTheStateIsKept(t *testing.T) {
 	dir := t.TempDir()
 	files := func(producerID int64, checkpoints int) []string {
-		term := termWithTopic(t, Backup{Dir: dir})
-		term.deps.Contents = func(context.Context) (*offsets.Contents, error) {
-			all := &offsets.Contents{Route: offsets.Route{ProducerID: producerID}}
-			for n := range checkpoints {
-				all.Checkpoints = append(all.Checkpoints, offsets.Checkpoint{Partition: part("orders", int32(n))})
-			}
-			return all, nil
+		term := termWithTopic(t, backup.Config{Dir: dir})
+		store, err := storetest.OpenDir(t.TempDir())
+		require.NoError(t, err)
+		defer store.Close()
+		require.NoError(t, store.SaveRoute(t.Context(), offsets.Route{ProducerID: producerID}))
+		for n := range checkpoints {
+			first := offsets.BeginRequest{Next: storetest.Checkpoint("orders", int32(n), 0)}
+			require.NoError(t, store.BeginAll(t.Context(), []offsets.BeginRequest{first}))
 		}
-		require.NoError(t, newBackups(term).run(t.Context()))
+		term.deps.Backup.Store = &backup.Store{Checkpoints: store}
+		term.Backups = newBackups(term)
+		require.NoError(t, backupDirectory(term).Write(t.Context()))
 		names, err := filepath.Glob(filepath.Join(dir, "causeway-backup.json*"))
 		require.NoError(t, err)
 		return names
@@ -196,10 +215,10 @@ func TestBackupFromBeforeTheLossOfTheStateIsKept(t *testing.T) {
 // On ZooKeeper, a backup has no checkpoints that could show the loss. uReplicator's tools read the other two files.
 func TestBackupWithATopicThatTheStateLacksIsKept(t *testing.T) {
 	dir := t.TempDir()
-	term := termWithTopic(t, Backup{Dir: dir})
+	term := termWithTopic(t, backup.Config{Dir: dir})
 	require.NoError(t, term.Add(t.Context(), "payments", 1))
-	require.NoError(t, newBackups(term).run(t.Context()))
-	require.NoError(t, newBackups(termWithTopic(t, Backup{Dir: dir})).run(t.Context()))
+	require.NoError(t, backupDirectory(term).Write(t.Context()))
+	require.NoError(t, backupDirectory(termWithTopic(t, backup.Config{Dir: dir})).Write(t.Context()))
 
 	kept, err := filepath.Glob(filepath.Join(dir, "*Z"))
 	require.NoError(t, err)
@@ -231,12 +250,12 @@ func TestBackupFailsUntilARestoreHasFinished(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.Backup.Dir = dir
 	r := newRig(t, cfg, "w1")
-	saved := Saved{Version: SavedVersion, Topics: []SavedTopic{{Topic: "a", Partitions: 1}, {Topic: "b", Partitions: 1}}}
+	saved := state.Snapshot{Version: state.Version, Topics: []state.Topic{{Topic: "a", Partitions: 1}, {Topic: "b", Partitions: 1}}}
 	requireNoBackup := func() {
 		next := newTerm(r.Controller, r.cluster)
-		_, err := next.Backup(t.Context())
-		require.ErrorIs(t, err, ErrIncomplete)
-		require.ErrorIs(t, newBackups(next).run(t.Context()), ErrIncomplete)
+		_, err := next.Backups.Backup(t.Context())
+		require.ErrorIs(t, err, backup.ErrIncomplete)
+		require.ErrorIs(t, backupDirectory(next).Write(t.Context()), backup.ErrIncomplete)
 		require.NoFileExists(t, filepath.Join(dir, "causeway-backup.json"))
 	}
 
@@ -255,8 +274,8 @@ func TestBackupFailsUntilARestoreHasFinished(t *testing.T) {
 	require.NoError(t, restore(t.Context(), term, saved))
 	requireNoBackup()
 
-	require.NoError(t, restore(t.Context(), term, Saved{Version: SavedVersion}))
-	complete, err := term.Backup(t.Context())
+	require.NoError(t, restore(t.Context(), term, state.Snapshot{Version: state.Version}))
+	complete, err := term.Backups.Backup(t.Context())
 	require.NoError(t, err)
 	require.Len(t, complete.Topics, 2)
 	require.Empty(t, complete.Settings)
@@ -265,11 +284,11 @@ func TestBackupFailsUntilARestoreHasFinished(t *testing.T) {
 func TestBackupFailsWhileATopicIsUnreadable(t *testing.T) {
 	r := newRig(t, DefaultConfig(), "w1")
 	r.cluster.edit(func(s *coordination.State) { s.Unreadable = map[string]bool{"orders": true} })
-	_, err := newTerm(r.Controller, r.cluster).Backup(t.Context())
-	require.ErrorIs(t, err, ErrIncomplete)
+	_, err := newTerm(r.Controller, r.cluster).Backups.Backup(t.Context())
+	require.ErrorIs(t, err, backup.ErrIncomplete)
 }
 
-// The rig has no Deps.Contents, like a route on ZooKeeper.
+// The rig has no backup.Store, like a route on ZooKeeper.
 func TestRouteThatAwaitsARestoreHasNoBackupAndNoTopics(t *testing.T) {
 	for name, include := range map[string][]string{"patterns": {"orders"}, "topics from the API": nil} {
 		t.Run(name, func(t *testing.T) {
@@ -278,17 +297,17 @@ func TestRouteThatAwaitsARestoreHasNoBackupAndNoTopics(t *testing.T) {
 				r.cfg.AwaitRestore = true
 				term := r.lead(t)
 				pass(time.Minute)
-				_, err := term.Backup(t.Context())
+				_, err := term.Backups.Backup(t.Context())
 				require.ErrorIs(t, err, errAwaitRestore)
 				require.ErrorIs(t, term.Add(t.Context(), "manual", 2), route.ErrInvalid)
 				require.True(t, status.Has(topicConditions(term), status.AwaitingRestore))
 				require.Empty(t, term.Topics())
 
-				require.NoError(t, restore(t.Context(), term, Saved{Version: SavedVersion, Topics: []SavedTopic{{Topic: "orders", Partitions: 2}}}))
+				require.NoError(t, restore(t.Context(), term, state.Snapshot{Version: state.Version, Topics: []state.Topic{{Topic: "orders", Partitions: 2}}}))
 				synctest.Wait()
 				require.False(t, status.Has(topicConditions(term), status.AwaitingRestore))
 				require.NoError(t, term.Add(t.Context(), "manual", 2))
-				saved, err := newTerm(r.Controller, r.cluster).Backup(t.Context())
+				saved, err := newTerm(r.Controller, r.cluster).Backups.Backup(t.Context())
 				require.NoError(t, err, "the next leader must not wait again")
 				require.Len(t, saved.Topics, 2)
 			})
@@ -297,13 +316,13 @@ func TestRouteThatAwaitsARestoreHasNoBackupAndNoTopics(t *testing.T) {
 }
 
 func TestRouteWithOnlyPromotedTopicsAwaitsNoRestore(t *testing.T) {
-	term := termWithTopic(t, Backup{})
+	term := termWithTopic(t, backup.Config{})
 	term.cfg.AwaitRestore = true
 	require.NoError(t, term.StopTopics(t.Context(), []string{"orders"}))
-	_, err := term.Backup(t.Context())
+	_, err := term.Backups.Backup(t.Context())
 	require.ErrorIs(t, err, errAwaitRestore, "a lineage record excludes a topic even after the state was lost")
 
 	term.deps.Promoted = func(context.Context, []string) (map[string]bool, error) { return map[string]bool{"orders": true}, nil }
-	_, err = term.Backup(t.Context())
+	_, err = term.Backups.Backup(t.Context())
 	require.NoError(t, err)
 }

@@ -59,11 +59,11 @@ func TestLimitsAreSetAndRemoved(t *testing.T) {
 		require.ErrorAs(t, term.LimitPartition(ctx, part("orders", 2), slow), &gone)
 
 		// Restoring a backup sets the topic's rate limits only if the topic currently has no limits.
-		saved := term.save(term.State())
+		saved := export(t, term)
 		require.NoError(t, term.LimitTopic(ctx, "orders", route.Limits{}))
 		require.NoError(t, term.LimitPartition(ctx, part("orders", 1), route.Limits{}))
 		require.True(t, r.cluster.State().Settings["orders"].IsZero())
-		require.Nil(t, term.save(term.State()).Topics[0].Settings)
+		require.Nil(t, export(t, term).Topics[0].Settings)
 		require.NoError(t, restore(ctx, term, saved))
 		require.Equal(t, slow, r.cluster.State().Settings["orders"].Limits)
 		require.NoError(t, term.LimitTopic(ctx, "orders", slower))

@@ -9,6 +9,7 @@ import (
 	"github.com/causeway-mirror/causeway/controller/lag"
 	"github.com/causeway-mirror/causeway/internal/route"
 	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/internal/state/backup"
 )
 
 // Config configures the controller of one route. Start from DefaultConfig.
@@ -17,7 +18,7 @@ type Config struct {
 	Rebalance Rebalance
 	Lag       lag.Config
 	Stuck     lag.StuckConfig
-	Backup    Backup
+	Backup    backup.Config
 	// LocalWorker is the ID of the worker in this process, or empty. That worker leaves only when the process shuts
 	// down, which is no reason for a warning.
 	LocalWorker string
@@ -90,14 +91,6 @@ type Rebalance struct {
 	Spares, MaxActive int
 }
 
-// Backup configures where backups of the assignment are written.
-type Backup struct {
-	Dir  string // empty disables backups
-	Name string // part of the file names
-	// Interval is the minimum time between two backups. A backup is written only if the state has changed.
-	Interval time.Duration
-}
-
 // DefaultConfig returns the defaults. The default intervals are measured in seconds, whereas uReplicator's defaults are
 // minutes long.
 func DefaultConfig() Config {
@@ -116,7 +109,7 @@ func DefaultConfig() Config {
 			Valid:      30 * time.Minute,
 		},
 		Stuck:            lag.StuckConfig{After: 20 * time.Minute, MaxMoves: 3},
-		Backup:           Backup{Interval: time.Minute},
+		Backup:           backup.Config{Interval: time.Minute},
 		WeighInterval:    10 * time.Second,
 		ValidateInterval: time.Minute,
 	}

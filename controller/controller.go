@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/state/backup"
 	"github.com/causeway-mirror/causeway/offsets"
 )
 
@@ -45,17 +46,8 @@ type Deps struct {
 	Promoted func(ctx context.Context, topics []string) (map[string]bool, error)
 	// LineagePromoted returns the topics that the route's lineage records on the target list as promoted. It may be nil.
 	LineagePromoted func(ctx context.Context) ([]string, error)
-	// LineageTopics returns the source topics that the route has copied according to its lineage records, each with true if it
-	// is promoted. The result is nil if the principal may not read the lineage records. The function may be nil.
-	LineageTopics func(ctx context.Context) (map[string]bool, error)
-	// FailedBack returns the topics that a failback has added to the route. It may be nil.
-	FailedBack func(ctx context.Context) ([]string, error)
-	// Contents reads the checkpoint store for a backup. RestoreContents adds what the store lacks, and returns the
-	// partitions whose checkpoints are too old for that. Both are nil if backups do not include the store.
-	Contents        func(ctx context.Context) (*offsets.Contents, error)
-	RestoreContents func(ctx context.Context, saved *offsets.Contents) (outdated []route.Partition, err error)
-	// Definition returns the definition of the route if it was added at run time, or else nil. It may be nil.
-	Definition func() *route.Spec
+	// Backup holds the optional dependencies of backups and restores.
+	Backup backup.Features
 	// CheckAuthority returns an error while the route must not get new topics. It does no I/O, and may be nil.
 	CheckAuthority func() error
 	// Discovers reports whether discovery may add topics, which ends with a cutover of the whole route. If idle is true too,
@@ -188,6 +180,9 @@ func (c *Controller) lead(ctx context.Context, cluster coordination.Cluster) err
 // Term is one term of leadership. Its methods are safe for concurrent use. After the term has ended, writes fail with
 // route.ErrNotLeader or with an error from the backend.
 type Term struct {
+	// Backups takes and restores the backups of the route.
+	Backups *backup.Service
+
 	cfg     Config
 	deps    Deps
 	metrics *metrics
@@ -202,7 +197,6 @@ type Term struct {
 	schedule  *schedule
 	discovery discoveryState
 	lineage   lineageState
-	restoring backoff.Mutex // allows one restore at a time, so that the first to finish does not hide the other
 }
 
 func newTerm(c *Controller, cluster coordination.Cluster) *Term {
@@ -219,6 +213,7 @@ func newTerm(c *Controller, cluster coordination.Cluster) *Term {
 		loads:     newLoadTable(c.cfg),
 		lag:       lag.NewTable(c.cfg.Lag, c.cfg.Stuck, c.deps.Log),
 	}
+	t.Backups = newBackups(t)
 	t.loads.distort(now.Add(warmUpTime)) // The previous leader may just have moved partitions.
 	t.discovery.report.Store(&discoveryReport{})
 	return t
@@ -239,7 +234,8 @@ func (t *Term) run(ctx context.Context) {
 	start("lag", 0, t.cfg.Lag.Interval, t.deps.Source != nil && t.deps.Checkpoints != nil, t.MeasureLag)
 	start("workload", 0, t.cfg.WeighInterval, t.deps.Workload != nil, t.weigh)
 	start("balance", t.cfg.Rebalance.Period, t.cfg.Rebalance.Period, true, t.balanceLoad)
-	start("backup", t.cfg.Backup.Interval, t.cfg.Backup.Interval, t.cfg.Backup.Dir != "", newBackups(t).run)
+	start("backup", t.cfg.Backup.Interval, t.cfg.Backup.Interval, t.cfg.Backup.Dir != "",
+		backup.NewDirectory(t.cfg.Backup, t.Backups).Write)
 	if t.deps.StartJobs != nil {
 		t.deps.StartJobs(ctx, t, &jobs)
 	}

@@ -759,14 +759,14 @@ func TestABackupRestoresTheAssignmentInAnEmptyCluster(t *testing.T) {
 		require.NoError(t, term.Drain(ctx, "w3", true))
 		require.True(t, isNotFound(term.Delete(ctx, "unwanted")))
 		pass(time.Second)
-		saved := term.save(term.State())
+		saved := export(t, term)
 
 		other := newRig(t, discovering("orders"), "w1", "w2", "w3")
 		restored := other.lead(t)
 		require.NoError(t, restored.Add(ctx, "payments", 1)) // the cluster already has a topic
 		require.NoError(t, restore(ctx, restored, saved))
 		pass(time.Second)
-		again := restored.save(restored.State())
+		again := export(t, restored)
 		require.Equal(t, saved.Topics[0], again.Topics[0])
 		require.Len(t, again.Topics, 2)
 		require.EqualValues(t, 2, again.Topics[1].Partitions)

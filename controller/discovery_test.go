@@ -176,7 +176,7 @@ func TestExcludedTopicIsNeitherAddedNorRestored(t *testing.T) {
 		pass(time.Second)
 		term := discoveryRig(t, selecting([]string{"orders"}, "secret")).lead(t)
 		require.ErrorIs(t, term.Add(t.Context(), "secret", 1), route.ErrInvalid)
-		require.NoError(t, restore(t.Context(), term, before.save(before.State())))
+		require.NoError(t, restore(t.Context(), term, export(t, before)))
 		require.Equal(t, []string{"manual", "orders"}, term.Topics())
 		require.Equal(t, coordination.OriginManual, term.State().Topics["manual"].Origin)
 		require.Equal(t, coordination.OriginDiscovered, term.State().Topics["orders"].Origin)

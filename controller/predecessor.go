@@ -45,9 +45,7 @@ func (t *Term) inherit(ctx context.Context, found []coordination.Topic) (bool, e
 			o := owners[topic]
 			return o.Promoted || predecessors[o.Route] != nil && o.Assigned[topic]
 		})
-		settings := maps.Clone(a.Settings)
-		maps.DeleteFunc(settings, notAnOperatorSetting)
-		if err = t.restoreSettings(ctx, &Saved{Settings: settings, Excluded: excluded}); err != nil {
+		if err = t.Backups.Inherit(ctx, a.Settings, excluded); err != nil {
 			return false, fmt.Errorf("continue route %s: %w", name, err)
 		}
 		var manual []coordination.Topic

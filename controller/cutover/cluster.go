@@ -133,13 +133,6 @@ func (c *Cluster) endOfRecords(ctx context.Context, logs *logscan.Set, p route.P
 	return max(first, last.First) + 1, err
 }
 
-// activeProducers returns the producer state of the wanted partitions for which it is available.
-func (c *Cluster) activeProducers(ctx context.Context, l *logs, wanted map[route.Partition]bool) map[route.Partition]wire.Producers {
-	leaders := l.leaders()
-	maps.DeleteFunc(leaders, func(p route.Partition, _ int32) bool { return !wanted[p] })
-	return c.Client.ActiveProducers(ctx, leaders)
-}
-
 // The size of a page of a gap, after which no further batch is added.
 const (
 	pageBytes   = 4 << 20

@@ -201,8 +201,6 @@ type Deps struct {
 	Opposite       Opposite
 	// TargetName returns the name of a source topic on the target.
 	TargetName func(topic string) string
-	// Uncompacted returns those of the source topics that are known not to be compacted.
-	Uncompacted func(ctx context.Context, topics []string) map[string]bool
 	// PurgedOnTarget is groups.Client.Purged for the target.
 	PurgedOnTarget func(ctx context.Context, starts map[route.Partition]route.Offset) (map[route.Partition]bool, error)
 	// SyncsGroup reports whether group sync selects a group.

@@ -16,6 +16,8 @@ import (
 	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/state"
+	"github.com/causeway-mirror/causeway/internal/state/backup"
 )
 
 // Admin runs admin commands. *controller.Term implements it and documents the methods. To add a command, add a method
@@ -43,8 +45,8 @@ type Admin interface {
 	Move(ctx context.Context, p route.Partition, worker string) error
 	Rebalance(ctx context.Context) (moved int, err error)
 
-	Backup(ctx context.Context) (controller.Saved, error)
-	Restore(ctx context.Context, saved controller.Saved) (controller.Restored, error)
+	Backup(ctx context.Context) (state.Snapshot, error)
+	Restore(ctx context.Context, saved state.Snapshot) (backup.Restored, error)
 }
 
 // Leadership determines whether a controller serves a request itself or forwards it to the leader.
@@ -63,7 +65,16 @@ type leadership struct{ controller *controller.Controller }
 // Admin implements Leadership.
 func (l leadership) Admin() (Admin, bool) {
 	term, err := l.controller.Term()
-	return term, err == nil
+	if err != nil {
+		return nil, false
+	}
+	return termAdmin{term, term.Backups}, true
+}
+
+// termAdmin implements Admin.
+type termAdmin struct {
+	*controller.Term
+	*backup.Service
 }
 
 // Leader implements Leadership.
@@ -182,7 +193,7 @@ func (s *Server) adminRoutes(all endpoints) {
 		"GET " + gatewaysPath:                     s.cutover(s.listGateways),
 		"POST " + gatewayReportsPath:              s.cutover(s.reportGateway),
 		"DELETE " + gatewaysPath + "/{id}":        s.cutover(s.removeGateway),
-		"GET /api/v1/backup":                      backup,
+		"GET /api/v1/backup":                      getBackup,
 		"POST /api/v1/restore":                    s.restore,
 	} {
 		limit := int64(maxBodyBytes)
@@ -371,7 +382,7 @@ func movePartition(r *http.Request, admin Admin, p route.Partition) error {
 	return admin.Move(r.Context(), p, *body.Worker)
 }
 
-func backup(w http.ResponseWriter, r *http.Request, admin Admin) {
+func getBackup(w http.ResponseWriter, r *http.Request, admin Admin) {
 	saved, err := admin.Backup(r.Context())
 	writeResult(w, http.StatusOK, saved, err)
 }
@@ -384,8 +395,8 @@ func (s *Server) restore(w http.ResponseWriter, r *http.Request, admin Admin) {
 	defer cancel()
 
 	var body json.RawMessage
-	var saved controller.Saved
-	var result controller.Restored
+	var saved state.Snapshot
+	var result backup.Restored
 	err := decode(r, &body)
 	if err == nil {
 		// Use json.Unmarshal, which accepts unknown fields, because a backup from a newer release may have additional

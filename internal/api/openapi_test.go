@@ -26,6 +26,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/deadletter"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/state"
+	"github.com/causeway-mirror/causeway/internal/state/backup"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -89,12 +91,12 @@ func (f fakeAdmin) Expand(context.Context, string, int32) error         { return
 func (f fakeAdmin) Delete(context.Context, string) error                { return f.err }
 func (f fakeAdmin) Drain(context.Context, string, bool) error           { return f.err }
 func (f fakeAdmin) Move(context.Context, route.Partition, string) error { return f.err }
-func (fakeAdmin) Backup(context.Context) (controller.Saved, error) {
-	return controller.Saved{Version: 1}, nil
+func (fakeAdmin) Backup(context.Context) (state.Snapshot, error) {
+	return state.Snapshot{Version: 1}, nil
 }
 
-func (f fakeAdmin) Restore(context.Context, controller.Saved) (controller.Restored, error) {
-	return controller.Restored{}, f.err
+func (f fakeAdmin) Restore(context.Context, state.Snapshot) (backup.Restored, error) {
+	return backup.Restored{}, f.err
 }
 func (f fakeAdmin) Reset(context.Context, route.Partition, route.OffsetSpec) error { return f.err }
 func (f fakeAdmin) Retry(context.Context, route.Partition) error                   { return f.err }

@@ -16,23 +16,24 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/api/client"
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/human"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/state"
+	"github.com/causeway-mirror/causeway/internal/state/backup"
 )
 
 // A backup file holds one JSON object for each direction of a route: the response of GET /api/v1/backup. A file of
 // controller.backup.dir is therefore a backup too, and so is a concatenation of such files.
 
-// routeBackup is one object of a backup file, with the fields that the CLI needs. The controller defines the full format.
+// routeBackup is one object of a backup file, with the fields that the CLI needs. state.Snapshot defines the full format.
 type routeBackup struct {
-	Name       string                  `json:"name,omitempty"`
-	Definition *route.Spec             `json:"definition,omitempty"`
-	Topics     []controller.SavedTopic `json:"topics,omitempty"`
+	Name       string        `json:"name,omitempty"`
+	Definition *route.Spec   `json:"definition,omitempty"`
+	Topics     []state.Topic `json:"topics,omitempty"`
 	// Incomplete is set in the last object of an incomplete backup. That object has no other field.
 	Incomplete string `json:"incomplete,omitempty"`
 
@@ -154,17 +155,17 @@ func writeBackup(file *outputFile, text []byte, missing error, stderr io.Writer)
 }
 
 // compareWithFile returns what would be lost if a backup replaced the file of --file.
-func compareWithFile(file *outputFile, all []routeBackup) (controller.Replacement, error) {
+func compareWithFile(file *outputFile, all []routeBackup) (backup.Replacement, error) {
 	if !file.isSet() {
-		return controller.Replacement{}, nil
+		return backup.Replacement{}, nil
 	}
-	routes := make([]controller.Saved, len(all))
+	routes := make([]state.Snapshot, len(all))
 	for i := range all {
 		if err := json.Unmarshal(all[i].text, &routes[i]); err != nil {
-			return controller.Replacement{}, fmt.Errorf("failed to parse the backup: %w", err)
+			return backup.Replacement{}, fmt.Errorf("failed to parse the backup: %w", err)
 		}
 	}
-	replacement, err := controller.CompareWithFile(file.path, routes)
+	replacement, err := backup.CompareWithFile(file.path, routes)
 	return replacement, writeError("--file", file.path, err)
 }
 
@@ -215,7 +216,7 @@ func restoreRoutes(ctx context.Context, c *client.Client, all []routeBackup, std
 		return err
 	}
 
-	nothing := routeBackup{Name: all[first].Name, text: fmt.Appendf(nil, `{"v":%d}`, controller.SavedVersion)}
+	nothing := routeBackup{Name: all[first].Name, text: fmt.Appendf(nil, `{"v":%d}`, state.Version)}
 	return restoreRoute(ctx, c, &nothing, stderr)
 }
 
@@ -223,34 +224,34 @@ func restoreRoutes(ctx context.Context, c *client.Client, all []routeBackup, std
 const leaderWait = 20 * time.Second
 
 // restoreRoute restores one direction of a route. It first adds a missing run-time route or reverse direction, with the
-// checks of `causeway routes add`. It removes the topics that the leader has skipped from backup.Topics.
-func restoreRoute(ctx context.Context, c *client.Client, backup *routeBackup, stderr io.Writer) (err error) {
-	if backup.Incomplete != "" {
-		return errors.New("the backup is incomplete; restore the rest from another file with --route: " + backup.Incomplete)
+// checks of `causeway routes add`. It removes the topics that the leader has skipped from saved.Topics.
+func restoreRoute(ctx context.Context, c *client.Client, saved *routeBackup, stderr io.Writer) (err error) {
+	if saved.Incomplete != "" {
+		return errors.New("the backup is incomplete; restore the rest from another file with --route: " + saved.Incomplete)
 	}
-	own := backup.isOf(c.Route)
+	own := saved.isOf(c.Route)
 	if own { // the name alone may select the other direction
-		c = c.ForRoute(route.Direction(backup.Name))
+		c = c.ForRoute(route.Direction(saved.Name))
 	}
-	if spec := backup.Definition; own && spec != nil && spec.Name == backup.Name {
+	if spec := saved.Definition; own && spec != nil && spec.Name == saved.Name {
 		if err = c.ForRoute("").Get(ctx, routePath(c.Route), nil, &api.RouteInfo{}); client.IsNotFound(err) {
 			err = c.ForRoute("").Send(ctx, http.MethodPost, routesPath+"?restore=true", spec, nil)
 		}
 	}
-	var result controller.Restored
+	var result backup.Restored
 	for deadline := time.Now().Add(leaderWait); err == nil; {
-		err = c.Waiting(api.RestoreTimeout).Send(ctx, http.MethodPost, "/api/v1/restore", backup.text, &result)
+		err = c.Waiting(api.RestoreTimeout).Send(ctx, http.MethodPost, "/api/v1/restore", saved.text, &result)
 		if !hasStatus(err, http.StatusServiceUnavailable) || time.Now().After(deadline) || !backoff.Sleep(ctx, time.Second) {
 			break
 		}
 		err = nil
 	}
-	backup.Topics = slices.DeleteFunc(backup.Topics, func(t controller.SavedTopic) bool { return slices.Contains(result.Skipped, t.Topic) })
+	saved.Topics = slices.DeleteFunc(saved.Topics, func(t state.Topic) bool { return slices.Contains(result.Skipped, t.Topic) })
 	for _, warning := range result.Warnings {
-		fmt.Fprintf(stderr, "warning: route %s: %s\n", backup.Name, warning)
+		fmt.Fprintf(stderr, "warning: route %s: %s\n", saved.Name, warning)
 	}
-	if err != nil && backup.Name != "" {
-		return fmt.Errorf("route %s: %w", backup.Name, err)
+	if err != nil && saved.Name != "" {
+		return fmt.Errorf("route %s: %w", saved.Name, err)
 	}
 	return err
 }

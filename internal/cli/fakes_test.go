@@ -21,6 +21,8 @@ import (
 	"github.com/causeway-mirror/causeway/internal/deadletter"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/state"
+	"github.com/causeway-mirror/causeway/internal/state/backup"
 	"github.com/causeway-mirror/causeway/test/apitest"
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
@@ -249,15 +251,15 @@ func (f *fakeCluster) Move(_ context.Context, p route.Partition, worker string) 
 	return nil
 }
 
-func (f *fakeCluster) Backup(context.Context) (controller.Saved, error) {
-	saved := controller.Saved{Version: 1}
+func (f *fakeCluster) Backup(context.Context) (state.Snapshot, error) {
+	saved := state.Snapshot{Version: 1}
 	for _, name := range f.Topics() {
-		saved.Topics = append(saved.Topics, controller.SavedTopic{Topic: name, Partitions: f.topics[name]})
+		saved.Topics = append(saved.Topics, state.Topic{Topic: name, Partitions: f.topics[name]})
 	}
 	return saved, nil
 }
 
-func (f *fakeCluster) Restore(_ context.Context, saved controller.Saved) (result controller.Restored, _ error) {
+func (f *fakeCluster) Restore(_ context.Context, saved state.Snapshot) (result backup.Restored, _ error) {
 	if saved.Version != 1 {
 		return result, fmt.Errorf("%w: v: %d: must be 1", route.ErrInvalid, saved.Version)
 	}
@@ -281,8 +283,8 @@ func (operatorOnly) Leader(context.Context) coordination.Leader {
 }
 func (operatorOnly) Loads() []controller.Load { return nil }
 
-func (operatorOnly) Backup(context.Context) (controller.Saved, error) {
-	return controller.Saved{Version: controller.SavedVersion}, nil
+func (operatorOnly) Backup(context.Context) (state.Snapshot, error) {
+	return state.Snapshot{Version: state.Version}, nil
 }
 
 // leadership is one controller's view of the leader election.

@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/controller/cutover"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/events"
+	"github.com/causeway-mirror/causeway/internal/state"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/test/coordinationtest"
 	"github.com/causeway-mirror/causeway/test/simulation"
@@ -31,7 +31,7 @@ func TestPromotedTopicIsNeverMirroredAgain(t *testing.T) {
 		read := w.a.consume("orders", 4)
 		m := w.run()
 		m.caughtUp()
-		var backup controller.Saved
+		var backup state.Snapshot
 		require.NoError(t, m.Get(m.ctx(), "/api/v1/backup", nil, &backup))
 
 		dry, err := m.request(request{Kind: cutover.Promote, Topics: []string{"ord.*"}, DryRun: true})

@@ -27,6 +27,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/ownership"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/state/backup"
 	"github.com/causeway-mirror/causeway/internal/status"
 	"github.com/causeway-mirror/causeway/offsets"
 )
@@ -144,7 +145,7 @@ func New(f *config.Route, deps Deps) (*Controller, error) {
 		Differences:    deps.Differences,
 		Pool:           deps.Pool,
 		Owners:         deps.Owners,
-		Definition:     c.definition,
+		Backup:         backup.Features{Definition: c.definition},
 		CheckAuthority: c.checkAuthority,
 	}
 	if deps.Store != nil {
@@ -164,11 +165,18 @@ func New(f *config.Route, deps Deps) (*Controller, error) {
 		inputs.StartJobs = c.startFeatures
 		inputs.Discovers = c.discovers
 		inputs.LineagePromoted = c.lineagePromoted
-		inputs.FailedBack = c.failedBack
-		inputs.LineageTopics = c.lineageTopics
+		inputs.Backup.FailedBack = c.failedBack
+		inputs.Backup.CopiedTopics = c.lineageTopics
 		if !f.Coordination.OnZooKeeper() { // ZooKeeper has its own snapshots, and reading all checkpoints every minute would load it
-			inputs.Contents = func(ctx context.Context) (*offsets.Contents, error) { return offsets.ReadContents(ctx, deps.Store) }
-			inputs.RestoreContents = c.cutovers.Restore
+			inputs.Backup.Store = &backup.Store{
+				Checkpoints:      deps.Store,
+				Source:           deps.Source.Unbound,
+				Target:           deps.Target.Control,
+				ReadTimeout:      cutover.DefaultConfig().ReadTimeout,
+				TargetName:       c.targetName,
+				Uncompacted:      c.uncompacted,
+				RestoreDocuments: c.cutovers.RestoreDocuments,
+			}
 		}
 	}
 	var err error

@@ -52,7 +52,6 @@ func (c *Controller) newCutovers() *cutover.Manager {
 		Opposite:       opposite{c},
 		Ignored:        func() []status.Ignore { return *c.ignored.Load() },
 		TargetName:     c.targetName,
-		Uncompacted:    c.uncompacted,
 		PurgedOnTarget: c.deps.Target.Groups.Purged,
 		SourceAdmin:    c.deps.Source.Admin,
 		TargetAdmin:    c.deps.Target.Admin,
@@ -72,7 +71,7 @@ func (c *Controller) newCutovers() *cutover.Manager {
 // Cutovers returns the manager of the cutovers, or nil if the controller has none.
 func (c *Controller) Cutovers() *cutover.Manager { return c.cutovers }
 
-// failedBack implements controller.Deps.FailedBack.
+// failedBack implements backup.Features.FailedBack.
 func (c *Controller) failedBack(ctx context.Context) ([]string, error) {
 	rules, err := c.cutovers.GroupRules(ctx)
 	return slices.Collect(maps.Keys(rules.FailedBack)), err
@@ -84,7 +83,7 @@ func (c *Controller) discovers(ctx context.Context) (discovers, idle bool, err e
 	return a.Discovers, a.Idle, err
 }
 
-// uncompacted implements cutover.Deps.Uncompacted.
+// uncompacted implements backup.Store.Uncompacted.
 func (c *Controller) uncompacted(ctx context.Context, topics []string) map[string]bool {
 	configs, _ := c.deps.Source.Admin.DescribeTopicConfigs(ctx, []string{"cleanup.policy"}, topics...) // a topic with an error is omitted
 	found := map[string]bool{}

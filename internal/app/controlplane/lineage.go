@@ -212,7 +212,7 @@ func (c *Controller) lineagePromoted(ctx context.Context) (topics []string, err 
 	return topics, ignoreDenial(err)
 }
 
-// lineageTopics implements controller.Deps.LineageTopics. Another deployment can have a route with the same name and other
+// lineageTopics implements backup.Features.CopiedTopics. Another deployment can have a route with the same name and other
 // topics, so a topic counts only if this route selects it, or if the lineage record was written with this route's patterns.
 func (c *Controller) lineageTopics(ctx context.Context) (map[string]bool, error) {
 	stored, err := c.deps.Target.Groups.GroupMetadata(ctx, c.lineageGroup())

@@ -36,7 +36,7 @@ type Routes interface {
 	Controller(name string) (*Controller, bool)
 }
 
-// definition implements controller.Deps.Definition.
+// definition implements backup.Features.Definition.
 func (c *Controller) definition() *route.Spec {
 	if e, _ := c.entry(c.file.RouteName().Key()); e.Origin == route.OriginAPI {
 		return &e.Spec

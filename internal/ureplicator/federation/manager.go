@@ -17,6 +17,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/backoff"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/state"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/rest"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zkconn"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/zookeeper"
@@ -206,9 +207,9 @@ func (m *Manager) importTopics(ctx context.Context) error {
 	}
 	pending, err := m.pending(ctx)
 	for p, topics := range pending {
-		saved := controller.Saved{Version: controller.SavedVersion, Topics: slices.Collect(maps.Values(topics))}
+		saved := state.Snapshot{Version: state.Version, Topics: slices.Collect(maps.Values(topics))}
 		failure := m.change(ctx, p, func(term *controller.Term) error {
-			_, err := term.Restore(ctx, saved) // an event reports each topic that is skipped
+			_, err := term.Backups.Restore(ctx, saved) // an event reports each topic that is skipped
 			return err
 		})
 		if failure == nil {

@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/state"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/rest"
 )
@@ -25,7 +25,7 @@ type tree struct {
 }
 
 // topicSet holds topics by pipeline and name.
-type topicSet map[rest.Pipeline]map[string]controller.SavedTopic
+type topicSet map[rest.Pipeline]map[string]state.Topic
 
 // routes returns the Helix clusters of each pipeline's routes. The cluster of a deleted pipeline stays in ZooKeeper, so
 // only the manager's records show which clusters are in use.
@@ -141,11 +141,11 @@ func (t tree) eachIdealState(ctx context.Context, cluster helix.Cluster, visit f
 // while it moved the topic between two routes.
 func (s topicSet) merge(p rest.Pipeline, name string, ideal *helix.Record) {
 	if s[p] == nil {
-		s[p] = map[string]controller.SavedTopic{}
+		s[p] = map[string]state.Topic{}
 	}
 	topic, ok := s[p][name]
 	if !ok {
-		topic = controller.SavedTopic{Topic: name, Origin: coordination.OriginManual, Owners: map[int32]string{}}
+		topic = state.Topic{Topic: name, Origin: coordination.OriginManual, Owners: map[int32]string{}}
 	}
 	count := min((&helix.IdealState{Record: ideal}).Partitions(), coordination.MaxPartitions)
 	topic.Partitions = max(topic.Partitions, int32(count)) // count is at most MaxPartitions

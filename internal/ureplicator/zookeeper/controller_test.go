@@ -15,6 +15,7 @@ import (
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/state"
 	"github.com/causeway-mirror/causeway/internal/ureplicator/helix"
 	"github.com/causeway-mirror/causeway/test/kafkatest"
 	"github.com/causeway-mirror/causeway/test/testkit"
@@ -397,11 +398,11 @@ func TestAddingATopicDoesNotDisturbManyRunningTopics(t *testing.T) {
 		s := term.State()
 		return s.Workers["w_1"].Usable() && s.Workers["w_2"].Usable() && s.Workers["w_3"].Usable()
 	})
-	all := controller.Saved{Version: controller.SavedVersion}
+	all := state.Snapshot{Version: state.Version}
 	for i := range topics {
-		all.Topics = append(all.Topics, controller.SavedTopic{Topic: "topic-" + partitionName(int32(i)), Partitions: partitions})
+		all.Topics = append(all.Topics, state.Topic{Topic: "topic-" + partitionName(int32(i)), Partitions: partitions})
 	}
-	_, restoreErr := term.Restore(t.Context(), all)
+	_, restoreErr := term.Backups.Restore(t.Context(), all)
 	require.NoError(t, restoreErr)
 	online(t, term, topics*int(partitions))
 	before := term.State().Topics

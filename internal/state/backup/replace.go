@@ -1,4 +1,4 @@
-package controller
+package backup
 
 import (
 	"bytes"
@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/causeway-mirror/causeway/internal/program"
+	"github.com/causeway-mirror/causeway/internal/state"
 )
 
 // This file decides whether a new backup may replace an earlier one. A route that has continued after the loss of its state
@@ -27,7 +28,7 @@ type Replacement struct {
 
 // CompareWithFile compares the routes of a new backup with the backup in a file. Nothing would be lost if the file does not
 // exist, or is not a backup.
-func CompareWithFile(path string, now []Saved) (Replacement, error) {
+func CompareWithFile(path string, now []state.Snapshot) (Replacement, error) {
 	var r Replacement
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && !info.Mode().IsRegular() {
@@ -39,12 +40,12 @@ func CompareWithFile(path string, now []Saved) (Replacement, error) {
 	}
 
 	for objects := json.NewDecoder(bytes.NewReader(text)); ; {
-		var earlier Saved
+		var earlier state.Snapshot
 		if objects.Decode(&earlier) != nil || earlier.Version == 0 {
 			return r, nil //nolint:nilerr // the rest of the file is not a backup
 		}
 		r.suffix = "." + earlier.Time.Format("20060102T150405.000Z")
-		i := slices.IndexFunc(now, func(s Saved) bool { return s.Name == earlier.Name })
+		i := slices.IndexFunc(now, func(s state.Snapshot) bool { return s.Name == earlier.Name })
 		if i < 0 {
 			r.Lacks = "route " + earlier.Name
 		} else {
@@ -55,7 +56,7 @@ func CompareWithFile(path string, now []Saved) (Replacement, error) {
 
 // compare adds the differences between two backups of a route. A store never loses a checkpoint or a document, and a route
 // keeps its producer ID, unless the state is lost.
-func (r *Replacement) compare(earlier, now *Saved) {
+func (r *Replacement) compare(earlier, now *state.Snapshot) {
 	checkpoints := checkpointsOf(now.Store)
 	known := map[string]bool{}
 	for p := range checkpoints {
