@@ -432,7 +432,7 @@ func TestFailoverIsRefusedWhileAWorkerReachesTheSource(t *testing.T) {
 
 func TestTheMarkerACLIsNoDifference(t *testing.T) {
 	t.Parallel()
-	found := differences(metasync.Plan{Changes: []metasync.Change{{Kind: metasync.ACLs, Marker: true}, {Kind: metasync.ACLs}}}, nil)
+	found := differences(metasync.Plan{Changes: []metasync.Change{{Kind: metasync.ACLs, DirectionTag: true}, {Kind: metasync.ACLs}}}, nil)
 	require.Len(t, found, 1)
 }
 

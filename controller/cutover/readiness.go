@@ -121,7 +121,7 @@ func differences(plan metasync.Plan, topics map[string]Topic) []Difference {
 			c.Status = metasync.Skipped
 			c.Reason = "route.sync." + string(c.Kind) + ".enabled is false"
 		}
-		if targets[c.Topic] && !c.Marker {
+		if targets[c.Topic] && !c.DirectionTag {
 			all = append(all, differenceOf(&c))
 		}
 	}

@@ -160,7 +160,7 @@ func TestUncoveredItems(t *testing.T) {
 		"target denies another ID":               denies("deny app write transactional_id t", false, nil, writes, transacts),
 		"target denies the mirror":               denies("deny mirror read topic copy", false, open),
 		"target denies a client of other topics": denies("deny app all transactional_id *", false, nil, "allow app write topic clicks", transacts),
-		"target has a marker":                    denies("deny __causeway describe group __causeway.acls-from.a", false, open, "allow * all group *"),
+		"target has a direction tag":             denies("deny __causeway describe group __causeway.acls-from.a", false, open, "allow * all group *"),
 		"both deny a topic":                      denies("deny app all topic copy", false, nil, "allow * read topic *", "deny app all topic orders"),
 		"both deny a group":                      denies("deny app read group b*", false, billing, "allow * all group *", "deny app read group b*"),
 		"target denies more than the source":     denies("deny app all topic copy", true, nil, "allow * all topic *", "deny app write topic orders"),

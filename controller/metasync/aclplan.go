@@ -13,15 +13,15 @@ import (
 const (
 	// internalGroups is the prefix of the consumer groups in which routes store their own state.
 	internalGroups = "__causeway."
-	// markerPrefix and a cluster ID form the group name of a marker ACL. The marker shows other routes that this
+	// directionTagPrefix and a cluster ID form the group name of a direction tag. The direction tag shows other routes that this
 	// cluster has ACLs that were copied from that cluster. It grants and denies nothing that a client uses.
-	markerPrefix = internalGroups + "acls-from."
+	directionTagPrefix = internalGroups + "acls-from."
 )
 
-func marker(clusterID string) admin.Binding {
+func directionTag(clusterID string) admin.Binding {
 	return admin.Binding{
 		Resource:  kmsg.ACLResourceTypeGroup,
-		Name:      markerPrefix + clusterID,
+		Name:      directionTagPrefix + clusterID,
 		Principal: "User:__causeway",
 		Host:      admin.AnyHost,
 		Operation: kmsg.ACLOperationDescribe,
@@ -29,8 +29,8 @@ func marker(clusterID string) admin.Binding {
 	}
 }
 
-func isMarker(b admin.Binding) bool {
-	return b.Resource == kmsg.ACLResourceTypeGroup && strings.HasPrefix(b.Name, markerPrefix)
+func isDirectionTag(b admin.Binding) bool {
+	return b.Resource == kmsg.ACLResourceTypeGroup && strings.HasPrefix(b.Name, directionTagPrefix)
 }
 
 // clientOperation returns the operation that the clients of topics need on another type of resource, or 0.
@@ -146,7 +146,7 @@ func planACLs(in *aclInput) []Change {
 		}
 	}
 	if !reversed && !p.reverse && !p.releasing() && len(p.wanted)+len(p.moved) > 0 && p.sourceID != "" && p.sourceID != p.targetID {
-		p.want(marker(p.sourceID), Pending, "")
+		p.want(directionTag(p.sourceID), Pending, "")
 	}
 	kept := p.planOwnedPrefixes()
 	if !reversed {
@@ -204,7 +204,7 @@ func (p *aclPlanner) index() {
 // frozen reports whether the source no longer decides on a client ACL, because its principal has moved to the target. The
 // principal identifies the moved groups: a group's name may be unknown, and one prefixed ACL can serve many groups.
 func (p *aclPlanner) frozen(b admin.Binding) bool {
-	if isMarker(b) {
+	if isDirectionTag(b) {
 		return p.releasing()
 	}
 	return p.moved.overlaps(b.Principal) || p.releasing() && !p.clients.overlaps(b.Principal)
@@ -213,7 +213,7 @@ func (p *aclPlanner) frozen(b admin.Binding) bool {
 // reversed reports whether the source has ACLs that were copied from the target. Copying them back would restore every
 // ACL that is revoked on the target. If two routes start at the same time, the one with the lower source ID continues.
 func (p *aclPlanner) reversed() bool {
-	return slices.Contains(p.source, marker(p.targetID)) && (!p.owned[marker(p.sourceID)] || p.sourceID > p.targetID)
+	return slices.Contains(p.source, directionTag(p.targetID)) && (!p.owned[directionTag(p.sourceID)] || p.sourceID > p.targetID)
 }
 
 func (p *aclPlanner) reversedNotice() Change {
@@ -228,21 +228,21 @@ func (p *aclPlanner) reversedNotice() Change {
 		Status: Skipped,
 		warn:   true,
 		Reason: "another route copies ACLs from this route's target to its source, so revoked ACLs would be copied back; " +
-			"if that route no longer exists, delete this ACL on the source: " + marker(p.targetID).String(),
+			"if that route no longer exists, delete this ACL on the source: " + directionTag(p.targetID).String(),
 	}
 }
 
 // want adds an ACL to the plan. Several source ACLs can lead to the same target ACL, with the same status.
 func (p *aclPlanner) want(b admin.Binding, status Status, reason string) {
 	p.wanted[b] = Change{
-		Kind:    ACLs,
-		Action:  Create,
-		Name:    b.String(),
-		Status:  status,
-		Reason:  reason,
-		binding: b,
-		warn:    status == Skipped || status == Blocked,
-		Marker:  isMarker(b),
+		Kind:         ACLs,
+		Action:       Create,
+		Name:         b.String(),
+		Status:       status,
+		Reason:       reason,
+		binding:      b,
+		warn:         status == Skipped || status == Blocked,
+		DirectionTag: isDirectionTag(b),
 	}
 }
 
@@ -279,7 +279,7 @@ func (p *aclPlanner) locksOut(b admin.Binding) bool {
 }
 
 func (p *aclPlanner) locksOutMoved(b admin.Binding) bool {
-	return b.Deny && isClientACL(b) && !isMarker(b) && p.frozen(b) && !p.present[b]
+	return b.Deny && isClientACL(b) && !isDirectionTag(b) && p.frozen(b) && !p.present[b]
 }
 
 // unsupported reports whether the target cannot store a client ACL. A prefixed topic ACL becomes literal ACLs instead.
@@ -288,7 +288,7 @@ func (p *aclPlanner) unsupported(b admin.Binding) bool {
 }
 
 // planClientACLs copies the client ACLs unchanged, because consumer groups and transactional IDs keep their names. Only
-// producers need the ACLs that are not on groups, so those are withheld like Write. The markers of other routes are copied
+// producers need the ACLs that are not on groups, so those are withheld like Write. The direction tags of other routes are copied
 // too, so that a ring of three clusters is also detected.
 func (p *aclPlanner) planClientACLs() {
 	for _, b := range p.source {
@@ -297,10 +297,10 @@ func (p *aclPlanner) planClientACLs() {
 		} else if b.Resource == kmsg.ACLResourceTypeCluster { // the rest of a DENY All is not synced
 			b.Operation = kmsg.ACLOperationIdempotentWrite
 		}
-		internal := strings.HasPrefix(b.Name, internalGroups) && !isMarker(b)
+		internal := strings.HasPrefix(b.Name, internalGroups) && !isDirectionTag(b)
 		switch {
-		case internal, b == marker(p.targetID), !p.releasing() && b.Resource != kmsg.ACLResourceTypeGroup:
-		case isMarker(b) && (p.releasing() || p.reverse):
+		case internal, b == directionTag(p.targetID), !p.releasing() && b.Resource != kmsg.ACLResourceTypeGroup:
+		case isDirectionTag(b) && (p.releasing() || p.reverse):
 		case !p.releasing() && !p.present[b] && (p.reverse || p.frozen(b)):
 			p.want(b, Withheld, "") // the principal may be using the target already
 		default:
@@ -453,7 +453,7 @@ func (p *aclPlanner) deletions() (changes []Change) {
 	for b := range p.owned {
 		synced := p.planned[b.Name] || b.Prefixed && p.coversMirrored(b)
 		if isClientACL(b) { // a DENY that the source has dropped must not lock out the clients of a Release
-			synced = !p.frozen(b) || b.Deny && !isMarker(b) && p.clients.overlaps(b.Principal)
+			synced = !p.frozen(b) || b.Deny && !isDirectionTag(b) && p.clients.overlaps(b.Principal)
 		}
 		if !synced || p.stays(b) {
 			continue

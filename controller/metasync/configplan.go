@@ -18,13 +18,13 @@ type topicConfigs struct {
 	*mirrored
 	sharing
 
-	from      []topicconfig.Source // nil if the source is not read
-	sourceIDs map[string]route.TopicID
-	target    topicconfig.Target
-	targetID  route.TopicID
-	replicas  int               // the lowest replication factor of the target's partitions
-	overrides map[string]string // the topic-level configs of the target topic
-	record    topicconfig.Record
+	sourceConfigs []topicconfig.Source // nil if the source is not read
+	sourceIDs     map[string]route.TopicID
+	target        topicconfig.Target
+	targetID      route.TopicID
+	replicas      int               // the lowest replication factor of the target's partitions
+	overrides     map[string]string // the topic-level configs of the target topic
+	record        topicconfig.Record
 
 	sourceReplicas int // like replicas, for the source topic
 }
@@ -33,12 +33,12 @@ type topicConfigs struct {
 func planConfigs(cfg Config, t *topicConfigs) ([]Change, topicconfig.Record) {
 	created := t.record.Owns(t.targetID, t.overrides)
 	synced := created || t.adopted || cfg.Configs.ExistingTopics
-	if t.from == nil {
+	if t.sourceConfigs == nil {
 		return t.planRemaining(cfg.Configs, synced, t.record.Withheld, t.target.Configs), t.record
 	}
 
 	desired := t.desired(cfg.Configs.SharedWith(t.others), created || t.adopted)
-	remaining := cfg.Configs.Remaining(t.from, t.target)
+	remaining := cfg.Configs.Remaining(t.sourceConfigs, t.target)
 	if t.promoted() && synced { // the mirror no longer needs its own values
 		maps.DeleteFunc(desired, func(key, _ string) bool { return remaining[key] != "" && cfg.Configs.Overrides[key] == "" })
 	}
@@ -51,7 +51,7 @@ func planConfigs(cfg Config, t *topicConfigs) ([]Change, topicconfig.Record) {
 		c.Current = t.target.Configs[key]
 		c.Desired = desired[key]
 		switch {
-		case !synced && cfg.Configs.Agrees(t.from, t.target, key), synced && t.keepsSizeLimit(cfg, &c):
+		case !synced && cfg.Configs.Agrees(t.sourceConfigs, t.target, key), synced && t.keepsSizeLimit(cfg, &c):
 			continue
 		case !synced:
 			c.Status = Skipped
@@ -84,7 +84,7 @@ func planConfigs(cfg Config, t *topicConfigs) ([]Change, topicconfig.Record) {
 
 // protectsOldRecords reports whether the configs of the source would delete records of an earlier source topic.
 func (t *topicConfigs) protectsOldRecords(policy topicconfig.Policy) bool {
-	return t.replacedSource() != "" && len(topicconfig.Destructive(t.target.Configs, policy.Changes(t.from, t.target))) > 0
+	return t.replacedSource() != "" && len(topicconfig.Destructive(t.target.Configs, policy.Changes(t.sourceConfigs, t.target))) > 0
 }
 
 const notCreated = "the mirror did not create the target topic; set route.sync.configs.existing_topics to change it"
@@ -103,7 +103,7 @@ func (m *mirrored) change(key string, status Status, reason string) Change {
 
 // desired returns the configs that should change for mirroring.
 func (t *topicConfigs) desired(policy topicconfig.Policy, created bool) map[string]string {
-	changes := policy.Changes(t.from, t.target)
+	changes := policy.Changes(t.sourceConfigs, t.target)
 	if key := topicconfig.TimestampType; !created && policy.Overrides[key] == "" {
 		delete(changes, key) // the owner of an existing topic has chosen its timestamp type
 	}
@@ -249,7 +249,7 @@ func sourceMissing(r topicconfig.Record, source string) topicconfig.Record {
 // alone would delete records that both clusters have kept so far.
 func (t *topicConfigs) unsafeWithout(policy topicconfig.Policy, accepted map[string]string) []string {
 	result := topicconfig.Target{Partitions: t.target.Partitions, Configs: topicconfig.With(t.target.Configs, accepted)}
-	if !t.shared() && len(topicconfig.Deleting(policy.Conflicts(t.from, result))) == 0 {
+	if !t.shared() && len(topicconfig.Deleting(policy.Conflicts(t.sourceConfigs, result))) == 0 {
 		return nil
 	}
 	return topicconfig.Destructive(t.target.Configs, accepted)

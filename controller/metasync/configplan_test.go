@@ -28,8 +28,8 @@ func pairs(text string) map[string]string {
 func createdTopic(source, target string) *topicConfigs {
 	ids := map[string]route.TopicID{"orders": {1}}
 	return &topicConfigs{
-		mirrored: &mirrored{name: "copy", sources: []Topic{{Source: "orders"}}, copied: ids},
-		from:     []topicconfig.Source{{Partitions: 1, Configs: configs(source), Set: pairs(source)}}, sourceIDs: ids, replicas: 2,
+		mirrored:      &mirrored{name: "copy", sources: []Topic{{Source: "orders"}}, copied: ids},
+		sourceConfigs: []topicconfig.Source{{Partitions: 1, Configs: configs(source), Set: pairs(source)}}, sourceIDs: ids, replicas: 2,
 		target: topicconfig.Target{Partitions: 1, Configs: configs(target)}, targetID: route.TopicID{2},
 		record: topicconfig.Record{Created: route.TopicID{2}, Sources: ids},
 	}
@@ -62,7 +62,7 @@ func TestConfigPlan(t *testing.T) {
 			want:   "withheld:segment.ms=7 withheld:message.timestamp.type=LogAppendTime withheld:min.insync.replicas=2",
 		},
 		"a higher min.insync.replicas of the source's brokers counts": {
-			source: "min.insync.replicas=2", change: func(t *topicConfigs) { t.from[0].Set = nil }, want: "withheld:min.insync.replicas=2",
+			source: "min.insync.replicas=2", change: func(t *topicConfigs) { t.sourceConfigs[0].Set = nil }, want: "withheld:min.insync.replicas=2",
 		},
 		"configs that the target cannot have": {
 			source: "min.insync.replicas=3 preallocate=true remote.storage.enable=true", target: "remote.storage.enable=false",
@@ -79,7 +79,7 @@ func TestConfigPlan(t *testing.T) {
 		},
 		"a forged record deletes no data in a failover": {
 			want: "skipped:retention.ms=5", change: func(t *topicConfigs) {
-				t.from = nil
+				t.sourceConfigs = nil
 				t.sources[0].Promoted = true
 				t.record.Withheld = map[string]string{"retention.ms": "5"}
 			},

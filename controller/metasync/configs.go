@@ -147,7 +147,7 @@ func (r *configRound) input(m *mirrored, from, to described) *topicConfigs {
 			Configs:    from.settings[topic.Source].Effective,
 			Set:        from.settings[topic.Source].Overrides,
 		}
-		t.from = append(t.from, r.cfg.Configs.WithoutStandbySettings(found, r.originals[topic.Source], t.target.Configs))
+		t.sourceConfigs = append(t.sourceConfigs, r.cfg.Configs.WithoutStandbySettings(found, r.originals[topic.Source], t.target.Configs))
 	}
 	if err != nil {
 		r.unreadable(t, err)

@@ -510,7 +510,7 @@ func TestGeneratedCutovers(t *testing.T) {
 				case n < 2:
 					w.grant(side, w.randomACL(side))
 				case n < 4:
-					if b := pick(w, w.acls(side)...); b.Principal != "User:admin" && !isMarker(b) {
+					if b := pick(w, w.acls(side)...); b.Principal != "User:admin" && !isDirectionTag(b) {
 						w.revoke(side, b)
 					}
 				case n == 4:

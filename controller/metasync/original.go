@@ -19,7 +19,7 @@ func (t *topicConfigs) original(policy topicconfig.Policy, changes []Change) top
 	}
 	return topicconfig.Original{
 		Replicas: t.sourceReplicas,
-		Configs:  policy.Settings(t.record.Original, t.from, t.target.Configs, t.overrides, planned),
+		Configs:  policy.Settings(t.record.Original, t.sourceConfigs, t.target.Configs, t.overrides, planned),
 	}
 }
 

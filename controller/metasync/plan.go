@@ -57,8 +57,8 @@ type Change struct {
 	Desired string `json:"desired"`
 	Status  Status `json:"status"`
 	Reason  string `json:"reason"` // why the status is not Pending
-	// Marker is true for a marker ACL, which has no effect on clients.
-	Marker bool `json:"-"`
+	// DirectionTag is true for a direction tag, which has no effect on clients.
+	DirectionTag bool `json:"-"`
 
 	source  string        // a source topic of Topic, for events
 	binding admin.Binding // the ACL

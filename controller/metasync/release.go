@@ -363,7 +363,7 @@ func (r *aclRound) choose(at func(target string) time.Time) *choice {
 	}
 	all := slices.Collect(maps.Keys(r.history.spans))
 	for _, b := range all {
-		if isMarker(b) {
+		if isDirectionTag(b) {
 			c.acls = append(c.acls, existing([]timed{{b, r.history.spans[b]}}, r.history.now)...)
 		} else if isClientACL(b) {
 			c.byPrincipal[b.Principal] = append(c.byPrincipal[b.Principal], b)

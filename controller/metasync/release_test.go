@@ -171,7 +171,7 @@ func TestFailoverDoesNotWaitForARoundThatHangsAndIsNotUndoneByIt(t *testing.T) {
 	require.NoError(t, <-done)
 	found, err := f.deps.Target.Admin.Bindings(t.Context())
 	require.NoError(t, err)
-	require.Len(t, found.All, 100+1, "with the marker")
+	require.Len(t, found.All, 100+1, "with the direction tag")
 }
 
 func TestForgedSourceACLsGrantNothingOnOtherResources(t *testing.T) {

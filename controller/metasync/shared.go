@@ -82,7 +82,7 @@ func (r *configRound) ownNeeds() map[string]topicconfig.Need {
 }
 
 func (r *configRound) ownNeed(t *topicConfigs) topicconfig.Need {
-	need := r.cfg.Configs.Need(t.from, t.target)
+	need := r.cfg.Configs.Need(t.sourceConfigs, t.target)
 	need.Created = t.record.Owns(t.targetID, t.overrides)
 	need.Hold = need.Hold || t.protectsOldRecords(r.cfg.Configs)
 	return r.registry.Identify(need, slices.Collect(maps.Values(t.sourceIDs)), t.targetID)
@@ -113,7 +113,7 @@ func (r *configRound) share(ctx context.Context) {
 func (r *configRound) shareTopic(t *topicConfigs, published writers.Published) {
 	previous, wasPublished := published.Own(t.name, t.targetID)
 	need := previous
-	if t.from != nil {
+	if t.sourceConfigs != nil {
 		need = r.ownNeed(t)
 	}
 	need.Topic = t.targetID
@@ -138,7 +138,7 @@ func (r *configRound) shareTopic(t *topicConfigs, published writers.Published) {
 		need.Configs = maps.Clone(need.Configs)
 		maps.DeleteFunc(need.Configs, func(key, _ string) bool { return topicconfig.ForTimestamps(key) })
 	}
-	if t.from != nil || wasPublished {
+	if t.sourceConfigs != nil || wasPublished {
 		r.needs[t.name] = need
 	}
 }
@@ -184,7 +184,7 @@ func (r *configRound) publish(ctx context.Context) error {
 // guardDeletion decides on a change that makes a target topic delete records earlier. The change stays pending only if the
 // desired value covers all records in the topic: those of this route, and those of every other route that has written it.
 func (t *topicConfigs) guardDeletion(cfg Config, c *Change) {
-	own := cfg.Configs.Need(t.from, t.target)
+	own := cfg.Configs.Need(t.sourceConfigs, t.target)
 	own.Hold = false // the planner also describes what a disabled sync would do
 	objector, objects := topicconfig.Objector(append([]topicconfig.Need{own}, t.others...), c.Name)
 	manually := cfg.manualRemedy(c)

@@ -132,12 +132,12 @@ func (f *fixture) revoke(text string) {
 	require.Empty(f.t, f.deps.Source.Admin.DeleteBindings(f.t.Context(), acls(text)))
 }
 
-// requireTargetACLs compares the target's ACLs, except for the marker.
+// requireTargetACLs compares the target's ACLs, except for the direction tag.
 func (f *fixture) requireTargetACLs(text string) {
 	f.t.Helper()
 	found, err := f.deps.Target.Admin.Bindings(f.t.Context())
 	require.NoError(f.t, err)
-	require.ElementsMatch(f.t, acls(text), slices.DeleteFunc(found.All, func(b admin.Binding) bool { return b == marker("a") }))
+	require.ElementsMatch(f.t, acls(text), slices.DeleteFunc(found.All, func(b admin.Binding) bool { return b == directionTag("a") }))
 }
 
 // rejectConfig makes the target reject every change of a key, as an AlterConfigPolicy does.

@@ -120,7 +120,7 @@ func grant(t *testing.T, on *kadm.Client, b *kadm.ACLBuilder) *kadm.ACLBuilder {
 	return b.AllowHosts("*") // a filter needs the hosts
 }
 
-// listACLs returns the sorted ACLs of a cluster, without the mirror's marker.
+// listACLs returns the sorted ACLs of a cluster, without the mirror's direction tag.
 func listACLs(ctx context.Context, on *kadm.Client) (all []string) {
 	filter := kadm.NewACLs().AnyResource().ResourcePatternType(kadm.ACLPatternAny).Allow().AllowHosts().Deny().DenyHosts().Operations()
 	results, err := on.DescribeACLs(ctx, filter)
@@ -198,6 +198,6 @@ func (s *syncSite) plannedOffline() (all []string) {
 			all = append(all, c.String())
 		}
 	}
-	require.Len(s.t, all, 7, "six ACLs and the marker: %s", out)
+	require.Len(s.t, all, 7, "six ACLs and the direction tag: %s", out)
 	return all
 }
