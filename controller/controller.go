@@ -34,9 +34,7 @@ type Deps struct {
 	Workload       Workload
 	Liveness       Liveness
 	Events         *events.Log
-	// StartJobs starts the leader's jobs that other packages implement. It is called at the start of each term, with a
-	// context that ends with the term, and must not block. The term waits for jobs at its end. It may be nil.
-	StartJobs func(ctx context.Context, t *Term, jobs *sync.WaitGroup)
+	Jobs           FeatureJobs
 	// Differences returns the config keys whose values differ from those of this process, by the ID of each other live
 	// process. It does no I/O, and may be nil.
 	Differences func() map[string][]string
@@ -131,6 +129,9 @@ func (c *Controller) Run(ctx context.Context) error {
 	return nil
 }
 
+// CurrentTerm is the type of Controller.Term. Components that outlive a term use it to find the current one.
+type CurrentTerm func() (*Term, error)
+
 // Term returns the current term of leadership, or route.ErrNotLeader.
 func (c *Controller) Term() (*Term, error) {
 	if t := c.term.Load(); t != nil {
@@ -171,7 +172,7 @@ func (c *Controller) lead(ctx context.Context, cluster coordination.Cluster) err
 		Severity: events.Info,
 		Message:  c.deps.ID + " is now the leading controller of the route",
 	})
-	t.run(ctx)
+	runJobs(ctx, t.jobs(), c.deps.Log, c.metrics.jobErrors)
 	c.term.Store(nil)
 	c.metrics.forget()
 	return nil
@@ -217,45 +218,6 @@ func newTerm(c *Controller, cluster coordination.Cluster) *Term {
 	t.loads.distort(now.Add(warmUpTime)) // The previous leader may just have moved partitions.
 	t.discovery.report.Store(&discoveryReport{})
 	return t
-}
-
-// run runs the leader's background jobs until ctx ends.
-func (t *Term) run(ctx context.Context) {
-	var jobs sync.WaitGroup
-	defer jobs.Wait()
-	jobs.Go(func() { t.watch(ctx) })
-	jobs.Go(func() { t.repairAll(ctx) })
-	start := func(name string, first, interval time.Duration, needed bool, do func(context.Context) error) {
-		if needed && interval > 0 {
-			jobs.Go(func() { t.Every(ctx, name, first, interval, do) })
-		}
-	}
-	start("validation", t.cfg.ValidateInterval, t.cfg.ValidateInterval, true, t.validate)
-	start("lag", 0, t.cfg.Lag.Interval, t.deps.Source != nil && t.deps.Checkpoints != nil, t.MeasureLag)
-	start("workload", 0, t.cfg.WeighInterval, t.deps.Workload != nil, t.weigh)
-	start("balance", t.cfg.Rebalance.Period, t.cfg.Rebalance.Period, true, t.balanceLoad)
-	start("backup", t.cfg.Backup.Interval, t.cfg.Backup.Interval, t.cfg.Backup.Dir != "",
-		backup.NewDirectory(t.cfg.Backup, t.Backups).Write)
-	if t.deps.StartJobs != nil {
-		t.deps.StartJobs(ctx, t, &jobs)
-	}
-	jobs.Go(func() { t.runDiscovery(ctx) }) // after the other jobs have started, because Deps.Discovers depends on one of them
-}
-
-// backoffFactor is the minimum wait between two runs of a job, as a multiple of the duration of the last run. It keeps
-// the jobs from sending continuous requests to a slow ZooKeeper or Kafka cluster.
-const backoffFactor = 5
-
-// Every runs a job periodically until ctx ends. A failed run is logged and counted, and does not stop the job.
-func (t *Term) Every(ctx context.Context, name string, first, interval time.Duration, do func(context.Context) error) {
-	for delay := first; backoff.Sleep(ctx, delay); {
-		start := time.Now()
-		if err := do(ctx); err != nil && ctx.Err() == nil {
-			t.metrics.jobErrors.WithLabelValues(name).Inc()
-			t.deps.Log.Warn("periodic job failed; retrying at the next interval", "job", name, "error", err)
-		}
-		delay = max(interval, backoffFactor*time.Since(start))
-	}
 }
 
 // maxConflictAttempts limits the attempts at a change that conflicts with another writer.

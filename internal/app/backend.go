@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/causeway-mirror/causeway/controller/monitor"
 	"github.com/causeway-mirror/causeway/internal/app/controlplane"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
@@ -41,7 +42,7 @@ type RouteBackend struct {
 	Close       func() error
 
 	// The remaining fields are optional. controlplane.Deps describes the first two.
-	Health      controlplane.Backend
+	Health      monitor.Backend
 	Differences func() map[string][]string
 	State       func() *coordination.State    // the latest snapshot, also in a process that is not the leader
 	Admit       func(context.Context) error   // fails if the process must not use the state; returns nil if ctx ends first

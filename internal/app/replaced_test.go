@@ -59,7 +59,7 @@ func awaitCondition(t *testing.T, r *Route, code status.Code) {
 func resumeOrders(t *testing.T, r *Route) {
 	t.Helper()
 	ctx, store := t.Context(), r.backend.Store
-	require.NoError(t, r.Controller.Rebind(ctx))
+	require.NoError(t, r.Controller.Rebinder.Rebind(ctx))
 	var source, target *wire.Metadata
 	testkit.AwaitTrue(t, func() bool {
 		source, _ = r.source.Control.Metadata(ctx, "orders")
@@ -111,7 +111,7 @@ func TestReplacedSourceIsALostSourceUntilTheRouteIsRebound(t *testing.T) {
 	id, err := r.source.Unbound.ClusterID(ctx)
 	require.NoError(t, err)
 	require.Equal(t, "rebuilt", id)
-	require.ErrorIs(t, r.Controller.Rebind(ctx), route.ErrInvalid)
+	require.ErrorIs(t, r.Controller.Rebinder.Rebind(ctx), route.ErrInvalid)
 
 	testkit.AwaitTrue(t, func() bool {
 		_, err := r.Controller.API().Cutovers.Start(ctx, cutover.Request{Options: cutover.Options{Kind: cutover.Failover}})
@@ -129,7 +129,7 @@ func TestReplacedSourceIsALostSourceUntilTheRouteIsRebound(t *testing.T) {
 	d.startAs(withRoles("w2", true, false), orders, func(f *config.File) { f.Route.Source.Bootstrap = []string{"127.0.0.1:1"} }).end(t)
 	require.EqualValues(t, 3, ordersOn(d.target), "nothing was copied from the new cluster")
 
-	require.NoError(t, r.Controller.Rebind(ctx))
+	require.NoError(t, r.Controller.Rebinder.Rebind(ctx))
 	require.True(t, marks()[0].From("rebuilt"))
 	rival := &ownership.Table{
 		Route: "rival", Store: r.backend.Shared, Scope: r.check.Scope, Source: topicIDs(r.source), Target: topicIDs(r.target),
@@ -141,7 +141,7 @@ func TestReplacedSourceIsALostSourceUntilTheRouteIsRebound(t *testing.T) {
 
 	resumeOrders(t, r)
 	testkit.AwaitTrue(t, func() bool { return ordersOn(d.target) == 8 }, "the old worker mirrors from the new cluster")
-	require.NoError(t, r.Controller.Rebind(ctx), "nothing has changed")
+	require.NoError(t, r.Controller.Rebinder.Rebind(ctx), "nothing has changed")
 	worker.end(t)
 }
 
@@ -164,7 +164,7 @@ func TestRouteWithStateElsewhereIsReboundToAReplacedTarget(t *testing.T) {
 	awaitCondition(t, r, status.TargetUnreachable)
 	require.Zero(t, ordersOn(d.target))
 	require.NoError(t, termOf(t, r).StopTopics(ctx, []string{"orders"}))
-	require.NoError(t, r.Controller.Rebind(ctx))
+	require.NoError(t, r.Controller.Rebinder.Rebind(ctx))
 	stored, err := r.backend.Store.Route(ctx)
 	require.NoError(t, err)
 	require.Equal(t, "rebuilt", stored.TargetCluster)
@@ -191,7 +191,7 @@ func TestRouteCanBeAddedAgainAfterTheClusterWithItsStateWasReplaced(t *testing.T
 		require.NoError(t, processes[0].routes.Add(ctx, back))
 		onAll("the route runs, and the list is complete", func(p *mirrorProcess) bool {
 			r, running := p.routes.Route(back.Name)
-			return running && r.Worker.Session() != "" && r.Controller.Joined() && p.routes.Problem() == nil
+			return running && r.Worker.Session() != "" && r.Controller.LeaderWatch.Joined() && p.routes.Problem() == nil
 		})
 	}
 	addBack()

@@ -252,14 +252,14 @@ func (r *Route) jobs() []func(context.Context) {
 	}
 	if r.ready != nil { // a command that directly follows the start must not fail for lack of a leader
 		jobs = append(jobs, func(ctx context.Context) {
-			r.Controller.AwaitLeader(ctx)
+			r.Controller.LeaderWatch.Await(ctx)
 			close(r.ready)
 		})
 	}
 	if store != nil {
 		jobs = append(jobs, func(ctx context.Context) { r.events.Follow(ctx, store, eventPollInterval) })
 	}
-	return append(jobs, r.Controller.Monitor)
+	return append(jobs, r.Controller.Monitor.Run)
 }
 
 // lead takes part in the leader election until ctx ends. The controller retries unreachable services, so each of its
@@ -275,7 +275,7 @@ func (r *Route) lead(ctx context.Context) error {
 // setDraining makes the status show that the route is stopping, and starts worker.shutdown_timeout.
 func (r *Route) setDraining() {
 	if r.Controller != nil {
-		r.Controller.SetDraining()
+		r.Controller.Monitor.SetDraining()
 	}
 	if r.Worker != nil {
 		r.Worker.SetDraining()

@@ -417,7 +417,7 @@ func (rs *Routes) Progress() []status.Route {
 		switch r := l.built[listed[i].Key]; {
 		case r == nil:
 			all[i] = listed[i].StoppedStatus()
-		case r.Controller.Follows():
+		case r.Controller.LeaderWatch.Follows():
 			all[i] = r.Worker.Status().Route
 		default:
 			all[i] = r.mirror.Status().Route

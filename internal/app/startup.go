@@ -89,7 +89,7 @@ func (r *Route) startupObstacle(ctx context.Context) string {
 	}
 	joined := r.Worker == nil || r.Worker.Session() != ""
 	if r.Controller != nil {
-		joined = joined && r.Controller.Joined()
+		joined = joined && r.Controller.LeaderWatch.Joined()
 	}
 	// After a failover of all topics, the old source may be gone for good.
 	sourceObstacle := unreached(r.source, status.SourceUnknown)

@@ -4,22 +4,38 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/causeway-mirror/causeway/controller"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/deadletter"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
 	"github.com/causeway-mirror/causeway/internal/lineage"
 	"github.com/causeway-mirror/causeway/internal/route"
 )
 
+// deadLetters implements api.DeadLetterStore.
+type deadLetters struct {
+	log      hclog.Logger
+	term     controller.CurrentTerm
+	template string            // route.dead_letter.topic
+	queue    *deadletter.Queue // nil without the target cluster
+}
+
+func newDeadLetters(f *config.Route, target *clients.Set, term controller.CurrentTerm, log hclog.Logger) *deadLetters {
+	return &deadLetters{log: log, term: term, template: f.DeadLetter.Topic, queue: newDeadLetterQueue(f, target)}
+}
+
 // newDeadLetterQueue returns nil if the target cluster is not configured.
-func (c *Controller) newDeadLetterQueue() *deadletter.Queue {
-	target := c.deps.Target
-	name := c.file.RouteName().String()
+func newDeadLetterQueue(f *config.Route, target *clients.Set) *deadletter.Queue {
+	name := f.RouteName().String()
 	if target == nil {
 		return nil
 	}
+
 	var claim func(ctx context.Context, source string, id int64) error
-	if c.file.Loops == config.LoopsDrop {
+	if f.Loops == config.LoopsDrop {
 		// The route in the opposite direction must recognize the producer ID of a replay, or it would copy the replayed
 		// dead letters back to their source.
 		claim = func(ctx context.Context, source string, id int64) error {
@@ -30,39 +46,44 @@ func (c *Controller) newDeadLetterQueue() *deadletter.Queue {
 }
 
 // RetryDeadLetters implements api.DeadLetterStore.
-func (c *Controller) RetryDeadLetters(ctx context.Context, topic string) (r api.DeadLetters, err error) {
+func (d *deadLetters) RetryDeadLetters(ctx context.Context, topic string) (r api.DeadLetters, err error) {
 	r.Topic = topic
-	r.DeadLetterTopic = deadletter.Topic(c.file.DeadLetter.Topic, topic)
-	if err = c.checkDeadLetters(topic); err != nil {
+	r.DeadLetterTopic = deadletter.Topic(d.template, topic)
+	if err = d.check(topic); err != nil {
 		return r, err
 	}
-	r.Result, err = c.deadLetters.Replay(ctx, topic, r.DeadLetterTopic)
+
+	r.Result, err = d.queue.Replay(ctx, topic, r.DeadLetterTopic)
 	if r.Replayed > 0 || r.Rejected > 0 {
-		c.deps.Log.Named("letters").Info("retried dead letters", "topic", topic, "dead_letter_topic", r.DeadLetterTopic,
+		d.log.Info("retried dead letters", "topic", topic, "dead_letter_topic", r.DeadLetterTopic,
 			"replayed", r.Replayed, "rejected", r.Rejected)
 		if err != nil {
-			err = fmt.Errorf("the replay failed after %d dead letters were written and %d were rejected again: %w", r.Replayed, r.Rejected, err)
+			err = fmt.Errorf("the replay failed after %d dead letters were written and %d were rejected again: %w",
+				r.Replayed, r.Rejected, err)
 		}
 	}
 	return r, err
 }
 
 // DeadLetters implements api.DeadLetterStore.
-func (c *Controller) DeadLetters(ctx context.Context, topic string) ([]deadletter.Letter, error) {
-	if err := c.checkDeadLetters(topic); err != nil {
+func (d *deadLetters) DeadLetters(ctx context.Context, topic string) ([]deadletter.Letter, error) {
+	if err := d.check(topic); err != nil {
 		return nil, err
 	}
-	return c.deadLetters.List(ctx, topic, deadletter.Topic(c.file.DeadLetter.Topic, topic))
+	return d.queue.List(ctx, topic, deadletter.Topic(d.template, topic))
 }
 
-// checkDeadLetters returns an error unless the topic is mirrored and its dead letters can be read.
-func (c *Controller) checkDeadLetters(topic string) error {
-	t, err := c.Term()
+// check returns an error unless the topic is mirrored and its dead letters can be read.
+func (d *deadLetters) check(topic string) error {
+	term, err := d.term()
 	if err != nil {
 		return err
 	}
-	if _, _, err = t.Topic(topic); err == nil && c.deadLetters == nil {
+	if _, _, err = term.Topic(topic); err != nil {
+		return err
+	}
+	if d.queue == nil {
 		return fmt.Errorf("%w: the target cluster is not configured on the controller", route.ErrUnsupported)
 	}
-	return err
+	return nil
 }

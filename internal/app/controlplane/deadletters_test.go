@@ -21,9 +21,9 @@ func TestDeadLettersAreNotReplayedIfTheProducerIDCannotBeClaimed(t *testing.T) {
 	k := kfaketest.NewCluster(t, kfake.SeedTopics(1, "orders", "orders.dead-letter"))
 	f := config.Default()
 	f.Route.Target.Bootstrap = k.ListenAddrs()
-	c := &Controller{file: f.SectionRoute(), deps: Deps{Log: hclog.NewNullLogger(), Target: clientsOf(t, cluster.RoleTarget, f.Route.Target)}}
+	target := clientsOf(t, cluster.RoleTarget, f.Route.Target)
 	retry := func() error {
-		_, err := c.newDeadLetterQueue().Replay(t.Context(), "orders", "orders.dead-letter")
+		_, err := newDeadLetterQueue(f.SectionRoute(), target).Replay(t.Context(), "orders", "orders.dead-letter")
 		return err
 	}
 	err := retry()

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/causeway-mirror/causeway/controller/reports"
 	"github.com/causeway-mirror/causeway/internal/api"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -19,35 +20,16 @@ import (
 
 // Limits of the requests to workers.
 const (
-	workerTimeout    = 5 * time.Second
 	translateTimeout = 2 * time.Minute // translating an offset may require scanning a partition's log
 	maxResponseBytes = 64 << 20
 )
 
-// workerClient is the interface through which the controller queries one worker.
-type workerClient interface {
-	// Report returns the worker's current status. The caller must not change the slices in it.
-	Report(ctx context.Context) (status.Report, error)
-	// ConfirmTarget checks that the target cluster still has the records that it acknowledged for a topic ("" means all
-	// topics).
-	ConfirmTarget(ctx context.Context, topic string) error
-	// CommitCheckpoints makes the worker commit its checkpoints now. It ignores failures.
-	CommitCheckpoints(ctx context.Context)
-	// Translate returns the target offset that corresponds to a source offset.
-	Translate(ctx context.Context, p route.Partition, offset route.Offset) (route.Translation, error)
-}
-
-// localClient calls the worker in the controller's process directly.
-type localClient struct{ api.LocalWorker }
-
-// Report implements workerClient.
-func (c localClient) Report(context.Context) (status.Report, error) {
-	return *c.LocalWorker.Report(), nil
-}
-
-// directory lists the addresses of the live workers. coordination.Coordinator implements it.
-type directory interface {
-	Workers(ctx context.Context) (map[string]coordination.Endpoint, error)
+// workerClients returns reports.Deps.NewClient for a route. The HTTP client needs no timeout, because each request sets
+// its own.
+func workerClients(client *http.Client, routeName string) func(coordination.Endpoint) reports.Client {
+	return func(endpoint coordination.Endpoint) reports.Client {
+		return &httpClient{endpoint: endpoint, client: client, route: routeName}
+	}
 }
 
 // httpClient queries a worker's REST API.
@@ -56,18 +38,18 @@ type httpClient struct {
 	client   *http.Client
 	route    string // each request names the route, because a worker may run several routes
 
-	// The worker sends its report again only if it has changed. workerPool.polling guards these two fields.
+	// The worker sends its report again only if it has changed. Only Report uses these two fields.
 	tag  string // the entity tag of last; empty before the first report
 	last status.Report
 }
 
-// Report implements workerClient.
+// Report implements reports.Client.
 func (c *httpClient) Report(ctx context.Context) (status.Report, error) {
 	var next status.Report
 	tag, err := c.send(ctx, workerRequest{
 		method:  http.MethodGet,
 		path:    api.ReportPath,
-		timeout: workerTimeout,
+		timeout: reports.RequestTimeout,
 		unless:  c.tag,
 	}, &next)
 	if err == nil && (tag == "" || tag != c.tag) {
@@ -77,23 +59,23 @@ func (c *httpClient) Report(ctx context.Context) (status.Report, error) {
 	return c.last, err
 }
 
-// ConfirmTarget implements workerClient.
+// ConfirmTarget implements reports.Client.
 func (c *httpClient) ConfirmTarget(ctx context.Context, topic string) error {
 	_, err := c.send(ctx, workerRequest{
 		method:  http.MethodGet,
 		path:    api.ConfirmTargetPath,
 		query:   url.Values{"topic": {topic}},
-		timeout: workerTimeout,
+		timeout: reports.RequestTimeout,
 	}, nil)
 	return err
 }
 
-// CommitCheckpoints implements workerClient.
+// CommitCheckpoints implements reports.Client.
 func (c *httpClient) CommitCheckpoints(ctx context.Context) {
-	_, _ = c.send(ctx, workerRequest{method: http.MethodPost, path: api.CommitPath, timeout: workerTimeout}, nil)
+	_, _ = c.send(ctx, workerRequest{method: http.MethodPost, path: api.CommitPath, timeout: reports.RequestTimeout}, nil)
 }
 
-// Translate implements workerClient.
+// Translate implements reports.Client.
 func (c *httpClient) Translate(ctx context.Context, p route.Partition, offset route.Offset) (route.Translation, error) {
 	query := url.Values{
 		"topic":     {p.Topic},
@@ -135,6 +117,7 @@ func (c *httpClient) send(ctx context.Context, r workerRequest, into any) (tag s
 	if r.unless != "" {
 		req.Header.Set("If-None-Match", r.unless)
 	}
+
 	resp, err := c.client.Do(req)
 	if err != nil {
 		return "", err
@@ -145,6 +128,7 @@ func (c *httpClient) send(ctx context.Context, r workerRequest, into any) (tag s
 	if session != c.endpoint.Session && (session != "" || resp.StatusCode < http.StatusBadRequest) {
 		return "", fmt.Errorf("%w %s", api.ErrMisdirected, c.endpoint.Address)
 	}
+
 	decoder := json.NewDecoder(io.LimitReader(resp.Body, maxResponseBytes))
 	switch resp.StatusCode {
 	case http.StatusNotModified, http.StatusNoContent:

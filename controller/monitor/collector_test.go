@@ -1,12 +1,11 @@
-package controlplane
+package monitor
 
 import (
 	"context"
 	"errors"
-	"net/http"
+	"io"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,9 +15,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/causeway-mirror/causeway/controller"
-	"github.com/causeway-mirror/causeway/handler"
+	"github.com/causeway-mirror/causeway/controller/mirrored"
+	"github.com/causeway-mirror/causeway/controller/reports"
 	"github.com/causeway-mirror/causeway/internal/backoff"
-	"github.com/causeway-mirror/causeway/internal/config"
 	"github.com/causeway-mirror/causeway/internal/coordination"
 	"github.com/causeway-mirror/causeway/internal/events"
 	"github.com/causeway-mirror/causeway/internal/route"
@@ -27,13 +26,50 @@ import (
 	"github.com/causeway-mirror/causeway/test/testkit"
 )
 
-// withoutFeatures returns a controller that has no Kafka clusters and no checkpoint store.
-func withoutFeatures(inner *controller.Controller, pool *workerPool, id string) *Controller {
-	c := &Controller{Controller: inner, file: &config.Route{}, workers: pool, deps: Deps{ID: id}, created: time.Now()}
-	c.leader.Store(&leaderLookup{})
-	c.ignoreItems(&config.Route{})
-	return c
+// withoutFeatures returns the collector of a controller that has no Kafka clusters and no checkpoint store.
+func withoutFeatures(election Election, workers *reports.Poller, id string) *Collector {
+	return NewCollector(Deps{
+		ID:             id,
+		Term:           election.Term,
+		Leader:         NewLeaderWatch(id, election),
+		Workers:        workers,
+		Progress:       &Progress{},
+		TargetName:     func(string) string { return "" },
+		Ignored:        func() []status.Ignore { return nil },
+		CatalogProblem: func() error { return nil },
+	})
 }
+
+// reportOf returns the report of a worker without problems.
+func reportOf(parts ...status.Partition) status.Report { return status.Report{Partitions: parts} }
+
+// reportWith returns the report of a worker that has a condition.
+func reportWith(code status.Code, parts ...status.Partition) status.Report {
+	r := reportOf(parts...)
+	r.Conditions = []status.Condition{code.OfRoute("")}
+	return r
+}
+
+// remoteWorker is a reports.Client with a fixed report.
+type remoteWorker struct {
+	reports.Client
+
+	report status.Report
+	err    error
+}
+
+func (w *remoteWorker) Report(context.Context) (status.Report, error) { return w.report, w.err }
+
+func reporting(report status.Report) *remoteWorker { return &remoteWorker{report: report} }
+
+// localWorker is a reports.LocalWorker with a fixed report.
+type localWorker struct {
+	reports.LocalWorker
+
+	report status.Report
+}
+
+func (w localWorker) Report() *status.Report { return &w.report }
 
 // obedientWorker accepts every partition.
 type obedientWorker struct{}
@@ -51,10 +87,12 @@ func (obedientWorker) ServeCommands(ctx context.Context, _ coordination.Commands
 
 // viewRig is the view of a controller that has no Kafka clusters and no worker of its own.
 type viewRig struct {
-	*Controller
+	*Collector
 
-	t       *testing.T
-	backend coordinationtest.Nodes
+	t          *testing.T
+	backend    coordinationtest.Nodes
+	controller *controller.Controller
+	workers    map[string]*remoteWorker // by address
 }
 
 func newViewRig(t *testing.T) viewRig {
@@ -69,9 +107,19 @@ func newViewRig(t *testing.T) viewRig {
 		Log: log, Registerer: registry, ID: "c1", Coordinator: coordinator, Events: events.NewLog(route.Route{}, "c1", 10, log, registry),
 	})
 	require.NoError(t, err)
-	pool := poolOf(t, nil)
-	pool.directory, pool.live = coordinator, (&Controller{Controller: c}).liveWorkers
-	return viewRig{withoutFeatures(c, pool, "c1"), t, backend}
+
+	workers := map[string]*remoteWorker{}
+	poller := reports.NewPoller(reports.Deps{
+		Log:       log,
+		Directory: coordinator,
+		NewClient: func(endpoint coordination.Endpoint) reports.Client { return workers[endpoint.Address] },
+		LiveWorkers: func() []string {
+			term, err := c.Term()
+			require.NoError(t, err)
+			return term.LiveWorkers()
+		},
+	})
+	return viewRig{withoutFeatures(c, poller, "c1"), t, backend, c, workers}
 }
 
 // run runs a function until stop is called or the test ends.
@@ -84,8 +132,13 @@ func (r viewRig) run(job func(context.Context) error) (stop func()) {
 	return stop
 }
 
-// join starts a worker that publishes an address, and waits until the leader has seen it.
-func (r viewRig) join(id, address string) (leave func()) {
+// join starts a worker, and waits until the leader has seen it. If worker is nil, it publishes no address.
+func (r viewRig) join(id string, worker *remoteWorker) (leave func()) {
+	address := ""
+	if worker != nil {
+		address = "http://" + id + ":8080"
+		r.workers[address] = worker
+	}
 	member := r.backend.Member(id, address)
 	leave = r.run(func(ctx context.Context) error { return member.Run(ctx, obedientWorker{}) })
 	r.await(func(s *coordination.State) bool { return s.Workers[id].Live })
@@ -95,18 +148,18 @@ func (r viewRig) join(id, address string) (leave func()) {
 func (r viewRig) await(condition func(*coordination.State) bool) {
 	r.t.Helper()
 	testkit.AwaitTrue(r.t, func() bool {
-		term, err := r.Term()
+		term, err := r.controller.Term()
 		return err == nil && condition(term.State())
 	})
 }
 
 // leadingRig returns a leader that has assigned the partition orders-0 to the worker w1, and has not polled that worker.
-func leadingRig(t *testing.T, address string) (r viewRig, leave func()) {
+func leadingRig(t *testing.T, worker *remoteWorker) (r viewRig, leave func()) {
 	t.Helper()
 	r = newViewRig(t)
-	r.run(r.Run)
-	leave = r.join("w1", address)
-	term, err := r.Term()
+	r.run(r.controller.Run)
+	leave = r.join("w1", worker)
+	term, err := r.controller.Term()
 	require.NoError(t, err)
 	require.NoError(t, term.Add(t.Context(), "orders", 1))
 	r.await(func(s *coordination.State) bool { return s.Views["orders"][0]["w1"] == coordination.Online })
@@ -115,7 +168,7 @@ func leadingRig(t *testing.T, address string) (r viewRig, leave func()) {
 
 // polled returns the status after a poll.
 func (r viewRig) polled() *status.Status {
-	_ = r.workers.poll(r.t.Context())
+	_ = r.deps.Workers.Refresh(r.t.Context())
 	return r.Status()
 }
 
@@ -127,18 +180,11 @@ func copying(lag int64) status.Partition {
 	return p
 }
 
-// reporting returns the address of a worker that always has the same report.
-func reporting(t *testing.T, report status.Report) string {
-	t.Helper()
-	return serving(t, func(*http.Request) (int, any) { return http.StatusOK, report }).URL
-}
-
 // Regression test: the partitions of a killed worker were shown as mirroring without lag until its session expired.
 func TestPartitionsAreUnknownWithoutACurrentReport(t *testing.T) {
 	t.Parallel()
-	var code atomic.Int32
-	code.Store(http.StatusOK)
-	r, leave := leadingRig(t, serving(t, func(*http.Request) (int, any) { return int(code.Load()), reportOf(copying(0)) }).URL)
+	worker := reporting(reportOf(copying(0)))
+	r, leave := leadingRig(t, worker)
 	requireUnknown := func(s *status.Status, cause status.Code) {
 		t.Helper()
 		require.True(t, status.Has(s.Route.Conditions, cause), s.Route.Conditions)
@@ -148,11 +194,11 @@ func TestPartitionsAreUnknownWithoutACurrentReport(t *testing.T) {
 	requireUnknown(r.Status(), status.PartitionUnknown)
 	require.True(t, r.polled().Route.CaughtUp)
 
-	r.workers.last.Load().byWorker["w1"].ValidUntil = time.Now().Add(-time.Second)
+	r.deps.Workers.Polled().ByWorker["w1"].ValidUntil = time.Now().Add(-time.Second)
 	requireUnknown(r.Status(), status.WorkerUnresponsive)
 	require.True(t, r.polled().Route.Healthy)
 
-	code.Store(http.StatusInternalServerError)
+	worker.err = io.EOF
 	requireUnknown(r.polled(), status.WorkerUnresponsive)
 
 	leave()
@@ -163,8 +209,8 @@ func TestPartitionsAreUnknownWithoutACurrentReport(t *testing.T) {
 // Regression test: if two workers reported a moving partition, map iteration order decided which report was shown.
 func TestOnlyTheOwnerOfAPartitionReportsIt(t *testing.T) {
 	t.Parallel()
-	r, _ := leadingRig(t, reporting(t, reportOf(copying(5))))
-	r.join("w2", reporting(t, reportWith(status.Draining, copying(0))))
+	r, _ := leadingRig(t, reporting(reportOf(copying(5))))
+	r.join("w2", reporting(reportWith(status.Draining, copying(0))))
 	s := r.polled()
 	require.Equal(t, []any{"w1", int64(5)}, []any{s.Partitions[0].Worker, s.Partitions[0].LagRecords})
 	require.True(t, s.Route.Healthy, "a worker that leaves without partitions has no effect: %v", s.Route.Conditions)
@@ -174,29 +220,27 @@ func TestConditionsAndExcludedTopicsOfAWorkerReachTheLeader(t *testing.T) {
 	t.Parallel()
 	report := reportWith(status.TargetUnreachable, copying(0))
 	report.Excluded = []status.Excluded{{Topic: "circling", Reason: "a loop"}}
-	r, _ := leadingRig(t, reporting(t, report))
+	r, _ := leadingRig(t, reporting(report))
 	verdict := r.polled().Route
 	outage, _ := status.Find(verdict.Conditions, status.TargetUnreachable)
 	require.Equal(t, []string{"w1"}, outage.Workers)
 	require.Equal(t, []any{status.StateDegraded, int64(-1), -1.0}, []any{verdict.State, verdict.LagRecords, verdict.LagSeconds})
-	require.Equal(t, report.Excluded, r.Excluded())
+	require.Equal(t, report.Excluded, mirrored.New(mirrored.Deps{Term: r.deps.Term, Workers: r.deps.Workers}).Excluded())
 }
 
 func TestTargetTopicIsShownBeforeTheOwnerReportsIt(t *testing.T) {
 	t.Parallel()
-	r, _ := leadingRig(t, reporting(t, reportOf()))
+	r, _ := leadingRig(t, reporting(reportOf()))
 	require.Empty(t, r.polled().Partitions[0].TargetTopic, "only the workers know the mapping")
-	r.join("w2", reporting(t, reportOf(copying(0))))
+	r.join("w2", reporting(reportOf(copying(0))))
 	require.Equal(t, "copy", r.polled().Partitions[0].TargetTopic)
-	mapping, err := handler.New(handler.Config{Rename: "{source}.{topic}", PartitionMismatch: handler.Halt}, "sjc1", "dca1")
-	require.NoError(t, err)
-	r.deps.Handler = mapping
+	r.deps.TargetName = func(topic string) string { return "sjc1." + topic }
 	require.Equal(t, "sjc1.orders", r.Status().Partitions[0].TargetTopic)
 }
 
 func TestWorkerWithoutAPIIsJudgedByTheExternalView(t *testing.T) {
 	t.Parallel()
-	r, _ := leadingRig(t, "")
+	r, _ := leadingRig(t, nil)
 	verdict := r.polled().Route
 	require.True(t, verdict.Healthy && status.Has(verdict.Conditions, status.WorkerWithoutAPI), verdict.Conditions)
 	require.Equal(t, []any{status.NotReady, int64(-1)}, []any{verdict.Failover, verdict.LagRecords}, "a lag that was not measured is unknown")
@@ -212,7 +256,7 @@ func TestWorkerWithoutAPIIsJudgedByTheExternalView(t *testing.T) {
 func TestControllerThatDoesNotLeadNamesTheCause(t *testing.T) {
 	t.Parallel()
 	r := newViewRig(t)
-	r.workers.localID, r.workers.local = "c1", workerWith(reportOf(copying(0)))
+	r.deps.Workers = reports.NewPoller(reports.Deps{LocalID: "c1", Local: localWorker{report: reportOf(copying(0))}})
 	refused, before := errors.New("connection refused"), time.Now().Add(-time.Minute)
 	for _, row := range []struct {
 		lookup  leaderLookup
@@ -227,7 +271,7 @@ func TestControllerThatDoesNotLeadNamesTheCause(t *testing.T) {
 		{leaderLookup{found: true, seen: true}, before, status.PartialView},
 	} {
 		r.created = row.created
-		r.leader.Store(&row.lookup)
+		r.deps.Leader.latest.Store(&row.lookup)
 		s := r.Status()
 		require.Equal(t, row.want, s.Route.Conditions[0].Code)
 		require.Equal(t, row.lookup.err != nil, strings.Contains(s.Route.Reason, refused.Error()), s.Route.Reason)
@@ -254,12 +298,12 @@ func TestLeaderIsLookedUpWhileAPollHangs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r, directory := newViewRig(t), hangingDirectory{asked: make(chan struct{}, 1)}
-		r.workers.directory = directory
-		resign := r.run(r.Run)
-		r.run(func(ctx context.Context) error { r.watch(ctx); return nil })
+		r.deps.Workers = reports.NewPoller(reports.Deps{Directory: directory, LiveWorkers: func() []string { return nil }})
+		resign := r.run(r.controller.Run)
+		r.run(func(ctx context.Context) error { r.Run(ctx); return nil })
 		<-directory.asked
 		// A process that has never seen a leader reports that it is starting.
-		testkit.AwaitTrue(t, func() bool { return r.leader.Load().seen })
+		testkit.AwaitTrue(t, func() bool { return r.deps.Leader.latest.Load().seen })
 		resign()
 		started := time.Now()
 		testkit.AwaitTrue(t, func() bool { return status.Has(r.Status().Route.Conditions, status.NoLeader) })
@@ -267,17 +311,10 @@ func TestLeaderIsLookedUpWhileAPollHangs(t *testing.T) {
 	})
 }
 
-// incompleteRoutes is a list of routes that cannot be read.
-type incompleteRoutes struct{ Routes }
-
-func (incompleteRoutes) CatalogProblem(string) error {
-	return errors.New("the stored routes are unreadable")
-}
-
 func TestRouteIsNotHealthyWhileTheListOfRoutesIsIncomplete(t *testing.T) {
 	t.Parallel()
-	r, _ := leadingRig(t, reporting(t, reportOf(copying(0))))
-	r.deps.Routes = incompleteRoutes{}
+	r, _ := leadingRig(t, reporting(reportOf(copying(0))))
+	r.deps.CatalogProblem = func() error { return errors.New("the stored routes are unreadable") }
 	verdict := r.polled().Route
 	require.True(t, !verdict.Healthy && status.Has(verdict.Conditions, status.RoutesUnknown), verdict.Conditions)
 }
@@ -290,8 +327,7 @@ func BenchmarkLocalView(b *testing.B) {
 		p.Partition = n
 		report.Partitions = append(report.Partitions, p)
 	}
-	pool := newWorkerPool(nil, nil, "", nil, hclog.NewNullLogger())
-	pool.localID, pool.local = "w1", workerWith(report)
+	pool := reports.NewPoller(reports.Deps{LocalID: "w1", Local: localWorker{report: report}})
 	v := withoutFeatures(&controller.Controller{}, pool, "w1")
 	for b.Loop() {
 		v.Status()
@@ -301,13 +337,14 @@ func BenchmarkLocalView(b *testing.B) {
 // conflicted is a Backend that works, but omits a process.
 type conflicted struct{}
 
-func (conflicted) Problem() error  { return nil }
+func (conflicted) Problem() error { return nil }
+
 func (conflicted) Conflict() error { return coordination.ErrDuplicateID }
 
 // An omitted process serves the leader's verdict, so its own problem would not be seen.
 func TestLeaderReportsAProcessWithADuplicateID(t *testing.T) {
 	t.Parallel()
-	r, _ := leadingRig(t, reporting(t, reportOf(copying(0))))
+	r, _ := leadingRig(t, reporting(reportOf(copying(0))))
 	r.deps.Backend = conflicted{}
 	require.True(t, status.Has(r.polled().Route.Conditions, status.DuplicateProcess))
 }

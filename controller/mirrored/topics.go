@@ -1,0 +1,302 @@
+package mirrored
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/controller/reports"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/selection"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Mapping is the topic mapping of a direction.
+type Mapping interface {
+	// TargetName returns the name of a source topic on the target.
+	TargetName(topic string) string
+	// Sources returns the source topics that an explicit mapping or the rename rule maps to a target topic.
+	Sources(target string) (mapped, renamed []string)
+	// Describe describes a source topic. Its target is empty if the topic has no valid mapping.
+	Describe(topic string, partitions int32) metasync.Topic
+}
+
+// Patterns is the part of route.topics that selects topics.
+type Patterns struct {
+	Include, Exclude []string
+	Mapped           []string // the topics that have an explicit mapping
+	Reversed         bool     // the patterns match the names on the target
+}
+
+// Store lists the stored checkpoints.
+type Store interface {
+	Inventory(ctx context.Context) (offsets.Inventory, error)
+}
+
+// Deps are the dependencies of Topics.
+type Deps struct {
+	Term    controller.CurrentTerm
+	Workers *reports.Poller
+	// Store is needed only for ForCutover and LostPromotions.
+	Store Store
+	// Mapping is nil if only the workers know the mapping.
+	Mapping Mapping
+	// Patterns returns the patterns after the latest reload.
+	Patterns func() Patterns
+	// Permit returns an error if the configuration does not allow copying a source topic to a target topic.
+	Permit func(topic, target string) error
+}
+
+// Topics describes the topics of one direction. It is safe for concurrent use. Only the leader knows any topics.
+type Topics struct{ deps Deps }
+
+// New returns the Topics of a direction.
+func New(deps Deps) *Topics { return &Topics{deps} }
+
+// TargetName returns a topic's name on the target, or "" if only the workers know it.
+func (t *Topics) TargetName(topic string) string {
+	if t.deps.Mapping == nil {
+		return ""
+	}
+	return t.deps.Mapping.TargetName(topic)
+}
+
+// CheckMapping returns an error unless the route gives a source topic the target topic that stored state claims.
+func (t *Topics) CheckMapping(topic, target string) error {
+	if own := t.TargetName(topic); t.deps.Mapping != nil && own != target {
+		return fmt.Errorf("topic %s is stored with the target topic %s, but the route maps it to %q", topic, target, own)
+	}
+	return nil
+}
+
+// Excluded lists the topics that discovery skips, and the assigned topics that the workers do not copy.
+func (t *Topics) Excluded() []status.Excluded {
+	reasons := t.deps.Workers.Excluded()
+	if term, err := t.deps.Term(); err == nil {
+		maps.Copy(reasons, term.Excluded())
+	}
+
+	out := make([]status.Excluded, 0, len(reasons))
+	for _, topic := range slices.Sorted(maps.Keys(reasons)) {
+		out = append(out, status.Excluded{Topic: topic, Reason: reasons[topic]})
+	}
+	return out
+}
+
+// Copied lists the mirrored topics. It omits the topics that the workers do not copy, for example because of a
+// replication loop.
+func (t *Topics) Copied() (topics []metasync.Topic) {
+	term, err := t.deps.Term()
+	if err != nil {
+		return nil
+	}
+	state := term.State()
+	known := t.deps.Workers.Polled()
+	excluded := t.Excluded()
+
+	for _, name := range state.TopicNames() {
+		topic := metasync.Topic{Source: name, Partitions: state.Topics[name].Partitions}
+		if t.deps.Mapping != nil {
+			topic = t.deps.Mapping.Describe(name, topic.Partitions)
+		}
+		if topic.Target == "" {
+			topic.Target = known.TargetName(name)
+		}
+
+		_, skipped := slices.BinarySearchFunc(excluded, name, func(e status.Excluded, name string) int {
+			return cmp.Compare(e.Topic, name)
+		})
+		if topic.Target != "" && !skipped && t.deps.Permit(name, topic.Target) == nil {
+			topics = append(topics, topic)
+		}
+	}
+	return topics
+}
+
+// Selected returns the target names of those of the source topics that are mirrored, or that discovery would add.
+func (t *Topics) Selected(names []string) map[string]string {
+	selected := map[string]string{}
+	term, err := t.deps.Term()
+	if err != nil {
+		return selected
+	}
+
+	state := term.State()
+	for _, name := range names {
+		_, assigned := state.Topics[name]
+		if assigned || term.WouldMirror(name) && term.Excluded()[name] == "" {
+			selected[name] = t.TargetName(name)
+		}
+	}
+	for name := range t.deps.Workers.Excluded() {
+		delete(selected, name)
+	}
+	return selected
+}
+
+// ForGroupSync describes those of the named source topics whose committed offsets group sync may translate.
+func (t *Topics) ForGroupSync(names []string, promoted map[string]bool) map[string]groupsync.Topic {
+	term, err := t.deps.Term()
+	if err != nil {
+		return nil
+	}
+	discovered := term.Discovered()
+	state := term.State()
+	known := t.deps.Workers.Current()
+
+	topics := make(map[string]groupsync.Topic, len(names))
+	for _, name := range names {
+		// Until the source has responded, the assignment may lack topics whose checkpoints are still valid.
+		assigned, mirrored := state.Topics[name]
+		if !mirrored && !promoted[name] && (discovered || state.Excluded[name]) {
+			continue
+		}
+
+		topic := groupsync.Topic{
+			Target:     cmp.Or(known.TargetName(name), t.TargetName(name)),
+			Partitions: assigned.Partitions,
+			Suspended:  map[int32]string{},
+		}
+		if t.deps.Permit(name, topic.Target) != nil {
+			continue
+		}
+
+		for n := range assigned.Partitions {
+			if p := known.Partition(assigned.Owner(n), route.Partition{Topic: name, Partition: n}); p != nil && p.Halt() != nil {
+				topic.Suspended[n] = p.Halt().String() // the cause may be a diverged log, for which the offset map is wrong
+			}
+		}
+		topics[name] = topic
+	}
+	return topics
+}
+
+// ForCutover returns the mirrored topics. While the source is down, that includes the topics that only have checkpoints.
+func (t *Topics) ForCutover(ctx context.Context) (map[string]cutover.Topic, error) {
+	term, err := t.deps.Term()
+	if err != nil {
+		return nil, err
+	}
+
+	discovered := term.Discovered()
+	counts := map[string]int32{}
+	for name, topic := range term.State().Topics {
+		counts[name] = topic.Partitions
+	}
+	if !discovered { // without the source, the assignment may lack topics that have checkpoints
+		stored, err := t.deps.Store.Inventory(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("list the checkpoints: %w", err)
+		}
+		for _, p := range stored.Partitions {
+			if term.WouldMirror(p.Topic) {
+				counts[p.Topic] = max(counts[p.Topic], p.Partition+1)
+			}
+		}
+	}
+
+	known := t.deps.Workers.Polled()
+	topics := make(map[string]cutover.Topic, len(counts))
+	for name, n := range counts {
+		target := cmp.Or(known.TargetName(name), t.TargetName(name))
+		topics[name] = cutover.Topic{Target: target, Partitions: n}
+	}
+	return topics, nil
+}
+
+// LostPromotions returns the stopped topics that have checkpoints, and whose promotion only the lineage records show.
+func (t *Topics) LostPromotions(ctx context.Context) (map[string]cutover.Topic, error) {
+	topics := map[string]cutover.Topic{}
+	term, err := t.deps.Term()
+	if err != nil || len(term.OnlyInLineage()) == 0 {
+		return topics, err
+	}
+	stored, err := t.deps.Store.Inventory(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list the checkpoints: %w", err)
+	}
+
+	// A failback would copy a partition without a checkpoint back in full. The count therefore ends before that partition.
+	for _, p := range slices.SortedFunc(slices.Values(stored.Partitions), route.Partition.Compare) {
+		if term.OnlyInLineage()[p.Topic] && p.Partition == topics[p.Topic].Partitions {
+			topics[p.Topic] = cutover.Topic{Target: t.TargetName(p.Topic), Partitions: p.Partition + 1}
+		}
+	}
+	return topics, nil
+}
+
+// CheckStopped returns an error while a worker may still write one of the topics. Poll the workers first.
+func (t *Topics) CheckStopped(topics []string) error {
+	term, err := t.deps.Term()
+	if err != nil {
+		return err
+	}
+
+	state := term.State()
+	stopped := map[string]bool{}
+	for _, name := range topics {
+		stopped[name] = true
+		for _, workers := range state.Views[name] {
+			for id, partitionState := range workers {
+				if partitionState == coordination.Online {
+					return fmt.Errorf("worker %s has not stopped topic %s yet", id, name)
+				}
+			}
+		}
+	}
+
+	for id, r := range t.deps.Workers.Current().ByWorker {
+		if r.Failed { // the coordination backend removes the worker when its session expires
+			return fmt.Errorf("worker %s does not respond, so it may still be writing", id)
+		}
+		if i := slices.IndexFunc(r.Partitions, func(p status.Partition) bool { return stopped[p.Topic] }); i >= 0 {
+			return fmt.Errorf("worker %s has not stopped topic %s yet", id, r.Partitions[i].Topic)
+		}
+	}
+	return nil
+}
+
+// MayDiscover returns a function that reports whether discovery may select a topic whose target topic has a prefix. If
+// that is unknown, the function returns true. discovers is false after a cutover of the whole route. The topics in
+// promoting are not discovered again.
+func (t *Topics) MayDiscover(discovers bool, promoting []metasync.Topic) func(prefix string) bool {
+	term, err := t.deps.Term()
+	if err != nil || t.deps.Mapping == nil {
+		return func(string) bool { return true }
+	}
+	if !discovers {
+		return func(string) bool { return false }
+	}
+
+	patterns := t.deps.Patterns()
+	rename := t.TargetName
+	if patterns.Reversed {
+		rename = func(name string) string { return name }
+	}
+	named := map[string]bool{} // the target topics of the names in the configuration
+	for _, name := range slices.Concat(selection.Literals(patterns.Include), patterns.Mapped) {
+		mapped, renamed := t.deps.Mapping.Sources(rename(name))
+		named[rename(name)] = slices.ContainsFunc(append(mapped, renamed...), term.WouldMirror)
+	}
+	for _, topic := range promoting {
+		delete(named, topic.Target)
+	}
+
+	return func(prefix string) bool {
+		for name, selected := range named {
+			if selected && strings.HasPrefix(name, prefix) {
+				return true
+			}
+		}
+		return selection.MayMatch(patterns.Include, patterns.Exclude, rename, prefix)
+	}
+}

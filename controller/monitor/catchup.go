@@ -1,0 +1,90 @@
+package monitor
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/reports"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// CatchUp finds out on the leader whether the target has the records of the source.
+type CatchUp struct {
+	Term      controller.CurrentTerm
+	Workers   *reports.Poller
+	Collector *Collector
+	// Cutovers is nil if the route has none.
+	Cutovers *cutover.Manager
+}
+
+// WaitCaughtUp waits until a topic ("" means all topics) lags by at most limit records. If ctx ends first, ok is false
+// and present is the remaining lag. After a success, the status is at least as new as the offsets that were compared.
+func (c *CatchUp) WaitCaughtUp(ctx context.Context, topic string, limit int64) (present int64, ok bool, err error) {
+	term, err := c.Term()
+	if err != nil {
+		return 0, false, err
+	}
+	if promoted, err := c.onlyPromoted(ctx, topic); promoted || err != nil {
+		return 0, err == nil, err // the status has the stranded records
+	}
+
+	waiting, endWait := context.WithCancel(ctx)
+	var commits sync.WaitGroup
+	commits.Go(func() { c.Workers.RequestCommits(waiting) })
+	present, ok, err = term.CaughtUp(ctx, topic, limit)
+	endWait()
+	commits.Wait()
+	if !ok {
+		return present, false, err
+	}
+
+	_ = c.Workers.Refresh(ctx) // the reports show which workers do not respond
+	if err = ctx.Err(); err != nil {
+		return present, false, err
+	}
+	err = term.MeasureLag(ctx)
+	return present, err == nil, err
+}
+
+// ConfirmTarget checks that the target still has the records that it acknowledged for a topic ("" means all topics). It
+// asks the owners of the topic's partitions.
+func (c *CatchUp) ConfirmTarget(ctx context.Context, topic string) error {
+	term, err := c.Term()
+	if err != nil {
+		return err
+	}
+
+	owners := map[string]bool{}
+	for name, mirrored := range term.State().Topics {
+		for p := range mirrored.Partitions {
+			if topic == "" || topic == name {
+				owners[mirrored.Owner(p)] = true
+			}
+		}
+	}
+	return c.Workers.ConfirmTargets(ctx, owners, topic)
+}
+
+// onlyPromoted reports whether a topic ("" means the whole route) has only promoted partitions. If it has any, their
+// stranded tails are measured again.
+func (c *CatchUp) onlyPromoted(ctx context.Context, topic string) (bool, error) {
+	if !c.hasPromoted(func(p cutover.Promotion) bool { return !p.FailedBack && (topic == "" || p.Topic == topic) }) {
+		return false, nil
+	}
+	if err := c.Cutovers.CheckSource(ctx); err != nil || topic != "" {
+		return true, err
+	}
+	return !slices.ContainsFunc(c.Collector.Status().Partitions, func(p status.Partition) bool { return !p.Promoted() }), nil
+}
+
+// hasPromoted reports whether one of the promoted topics matches. It does no I/O.
+func (c *CatchUp) hasPromoted(matches func(cutover.Promotion) bool) bool {
+	if c.Cutovers == nil {
+		return false
+	}
+	all, _ := c.Cutovers.Promotions()
+	return slices.ContainsFunc(all, matches)
+}

@@ -1,0 +1,351 @@
+package monitor
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/inventory"
+	"github.com/causeway-mirror/causeway/controller/lag"
+	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/controller/reports"
+	"github.com/causeway-mirror/causeway/internal/coordination"
+	"github.com/causeway-mirror/causeway/internal/kafka/clients"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+const (
+	// joinGrace is how long a starting process may take to find a leader, before the cause is reported as a problem.
+	joinGrace = 10 * time.Second
+	// maxStall is how long the checkpoint of a lagging partition may stay unchanged while the partition counts as being
+	// copied. It applies only to workers that serve no API, and is twice uReplicator's commit interval.
+	maxStall = 2 * time.Minute
+)
+
+// Backend reports the health of a coordination backend.
+type Backend interface {
+	// Problem returns the reason why the backend is unusable at the moment, or nil. It does no I/O.
+	Problem() error
+	// Conflict returns the reason why a live process is excluded from the deployment, or nil. It does no I/O.
+	Conflict() error
+}
+
+// Deps are the dependencies of a Collector.
+type Deps struct {
+	ID       string // the ID of this process
+	Term     controller.CurrentTerm
+	Leader   *LeaderWatch
+	Workers  *reports.Poller
+	Progress *Progress
+	// TargetName returns a topic's name on the target, or "" if only the workers know it.
+	TargetName func(topic string) string
+	// Ignored returns the entries of route.readiness.ignore.
+	Ignored func() []status.Ignore
+	// CatalogProblem returns the reason why the list of routes may be incomplete, or nil.
+	CatalogProblem func() error
+	// StateOnSource is true if the route would lose its state together with its source cluster.
+	StateOnSource bool
+
+	// Each of the remaining fields is nil if the route does not have that component.
+	Source, Target *clients.Set
+	Store          controller.Checkpoints
+	Backend        Backend
+	Cutovers       *cutover.Manager
+	Groups         *groupsync.Syncer
+	Configs        *metasync.Syncer
+	Inventory      *inventory.Job
+}
+
+// Collector collects the facts about a route, and leaves the verdict to status.Evaluate. It is safe for concurrent use.
+type Collector struct {
+	deps        Deps
+	created     time.Time
+	since       status.Tracker
+	draining    atomic.Bool
+	lastVerdict atomic.Pointer[completeVerdict]
+}
+
+// completeVerdict is a verdict on all partitions, with a time at which it was true, or an earlier time.
+type completeVerdict struct {
+	route *status.Route
+	at    time.Time
+}
+
+// NewCollector returns a Collector. It does no I/O.
+func NewCollector(deps Deps) *Collector { return &Collector{deps: deps, created: time.Now()} }
+
+// Run keeps the facts current until ctx ends. It looks up the leader and measures the progress. While this process is the
+// leader, it also polls the workers.
+func (c *Collector) Run(ctx context.Context) {
+	// A poll blocks while the backend hangs. It must not delay the lookup, whose error names that outage.
+	var running sync.WaitGroup
+	running.Go(func() { c.deps.Workers.Run(ctx, c.deps.Leader.leads) })
+	running.Go(func() { c.deps.Leader.run(ctx) })
+	running.Go(func() { c.deps.Progress.run(ctx) })
+	running.Wait()
+}
+
+// SetDraining makes the status show that the process is shutting down.
+func (c *Collector) SetDraining() { c.draining.Store(true) }
+
+// Remember keeps a complete verdict for the time without a leader, unless a later one is known.
+func (c *Collector) Remember(r status.Route, at time.Time) {
+	if last := c.lastVerdict.Load(); last == nil || !at.Before(last.at) {
+		c.lastVerdict.Store(&completeVerdict{&r, at})
+	}
+}
+
+// Status returns what this process knows about the route and its partitions. It does no I/O.
+func (c *Collector) Status() *status.Status {
+	known := c.deps.Workers.Current()
+	now := time.Now()
+	facts := status.Facts{
+		Self:    c.deps.ID,
+		Process: status.Observed(now, c.processConditions()...),
+		Reports: map[string]*status.Report{},
+		Source:  reachability(c.deps.Source, now),
+		Target:  reachability(c.deps.Target, now),
+	}
+	if term, err := c.deps.Term(); err == nil {
+		c.addLeaderFacts(&facts, term, known, now)
+	} else {
+		c.addOwnFacts(&facts, known, now)
+	}
+
+	stamped := slices.Concat(facts.Process.Conditions, facts.Topics.Conditions)
+	n := len(facts.Process.Conditions)
+	c.since.Stamp(now, stamped, facts.Expected)
+	facts.Process.Conditions = stamped[:n]
+	facts.Topics.Conditions = stamped[n:]
+
+	s := status.Evaluate(&facts, now)
+	if !s.Route.Partial {
+		c.Remember(s.Route, now)
+	}
+	if slices.ContainsFunc(s.Route.Conditions, startingOrMoving) {
+		c.deps.Workers.PollSoon()
+	}
+	return s
+}
+
+func startingOrMoving(condition status.Condition) bool {
+	code := condition.Code
+	return code == status.PartitionUnknown || code == status.PartitionDraining || code.Entry().State == status.StateStarting
+}
+
+// reachability returns whether a cluster responds to this process. If only the workers know the cluster, their reports
+// show that.
+func reachability(cluster *clients.Set, now time.Time) status.Observation {
+	if cluster == nil {
+		return status.Observed(now)
+	}
+	return cluster.Status()
+}
+
+func (c *Collector) processConditions() []status.Condition {
+	all := offsets.Conditions(c.deps.Store)
+	if c.draining.Load() {
+		all = append(all, status.Draining.OfRoute(""))
+	}
+	if err := c.deps.CatalogProblem(); err != nil {
+		all = append(all, status.Condition{
+			Code:    status.RoutesUnknown,
+			Scope:   status.ScopeDeployment,
+			Message: err.Error(),
+		})
+	}
+
+	leader := c.deps.Leader.latest.Load()
+	problem := leader.err
+	if c.deps.Backend != nil {
+		if err := c.deps.Backend.Problem(); err != nil {
+			problem = err
+		}
+		if err := c.deps.Backend.Conflict(); err != nil {
+			all = append(all, status.DuplicateProcess.OfRoute(err.Error()))
+		}
+	}
+
+	leads := c.deps.Leader.leads()
+	switch {
+	// A process that has never seen a leader may not have joined the election, so it does not know whether there is a leader.
+	case !leads && !leader.seen && (problem == nil || time.Since(c.created) < joinGrace):
+		message := "waiting for a leader"
+		if problem != nil {
+			message += ": " + problem.Error()
+		}
+		all = append(all, status.RouteStarting.OfRoute(message))
+	case problem != nil:
+		all = append(all, status.StateUnavailable.OfRoute(problem.Error()))
+	case !leads && !leader.found:
+		all = append(all, status.NoLeader.OfRoute(""))
+	}
+	return all
+}
+
+// addOwnFacts adds what a process that is not the leader knows: the partitions of its own worker.
+func (c *Collector) addOwnFacts(facts *status.Facts, known *reports.Snapshot, now time.Time) {
+	if last := c.lastVerdict.Load(); last != nil && last.at.Before(now) {
+		facts.CompleteAt = last.at
+		facts.Last = last.route
+	}
+	if _, hasWorker := c.deps.Workers.LocalID(); !hasWorker {
+		return
+	}
+
+	own := &known.ByWorker[facts.Self].Report
+	facts.Reports[facts.Self] = own
+	facts.Expected = own.Expected(facts.Self)
+	for i := range facts.Expected {
+		p := &facts.Expected[i]
+		p.RecoveryPointSeconds = c.deps.Progress.recoveryPointSeconds(known.Progress(p.Source(), facts.Self, now))
+	}
+}
+
+// addLeaderFacts adds the assignment, the reports of all live workers, and the results of the leader's jobs.
+func (c *Collector) addLeaderFacts(facts *status.Facts, term *controller.Term, known *reports.Snapshot, now time.Time) {
+	facts.CompleteAt = now
+	facts.Topics = term.TopicsObservation(now)
+	facts.Inventory = c.observeInventory(now)
+	facts.Ignore = c.deps.Ignored()
+	facts.Groups = status.Observed(now) // without group sync, the inventory reports the groups
+	if c.deps.Groups != nil {
+		facts.Groups = c.deps.Groups.Observation()
+	}
+
+	s := term.State()
+	for id, r := range known.ByWorker {
+		if s.Workers[id].Live {
+			facts.Reports[id] = &r.Report
+		}
+	}
+	for _, id := range known.WithoutAPI {
+		if s.Workers[id].Live && facts.Reports[id] == nil {
+			facts.Reports[id] = &status.Report{Observation: status.Observed(now, status.WorkerWithoutAPI.OfRoute(""))}
+		}
+	}
+	if s.Paused(route.AllTopics) {
+		facts.Process.Conditions = append(facts.Process.Conditions, status.RoutePaused.OfRoute(""))
+	}
+
+	facts.Expected = make([]status.Partition, 0, s.PartitionCount())
+	for _, name := range s.TopicNames() {
+		topic := s.Topics[name]
+		target := cmp.Or(c.deps.TargetName(name), known.TargetName(name))
+		for n := range topic.Partitions {
+			id := route.Partition{Topic: name, Partition: n}
+			p := assigned(s, id, known.Partition(topic.Owner(n), id) != nil)
+			p.TargetTopic = target
+			p.RecoveryPointSeconds = c.deps.Progress.recoveryPointSeconds(known.Progress(id, p.Worker, now))
+			sample, measured := term.Lags().Latest(id)
+			if measured && len(facts.Source.Conditions) == 0 { // during an outage, the measurement is old
+				addMeasuredLag(sample, &p)
+			}
+			if r := facts.Reports[p.Worker]; r != nil && status.Has(r.Conditions, status.WorkerWithoutAPI) {
+				r.Partitions = append(r.Partitions, fromExternalView(&p, s.Views[name][n][p.Worker], sample.Stalled))
+			}
+			facts.Expected = append(facts.Expected, p)
+		}
+	}
+	c.addCutovers(facts, s.TopicNames())
+}
+
+// observeInventory returns status.Facts.Inventory.
+func (c *Collector) observeInventory(now time.Time) status.Observation {
+	if c.deps.Inventory == nil {
+		return status.Observed(now,
+			status.InventoryIncomplete.OfRoute("the controller's options lack a cluster or the checkpoint store"))
+	}
+	o := c.deps.Inventory.Observation()
+	if c.deps.Configs != nil {
+		o.Conditions = append(o.Conditions, c.deps.Configs.Conditions()...)
+	}
+	return o
+}
+
+// addCutovers adds the promoted partitions, which have no worker. assigned lists the other topics.
+func (c *Collector) addCutovers(facts *status.Facts, assigned []string) {
+	if c.deps.Cutovers == nil {
+		facts.Process.Conditions = append(facts.Process.Conditions,
+			status.FailoverBlocked.OfRoute("the controller lacks the address of a cluster or of the checkpoint store"))
+		return
+	}
+
+	promoted, ofRoute := c.deps.Cutovers.Facts(assigned)
+	if c.deps.StateOnSource && len(assigned) > 0 {
+		ofRoute = append(ofRoute, status.StateOnSource.OfRoute(""))
+	}
+	facts.Expected = append(facts.Expected, promoted...)
+	facts.Process.Conditions = append(facts.Process.Conditions, ofRoute...)
+	if len(promoted) > 0 {
+		slices.SortStableFunc(facts.Expected, func(a, b status.Partition) int { return strings.Compare(a.Topic, b.Topic) })
+	}
+}
+
+// assigned returns what the coordination state says about a partition. A pause is shown only when the owner no longer
+// runs the partition or reports the pause itself, so that no record is copied after the status says paused.
+func assigned(s *coordination.State, id route.Partition, reported bool) status.Partition {
+	p := status.UnknownPartition(id)
+	topic := s.Topics[id.Topic]
+	p.TopicOrigin = cmp.Or(topic.Origin, "unknown")
+
+	switch owner := topic.Owner(id.Partition); {
+	case owner == "":
+		p.Add(status.NoWorker, "no worker is available")
+	case !s.Workers[owner].Live:
+		p.Add(status.NoWorker, "its worker "+owner+" is down")
+	default:
+		p.Worker = owner
+	}
+
+	switch {
+	case reported:
+	case topic.Blacklisted(id.Partition):
+		p.Add(status.PartitionPaused, "it is blacklisted")
+	case s.Paused(route.AllTopics):
+		p.Add(status.PartitionPaused, "its route is paused")
+	case s.Paused(id.Topic):
+		p.Add(status.PartitionPaused, "its topic is paused")
+	}
+	return p
+}
+
+// addMeasuredLag fills in the lag that the controller has measured from the source and the checkpoints.
+func addMeasuredLag(sample lag.Sample, p *status.Partition) {
+	p.SourceLastStable = sample.End
+	p.Committed = sample.Committed
+	p.SourceEnd = sample.End + route.Offset(sample.HeldBack)
+	p.HeldBackRecords = sample.HeldBack
+	if sample.Records != 0 {
+		p.LagRecords = sample.Records // only a worker knows the size of the records
+		p.LagSeconds = sample.Time.Seconds()
+	} else if p.RecoveryPointSeconds <= 0 || sample.HeldBack > 0 { // the recovery point is measured more often than the lag
+		p.LagRecords = 0
+		p.LagBytes = 0
+	}
+}
+
+// fromExternalView returns the report of a partition whose worker serves no API, such as a worker of uReplicator.
+func fromExternalView(expected *status.Partition, state string, stalled time.Duration) status.Partition {
+	p := *expected
+	p.Conditions = slices.Clone(p.Conditions)
+	switch {
+	case state == coordination.Failed:
+		p.Add(status.PartitionHalted, "its worker reports ERROR")
+	case state != coordination.Online || p.Troubled():
+	case stalled > maxStall:
+		p.Add(status.PartitionUnknown, "its checkpoint does not advance, and its worker serves no API")
+	default:
+		p.Copying = true
+	}
+	return p
+}

@@ -1,0 +1,239 @@
+package topology
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/offsets"
+)
+
+// Rules are the topic filter and the topic mapping of a direction.
+type Rules struct {
+	// Selects reports whether the patterns select a source topic.
+	Selects func(topic string) bool
+	// Permit returns an error if the configuration does not allow copying a source topic to a target topic.
+	Permit func(topic, target string) error
+	// TargetName returns the name of a source topic on the target.
+	TargetName func(topic string) string
+}
+
+// Opposite implements cutover.Opposite.
+type Opposite struct {
+	routes  *Neighbors
+	resolve func(route.Spec) (Rules, error)
+}
+
+// NewOpposite returns the opposite of routes.Own. The function resolve returns the rules that a direction has or would
+// have, without I/O. It is nil if the process has no configuration file.
+func NewOpposite(routes *Neighbors, resolve func(route.Spec) (Rules, error)) *Opposite {
+	return &Opposite{routes: routes, resolve: resolve}
+}
+
+func (o *Opposite) key() string { return route.Opposite(o.routes.Own.Name.Key()) }
+
+func (o *Opposite) reverseKey() string { return route.NameOf(o.key()) + route.ReverseSuffix }
+
+// spec returns the definition of the opposite direction, and whether it exists. A new reverse direction of a route in the file
+// stores no settings, because each process takes them from its own file.
+func (o *Opposite) spec() (spec route.Spec, exists bool, err error) {
+	e, exists := o.routes.entry(o.key())
+	switch own := o.routes.Own.Name; {
+	case o.resolve == nil:
+		return spec, false, errors.New("a failback needs a controller with a YAML configuration file")
+	case exists:
+		return e.Spec, true, nil
+	case route.IsReverse(own.Key()):
+		return spec, false, fmt.Errorf("the definition of route %s was not found; "+
+			"if it was added at run time, its state is on %s", o.key(), own.Source)
+	default:
+		spec = *cmp.Or(o.routes.Definition(), &route.Spec{})
+		spec.Name = o.key()
+		spec.Source = own.Target
+		spec.Target = own.Source
+		spec.OffsetsGroup = ""
+		return spec, false, nil
+	}
+}
+
+func (o *Opposite) rules() (Rules, error) {
+	spec, _, err := o.spec()
+	if err != nil {
+		return Rules{}, err
+	}
+	return o.resolve(spec)
+}
+
+// Others implements cutover.Opposite.
+func (o *Opposite) Others() cutover.Others {
+	found := cutover.Others{Conflicts: map[string]error{}, Writers: map[string]string{}}
+	own := o.routes.Own
+	entries := o.routes.Catalog.Entries()
+	for i := range entries {
+		key := entries[i].Name
+		other, running := o.routes.Running(key)
+		if !running || route.NameOf(key) == route.NameOf(o.key()) {
+			continue
+		}
+
+		toSource := o.routes.SameCluster(other.Target, own.Source)
+		toTarget := o.routes.SameCluster(other.Target, own.Target)
+		if _, err := other.Term(); err != nil && (toSource || toTarget) {
+			found.Unknown = fmt.Errorf("route %s may also write the topics on %s: %w", key, other.Target.Name, err)
+		}
+		if other.Cutovers != nil && o.routes.sharesCluster(other) {
+			found.Managers = append(found.Managers, other.Cutovers)
+		}
+
+		topics := other.Topics.Copied()
+		if len(topics) > 0 && o.routes.SameCluster(other.Source, own.Source) {
+			found.SameSource = append(found.SameSource, key)
+		}
+		for _, topic := range topics {
+			conflict := func(target string) {
+				found.Conflicts[target] = fmt.Errorf(
+					"route %s writes topic %s on %s; `causeway promote --topics %s --route %s` ends that",
+					route.NameOf(key), topic.Target, other.Target.Name, topic.Source, route.Direction(key))
+			}
+			if toTarget { // the opposite direction would copy the records of that route to the source
+				found.Writers[topic.Target] = key
+				conflict(topic.Target)
+			}
+			if toSource && o.routes.SameCluster(other.Source, own.Target) { // a two-way mirror copies the topic to the source already
+				conflict(topic.Source)
+			} else if toSource { // the records of a chain would stay on the source, where no client reads them
+				conflict(own.Topics.TargetName(topic.Target))
+			}
+		}
+	}
+	return found
+}
+
+// Allows implements cutover.Opposite. The topics come from stored state, so they must not make Causeway write to a topic of
+// the source that the file does not connect with the route.
+func (o *Opposite) Allows(topics map[string]cutover.Topic) error {
+	rules, err := o.rules()
+	if err != nil {
+		return err
+	}
+
+	others := o.Others()
+	for _, name := range slices.Sorted(maps.Keys(topics)) {
+		target := topics[name].Target
+		if err := o.routes.Own.Topics.CheckMapping(name, target); err != nil {
+			return err
+		}
+		if err := rules.Permit(target, name); err != nil {
+			return err
+		}
+		if err := others.Conflicts[target]; err != nil {
+			return err
+		}
+		if rules.TargetName(target) != name {
+			return fmt.Errorf("topic %s shares its target topic %s with another topic", name, target)
+		}
+	}
+	return nil
+}
+
+// Check implements cutover.Opposite.
+func (o *Opposite) Check(ctx context.Context, topics map[string]cutover.Topic) error {
+	if err := o.Allows(topics); err != nil {
+		return err
+	}
+	if spec, exists, _ := o.spec(); !exists {
+		return o.routes.Catalog.Check(ctx, spec)
+	}
+	return nil
+}
+
+// Select implements cutover.Opposite.
+func (o *Opposite) Select(targets []string) (map[string]string, error) {
+	rules, err := o.rules()
+	if err != nil {
+		return nil, err
+	}
+
+	conflicts := o.Others().Conflicts
+	sources := map[string]string{}
+	for _, target := range targets {
+		name := rules.TargetName(target)
+		allowed := rules.Selects(target) && rules.Permit(target, name) == nil
+		if !allowed || o.routes.Own.Topics.CheckMapping(name, target) != nil {
+			continue
+		}
+		sources[target] = name
+		if conflicts[target] != nil {
+			sources[target] = ""
+		}
+	}
+	return sources, nil
+}
+
+// Prepare implements cutover.Opposite.
+func (o *Opposite) Prepare(ctx context.Context) error {
+	spec, exists, err := o.spec()
+	if err != nil {
+		return err
+	}
+	if running, _ := o.Manager(); running != nil {
+		return nil
+	}
+	if exists {
+		return o.routes.Catalog.CreateState(ctx, spec.Target)
+	}
+	return o.routes.Catalog.Add(ctx, spec)
+}
+
+// Manager implements cutover.Opposite.
+func (o *Opposite) Manager() (m *cutover.Manager, exists bool) {
+	_, exists = o.routes.entry(o.key())
+	if exists {
+		if other, running := o.routes.Running(o.key()); running {
+			m = other.Cutovers
+		}
+	}
+	return m, exists
+}
+
+// SetShare implements cutover.Opposite.
+func (o *Opposite) SetShare(ctx context.Context, share route.Share) error {
+	if e, _ := o.routes.entry(o.reverseKey()); e.Share == share {
+		return nil
+	}
+	return o.routes.Catalog.SetShare(ctx, o.reverseKey(), share)
+}
+
+// RemoveReverse implements cutover.Opposite.
+func (o *Opposite) RemoveReverse(ctx context.Context) error {
+	return o.routes.Catalog.Remove(ctx, o.reverseKey())
+}
+
+// ForwardDocuments gives a reverse direction read-only access to the documents of the forward direction.
+func (o *Opposite) ForwardDocuments() offsets.DocumentStore {
+	return forwardDocuments{key: o.key(), running: o.routes.Running}
+}
+
+// forwardDocuments looks up the forward direction for each read, because that direction may restart at any time.
+type forwardDocuments struct {
+	key     string
+	running func(key string) (*Direction, bool)
+}
+
+// Document implements offsets.DocumentStore.
+func (d forwardDocuments) Document(ctx context.Context, name string) ([]byte, error) {
+	if forward, running := d.running(d.key); running {
+		return forward.Documents.Document(ctx, name)
+	}
+	return nil, fmt.Errorf("%w: the forward direction of route %s is not running", offsets.ErrUnavailable, d.key)
+}
+
+// SwapDocument implements offsets.DocumentStore.
+func (forwardDocuments) SwapDocument(context.Context, string, []byte, []byte) error {
+	return errors.ErrUnsupported
+}

@@ -1,0 +1,244 @@
+package controlplane
+
+import (
+	"context"
+
+	"github.com/causeway-mirror/causeway/connector"
+	"github.com/causeway-mirror/causeway/controller"
+	"github.com/causeway-mirror/causeway/controller/cutover"
+	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/inventory"
+	"github.com/causeway-mirror/causeway/controller/metasync"
+	"github.com/causeway-mirror/causeway/controller/promotions"
+	"github.com/causeway-mirror/causeway/controller/reports"
+	"github.com/causeway-mirror/causeway/controller/topology"
+	"github.com/causeway-mirror/causeway/controller/translate"
+	"github.com/causeway-mirror/causeway/internal/kafka/batch"
+	"github.com/causeway-mirror/causeway/internal/kafka/groups"
+	"github.com/causeway-mirror/causeway/internal/route"
+	"github.com/causeway-mirror/causeway/internal/status"
+)
+
+// buildFeatures builds the features that need both clusters and the checkpoint store.
+func (c *Controller) buildFeatures() {
+	c.lineage = c.newLineage()
+	c.Rebinder = &topology.Rebinder{
+		Events:  c.deps.Events,
+		Route:   c.file.RouteName(),
+		Term:    c.currentTerm,
+		Source:  c.deps.Source,
+		Target:  c.deps.Target,
+		Store:   c.deps.Store,
+		Binding: c.deps.Binding,
+		Lineage: c.lineage,
+	}
+
+	if len(c.file.Sync.Groups.Include) > 0 {
+		c.groups = c.newGroupSync()
+	}
+	if !c.file.Compat.ClustersOnly {
+		c.configs = c.newConfigSync()
+	}
+	c.inventory = c.newInventory()
+
+	c.cutovers = c.newCutovers()
+	c.neighbors.Own.Cutovers = c.cutovers
+}
+
+// featureJobs returns the work that the features do on the leader.
+func (c *Controller) featureJobs() controller.FeatureJobs {
+	jobs := controller.FeatureJobs{
+		Cutovers:  cutoverJob{c.cutovers},
+		Inventory: controller.Loop(c.inventory.Run),
+		LineageRenewal: controller.Periodic{
+			First:    reports.PollInterval,
+			Interval: promotions.RenewInterval,
+			Do:       c.lineage.Renew,
+		},
+	}
+	if c.groups != nil {
+		jobs.GroupSync = controller.Loop(c.groups.Run)
+	}
+	if c.configs != nil {
+		jobs.ConfigSync = configSyncJob{c.configs, c.cutovers}
+	}
+	return jobs
+}
+
+func (c *Controller) newTranslator() *translate.Translator {
+	return translate.New(translate.Deps{
+		Term:       c.currentTerm,
+		Workers:    c.workers,
+		Source:     c.deps.Source,
+		TargetName: c.topics.TargetName,
+		Promoted: func(ctx context.Context) map[string]bool {
+			if c.cutovers == nil {
+				return nil
+			}
+			rules, _ := c.cutovers.GroupRules(ctx) // it fails only if the request or the term has ended
+			return rules.Promoted
+		},
+		LastKnown: func(ctx context.Context, group string) groups.Offsets {
+			if c.groups == nil {
+				return nil
+			}
+			known, _ := c.groups.LastKnown(ctx, group) // the caller reports the error of the source instead
+			return known
+		},
+	})
+}
+
+func (c *Controller) newLineage() *promotions.Lineage {
+	return promotions.NewLineage(promotions.Deps{
+		Events: c.deps.Events,
+		Route:  c.file.RouteName(),
+		Source: c.deps.Source,
+		Target: c.deps.Target,
+		Store:  c.deps.Store,
+		Topics: c.topics,
+		Owners: c.deps.Owners,
+		Stored: func() []cutover.Promotion {
+			all, _ := c.cutovers.Promotions()
+			return all
+		},
+		Selects:       func(topic string) bool { return c.Selects(topic) },
+		Include:       c.reloaded.include,
+		StartAtTarget: c.file.Start == connector.StartTarget,
+	})
+}
+
+func (c *Controller) newOpposite() *topology.Opposite {
+	if c.file.Compat.ClustersOnly {
+		return topology.NewOpposite(c.neighbors, nil)
+	}
+	return topology.NewOpposite(c.neighbors, func(spec route.Spec) (topology.Rules, error) {
+		return resolveRules(c.deps.Routes, spec)
+	})
+}
+
+func (c *Controller) newGroupSync() *groupsync.Syncer {
+	cfg := groupsync.DefaultConfig()
+	cfg.Groups = c.file.Sync.Groups.Selection()
+	cfg.Interval = c.file.Sync.Groups.Interval.Duration()
+	return groupsync.New(cfg, groupsync.Deps{
+		Log:        c.deps.Log.Named("groups"),
+		Registerer: c.deps.Registry,
+		Route:      c.file.RouteName(),
+		Events:     c.deps.Events,
+		Source:     c.deps.Source.GroupSync,
+		Target:     c.deps.Target.GroupSync,
+		Mirror:     groupSyncMirror{c.deps.Store, c.topics, c.workers, c.translator},
+		Cutovers:   func(ctx context.Context) (groupsync.Cutovers, error) { return c.cutovers.GroupRules(ctx) },
+
+		PurgeCopies: c.deps.Target.GroupSync.PurgeCopies,
+	})
+}
+
+// newConfigSync builds config sync and ACL sync.
+func (c *Controller) newConfigSync() *metasync.Syncer {
+	deps := metasync.Deps{
+		Log:          c.deps.Log.Named("sync"),
+		Events:       c.deps.Events,
+		Registerer:   c.deps.Registry,
+		Route:        c.file.RouteName(),
+		Source:       c.deps.Source,
+		Target:       c.deps.Target,
+		Store:        c.deps.Store,
+		TargetName:   c.topics.TargetName,
+		Topics:       c.topics.Copied,
+		MirroredBack: func(target string) bool { return c.cutovers.MirroredBack(target) },
+		MayMirror:    c.neighbors.MayMirror,
+	}
+	if route.IsReverse(deps.Route.Key()) {
+		deps.Forward = c.newOpposite().ForwardDocuments()
+	}
+	return metasync.New(metaSyncConfig(c.file), deps)
+}
+
+// newInventory builds the inventory. Call it after config sync has been built.
+func (c *Controller) newInventory() *inventory.Job {
+	deps := inventory.Deps{Log: c.deps.Log.Named("inventory"), Source: c.deps.Source, Target: c.deps.Target}
+	deps.Topics = func() ([]metasync.Topic, bool) {
+		term, err := c.Term()
+		discovered := err == nil && term.Discovered() // call this first, so that the topics include the discovered ones
+		return c.topics.Copied(), discovered
+	}
+	deps.TopicsGrew = func() { c.DiscoverSoon() }
+	deps.Ignored = c.reloaded.ignoredItems
+	if c.configs != nil {
+		deps.AfterFailover = c.configs.AfterFailover
+	}
+
+	return inventory.New(inventory.Config{
+		Groups:      c.file.Sync.Groups.Selection(),
+		Configs:     c.file.Sync.Configs,
+		AtLeastOnce: c.file.AtLeastOnce(),
+	}, deps)
+}
+
+// newCutovers builds promote, failover and failback. Call it after the other features have been built.
+func (c *Controller) newCutovers() *cutover.Manager {
+	cfg := cutover.DefaultConfig()
+	cfg.AtLeastOnce = c.file.AtLeastOnce()
+	cfg.Spills = c.file.Worker.Spill.MaxBytes > 0
+	cfg.ReadOnly = c.file.Server.ReadOnly
+	cfg.CreatesTopics = c.file.Topics.Create
+	cfg.AddsPartitions = c.file.Topics.AddsPartitions()
+	cfg.SyncsConfigs = c.file.Sync.Configs.Enabled
+
+	records := func(topic string) func(*batch.Record) (batch.Verdict, error) {
+		return mappingOf(c.deps.Handler, topic).Records
+	}
+	name := c.file.RouteName()
+	deps := cutover.Deps{
+		Log:        c.deps.Log.Named("cutover"),
+		Registerer: c.deps.Registry,
+		Events:     c.deps.Events,
+		Route:      name,
+		Store:      c.deps.Store,
+		Source: &cutover.Cluster{
+			Name:          name.Source,
+			Client:        c.deps.Source.Unbound,
+			ReadCommitted: c.readCommitted(),
+			Records:       records,
+		},
+		Target: &cutover.Cluster{
+			Name:          name.Target,
+			Client:        c.deps.Target.Control,
+			ReadCommitted: c.readCommitted(),
+			Filled:        c.file.PreserveOffsets,
+		},
+		Inventory:      c.inventory,
+		Mirror:         c.newCutoverMirror(),
+		Opposite:       c.newOpposite(),
+		Ignored:        c.reloaded.ignoredItems,
+		TargetName:     c.topics.TargetName,
+		PurgedOnTarget: c.deps.Target.Groups.Purged,
+		SourceAdmin:    c.deps.Source.Admin,
+		TargetAdmin:    c.deps.Target.Admin,
+		AddedHeaders:   func(topic string) []batch.Header { return mappingOf(c.deps.Handler, topic).AddedHeaders },
+	}
+	deps.Source.Groups = c.deps.Source.GroupSync
+	deps.Target.Groups = c.deps.Target.GroupSync
+	deps.SyncsGroup = new(c.file.Sync.Groups.Selection()).Selects
+	if c.groups != nil {
+		deps.Groups = c.groups
+	}
+	if c.configs != nil {
+		deps.Configs = c.configs
+	}
+	return cutover.New(cfg, deps)
+}
+
+func (c *Controller) newCutoverMirror() *cutoverMirror {
+	return &cutoverMirror{
+		term:     c.currentTerm,
+		topics:   c.topics,
+		workers:  c.workers,
+		lineage:  c.lineage,
+		rebinder: c.Rebinder,
+		include:  c.reloaded.include,
+		permit:   func(topic, target string) error { return c.Permit(topic, target) },
+		status:   func() *status.Status { return c.Monitor.Status() },
+	}
+}

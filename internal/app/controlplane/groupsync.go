@@ -1,0 +1,59 @@
+package controlplane
+
+import (
+	"context"
+
+	"github.com/causeway-mirror/causeway/controller/groupsync"
+	"github.com/causeway-mirror/causeway/controller/mirrored"
+	"github.com/causeway-mirror/causeway/controller/reports"
+	"github.com/causeway-mirror/causeway/controller/translate"
+	"github.com/causeway-mirror/causeway/internal/route"
+)
+
+// groupSyncMirror implements groupsync.Mirror.
+type groupSyncMirror struct {
+	// Store must be the store itself. The wrapper of reports.Poller.WithAcked changes a checkpoint's source offset but not
+	// its target offset.
+	Store
+
+	topics     *mirrored.Topics
+	workers    *reports.Poller
+	translator *translate.Translator
+}
+
+// Topics implements groupsync.Mirror.
+func (m groupSyncMirror) Topics(names []string, promoted map[string]bool) map[string]groupsync.Topic {
+	return m.topics.ForGroupSync(names, promoted)
+}
+
+// Selected implements groupsync.Mirror.
+func (m groupSyncMirror) Selected(names []string) map[string]string {
+	return m.topics.Selected(names)
+}
+
+// Originals implements groupsync.Mirror.
+func (m groupSyncMirror) Originals(targets map[string]bool) (names []string) {
+	for _, t := range m.topics.Copied() {
+		if targets[t.Target] && t.Target != t.Source {
+			names = append(names, t.Source)
+		}
+	}
+	return names
+}
+
+// Started implements groupsync.Mirror.
+func (m groupSyncMirror) Started(ctx context.Context) []route.Partition {
+	stored, _ := m.Inventory(ctx) // Load reports a store that cannot be read
+	return stored.Partitions
+}
+
+// CommitCheckpoints implements groupsync.Mirror.
+func (m groupSyncMirror) CommitCheckpoints(ctx context.Context) {
+	m.workers.CommitCheckpoints(ctx)
+}
+
+// Refine implements groupsync.Mirror.
+func (m groupSyncMirror) Refine(ctx context.Context, p route.Partition, offset route.Offset) (route.Offset, bool) {
+	t, err := m.translator.Translate(ctx, p, offset)
+	return route.Offset(t.TargetOffset), err == nil && t.Exact && t.TargetOffset >= 0
+}
