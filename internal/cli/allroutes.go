@@ -290,7 +290,9 @@ func (r routeResults[T]) rows(t *table, fill func(t *table, items []routed[T])) 
 
 // print writes the items and the warnings, and returns the errors of the routes.
 func (r routeResults[T]) print(cmd *cobra.Command, out output, fill func(t *table, items []routed[T])) error {
-	return errors.Join(out.print(cmd.OutOrStdout(), r, func(t *table) { r.rows(t, fill) }), r.finish(cmd.ErrOrStderr()))
+	printErr := out.print(cmd.OutOrStdout(), r, func(t *table) { r.rows(t, fill) })
+	routesErr := r.finish(cmd.ErrOrStderr()) // the warnings are printed even if the output has failed
+	return errors.Join(printErr, routesErr)
 }
 
 // coversAllRoutes corrects the help of --route for a command that uses selectedRoutes.

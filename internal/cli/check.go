@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,9 +52,13 @@ func (c *checkCommand) run(ctx context.Context) error {
 	}
 	c.routes.noteScope(ctx, c.stderr, &s, c.flags.config)
 	report, err := c.checkAll(ctx, routes)
-	if err = cmp.Or(err, ctx.Err()); err != nil {
+	if err != nil {
 		return err
 	}
+	if err = ctx.Err(); err != nil {
+		return err
+	}
+
 	err = c.out.print(c.stdout, report.Findings, func(*table) {
 		for i, f := range report.Findings {
 			if f.Route != "" && (i == 0 || f.Route != report.Findings[i-1].Route) {
@@ -65,10 +68,13 @@ func (c *checkCommand) run(ctx context.Context) error {
 		}
 		fmt.Fprintf(c.stdout, "%s, %s\n", human.Plural(report.Count(check.Error), "error"), human.Plural(report.Count(check.Warning), "warning"))
 	})
-	if err == nil && report.Count(check.Error) > 0 {
-		err = &exitError{exitFailure, nil}
+	if err != nil {
+		return err
 	}
-	return err
+	if report.Count(check.Error) > 0 {
+		return &exitError{exitFailure, nil}
+	}
+	return nil
 }
 
 // maxConcurrentChecks limits the number of routes that are checked at the same time.

@@ -230,18 +230,25 @@ func (b *supportBundle) archive(dir string, now time.Time) ([]byte, error) {
 	var out bytes.Buffer
 	compressed := gzip.NewWriter(&out)
 	archive := tar.NewWriter(compressed)
-	var errs []error
 	for _, f := range b.files {
-		errs = append(errs, archive.WriteHeader(&tar.Header{
+		header := &tar.Header{
 			Name:    dir + "/" + f.name,
 			Mode:    0o600,
 			Size:    int64(len(f.content)),
 			ModTime: now,
-		}))
-		_, err := archive.Write(f.content)
-		errs = append(errs, err)
+		}
+		if err := archive.WriteHeader(header); err != nil {
+			return nil, fmt.Errorf("failed to create the archive: %w", err)
+		}
+		if _, err := archive.Write(f.content); err != nil {
+			return nil, fmt.Errorf("failed to create the archive: %w", err)
+		}
 	}
-	if err := errors.Join(append(errs, archive.Close(), compressed.Close())...); err != nil {
+
+	if err := archive.Close(); err != nil {
+		return nil, fmt.Errorf("failed to create the archive: %w", err)
+	}
+	if err := compressed.Close(); err != nil {
 		return nil, fmt.Errorf("failed to create the archive: %w", err)
 	}
 	return out.Bytes(), nil

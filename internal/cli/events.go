@@ -92,7 +92,8 @@ func sortEvents(list []routed[events.Counted]) {
 // tail prints events as they arrive, also those of routes that are added later. It continues while the mirror restarts,
 // because event IDs keep increasing across restarts. It prints a problem only when the problem changes.
 func (e *eventsCommand) tail(ctx context.Context, c *client.Client, found routeResults[events.Counted]) (err error) {
-	for reported := ""; ctx.Err() == nil; found, err = e.next(ctx, c) {
+	reported := ""
+	for ctx.Err() == nil {
 		if err != nil && !client.Retriable(err) {
 			return err
 		}
@@ -102,7 +103,8 @@ func (e *eventsCommand) tail(ctx context.Context, c *client.Client, found routeR
 			}
 		}
 		var problems strings.Builder
-		if failed := cmp.Or(err, found.finish(&problems)); failed != nil {
+		routesErr := found.finish(&problems)
+		if failed := cmp.Or(err, routesErr); failed != nil {
 			fmt.Fprintln(&problems, "warning:", redact.Text(failed.Error()))
 		}
 		if problems.String() != reported {
@@ -110,6 +112,7 @@ func (e *eventsCommand) tail(ctx context.Context, c *client.Client, found routeR
 			fmt.Fprint(e.cmd.ErrOrStderr(), reported)
 		}
 		backoff.Sleep(ctx, watchInterval/2)
+		found, err = e.next(ctx, c)
 	}
 	return nil // an interrupt is the normal way to end --follow
 }
@@ -117,21 +120,26 @@ func (e *eventsCommand) tail(ctx context.Context, c *client.Client, found routeR
 // line prints one event of --follow. In the table and JSON formats, each event is one line.
 func (e *eventsCommand) line(r *routed[events.Counted], severalRoutes bool) error {
 	text, err := encodeJSON(r, "")
-	switch ev := &r.item; {
-	case err != nil:
-	case e.out == "table":
+	if err != nil {
+		return err
+	}
+
+	switch e.out {
+	case "table":
+		ev := &r.item
 		text = ev.Time.AppendFormat(nil, time.RFC3339)
 		if severalRoutes {
 			text = append(text, "  "+r.route...)
 		}
 		text = fmt.Appendf(text, "  %-7s  %-20s  %s  %s", ev.Severity, ev.Type, eventSubject(ev), eventText(ev))
-	case e.out == "yaml":
+	case "yaml":
 		text, err = jsonToYAML(text)
+		if err != nil {
+			return err
+		}
 		text = append([]byte("---\n"), text...)
 	}
-	if err == nil {
-		_, err = fmt.Fprintf(e.cmd.OutOrStdout(), "%s\n", text)
-	}
+	_, err = fmt.Fprintf(e.cmd.OutOrStdout(), "%s\n", text)
 	return err
 }
 

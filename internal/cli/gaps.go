@@ -121,10 +121,14 @@ func newGapsExport(stderr io.Writer) *cobra.Command {
 				return "", err
 			}
 			gaps, err := s.read(ctx, c)
-			if err == nil {
-				gaps, err = exportGaps(ctx, c, gaps, args[0], stderr)
+			if err != nil {
+				return "", err
 			}
-			return human.Plural(len(gaps), "gap") + " exported", err
+			gaps, err = exportGaps(ctx, c, gaps, args[0], stderr)
+			if err != nil {
+				return "", err
+			}
+			return human.Plural(len(gaps), "gap") + " exported", nil
 		},
 	}.command()
 }
@@ -292,6 +296,7 @@ func (e recordExport) write(ctx context.Context, c *client.Client, path string, 
 	defer func() { _ = os.Remove(file.Name()) }() // fails after the rename
 	buffer := bufio.NewWriter(file)
 	records, deleted, err := copyGaps(ctx, c, e.gaps, json.NewEncoder(buffer))
+	// The file is closed after an error too. It gets its final name only if all steps have succeeded.
 	if err = errors.Join(err, buffer.Flush(), file.Sync(), file.Close()); err != nil {
 		return fmt.Errorf("failed to export the records to %s; run the command again: %w", path, err)
 	}
@@ -342,8 +347,8 @@ func eachLine(path string, do func(line []byte)) error {
 // copyGaps returns the number of written records, and the number of offsets that the clusters no longer have.
 func copyGaps(ctx context.Context, c *client.Client, gaps []routed[cutover.Gap], to *json.Encoder) (records, deleted int64, err error) {
 	write := func(page cutover.GapPage) error {
-		records = records + int64(len(page.Records))
-		deleted = deleted + page.Deleted
+		records += int64(len(page.Records))
+		deleted += page.Deleted
 		for i := range page.Records {
 			if err := to.Encode(&page.Records[i]); err != nil {
 				return err

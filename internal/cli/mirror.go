@@ -52,7 +52,9 @@ func runMirror(ctx context.Context, f *config.File, prog app.Program, stdout, st
 	prog.Worker = true
 	prog.Controller = true
 	prog.OpenBackend = app.OpenState
-	prog.ID, prog.Log, prog.Hangups = f.WorkerID("causeway"), f.Log.Logger("causeway", logs), program.HostOf(ctx).Hangups()
+	prog.ID = f.WorkerID("causeway")
+	prog.Log = f.Log.Logger("causeway", logs)
+	prog.Hangups = program.HostOf(ctx).Hangups()
 	prog.Started = func(ctx context.Context, p *app.Process) {
 		screen.printf("starting %s, API and UI at %s", describeRoutes(f), p.ListenURL())
 		prog.Log.Info("joining the deployment", "api", p.Address(), "name", f.Coordination.Name, "id", prog.ID, "version", program.Version())

@@ -326,17 +326,20 @@ func (t *translation) run(ctx context.Context, c *client.Client, cmd *cobra.Comm
 	found, err := readRoutes(ctx, c, func(c *client.Client) ([]route.Translation, error) {
 		return client.All[route.Translation](ctx, c.Waiting(logScanTimeout), "/api/v1/offsets/translate", q)
 	})
-	if err == nil {
-		err = found.print(cmd, t.out, translationRows)
-	}
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+	if err = found.print(cmd, t.out, translationRows); err != nil {
+		return err
+	}
+
+	untranslated := func(one routed[route.Translation]) bool { return one.item.TargetOffset < 0 }
+	switch {
 	case t.group != "" && len(found.warnings) > 0:
 		return errors.New("the result is partial, so the group may have offsets in other partitions; set --api to a controller")
 	case len(found.items) == 0: // Kafka returns the same response for an unknown group and a group without offsets
 		return config.InvalidValue("--group", t.group, "has no committed offsets in any mirrored partition")
-	case slices.ContainsFunc(found.items, func(one routed[route.Translation]) bool { return one.item.TargetOffset < 0 }):
+	case slices.ContainsFunc(found.items, untranslated):
 		return &exitError{exitFailure, nil} // the table already shows the reason
 	}
 	return nil

@@ -120,21 +120,30 @@ func (o *output) print(w io.Writer, v any, rows func(*table)) error {
 		documents = several.documents()
 	}
 	for i, document := range documents {
-		text, err := encodeJSON(document, "  ")
-		if err == nil && *o == "yaml" {
-			text, err = jsonToYAML(text)
-			if i > 0 {
-				text = append([]byte("---\n"), text...)
-			}
-		}
-		if err == nil {
-			_, err = fmt.Fprintf(w, "%s\n", bytes.TrimSpace(text))
-		}
-		if err != nil {
+		if err := o.printDocument(w, document, i == 0); err != nil {
 			return fmt.Errorf("failed to print the output as %s: %w", *o, err)
 		}
 	}
 	return nil
+}
+
+// printDocument prints one JSON or YAML document. A separator precedes each YAML document except the first.
+func (o *output) printDocument(w io.Writer, document any, first bool) error {
+	text, err := encodeJSON(document, "  ")
+	if err != nil {
+		return err
+	}
+	if *o == "yaml" {
+		text, err = jsonToYAML(text)
+		if err != nil {
+			return err
+		}
+		if !first {
+			text = append([]byte("---\n"), text...)
+		}
+	}
+	_, err = fmt.Fprintf(w, "%s\n", bytes.TrimSpace(text))
+	return err
 }
 
 // encodeJSON is like json.MarshalIndent, but it keeps "->" readable.

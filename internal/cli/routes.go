@@ -64,7 +64,8 @@ func inEachDirection(action, done string) func(context.Context, *client.Client, 
 			return "", err
 		}
 		for i := range list.Routes { // a direction without a leader does not stop the other one
-			err = errors.Join(err, c.Send(ctx, http.MethodPost, routePath(list.Routes[i].Label)+"/"+action, nil, nil))
+			sendErr := c.Send(ctx, http.MethodPost, routePath(list.Routes[i].Label)+"/"+action, nil, nil)
+			err = errors.Join(err, sendErr)
 		}
 		for _, direction := range unlistedDirections(&list, args[0]) {
 			// This direction has no topics, and its state may be on a lost cluster. A cutover that starts it reports a pause.
@@ -172,7 +173,11 @@ func newRoutesAdd() *cobra.Command {
 			cmd.Flag("mapping").DefValue = ""
 		},
 		do: func(ctx context.Context, c *client.Client, args []string) (string, error) {
-			spec.Name, spec.Topics, spec.ExcludeTopics, spec.Groups = args[0], splitAll(spec.Topics), splitAll(spec.ExcludeTopics), splitAll(spec.Groups)
+			spec.Name = args[0]
+			spec.Topics = splitAll(spec.Topics)
+			spec.ExcludeTopics = splitAll(spec.ExcludeTopics)
+			spec.Groups = splitAll(spec.Groups)
+
 			var added api.RouteInfo
 			if err := c.Send(ctx, http.MethodPost, routesPath, spec, &added); err != nil {
 				return "", err

@@ -190,7 +190,7 @@ func (p *progress) line(routes []status.Route, now time.Time) string {
 		}
 		total.RecordsPerSecond += r.RecordsPerSecond
 		total.BytesPerSecond += r.BytesPerSecond
-		partitions = partitions + partitionCount(r)
+		partitions += partitionCount(r)
 		caughtUp = caughtUp && r.CaughtUp
 	}
 	if partitions == 0 {

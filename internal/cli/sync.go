@@ -39,16 +39,21 @@ func newSyncPlan() *cobra.Command {
 		} else {
 			plans, err = readRoutes(ctx, c, func(c *client.Client) ([]metasync.Plan, error) { return fetchSyncPlan(ctx, c) })
 		}
-		plans.objects = true
-		if err == nil {
-			err = plans.print(cmd, out, sections(syncPlanTable))
+		if err != nil {
+			return err
 		}
-		if err == nil && slices.ContainsFunc(plans.items, func(p routed[metasync.Plan]) bool {
+		plans.objects = true
+		if err = plans.print(cmd, out, sections(syncPlanTable)); err != nil {
+			return err
+		}
+
+		failed := slices.ContainsFunc(plans.items, func(p routed[metasync.Plan]) bool {
 			return p.item.Configs.Enabled && p.item.Configs.Error != "" || p.item.ACLs.Enabled && p.item.ACLs.Error != ""
-		}) {
+		})
+		if failed {
 			return &exitError{exitFailure, nil} // a script must not take an incomplete plan for an empty one
 		}
-		return err
+		return nil
 	})
 	return coversAllRoutes(cmd)
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -74,8 +73,11 @@ func (p *topicPatterns) requireKnown(ctx context.Context, c *client.Client, topi
 			break
 		}
 		found, err := readRoutes(ctx, c, func(c *client.Client) ([]string, error) { return listNames(ctx, c, list) })
-		if err = cmp.Or(err, found.err); err != nil {
+		if err != nil {
 			return fmt.Errorf("failed to check --topics: %w", err)
+		}
+		if found.err != nil {
+			return fmt.Errorf("failed to check --topics: %w", found.err)
 		}
 		topics = append(topics, namesOf(found.items, func(r *routed[string]) string { return r.item })...)
 	}

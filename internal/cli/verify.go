@@ -126,7 +126,10 @@ func (v *verifyCommand) compareAll(ctx context.Context, routes []*config.Route) 
 			}
 		}
 	})
-	return cmp.Or(err, verifyExit(results...))
+	if err != nil {
+		return err
+	}
+	return verifyExit(results...)
 }
 
 // verifyExit returns the exit code for the results. A difference outranks a route that could not be compared.
@@ -167,7 +170,8 @@ func (v *verifyCommand) settings(ctx context.Context) ([]*config.Route, error) {
 	v.routes.noteScope(ctx, v.stderr, &s, v.flags.config)
 	for _, f := range routes {
 		// Validate again, because the flags can be invalid, and the route of --route may list no topics.
-		if err = errors.Join(applyKeyFlags(v.flags.set, f.Keys(), selectionFlags...), f.Validate(), requireTopics(f)); err != nil {
+		flagsErr := applyKeyFlags(v.flags.set, f.Keys(), selectionFlags...)
+		if err = errors.Join(flagsErr, f.Validate(), requireTopics(f)); err != nil {
 			return nil, err
 		}
 	}
@@ -193,14 +197,24 @@ func (v *verifyCommand) history(ctx context.Context, cfg *verify.Config) {
 	known.Promotions = map[string]verify.Promotion{}
 	err := v.routes.queryMirror(ctx, v.flags.config, func(ctx context.Context, c *client.Client) error {
 		list, err := selectedRoutes(ctx, c.ForRoute(name))
-		for i := len(list.Routes) - 1; i >= 0 && err == nil; i-- { // the first direction sets Reversed last
-			err = v.addDirection(ctx, c.ForRoute(list.Routes[i].Direction), &list.Routes[i], &known)
+		if err != nil {
+			return err
 		}
-		return err
+		for i := len(list.Routes) - 1; i >= 0; i-- { // the first direction sets Reversed last
+			err = v.addDirection(ctx, c.ForRoute(list.Routes[i].Direction), &list.Routes[i], &known)
+			if err != nil {
+				return err
+			}
+		}
+		return nil
 	})
 	if err == nil {
 		*cfg = known
-	} else if cfg.GapsUnknown = "the known gaps and the cutovers were not read: " + redact.Text(err.Error()); !errors.Is(err, errNoMirror) {
+		return
+	}
+
+	cfg.GapsUnknown = "the known gaps and the cutovers were not read: " + redact.Text(err.Error())
+	if !errors.Is(err, errNoMirror) {
 		fmt.Fprintf(v.stderr, "warning: route %s: %s\n", name, cfg.GapsUnknown)
 	}
 }
@@ -232,7 +246,7 @@ func (v *verifyCommand) addDirection(ctx context.Context, c *client.Client, info
 				ends[p.TargetPartition] = p.TargetOffset
 			}
 			cfg.Promotions[topic] = verify.Promotion{Reversed: cfg.Reversed, Offsets: ends}
-			count = count + 1
+			count++
 		} else if cfg.Promotions[topic].Offsets == nil { // the opposite direction may have promoted the topic since
 			cfg.Promotions[topic] = verify.Promotion{Reversed: !cfg.Reversed}
 		}

@@ -116,7 +116,10 @@ func (w *waitCommand) waitForRoutes(ctx context.Context, c *client.Client) (foun
 		return found, err
 	}
 	found, _ = readEach(c, &list, func(c *client.Client) ([]caughtUp, error) { return w.waitForRoute(ctx, c) })
-	if err = cmp.Or(found.err, incomplete(&list)); err != nil {
+	if found.err != nil {
+		return found, found.err
+	}
+	if err = incomplete(&list); err != nil {
 		return found, err
 	}
 	var topics []string
@@ -143,14 +146,20 @@ func (w *waitCommand) waitForRoute(ctx context.Context, c *client.Client) ([]cau
 		return nil, err
 	}
 	names, err := listNames(ctx, c, "topics")
-	for i := 0; err == nil && i < len(w.patterns.texts); i++ {
-		_, err = w.waitForTopics(ctx, c, selection.Matching(w.patterns.texts[i], names), &result)
+	if err != nil {
+		return nil, err
 	}
+	for _, pattern := range w.patterns.texts {
+		if _, err = w.waitForTopics(ctx, c, selection.Matching(pattern, names), &result); err != nil {
+			return nil, err
+		}
+	}
+
 	result.Topic = strings.Join(result.topics, ",")
-	if result.Topic == "" {
-		err = cmp.Or(err, missing)
+	if result.Topic == "" && missing != nil {
+		return nil, missing
 	}
-	return []caughtUp{result}, err
+	return []caughtUp{result}, nil
 }
 
 // waitForTopics adds topics to a result. missing is the response to the first topic that the route does not mirror.

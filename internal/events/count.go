@@ -67,7 +67,8 @@ func Count(all []Event) []Counted {
 			open[key] = at
 		}
 		c := &counted[at]
-		c.Event, c.Count = *e, c.Count+1
+		c.Event = *e
+		c.Count++
 		if e.Partition != nil {
 			c.Partitions = insertSorted(c.Partitions, *e.Partition)
 		}

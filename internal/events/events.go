@@ -336,10 +336,10 @@ func (l *Log) Flush(ctx context.Context) error {
 	l.mu.Unlock()
 	for i := range waiting {
 		text, err := json.Marshal(&waiting[i])
-		if err == nil {
-			err = l.store.SaveEvent(ctx, text)
-		}
 		if err != nil {
+			return fmt.Errorf("encode event %d: %w", waiting[i].ID, err)
+		}
+		if err = l.store.SaveEvent(ctx, text); err != nil {
 			return fmt.Errorf("store event %d: %w", waiting[i].ID, err)
 		}
 		l.mu.Lock()
@@ -475,7 +475,8 @@ func (q *quota) take(now time.Time, limit int) bool {
 		return false
 	}
 	if now.Sub(q.since) >= quotaWindow {
-		q.since, q.used = now, 0
+		q.since = now
+		q.used = 0
 	}
 	q.used++
 	return q.used <= limit

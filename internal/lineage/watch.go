@@ -286,7 +286,10 @@ func (w *Watch) retry(ctx context.Context, try func(context.Context) error) {
 // readRecords reads the lineage records on the source and this route's own lineage records on the target. A failed read keeps
 // the previous result.
 func (w *Watch) readRecords(ctx context.Context) error {
-	return cmp.Or(w.readSourceRecords(ctx), w.readOwnRecords(ctx))
+	// Both reads must run: the own lineage records are needed even if the source is unreachable or denies access.
+	sourceErr := w.readSourceRecords(ctx)
+	ownErr := w.readOwnRecords(ctx)
+	return cmp.Or(sourceErr, ownErr)
 }
 
 func (w *Watch) readOwnRecords(ctx context.Context) error {
@@ -423,7 +426,10 @@ func (w *Watch) ownHop(topic string, c *watchedTopic) Hop {
 		h.Producers = c.ids.with(w.ends.Producer)
 	}
 	upstream := mapHops(Fresh(w.upstream[topic]), func(h Hop, _ int) (Hop, bool) {
-		h.Renewed, h.Producers, h.DroppedIDs = 0, nil, nil // only the next route downstream needs these fields
+		// Only the next route downstream needs these fields.
+		h.Renewed = 0
+		h.Producers = nil
+		h.DroppedIDs = nil
 		return h, true
 	}, 0)
 	h.Upstream = withoutCycles(upstream, []Hop{h}, 1)
@@ -468,7 +474,8 @@ func (w *Watch) restoreFromRecord(topic string, c *watchedTopic) {
 		if h.Drop == w.cfg.Drop {
 			c.since = min(c.since, h.Since)
 		}
-		c.ids, c.droppedIDs = c.ids.with(h.Producers...), c.droppedIDs.with(h.DroppedIDs...)
+		c.ids = c.ids.with(h.Producers...)
+		c.droppedIDs = c.droppedIDs.with(h.DroppedIDs...)
 	}
 }
 

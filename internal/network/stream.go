@@ -74,7 +74,7 @@ func (s *Stream) Skip(n int) {
 		s.err = ErrShortFrame
 	}
 	for s.err == nil && n > s.end-s.at {
-		n = n - (s.end - s.at)
+		n -= s.end - s.at
 		s.at = s.end
 		if s.end > StreamBuffer/2 { // smaller parts are collected, to save system calls
 			s.flush()
@@ -98,8 +98,8 @@ func (s *Stream) fill() {
 		return
 	}
 	n, err := s.from.Read(s.buffer[s.end:min(s.end+s.left, StreamBuffer)])
-	s.end = s.end + n
-	s.left = s.left - n
+	s.end += n
+	s.left -= n
 	if err != nil {
 		s.err = fmt.Errorf("read a frame: %w", err)
 	}
@@ -112,5 +112,6 @@ func (s *Stream) flush() {
 	if _, err := s.to.Write(s.buffer[:s.at]); err != nil {
 		s.err = fmt.Errorf("write a frame: %w", err)
 	}
-	s.at, s.end = 0, copy(s.buffer[:], s.buffer[s.at:s.end])
+	s.end = copy(s.buffer[:], s.buffer[s.at:s.end])
+	s.at = 0
 }

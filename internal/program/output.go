@@ -142,14 +142,24 @@ func ReplaceFile(path string, content []byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = next.Write(content)
-	if err = errors.Join(err, next.Sync(), next.Close()); err == nil {
-		err = RenameDurably(next.Name(), path)
+	if err = writeAndClose(next, content); err != nil {
+		_ = os.Remove(next.Name())
+		return err
 	}
-	if err != nil {
+	if err = RenameDurably(next.Name(), path); err != nil {
 		_ = os.Remove(next.Name()) // it no longer exists if only the sync has failed
+		return err
 	}
-	return err
+	return nil
+}
+
+// writeAndClose writes content to disk. It closes the file after an error too.
+func writeAndClose(file *os.File, content []byte) (err error) {
+	defer func() { err = errors.Join(err, file.Close()) }()
+	if _, err = file.Write(content); err != nil {
+		return err
+	}
+	return file.Sync()
 }
 
 // RenameDurably is like os.Rename within one directory, but returns only when the new name is on the disk.
@@ -161,5 +171,5 @@ func RenameDurably(old, path string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return errors.Join(dir.Sync(), dir.Close()) // the directory is closed after an error too
 }

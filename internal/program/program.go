@@ -51,7 +51,8 @@ func (p Program) Run(args []string, stdout, stderr io.Writer, work func() error)
 		fmt.Fprintln(stdout, p.Name, Version(), Revision(), runtime.Version())
 		return OK
 	}
-	if len(args) == 0 || slices.ContainsFunc(args, func(arg string) bool { return arg == "-help" || arg == "--help" || arg == "-h" }) {
+	asksForHelp := func(arg string) bool { return arg == "-help" || arg == "--help" || arg == "-h" }
+	if len(args) == 0 || slices.ContainsFunc(args, asksForHelp) {
 		fmt.Fprint(stdout, p.Usage)
 		return OK
 	}

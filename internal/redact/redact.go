@@ -42,7 +42,8 @@ func URL(text string) string {
 	if found {
 		scheme += "://"
 	} else {
-		scheme, rest = "", text
+		scheme = ""
+		rest = text
 	}
 	at := strings.LastIndexByte(rest, '@')
 	query := strings.IndexByte(rest, '?')

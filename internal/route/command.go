@@ -73,7 +73,8 @@ func (c Command) Write(simple map[string]string) {
 	delete(simple, fieldFrom)
 	simple[fieldCommand] = commandRetry
 	if c.To != nil {
-		simple[fieldCommand], simple[fieldTo] = commandReset, c.To.String()
+		simple[fieldCommand] = commandReset
+		simple[fieldTo] = c.To.String()
 	}
 	if c.From != nil {
 		simple[fieldFrom] = c.From.String()

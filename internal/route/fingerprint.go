@@ -33,7 +33,8 @@ const (
 func (d Digests) Differences(other Digests) []string {
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(d)), maps.Keys(other))
 	keys = slices.DeleteFunc(keys, func(key string) bool {
-		return d[key] == other[key] || d[key] == UnknownDigest || other[key] == UnknownDigest || key == MarkLoaded || key == MarkManual
+		unknown := d[key] == UnknownDigest || other[key] == UnknownDigest
+		return d[key] == other[key] || unknown || key == MarkLoaded || key == MarkManual
 	})
 	slices.Sort(keys)
 	return slices.Compact(keys)

@@ -188,7 +188,8 @@ func readSettings(fields map[string]string) (Settings, error) {
 	}
 	rate(fieldRecords, &s.Limits.RecordsPerSecond)
 	rate(fieldBytes, &s.Limits.BytesPerSecond)
-	return s, errors.Join(append(errs, s.Limits.Validate())...)
+	errs = append(errs, s.Limits.Validate())
+	return s, errors.Join(errs...)
 }
 
 // parseNumber parses a map field name as a partition number. It returns false for any other name.

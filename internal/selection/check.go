@@ -194,9 +194,12 @@ func (c *checker) wildcard(e Entry, list []Entry, includes bool) {
 		return // a dot at the end is meant as a wildcard
 	}
 	for _, topic := range Matching(e.Text, c.Topics) {
+		if topic == name || includes && c.SkipReason(topic) != "" {
+			continue
+		}
 		intended := func(text string) bool { return text != e.Text && len(Matching(text, []string{topic})) > 0 }
-		if topic != name && (!includes || c.SkipReason(topic) == "") &&
-			!slices.ContainsFunc(list, func(other Entry) bool { return slices.ContainsFunc(alternatives(other.Text), intended) }) {
+		matchedByOther := slices.ContainsFunc(list, func(other Entry) bool { return slices.ContainsFunc(alternatives(other.Text), intended) })
+		if !matchedByOther {
 			hint := "a dot matches any character; " + didYouMean(strings.ReplaceAll(name, ".", `\.`))
 			c.add(Problem{Entry: e, Reason: "also matches topic " + topic, Hint: hint}, nil)
 			return

@@ -121,8 +121,12 @@ func MayMatch(include, exclude []string, rename func(topic string) string, prefi
 			start, _ = re.LiteralPrefix()
 		}
 		start, _ = renameStart(start)
-		_, isName := literal(text)
-		return !isName && (strings.HasPrefix(start, prefix) && !excludes(start) || strings.HasPrefix(prefix, start) && !excludes(prefix))
+		if _, isName := literal(text); isName {
+			return false
+		}
+		withinPrefix := strings.HasPrefix(start, prefix) && !excludes(start)
+		coversPrefix := strings.HasPrefix(prefix, start) && !excludes(prefix)
+		return withinPrefix || coversPrefix
 	})
 }
 

@@ -74,7 +74,8 @@ func (p Policy) desiredAlone(sources []Source, target Target) map[string]string 
 
 // commonValue returns the value of a config if all source topics have the same one, and otherwise "".
 func commonValue(sources []Source, key string) string {
-	if len(sources) == 0 || slices.ContainsFunc(sources, func(s Source) bool { return s.Configs[key] != sources[0].Configs[key] }) {
+	differs := func(s Source) bool { return s.Configs[key] != sources[0].Configs[key] }
+	if len(sources) == 0 || slices.ContainsFunc(sources, differs) {
 		return ""
 	}
 	return sources[0].Configs[key]

@@ -92,7 +92,8 @@ func (c *command) serve(ctx context.Context, parsed options.Result, stderr io.Wr
 	f := parsed.File
 	prog := c.program
 	queue := program.NewOutputQueue()
-	defer queue.Serve()(program.LogFlushTimeout)
+	flush := queue.Serve()
+	defer flush(program.LogFlushTimeout)
 	log := f.Log.Logger("causeway", queue.To(stderr))
 	for _, warning := range parsed.Warnings {
 		log.Warn("legacy option ignored or overridden", "warning", warning)
@@ -104,7 +105,8 @@ func (c *command) serve(ctx context.Context, parsed options.Result, stderr io.Wr
 		prog.ID = f.WorkerID("worker")
 		worker.LimitMemory(f)
 	}
-	prog.Log, prog.Hangups = log, program.HostOf(ctx).Hangups()
+	prog.Log = log
+	prog.Hangups = program.HostOf(ctx).Hangups()
 	started := false
 	prog.Started = func(_ context.Context, p *app.Process) {
 		started = true

@@ -140,7 +140,9 @@ func (s *clusterInfo) checkOwnCertificate(r *Report) {
 
 // failure converts a connection error or a request error into a report entry with severity Error.
 func (s *clusterInfo) failure(at result, err error) result {
-	at.Severity, at.Reason, at.Fix = Error, cause(err), "check the broker's log"
+	at.Severity = Error
+	at.Reason = cause(err)
+	at.Fix = "check the broker's log"
 	if login, ok := errors.AsType[*auth.Error](err); ok { // the broker was not involved
 		at.Reason = login.Reason
 		at.Fix = login.Fix

@@ -12,16 +12,24 @@ import (
 // checkGroupCoordinator reports a group that has no coordinator. It sends no FindCoordinator request while
 // __consumer_offsets is known to be missing, because that request would create the topic.
 func (p *checker) checkGroupCoordinator(ctx context.Context, c *clusterInfo, group string) {
-	const topic, key = "__consumer_offsets", "offsets.topic.replication.factor"
+	const (
+		topic = "__consumer_offsets"
+		key   = "offsets.topic.replication.factor"
+	)
 	at := result{Error, "group coordinator", group, "", "repair the " + c.role + " cluster"}
-	if m, err := c.Control.Metadata(ctx, topic); err == nil && errors.Is(m.Topics[topic].Err, kerr.UnknownTopicOrPartition) {
+
+	metadata, err := c.Control.Metadata(ctx, topic)
+	if err == nil && errors.Is(metadata.Topics[topic].Err, kerr.UnknownTopicOrPartition) {
 		if replicas, _ := strconv.Atoi(c.configs[key]); replicas > c.brokers {
 			at.Reason = fmt.Sprintf("the %s cluster cannot create %s, so no leader can be elected: %s is %d, but the number of brokers is %d",
 				c.role, topic, key, replicas, c.brokers)
 			at.Fix = "start more brokers, or lower " + key
 			p.add(at)
 		}
-	} else if _, err := c.Groups.GroupOffsets(ctx, group); errors.Is(err, kerr.CoordinatorNotAvailable) {
+		return
+	}
+
+	if _, err := c.Groups.GroupOffsets(ctx, group); errors.Is(err, kerr.CoordinatorNotAvailable) {
 		at.Reason = err.Error()
 		p.add(at)
 	}

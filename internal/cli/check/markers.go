@@ -62,7 +62,8 @@ func sampleGaps(ctx context.Context, log logscan.Log, t *topicPair, from, ranges
 	from = min(max(from, log.Start), log.End)
 	s.offsets = float64(log.End - from)
 	next := from // the offset after the last copied record
-	for step := (log.End-from)/ranges + 1; from < log.End && err == nil; from += step {
+	step := (log.End-from)/ranges + 1
+	for ; from < log.End && err == nil; from += step {
 		to := min(from+step, log.End)
 		var read, copied, gaps float64
 		reached := to
@@ -71,7 +72,7 @@ func sampleGaps(ctx context.Context, log logscan.Log, t *topicPair, from, ranges
 				if r.Offset > next {
 					gaps++
 				}
-				copied = copied + 1
+				copied++
 				s.longest = max(s.longest, int64(r.Offset-next))
 				next = r.Offset + 1
 			}
@@ -86,8 +87,8 @@ func sampleGaps(ctx context.Context, log logscan.Log, t *topicPair, from, ranges
 			next = to
 		}
 		scale := float64(to-from) / float64(reached-from)
-		s.missing = s.missing + (float64(reached-from)-copied)*scale
-		s.gaps = s.gaps + gaps*scale
+		s.missing += (float64(reached-from) - copied) * scale
+		s.gaps += gaps * scale
 	}
 	return s, err
 }
@@ -102,19 +103,22 @@ func (t *topicPair) copies(r *batch.Record) bool {
 }
 
 func sampleTopic(ctx context.Context, source *clusterInfo, t *topicPair, logs logRanges) (found topicGaps) {
-	longest := slices.MaxFunc(slices.Collect(maps.Keys(t.source.leaders)), func(a, b route.Partition) int {
+	partitions := slices.Collect(maps.Keys(t.source.leaders))
+	longest := slices.MaxFunc(partitions, func(a, b route.Partition) int {
 		return cmp.Or(cmp.Compare(logs.after(logs.starts, a), logs.after(logs.starts, b)), cmp.Compare(logs.ends[a].Offset, logs.ends[b].Offset))
 	})
+
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	log, err := logscan.Open(ctx, source.Control, longest, true)
-	if err == nil {
-		found.newest, err = sampleGaps(ctx, log, t, log.End-sampledRecords, 1)
+	if err != nil {
+		return topicGaps{err: err}
 	}
-	if err == nil {
-		found.backlog, err = sampleGaps(ctx, log, t, logs.starts[longest].Offset, sampledRanges)
+	found.newest, found.err = sampleGaps(ctx, log, t, log.End-sampledRecords, 1)
+	if found.err != nil {
+		return found
 	}
-	found.err = err
+	found.backlog, found.err = sampleGaps(ctx, log, t, logs.starts[longest].Offset, sampledRanges)
 	return found
 }
 
@@ -155,7 +159,7 @@ func (p *checker) checkMarkers(ctx context.Context, source, target *clusterInfo,
 				missing = 0
 			}
 			p.checkGapLimits(t, found, logs, gapTime)
-			markers = markers + missing
+			markers += missing
 			gaps = max(gaps, found.backlog.gaps)
 			filled = append(filled, t.Source)
 		}
@@ -177,17 +181,23 @@ func (p *checker) checkMarkers(ctx context.Context, source, target *clusterInfo,
 func (p *checker) checkFillers(target *clusterInfo, t *topicPair, backlog gapSample, missing float64) bool {
 	const metadataOfKafka31 = 12
 	const slow = ", so the first copy of the compacted topic uses markers, which are slower than fillers"
+	nearlyDense := backlog.missing < padding.MinMissingOffsets && backlog.gaps < padding.MinGaps
+	if !topicconfig.Compacts(t.source.configs) || nearlyDense {
+		return false
+	}
+
 	switch {
-	case !topicconfig.Compacts(t.source.configs) || backlog.missing < padding.MinMissingOffsets && backlog.gaps < padding.MinGaps:
 	case target.versions[kmsg.Metadata] < metadataOfKafka31:
 		p.add(result{Warning, preserveKey, "true", "the target is older than Kafka 3.1" + slow, "upgrade the target"}, t.Source)
 	case t.target.err == nil && t.target.operations.Denies(kmsg.ACLOperationAlterConfigs):
 		p.add(result{Warning, targetACLKey, "no AlterConfigs", p.denial("target", onTopic("AlterConfigs")) + slow, "grant AlterConfigs on the topic"}, t.Target)
 	default:
-		p.add(result{OK, preserveKey, "true", fmt.Sprintf(
-			"estimated from samples, the first copy needs %s fillers, which take about %s and up to %s on each replica until the log cleaner has run; "+
-				"the target topic must be empty and allow AlterConfigs",
-			human.Count(int64(missing)), time.Duration(missing/padding.CompactedOffsetsPerSecond+1)*time.Second, human.Bytes(missing*fillerBytes)), ""}, t.Source)
+		duration := time.Duration(missing/padding.CompactedOffsetsPerSecond+1) * time.Second
+		estimate := fmt.Sprintf("estimated from samples, the first copy needs %s fillers, which take about %s "+
+			"and up to %s on each replica until the log cleaner has run; "+
+			"the target topic must be empty and allow AlterConfigs",
+			human.Count(int64(missing)), duration, human.Bytes(missing*fillerBytes))
+		p.add(result{OK, preserveKey, "true", estimate, ""}, t.Source)
 		return true
 	}
 	return false

@@ -40,7 +40,8 @@ func (p *checker) checkState(ctx context.Context, source, target *clusterInfo) e
 		defer c.Close()
 		c.connect(ctx, &p.Report)
 	}
-	if p.checkStateTopic(ctx, c); c.reachable { // not for a failback, because FindCoordinator can create __consumer_offsets
+	p.checkStateTopic(ctx, c)
+	if c.reachable { // not for a failback, because FindCoordinator can create __consumer_offsets
 		p.checkGroupCoordinator(ctx, c, p.file.Coordination.StateName())
 	}
 	if p.file.Coordination.Kafka.Cluster == "" && source.reachable {
@@ -95,11 +96,13 @@ func (p *checker) checkStateTopic(ctx context.Context, c *clusterInfo) {
 		denied(cluster.TopicACL("Describe", name))
 		return
 	}
-	for operation, op := range map[string]kmsg.ACLOperation{"Read": kmsg.ACLOperationRead, "Write": kmsg.ACLOperationWrite} {
-		if topic.operations.Denies(op) {
-			denied(cluster.TopicACL(operation, name))
-		}
+	if topic.operations.Denies(kmsg.ACLOperationRead) {
+		denied(cluster.TopicACL("Read", name))
 	}
+	if topic.operations.Denies(kmsg.ACLOperationWrite) {
+		denied(cluster.TopicACL("Write", name))
+	}
+
 	err = topic.err
 	if err == nil {
 		err = statelog.CheckTopic(ctx, c.Admin, name, int(topic.partitions))

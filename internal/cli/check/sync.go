@@ -50,7 +50,8 @@ func (p *checker) checkACLSync(ctx context.Context, source, target *clusterInfo,
 		return
 	}
 	for _, t := range pairs {
-		if !slices.ContainsFunc(existing, func(b admin.Binding) bool { return b.Resource == kmsg.ACLResourceTypeTopic && b.Matches(t.Target) }) {
+		hasACL := slices.ContainsFunc(existing, func(b admin.Binding) bool { return b.Resource == kmsg.ACLResourceTypeTopic && b.Matches(t.Target) })
+		if !hasACL {
 			p.add(result{
 				Warning, aclSyncKey, "true", "the target topic has no ACL; if the brokers set allow.everyone.if.no.acl.found, " +
 					"the first copied ACL locks out the mirror and all other clients",
@@ -102,8 +103,12 @@ func (s *clusterInfo) clusterOperations(ctx context.Context) wire.Operations {
 // checkInventoryACLs warns about the missing ACLs that only the failover readiness needs.
 func (p *checker) checkInventoryACLs(ctx context.Context, source, target *clusterInfo) {
 	denied := func(c *clusterInfo, acl cluster.ACL) {
+		key := sourceACLKey
+		if c == target {
+			key = targetACLKey
+		}
 		p.add(result{
-			Warning, map[*clusterInfo]string{source: sourceACLKey, target: targetACLKey}[c], "no " + acl.String(),
+			Warning, key, "no " + acl.String(),
 			p.denial(c.role, acl) + ": records are mirrored, but the route may never be ready for a failover",
 			"grant this ACL, or add inventory_incomplete to route.readiness.ignore",
 		})
@@ -116,7 +121,8 @@ func (p *checker) checkInventoryACLs(ctx context.Context, source, target *cluste
 		if operations.Denies(kmsg.ACLOperationDescribeConfigs) {
 			denied(c, cluster.ACLOnCluster("DescribeConfigs"))
 		}
-		if c == target && !p.file.AtLeastOnce() && operations.Denies(kmsg.ACLOperationClusterAction) && operations.Denies(kmsg.ACLOperationAlter) {
+		cannotFence := operations.Denies(kmsg.ACLOperationClusterAction) && operations.Denies(kmsg.ACLOperationAlter)
+		if c == target && !p.file.AtLeastOnce() && cannotFence {
 			p.add(result{
 				Warning, targetACLKey, "no ClusterAction",
 				p.denial(c.role, cluster.ACLOnCluster("ClusterAction")) + ": records are mirrored, but a cutover cannot fence a frozen worker",

@@ -131,7 +131,10 @@ func (p *checker) checkSelfCopy(ctx context.Context, source, target *clusterInfo
 // have written those records in an earlier run that used a different state directory.
 func (p *checker) checkNonEmptyTargets(ctx context.Context, target *clusterInfo, pairs []*topicPair) {
 	s := p.file
-	if _, err := os.Stat(s.Offsets.Dir); !p.file.Coordination.OnDisk() || s.Start == "latest" || s.Start == "target" || !errors.Is(err, os.ErrNotExist) {
+	if !s.Coordination.OnDisk() || s.Start == "latest" || s.Start == "target" {
+		return
+	}
+	if _, err := os.Stat(s.Offsets.Dir); !errors.Is(err, os.ErrNotExist) {
 		return
 	}
 	_, topics := sides(pairs)
@@ -474,10 +477,9 @@ func (p *checker) checkLimits(target *clusterInfo, t *topicPair) {
 	}
 	from := &t.source
 	to := &t.target
-	s := from.configs["compression.type"]
-	d := to.configs["compression.type"]
-	if d != "" && d != "producer" && d != s {
-		p.add(result{Warning, "target compression.type", d, "the target brokers recompress every batch, which costs CPU", "set compression.type=producer on the target topic"}, t.Target)
+	codec := to.configs["compression.type"]
+	if codec != "" && codec != "producer" && codec != from.configs["compression.type"] {
+		p.add(result{Warning, "target compression.type", codec, "the target brokers recompress every batch, which costs CPU", "set compression.type=producer on the target topic"}, t.Target)
 	}
 	if from.configs["compression.type"] == "zstd" && target.versions[kmsg.Produce] < zstdVersion {
 		p.add(result{Warning, "source compression.type", "zstd", "target brokers before Kafka 2.1 do not support zstd, so every batch is rewritten", "upgrade the target brokers"}, t.Source)

@@ -78,11 +78,12 @@ func Run(ctx context.Context, c Config, f *config.File, out Console) (err error)
 	dir := c.Dir
 	if dir == "" {
 		dir, err = os.MkdirTemp("", "causeway-demo-")
+		if err != nil {
+			return fmt.Errorf("failed to create the demo's directory: %w", err)
+		}
 		defer func() { _ = os.RemoveAll(dir) }()
 	}
-	if err != nil {
-		return fmt.Errorf("failed to create the demo's directory: %w", err)
-	}
+
 	started, err := startEmbedded(context.WithoutCancel(ctx), c.Dir, c.Duration == 0 || c.Switch)
 	defer started.close()
 	if err != nil {
@@ -100,7 +101,8 @@ func Run(ctx context.Context, c Config, f *config.File, out Console) (err error)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if c.Duration == 0 {
-		defer inBackground(mirroring, started.applyRetention)()
+		stopRetention := inBackground(mirroring, started.applyRetention)
+		defer stopRetention()
 	}
 	play := func(running context.Context, p *app.Process) {
 		defer stop()

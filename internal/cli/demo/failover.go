@@ -39,7 +39,9 @@ func (c *Config) prepareCutover(f *config.File) {
 	if c.Failover {
 		c.Duration = cmp.Or(c.Duration, sourceLifetime)
 	} else {
-		f.Route.Source.Name, f.Route.Target.Name, f.Route.PreserveOffsets = east, west, true
+		f.Route.Source.Name = east
+		f.Route.Target.Name = west
+		f.Route.PreserveOffsets = true
 	}
 	f.Route.Topics.Include = []string{failoverTopic}
 	f.Route.Sync.Groups.Include = []string{failoverGroup}
@@ -125,15 +127,23 @@ func (d *failoverDemo) cutOver(ctx context.Context, request cutover.Request) (cu
 	ctx, cancel := context.WithTimeout(ctx, failoverTimeout)
 	defer cancel()
 	plan, err := d.api.StartCutover(ctx, request)
-	for id := plan.ID; err == nil && !plan.State.Finished(); {
-		backoff.Sleep(ctx, failoverPoll)
-		if plan, err = d.api.Cutover(ctx, id); client.Retriable(err) {
-			plan.State, err = cutover.Running, ctx.Err() // a direction is unavailable while it starts or is removed
-		}
-	}
 	if err != nil {
 		return plan, err
 	}
+
+	id := plan.ID
+	for !plan.State.Finished() {
+		backoff.Sleep(ctx, failoverPoll)
+		plan, err = d.api.Cutover(ctx, id)
+		if client.Retriable(err) { // a direction is unavailable while it starts or is removed
+			plan.State = cutover.Running
+			err = ctx.Err()
+		}
+		if err != nil {
+			return plan, err
+		}
+	}
+
 	if plan.State != cutover.Done {
 		return plan, errors.New(plan.Reason)
 	}
@@ -228,8 +238,13 @@ func consume(ctx context.Context, bootstrap []string, seen map[string]int, optio
 
 // readValues passes the values of the topic to handle, until it has read lastValue in every partition.
 func readValues(ctx context.Context, bootstrap []string, handle func(value string), options ...kgo.Opt) error {
-	consumer, err := kgo.NewClient(append(options, kgo.WithContext(ctx), kgo.SeedBrokers(bootstrap...), kgo.ConsumeTopics(failoverTopic),
-		kgo.FetchMaxWait(failoverPoll))...)
+	options = append(options,
+		kgo.WithContext(ctx),
+		kgo.SeedBrokers(bootstrap...),
+		kgo.ConsumeTopics(failoverTopic),
+		kgo.FetchMaxWait(failoverPoll),
+	)
+	consumer, err := kgo.NewClient(options...)
 	if err != nil {
 		return fmt.Errorf("failed to create the consumer: %w", err)
 	}
@@ -244,7 +259,9 @@ func readValues(ctx context.Context, bootstrap []string, handle func(value strin
 			}
 		}
 		// After a failover through a gateway, the client reports that it has rejoined or gone back, and continues.
-		if err = fetches.Err(); err != nil && !errors.As(err, new(*kgo.ErrGroupSession)) && !errors.As(err, new(*kgo.ErrDataLoss)) {
+		err = fetches.Err()
+		continues := errors.As(err, new(*kgo.ErrGroupSession)) || errors.As(err, new(*kgo.ErrDataLoss))
+		if err != nil && !continues {
 			return fmt.Errorf("failed to read topic %s: %w", failoverTopic, err)
 		}
 	}

@@ -41,11 +41,13 @@ type smallBlockLZ4 struct{}
 // Compress implements kgo.Compressor.
 func (smallBlockLZ4) Compress(dst *bytes.Buffer, src []byte, _ ...kgo.CompressFlag) ([]byte, kgo.CompressionCodecType) {
 	w := lz4.NewWriter(dst)
-	err := w.Apply(lz4.BlockSizeOption(lz4.Block64Kb))
-	if err == nil {
-		_, err = w.Write(src)
+	if err := w.Apply(lz4.BlockSizeOption(lz4.Block64Kb)); err != nil {
+		return nil, kgo.CodecError
 	}
-	if err != nil || w.Close() != nil {
+	if _, err := w.Write(src); err != nil {
+		return nil, kgo.CodecError
+	}
+	if err := w.Close(); err != nil {
 		return nil, kgo.CodecError
 	}
 	return dst.Bytes(), kgo.CodecLz4

@@ -80,16 +80,24 @@ func (d *switchDemo) runSwitches(ctx context.Context, apiURL string) error {
 			return err
 		}
 		d.out.Printf("%d. causeway promote --reverse --yes", step+2)
-		if _, err := d.cutOver(ctx, cutover.Request{Options: cutover.Options{Kind: cutover.Promote, Reverse: true}}); err != nil {
+		request := cutover.Request{Options: cutover.Options{Kind: cutover.Promote, Reverse: true}}
+		if _, err := d.cutOver(ctx, request); err != nil {
 			return fmt.Errorf("the switch failed: %w", err)
 		}
 		next := d.gateway.Generation + 1
-		if err := errors.Join(await(ctx, "the gateway", func() bool { return d.forwards(ctx, next) }), d.report(ctx)); err != nil {
+		if err := await(ctx, "the gateway", func() bool { return d.forwards(ctx, next) }); err != nil {
+			return err
+		}
+		if err := d.report(ctx); err != nil {
 			return err
 		}
 	}
 	d.out.Printf("4. The clients keep running. Move them again at %s/ui/#/gateways", strings.TrimSuffix(apiURL, "/"))
-	for start := time.Now(); (d.Duration == 0 || time.Since(start) < d.Duration) && backoff.Sleep(ctx, failoverPoll); {
+	start := time.Now()
+	for d.Duration == 0 || time.Since(start) < d.Duration {
+		if !backoff.Sleep(ctx, failoverPoll) {
+			break
+		}
 		if d.forwards(ctx, d.gateway.Generation+1) {
 			if err := d.report(ctx); err != nil && ctx.Err() == nil { // the user may have chosen a failover, which can lose records
 				d.out.Printf("   %v", err)
@@ -185,7 +193,7 @@ func (t *tally) read(value string) {
 		if index < *next {
 			c.repeated++
 		} else {
-			c.missed = c.missed + index - *next
+			c.missed += index - *next
 			*next = index + 1
 		}
 	})

@@ -88,7 +88,10 @@ func (s *side) listEnds(ctx context.Context, stable bool, topics []string) (map[
 	listed, err := list(ctx, topics...)
 	ends := map[route.Partition]int64{}
 	listed.Each(func(o kadm.ListedOffset) { ends[route.Partition{Topic: o.Topic, Partition: o.Partition}] = o.Offset })
-	return ends, cmp.Or(err, listed.Error())
+	if err != nil {
+		return ends, err
+	}
+	return ends, listed.Error()
 }
 
 // logOffsets holds the log start offset and the end offset of a partition.

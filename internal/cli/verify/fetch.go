@@ -208,10 +208,10 @@ func (r *partitionReader) fetch(ctx context.Context) (*kmsg.FetchResponseTopicPa
 	part.PartitionMaxBytes = fetchBytes
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: r.at.Topic, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
 	resp, err := req.RequestWith(ctx, r.leader)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
 	if err != nil {
+		return nil, err
+	}
+	if err = kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return nil, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 { // a broker that enforces a quota sends an empty response (KIP-219)
@@ -229,7 +229,8 @@ func (r *partitionReader) decode(p *kmsg.FetchResponseTopicPartition) error {
 		Partition:      r.at.Partition,
 		IsolationLevel: kgo.ReadUncommitted(),
 	}
-	if r.end = p.HighWatermark; r.side.committed && p.LastStableOffset >= 0 { // Kafka 0.10 has no last stable offset
+	r.end = p.HighWatermark
+	if r.side.committed && p.LastStableOffset >= 0 { // Kafka 0.10 has no last stable offset
 		r.end = p.LastStableOffset
 		opts.IsolationLevel = kgo.ReadCommitted()
 	}

@@ -54,7 +54,9 @@ func expectedCleanup(source, overrides map[string]string, now time.Time) cleanup
 func (v *verification) findPurged(ctx context.Context, target *side, pairs []pair) error {
 	starts := map[route.Partition]route.Offset{}
 	for i := range pairs {
-		if latest := v.promotionOf(pairs[i].source.Topic); pairs[i].targetDeleted && (latest.Reversed || latest.Offsets != nil) {
+		latest := v.promotionOf(pairs[i].source.Topic)
+		promoted := latest.Reversed || latest.Offsets != nil
+		if pairs[i].targetDeleted && promoted {
 			starts[pairs[i].target] = route.Offset(pairs[i].targetFrom)
 		}
 	}
@@ -95,7 +97,8 @@ func (v *verification) checkRetention(ctx context.Context, source, target *side,
 		if class := errclass.Of(err); class == errclass.Authorization || class == errclass.Invalid {
 			found.Warnings = append(found.Warnings, fmt.Sprintf("the retention of target topic %s was not compared: %v", name, err))
 			continue
-		} else if err != nil {
+		}
+		if err != nil {
 			return nil, err
 		}
 		standby := topicconfig.Target{Partitions: target.partitions[name], Configs: targetConfigs[name]}

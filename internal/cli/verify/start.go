@@ -1,13 +1,13 @@
 package verify
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
@@ -66,11 +66,22 @@ func (v *verification) listStarts(ctx context.Context, source, target *side, pai
 		targetTopics = append(targetTopics, pairs[i].target.Topic)
 	}
 	at := max(0, v.Since.UnixMilli()) // negative timestamps have special meanings in ListOffsets
-	sources, sourceErr := source.admin.ListOffsetsAfterMilli(ctx, at, slices.Compact(sourceTopics)...)
-	targets, targetErr := target.admin.ListOffsetsAfterMilli(ctx, at, slices.Compact(targetTopics)...)
-	if err := cmp.Or(sourceErr, sources.Error(), targetErr, targets.Error()); err != nil {
+	listAt := func(cluster *side, topics []string) (kadm.ListedOffsets, error) {
+		listed, err := cluster.admin.ListOffsetsAfterMilli(ctx, at, slices.Compact(topics)...)
+		if err != nil {
+			return nil, err
+		}
+		return listed, listed.Error()
+	}
+	sources, err := listAt(source, sourceTopics)
+	if err != nil {
 		return fmt.Errorf("failed to list the offsets for the time of --from: %w", err)
 	}
+	targets, err := listAt(target, targetTopics)
+	if err != nil {
+		return fmt.Errorf("failed to list the offsets for the time of --from: %w", err)
+	}
+
 	for i := range pairs {
 		p := &pairs[i]
 		p.sourceStart = min(sources[p.source.Topic][p.source.Partition].Offset, p.sourceEnd)
@@ -118,7 +129,10 @@ func (p *pair) findMirrorStart(ctx context.Context, source, target *side) error 
 		expected, sourceErr := p.firstSource(ctx, source, func(*kgo.Record) bool { return true })
 		p.sourceStart = p.sourceEnd
 		p.startUnknown = expected < p.sourceEnd
-		return cmp.Or(r.unlessEnd(err, p.targetEnd), sourceErr)
+		if err = r.unlessEnd(err, p.targetEnd); err != nil {
+			return err
+		}
+		return sourceErr
 	}
 	start, err := p.firstSource(ctx, source, func(want *kgo.Record) bool { return difference(want, first) == "" })
 	if err == nil && start == p.sourceEnd && p.retention.compacted {

@@ -67,7 +67,8 @@ func compareTables(ctx context.Context, source, target *side, p pair) (outcome, 
 		rows:  map[keyHash]*row{},
 		out:   outcome{tables: 1},
 	}
-	t.from.compacted, t.to.compacted = true, true
+	t.from.compacted = true
+	t.to.compacted = true
 	err := t.run(ctx)
 	return t.out, err
 }
@@ -148,6 +149,8 @@ func (t *tableComparison) keepDifferences() {
 		delete(t.rows, key)
 	}
 	for key, r := range t.rows {
+		beforeTargetStart := t.targetDeleted && firstSource != noEnd && r.source.offset < firstSource
+		retentionApplies := t.retention.expires(r.source.timestamp) || t.retention.satisfiedBy(t.to.bytes)
 		switch {
 		case r.source.present && r.source.offset < t.sourceStart: // the key was last written before the start of the comparison
 		case !r.source.present && !t.since.IsZero() && r.target.timestamp < t.since.UnixMilli():
@@ -155,8 +158,7 @@ func (t *tableComparison) keepDifferences() {
 			t.out.unchecked++
 		case !r.source.present && t.olderAllowed && r.target.offset < firstTarget:
 			t.out.older++
-		case !r.target.present && t.targetDeleted && firstSource != noEnd && r.source.offset < firstSource &&
-			(t.retention.expires(r.source.timestamp) || t.retention.satisfiedBy(t.to.bytes)):
+		case !r.target.present && beforeTargetStart && retentionApplies:
 			t.out.expired++
 		default:
 			continue

@@ -226,11 +226,13 @@ func (v *verification) run(ctx context.Context) (Result, error) {
 	if found.Difference == "" && found.shifted != "" {
 		found.Difference = found.shifted + "; apart from the offsets, the topics are equal: " + found.compared()
 	}
-	if (v.Checkpoints != nil || len(found.BeforeStart) > 0) && found.Records == 0 && found.Difference == "" && len(found.AtRisk) == 0 {
+	startsLate := v.Checkpoints != nil || len(found.BeforeStart) > 0
+	noProblem := found.Difference == "" && len(found.AtRisk) == 0
+	if startsLate && found.Records == 0 && noProblem {
 		return found, fmt.Errorf("there are no records after the position of --from in %s, and earlier records are ignored; "+
 			"use --from earliest to compare all records", human.Plural(found.Partitions, "partition"))
 	}
-	found.Equal = found.Difference == "" && len(found.NotCompared) == 0 && len(found.AtRisk) == 0
+	found.Equal = noProblem && len(found.NotCompared) == 0
 	found.IdenticalOffsets = found.Equal && v.Route.PreserveOffsets
 	return found, nil
 }
@@ -300,7 +302,8 @@ func (v *verification) plan(ctx context.Context, source, target *side) ([]pair, 
 		names := map[*side][]string{}
 		for _, name := range slices.Sorted(maps.Keys(topics)) {
 			if v.promotionOf(name).Reversed == (active == target) {
-				names[source], names[target] = append(names[source], name), append(names[target], topics[name].Target)
+				names[source] = append(names[source], name)
+				names[target] = append(names[target], topics[name].Target)
 			}
 		}
 		held, err := v.heldBack(ctx, active, names[active])

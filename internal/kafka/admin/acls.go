@@ -151,10 +151,13 @@ func (c *Client) changeBindings(ctx context.Context, operation string, bindings 
 				return nil, err
 			}
 			errs, err := send(broker, chunk)
-			if err == nil && len(errs) != len(chunk) {
-				err = sarama.ErrIncompleteResponse
+			if err != nil {
+				return nil, err
 			}
-			return errs, err
+			if len(errs) != len(chunk) {
+				return nil, sarama.ErrIncompleteResponse
+			}
+			return errs, nil
 		})
 		for i, b := range chunk {
 			if err != nil {

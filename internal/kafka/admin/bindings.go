@@ -57,8 +57,10 @@ func (b Binding) Matches(name string) bool {
 
 // Includes reports whether the ACL allows or denies at least as much as another one. It does not compare the resources.
 func (b Binding) Includes(other Binding) bool {
-	return b.Deny == other.Deny && (b.Principal == other.Principal || b.Principal == AnyPrincipal) &&
-		(b.Host == other.Host || b.Host == AnyHost) && (b.Operation == other.Operation || b.Operation == kmsg.ACLOperationAll)
+	includesPrincipal := b.Principal == other.Principal || b.Principal == AnyPrincipal
+	includesHost := b.Host == other.Host || b.Host == AnyHost
+	includesOperation := b.Operation == other.Operation || b.Operation == kmsg.ACLOperationAll
+	return b.Deny == other.Deny && includesPrincipal && includesHost && includesOperation
 }
 
 // BindingIndex finds the ACLs of a resource without a scan of all literal ACLs.

@@ -81,7 +81,7 @@ func do[T any](ctx context.Context, c *Client, operation string, call func(*sess
 		return got.value, fmt.Errorf("%s on %s: %w", operation, c.cfg.Label(), ctx.Err())
 	}
 	done := make(chan result[T], 1)
-	if !c.startCall(func() {
+	started := c.startCall(func() {
 		defer func() { <-c.semaphore }()
 		var r result[T]
 		r.err = c.attempt(ctx, func(s *session) (err error) {
@@ -89,7 +89,8 @@ func do[T any](ctx context.Context, c *Client, operation string, call func(*sess
 			return err
 		})
 		done <- r
-	}) {
+	})
+	if !started {
 		<-c.semaphore
 		return got.value, fmt.Errorf("%s on %s: %w", operation, c.cfg.Label(), ErrClosed)
 	}
@@ -122,7 +123,8 @@ func (c *Client) attempt(ctx context.Context, call func(*session) error) error {
 	if err != nil {
 		return err
 	}
-	if err = c.runInSession(ctx, s, call); err == nil || fresh || ctx.Err() != nil || !stale(err) {
+	err = c.runInSession(ctx, s, call)
+	if err == nil || fresh || ctx.Err() != nil || !stale(err) {
 		return err
 	}
 	c.log.Debug("admin connection failed; reconnecting", "cluster", c.cfg.Name, "error", withKafkaNames(err))

@@ -28,10 +28,11 @@ func (s *session) connect(cfg cluster.Config, topic string) error {
 	if err != nil {
 		return explainConnect(cfg.Bootstrap, err)
 	}
-	if s.admin, err = sarama.NewClusterAdminFromClient(client); err != nil {
-		s.admin = nil
+	clusterAdmin, err := sarama.NewClusterAdminFromClient(client)
+	if err != nil {
 		return errors.Join(fmt.Errorf("find controller: %w", err), client.Close())
 	}
+	s.admin = clusterAdmin
 	s.client = client
 	return nil
 }
@@ -48,7 +49,9 @@ func newSaramaClient(bootstrap []string, settings *sarama.Config, topic string) 
 		settings.Metadata.Full = normal.Full
 		settings.Metadata.Retry.Max = normal.Retry.Max
 	}()
-	settings.Metadata.Full, settings.Metadata.Retry.Max = false, 0 // a missing topic is no reason to wait and retry
+	settings.Metadata.Full = false
+	settings.Metadata.Retry.Max = 0 // a missing topic is no reason to wait and retry
+
 	client, err := sarama.NewClient(bootstrap, settings)
 	if err != nil {
 		return nil, err

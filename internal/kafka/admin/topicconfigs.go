@@ -165,7 +165,8 @@ func (s *session) alterTopicConfigs(topics []string, changes map[string]map[stri
 	response, err := broker.IncrementalAlterConfigs(request)
 	if errors.Is(err, sarama.ErrUnsupportedVersion) {
 		for _, topic := range topics {
-			if failed[topic] = s.replaceTopicConfigs(topic, changes[topic], validateOnly); stale(failed[topic]) {
+			failed[topic] = s.replaceTopicConfigs(topic, changes[topic], validateOnly)
+			if stale(failed[topic]) {
 				return nil, failed[topic]
 			}
 		}

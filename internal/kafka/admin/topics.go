@@ -154,7 +154,8 @@ func (s *session) createTopics(details map[string]*sarama.TopicDetail, validateO
 // hasPartitions polls until the topic has at least the given number of partitions. It returns false if the time limit
 // expires first.
 func (s *session) hasPartitions(ctx context.Context, topic string, count int32, within time.Duration) bool {
-	for deadline := time.Now().Add(within); ; {
+	deadline := time.Now().Add(within)
+	for {
 		described, err := s.admin.DescribeTopics([]string{topic})
 		if err == nil && len(described) == 1 && len(described[0].Partitions) >= int(count) {
 			return true

@@ -44,14 +44,18 @@ func (e Endpoint) Source() TokenSource {
 // fetch sends one token request. fix is the advice for a request that the endpoint denies.
 func (e Endpoint) fetch(ctx context.Context, fix string) (string, time.Time, error) {
 	operation := "cannot get a token from " + DisplayURL(e.URL)
+	unreadable := func(err error) error {
+		return &Error{NoCredentials, operation + ": " + describe(err), "check the files that the sasl settings name"}
+	}
 	request, credential, err := e.request(ctx)
-	var roots *x509.CertPool
-	if err == nil {
-		roots, err = e.Roots()
-	}
 	if err != nil {
-		return "", time.Time{}, &Error{NoCredentials, operation + ": " + describe(err), "check the files that the sasl settings name"}
+		return "", time.Time{}, unreadable(err)
 	}
+	roots, err := e.Roots()
+	if err != nil {
+		return "", time.Time{}, unreadable(err)
+	}
+
 	issuer := newIssuerClient(roots)
 	issuer.secret = credential
 	requested := time.Now()
@@ -168,7 +172,9 @@ func (a Assertion) Sign(now time.Time) (string, error) {
 	}
 	claims := jwt.MapClaims{}
 	maps.Copy(claims, a.Claims)
-	claims["iat"], claims["nbf"], claims["exp"] = now.Unix(), now.Add(-a.Backdate).Unix(), now.Add(a.Lifetime).Unix()
+	claims["iat"] = now.Unix()
+	claims["nbf"] = now.Add(-a.Backdate).Unix()
+	claims["exp"] = now.Add(a.Lifetime).Unix()
 	claims["jti"] = rand.Text()
 	token := jwt.NewWithClaims(method, claims)
 	maps.Copy(token.Header, a.Header)

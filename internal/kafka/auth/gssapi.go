@@ -117,8 +117,9 @@ func (s gssapiSession) Challenge(challenge []byte) (done bool, response []byte, 
 	}
 	const noSecurityLayer = 1
 	choice, err := gssapi.NewInitiatorWrapToken([]byte{noSecurityLayer, 0, 0, 0}, s.key)
-	if err == nil {
-		response, err = choice.Marshal()
+	if err != nil {
+		return true, nil, err
 	}
+	response, err = choice.Marshal()
 	return true, response, err
 }

@@ -65,16 +65,20 @@ func (k Kerberos) Validate() error {
 
 func (k Kerberos) readConfig() (*config.Config, error) {
 	path := cmp.Or(k.ConfigFile, os.Getenv("KRB5_CONFIG"), "/etc/krb5.conf")
-	text, err := os.ReadFile(path) //nolint:gosec // the operator names the file
-	var cfg *config.Config
-	if err == nil {
-		cfg, err = config.NewFromString(canonicalizeOption.ReplaceAllString(string(text), ""))
-	}
-	if _, harmless := errors.AsType[config.UnsupportedDirective](err); err != nil && !harmless {
-		return nil, &Error{
+	unreadable := func(err error) error {
+		return &Error{
 			NoCredentials, fmt.Sprintf("cannot read the Kerberos configuration %s: %s", path, describe(err)),
 			"set sasl.krb5_config_file or KRB5_CONFIG to a krb5.conf that names the realm's KDCs",
 		}
+	}
+
+	text, err := os.ReadFile(path) //nolint:gosec // the operator names the file
+	if err != nil {
+		return nil, unreadable(err)
+	}
+	cfg, err := config.NewFromString(canonicalizeOption.ReplaceAllString(string(text), ""))
+	if _, harmless := errors.AsType[config.UnsupportedDirective](err); err != nil && !harmless {
+		return nil, unreadable(err)
 	}
 	return cfg, nil
 }

@@ -46,8 +46,15 @@ func (c *compressor) compress(codec Codec, src []byte) ([]byte, error) {
 			// The frame needs no checksum, because the batch has a CRC. Force entropy coding. By default, the library
 			// does not compress data without repeated strings, such as base64. The batch would then be a third larger
 			// than the original.
-			if c.zstd, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithZeroFrames(true), zstd.WithEncoderCRC(false), zstd.WithAllLitEntropyCompression(true),
-				zstd.WithWindowSize(zstdWindow), zstd.WithLowerEncoderMem(true)); err != nil {
+			c.zstd, err = zstd.NewWriter(nil,
+				zstd.WithEncoderConcurrency(1),
+				zstd.WithZeroFrames(true),
+				zstd.WithEncoderCRC(false),
+				zstd.WithAllLitEntropyCompression(true),
+				zstd.WithWindowSize(zstdWindow),
+				zstd.WithLowerEncoderMem(true),
+			)
+			if err != nil {
 				return nil, err
 			}
 		}

@@ -60,10 +60,10 @@ func (r *Reader) each(b Batch, visit func(*Record) error) error {
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
-		if err == nil {
-			err = visit(record)
-		}
 		if err != nil {
+			return err
+		}
+		if err = visit(record); err != nil {
 			return err
 		}
 	}
@@ -101,7 +101,8 @@ func (r *Reader) Reset(b Batch) error {
 	if b.legacy() {
 		return r.resetLegacy()
 	}
-	r.left, r.last = b.Records(), b.BaseOffset()-1
+	r.left = b.Records()
+	r.last = b.BaseOffset() - 1
 	if r.left == 0 {
 		return nil // ignore the payload, which may be an empty compressed stream
 	}
@@ -167,7 +168,8 @@ func (r *Reader) nextRecord() (*Record, error) {
 	if offset <= r.last {
 		return nil, r.fail("offset delta", offsetDelta, "the record's offset is not greater than the previous record's offset")
 	}
-	r.record.Offset, r.record.Timestamp = offset, r.batch.BaseTimestamp()+timestampDelta
+	r.record.Offset = offset
+	r.record.Timestamp = r.batch.BaseTimestamp() + timestampDelta
 	r.body = bytes[i:]
 	if err := r.decodeBody(); err != nil {
 		return nil, err
@@ -175,7 +177,7 @@ func (r *Reader) nextRecord() (*Record, error) {
 	r.headers = r.record.Headers // keep the buffer for reuse, because a handler may replace record.Headers
 	r.rest = r.rest[end:]
 	r.last = offset
-	r.left = r.left - 1
+	r.left--
 	return &r.record, nil
 }
 

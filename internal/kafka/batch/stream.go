@@ -73,7 +73,8 @@ func (r *Reader) fill(n int) error {
 			return r.failCodec(err)
 		}
 		added := len(out) - len(r.scratch)
-		r.scratch, r.rest = out, out[len(r.scratch)-len(r.rest):]
+		r.rest = out[len(r.scratch)-len(r.rest):]
+		r.scratch = out
 		r.decoded += added
 		if r.decoded > r.limits.decoded {
 			return r.tooLarge("the decompressed batch", r.decoded, r.limits.decoded)

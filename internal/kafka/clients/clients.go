@@ -63,38 +63,49 @@ type Set struct {
 // cluster.RoleTarget; errors and log lines include it.
 func New(role string, cfg cluster.Config, log hclog.Logger) (*Set, error) {
 	cfg = cfg.WithRole(role)
-	log = log.Named(role)
-	s := &Set{Config: cfg, DataAdmin: admin.New(cfg, log), Admin: admin.New(cfg, log)}
-	s.unreachable = status.TargetUnreachable
-	if role == cluster.RoleSource {
-		s.unreachable = status.SourceUnreachable
+	set, err := newSet(cfg, log.Named(role))
+	if err != nil { // no client has a connection yet, so there is nothing to close
+		return nil, fmt.Errorf("%s: %w", cfg.Label(), err)
 	}
+	set.unreachable = status.TargetUnreachable
+	if role == cluster.RoleSource {
+		set.unreachable = status.SourceUnreachable
+	}
+	return set, nil
+}
+
+// newSet creates the clients of a Set without connecting.
+func newSet(cfg cluster.Config, log hclog.Logger) (*Set, error) {
 	data := wire.DefaultConfig()
 	data.RequestTimeout = DataTimeout
+
 	probe := data
+	probe.ProbeTimeout = probeTimeout
+	probe.RedialLimit = probeInterval
+
 	unbound := wire.DefaultConfig()
 	unbound.AnyCluster = true
 	unbound.RedialLimit = probeRetry
-	probe.ProbeTimeout = probeTimeout
-	probe.RedialLimit = probeInterval
+
+	s := &Set{Config: cfg, DataAdmin: admin.New(cfg, log), Admin: admin.New(cfg, log)}
 	var err error
-	if s.Data, err = wire.New(cfg, data, log); err == nil {
-		s.Control, err = wire.NewClient(cfg, log)
+	if s.Data, err = wire.New(cfg, data, log); err != nil {
+		return nil, err
 	}
-	if err == nil {
-		s.probe, err = wire.New(cfg, probe, log)
+	if s.Control, err = wire.NewClient(cfg, log); err != nil {
+		return nil, err
 	}
-	if err == nil {
-		s.Unbound, err = wire.New(cfg, unbound, log)
+	if s.probe, err = wire.New(cfg, probe, log); err != nil {
+		return nil, err
 	}
-	if err == nil {
-		s.Groups, err = groups.NewClient(cfg, DataTimeout, log)
+	if s.Unbound, err = wire.New(cfg, unbound, log); err != nil {
+		return nil, err
 	}
-	if err == nil {
-		s.GroupSync, err = groups.NewClient(cfg, groups.DefaultTimeout, log)
+	if s.Groups, err = groups.NewClient(cfg, DataTimeout, log); err != nil {
+		return nil, err
 	}
-	if err != nil { // no client has a connection yet, so there is nothing to close
-		return nil, fmt.Errorf("%s: %w", cfg.Label(), err)
+	if s.GroupSync, err = groups.NewClient(cfg, groups.DefaultTimeout, log); err != nil {
+		return nil, err
 	}
 	return s, nil
 }

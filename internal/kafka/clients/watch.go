@@ -45,10 +45,14 @@ func (s *Set) Watch(ctx context.Context) {
 		_, err := s.probe.Brokers(ctx)
 		// The probes of all routes start at the same instants, so that an idle process rarely wakes up.
 		pause := probeInterval - time.Duration(time.Now().UnixNano())%probeInterval
+		if err != nil {
+			pause = probeRetry
+		}
+
 		s.mu.Lock()
 		if err == nil {
 			s.state = probeState{responded: time.Now()}
-		} else if pause = probeRetry; ctx.Err() == nil && namesCause(err) {
+		} else if ctx.Err() == nil && namesCause(err) {
 			s.state.err = err
 		}
 		s.mu.Unlock()

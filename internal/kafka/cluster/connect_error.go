@@ -164,8 +164,9 @@ func (c Config) ExplainDisconnect(stage Stage, err error) error {
 // detects a peer that requires TLS or is not a Kafka broker. Otherwise it returns CauseUnknown.
 func FirstBytesCause(received []byte) DisconnectCause {
 	const (
-		tlsAlert, tlsMajorVersion = 0x15, 0x03
-		maxResponseBytes          = 1 << 24 // a larger response size is probably ASCII text from a server that is not Kafka
+		tlsAlert         = 0x15
+		tlsMajorVersion  = 0x03
+		maxResponseBytes = 1 << 24 // a larger response size is probably ASCII text from a server that is not Kafka
 	)
 	switch {
 	case len(received) >= 2 && received[0] == tlsAlert && received[1] == tlsMajorVersion:

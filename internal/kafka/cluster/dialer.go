@@ -84,13 +84,16 @@ func (d *Dialer) logIn(ctx context.Context, conn net.Conn, address string) error
 	}
 	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
+	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })
+	defer stop()
+
 	started := time.Now()
 	var versions kmsg.ApiVersionsResponse
 	if err := d.roundTrip(conn, &kmsg.ApiVersionsRequest{}, &versions); err != nil {
 		return err
 	}
-	lifetime, err := Login{
+
+	login := Login{
 		SASL:      d.cfg.SASL,
 		Mechanism: d.mechanism,
 		Address:   address,
@@ -106,7 +109,9 @@ func (d *Dialer) logIn(ctx context.Context, conn net.Conn, address string) error
 			response := request.ResponseKind()
 			return response, d.roundTrip(conn, request, response)
 		},
-	}.Run(ctx)
+	}
+	lifetime, err := login.Run(ctx)
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if due := started.Add(lifetime / 5 * 4); lifetime > 0 && (d.expires.IsZero() || due.Before(d.expires)) {
@@ -245,7 +250,8 @@ func (d *Dialer) IdleConnectionsRespond() bool {
 	for _, conn := range open {
 		if conn.socket != nil && conn.socket.Idle() >= d.cfg.Monitor.Config().MaxIdle {
 			pings.Go(func() error {
-				defer time.AfterFunc(d.cfg.Monitor.Config().ResponseTimeout, d.Abort).Stop()
+				timeout := time.AfterFunc(d.cfg.Monitor.Config().ResponseTimeout, d.Abort)
+				defer timeout.Stop()
 				_ = conn.SetDeadline(time.Time{}) // sarama's deadline has expired; a failure also fails the request
 				return d.roundTrip(conn, &kmsg.ApiVersionsRequest{}, &kmsg.ApiVersionsResponse{})
 			})

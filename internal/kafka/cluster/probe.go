@@ -27,6 +27,9 @@ func (c Config) Probe(address string) network.Connect {
 		}
 		var response kmsg.ApiVersionsResponse
 		err = dialer.roundTrip(conn, &kmsg.ApiVersionsRequest{}, &response)
+		if err != nil {
+			return nil, err
+		}
 		for _, api := range response.ApiKeys {
 			if api.ApiKey == response.Key() {
 				response.Version = min(api.MaxVersion, 2) // version 0 has no throttle time, and version 3 has another header
@@ -38,6 +41,6 @@ func (c Config) Probe(address string) network.Connect {
 			}
 			err := dialer.roundTrip(conn, &kmsg.ApiVersionsRequest{Version: response.Version}, &response)
 			return time.Duration(response.ThrottleMillis) * time.Millisecond, err
-		}, err
+		}, nil
 	}
 }

@@ -219,18 +219,21 @@ func (a Assertion) readTemplate() (header, claims map[string]any, err error) {
 		Header  map[string]any `json:"header"`
 		Payload map[string]any `json:"payload"`
 	}
+	unreadable := func(err error) error {
+		return &ConfigError{
+			Key:    "sasl.assertion.template_file",
+			Value:  a.TemplateFile,
+			Reason: "cannot be read",
+			Err:    err,
+		}
+	}
 	if a.TemplateFile != "" {
 		text, err := os.ReadFile(a.TemplateFile)
-		if err == nil {
-			err = json.Unmarshal(text, &template)
-		}
 		if err != nil {
-			return nil, nil, &ConfigError{
-				Key:    "sasl.assertion.template_file",
-				Value:  a.TemplateFile,
-				Reason: "cannot be read",
-				Err:    err,
-			}
+			return nil, nil, unreadable(err)
+		}
+		if err = json.Unmarshal(text, &template); err != nil {
+			return nil, nil, unreadable(err)
 		}
 	}
 	if template.Header == nil {

@@ -256,22 +256,23 @@ var (
 // another identity than the operator intended.
 func (v *validator) unusedLoginKeys(s SASL) {
 	is := func(mechanism string) bool { return strings.EqualFold(s.Mechanism, mechanism) }
-	only := func(used bool, login string, settings ...[2]string) {
-		for _, setting := range settings {
-			v.reject(!used && setting[1] != "", "sasl."+setting[0], "", "is used only with "+login, "remove it, or correct sasl.mechanism")
+	type setting struct{ key, value string }
+	only := func(used bool, login string, settings ...setting) {
+		for _, one := range settings {
+			v.reject(!used && one.value != "", "sasl."+one.key, "", "is used only with "+login, "remove it, or correct sasl.mechanism")
 		}
 	}
 	only(is(MechanismMSK), "the mechanism AWS_MSK_IAM",
-		[2]string{"region", s.Region}, [2]string{"profile", s.Profile}, [2]string{"role_arn", s.RoleARN},
-		[2]string{"role_session_name", s.RoleSessionName}, [2]string{"external_id", s.ExternalID.Reveal()}, [2]string{"sts_region", s.STSRegion})
+		setting{"region", s.Region}, setting{"profile", s.Profile}, setting{"role_arn", s.RoleARN},
+		setting{"role_session_name", s.RoleSessionName}, setting{"external_id", s.ExternalID.Reveal()}, setting{"sts_region", s.STSRegion})
 	only(is(MechanismKerberos), "the mechanism GSSAPI",
-		[2]string{"keytab_file", s.KeytabFile}, [2]string{"service_name", s.ServiceName}, [2]string{"krb5_config_file", s.Krb5ConfigFile})
-	only(is(MechanismKerberos) || s.Provider == ProviderGoogle, "the mechanism GSSAPI or the provider google", [2]string{"principal", s.Principal})
-	only(s.Provider == ProviderAzure, "the provider azure", [2]string{"tenant_id", s.TenantID})
+		setting{"keytab_file", s.KeytabFile}, setting{"service_name", s.ServiceName}, setting{"krb5_config_file", s.Krb5ConfigFile})
+	only(is(MechanismKerberos) || s.Provider == ProviderGoogle, "the mechanism GSSAPI or the provider google", setting{"principal", s.Principal})
+	only(s.Provider == ProviderAzure, "the provider azure", setting{"tenant_id", s.TenantID})
 	only(!is(MechanismMSK) && !is(MechanismKerberos) && s.Provider == "", "PLAIN and SCRAM",
-		[2]string{"username", s.Username}, [2]string{"password", s.Password.Reveal()}, [2]string{"password_file", s.PasswordFile})
+		setting{"username", s.Username}, setting{"password", s.Password.Reveal()}, setting{"password_file", s.PasswordFile})
 	only(s.Provider == "", "a token endpoint",
-		[2]string{"client_secret", s.ClientSecret.Reveal()}, [2]string{"client_secret_file", s.ClientSecretFile})
+		setting{"client_secret", s.ClientSecret.Reveal()}, setting{"client_secret_file", s.ClientSecretFile})
 	v.reject(s.Assertion != (Assertion{}) && s.TokenEndpoint == "", "sasl.token_endpoint", "",
 		"is missing, but an assertion is configured", "set the URL to which the assertion is sent")
 }

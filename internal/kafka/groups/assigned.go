@@ -42,7 +42,9 @@ func (c *Client) Members(ctx context.Context, listing Listing) (members map[stri
 	batches := map[batch][]string{}
 	members = map[string][]Member{}
 	for name, l := range listing.Groups {
-		if (l.ProtocolType == "consumer" || l.Type == "consumer") && (l.Active() || l.State == "") {
+		consumes := l.ProtocolType == "consumer" || l.Type == "consumer"
+		mayHaveMembers := l.Active() || l.State == ""
+		if consumes && mayHaveMembers {
 			key := batch{l.Coordinator, l.Type != "consumer"}
 			batches[key] = append(batches[key], name)
 		}
@@ -57,7 +59,9 @@ func (c *Client) Members(ctx context.Context, listing Listing) (members map[stri
 			return members, failed
 		}
 		for chunk := range slices.Chunk(names, groupsPerFetch) {
-			err = cmp.Or(err, describe(ctx, conn, chunk, members))
+			// One group that cannot be described must not hide the members of the others.
+			chunkErr := describe(ctx, conn, chunk, members)
+			err = cmp.Or(err, chunkErr)
 		}
 		c.release(key.broker, conn)
 	}

@@ -1,7 +1,6 @@
 package groups
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,7 +69,10 @@ func (c *Client) Groups(ctx context.Context, prefix string) ([]string, error) {
 	var listing Listing
 	err := awaitCoordinator(ctx, func() (err error) {
 		listing, err = c.list(ctx, map[string]int32{})
-		return cmp.Or(err, listing.Err)
+		if err != nil {
+			return err
+		}
+		return listing.Err
 	})
 	if err != nil {
 		return nil, err
@@ -78,9 +80,11 @@ func (c *Client) Groups(ctx context.Context, prefix string) ([]string, error) {
 	maps.DeleteFunc(listing.Groups, func(name string, _ Listed) bool { return !strings.HasPrefix(name, prefix) })
 	if len(listing.Groups) == 0 {
 		// Any broker can respond and the group need not exist, because brokers check ACLs first.
-		if _, err = c.joined(ctx, anyBroker{c.wire}, prefix); errors.Is(err, kerr.GroupAuthorizationFailed) {
+		_, err = c.joined(ctx, anyBroker{c.wire}, prefix)
+		if errors.Is(err, kerr.GroupAuthorizationFailed) {
 			return nil, c.wire.Denied(cluster.GroupACL("Describe", prefix+"*"), kerr.GroupAuthorizationFailed)
-		} else if _, fromBroker := errors.AsType[*kerr.Error](err); !fromBroker {
+		}
+		if _, fromBroker := errors.AsType[*kerr.Error](err); !fromBroker {
 			return nil, err
 		}
 	}
@@ -209,7 +213,9 @@ func (c *Client) CreateCoordinators(ctx context.Context, group, transactionalID 
 
 func (c *Client) findCoordinator(ctx context.Context, keyType int8, key string) (int32, error) {
 	req := kmsg.NewPtrFindCoordinatorRequest()
-	req.CoordinatorType, req.CoordinatorKey, req.CoordinatorKeys = keyType, key, []string{key} // version 4 has only the list (KIP-699)
+	req.CoordinatorType = keyType
+	req.CoordinatorKey = key
+	req.CoordinatorKeys = []string{key} // version 4 has only the list (KIP-699)
 	resp, err := call[*kmsg.FindCoordinatorResponse](ctx, anyBroker{c.wire}, req)
 	if err != nil {
 		return 0, err

@@ -111,7 +111,8 @@ func (r *reader) finishLogin() {
 	if s.Mechanism == cluster.MechanismKerberos { // templates often set the service name for every mechanism
 		s.ServiceName = cmp.Or(s.ServiceName, r.serviceName)
 	}
-	if r.handler == handlerEndpoint && s.Mechanism != "" && s.TokenEndpoint == "" && s.TokenFile == "" && s.Token == "" {
+	hasTokenSource := s.TokenEndpoint != "" || s.TokenFile != "" || s.Token != ""
+	if r.handler == handlerEndpoint && s.Mechanism != "" && !hasTokenSource {
 		r.addError("sasl.oauthbearer.token.endpoint.url", "", "is missing, but the callback handler class requires it", "set the URL")
 	}
 	// An assertion file takes precedence over a private key, and both over a client secret (KIP-1258).

@@ -37,7 +37,8 @@ func ToConfig(name string, p map[string]string) (cluster.Config, error) {
 	for _, err := range invalid {
 		errs = append(errs, err)
 	}
-	return cfg, errors.Join(append(errs, cfg.ValidateWithoutBrokers())...)
+	errs = append(errs, cfg.ValidateWithoutBrokers())
+	return cfg, errors.Join(errs...)
 }
 
 // Parse is like ToConfig, but does not validate the result. It reads no key store or other file.

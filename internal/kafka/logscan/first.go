@@ -90,18 +90,24 @@ func firstRecordsAt(ctx context.Context, client *wire.Client, broker int32, rang
 	}
 	defer conn.Close()
 	pool := slab.NewPool(slab.NewBudget(fetchBytes), fetchBytes)
+	readFirst := func(p route.Partition, r Range) (First, error) {
+		if err := ctx.Err(); err != nil {
+			return First{}, err
+		}
+		if err := starts[p].Err; err != nil {
+			return First{}, err
+		}
+		return firstRecord(ctx, conn, wire.SingleFetch{
+			Partition: p,
+			At:        max(r.From, starts[p].Offset),
+			Pool:      pool,
+			Bytes:     firstFetchBytes,
+		}, r.To)
+	}
+
 	var firstErr error
 	for p, r := range ranges {
-		first := First{}
-		err := cmp.Or(ctx.Err(), starts[p].Err)
-		if err == nil {
-			first, err = firstRecord(ctx, conn, wire.SingleFetch{
-				Partition: p,
-				At:        max(r.From, starts[p].Offset),
-				Pool:      pool,
-				Bytes:     firstFetchBytes,
-			}, r.To)
-		}
+		first, err := readFirst(p, r)
 		if err != nil {
 			firstErr = cmp.Or(firstErr, fmt.Errorf("cannot read %s at offset %d: %w", p, r.From, err))
 			continue

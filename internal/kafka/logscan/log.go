@@ -51,15 +51,22 @@ func Open(ctx context.Context, client *wire.Client, p route.Partition, committed
 			l.isr = other.ISR
 		}
 	}
-	for at, to := range map[int64]*route.Offset{wire.AtStart: &l.Start, wire.AtEnd: &l.End} {
+
+	listOffset := func(at int64) (route.Offset, error) {
 		found, err := client.ListOffsets(ctx, map[route.Partition]int32{p: l.broker}, at, committed)
-		if err == nil {
-			err = found[p].Err
-		}
 		if err != nil {
-			return l, fmt.Errorf("%s: cannot list the log offsets: %w", p, err)
+			return 0, err
 		}
-		*to = found[p].Offset
+		if err = found[p].Err; err != nil {
+			return 0, err
+		}
+		return found[p].Offset, nil
+	}
+	if l.Start, err = listOffset(wire.AtStart); err != nil {
+		return l, fmt.Errorf("%s: cannot list the log offsets: %w", p, err)
+	}
+	if l.End, err = listOffset(wire.AtEnd); err != nil {
+		return l, fmt.Errorf("%s: cannot list the log offsets: %w", p, err)
 	}
 	return l, nil
 }
@@ -164,13 +171,13 @@ func (r *scanner) scan(records []byte, at route.Offset) (route.Offset, error) {
 		if errors.Is(err, io.EOF) || errors.Is(err, batch.ErrTruncated) {
 			break
 		}
-		if err == nil {
-			err = b.Check()
-		}
-		if err == nil {
-			err = b.CheckCRC()
-		}
 		if err != nil {
+			return at, err
+		}
+		if err = b.Check(); err != nil {
+			return at, err
+		}
+		if err = b.CheckCRC(); err != nil {
 			return at, err
 		}
 		records = rest

@@ -39,7 +39,9 @@ type Tail struct {
 // Tail finds the last record in the log from certain producers. The function accept selects those producers by ID. Tail
 // reads the log backward and stops after about limit bytes.
 func (l Log) Tail(ctx context.Context, accept func(producerID int64) bool, limit int64) (Tail, error) {
-	first, last := route.NoOffset, route.NoOffset // offset range of the last batch from one of the selected producers
+	// The offset range of the last batch from one of the selected producers.
+	first := route.NoOffset
+	last := route.NoOffset
 	err := l.scanBackward(ctx, l.End, func(b batch.Batch) (bool, error) {
 		limit -= int64(b.Len())
 		if accept(b.ProducerID()) {

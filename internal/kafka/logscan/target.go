@@ -20,7 +20,8 @@ func producedBy(id int64, b batch.Batch) bool {
 // scanBackward reads a log from end toward its start, in ranges of growing size. Batches within a range are visited in
 // log order. After each range, scanBackward calls done, and stops if done returns true.
 func (l Log) scanBackward(ctx context.Context, end route.Offset, visit func(batch.Batch) (more bool, err error), done func() bool) error {
-	for span, to := route.Offset(1), end; to > l.Start && !done(); span *= 8 {
+	to := end
+	for span := route.Offset(1); to > l.Start && !done(); span *= 8 {
 		from := max(l.Start, to-span)
 		if err := l.Each(ctx, from, to, visit); err != nil {
 			return err
@@ -185,13 +186,17 @@ func checkNoFillers(b batch.Batch) error {
 // replica has its own log cleaner.
 func CheckNoFillers(ctx context.Context, client *wire.Client, p route.Partition) error {
 	log, err := Open(ctx, client, p, false)
+	if err != nil {
+		return err
+	}
 	for _, replica := range log.InSyncReplicas() {
-		if err == nil {
-			err = replica.Each(ctx, log.Start, log.End, func(b batch.Batch) (bool, error) { return true, checkNoFillers(b) })
+		err = replica.Each(ctx, log.Start, log.End, func(b batch.Batch) (bool, error) { return true, checkNoFillers(b) })
+		if errors.Is(err, errFillerKey) { // Each describes it as a read error
+			return errFillerKey
+		}
+		if err != nil {
+			return err
 		}
 	}
-	if errors.Is(err, errFillerKey) { // Each describes it as a read error
-		return errFillerKey
-	}
-	return err
+	return nil
 }

@@ -23,24 +23,29 @@ func (c *Client) dial(ctx context.Context, broker int32, addr string, timeout ti
 	identity := c.cluster.Identity() // the client certificate may have been replaced since the last connection
 	c.identity.Store(&identity)
 	conn := newConn(ctx, nc, broker, addr, c)
-	if err = conn.negotiate(ctx); err == nil {
-		err = c.authenticate(ctx, conn)
-	}
-	if err == nil {
-		err = c.verifyCluster(ctx, conn)
-	}
-	if err == nil {
-		if conn.watched != nil {
-			conn.watched.SetOwner(conn) // not earlier, because a keepalive request would break the login
+	if err = c.setUp(ctx, conn); err != nil {
+		conn.Close()
+		var known *LinkError
+		if errors.As(err, &known) {
+			return nil, err
 		}
-		return conn, nil
+		return nil, link(opConnect, err)
 	}
-	conn.Close()
-	var known *LinkError
-	if errors.As(err, &known) {
-		return nil, err
+	if conn.watched != nil {
+		conn.watched.SetOwner(conn) // not earlier, because a keepalive request would break the login
 	}
-	return nil, link(opConnect, err)
+	return conn, nil
+}
+
+// setUp negotiates the API versions of a new connection, logs in, and verifies the cluster ID.
+func (c *Client) setUp(ctx context.Context, conn *Conn) error {
+	if err := conn.negotiate(ctx); err != nil {
+		return err
+	}
+	if err := c.authenticate(ctx, conn); err != nil {
+		return err
+	}
+	return c.verifyCluster(ctx, conn)
 }
 
 // verifyCluster checks that the broker has the cluster ID that the client expects. An address can be

@@ -34,7 +34,9 @@ func (c *Conn) Fetch(ctx context.Context, req *kmsg.FetchRequest, pool *slab.Poo
 	}
 	req.Version = v
 	w := c.newWaiter(req)
-	w.pool, w.reserved, w.delayable = pool, reserved, delaysResponse(keyFetch, v)
+	w.pool = pool
+	w.reserved = reserved
+	w.delayable = delaysResponse(keyFetch, v)
 	if err := c.submit(ctx, w, req); err != nil {
 		pool.Budget().Return(reserved)
 		return nil, nil, err

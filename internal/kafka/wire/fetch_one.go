@@ -56,19 +56,23 @@ func (c *Conn) FetchOne(ctx context.Context, o SingleFetch) (*kmsg.FetchResponse
 	if err != nil {
 		return nil, nil, err
 	}
-	err = kerr.ErrorForCode(resp.ErrorCode)
-	if err == nil && len(resp.Topics) == 0 && resp.ThrottleMillis > 0 { // the broker returns nothing while it throttles
-		err = kerr.ThrottlingQuotaExceeded
-	}
-	if err == nil && (len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1) {
-		err = errWrongPartition
-	}
-	if err == nil {
-		err = c.client.topicError("Read", o.Partition.Topic, resp.Topics[0].Partitions[0].ErrorCode)
-	}
-	if err != nil {
+	if err = c.singleFetchError(resp, o.Partition.Topic); err != nil {
 		s.Release()
 		return nil, nil, err
 	}
 	return &resp.Topics[0].Partitions[0], s, nil
+}
+
+// singleFetchError returns the error in the response to a Fetch request for one partition of a topic.
+func (c *Conn) singleFetchError(resp *kmsg.FetchResponse, topic string) error {
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+		return err
+	}
+	if len(resp.Topics) == 0 && resp.ThrottleMillis > 0 { // the broker returns nothing while it throttles
+		return kerr.ThrottlingQuotaExceeded
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return errWrongPartition
+	}
+	return c.client.topicError("Read", topic, resp.Topics[0].Partitions[0].ErrorCode)
 }

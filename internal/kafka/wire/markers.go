@@ -86,8 +86,15 @@ func (c *Conn) WriteMarkers(ctx context.Context, markers []Marker, list []route.
 // markerErrors returns the error of each partition that has failed. If err is not nil, all partitions have failed.
 func (c *Client) markerErrors(markers []Marker, resp *kmsg.WriteTxnMarkersResponse, err error) map[route.Partition]error {
 	failed := map[route.Partition]error{}
+	if err != nil {
+		for _, m := range markers {
+			failed[m.Partition] = err
+		}
+		return failed
+	}
+
 	answered := map[route.Partition]bool{}
-	for i := 0; err == nil && i < len(resp.Markers); i++ {
+	for i := range resp.Markers {
 		for _, t := range resp.Markers[i].Topics {
 			for _, result := range t.Partitions {
 				p := route.Partition{Topic: t.Topic, Partition: result.Partition}
@@ -100,7 +107,7 @@ func (c *Client) markerErrors(markers []Marker, resp *kmsg.WriteTxnMarkersRespon
 	}
 	for _, m := range markers {
 		if !answered[m.Partition] {
-			failed[m.Partition] = cmp.Or(err, errPartitionMissing)
+			failed[m.Partition] = errPartitionMissing
 		}
 	}
 	return failed

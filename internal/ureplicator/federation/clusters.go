@@ -54,7 +54,8 @@ func (c Clusters) Configs(names []string, client map[string]string) (map[string]
 	var errs []error
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		cfg, err := c.config(name, client)
-		configs[name], errs = cfg, append(errs, config.PrefixEach(err, "cluster "+name+": "))
+		configs[name] = cfg
+		errs = append(errs, config.PrefixEach(err, "cluster "+name+": "))
 	}
 	return configs, errors.Join(errs...)
 }

@@ -84,13 +84,15 @@ func (ps *pipelines) change(ctx context.Context, p rest.Pipeline, do func(*contr
 	isNew := !slices.Contains(ps.Pipelines(), p)
 	if isNew {
 		spec := route.Spec{Name: routeName(p), Source: p.Source, Target: p.Target, OffsetsGroup: offsetsGroup(p)}
-		if err := ps.routes.Add(ctx, spec); errors.Is(err, route.ErrExists) { // not wrapped, because the topic does not exist
+		err := ps.routes.Add(ctx, spec)
+		if errors.Is(err, route.ErrExists) { // not wrapped, because the topic does not exist
 			return &route.InvalidError{
 				Key:    "pipeline",
 				Value:  p,
 				Reason: "route " + spec.Name + " already exists, with other clusters or offsets",
 			}
-		} else if err != nil {
+		}
+		if err != nil {
 			return fmt.Errorf("add route %s: %w", spec.Name, err)
 		}
 	}
@@ -102,7 +104,9 @@ func (ps *pipelines) change(ctx context.Context, p rest.Pipeline, do func(*contr
 	if isNew && len(term.Topics()) == 0 {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 		defer cancel()
-		err = errors.Join(err, ps.routes.Remove(ctx, routeName(p)))
+		// A new route without topics is removed again, above all if the change has failed.
+		removeErr := ps.routes.Remove(ctx, routeName(p))
+		return errors.Join(err, removeErr)
 	}
 	return err
 }

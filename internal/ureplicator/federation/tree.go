@@ -169,11 +169,13 @@ func (t tree) settings(ctx context.Context, balancing bool) (rest.ManagerSetting
 	if err != nil {
 		return s, err
 	}
-	for field, on := range map[string]*bool{"AutoScaling": &s.AutoScaling, "AutoBalancing": &s.AutoBalancing} {
-		if value, set := r.Simple[field]; set {
-			*on = value == "enable"
-		}
+	if value, set := r.Simple["AutoScaling"]; set {
+		s.AutoScaling = value == "enable"
 	}
+	if value, set := r.Simple["AutoBalancing"]; set {
+		s.AutoBalancing = value == "enable"
+	}
+
 	routes, err := t.session.ChildrenIfExists(ctx, cluster.Property("pipeline"))
 	if err != nil {
 		return s, err

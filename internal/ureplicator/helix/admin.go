@@ -231,7 +231,9 @@ func newInstance(name string) Instance {
 func newInstanceRecord(name string) *Record {
 	in := newInstance(name)
 	r := NewRecord(name)
-	r.Simple[keyHost], r.Simple[keyPort], r.Simple[keyEnabled] = in.Host, in.Port, configTrue
+	r.Simple[keyHost] = in.Host
+	r.Simple[keyPort] = in.Port
+	r.Simple[keyEnabled] = configTrue
 	return r
 }
 
@@ -371,16 +373,26 @@ func (a *Admin) ResourcesInUse(ctx context.Context) (assigned, running map[strin
 		}
 		return err
 	}
-	live := map[string]bool{}
-	err = errors.Join(add(assigned, a.cluster.idealStates()), add(live, a.cluster.liveInstances()))
-	for instance := range live {
-		sessions, listErr := a.session.ChildrenIfExists(ctx, a.cluster.currentStates(instance))
-		err = errors.Join(err, listErr)
+	if err = add(assigned, a.cluster.idealStates()); err != nil {
+		return nil, nil, err
+	}
+
+	live, err := a.session.ChildrenIfExists(ctx, a.cluster.liveInstances())
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, instance := range live {
+		sessions, err := a.session.ChildrenIfExists(ctx, a.cluster.currentStates(instance))
+		if err != nil {
+			return nil, nil, err
+		}
 		for _, session := range sessions {
-			err = errors.Join(err, add(running, a.cluster.sessionStates(instance, session)))
+			if err = add(running, a.cluster.sessionStates(instance, session)); err != nil {
+				return nil, nil, err
+			}
 		}
 	}
-	return assigned, running, err
+	return assigned, running, nil
 }
 
 // CurrentStates returns the state that a live instance reports for each partition of a resource. It returns ErrNotFound

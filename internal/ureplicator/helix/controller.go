@@ -1,7 +1,6 @@
 package helix
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -174,9 +173,13 @@ func (c *Controller) term(ctx context.Context, s *Session, guard Guard) error {
 		if c.deps.Lead != nil {
 			children.Go(func() {
 				err := c.deps.Lead(ctx, t)
-				if ctx.Err() == nil {
-					cancel(fmt.Errorf("lead: %w", cmp.Or(err, errors.New("the leadership callback returned early, while this controller was still the leader"))))
+				if ctx.Err() != nil {
+					return
 				}
+				if err == nil {
+					err = errors.New("the leadership callback returned early, while this controller was still the leader")
+				}
+				cancel(fmt.Errorf("lead: %w", err))
 			})
 		}
 		err = t.run(ctx)
@@ -280,10 +283,10 @@ func (c *Controller) campaign(ctx context.Context, s *Session, notify Notify) (G
 	// A persistent LEADER znode was copied from another ZooKeeper or created by hand. It would never expire.
 	case stat.Owner == "" && (err == nil || unreadable):
 		c.deps.Log.Warn("deleting LEADER znode that is not ephemeral", "path", c.cfg.Cluster.leader())
-		if err = s.DeleteTreeAtVersion(ctx, c.cfg.Cluster.leader(), stat.Version); err == nil {
-			err = ErrBadVersion
+		if err = s.DeleteTreeAtVersion(ctx, c.cfg.Cluster.leader(), stat.Version); err != nil {
+			return Guard{}, false, err
 		}
-		return Guard{}, false, err
+		return Guard{}, false, ErrBadVersion // make the caller read LEADER again
 	case err == nil && stat.Owner == s.ID() && leader.ID == c.cfg.Name:
 		return c.guard(ctx, s)
 	case err == nil:
@@ -316,16 +319,19 @@ func (c *Controller) campaign(ctx context.Context, s *Session, notify Notify) (G
 
 // electionRecords returns the encoded records for the epoch znode and the LEADER znode.
 func (c *Controller) electionRecords(s *Session, epoch int64) (set, create []byte, err error) {
-	e := NewRecord(epochNode)
-	e.Simple[keyEpoch], e.Simple[keyLeader] = strconv.FormatInt(epoch, 10), c.cfg.Name
-	e.Simple[keySessionID] = s.ID()
-	if set, err = e.Encode(); err != nil {
+	counter := NewRecord(epochNode)
+	counter.Simple[keyEpoch] = strconv.FormatInt(epoch, 10)
+	counter.Simple[keyLeader] = c.cfg.Name
+	counter.Simple[keySessionID] = s.ID()
+	if set, err = counter.Encode(); err != nil {
 		return nil, nil, err
 	}
-	l := NewRecord(c.cfg.Name)
-	l.Simple[keySessionID], l.Simple[keyHelixVersion] = s.ID(), PublishedVersion
-	l.Simple[keyLiveInstance] = processName()
-	create, err = l.Encode()
+
+	leader := NewRecord(c.cfg.Name)
+	leader.Simple[keySessionID] = s.ID()
+	leader.Simple[keyHelixVersion] = PublishedVersion
+	leader.Simple[keyLiveInstance] = processName()
+	create, err = leader.Encode()
 	return set, create, err
 }
 
@@ -394,13 +400,16 @@ func (t *Term) install(ctx context.Context) error {
 		return nil
 	}
 	err = t.admin.update(ctx, updateTarget{path: t.c.cfg.Cluster.stateModel(OnlineOffline), id: OnlineOffline}, write)
-	if errors.Is(err, ErrMalformed) {
-		var data []byte
-		if data, err = model.Encode(); err == nil {
-			err = t.admin.transact(ctx, zkconn.SetOp(t.c.cfg.Cluster.stateModel(OnlineOffline), data, AnyVersion))
-		}
+	if !errors.Is(err, ErrMalformed) {
+		return err
 	}
-	return err
+
+	// A malformed state model cannot be updated, so it is overwritten.
+	data, err := model.Encode()
+	if err != nil {
+		return err
+	}
+	return t.admin.transact(ctx, zkconn.SetOp(t.c.cfg.Cluster.stateModel(OnlineOffline), data, AnyVersion))
 }
 
 // newest returns the last n entries of a history.

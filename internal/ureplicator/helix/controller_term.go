@@ -429,7 +429,8 @@ func (t *Term) applyMessage(r readResult, instance, id string) []znodeRef {
 	var m *Message
 	if r.record != nil {
 		m = parseMessage(id, r.record)
-		if m.Type != msgTransition || m.Target != instance || checkName("resource", m.Resource) != nil || len(m.Partitions) == 0 {
+		namesPartitions := checkName("resource", m.Resource) == nil && len(m.Partitions) > 0
+		if m.Type != msgTransition || m.Target != instance || !namesPartitions {
 			m = nil
 		}
 	}

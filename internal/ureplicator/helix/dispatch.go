@@ -83,8 +83,10 @@ func (d *dispatcher) compose(transitions []transition) []*Message {
 
 // canBatchWith reports whether two transitions can be sent in the same batch message.
 func (t transition) canBatchWith(o transition) bool {
-	return o.batch && t.instance == o.instance && t.session == o.session && t.resource == o.resource && t.from == o.from && t.to == o.to &&
-		t.factory == o.factory
+	sameRecipient := t.instance == o.instance && t.session == o.session
+	sameResource := t.resource == o.resource && t.factory == o.factory
+	sameStates := t.from == o.from && t.to == o.to
+	return o.batch && sameRecipient && sameResource && sameStates
 }
 
 // postpone handles a message that does not fit into an instance's queue. It records the message's resource, so that the

@@ -177,7 +177,8 @@ const requiredInstanceDirs = 4
 
 // checkName returns an error if name is not a valid znode name.
 func checkName(kind, name string) error {
-	if name == "" || name == "." || name == ".." || strings.ContainsRune(name, '/') || strings.IndexFunc(name, unprintable) >= 0 {
+	illegalCharacter := strings.ContainsRune(name, '/') || strings.ContainsFunc(name, unprintable)
+	if name == "" || name == "." || name == ".." || illegalCharacter {
 		return fmt.Errorf("%s: %q: must be a valid znode name (not empty, . or .., and without / or control characters)", kind, name)
 	}
 	return nil

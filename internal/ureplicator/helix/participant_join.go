@@ -42,10 +42,10 @@ func (t *participantSession) setUp(ctx context.Context) error {
 	dirs := t.cluster.instanceDirs(t.instance)
 	needed := append([]string{t.cluster.configParticipant(t.instance)}, dirs[:requiredInstanceDirs]...)
 	err := t.session.checkSetUp(ctx, "instance "+t.instance, needed)
+	if err == nil { // only some Helix versions require the remaining directories
+		return t.createDirs(ctx, dirs[requiredInstanceDirs:])
+	}
 	if !errors.Is(err, ErrNotSetUp) {
-		if err == nil { // only some Helix versions require the remaining directories
-			err = t.createDirs(ctx, dirs[requiredInstanceDirs:])
-		}
 		return err
 	}
 	config, _, configErr := t.session.GetRecord(ctx, t.cluster.configCluster(), nil)
@@ -79,7 +79,9 @@ func (t *participantSession) createDirs(ctx context.Context, dirs []string) erro
 // changes nothing.
 func (t *participantSession) register(ctx context.Context) error {
 	live := NewRecord(t.instance)
-	live.Simple[keySessionID], live.Simple[keyHelixVersion], live.Simple[keyLiveInstance] = t.session.ID(), PublishedVersion, processName()
+	live.Simple[keySessionID] = t.session.ID()
+	live.Simple[keyHelixVersion] = PublishedVersion
+	live.Simple[keyLiveInstance] = processName()
 	data, err := live.Encode()
 	if err != nil {
 		return err
@@ -166,7 +168,10 @@ func (t *participantSession) awaitName(ctx context.Context) error {
 	tick := time.NewTicker(max(t.session.Timeout()/nameChecks, time.Millisecond))
 	defer tick.Stop()
 	connections := t.session.ConnectionCount()
-	for timedOut, last := false, startedAt; ; {
+	timedOut := false
+	last := startedAt
+
+	for {
 		changed := make(chan struct{}, 1)
 		data, stat, err := t.readLiveInstance(ctx, func() { backoff.Wake(changed) })
 		if errors.Is(err, ErrNotFound) || err == nil && stat.Owner == t.session.ID() {
@@ -196,7 +201,10 @@ func (t *participantSession) awaitName(ctx context.Context) error {
 				// Restart the wait if ZooKeeper stopped responding, this process was paused, or the client reconnected.
 				// In those cases the elapsed time does not prove that the other session should have expired. In
 				// particular, a restarted ZooKeeper server restarts the timeout of every session.
-				if t.session.Silence() > t.session.SilenceLimit() || now.Sub(last) > t.session.SilenceLimit() || t.session.ConnectionCount() != connections {
+				silent := t.session.Silence() > t.session.SilenceLimit()
+				paused := now.Sub(last) > t.session.SilenceLimit()
+				reconnected := t.session.ConnectionCount() != connections
+				if silent || paused || reconnected {
 					startedAt = now
 					connections = t.session.ConnectionCount()
 				}

@@ -168,10 +168,13 @@ func (t *participantSession) messageLoop(ctx context.Context) error {
 
 func (t *participantSession) watchLiveInstance(ctx context.Context, notify Notify) error {
 	found, stat, err := t.session.Exists(ctx, t.cluster.liveInstance(t.instance), notify)
-	if err == nil && (!found || stat.Owner != t.session.ID()) {
-		err = errNameLost
+	if err != nil {
+		return err
 	}
-	return err
+	if !found || stat.Owner != t.session.ID() {
+		return errNameLost
+	}
+	return nil
 }
 
 // watchSilence suspends the handler when ZooKeeper stops responding, before the session can expire and the partitions

@@ -79,7 +79,9 @@ func (t *participantSession) runJob(ctx context.Context, j *job) {
 	c.ended = time.Now()
 	result := "ok"
 	if err != nil {
-		result, c.reached, c.info = "error", Error, shorten(err.Error())
+		result = "error"
+		c.reached = Error
+		c.info = shorten(err.Error())
 		t.log.Error("state transition failed", "resource", j.Resource, "partition", j.Name, "from", string(j.From), "to", string(j.To), "error", err)
 	}
 	t.p.metrics.transitions.WithLabelValues(string(j.From), string(j.To), result).Inc()

@@ -155,7 +155,13 @@ func DecodeRecord(data []byte) (*Record, error) {
 		return nil, fmt.Errorf("%w: no id", ErrMalformed)
 	}
 	r := NewRecord("")
-	if err := errors.Join(decodeID(id, r), decodeMaps(members, r), decodeRaw(members["rawPayload"], r)); err != nil {
+	if err := decodeID(id, r); err != nil {
+		return nil, malformed(err)
+	}
+	if err := decodeMaps(members, r); err != nil {
+		return nil, malformed(err)
+	}
+	if err := decodeRaw(members["rawPayload"], r); err != nil {
 		return nil, malformed(err)
 	}
 	return r, nil

@@ -1,7 +1,6 @@
 package zkconn
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -230,7 +229,10 @@ func (s *Session) existsIfDenied(ctx context.Context, fullPath string, err error
 	if lookupErr == nil && found || errors.Is(lookupErr, ErrDenied) {
 		return ErrExists
 	}
-	return cmp.Or(lookupErr, err)
+	if lookupErr != nil {
+		return lookupErr
+	}
+	return err
 }
 
 // Set replaces a znode's data and returns its new Stat.

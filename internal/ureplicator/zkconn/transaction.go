@@ -110,7 +110,8 @@ func (s *Session) Multi(ctx context.Context, ops ...Op) error {
 func Chunks(ops []Op, limit int) [][]Op {
 	var chunks [][]Op
 	for len(ops) > 0 {
-		n, size := 0, opBytes
+		n := 0
+		size := opBytes
 		for n < len(ops) && n < limit && (n == 0 || size+ops[n].Size() <= maxRequestBytes/2) {
 			size += ops[n].Size()
 			n++

@@ -54,7 +54,8 @@ func Link(a, b *Tree) {
 	x := a.Security.Digest
 	y := b.Security.Digest
 	if x != nil && y != nil && *x == *y && SameEnsemble(b.Address, a.Address) {
-		a.Sibling, b.Sibling = b.Path, a.Path
+		a.Sibling = b.Path
+		b.Sibling = a.Path
 	}
 }
 
@@ -77,9 +78,10 @@ func (t Tree) Inspect(ctx context.Context, limit int) (Report, error) {
 		return Report{}, err
 	}
 	defer w.session.Close()
-	if err = w.probe(ctx); err == nil {
-		err = w.walk(ctx, limit)
+	if err = w.probe(ctx); err != nil {
+		return w.report, err
 	}
+	err = w.walk(ctx, limit)
 	return w.report, err
 }
 
@@ -98,10 +100,11 @@ func (t Tree) Secure(ctx context.Context, oldPassword string) (Report, error) {
 	if oldPassword != "" {
 		old := NewDigest(t.Security.Digest.username, oldPassword).credentials()
 		err = w.session.do(ctx, "authenticate for", t.Path, true, func() error { return w.session.conn.AddAuth(schemeDigest, old) })
+		if err != nil {
+			return w.report, err
+		}
 	}
-	if err == nil {
-		err = w.walk(ctx, AllNodes)
-	}
+	err = w.walk(ctx, AllNodes)
 	return w.report, err
 }
 

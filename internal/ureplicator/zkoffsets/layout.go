@@ -66,14 +66,14 @@ func (l layout) checkpointPath(p route.Partition) string {
 // uses it for an unresolved start offset.
 func parseOffset(path string, text []byte) (route.Offset, error) {
 	n, err := strconv.ParseInt(string(text), 10, 64)
-	if err == nil && n < -1 {
-		err = errors.New("offset must not be negative")
-	}
 	if err != nil {
 		if number, ok := errors.AsType[*strconv.NumError](err); ok {
 			err = fmt.Errorf("not a decimal offset: %w", number.Err)
 		}
 		return 0, corrupt(path, text, err)
+	}
+	if n < -1 {
+		return 0, corrupt(path, text, errors.New("offset must not be negative"))
 	}
 	return route.Offset(n), nil
 }

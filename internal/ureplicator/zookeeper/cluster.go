@@ -103,7 +103,16 @@ func newCluster(t *helix.Term, name helix.Cluster, log hclog.Logger) *cluster {
 
 // prepare reads the state that helix.Term does not watch, and publishes the first snapshot.
 func (c *cluster) prepare(ctx context.Context) error {
-	if err := errors.Join(c.readBalancing(ctx), c.readExcluded(ctx), c.readPins(ctx), c.readSettings(ctx)); err != nil {
+	if err := c.readBalancing(ctx); err != nil {
+		return err
+	}
+	if err := c.readExcluded(ctx); err != nil {
+		return err
+	}
+	if err := c.readPins(ctx); err != nil {
+		return err
+	}
+	if err := c.readSettings(ctx); err != nil {
 		return err
 	}
 	c.refresh()
@@ -119,7 +128,10 @@ func (c *cluster) follow(ctx context.Context) {
 		case <-c.term.Changed():
 		case <-c.holdExpiry(): // the leader's own tag change has expired; use the tags from ZooKeeper again
 		case <-c.woken:
-			if err := errors.Join(c.readBalancing(ctx), c.readExcluded(ctx)); err != nil && ctx.Err() == nil {
+			// Both reads must run, because each one also sets its watch again.
+			balancingErr := c.readBalancing(ctx)
+			excludedErr := c.readExcluded(ctx)
+			if err := errors.Join(balancingErr, excludedErr); err != nil && ctx.Err() == nil {
 				c.log.Warn("failed to read the cluster settings from ZooKeeper", "error", err)
 			}
 		}

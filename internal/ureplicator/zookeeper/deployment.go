@@ -91,7 +91,8 @@ func helixConfig(section *config.Coordination, trees Trees) helix.Config {
 
 func (d *Deployment) newCoordinator(common helix.Config, reg prometheus.Registerer, log hclog.Logger) (*Coordinator, error) {
 	cfg := helix.DefaultControllerConfig()
-	cfg.Config, cfg.Name = common, d.process.ID
+	cfg.Config = common
+	cfg.Name = d.process.ID
 	if err := cfg.Validate(); err != nil {
 		return nil, config.PrefixEach(err, "coordination.")
 	}
@@ -162,7 +163,8 @@ func (d *Deployment) Route(ctx context.Context, f *config.Route, reg prometheus.
 		common.session = r.Alone.withSession
 	} else {
 		cfg := helix.DefaultParticipantConfig()
-		cfg.Config, cfg.Instance = helixConfig(&f.Coordination, trees), d.process.ID
+		cfg.Config = helixConfig(&f.Coordination, trees)
+		cfg.Instance = d.process.ID
 		if err = cfg.Validate(); err != nil {
 			return nil, config.PrefixEach(err, "coordination: ")
 		}

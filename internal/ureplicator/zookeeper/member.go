@@ -212,11 +212,13 @@ type transitions struct{ member *Member }
 // Transition implements helix.Handler.
 func (t transitions) Transition(ctx context.Context, step helix.Transition) error {
 	p, err := partitionOf(step.Partition)
-	if err == nil && step.To == helix.Online {
-		err = t.member.awaitSettings(ctx)
-	}
 	if err != nil {
 		return err
+	}
+	if step.To == helix.Online {
+		if err = t.member.awaitSettings(ctx); err != nil {
+			return err
+		}
 	}
 	return t.member.handler.Transition(ctx, p, string(step.From), string(step.To))
 }

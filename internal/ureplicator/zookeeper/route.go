@@ -45,20 +45,24 @@ func (m *Member) UpdateRoute(ctx context.Context, change func(*coordination.Rout
 // withSession waits until a controller has created the cluster: a worker with a mistyped cluster name must not create
 // znodes.
 func (m *Member) withSession(ctx context.Context, do func(*helix.Session) error) (err error) {
-	s := m.participant.Session()
-	if s == nil {
-		if s, err = helix.Open(ctx, m.cfg.Config, m.log); err == nil {
-			defer s.Close()
-			err = m.awaitSetUp(ctx, s)
+	defer func() {
+		if err != nil {
+			m.setReason(err.Error())
 		}
+	}()
+	if joined := m.participant.Session(); joined != nil {
+		return do(joined)
 	}
-	if err == nil {
-		err = do(s)
-	}
+
+	session, err := helix.Open(ctx, m.cfg.Config, m.log)
 	if err != nil {
-		m.setReason(err.Error())
+		return err
 	}
-	return err
+	defer session.Close()
+	if err = m.awaitSetUp(ctx, session); err != nil {
+		return err
+	}
+	return do(session)
 }
 
 func (m *Member) awaitSetUp(ctx context.Context, s *helix.Session) error {

@@ -194,10 +194,11 @@ func (c *commands) SaveFrom(ctx context.Context, command *coordination.Command, 
 		return err
 	}
 	stat, err := c.session.Set(ctx, at, data, command.Version)
-	if err == nil {
-		command.Version = stat.Version
+	if err != nil {
+		return translate(err)
 	}
-	return translate(err)
+	command.Version = stat.Version
+	return nil
 }
 
 // Complete implements coordination.Commands.
@@ -205,7 +206,8 @@ func (c *commands) Complete(ctx context.Context, command coordination.Command, r
 	if rejection != "" { // store the rejection first, because AwaitCommand returns as soon as the command is removed
 		at := c.path(rejectionsNode, command.Partition)
 		err := c.session.Update(ctx, at, path.Base(at), func(r *helix.Record) error {
-			r.Simple[fieldRejected], r.Simple[fieldReason] = command.String(), rejection
+			r.Simple[fieldRejected] = command.String()
+			r.Simple[fieldReason] = rejection
 			return nil
 		})
 		if err != nil {
