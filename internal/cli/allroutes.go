@@ -194,7 +194,7 @@ func readRoutes[T any](ctx context.Context, c *client.Client, get func(*client.C
 //
 // A topic or a group usually belongs to one route, and the other routes respond with 404. That status is therefore an
 // error only if no route has the object.
-func readEach[T any](c *client.Client, list *api.RouteList, get func(*client.Client) ([]T, error)) (routeResults[T], error) {
+func readEach[T any](apiClient *client.Client, list *api.RouteList, get func(*client.Client) ([]T, error)) (routeResults[T], error) {
 	out := routeResults[T]{items: []routed[T]{}, several: len(list.Routes) > 1}
 	if len(list.Routes) == 0 {
 		out.err = cmp.Or(incomplete(list), errNoRoutes)
@@ -209,7 +209,7 @@ func readEach[T any](c *client.Client, list *api.RouteList, get func(*client.Cli
 	var requests errgroup.Group
 	requests.SetLimit(maxConcurrentRoutes)
 	for i := range list.Routes {
-		clients[i] = c.ForRoute(list.Routes[i].Label)
+		clients[i] = apiClient.ForRoute(list.Routes[i].Label)
 		requests.Go(func() error {
 			items[i], errs[i] = get(clients[i])
 			return nil

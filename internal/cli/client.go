@@ -74,27 +74,27 @@ func withClient(cmd *cobra.Command, run func(ctx context.Context, c *client.Clie
 // open returns an API client. For flags that are not set, it uses the values from the mirror's configuration file.
 func (f *apiFlags) open() (*client.Client, error) {
 	isSet := f.cmd.Flags().Changed
-	s := config.DefaultForRun()
+	file := config.DefaultForRun()
 	address, err := f.address()
 	if os.Getenv("CAUSEWAY_API") != "" {
-		s.Server.Listen = "" // the variable takes precedence over the default, but not over an address in the file
+		file.Server.Listen = "" // the variable takes precedence over the default, but not over an address in the file
 	}
 	if f.config != "" {
-		if fileErr := s.Load(f.config); fileErr != nil {
+		if fileErr := file.Load(f.config); fileErr != nil {
 			return nil, fileErr
 		}
-		if !isSet("api") && s.Server.Listen != "" {
-			address, err = localAPI(&s)
+		if !isSet("api") && file.Server.Listen != "" {
+			address, err = localAPI(&file)
 		}
 		if !isSet("token-file") {
-			f.tokenFile = cmp.Or(s.Server.Auth.TokenFile, f.tokenFile)
+			f.tokenFile = cmp.Or(file.Server.Auth.TokenFile, f.tokenFile)
 		}
 		if !isSet("api-ca") {
-			f.caFile = s.Server.TLS.CAFile
+			f.caFile = file.Server.TLS.CAFile
 		}
 	}
-	s.Log = config.Default().Log // the log section of the file is for the mirror
-	logErr := errors.Join(applyKeyFlags(f.cmd.Flags(), s.Keys(), "log-level", "log-format"), s.Log.Validate())
+	file.Log = config.Default().Log // the log section of the file is for the mirror
+	logErr := errors.Join(applyKeyFlags(f.cmd.Flags(), file.Keys(), "log-level", "log-format"), file.Log.Validate())
 	roots, caErr := network.ReadCertPool(f.caFile)
 	if caErr != nil {
 		caErr = config.Unreadable("--api-ca", f.caFile, caErr)
@@ -104,7 +104,7 @@ func (f *apiFlags) open() (*client.Client, error) {
 	}
 	token := func() (string, error) { return config.ReadToken("--token-file", f.tokenFile) }
 	cfg := client.Config{URL: address, Token: token, RootCAs: roots, DialTimeout: f.dialTimeout}
-	c := client.New(cfg, s.Log.Logger("causeway", f.cmd.ErrOrStderr()))
+	c := client.New(cfg, file.Log.Logger("causeway", f.cmd.ErrOrStderr()))
 	c.Route = f.route
 	return c, nil
 }
@@ -244,13 +244,13 @@ func (v mutation) inEitherDirection() *cobra.Command {
 	do := v.do
 	// The direction that has handed a topic over rejects it as invalid, because the topic is promoted there.
 	lacks := func(err error) bool { return client.IsNotFound(err) || hasStatus(err, http.StatusUnprocessableEntity) }
-	v.do = func(ctx context.Context, c *client.Client, args []string) (string, error) {
-		done, first := do(ctx, c, args)
+	v.do = func(ctx context.Context, apiClient *client.Client, args []string) (string, error) {
+		done, first := do(ctx, apiClient, args)
 		rejected, ok := errors.AsType[*client.Error](first)
 		if !ok || !lacks(first) && rejected.Code != api.CodeRouteRequired {
 			return done, first
 		}
-		list, err := selectedRoutes(ctx, c)
+		list, err := selectedRoutes(ctx, apiClient)
 		if err != nil || len(list.Routes) < 2 || severalRoutes(&list) {
 			return done, first
 		}
@@ -258,8 +258,8 @@ func (v mutation) inEitherDirection() *cobra.Command {
 		for i := range list.Routes {
 			r := &list.Routes[i]
 			err = first
-			if r.Label != c.Route {
-				done, err = do(ctx, c.ForRoute(r.Direction), args)
+			if r.Label != apiClient.Route {
+				done, err = do(ctx, apiClient.ForRoute(r.Direction), args)
 			}
 			if !lacks(err) {
 				return done, err

@@ -26,25 +26,25 @@ func newDemo(stdout, stderr io.Writer) *cobra.Command {
 		Short: "Run a self-contained demo: two small clusters, a record generator and a mirror",
 		Args:  argsFromUsage,
 		RunE: action(func(ctx context.Context) error {
-			s := demoSettings(listen, &flags)
+			file := demoSettings(listen, &flags)
 			if (cfg.Failover || cfg.Switch) && !flags.set.Changed("log-level") { // expected errors and the audit log would hide the steps
-				s.Log.Level = "off"
+				file.Log.Level = "off"
 			}
 			cfg.KeepRunning = cfg.Duration == 0 && isTerminal(stdout)
-			if err := errors.Join(validateRun(&s), cfg.Prepare()); err != nil {
-				return program.WithLogFormat(s.Log.Format, err)
+			if err := errors.Join(validateRun(&file), cfg.Prepare()); err != nil {
+				return program.WithLogFormat(file.Log.Format, err)
 			}
-			screen, logs, finish := openConsole(s.Log.Format, stdout, stderr)
+			screen, logs, finish := openConsole(file.Log.Format, stdout, stderr)
 			defer finish()
 			cfg.Gateway = func(ctx context.Context, args ...string) error {
 				gateway := newGateway(io.Discard, logs) //nolint:contextcheck // ExecuteContext passes ctx
 				gateway.SilenceErrors = true
 				gateway.SilenceUsage = true
-				gateway.SetArgs(append(args, "--log-level", s.Log.Level, "--log-format", s.Log.Format))
+				gateway.SetArgs(append(args, "--log-level", file.Log.Level, "--log-format", file.Log.Format))
 				return gateway.ExecuteContext(ctx)
 			}
-			return program.WithLogFormat(s.Log.Format, demo.Run(ctx, cfg, &s, demo.Console{
-				Log:      s.Log.Logger("causeway", logs),
+			return program.WithLogFormat(file.Log.Format, demo.Run(ctx, cfg, &file, demo.Console{
+				Log:      file.Log.Logger("causeway", logs),
 				Printf:   screen.printf,
 				Progress: func(ctx context.Context, snapshot func() []status.Route) { showProgress(ctx, screen, snapshot) },
 			}))

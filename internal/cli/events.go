@@ -91,7 +91,7 @@ func sortEvents(list []routed[events.Counted]) {
 
 // tail prints events as they arrive, also those of routes that are added later. It continues while the mirror restarts,
 // because event IDs keep increasing across restarts. It prints a problem only when the problem changes.
-func (e *eventsCommand) tail(ctx context.Context, c *client.Client, found routeResults[events.Counted]) (err error) {
+func (e *eventsCommand) tail(ctx context.Context, apiClient *client.Client, found routeResults[events.Counted]) (err error) {
 	reported := ""
 	for ctx.Err() == nil {
 		if err != nil && !client.Retriable(err) {
@@ -112,7 +112,7 @@ func (e *eventsCommand) tail(ctx context.Context, c *client.Client, found routeR
 			fmt.Fprint(e.cmd.ErrOrStderr(), reported)
 		}
 		backoff.Sleep(ctx, watchInterval/2)
-		found, err = e.next(ctx, c)
+		found, err = e.next(ctx, apiClient)
 	}
 	return nil // an interrupt is the normal way to end --follow
 }
@@ -158,10 +158,10 @@ func eventSubject(e *events.Counted) string {
 }
 
 // eventText returns the message of an event with its offsets, its reason and its count.
-func eventText(e *events.Counted) string {
-	text := e.Message
-	first := e.FirstOffset
-	last := e.LastOffset
+func eventText(event *events.Counted) string {
+	text := event.Message
+	first := event.FirstOffset
+	last := event.LastOffset
 	switch {
 	case first == nil || last == nil:
 	case *first == *last:
@@ -169,11 +169,11 @@ func eventText(e *events.Counted) string {
 	default:
 		text += fmt.Sprintf(" (offsets %d to %d)", *first, *last)
 	}
-	if e.Reason != "" {
-		text += ": " + e.Reason
+	if event.Reason != "" {
+		text += ": " + event.Reason
 	}
-	if e.Count > 1 {
-		text += fmt.Sprintf(" (%s times since %s)", human.Count(e.Count), e.FirstTime.Format(time.RFC3339))
+	if event.Count > 1 {
+		text += fmt.Sprintf(" (%s times since %s)", human.Count(event.Count), event.FirstTime.Format(time.RFC3339))
 	}
 	return text
 }

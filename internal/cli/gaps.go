@@ -84,8 +84,8 @@ func newGaps(stderr io.Writer) *cobra.Command {
 		list.command(), newGapsExport(stderr), newGapsAccept(stderr))
 }
 
-func gapRows(t *table, gaps []routed[cutover.Gap]) {
-	t.row("ROUTE", "CLUSTER", "PARTITION", "KIND", "FIRST", "LAST", "OFFSETS", "ACCEPTED")
+func gapRows(out *table, gaps []routed[cutover.Gap]) {
+	out.row("ROUTE", "CLUSTER", "PARTITION", "KIND", "FIRST", "LAST", "OFFSETS", "ACCEPTED")
 	for i := range gaps {
 		g := &gaps[i].item
 		last := "unknown"
@@ -101,7 +101,7 @@ func gapRows(t *table, gaps []routed[cutover.Gap]) {
 		if !g.Accepted.IsZero() {
 			accepted = g.Accepted.Local().Format(time.DateTime)
 		}
-		t.row(gaps[i].route, g.Cluster, gapPartition(g), string(g.Kind), human.Count(g.From), last, count, accepted)
+		out.row(gaps[i].route, g.Cluster, gapPartition(g), string(g.Kind), human.Count(g.From), last, count, accepted)
 	}
 }
 
@@ -135,16 +135,16 @@ func newGapsExport(stderr io.Writer) *cobra.Command {
 
 func newGapsAccept(stderr io.Writer) *cobra.Command {
 	var s gapSelection
-	var p prompt
+	var confirm prompt
 	return mutation{
 		use:   "accept",
 		short: "Accept that the records of the known gaps are not mirrored",
 		flags: func(cmd *cobra.Command) {
 			s.topics.flag(cmd.Flags())
-			p.register(cmd)
+			confirm.register(cmd)
 		},
-		do: func(ctx context.Context, c *client.Client, _ []string) (string, error) {
-			gaps, err := s.read(ctx, c)
+		do: func(ctx context.Context, apiClient *client.Client, _ []string) (string, error) {
+			gaps, err := s.read(ctx, apiClient)
 			count := human.Plural(len(gaps), "gap")
 			if err != nil || len(gaps) == 0 {
 				return count + " accepted", err
@@ -156,12 +156,12 @@ func newGapsAccept(stderr io.Writer) *cobra.Command {
 				return "", fmt.Errorf("%w; nothing was accepted. If the cluster is lost for good, run `causeway cutovers retire`. "+
 					"If it was replaced, run `%s`", err, cutover.RebuildCommand(topicsWithUnknownEnds(gaps)))
 			}
-			if !p.yes {
-				if err = p.ask(ctx, stderr, "Accept "+count+"?"); err != nil {
+			if !confirm.yes {
+				if err = confirm.ask(ctx, stderr, "Accept "+count+"?"); err != nil {
 					return "", err
 				}
 			}
-			return count + " accepted", acceptGaps(ctx, c, gaps)
+			return count + " accepted", acceptGaps(ctx, apiClient, gaps)
 		},
 	}.command()
 }
@@ -207,7 +207,7 @@ func acceptGaps(ctx context.Context, c *client.Client, gaps []routed[cutover.Gap
 
 // exportGaps writes the records of gaps to a file, with one JSON object for each record. It returns the gaps
 // that the file covers.
-func exportGaps(ctx context.Context, c *client.Client, gaps []routed[cutover.Gap], path string, messages io.Writer) ([]routed[cutover.Gap], error) {
+func exportGaps(ctx context.Context, apiClient *client.Client, gaps []routed[cutover.Gap], path string, messages io.Writer) ([]routed[cutover.Gap], error) {
 	gaps = slices.DeleteFunc(gaps, func(one routed[cutover.Gap]) bool {
 		g := &one.item
 		if g.Kind == offsets.GapTruncated {
@@ -223,14 +223,14 @@ func exportGaps(ctx context.Context, c *client.Client, gaps []routed[cutover.Gap
 		}
 		return incomplete
 	}
-	if err := (recordExport{gaps, check}).write(ctx, c, path, messages); err != nil {
+	if err := (recordExport{gaps, check}).write(ctx, apiClient, path, messages); err != nil {
 		return nil, err
 	}
 	return gaps, nil
 }
 
 // exportUniqueRecords writes the records that the dry run of a rebuild has listed to a file, like exportGaps.
-func exportUniqueRecords(ctx context.Context, c *client.Client, plan *cutover.Plan, path string, messages io.Writer) error {
+func exportUniqueRecords(ctx context.Context, apiClient *client.Client, plan *cutover.Plan, path string, messages io.Writer) error {
 	_, err := os.Stat(path)
 	fileExists := err == nil
 	switch {
@@ -255,7 +255,7 @@ func exportUniqueRecords(ctx context.Context, c *client.Client, plan *cutover.Pl
 			ClusterTopic: r.Topic,
 			Code:         status.StrandedRecords,
 		}
-		ranges = append(ranges, routed[cutover.Gap]{route: c.Route, item: gap})
+		ranges = append(ranges, routed[cutover.Gap]{route: apiClient.Route, item: gap})
 	}
 	// The ranges come from the present logs, so offsets without a record are no loss. A compacted topic has many of them.
 	check := func(records, _ int64) error {
@@ -269,7 +269,7 @@ func exportUniqueRecords(ctx context.Context, c *client.Client, plan *cutover.Pl
 		}
 		return nil
 	}
-	return recordExport{ranges, check}.write(ctx, c, path, messages)
+	return recordExport{ranges, check}.write(ctx, apiClient, path, messages)
 }
 
 func countUnique(plan *cutover.Plan) (records int64) {

@@ -46,43 +46,43 @@ func newGateways() *cobra.Command {
 	return group("gateways", "List or remove the gateways that move running clients at a cutover", list.command(), remove.command())
 }
 
-func gatewayRows(t *table, gateways []routed[clientswitch.Gateway]) {
+func gatewayRows(out *table, gateways []routed[clientswitch.Gateway]) {
 	var clients [][]string
-	t.row("ROUTE", "GATEWAY", "ADDRESS", t.colorize("STATE"), "CLUSTER", "CLIENTS", "LAST-SEEN")
+	out.row("ROUTE", "GATEWAY", "ADDRESS", out.colorize("STATE"), "CLUSTER", "CLIENTS", "LAST-SEEN")
 	for i := range gateways {
-		g := &gateways[i].item
+		gateway := &gateways[i].item
 		count := "unknown"
 		seen := "unknown"
-		if g.Clients != nil {
-			count = human.Count(len(g.Clients))
+		if gateway.Clients != nil {
+			count = human.Count(len(gateway.Clients))
 		}
-		if !g.LastSeen.IsZero() {
-			seen = g.LastSeen.Local().Format(time.DateTime)
+		if !gateway.LastSeen.IsZero() {
+			seen = gateway.LastSeen.Local().Format(time.DateTime)
 		}
-		t.row(g.Route, g.ID, g.Address, t.colorize(g.State), cmp.Or(g.Cluster, "unknown"), count, seen)
-		for j := range g.Clients {
-			c := &g.Clients[j]
+		out.row(gateway.Route, gateway.ID, gateway.Address, out.colorize(gateway.State), cmp.Or(gateway.Cluster, "unknown"), count, seen)
+		for j := range gateway.Clients {
+			c := &gateway.Clients[j]
 			groups := slices.Clone(c.Commits)
 			for _, m := range c.Members {
 				groups = append(groups, m.Group)
 			}
 			slices.Sort(groups)
 			clients = append(clients, []string{
-				g.ID, clientText(c.ClientID), c.Host, clientText(c.Software), human.Count(c.Connections),
+				gateway.ID, clientText(c.ClientID), c.Host, clientText(c.Software), human.Count(c.Connections),
 				clientText(c.Produces...), clientText(c.Consumes...), clientText(slices.Compact(groups)...),
 			})
 		}
 	}
 	if len(clients) > 0 {
-		t.row("")
-		t.row("GATEWAY", "CLIENT", "HOST", "SOFTWARE", "CONNECTIONS", "PRODUCES", "CONSUMES", "GROUPS")
+		out.row("")
+		out.row("GATEWAY", "CLIENT", "HOST", "SOFTWARE", "CONNECTIONS", "PRODUCES", "CONSUMES", "GROUPS")
 	}
 	for _, cells := range clients {
-		t.row(cells...)
+		out.row(cells...)
 	}
 	for i := range gateways {
 		for _, problem := range gateways[i].item.Problems {
-			t.row("problem of " + gateways[i].item.ID + ": " + problem)
+			out.row("problem of " + gateways[i].item.ID + ": " + problem)
 		}
 	}
 }

@@ -75,23 +75,23 @@ func newGroupsDescribe() *cobra.Command {
 	}.command()
 }
 
-func groupRows(t *table, g *groupsync.Group) {
-	t.row("Group:", g.Group)
-	t.row("State:", withDetail(string(g.State), g.Reason))
-	t.row("Effect:", cmp.Or(g.Describe(), "skips 0, repeats 0"))
+func groupRows(out *table, g *groupsync.Group) {
+	out.row("Group:", g.Group)
+	out.row("State:", withDetail(string(g.State), g.Reason))
+	out.row("Effect:", cmp.Or(g.Describe(), "skips 0, repeats 0"))
 	if len(g.Outputs) > 0 {
-		t.row("Outputs:", strings.Join(g.Outputs, ", "))
+		out.row("Outputs:", strings.Join(g.Outputs, ", "))
 	}
-	t.row("")
-	t.row("SOURCE", "SOURCE-OFFSET", "TARGET", "TARGET-OFFSET", t.colorize("STATE"), "EFFECT", "LAST-SYNC", "REASON")
+	out.row("")
+	out.row("SOURCE", "SOURCE-OFFSET", "TARGET", "TARGET-OFFSET", out.colorize("STATE"), "EFFECT", "LAST-SYNC", "REASON")
 	for i := range g.Partitions {
 		p := &g.Partitions[i]
 		target := "-"
 		if p.TargetPartition >= 0 {
 			target = fmt.Sprintf("%s-%d", p.TargetTopic, p.TargetPartition)
 		}
-		t.row(fmt.Sprintf("%s-%d", p.Topic, p.Partition), human.Count(p.SourceOffset), target, human.Count(p.TargetOffset),
-			t.colorize(string(p.State)), p.Describe(), sinceSync(p.LastSync), p.Reason)
+		out.row(fmt.Sprintf("%s-%d", p.Topic, p.Partition), human.Count(p.SourceOffset), target, human.Count(p.TargetOffset),
+			out.colorize(string(p.State)), p.Describe(), sinceSync(p.LastSync), p.Reason)
 	}
 }
 

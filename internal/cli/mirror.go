@@ -16,20 +16,20 @@ import (
 )
 
 func newRun(stdout, stderr io.Writer) *cobra.Command {
-	var f settingFlags
+	var flags settingFlags
 	cmd := &cobra.Command{
 		Use:   "run",
 		Short: "Run a mirror, with its state in Kafka or in a local directory",
 		Args:  argsFromUsage,
 		RunE: action(func(ctx context.Context) error {
 			load := func() (*config.File, error) {
-				s, err := f.load()
+				s, err := flags.load()
 				return &s, err
 			}
 			s, err := load()
 			if err == nil {
-				prog := app.Program{AnyPort: !f.isSet("listen") && s.Server.Listen == config.DefaultForRun().Server.Listen}
-				if f.config != "" {
+				prog := app.Program{AnyPort: !flags.isSet("listen") && s.Server.Listen == config.DefaultForRun().Server.Listen}
+				if flags.config != "" {
 					prog.Reload = load
 				}
 				err = runMirror(ctx, s, prog, stdout, stderr)
@@ -37,7 +37,7 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
 			return program.WithLogFormat(s.Log.Format, err)
 		}),
 	}
-	f.registerAll(cmd)
+	flags.registerAll(cmd)
 	return cmd
 }
 
@@ -45,22 +45,22 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
 var limitMemory = worker.LimitMemory
 
 // runMirror runs a process that is both a worker and a controller, until ctx ends.
-func runMirror(ctx context.Context, f *config.File, prog app.Program, stdout, stderr io.Writer) error {
-	limitMemory(f)
-	screen, logs, finish := openConsole(f.Log.Format, stdout, stderr)
+func runMirror(ctx context.Context, file *config.File, prog app.Program, stdout, stderr io.Writer) error {
+	limitMemory(file)
+	screen, logs, finish := openConsole(file.Log.Format, stdout, stderr)
 	defer finish()
 	prog.Worker = true
 	prog.Controller = true
 	prog.OpenBackend = app.OpenState
-	prog.ID = f.WorkerID("causeway")
-	prog.Log = f.Log.Logger("causeway", logs)
+	prog.ID = file.WorkerID("causeway")
+	prog.Log = file.Log.Logger("causeway", logs)
 	prog.Hangups = program.HostOf(ctx).Hangups()
 	prog.Started = func(ctx context.Context, p *app.Process) {
-		screen.printf("starting %s, API and UI at %s", describeRoutes(f), p.ListenURL())
-		prog.Log.Info("joining the deployment", "api", p.Address(), "name", f.Coordination.Name, "id", prog.ID, "version", program.Version())
+		screen.printf("starting %s, API and UI at %s", describeRoutes(file), p.ListenURL())
+		prog.Log.Info("joining the deployment", "api", p.Address(), "name", file.Coordination.Name, "id", prog.ID, "version", program.Version())
 		showProgress(ctx, screen, p.Routes().Progress)
 	}
-	return app.Run(ctx, f, prog)
+	return app.Run(ctx, file, prog)
 }
 
 // describeRoutes summarizes the routes of a configuration for the first line of output.

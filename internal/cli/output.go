@@ -273,7 +273,7 @@ func (t *table) row(cells ...string) {
 // flush writes all rows. The last column is never shortened, because it holds the error reasons and does not affect
 // alignment.
 func (t *table) flush() error {
-	w := tabwriter.NewWriter(t.w, 0, 4, columnGap, ' ', 0)
+	aligned := tabwriter.NewWriter(t.w, 0, 4, columnGap, ' ', 0)
 	for _, b := range t.blocks {
 		if t.oneRoute {
 			b.drop("ROUTE")
@@ -288,10 +288,10 @@ func (t *table) flush() error {
 					cells[i] = shortenMiddle(cells[i], limit)
 				}
 			}
-			fmt.Fprintln(w, strings.Join(cells, "\t"))
+			fmt.Fprintln(aligned, strings.Join(cells, "\t"))
 		}
 	}
-	return w.Flush()
+	return aligned.Flush()
 }
 
 // drop removes the column that has a heading, if there is one.

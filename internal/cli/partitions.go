@@ -88,7 +88,7 @@ type partitionMutation struct {
 }
 
 func (v partitionMutation) command() *cobra.Command {
-	var p route.Partition
+	var partition route.Partition
 	if v.args == nil {
 		v.args = argsFromUsage
 	}
@@ -97,15 +97,15 @@ func (v partitionMutation) command() *cobra.Command {
 		short: v.short,
 		args:  requireFlags(v.args, "topic", "partition"),
 		flags: func(cmd *cobra.Command) {
-			cmd.Flags().StringVar(&p.Topic, "topic", "", "`NAME` of the topic")
-			cmd.Flags().Func("partition", "`NUMBER` of the partition", number(&p.Partition, 0))
+			cmd.Flags().StringVar(&partition.Topic, "topic", "", "`NAME` of the topic")
+			cmd.Flags().Func("partition", "`NUMBER` of the partition", number(&partition.Partition, 0))
 			if v.flags != nil {
 				v.flags(cmd)
 			}
 		},
 		do: func(ctx context.Context, c *client.Client, _ []string) (string, error) {
-			done, err := v.do(ctx, c, p)
-			return p.String() + ": " + done, err
+			done, err := v.do(ctx, c, partition)
+			return partition.String() + ": " + done, err
 		},
 	}.inEitherDirection()
 }
@@ -164,7 +164,7 @@ const resetWarning = "A later offset skips records, and an earlier offset copies
 
 func newPartitionsReset() *cobra.Command {
 	var to resetTarget
-	var p route.Partition
+	var partition route.Partition
 	var wholeTopic bool
 	return mutation{
 		use:     "reset",
@@ -179,17 +179,17 @@ func newPartitionsReset() *cobra.Command {
 			return requireFlags(argsFromUsage, "to", "topic", "partition")(cmd, positional)
 		},
 		flags: func(cmd *cobra.Command) {
-			cmd.Flags().StringVar(&p.Topic, "topic", "", "`NAME` of the topic")
-			cmd.Flags().Func("partition", "`NUMBER` of the partition", number(&p.Partition, 0))
+			cmd.Flags().StringVar(&partition.Topic, "topic", "", "`NAME` of the topic")
+			cmd.Flags().Func("partition", "`NUMBER` of the partition", number(&partition.Partition, 0))
 			cmd.Flags().Func("to", "new `POSITION`: earliest, latest, target (after the last record of the target partition), a source offset or a time (RFC 3339)", to.set)
 			choices(cmd, "to", "earliest", "latest", "target")
 		},
 		do: func(ctx context.Context, c *client.Client, _ []string) (string, error) {
 			if wholeTopic {
-				return resetTopic(ctx, c, p.Topic, to)
+				return resetTopic(ctx, c, partition.Topic, to)
 			}
-			done, err := reset(ctx, c, p, to)
-			return p.String() + ": " + done, err
+			done, err := reset(ctx, c, partition, to)
+			return partition.String() + ": " + done, err
 		},
 	}.inEitherDirection()
 }
@@ -222,13 +222,13 @@ func resetTopic(ctx context.Context, c *client.Client, topic string, to resetTar
 // reset requests an offset reset and returns a description of the result. If the worker has already applied the reset,
 // the description includes the new offset from the worker's event, and a warning if records are skipped or stored twice.
 // Otherwise the description says that the reset is pending.
-func reset(ctx context.Context, c *client.Client, p route.Partition, to resetTarget) (done string, err error) {
+func reset(ctx context.Context, apiClient *client.Client, partition route.Partition, to resetTarget) (done string, err error) {
 	var before api.List[events.Event]
 	newest := url.Values{"sort": {"-id"}, "limit": {"1"}}
-	if err = c.Get(ctx, eventsPath, newest, &before); err != nil {
+	if err = apiClient.Get(ctx, eventsPath, newest, &before); err != nil {
 		return "", err
 	}
-	if err = c.Send(ctx, http.MethodPost, partitionPath(p, "reset"), map[string]any{"to": to}, nil); err != nil {
+	if err = apiClient.Send(ctx, http.MethodPost, partitionPath(partition, "reset"), map[string]any{"to": to}, nil); err != nil {
 		return "", err
 	}
 	done = fmt.Sprintf("reset to %s requested; the worker applies it when both clusters are reachable; "+
@@ -237,14 +237,14 @@ func reset(ctx context.Context, c *client.Client, p route.Partition, to resetTar
 	for i := range before.Items {
 		since.Set("since", strconv.FormatInt(before.Items[i].ID, 10))
 	}
-	emitted, err := client.All[events.Event](ctx, c, eventsPath, since)
+	emitted, err := client.All[events.Event](ctx, apiClient, eventsPath, since)
 	if err != nil {
 		return done, nil //nolint:nilerr // the reset was accepted; only its result is unknown
 	}
 	var warnings []string
 	for i := range emitted {
 		switch e := &emitted[i]; {
-		case e.Topic != p.Topic || e.Partition == nil || *e.Partition != p.Partition:
+		case e.Topic != partition.Topic || e.Partition == nil || *e.Partition != partition.Partition:
 		case e.Type == events.CheckpointOverridden && e.FirstOffset != nil:
 			done = fmt.Sprintf("offset set to %d (%s)", *e.FirstOffset, e.Reason)
 		case e.Type == events.DuplicatesPossible || e.Type == events.RangeSkipped:

@@ -123,29 +123,29 @@ func newRoutesDescribe() *cobra.Command {
 	}.command()
 }
 
-func describeRoute(t *table, r api.RouteInfo) {
-	verdictRows(t, &r)
-	t.row("")
+func describeRoute(out *table, info api.RouteInfo) {
+	verdictRows(out, &info)
+	out.row("")
 	var mapping []string
-	for _, from := range slices.Sorted(maps.Keys(r.Mapping)) {
-		mapping = append(mapping, from+" -> "+r.Mapping[from])
+	for _, from := range slices.Sorted(maps.Keys(info.Mapping)) {
+		mapping = append(mapping, from+" -> "+info.Mapping[from])
 	}
 	on := map[bool]string{true: "on"}
 	for _, row := range [][2]string{
-		{"origin", r.Origin},
-		{"topics", strings.Join(r.Topics, ", ")},
-		{"exclude", strings.Join(r.ExcludeTopics, ", ")},
-		{"rename", r.Rename},
+		{"origin", info.Origin},
+		{"topics", strings.Join(info.Topics, ", ")},
+		{"exclude", strings.Join(info.ExcludeTopics, ", ")},
+		{"rename", info.Rename},
 		{"mapping", strings.Join(mapping, ", ")},
-		{"groups", strings.Join(r.Groups, ", ")},
-		{"start", r.Start},
-		{"sync ACLs", on[r.SyncACLs]},
-		{"preserve offsets", on[r.PreserveOffsets]},
-		{"like", r.Like},
-		{"offsets group", r.OffsetsGroup},
+		{"groups", strings.Join(info.Groups, ", ")},
+		{"start", info.Start},
+		{"sync ACLs", on[info.SyncACLs]},
+		{"preserve offsets", on[info.PreserveOffsets]},
+		{"like", info.Like},
+		{"offsets group", info.OffsetsGroup},
 	} {
 		if row[1] != "" {
-			t.row(row[0], row[1])
+			out.row(row[0], row[1])
 		}
 	}
 }

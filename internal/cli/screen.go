@@ -41,7 +41,7 @@ func newScreen(out io.Writer) *screen { return &screen{out: out, to: out, termin
 
 // openConsole returns the screen and the log writer of a long-running command. Both write through a queue, so a blocked
 // stdout or stderr cannot block the process. Call finish to flush the queues.
-func openConsole(logFormat string, stdout, stderr io.Writer) (s *screen, log io.Writer, finish func()) {
+func openConsole(logFormat string, stdout, stderr io.Writer) (console *screen, log io.Writer, finish func()) {
 	shown := program.NewOutputQueue()
 	logged := program.NewOutputQueue()
 	finishShown := shown.Serve()
@@ -52,17 +52,17 @@ func openConsole(logFormat string, stdout, stderr io.Writer) (s *screen, log io.
 		finishLogged(program.LogFlushTimeout)
 		both.Wait()
 	}
-	s = newScreen(stdout)
-	s.to = shown.To(stdout)
+	console = newScreen(stdout)
+	console.to = shown.To(stdout)
 	// As in text format, progress messages are printed regardless of the configured log level.
 	if logFormat == "json" {
-		s.terminal = false
-		s.json = program.NewLogger("causeway", "info", logFormat, s.to)
+		console.terminal = false
+		console.json = program.NewLogger("causeway", "info", logFormat, console.to)
 	}
-	if s.terminal && isTerminal(stderr) { // stdout and stderr are almost certainly the same terminal
-		return s, &logWriter{screen: s, w: shown.To(stderr)}, finish
+	if console.terminal && isTerminal(stderr) { // stdout and stderr are almost certainly the same terminal
+		return console, &logWriter{screen: console, w: shown.To(stderr)}, finish
 	}
-	return s, logged.To(stderr), finish
+	return console, logged.To(stderr), finish
 }
 
 // isTerminal reports whether w is a terminal.
@@ -230,20 +230,20 @@ func (p *progress) observe(lag int64, now time.Time) {
 }
 
 // showProgress updates the progress line until ctx ends.
-func showProgress(ctx context.Context, s *screen, routes func() []status.Route) {
+func showProgress(ctx context.Context, console *screen, routes func() []status.Route) {
 	every := progressPlain
-	if s.terminal {
+	if console.terminal {
 		every = progressTerminal
 	}
 	var p progress
 	for pause := every; backoff.Sleep(ctx, pause); {
 		all := routes()
 		partitions := 0
-		s.show(p.line(all, time.Now()))
+		console.show(p.line(all, time.Now()))
 		for i := range all {
 			partitions += partitionCount(&all[i])
 		}
 		pause = max(every, time.Duration(partitions)*progressPerPartition)
 	}
-	s.finish()
+	console.finish()
 }

@@ -94,73 +94,73 @@ func (v *statusView) verdict() error {
 }
 
 // statusRows shows the unhealthy routes first, so that the first line of the output names a problem if there is one.
-func statusRows(t *table, view *statusView) {
+func statusRows(out *table, view *statusView) {
 	for _, healthy := range []bool{false, true} {
 		for i := range view.Routes {
 			if view.Routes[i].Status.Route.Healthy == healthy {
 				if len(view.Routes) > 1 {
-					t.route = view.Routes[i].Label
+					out.route = view.Routes[i].Label
 				}
-				verdictRows(t, &view.Routes[i])
-				t.row("")
+				verdictRows(out, &view.Routes[i])
+				out.row("")
 			}
 		}
 	}
 	if len(view.Routes) > 1 {
-		t.route = "" // the events belong to different routes
+		out.route = "" // the events belong to different routes
 	}
 	if len(view.Routes) > 0 {
 		process := &view.Routes[0].Status
-		t.row("process", fmt.Sprintf("%s %s, version %s, up for %s", process.Role, process.ID, process.Version, seconds(process.UptimeSeconds)))
+		out.row("process", fmt.Sprintf("%s %s, version %s, up for %s", process.Role, process.ID, process.Version, seconds(process.UptimeSeconds)))
 	}
 	for i := range view.RecentEvents {
 		e := &view.RecentEvents[i].item
-		t.row("event", e.Time.Format(time.RFC3339)+" "+string(e.Severity)+" "+string(e.Type)+" "+eventSubject(e)+" "+eventText(e))
+		out.row("event", e.Time.Format(time.RFC3339)+" "+string(e.Severity)+" "+string(e.Type)+" "+eventSubject(e)+" "+eventText(e))
 	}
 }
 
 // verdictRows shows what has happened to a route, what to do about it, and the route's totals.
-func verdictRows(t *table, info *api.RouteInfo) {
-	r := &info.Status.Route
+func verdictRows(out *table, info *api.RouteInfo) {
+	routeStatus := &info.Status.Route
 	color := red
-	if r.Healthy {
+	if routeStatus.Healthy {
 		color = green
 	}
-	t.row(fmt.Sprintf("route %s (%s -> %s): %s", cmp.Or(info.Label, info.Direction), info.Source, info.Target, t.paint(color, headline(r))))
-	if r.Remedy != "" {
-		t.row("remedy", r.Remedy)
+	out.row(fmt.Sprintf("route %s (%s -> %s): %s", cmp.Or(info.Label, info.Direction), info.Source, info.Target, out.paint(color, headline(routeStatus))))
+	if routeStatus.Remedy != "" {
+		out.row("remedy", routeStatus.Remedy)
 	}
-	if r.Failover != "" {
-		t.row("failover", readinessText(r))
+	if routeStatus.Failover != "" {
+		out.row("failover", readinessText(routeStatus))
 	}
-	for i := range r.Conditions {
-		c := &r.Conditions[i]
+	for i := range routeStatus.Conditions {
+		c := &routeStatus.Conditions[i]
 		text := string(c.Code) + ": " + c.String()
 		if len(c.Subjects) > 1 { // the summary and the message are about the first subject
 			text += "; also " + firstNames(c.Subjects[1:])
 		}
-		t.row(string(c.Severity), text)
+		out.row(string(c.Severity), text)
 	}
-	if r.Partial {
-		t.row("note", "the view is partial: it covers only the partitions of process "+info.Status.ID)
+	if routeStatus.Partial {
+		out.row("note", "the view is partial: it covers only the partitions of process "+info.Status.ID)
 	}
-	t.row("partitions", t.colorize(states(r.Partitions)))
-	if r.Delivery == route.AtLeastOnce {
-		t.row("delivery", "at-least-once: records can be stored twice after a failure")
+	out.row("partitions", out.colorize(states(routeStatus.Partitions)))
+	if routeStatus.Delivery == route.AtLeastOnce {
+		out.row("delivery", "at-least-once: records can be stored twice after a failure")
 	}
-	offsetRows(t, &r.Totals)
-	if !r.Promoted {
-		t.row("lag", lagText(r.LagRecords, 0))
-		t.row("recovery point", recoveryPointText(r.RecoveryPointSeconds))
+	offsetRows(out, &routeStatus.Totals)
+	if !routeStatus.Promoted {
+		out.row("lag", lagText(routeStatus.LagRecords, 0))
+		out.row("recovery point", recoveryPointText(routeStatus.RecoveryPointSeconds))
 	}
-	if r.HeldBackRecords > 0 {
-		t.row("held back", human.Plural(r.HeldBackRecords, "record")+" blocked by open transactions on the source")
+	if routeStatus.HeldBackRecords > 0 {
+		out.row("held back", human.Plural(routeStatus.HeldBackRecords, "record")+" blocked by open transactions on the source")
 	}
-	if r.SpilledBytes > 0 {
-		t.row("spilled", human.Bytes(r.SpilledBytes)+" on disk, waiting for the target")
+	if routeStatus.SpilledBytes > 0 {
+		out.row("spilled", human.Bytes(routeStatus.SpilledBytes)+" on disk, waiting for the target")
 	}
-	t.row("throughput", rate(r.RecordsPerSecond)+", "+human.Throughput(r.BytesPerSecond))
-	t.row("workers", countText(int64(info.Status.Workers)))
+	out.row("throughput", rate(routeStatus.RecordsPerSecond)+", "+human.Throughput(routeStatus.BytesPerSecond))
+	out.row("workers", countText(int64(info.Status.Workers)))
 }
 
 // headline returns the verdict on a route in a few words.
@@ -201,27 +201,27 @@ func readinessText(r *status.Route) string {
 }
 
 // offsetRows adds the rows of a route that preserves offsets.
-func offsetRows(t *table, r *status.Totals) {
-	if p := r.Padding; p != nil {
+func offsetRows(out *table, totals *status.Totals) {
+	if p := totals.Padding; p != nil {
 		text := fmt.Sprintf("%s of %s offsets", human.Count(p.Offsets-p.RemainingOffsets), human.Count(p.Offsets))
 		if p.SecondsRemaining >= 0 {
 			text += ", about " + seconds(p.SecondsRemaining) + " left"
 		}
-		t.row("padding", text)
+		out.row("padding", text)
 	}
 	var counts []string
 	for _, alignment := range []string{"identical", "different", "unknown"} {
-		if n := r.Offsets[alignment]; n > 0 {
+		if n := totals.Offsets[alignment]; n > 0 {
 			counts = append(counts, alignment+" in "+human.Plural(n, "partition"))
 		}
 	}
 	if len(counts) == 0 {
 		return
 	}
-	if len(counts) > 1 || r.Offsets["identical"] == 0 {
+	if len(counts) > 1 || totals.Offsets["identical"] == 0 {
 		counts[len(counts)-1] += "; `causeway partitions list` shows the reasons"
 	}
-	t.row("offsets", strings.Join(counts, ", "))
+	out.row("offsets", strings.Join(counts, ", "))
 }
 
 // lagText formats a lag in records, and its age if it has one. -1 means unknown.

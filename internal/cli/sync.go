@@ -59,17 +59,17 @@ func newSyncPlan() *cobra.Command {
 }
 
 // planOffline plans the selected routes of a configuration file. It sends no request to the API.
-func planOffline(ctx context.Context, c *client.Client, path string) (none routeResults[metasync.Plan], err error) {
+func planOffline(ctx context.Context, apiClient *client.Client, path string) (none routeResults[metasync.Plan], err error) {
 	if path == "" {
 		return none, &exitError{exitUsage, errors.New("--offline needs the mirror's configuration file; set --config")}
 	}
-	f, err := loadFile(path)
+	file, err := loadFile(path)
 	if err != nil {
 		return none, err
 	}
 	var selected api.RouteList
-	for _, spec := range f.RouteSpecs() {
-		if c.Route == "" || c.Route == spec.Name {
+	for _, spec := range file.RouteSpecs() {
+		if apiClient.Route == "" || apiClient.Route == spec.Name {
 			selected.Routes = append(selected.Routes, api.RouteInfo{
 				Entry: route.Entry{Spec: spec},
 				Label: spec.Name,
@@ -77,12 +77,12 @@ func planOffline(ctx context.Context, c *client.Client, path string) (none route
 		}
 	}
 	if len(selected.Routes) == 0 {
-		return none, config.InvalidValue("--route", c.Route, "must be one of the routes of the file: "+specNames(f.RouteSpecs()))
+		return none, config.InvalidValue("--route", apiClient.Route, "must be one of the routes of the file: "+specNames(file.RouteSpecs()))
 	}
 	ctx, cancel := context.WithTimeout(ctx, api.SyncPlanTimeout)
 	defer cancel()
-	return readEach(c, &selected, func(c *client.Client) ([]metasync.Plan, error) {
-		one, err := f.ForRoute(&route.Spec{Name: c.Route})
+	return readEach(apiClient, &selected, func(c *client.Client) ([]metasync.Plan, error) {
+		one, err := file.ForRoute(&route.Spec{Name: c.Route})
 		if err != nil {
 			return nil, err
 		}
@@ -103,7 +103,7 @@ func fetchSyncPlan(ctx context.Context, c *client.Client) ([]metasync.Plan, erro
 	return []metasync.Plan{plan}, c.ExplainRole(ctx, err)
 }
 
-func syncPlanTable(t *table, plan *metasync.Plan) {
+func syncPlanTable(out *table, plan *metasync.Plan) {
 	var configs, acls []*metasync.Change
 	for i := range plan.Changes {
 		if c := &plan.Changes[i]; c.Kind == metasync.Configs {
@@ -112,20 +112,20 @@ func syncPlanTable(t *table, plan *metasync.Plan) {
 			acls = append(acls, c)
 		}
 	}
-	t.row("Topic configs: " + syncSummary(plan.Configs, len(configs), "route.sync.configs.enabled"))
+	out.row("Topic configs: " + syncSummary(plan.Configs, len(configs), "route.sync.configs.enabled"))
 	if len(configs) > 0 {
-		t.row("STATUS", "TOPIC", "CONFIG", "CURRENT", "DESIRED", "REASON")
+		out.row("STATUS", "TOPIC", "CONFIG", "CURRENT", "DESIRED", "REASON")
 	}
 	for _, c := range configs {
-		t.row(string(c.Status), c.Topic, c.Name, cmp.Or(c.Current, "-"), cmp.Or(c.Desired, "-"), c.Reason)
+		out.row(string(c.Status), c.Topic, c.Name, cmp.Or(c.Current, "-"), cmp.Or(c.Desired, "-"), c.Reason)
 	}
-	t.row("")
-	t.row("ACLs: " + syncSummary(plan.ACLs, len(acls), "route.sync.acls.enabled or --sync-acls"))
+	out.row("")
+	out.row("ACLs: " + syncSummary(plan.ACLs, len(acls), "route.sync.acls.enabled or --sync-acls"))
 	if len(acls) > 0 {
-		t.row("STATUS", "ACTION", "ACL")
+		out.row("STATUS", "ACTION", "ACL")
 	}
 	for _, c := range acls {
-		t.row(string(c.Status), string(c.Action), withDetail(c.Name, c.Reason)) // the last column is never shortened
+		out.row(string(c.Status), string(c.Action), withDetail(c.Name, c.Reason)) // the last column is never shortened
 	}
 }
 

@@ -42,24 +42,24 @@ type verifyCommand struct {
 }
 
 func newVerify(stdout, stderr io.Writer) *cobra.Command {
-	v := &verifyCommand{stdout: stdout, stderr: stderr}
+	command := &verifyCommand{stdout: stdout, stderr: stderr}
 	cmd := &cobra.Command{
 		Use:   "verify",
 		Short: "Compare both clusters record by record",
 		Args:  argsFromUsage,
-		RunE:  action(v.run),
+		RunE:  action(command.run),
 	}
-	v.flags.clusterFlags(cmd)
-	v.flags.register(cmd, "rename", "state")
+	command.flags.clusterFlags(cmd)
+	command.flags.register(cmd, "rename", "state")
 	addKeyFlags(cmd, selectionFlags...)
 	cmd.Flag("state").Usage = "state directory `DIR` of the mirror, for --from checkpoint"
 	cmd.Flag("preserve-offsets").Usage = "also require every record to have the same offset on both clusters"
-	v.routes.register(cmd)
-	v.out.flag(cmd)
-	cmd.Flags().StringVar(&v.from, "from", "earliest",
+	command.routes.register(cmd)
+	command.out.flag(cmd)
+	cmd.Flags().StringVar(&command.from, "from", "earliest",
 		"start `POSITION` of the comparison: earliest, mirror-start (the first record that the target has), checkpoint, a time (RFC 3339) or a duration ago (24h)")
-	cmd.Flags().Float64Var(&v.sample, "sample", 1, "fraction of each topic's partitions to compare; at least one partition is compared")
-	cmd.Flags().DurationVar(&v.timeout, "timeout", 30*time.Second, "how long to wait for a record that is missing on the target")
+	cmd.Flags().Float64Var(&command.sample, "sample", 1, "fraction of each topic's partitions to compare; at least one partition is compared")
+	cmd.Flags().DurationVar(&command.timeout, "timeout", 30*time.Second, "how long to wait for a record that is missing on the target")
 	choices(cmd, "from", "earliest", "mirror-start", "checkpoint")
 	return cmd
 }
@@ -146,28 +146,28 @@ func verifyExit(results ...routeResult) error {
 // settings validates the flags of verify, and returns the configuration of each route to compare.
 func (v *verifyCommand) settings(ctx context.Context) ([]*config.Route, error) {
 	defaults, _ := v.flags.defaults()
-	s, err := v.flags.loadFor(defaults, validateSettings)
+	file, err := v.flags.loadFor(defaults, validateSettings)
 	errs := []error{err, v.parseFrom(), config.Positive("--timeout", yamlconf.Duration(v.timeout))}
 	if !(v.sample > 0 && v.sample <= 1) {
 		errs = append(errs, config.InvalidValue("--sample", fmt.Sprint(v.sample), "must be more than 0 and at most 1"))
 	}
-	if !s.Coordination.OnDisk() && v.from == "checkpoint" {
+	if !file.Coordination.OnDisk() && v.from == "checkpoint" {
 		errs = append(errs, config.InvalidValue("--from", v.from, "needs the state directory of the mirror (--state); with the state in Kafka or ZooKeeper, use --from earliest"))
 	}
 	if v.routes.api.route == "" && !v.flags.isSet("topics") {
-		errs = append(errs, s.EachRoute(requireTopics))
+		errs = append(errs, file.EachRoute(requireTopics))
 	}
 	if err = errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	routes, err := v.routes.routes(ctx, &s, v.flags.config)
+	routes, err := v.routes.routes(ctx, &file, v.flags.config)
 	if err != nil {
 		return nil, err
 	}
 	if len(routes) > 1 && v.flags.isSet("topics") {
-		return nil, errors.New("--topics: needs --route, because the file has several routes: " + specNames(s.RouteSpecs()))
+		return nil, errors.New("--topics: needs --route, because the file has several routes: " + specNames(file.RouteSpecs()))
 	}
-	v.routes.noteScope(ctx, v.stderr, &s, v.flags.config)
+	v.routes.noteScope(ctx, v.stderr, &file, v.flags.config)
 	for _, f := range routes {
 		// Validate again, because the flags can be invalid, and the route of --route may list no topics.
 		flagsErr := applyKeyFlags(v.flags.set, f.Keys(), selectionFlags...)
@@ -258,9 +258,9 @@ func (v *verifyCommand) addDirection(ctx context.Context, c *client.Client, info
 }
 
 // rangeNotes lists the offsets of a result that were not compared: those before the start, and the known gaps.
-func rangeNotes(t *table, found *verify.Result) {
+func rangeNotes(out *table, found *verify.Result) {
 	for _, r := range found.BeforeStart {
-		t.row(fmt.Sprintf("  not compared: %s-%d, source offsets %d to %d (before the position of --from)", r.Topic, r.Partition, r.From, r.To-1))
+		out.row(fmt.Sprintf("  not compared: %s-%d, source offsets %d to %d (before the position of --from)", r.Topic, r.Partition, r.From, r.To-1))
 	}
 	for i := range found.Gaps {
 		g := &found.Gaps[i]
@@ -276,13 +276,13 @@ func rangeNotes(t *table, found *verify.Result) {
 		if g.Accepted.IsZero() {
 			accepted = "not accepted"
 		}
-		t.row(fmt.Sprintf("  known gap: cluster %s, %s-%d, %s (%s, %s)", g.Cluster, g.ClusterTopic, g.Partition, offsets, notes, accepted))
+		out.row(fmt.Sprintf("  known gap: cluster %s, %s-%d, %s (%s, %s)", g.Cluster, g.ClusterTopic, g.Partition, offsets, notes, accepted))
 	}
 }
 
-func (v *verifyCommand) compare(ctx context.Context, s *config.Route) (found verify.Result, err error) {
+func (v *verifyCommand) compare(ctx context.Context, routeConfig *config.Route) (found verify.Result, err error) {
 	cfg := verify.Config{
-		Route:       s,
+		Route:       routeConfig,
 		Timeout:     v.timeout,
 		Sample:      v.sample,
 		Since:       v.since,
@@ -290,15 +290,15 @@ func (v *verifyCommand) compare(ctx context.Context, s *config.Route) (found ver
 	}
 	v.history(ctx, &cfg)
 	if v.from == "checkpoint" {
-		if !bolt.Exists(s.Offsets.Dir) {
-			return found, fmt.Errorf("no checkpoints in --state %s: it has no file %s", s.Offsets.Dir, bolt.FileName)
+		if !bolt.Exists(routeConfig.Offsets.Dir) {
+			return found, fmt.Errorf("no checkpoints in --state %s: it has no file %s", routeConfig.Offsets.Dir, bolt.FileName)
 		}
-		store, err := bolt.Open(s.Offsets.Dir)
+		store, err := bolt.Open(routeConfig.Offsets.Dir)
 		if err != nil {
-			return found, fmt.Errorf("--state %s: %w; the mirror must be stopped", s.Offsets.Dir, err)
+			return found, fmt.Errorf("--state %s: %w; the mirror must be stopped", routeConfig.Offsets.Dir, err)
 		}
 		defer store.Close()
-		cfg.Checkpoints = kvstore.New(store, s.RouteName().Key()).Load
+		cfg.Checkpoints = kvstore.New(store, routeConfig.RouteName().Key()).Load
 	}
 	return verify.Run(ctx, cfg)
 }

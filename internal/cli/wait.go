@@ -133,24 +133,24 @@ func (w *waitCommand) waitForRoutes(ctx context.Context, c *client.Client) (foun
 }
 
 // waitForRoute waits for the selected topics of the client's route. The error has the status 404 if the route has none.
-func (w *waitCommand) waitForRoute(ctx context.Context, c *client.Client) ([]caughtUp, error) {
+func (w *waitCommand) waitForRoute(ctx context.Context, apiClient *client.Client) ([]caughtUp, error) {
 	result := caughtUp{requested: time.Now()}
 	if len(w.patterns.texts) == 0 {
 		var err error
-		result.WaitResponse, err = w.request(ctx, c, "")
+		result.WaitResponse, err = w.request(ctx, apiClient, "")
 		return []caughtUp{result}, err
 	}
 	// Each pattern is first sent as a topic name. The mirror then looks for new topics, so its list is complete afterwards.
-	missing, err := w.waitForTopics(ctx, c, w.patterns.texts, &result)
+	missing, err := w.waitForTopics(ctx, apiClient, w.patterns.texts, &result)
 	if err != nil {
 		return nil, err
 	}
-	names, err := listNames(ctx, c, "topics")
+	names, err := listNames(ctx, apiClient, "topics")
 	if err != nil {
 		return nil, err
 	}
 	for _, pattern := range w.patterns.texts {
-		if _, err = w.waitForTopics(ctx, c, selection.Matching(pattern, names), &result); err != nil {
+		if _, err = w.waitForTopics(ctx, apiClient, selection.Matching(pattern, names), &result); err != nil {
 			return nil, err
 		}
 	}

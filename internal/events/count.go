@@ -58,22 +58,22 @@ func Count(all []Event) []Counted {
 	counted := []Counted{}
 	open := map[incident]int{}
 	for i := range all {
-		e := &all[i]
+		event := &all[i]
 		key := all[i].incident()
 		at, found := open[key]
-		if !found || e.Time.Sub(counted[at].Time) > incidentGap {
+		if !found || event.Time.Sub(counted[at].Time) > incidentGap {
 			at = len(counted)
-			counted = append(counted, Counted{FirstID: e.ID, FirstTime: e.Time})
+			counted = append(counted, Counted{FirstID: event.ID, FirstTime: event.Time})
 			open[key] = at
 		}
 		c := &counted[at]
-		c.Event = *e
+		c.Event = *event
 		c.Count++
-		if e.Partition != nil {
-			c.Partitions = insertSorted(c.Partitions, *e.Partition)
+		if event.Partition != nil {
+			c.Partitions = insertSorted(c.Partitions, *event.Partition)
 		}
-		if e.Worker != "" {
-			c.Workers = insertSorted(c.Workers, e.Worker)
+		if event.Worker != "" {
+			c.Workers = insertSorted(c.Workers, event.Worker)
 		}
 	}
 	slices.SortStableFunc(counted, func(a, b Counted) int { return cmp.Compare(a.ID, b.ID) })

@@ -259,31 +259,31 @@ type Log struct {
 
 // NewLog returns the event log of a route on one worker. The parameter keep is the number of recent events that stay in
 // memory.
-func NewLog(r route.Route, worker string, keep int, log hclog.Logger, reg prometheus.Registerer) *Log {
-	l := &Log{
-		route:  route.NameOf(r.Key()),
+func NewLog(routeName route.Route, worker string, keep int, log hclog.Logger, reg prometheus.Registerer) *Log {
+	eventLog := &Log{
+		route:  route.NameOf(routeName.Key()),
 		worker: worker,
 		keep:   func() int { return keep },
 		log:    log,
 		total: promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
 			Name:        "causeway_events_total",
 			Help:        "Events by type.",
-			ConstLabels: prometheus.Labels{"route": r.Key()},
+			ConstLabels: prometheus.Labels{"route": routeName.Key()},
 		}, []string{"type"}),
 		errors: promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
 			Name:        "causeway_error_events_total",
 			Help:        "Events whose severity is error, by event type.",
-			ConstLabels: prometheus.Labels{"route": r.Key()},
+			ConstLabels: prometheus.Labels{"route": routeName.Key()},
 		}, []string{"type"}),
-		waits:  purgatory.New[Type]("events", r.Key(), reg),
+		waits:  purgatory.New[Type]("events", routeName.Key(), reg),
 		nextID: time.Now().UnixMicro(),
 		gaps:   map[string][]offsets.Gap{},
 	}
 	for _, t := range Types() {
-		l.total.WithLabelValues(string(t)) // create the counter at 0, so that the Prometheus function increase() detects the first event
-		l.errors.WithLabelValues(string(t))
+		eventLog.total.WithLabelValues(string(t)) // create the counter at 0, so that the Prometheus function increase() detects the first event
+		eventLog.errors.WithLabelValues(string(t))
 	}
-	return l
+	return eventLog
 }
 
 // KeepUpTo replaces the number of events that stay in memory with a number that may change. keep must not block.
@@ -383,48 +383,48 @@ func (l *Log) Emit(e Event) Event { return l.emit(e, e.Severity == Error) }
 // EmitStored is like Emit, but the next Flush persists the event even if it is not an error.
 func (l *Log) EmitStored(e Event) Event { return l.emit(e, true) }
 
-func (l *Log) emit(e Event, store bool) Event {
+func (l *Log) emit(event Event, store bool) Event {
 	l.mu.Lock()
-	e.Time = time.Now()
-	e.Route = l.route
-	e.Worker = l.worker
-	e = l.appendLocked(e)
-	store = store || e.Severity == Warning && l.quotas[e.Type].take(e.Time, warningsPerWindow) ||
-		e.Type == CommandAccepted && l.commands.take(e.Time, commandsPerWindow)
+	event.Time = time.Now()
+	event.Route = l.route
+	event.Worker = l.worker
+	event = l.appendLocked(event)
+	store = store || event.Severity == Warning && l.quotas[event.Type].take(event.Time, warningsPerWindow) ||
+		event.Type == CommandAccepted && l.commands.take(event.Time, commandsPerWindow)
 	if l.store != nil && store {
-		l.unstored = append(l.unstored, e)
+		l.unstored = append(l.unstored, event)
 		l.unstored = l.unstored[max(0, len(l.unstored)-l.maxStored):]
-		l.ownIDs = append(l.ownIDs, e.ID)
+		l.ownIDs = append(l.ownIDs, event.ID)
 		l.ownIDs = l.ownIDs[max(0, len(l.ownIDs)-l.maxStored):]
 	}
 	l.mu.Unlock()
-	if e.Severity == Error {
-		l.errors.WithLabelValues(string(e.Type)).Inc()
+	if event.Severity == Error {
+		l.errors.WithLabelValues(string(event.Type)).Inc()
 	}
-	l.total.WithLabelValues(string(e.Type)).Inc()
-	l.write(e)
-	return e
+	l.total.WithLabelValues(string(event.Type)).Inc()
+	l.write(event)
+	return event
 }
 
-func (l *Log) write(e Event) {
-	args := []any{"type", string(e.Type), "route", e.Route}
-	if e.Topic != "" {
-		args = append(args, "topic", e.Topic)
+func (l *Log) write(event Event) {
+	args := []any{"type", string(event.Type), "route", event.Route}
+	if event.Topic != "" {
+		args = append(args, "topic", event.Topic)
 	}
-	if e.Partition != nil {
-		args = append(args, "partition", *e.Partition)
+	if event.Partition != nil {
+		args = append(args, "partition", *event.Partition)
 	}
-	if e.FirstOffset != nil {
-		args = append(args, "first_offset", *e.FirstOffset, "last_offset", *e.LastOffset)
+	if event.FirstOffset != nil {
+		args = append(args, "first_offset", *event.FirstOffset, "last_offset", *event.LastOffset)
 	}
-	if e.Actor != "" {
-		args = append(args, "actor", e.Actor)
+	if event.Actor != "" {
+		args = append(args, "actor", event.Actor)
 	}
-	if e.Reason != "" {
-		args = append(args, "reason", e.Reason)
+	if event.Reason != "" {
+		args = append(args, "reason", event.Reason)
 	}
-	message := "event: " + e.Message // the logger never suppresses a line with this prefix
-	switch e.Severity {
+	message := "event: " + event.Message // the logger never suppresses a line with this prefix
+	switch event.Severity {
 	case Error:
 		l.log.Error(message, args...)
 	case Warning:

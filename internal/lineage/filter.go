@@ -189,13 +189,13 @@ func (w *Watch) Announce(ctx context.Context, topic string, producers ...int64) 
 	}
 	w.ioMu.Lock()
 	defer w.ioMu.Unlock()
-	c := w.topics[topic]
+	watched := w.topics[topic]
 	var before ids
-	if c != nil {
-		before = c.ids
-		c.ids = c.ids.with(producers...)
+	if watched != nil {
+		before = watched.ids
+		watched.ids = watched.ids.with(producers...)
 	}
-	if c == nil {
+	if watched == nil {
 		return fmt.Errorf("%w: loop detection does not cover topic %s; it requires both clusters to have a cluster ID", ErrUnannounced, topic)
 	}
 	if err := w.refreshRecords(ctx); err != nil {
@@ -205,23 +205,23 @@ func (w *Watch) Announce(ctx context.Context, topic string, producers ...int64) 
 	if why := w.Rejected()[topic]; why != nil {
 		return why
 	}
-	c.declared = true
-	if records := w.changedRecords(map[string]string{topic: c.target}); len(records) > 0 {
+	watched.declared = true
+	if records := w.changedRecords(map[string]string{topic: watched.target}); len(records) > 0 {
 		if err := w.write(ctx, records); err != nil {
 			return fmt.Errorf("loop prevention (loops: drop): failed to write the producer IDs of topic %s to the lineage record on the target: %w", topic, err)
 		}
 	}
-	wanted := c.ids
-	for _, h := range w.stored[c.target].Hops {
+	wanted := watched.ids
+	for _, h := range w.stored[watched.target].Hops {
 		if !w.isOwnHop(h, topic) {
 			continue
 		}
-		if len(c.ids.with(h.Producers...)) == len(h.Producers) {
-			return w.maybeClaim(ctx, topic, c.target, producers)
+		if len(watched.ids.with(h.Producers...)) == len(h.Producers) {
+			return w.maybeClaim(ctx, topic, watched.target, producers)
 		}
 		before = before.with(h.Producers...)
 	}
-	c.ids = before // the new IDs will not be used
+	watched.ids = before // the new IDs will not be used
 	return fmt.Errorf("%w: topic %s has %d producer IDs, which exceeds the lineage record's size limit", ErrUnannounced, topic, len(wanted))
 }
 

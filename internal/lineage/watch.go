@@ -128,7 +128,7 @@ type failure struct {
 
 // NewWatch returns a Watch. It does no I/O.
 func NewWatch(cfg Config, source, target Store, log hclog.Logger, eventLog *events.Log) *Watch {
-	w := &Watch{
+	watch := &Watch{
 		cfg:       cfg,
 		source:    timeoutStore{source},
 		target:    timeoutStore{target},
@@ -145,8 +145,8 @@ func NewWatch(cfg Config, source, target Store, log hclog.Logger, eventLog *even
 		lookups:   make(chan struct{}, 1),
 		announced: map[string]ids{},
 	}
-	w.SetSelection(cfg.Selection)
-	return w
+	watch.SetSelection(cfg.Selection)
+	return watch
 }
 
 // SetSelection replaces the route's include, exclude and rename patterns. The next Review updates the lineage records.
@@ -410,7 +410,7 @@ func Fresh(hops []Hop) []Hop {
 
 // ownHop returns the lineage record entry that describes how this route copies a topic.
 func (w *Watch) ownHop(topic string, c *watchedTopic) Hop {
-	h := Hop{
+	own := Hop{
 		Route:            w.cfg.Route,
 		Cluster:          w.ends.Source,
 		Topic:            topic,
@@ -423,7 +423,7 @@ func (w *Watch) ownHop(topic string, c *watchedTopic) Hop {
 		DroppedIDs:       c.droppedIDs.with(),
 	}
 	if w.ends.Producer >= 0 {
-		h.Producers = c.ids.with(w.ends.Producer)
+		own.Producers = c.ids.with(w.ends.Producer)
 	}
 	upstream := mapHops(Fresh(w.upstream[topic]), func(h Hop, _ int) (Hop, bool) {
 		// Only the next route downstream needs these fields.
@@ -432,8 +432,8 @@ func (w *Watch) ownHop(topic string, c *watchedTopic) Hop {
 		h.DroppedIDs = nil
 		return h, true
 	}, 0)
-	h.Upstream = withoutCycles(upstream, []Hop{h}, 1)
-	return h
+	own.Upstream = withoutCycles(upstream, []Hop{own}, 1)
+	return own
 }
 
 // isOwnHop reports whether a stored lineage record entry describes how this route copies the topic.

@@ -102,10 +102,10 @@ func (p *connTracker) SetIdle(nc net.Conn, idle bool) {
 
 // admit counts a new connection if the quotas allow it. It may evict an idle connection to make room. The caller must
 // then close the evicted connection.
-func (p *connTracker) admit(c *conn) (evicted *conn, admitted bool) {
+func (p *connTracker) admit(incoming *conn) (evicted *conn, admitted bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.byAddress[c.address] >= p.quotas.forAddress(c.address) {
+	if p.byAddress[incoming.address] >= p.quotas.forAddress(incoming.address) {
 		return nil, false
 	}
 	if p.open >= p.quotas.Total {
@@ -116,8 +116,8 @@ func (p *connTracker) admit(c *conn) (evicted *conn, admitted bool) {
 		p.releaseLocked(evicted)
 	}
 	p.open++
-	p.byAddress[c.address]++
-	c.idle = p.idle.PushBack(c)
+	p.byAddress[incoming.address]++
+	incoming.idle = p.idle.PushBack(incoming)
 	p.metrics.connections.Set(float64(p.open))
 	return evicted, true
 }

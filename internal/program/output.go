@@ -108,7 +108,7 @@ func (q *OutputQueue) serve() {
 
 // next removes the oldest line. It blocks while the queue is empty and open. The line counts toward outputCapacity until it
 // has been written.
-func (q *OutputQueue) next() (l line, ok bool) {
+func (q *OutputQueue) next() (queued line, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for len(q.lines) == 0 && !q.closed {
@@ -117,13 +117,13 @@ func (q *OutputQueue) next() (l line, ok bool) {
 	if len(q.lines) == 0 {
 		return line{}, false
 	}
-	l = q.lines[0]
+	queued = q.lines[0]
 	q.lines[0] = line{}
 	q.lines = q.lines[1:]
 	if len(q.lines) == 0 {
 		q.lines = nil
 	}
-	return l, true
+	return queued, true
 }
 
 // ReplaceFile replaces a file atomically. A reader sees either the complete old content or the complete new content, even

@@ -75,23 +75,23 @@ func (p *Purgatory[K]) TryCompleteElseWatch(op Operation, keys ...K) bool {
 	return completed
 }
 
-func (p *Purgatory[K]) add(op Operation, keys []K) (e *entry[K], completed bool) {
-	e = &entry[K]{op: op}
+func (p *Purgatory[K]) add(op Operation, keys []K) (waiting *entry[K], completed bool) {
+	waiting = &entry[K]{op: op}
 	if op.Ready() {
-		p.done(e, Completed)
-		return e, true
+		p.done(waiting, Completed)
+		return waiting, true
 	}
 	p.mu.Lock()
 	if p.closed {
 		p.mu.Unlock()
-		p.done(e, Expired)
-		return e, false
+		p.done(waiting, Expired)
+		return waiting, false
 	}
-	p.addLocked(e, keys)
+	p.addLocked(waiting, keys)
 	p.mu.Unlock()
 	// Check the operation again. A signal may have arrived between the first check and the insertion into the watch
 	// lists. That signal would otherwise be missed.
-	return e, p.attempt(e)
+	return waiting, p.attempt(waiting)
 }
 
 // Wait blocks until ready returns true, limit has passed (0 means no limit) or ctx is canceled. It returns Completed,
@@ -161,32 +161,32 @@ func (p *Purgatory[K]) Pending() int { return int(p.pending.Load()) }
 
 // attempt checks an operation and reports whether this call completed it. If another goroutine is already checking the
 // operation, attempt makes that goroutine check again.
-func (p *Purgatory[K]) attempt(e *entry[K]) bool {
+func (p *Purgatory[K]) attempt(waiting *entry[K]) bool {
 	p.mu.Lock()
-	if e.checking {
-		e.recheck = true
+	if waiting.checking {
+		waiting.recheck = true
 	}
-	if e.checking || !e.waiting {
+	if waiting.checking || !waiting.waiting {
 		p.mu.Unlock()
 		return false
 	}
-	e.checking = true
-	e.recheck = true
-	for e.recheck && e.waiting {
-		e.recheck = false
+	waiting.checking = true
+	waiting.recheck = true
+	for waiting.recheck && waiting.waiting {
+		waiting.recheck = false
 		p.mu.Unlock()
-		ready := e.op.Ready()
+		ready := waiting.op.Ready()
 		p.mu.Lock()
-		if ready && e.waiting {
-			e.outcome = Completed
-			p.removeLocked(e)
+		if ready && waiting.waiting {
+			waiting.outcome = Completed
+			p.removeLocked(waiting)
 		}
 	}
-	e.checking = false
-	outcome := e.outcome
+	waiting.checking = false
+	outcome := waiting.outcome
 	p.mu.Unlock()
 	if outcome != "" {
-		p.done(e, outcome)
+		p.done(waiting, outcome)
 	}
 	return outcome == Completed
 }

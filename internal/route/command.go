@@ -83,27 +83,27 @@ func (c Command) Write(simple map[string]string) {
 
 // ReadCommand parses the fields that Write has stored. The error is an *InvalidError.
 func ReadCommand(simple map[string]string) (Command, error) {
-	var c Command
+	var command Command
 	switch text := simple[fieldCommand]; text {
 	case commandRetry:
-		return c, nil
+		return command, nil
 	case commandReset:
 	default:
-		return c, &InvalidError{Key: fieldCommand, Value: text, Reason: "must be reset or retry"}
+		return command, &InvalidError{Key: fieldCommand, Value: text, Reason: "must be reset or retry"}
 	}
 	to, err := ParseOffsetSpec(simple[fieldTo])
 	if err != nil {
-		return c, err
+		return command, err
 	}
-	c.To = &to
+	command.To = &to
 	if text, ok := simple[fieldFrom]; ok {
 		from, err := parseEpoch(text)
 		if err != nil {
-			return c, err
+			return command, err
 		}
-		c.From = &from
+		command.From = &from
 	}
-	return c, nil
+	return command, nil
 }
 
 // OffsetSpec specifies an offset in a source partition: "earliest", "latest", "target" (see Target), an exact offset,

@@ -145,10 +145,10 @@ func formatRate(rate float64) string { return strconv.FormatFloat(rate, 'f', -1,
 
 // ReadTopicSettings parses the fields that Write has stored. The error lists all invalid fields.
 func ReadTopicSettings(simple map[string]string, parts map[string]map[string]string) (TopicSettings, error) {
-	t := TopicSettings{Digests: parts[fieldDigests]}
+	settings := TopicSettings{Digests: parts[fieldDigests]}
 	var errs []error
 	var err error
-	if t.Settings, err = readSettings(simple); err != nil {
+	if settings.Settings, err = readSettings(simple); err != nil {
 		errs = append(errs, err)
 	}
 	for name, fields := range parts {
@@ -160,17 +160,17 @@ func ReadTopicSettings(simple map[string]string, parts map[string]map[string]str
 		if err != nil {
 			errs = append(errs, fmt.Errorf("partition %d: %w", p, err))
 		}
-		t.Set(p, s)
+		settings.Set(p, s)
 	}
-	return t, errors.Join(errs...)
+	return settings, errors.Join(errs...)
 }
 
 func readSettings(fields map[string]string) (Settings, error) {
-	var s Settings
+	var settings Settings
 	var errs []error
 	if text, ok := fields[fieldPaused]; ok {
 		var err error
-		if s.Paused, err = strconv.ParseBool(text); err != nil {
+		if settings.Paused, err = strconv.ParseBool(text); err != nil {
 			errs = append(errs, &InvalidError{Key: fieldPaused, Value: text, Reason: "must be true or false"})
 		}
 	}
@@ -186,10 +186,10 @@ func readSettings(fields map[string]string) (Settings, error) {
 		}
 		*into = n
 	}
-	rate(fieldRecords, &s.Limits.RecordsPerSecond)
-	rate(fieldBytes, &s.Limits.BytesPerSecond)
-	errs = append(errs, s.Limits.Validate())
-	return s, errors.Join(errs...)
+	rate(fieldRecords, &settings.Limits.RecordsPerSecond)
+	rate(fieldBytes, &settings.Limits.BytesPerSecond)
+	errs = append(errs, settings.Limits.Validate())
+	return settings, errors.Join(errs...)
 }
 
 // parseNumber parses a map field name as a partition number. It returns false for any other name.

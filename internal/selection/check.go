@@ -85,26 +85,26 @@ const maxHints = 20
 // Check returns the configured topic names and patterns that are ignored or match no source topic. Each alternative of
 // a pattern such as a|b is checked separately.
 func (l Lists) Check(source Source) []Problem {
-	c := checker{Source: source, seen: map[Entry]bool{}}
+	checks := checker{Source: source, seen: map[Entry]bool{}}
 	for _, e := range l.Include {
 		for _, text := range alternatives(e.Text) {
-			c.include(Entry{Key: e.Key, Text: text})
-			c.wildcard(Entry{Key: e.Key, Text: text}, l.Include, true)
+			checks.include(Entry{Key: e.Key, Text: text})
+			checks.wildcard(Entry{Key: e.Key, Text: text}, l.Include, true)
 		}
 	}
 	for _, e := range l.Added {
-		c.required(e)
+		checks.required(e)
 	}
 	for _, e := range l.Exclude {
 		for _, text := range alternatives(e.Text) {
-			c.exclude(Entry{Key: e.Key, Text: text})
-			c.wildcard(Entry{Key: e.Key, Text: text}, l.Exclude, false)
+			checks.exclude(Entry{Key: e.Key, Text: text})
+			checks.wildcard(Entry{Key: e.Key, Text: text}, l.Exclude, false)
 		}
 	}
 	for _, e := range l.Settings {
-		c.setting(e)
+		checks.setting(e)
 	}
-	return c.problems
+	return checks.problems
 }
 
 type checker struct {
@@ -149,25 +149,25 @@ func (c *checker) required(e Entry) {
 	}
 }
 
-func (c *checker) include(e Entry) {
-	name, isName := literal(e.Text)
+func (c *checker) include(entry Entry) {
+	name, isName := literal(entry.Text)
 	if isName && c.exists(name) {
-		c.required(Entry{Key: e.Key, Text: name})
+		c.required(Entry{Key: entry.Key, Text: name})
 		return
 	}
-	found := Matching(e.Text, c.Topics)
+	found := Matching(entry.Text, c.Topics)
 	switch {
 	// Treat the entry as a literal topic name only if it matches no topic. If it matches a topic, its dots act as
 	// wildcards, so it is a pattern.
 	case isName && len(found) == 0:
-		c.required(Entry{Key: e.Key, Text: name})
+		c.required(Entry{Key: entry.Key, Text: name})
 	case len(found) == 0:
-		c.add(Problem{Entry: e, Reason: reasonNoMatch, NotFound: true}, patternHint)
+		c.add(Problem{Entry: entry, Reason: reasonNoMatch, NotFound: true}, patternHint)
 	case !slices.ContainsFunc(found, func(topic string) bool { return c.SkipReason(topic) == "" }):
 		reason := fmt.Sprintf("matches only topics that are not mirrored, such as %s: %s", found[0], c.SkipReason(found[0]))
-		c.add(Problem{Entry: e, Reason: reason}, nil)
+		c.add(Problem{Entry: entry, Reason: reason}, nil)
 	default:
-		c.glob(e, found)
+		c.glob(entry, found)
 	}
 }
 

@@ -62,27 +62,27 @@ func Deleting(conflicts []Conflict) []Conflict {
 // earlier than the source, or reject records that the source accepts. Keys that the policy excludes are never reported.
 // A key that the policy overrides is reported only if the target's value is also stricter than the override.
 func (p Policy) Conflicts(sources []Source, target Target) []Conflict {
-	c := comparison{policy: p, want: merge(sources, target.Partitions), have: target.Configs}
-	c.compareCleanup()
-	if n, known := limit(c.want, MaxMessageBytes); known {
+	compared := comparison{policy: p, want: merge(sources, target.Partitions), have: target.Configs}
+	compared.compareCleanup()
+	if n, known := limit(compared.want, MaxMessageBytes); known {
 		const reason = "rejects large records that the source accepts"
-		c.atLeast(MaxMessageBytes, n, RejectsSome, reason)
+		compared.atLeast(MaxMessageBytes, n, RejectsSome, reason)
 		largest := int64(0) // a batch must also fit into one segment
 		for _, s := range sources {
 			largest = max(largest, min(n, limitOrUnlimited(s.Configs, SegmentBytes)))
 		}
-		c.atLeast(SegmentBytes, largest, RejectsSome, reason)
+		compared.atLeast(SegmentBytes, largest, RejectsSome, reason)
 	}
 	if target.Configs[TimestampType] != "LogAppendTime" { // with LogAppendTime, the broker ignores the timestamp limits
-		c.compareTimestampBounds(sources)
+		compared.compareTimestampBounds(sources)
 	}
 	if legacyFormat(target.Configs) {
-		c.differs(MessageFormatVersion, batchFormat, RejectsAll, "rejects record headers, and all batches of an idempotent producer")
+		compared.differs(MessageFormatVersion, batchFormat, RejectsAll, "rejects record headers, and all batches of an idempotent producer")
 	}
 	if len(p.others) > 0 {
-		return p.sharedConflicts(c.found, sources, target)
+		return p.sharedConflicts(compared.found, sources, target)
 	}
-	return c.found
+	return compared.found
 }
 
 // LosesData reports whether a new target topic may delete data earlier than its source topics. The argument target

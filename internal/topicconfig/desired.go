@@ -137,24 +137,24 @@ func commonCleanup(sources []Source) (common cleanup, known bool) {
 	return common, known
 }
 
-// mergeKey updates one config of a target topic that receives several source topics. If the source topic s needs a
+// mergeKey updates one config of a target topic that receives several source topics. If the source topic needs a
 // higher value than the merged config has so far, mergeKey raises the value.
-func mergeKey(merged map[string]string, key string, s Source, partitions int32) {
-	if codec := s.Configs[key]; key == CompressionType && codec != "" {
+func mergeKey(merged map[string]string, key string, source Source, partitions int32) {
+	if codec := source.Configs[key]; key == CompressionType && codec != "" {
 		if merged[key] != "" && merged[key] != codec {
 			codec = "producer"
 		}
 		merged[key] = codec
 		return
 	}
-	n, numeric := limit(s.Configs, key)
+	n, numeric := limit(source.Configs, key)
 	if !numeric {
 		return
 	}
 	before, _ := limit(merged, key)
 	// retention.bytes applies per partition, and one target partition can hold several source partitions.
 	if key == RetentionBytes {
-		sharing := (int64(s.Partitions)-1)/int64(max(partitions, 1)) + 1
+		sharing := (int64(source.Partitions)-1)/int64(max(partitions, 1)) + 1
 		n = add(before, multiply(n, max(sharing, 1)))
 	}
 	merged[key] = formatLimit(key, max(before, n))

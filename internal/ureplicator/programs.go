@@ -89,44 +89,44 @@ func (c *command) load(path string) (*config.File, error) {
 
 // serve runs the process until ctx ends.
 func (c *command) serve(ctx context.Context, parsed options.Result, stderr io.Writer) (err error) {
-	f := parsed.File
+	file := parsed.File
 	prog := c.program
 	queue := program.NewOutputQueue()
 	flush := queue.Serve()
 	defer flush(program.LogFlushTimeout)
-	log := f.Log.Logger("causeway", queue.To(stderr))
+	log := file.Log.Logger("causeway", queue.To(stderr))
 	for _, warning := range parsed.Warnings {
 		log.Warn("legacy option ignored or overridden", "warning", warning)
 	}
 	message := "serving"
-	prog.ID = f.ControllerID("controller")
+	prog.ID = file.ControllerID("controller")
 	if prog.Worker {
 		message = "starting worker"
-		prog.ID = f.WorkerID("worker")
-		worker.LimitMemory(f)
+		prog.ID = file.WorkerID("worker")
+		worker.LimitMemory(file)
 	}
 	prog.Log = log
 	prog.Hangups = program.HostOf(ctx).Hangups()
 	started := false
 	prog.Started = func(_ context.Context, p *app.Process) {
 		started = true
-		log.Info(message, "api", p.Address(), "cluster", f.Coordination.ClusterName(), "id", prog.ID, "version", program.Version())
+		log.Info(message, "api", p.Address(), "cluster", file.Coordination.ClusterName(), "id", prog.ID, "version", program.Version())
 	}
 	onZooKeeper := &backend{}
 	prog.OpenBackend = app.OpenState
-	if f.Coordination.OnZooKeeper() {
+	if file.Coordination.OnZooKeeper() {
 		prog.OpenBackend = onZooKeeper.open
 	}
 	if fed := parsed.Federation; fed != nil {
 		// Unlike any other process, a federated one waits for ZooKeeper, because it must not start beside uReplicator.
 		routes := &ledRoutes{backend: onZooKeeper}
-		if err = fed.Open(ctx, f, routes, log); err != nil {
+		if err = fed.Open(ctx, file, routes, log); err != nil {
 			return program.UnlessStopped(ctx, err)
 		}
 		defer func() { err = errors.Join(err, fed.Close()) }()
 		federate(&prog, fed, routes)
 	}
-	err = app.Run(ctx, f, prog)
+	err = app.Run(ctx, file, prog)
 	if !started {
 		return config.StripFlagNames(err) // these programs do not have the flags of `causeway run`
 	}

@@ -36,13 +36,13 @@ type checker struct {
 // Run runs all checks, but skips the checks of a cluster that is unreachable. If ctx interrupts a request, that is
 // listed in the report. An error means that the configuration is invalid.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
-	p := &checker{file: cfg.Route, transactionWait: cfg.TransactionWait}
+	checks := &checker{file: cfg.Route, transactionWait: cfg.TransactionWait}
 	r := cfg.Route
 	var err error
-	if p.handler, err = handler.New(r.Topics.Config, r.Source.Name, r.Target.Name); err != nil {
+	if checks.handler, err = handler.New(r.Topics.Config, r.Source.Name, r.Target.Name); err != nil {
 		return nil, config.TopicErrors(err)
 	}
-	if p.filter, err = cfg.Route.Filter(); err != nil {
+	if checks.filter, err = cfg.Route.Filter(); err != nil {
 		return nil, err
 	}
 	source, err := newClusterInfo(cluster.RoleSource, r.Source)
@@ -55,27 +55,27 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 		return nil, err
 	}
 	defer target.Close()
-	p.checkAPI(ctx)
-	source.connect(ctx, &p.Report)
-	target.connect(ctx, &p.Report)
-	p.checkDelivery(target)
-	p.checkExperimental()
+	checks.checkAPI(ctx)
+	source.connect(ctx, &checks.Report)
+	target.connect(ctx, &checks.Report)
+	checks.checkDelivery(target)
+	checks.checkExperimental()
 	switch {
-	case p.file.Coordination.OnKafka():
-		if err = p.checkState(ctx, source, target); err != nil {
+	case checks.file.Coordination.OnKafka():
+		if err = checks.checkState(ctx, source, target); err != nil {
 			return nil, err
 		}
-	case p.file.Coordination.OnZooKeeper():
-		p.checkZooKeeperTrees(ctx)
+	case checks.file.Coordination.OnZooKeeper():
+		checks.checkZooKeeperTrees(ctx)
 	default:
-		p.checkStateDir(p.file.Offsets.Dir)
+		checks.checkStateDir(checks.file.Offsets.Dir)
 	}
-	p.checkSpill()
+	checks.checkSpill()
 	if source.reachable && target.reachable {
-		p.checkTopics(ctx, source, target)
-		p.checkGroups(ctx, source, target)
+		checks.checkTopics(ctx, source, target)
+		checks.checkGroups(ctx, source, target)
 	}
-	return &p.Report, nil
+	return &checks.Report, nil
 }
 
 // concurrently calls f for each item, at most maxConcurrentRequests at a time. It returns the results in the order of the items.

@@ -179,10 +179,10 @@ func cause(err error) string {
 
 // connectBrokers connects to every broker. The mirror fetches from and produces to partition leaders, so a reachable
 // bootstrap address is not enough.
-func (s *clusterInfo) connectBrokers(ctx context.Context, r *Report) {
+func (s *clusterInfo) connectBrokers(ctx context.Context, report *Report) {
 	metadata, err := s.Control.MetadataWithOperations(ctx)
 	if err != nil {
-		r.add(s.failure(result{Error, s.key("bootstrap"), strings.Join(s.Config.Bootstrap, ","), "", ""}, err))
+		report.add(s.failure(result{Error, s.key("bootstrap"), strings.Join(s.Config.Bootstrap, ","), "", ""}, err))
 		s.reachable = false
 		return
 	}
@@ -209,16 +209,16 @@ func (s *clusterInfo) connectBrokers(ctx context.Context, r *Report) {
 			at := s.failure(result{Key: s.role + " broker " + decimal(ids[i]), Value: metadata.Brokers[ids[i]].Addr}, err)
 			at.Reason = "unreachable at its advertised address: " + at.Reason
 			at.Fix += "; or correct its advertised.listeners"
-			r.add(at)
+			report.add(at)
 		}
 	}
 	if errors.Join(errs...) == nil {
-		r.add(result{OK, s.role + " brokers", strconv.Itoa(s.brokers), "all are reachable at their advertised addresses", ""})
+		report.add(result{OK, s.role + " brokers", strconv.Itoa(s.brokers), "all are reachable at their advertised addresses", ""})
 	}
-	s.checkVersions(r)
+	s.checkVersions(report)
 	s.configs, s.configsErr = s.Admin.BrokerConfig(ctx)
 	host, _, _ := net.SplitHostPort(metadata.Brokers[ids[0]].Addr) // package wire has joined the host and the port
-	s.checkBuffer(ctx, r, host)
+	s.checkBuffer(ctx, report, host)
 }
 
 // versionedRequests are the requests whose supported versions are checked.
@@ -285,7 +285,7 @@ const (
 
 // checkBuffer warns if the brokers' socket buffer is too small for the round-trip time. A TCP connection can transfer
 // at most one socket buffer of data per round trip.
-func (s *clusterInfo) checkBuffer(ctx context.Context, r *Report, host string) {
+func (s *clusterInfo) checkBuffer(ctx context.Context, report *Report, host string) {
 	name := "socket.receive.buffer.bytes"
 	if s.role == "source" {
 		name = "socket.send.buffer.bytes"
@@ -307,7 +307,7 @@ func (s *clusterInfo) checkBuffer(ctx context.Context, r *Report, host string) {
 			at = evaluateBuffer(at, size, trip)
 		}
 	}
-	r.add(at)
+	report.add(at)
 }
 
 func isLoopback(ctx context.Context, host string) bool {

@@ -43,15 +43,15 @@ func (t *topicPair) configSources() (sources []topicconfig.Source, partitions in
 
 // validateCreation sends a worker's CreateTopics request with ValidateOnly set. If the target would create the topic,
 // it saves the resulting topic configs and returns true. Otherwise it adds a finding to the report.
-func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, t *topicPair, at result) bool {
+func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, pair *topicPair, at result) bool {
 	policy := p.file.Sync.Configs
-	sources, partitions := t.configSources()
+	sources, partitions := pair.configSources()
 	if policy.NeedsSource() && slices.ContainsFunc(sources, func(s topicconfig.Source) bool { return s.Configs == nil }) {
-		if t.source.err == nil && t.source.configs == nil {
+		if pair.source.err == nil && pair.source.configs == nil {
 			p.add(result{
 				Error, sourceACLKey, "no DescribeConfigs", "the target topic cannot be created without the source topic's configs",
 				"grant DescribeConfigs on the source topic, or create the target topic manually",
-			}, t.Source)
+			}, pair.Source)
 		}
 		return false
 	}
@@ -62,10 +62,10 @@ func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, t *
 		Defaults:          topicconfig.BrokerDefaults(target.configs),
 		ValidateOnly:      true,
 	}
-	created := creator.Create(ctx, []topics.Topic{{Name: t.Target, Partitions: partitions, Sources: sources}})[t.Target]
+	created := creator.Create(ctx, []topics.Topic{{Name: pair.Target, Partitions: partitions, Sources: sources}})[pair.Target]
 	_, losesData := errors.AsType[*topics.DataLossError](created.Err)
 	if created.Err != nil && !losesData {
-		p.add(target.creationRejected(at, created.Err, "the Create ACL on the topic or the cluster"), t.Target)
+		p.add(target.creationRejected(at, created.Err, "the Create ACL on the topic or the cluster"), pair.Target)
 		return false
 	}
 	for _, r := range created.Rejected {
@@ -81,27 +81,27 @@ func (p *checker) validateCreation(ctx context.Context, target *clusterInfo, t *
 			found.Key = "route.sync.configs.overrides." + r.Key
 			found.Fix = "correct or remove the override"
 		}
-		p.add(found, t.Target)
+		p.add(found, pair.Target)
 	}
-	t.target.configs = created.Configs
+	pair.target.configs = created.Configs
 	return !losesData
 }
 
 // checkConflicts reports two kinds of target topic configs: those that delete data earlier than the source does, and
 // those that reject records from the source.
-func (p *checker) checkConflicts(t *topicPair) {
-	if t != t.merged[0] {
+func (p *checker) checkConflicts(pair *topicPair) {
+	if pair != pair.merged[0] {
 		return // several source topics can share a target topic, which is checked only once
 	}
-	sources, partitions := t.configSources()
+	sources, partitions := pair.configSources()
 	// The target's partition count stays as it is, unless a worker creates the topic or adds the missing partitions.
-	grows := p.file.Topics.AddsPartitions() || p.file.Topics.Create && t.target.partitions == 0
-	if !grows || t.target.partitions > partitions {
-		partitions = t.target.partitions
+	grows := p.file.Topics.AddsPartitions() || p.file.Topics.Create && pair.target.partitions == 0
+	if !grows || pair.target.partitions > partitions {
+		partitions = pair.target.partitions
 	}
-	target := topicconfig.Target{Partitions: partitions, Configs: t.target.configs}
-	shared := p.writes[t.Target]
-	target.Configs = shared.afterJoining(t, sources, target)
+	target := topicconfig.Target{Partitions: partitions, Configs: pair.target.configs}
+	shared := p.writes[pair.Target]
+	target.Configs = shared.afterJoining(pair, sources, target)
 	for _, c := range p.file.Sync.Configs.SharedWith(shared.others).Conflicts(sources, target) {
 		level := Warning
 		hint := topicconfig.IntendedHint
@@ -112,6 +112,6 @@ func (p *checker) checkConflicts(t *topicPair) {
 			level = Error
 			hint = route.AtLeastOnceHint
 		}
-		p.add(result{level, "target " + c.Key, c.Value, "the target topic " + c.Reason, "set it to " + c.Want + "; " + hint}, t.Target)
+		p.add(result{level, "target " + c.Key, c.Value, "the target topic " + c.Reason, "set it to " + c.Want + "; " + hint}, pair.Target)
 	}
 }

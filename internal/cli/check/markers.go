@@ -58,9 +58,9 @@ type topicGaps struct {
 
 // sampleGaps divides the offsets from an offset to the end of a log into equal ranges, and extrapolates from the first
 // records of each range.
-func sampleGaps(ctx context.Context, log logscan.Log, t *topicPair, from, ranges route.Offset) (s gapSample, err error) {
+func sampleGaps(ctx context.Context, log logscan.Log, t *topicPair, from, ranges route.Offset) (sample gapSample, err error) {
 	from = min(max(from, log.Start), log.End)
-	s.offsets = float64(log.End - from)
+	sample.offsets = float64(log.End - from)
 	next := from // the offset after the last copied record
 	step := (log.End-from)/ranges + 1
 	for ; from < log.End && err == nil; from += step {
@@ -73,7 +73,7 @@ func sampleGaps(ctx context.Context, log logscan.Log, t *topicPair, from, ranges
 					gaps++
 				}
 				copied++
-				s.longest = max(s.longest, int64(r.Offset-next))
+				sample.longest = max(sample.longest, int64(r.Offset-next))
 				next = r.Offset + 1
 			}
 			read++
@@ -82,15 +82,15 @@ func sampleGaps(ctx context.Context, log logscan.Log, t *topicPair, from, ranges
 			}
 			return read < sampledRecords
 		})
-		s.longest = max(s.longest, int64(reached-next))
+		sample.longest = max(sample.longest, int64(reached-next))
 		if reached < to {
 			next = to
 		}
 		scale := float64(to-from) / float64(reached-from)
-		s.missing += (float64(reached-from) - copied) * scale
-		s.gaps += gaps * scale
+		sample.missing += (float64(reached-from) - copied) * scale
+		sample.gaps += gaps * scale
 	}
-	return s, err
+	return sample, err
 }
 
 // copies reports whether a record passes the topic's filter.
@@ -102,8 +102,8 @@ func (t *topicPair) copies(r *batch.Record) bool {
 	return err == nil && verdict != batch.Drop
 }
 
-func sampleTopic(ctx context.Context, source *clusterInfo, t *topicPair, logs logRanges) (found topicGaps) {
-	partitions := slices.Collect(maps.Keys(t.source.leaders))
+func sampleTopic(ctx context.Context, source *clusterInfo, pair *topicPair, logs logRanges) (found topicGaps) {
+	partitions := slices.Collect(maps.Keys(pair.source.leaders))
 	longest := slices.MaxFunc(partitions, func(a, b route.Partition) int {
 		return cmp.Or(cmp.Compare(logs.after(logs.starts, a), logs.after(logs.starts, b)), cmp.Compare(logs.ends[a].Offset, logs.ends[b].Offset))
 	})
@@ -114,11 +114,11 @@ func sampleTopic(ctx context.Context, source *clusterInfo, t *topicPair, logs lo
 	if err != nil {
 		return topicGaps{err: err}
 	}
-	found.newest, found.err = sampleGaps(ctx, log, t, log.End-sampledRecords, 1)
+	found.newest, found.err = sampleGaps(ctx, log, pair, log.End-sampledRecords, 1)
 	if found.err != nil {
 		return found
 	}
-	found.backlog, found.err = sampleGaps(ctx, log, t, logs.starts[longest].Offset, sampledRanges)
+	found.backlog, found.err = sampleGaps(ctx, log, pair, logs.starts[longest].Offset, sampledRanges)
 	return found
 }
 
@@ -138,30 +138,30 @@ func (p *checker) checkMarkers(ctx context.Context, source, target *clusterInfo,
 	var markers, gaps float64 // gaps is the maximum over the partitions, because they are copied at the same time
 	var filled []string
 	for i, found := range concurrently(pairs, func(t *topicPair) topicGaps { return sampleTopic(ctx, source, t, logs) }) {
-		switch t := pairs[i]; {
+		switch pair := pairs[i]; {
 		case found.err != nil:
-			p.add(result{Warning, preserveKey, "true", "cannot estimate the gaps: " + found.err.Error(), checkAgain}, t.Source)
-		case found.backlog.missing+found.newest.missing == 0 && t.Records == nil && !topicconfig.Compacts(t.source.configs):
+			p.add(result{Warning, preserveKey, "true", "cannot estimate the gaps: " + found.err.Error(), checkAgain}, pair.Source)
+		case found.backlog.missing+found.newest.missing == 0 && pair.Records == nil && !topicconfig.Compacts(pair.source.configs):
 			reason := "the samples have no gaps"
 			if err != nil {
 				reason += "; the target refuses markers, so the offsets would differ after a transaction or a skipped record"
 			}
-			p.add(result{OK, preserveKey, "true", reason, ""}, t.Source)
+			p.add(result{OK, preserveKey, "true", reason, ""}, pair.Source)
 		case err != nil:
 			p.add(result{
 				Warning, targetACLKey, "no markers", "the offsets will differ after the first gap from a transaction, compaction or a filter: " + err.Error(),
 				"grant ClusterAction on the cluster, or Alter from Kafka 3.8 (see docs/reference/acls.md); otherwise " + useTranslation,
-			}, t.Source)
+			}, pair.Source)
 		default:
-			missing := found.backlog.missingIn(t, logs)
-			if p.checkFillers(target, t, found.backlog, missing) {
+			missing := found.backlog.missingIn(pair, logs)
+			if p.checkFillers(target, pair, found.backlog, missing) {
 				found.backlog = gapSample{}
 				missing = 0
 			}
-			p.checkGapLimits(t, found, logs, gapTime)
+			p.checkGapLimits(pair, found, logs, gapTime)
 			markers += missing
 			gaps = max(gaps, found.backlog.gaps)
-			filled = append(filled, t.Source)
+			filled = append(filled, pair.Source)
 		}
 	}
 	if len(filled) == 0 {
@@ -178,42 +178,42 @@ func (p *checker) checkMarkers(ctx context.Context, source, target *clusterInfo,
 }
 
 // checkFillers reports whether the first copy of a topic gets fillers that the log cleaner removes, instead of markers.
-func (p *checker) checkFillers(target *clusterInfo, t *topicPair, backlog gapSample, missing float64) bool {
+func (p *checker) checkFillers(target *clusterInfo, pair *topicPair, backlog gapSample, missing float64) bool {
 	const metadataOfKafka31 = 12
 	const slow = ", so the first copy of the compacted topic uses markers, which are slower than fillers"
 	nearlyDense := backlog.missing < padding.MinMissingOffsets && backlog.gaps < padding.MinGaps
-	if !topicconfig.Compacts(t.source.configs) || nearlyDense {
+	if !topicconfig.Compacts(pair.source.configs) || nearlyDense {
 		return false
 	}
 
 	switch {
 	case target.versions[kmsg.Metadata] < metadataOfKafka31:
-		p.add(result{Warning, preserveKey, "true", "the target is older than Kafka 3.1" + slow, "upgrade the target"}, t.Source)
-	case t.target.err == nil && t.target.operations.Denies(kmsg.ACLOperationAlterConfigs):
-		p.add(result{Warning, targetACLKey, "no AlterConfigs", p.denial("target", onTopic("AlterConfigs")) + slow, "grant AlterConfigs on the topic"}, t.Target)
+		p.add(result{Warning, preserveKey, "true", "the target is older than Kafka 3.1" + slow, "upgrade the target"}, pair.Source)
+	case pair.target.err == nil && pair.target.operations.Denies(kmsg.ACLOperationAlterConfigs):
+		p.add(result{Warning, targetACLKey, "no AlterConfigs", p.denial("target", onTopic("AlterConfigs")) + slow, "grant AlterConfigs on the topic"}, pair.Target)
 	default:
 		duration := time.Duration(missing/padding.CompactedOffsetsPerSecond+1) * time.Second
 		estimate := fmt.Sprintf("estimated from samples, the first copy needs %s fillers, which take about %s "+
 			"and up to %s on each replica until the log cleaner has run; "+
 			"the target topic must be empty and allow AlterConfigs",
 			human.Count(int64(missing)), duration, human.Bytes(missing*fillerBytes))
-		p.add(result{OK, preserveKey, "true", estimate, ""}, t.Source)
+		p.add(result{OK, preserveKey, "true", estimate, ""}, pair.Source)
 		return true
 	}
 	return false
 }
 
 // checkGapLimits warns about gaps that are too long or too frequent.
-func (p *checker) checkGapLimits(t *topicPair, found topicGaps, logs logRanges, gapTime time.Duration) {
+func (p *checker) checkGapLimits(pair *topicPair, found topicGaps, logs logRanges, gapTime time.Duration) {
 	if found.backlog.longest > offsets.MaxMarkers {
 		p.add(result{
 			Warning, preserveKey, "true",
 			fmt.Sprintf("a gap has more than %s offsets, which is too long for markers, so the offsets will differ", human.Count(int64(offsets.MaxMarkers))),
 			useTranslation,
-		}, t.Source)
+		}, pair.Source)
 	}
 	var scale float64 // from the newest sample to one second of the busiest partition
-	for part := range t.source.leaders {
+	for part := range pair.source.leaders {
 		scale = max(scale, logs.after(logs.recent, part)/ratePeriod.Seconds()/max(1, found.newest.offsets))
 	}
 	// The warning starts at half the limit, because replication adds to the round trip, and a mirror must also catch up.
@@ -225,6 +225,6 @@ func (p *checker) checkGapLimits(t *topicPair, found topicGaps, logs logRanges, 
 			fmt.Sprintf("in the last minute, a partition had about %.0f gaps and %.0f missing offsets per second; the limits are about %.0f and %s, so the lag may grow",
 				gaps, markers, 1/gapTime.Seconds(), human.Count(markersPerSecond)),
 			"run the mirror closer to the target, use larger transactions or more partitions, or mirror the topic without this setting",
-		}, t.Source)
+		}, pair.Source)
 	}
 }

@@ -109,10 +109,10 @@ func (p *checker) sharesPartitions(t *topicPair) bool {
 }
 
 // countFillers returns how many offsets the padding of a topic takes. It reports target partitions that are not empty.
-func (p *checker) countFillers(t *topicPair, logs logRanges) (fillers int64) {
+func (p *checker) countFillers(pair *topicPair, logs logRanges) (fillers int64) {
 	used := false
-	for part := range t.source.leaders {
-		to := route.Partition{Topic: t.Target, Partition: part.Partition}
+	for part := range pair.source.leaders {
+		to := route.Partition{Topic: pair.Target, Partition: part.Partition}
 		start := logs.starts[part].Offset
 		end := logs.targetEnds[to].Offset
 		if end > start || end > logs.targetStarts[to].Offset {
@@ -125,29 +125,29 @@ func (p *checker) countFillers(t *topicPair, logs logRanges) (fillers int64) {
 		p.add(result{
 			Warning, preserveKey, "true", "the target topic has been written to, and only empty partitions are padded",
 			"if this mirror wrote the records, `causeway status` shows whether their offsets are identical; otherwise use a new target topic",
-		}, t.Source)
+		}, pair.Source)
 	}
 	return fillers
 }
 
 // checkDeleteRecords reports whether the fillers of a topic can be deleted, as far as that is known without a request.
-func (p *checker) checkDeleteRecords(target *clusterInfo, t *topicPair) bool {
+func (p *checker) checkDeleteRecords(target *clusterInfo, pair *topicPair) bool {
 	const consequence = ", so the target partitions will not be padded; markers are much slower, and fill at most 10,000,000 offsets"
 	needed := []kmsg.ACLOperation{kmsg.ACLOperationDelete}
 	names := map[kmsg.ACLOperation]string{kmsg.ACLOperationDelete: "Delete", kmsg.ACLOperationAlterConfigs: "AlterConfigs"}
-	if t.target.configs[topicconfig.CleanupPolicy] == "compact" {
+	if pair.target.configs[topicconfig.CleanupPolicy] == "compact" {
 		needed = append(needed, kmsg.ACLOperationAlterConfigs)
 	}
 	if target.versions[kmsg.DeleteRecords] < 0 {
-		p.add(result{Warning, preserveKey, "true", "the target does not support DeleteRecords" + consequence, useTranslation}, t.Source)
+		p.add(result{Warning, preserveKey, "true", "the target does not support DeleteRecords" + consequence, useTranslation}, pair.Source)
 		return false
 	}
 	for _, op := range needed {
-		switch operations := t.target.operations; {
-		case t.target.err != nil || operations == wire.UnknownOperations:
-			p.add(result{OK, preserveKey, "true", "padding needs the " + names[op] + " ACL on the target topic, which could not be checked", ""}, t.Target)
+		switch operations := pair.target.operations; {
+		case pair.target.err != nil || operations == wire.UnknownOperations:
+			p.add(result{OK, preserveKey, "true", "padding needs the " + names[op] + " ACL on the target topic, which could not be checked", ""}, pair.Target)
 		case operations.Denies(op):
-			p.add(result{Warning, targetACLKey, "no " + names[op], p.denial("target", onTopic(names[op])) + consequence, "grant " + names[op] + " on the topic"}, t.Target)
+			p.add(result{Warning, targetACLKey, "no " + names[op], p.denial("target", onTopic(names[op])) + consequence, "grant " + names[op] + " on the topic"}, pair.Target)
 			return false
 		}
 	}

@@ -23,10 +23,10 @@ const failbackKey = "state topic for a failback"
 // checkState checks the cluster that will hold the state of the route. That may be a third cluster.
 func (p *checker) checkState(ctx context.Context, source, target *clusterInfo) error {
 	cfg := p.file.StateCluster()
-	c := target
+	side := target
 	switch {
 	case p.file.StateOnSource():
-		c = source
+		side = source
 		p.add(result{
 			Warning, "coordination.kafka.cluster", p.file.Coordination.Kafka.Cluster,
 			"keeps the state of the route on its source, so a failover is impossible after the loss of the source",
@@ -34,15 +34,15 @@ func (p *checker) checkState(ctx context.Context, source, target *clusterInfo) e
 		})
 	case !config.SameCluster(cfg.Bootstrap, target.Config.Bootstrap):
 		var err error
-		if c, err = newClusterInfo(roleState, cfg); err != nil {
+		if side, err = newClusterInfo(roleState, cfg); err != nil {
 			return err
 		}
-		defer c.Close()
-		c.connect(ctx, &p.Report)
+		defer side.Close()
+		side.connect(ctx, &p.Report)
 	}
-	p.checkStateTopic(ctx, c)
-	if c.reachable { // not for a failback, because FindCoordinator can create __consumer_offsets
-		p.checkGroupCoordinator(ctx, c, p.file.Coordination.StateName())
+	p.checkStateTopic(ctx, side)
+	if side.reachable { // not for a failback, because FindCoordinator can create __consumer_offsets
+		p.checkGroupCoordinator(ctx, side, p.file.Coordination.StateName())
 	}
 	if p.file.Coordination.Kafka.Cluster == "" && source.reachable {
 		p.checkFailbackState(ctx, source)
@@ -71,26 +71,26 @@ func (p *checker) checkFailbackState(ctx context.Context, source *clusterInfo) {
 const nothingMirrored = ": nothing can be mirrored"
 
 // checkStateTopic checks that the Kafka backend can use its topic and its group on a cluster.
-func (p *checker) checkStateTopic(ctx context.Context, c *clusterInfo) {
-	if !c.reachable {
+func (p *checker) checkStateTopic(ctx context.Context, side *clusterInfo) {
+	if !side.reachable {
 		return
 	}
 	name := p.file.Coordination.StateName()
 	denied := func(acl cluster.ACL) {
-		p.add(result{Error, stateTopicKey, name, c.Config.WithRole(c.role).Identity().Denial(acl) + nothingMirrored, "grant " + acl.String()})
+		p.add(result{Error, stateTopicKey, name, side.Config.WithRole(side.role).Identity().Denial(acl) + nothingMirrored, "grant " + acl.String()})
 	}
-	if len(c.unreadableGroups(ctx, []string{name})) > 0 {
+	if len(side.unreadableGroups(ctx, []string{name})) > 0 {
 		denied(cluster.GroupACL("Read", name))
 	}
-	at := result{OK, stateTopicKey, name, "exists on the " + c.role + " cluster; the mirror will resume from the checkpoints in it", ""}
-	found, err := c.describeTopics(ctx, []string{name})
+	at := result{OK, stateTopicKey, name, "exists on the " + side.role + " cluster; the mirror will resume from the checkpoints in it", ""}
+	found, err := side.describeTopics(ctx, []string{name})
 	topic := found[name]
 	switch {
 	case err != nil:
-		p.add(c.failure(at, err))
+		p.add(side.failure(at, err))
 		return
 	case topic == nil || errors.Is(topic.err, kerr.UnknownTopicOrPartition):
-		p.checkNewStateTopic(ctx, c, at)
+		p.checkNewStateTopic(ctx, side, at)
 		return
 	case errors.Is(topic.err, kerr.TopicAuthorizationFailed):
 		denied(cluster.TopicACL("Describe", name))
@@ -105,7 +105,7 @@ func (p *checker) checkStateTopic(ctx context.Context, c *clusterInfo) {
 
 	err = topic.err
 	if err == nil {
-		err = statelog.CheckTopic(ctx, c.Admin, name, int(topic.partitions))
+		err = statelog.CheckTopic(ctx, side.Admin, name, int(topic.partitions))
 	}
 	if err != nil {
 		at.Severity = Error

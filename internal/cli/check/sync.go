@@ -65,23 +65,23 @@ func (p *checker) checkACLSync(ctx context.Context, source, target *clusterInfo,
 }
 
 // listACLs returns the ACLs of a cluster. If they cannot be listed, it adds a finding and returns false.
-func (p *checker) listACLs(ctx context.Context, s *clusterInfo, key string) ([]admin.Binding, bool) {
-	found, err := s.Admin.Bindings(ctx)
+func (p *checker) listACLs(ctx context.Context, side *clusterInfo, key string) ([]admin.Binding, bool) {
+	found, err := side.Admin.Bindings(ctx)
 	switch {
 	case err == nil:
 		return found.All, true
 	case errors.Is(err, admin.ErrNoAuthorizer):
 		p.add(result{
-			Error, aclSyncKey, "true", "the " + s.role + " cluster has no authorizer, so no ACL would be copied",
+			Error, aclSyncKey, "true", "the " + side.role + " cluster has no authorizer, so no ACL would be copied",
 			"set authorizer.class.name on its brokers, or disable ACL sync",
 		})
 	case errclass.Of(err) == errclass.Authorization:
 		p.add(result{
-			Error, key, "no Describe", p.denial(s.role, cluster.ACLOnCluster("Describe")) + ": ACLs cannot be listed",
+			Error, key, "no Describe", p.denial(side.role, cluster.ACLOnCluster("Describe")) + ": ACLs cannot be listed",
 			"grant Describe on the cluster",
 		})
 	default:
-		p.add(s.failure(result{Key: aclSyncKey, Value: "true"}, err))
+		p.add(side.failure(result{Key: aclSyncKey, Value: "true"}, err))
 	}
 	return nil, false
 }

@@ -130,11 +130,11 @@ func (p *checker) checkSelfCopy(ctx context.Context, source, target *clusterInfo
 // checkNonEmptyTargets warns if there is no state directory but a target topic already has records. This mirror may
 // have written those records in an earlier run that used a different state directory.
 func (p *checker) checkNonEmptyTargets(ctx context.Context, target *clusterInfo, pairs []*topicPair) {
-	s := p.file
-	if !s.Coordination.OnDisk() || s.Start == "latest" || s.Start == "target" {
+	routeConfig := p.file
+	if !routeConfig.Coordination.OnDisk() || routeConfig.Start == "latest" || routeConfig.Start == "target" {
 		return
 	}
-	if _, err := os.Stat(s.Offsets.Dir); !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(routeConfig.Offsets.Dir); !errors.Is(err, os.ErrNotExist) {
 		return
 	}
 	_, topics := sides(pairs)
@@ -147,7 +147,7 @@ func (p *checker) checkNonEmptyTargets(ctx context.Context, target *clusterInfo,
 	}
 	for _, topic := range slices.Sorted(maps.Keys(filled)) {
 		p.add(result{
-			Warning, stateKey, s.Offsets.Dir, "there are no checkpoints, but the target topic has records; partitions that were mirrored before will halt",
+			Warning, stateKey, routeConfig.Offsets.Dir, "there are no checkpoints, but the target topic has records; partitions that were mirrored before will halt",
 			"use the state directory of the mirror that wrote the target topic, or resume after the existing records with --start target",
 		}, topic)
 	}
@@ -220,7 +220,7 @@ func (s *clusterInfo) describeTopics(ctx context.Context, topics []string) (map[
 		return nil, err
 	}
 	for name, t := range metadata.Topics {
-		f := &topicInfo{
+		info := &topicInfo{
 			err:        t.Err,
 			partitions: int32(len(t.Partitions)),
 			leaders:    metadata.Leaders([]string{name}),
@@ -230,14 +230,14 @@ func (s *clusterInfo) describeTopics(ctx context.Context, topics []string) (map[
 		}
 		for _, part := range t.Partitions {
 			if part.Leader < 0 {
-				f.leaderless++
+				info.leaderless++
 			}
 			if part.Partition == 0 {
-				f.replicas = len(part.Replicas)
+				info.replicas = len(part.Replicas)
 			}
-			f.isr = min(f.isr, len(part.ISR))
+			info.isr = min(info.isr, len(part.ISR))
 		}
-		all[name] = f
+		all[name] = info
 	}
 	return all, nil
 }
@@ -313,28 +313,28 @@ func (p *checker) checkLeaders(part, topic string, f *topicInfo) {
 }
 
 // checkTarget checks that a target topic can be written, created or expanded.
-func (p *checker) checkTarget(ctx context.Context, target *clusterInfo, t *topicPair) {
-	f := &t.target
-	switch class := errclass.Of(f.err); {
+func (p *checker) checkTarget(ctx context.Context, target *clusterInfo, pair *topicPair) {
+	info := &pair.target
+	switch class := errclass.Of(info.err); {
 	case class == errclass.NotFound:
-		p.checkCreation(ctx, target, t)
+		p.checkCreation(ctx, target, pair)
 		return
 	case class == errclass.Authorization:
-		p.add(result{Error, targetACLKey, "no Describe", p.denial("target", onTopic("Describe")), "grant Write, Read and Describe on the topic"}, t.Target)
+		p.add(result{Error, targetACLKey, "no Describe", p.denial("target", onTopic("Describe")), "grant Write, Read and Describe on the topic"}, pair.Target)
 		return
-	case f.err != nil:
-		p.add(result{Error, "target topic", cause(f.err), "failed to describe the topic", "fix the error that the broker reports"}, t.Target)
-		return
-	}
-	p.checkLeaders("target", t.Target, f)
-	p.checkTargetACLs(f, t.Target)
-	p.checkGrowth(ctx, target, t)
-	if f.configs == nil {
-		p.add(result{Warning, targetACLKey, "no DescribeConfigs", "size limits cannot be compared, and oversized batches are split only after the broker rejects them", "grant DescribeConfigs on the topic"}, t.Target)
+	case info.err != nil:
+		p.add(result{Error, "target topic", cause(info.err), "failed to describe the topic", "fix the error that the broker reports"}, pair.Target)
 		return
 	}
-	p.checkReplicas(t)
-	p.checkLimits(target, t)
+	p.checkLeaders("target", pair.Target, info)
+	p.checkTargetACLs(info, pair.Target)
+	p.checkGrowth(ctx, target, pair)
+	if info.configs == nil {
+		p.add(result{Warning, targetACLKey, "no DescribeConfigs", "size limits cannot be compared, and oversized batches are split only after the broker rejects them", "grant DescribeConfigs on the topic"}, pair.Target)
+		return
+	}
+	p.checkReplicas(pair)
+	p.checkLimits(target, pair)
 }
 
 // checkTargetACLs compares the authorized operations with the table in docs/reference/acls.md.
@@ -371,10 +371,10 @@ func (p *checker) checkCreation(ctx context.Context, target *clusterInfo, t *top
 
 // checkDefaults checks a target topic that does not exist yet. It uses the configs that the topic would be created
 // with, as determined by validateCreation.
-func (p *checker) checkDefaults(target *clusterInfo, t *topicPair) {
-	p.checkLimits(target, t)
+func (p *checker) checkDefaults(target *clusterInfo, pair *topicPair) {
+	p.checkLimits(target, pair)
 	if target.configsErr != nil {
-		p.add(result{Warning, "target defaults", "unknown", "cannot read the broker defaults for the new topic", "grant DescribeConfigs on the cluster, or run the check again after the topic is created"}, t.Target)
+		p.add(result{Warning, "target defaults", "unknown", "cannot read the broker defaults for the new topic", "grant DescribeConfigs on the cluster, or run the check again after the topic is created"}, pair.Target)
 		return
 	}
 	// Problems with the default replication factor are only warnings. A dedicated KRaft controller uses its own
@@ -388,12 +388,12 @@ func (p *checker) checkDefaults(target *clusterInfo, t *topicPair) {
 		replicas = int64(n)
 		err = nil
 	}
-	switch least, _ := t.target.intConfig("min.insync.replicas"); {
+	switch least, _ := pair.target.intConfig("min.insync.replicas"); {
 	case err != nil:
 	case replicas < least:
-		p.add(result{Warning, key, decimal(replicas), fmt.Sprintf("min.insync.replicas is %d, so every produce request with acks=all would fail", least), fix}, t.Target)
-	case replicas == 1 && t.source.replicas > 1 && target.brokers > 1:
-		p.add(result{Warning, key, decimal(replicas), fmt.Sprintf("the source topic has %d replicas, but the target topic would have only one, so one broker failure would lose its data", t.source.replicas), fix}, t.Target)
+		p.add(result{Warning, key, decimal(replicas), fmt.Sprintf("min.insync.replicas is %d, so every produce request with acks=all would fail", least), fix}, pair.Target)
+	case replicas == 1 && pair.source.replicas > 1 && target.brokers > 1:
+		p.add(result{Warning, key, decimal(replicas), fmt.Sprintf("the source topic has %d replicas, but the target topic would have only one, so one broker failure would lose its data", pair.source.replicas), fix}, pair.Target)
 	}
 }
 
@@ -415,24 +415,24 @@ func (s *clusterInfo) creationRejected(at result, err error, acl string) result 
 }
 
 // checkGrowth checks that each source partition has, or would get, a target partition.
-func (p *checker) checkGrowth(ctx context.Context, target *clusterInfo, t *topicPair) {
-	want := t.source.partitions
-	have := t.target.partitions
+func (p *checker) checkGrowth(ctx context.Context, target *clusterInfo, pair *topicPair) {
+	want := pair.source.partitions
+	have := pair.target.partitions
 	if have >= want || want == 0 {
 		return
 	}
-	_, alignErr := p.handler.Align(t.Source, want, have)
+	_, alignErr := p.handler.Align(pair.Source, want, have)
 	at := result{Key: "target partitions", Value: strconv.Itoa(int(have))}
 	if !p.file.Topics.AddsPartitions() {
 		if alignErr != nil {
 			at.Severity = Error
 			at.Reason = fmt.Sprintf("the source topic has %d partitions, and route.topics.create is false", want)
 			at.Fix = "add partitions, enable route.topics.create, or set route.topics.partition_mismatch to " + handler.Modulo
-			p.add(at, t.Target)
+			p.add(at, pair.Target)
 		}
 		return
 	}
-	if err := target.Admin.TryPartitions(ctx, t.Target, want); err != nil {
+	if err := target.Admin.TryPartitions(ctx, pair.Target, want); err != nil {
 		at = target.creationRejected(at, err, "the Alter ACL on the topic")
 		if alignErr == nil {
 			at.Severity = Warning // several source partitions then share a target partition
@@ -443,7 +443,7 @@ func (p *checker) checkGrowth(ctx context.Context, target *clusterInfo, t *topic
 			"that cannot be undone, and other producers of the topic then map their keys differently", want)
 		at.Fix = "to keep the partition count, set route.topics.partition_mismatch to " + handler.Modulo
 	}
-	p.add(at, t.Target)
+	p.add(at, pair.Target)
 }
 
 // checkReplicas checks that the target topic can accept writes with acks=all, which the mirror uses.
@@ -462,38 +462,38 @@ func (p *checker) checkReplicas(t *topicPair) {
 
 // checkLimits compares the configs of the source and target topics. It reports configs that would make the target
 // reject or change a valid source record.
-func (p *checker) checkLimits(target *clusterInfo, t *topicPair) {
-	if t.source.configsUnsupported {
+func (p *checker) checkLimits(target *clusterInfo, pair *topicPair) {
+	if pair.source.configsUnsupported {
 		p.add(result{
 			Warning, "source topic configs", "unknown", "the source's Kafka version cannot report topic configs, so retention and limits cannot be compared, " +
 				"and a topic that the mirror creates keeps all records",
 			"set cleanup.policy and retention.ms on the target topic, or in route.sync.configs.overrides",
-		}, t.Source)
+		}, pair.Source)
 		return
 	}
-	if t.source.configs == nil {
-		p.add(result{Warning, sourceACLKey, "no DescribeConfigs", "retention and limits cannot be compared", "grant DescribeConfigs on the topic"}, t.Source)
+	if pair.source.configs == nil {
+		p.add(result{Warning, sourceACLKey, "no DescribeConfigs", "retention and limits cannot be compared", "grant DescribeConfigs on the topic"}, pair.Source)
 		return
 	}
-	from := &t.source
-	to := &t.target
+	from := &pair.source
+	to := &pair.target
 	codec := to.configs["compression.type"]
 	if codec != "" && codec != "producer" && codec != from.configs["compression.type"] {
-		p.add(result{Warning, "target compression.type", codec, "the target brokers recompress every batch, which costs CPU", "set compression.type=producer on the target topic"}, t.Target)
+		p.add(result{Warning, "target compression.type", codec, "the target brokers recompress every batch, which costs CPU", "set compression.type=producer on the target topic"}, pair.Target)
 	}
 	if from.configs["compression.type"] == "zstd" && target.versions[kmsg.Produce] < zstdVersion {
-		p.add(result{Warning, "source compression.type", "zstd", "target brokers before Kafka 2.1 do not support zstd, so every batch is rewritten", "upgrade the target brokers"}, t.Source)
+		p.add(result{Warning, "source compression.type", "zstd", "target brokers before Kafka 2.1 do not support zstd, so every batch is rewritten", "upgrade the target brokers"}, pair.Source)
 	}
 	if to.configs["message.timestamp.type"] == "LogAppendTime" && from.configs["message.timestamp.type"] != "LogAppendTime" {
-		p.add(result{Warning, "target message.timestamp.type", "LogAppendTime", "the target replaces the original timestamps with the append time", "set message.timestamp.type=CreateTime on the target topic"}, t.Target)
+		p.add(result{Warning, "target message.timestamp.type", "LogAppendTime", "the target replaces the original timestamps with the append time", "set message.timestamp.type=CreateTime on the target topic"}, pair.Target)
 	}
 	if topicconfig.RemovesTombstonesWithin(from.configs, time.Hour) {
 		p.add(result{
 			Warning, "source delete.retention.ms", from.configs[topicconfig.DeleteRetentionMs],
 			"if the first copy or an outage of the mirror takes longer, deleted keys can remain on the target", "increase it on the source topic",
-		}, t.Source)
+		}, pair.Source)
 	}
-	p.checkConflicts(t)
+	p.checkConflicts(pair)
 }
 
 func decimal[N ~int16 | ~int32 | ~int64](n N) string { return strconv.FormatInt(int64(n), 10) }

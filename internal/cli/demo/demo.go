@@ -70,12 +70,12 @@ func (c Config) Prepare() error {
 	return errors.Join(errs...)
 }
 
-// Run runs a prepared demo. It sets the addresses of the clusters and the state directory in f.
-func Run(ctx context.Context, c Config, f *config.File, out Console) (err error) {
-	if c.Failover || c.Switch {
-		c.prepareCutover(f)
+// Run runs a prepared demo. It sets the addresses of the clusters and the state directory in file.
+func Run(ctx context.Context, cfg Config, file *config.File, out Console) (err error) {
+	if cfg.Failover || cfg.Switch {
+		cfg.prepareCutover(file)
 	}
-	dir := c.Dir
+	dir := cfg.Dir
 	if dir == "" {
 		dir, err = os.MkdirTemp("", "causeway-demo-")
 		if err != nil {
@@ -84,44 +84,44 @@ func Run(ctx context.Context, c Config, f *config.File, out Console) (err error)
 		defer func() { _ = os.RemoveAll(dir) }()
 	}
 
-	started, err := startEmbedded(context.WithoutCancel(ctx), c.Dir, c.Duration == 0 || c.Switch)
+	started, err := startEmbedded(context.WithoutCancel(ctx), cfg.Dir, cfg.Duration == 0 || cfg.Switch)
 	defer started.close()
 	if err != nil {
 		return err
 	}
-	f.Offsets.Dir = filepath.Join(dir, "state")
-	if err = os.MkdirAll(f.Offsets.Dir, 0o700); err != nil { // the mirror's own error would name --state, which the demo lacks
-		return config.InvalidValue("--dir", f.Offsets.Dir, err.Error())
+	file.Offsets.Dir = filepath.Join(dir, "state")
+	if err = os.MkdirAll(file.Offsets.Dir, 0o700); err != nil { // the mirror's own error would name --state, which the demo lacks
+		return config.InvalidValue("--dir", file.Offsets.Dir, err.Error())
 	}
-	f.Route.Source.Bootstrap, f.Route.Target.Bootstrap = started.addresses()
+	file.Route.Source.Bootstrap, file.Route.Target.Bootstrap = started.addresses()
 
 	// The mirror keeps running after ctx is canceled, so that it can copy the remaining records.
 	mirroring, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if c.Duration == 0 {
+	if cfg.Duration == 0 {
 		stopRetention := inBackground(mirroring, started.applyRetention)
 		defer stopRetention()
 	}
 	play := func(running context.Context, p *app.Process) {
 		defer stop()
 		context.AfterFunc(running, cancel) // the demo ends if the mirror fails
-		out.Printf("clusters        SOURCE=%s TARGET=%s", strings.Join(f.Route.Source.Bootstrap, ","), strings.Join(f.Route.Target.Bootstrap, ","))
+		out.Printf("clusters        SOURCE=%s TARGET=%s", strings.Join(file.Route.Source.Bootstrap, ","), strings.Join(file.Route.Target.Bootstrap, ","))
 		out.Printf("API and UI      %s", p.ListenURL())
-		out.Printf("topics          %s", strings.Join(f.Route.Topics.Include, ", "))
-		if c.Failover {
-			err = c.playFailover(ctx, started, p.ListenURL(), out)
-		} else if c.Switch {
-			err = c.playSwitch(ctx, started, filepath.Join(dir, "gateway"), p.ListenURL(), out)
-		} else if r, found := p.Routes().Route(f.SectionRoute().RouteName().Key()); found {
-			err = c.playMirror(ctx, f, r.Mirror(), out)
+		out.Printf("topics          %s", strings.Join(file.Route.Topics.Include, ", "))
+		if cfg.Failover {
+			err = cfg.playFailover(ctx, started, p.ListenURL(), out)
+		} else if cfg.Switch {
+			err = cfg.playSwitch(ctx, started, filepath.Join(dir, "gateway"), p.ListenURL(), out)
+		} else if r, found := p.Routes().Route(file.SectionRoute().RouteName().Key()); found {
+			err = cfg.playMirror(ctx, file, r.Mirror(), out)
 		}
 	}
-	mirrorErr := app.Run(mirroring, f, app.Program{
+	mirrorErr := app.Run(mirroring, file, app.Program{
 		Worker:      true,
 		Controller:  true,
-		ID:          f.WorkerID("causeway"),
+		ID:          file.WorkerID("causeway"),
 		Log:         out.Log,
 		OpenBackend: app.OpenState,
 		Started:     play,

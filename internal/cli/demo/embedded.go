@@ -37,7 +37,7 @@ func (c embeddedClusters) close() {
 // startEmbedded starts both clusters. They store their data in dir, or in memory if dir is empty. The caller must close
 // the result, even after an error.
 func startEmbedded(ctx context.Context, dir string, endless bool) (embeddedClusters, error) {
-	var c embeddedClusters
+	var clusters embeddedClusters
 	var err error
 	start := func(name string) (*kfake.Cluster, error) {
 		opts := []kfake.Opt{kfake.NumBrokers(embeddedBrokers), kfake.ClusterID("demo-" + name)}
@@ -50,13 +50,13 @@ func startEmbedded(ctx context.Context, dir string, endless bool) (embeddedClust
 		}
 		return cluster, nil
 	}
-	if c.source, err = start("source"); err != nil {
-		return c, err
+	if clusters.source, err = start("source"); err != nil {
+		return clusters, err
 	}
-	if c.target, err = start("target"); err != nil {
-		return c, err
+	if clusters.target, err = start("target"); err != nil {
+		return clusters, err
 	}
-	return c, c.createTopics(endless)
+	return clusters, clusters.createTopics(endless)
 }
 
 func (c embeddedClusters) createTopics(endless bool) error {

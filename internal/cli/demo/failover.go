@@ -65,18 +65,18 @@ func (c Config) playFailover(parent context.Context, kafka embeddedClusters, api
 	ctx, cancel := context.WithTimeout(parent, c.Duration+failoverTimeout)
 	defer cancel()
 	source, target := kafka.addresses() // a killed embedded cluster no longer returns its addresses
-	d := &failoverDemo{Config: c, api: api, out: out, processed: map[string]int{}}
+	scenario := &failoverDemo{Config: c, api: api, out: out, processed: map[string]int{}}
 	out.Printf("1. A producer writes %s records/s to the source, and the consumer group %s reads them.", human.Count(c.Rate), failoverGroup)
-	if err := d.runUntilSourceIsKilled(ctx, source, kafka.source.Close); err != nil {
+	if err := scenario.runUntilSourceIsKilled(ctx, source, kafka.source.Close); err != nil {
 		return err
 	}
-	out.Printf("2. The source was killed. The group has processed %s there.", human.Plural(len(d.processed), "record"))
+	out.Printf("2. The source was killed. The group has processed %s there.", human.Plural(len(scenario.processed), "record"))
 	out.Printf("3. causeway failover --topics %s --yes", failoverTopic)
-	if err := d.failOver(ctx); err != nil {
+	if err := scenario.failOver(ctx); err != nil {
 		return fmt.Errorf("the failover failed: %w", err)
 	}
 	out.Printf("4. The producer and the group continue on the target.")
-	if err := d.runOnTarget(ctx, target); err != nil {
+	if err := scenario.runOnTarget(ctx, target); err != nil {
 		return err
 	}
 	out.Printf("5. Another client reads the whole topic on the target, and compares it with what the group has processed.")
@@ -84,7 +84,7 @@ func (c Config) playFailover(parent context.Context, kafka embeddedClusters, api
 	if err := consume(ctx, target, stored); err != nil {
 		return err
 	}
-	verdict, ok := judge(stored, d.processed)
+	verdict, ok := judge(stored, scenario.processed)
 	out.Printf("verdict: %s", verdict)
 	if !ok {
 		return errors.New("the failover was not correct")

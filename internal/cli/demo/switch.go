@@ -38,7 +38,7 @@ type switchDemo struct {
 func (c Config) playSwitch(parent context.Context, kafka embeddedClusters, stateDir, apiURL string, out Console) (err error) {
 	api := client.New(client.Config{URL: apiURL, Token: func() (string, error) { return "", nil }}, out.Log)
 	defer api.Close()
-	d := &switchDemo{
+	scenario := &switchDemo{
 		failoverDemo: failoverDemo{Config: c, api: api.ForRoute(route.DefaultName), out: out},
 		stored:       map[string]*tally{east: {}, west: {}},
 	}
@@ -58,19 +58,19 @@ func (c Config) playSwitch(parent context.Context, kafka embeddedClusters, state
 		fail(c.Gateway(ctx, "--upstream", strings.Join(source, ","), "--target-upstream", strings.Join(target, ","),
 			"--api", apiURL, "--token-file", "", "--state", stateDir, "--listen", "127.0.0.1:0", "--advertise", "127.0.0.1"))
 	})
-	if err = await(ctx, "the gateway", func() bool { return d.forwards(ctx, 0) }); err != nil {
+	if err = await(ctx, "the gateway", func() bool { return scenario.forwards(ctx, 0) }); err != nil {
 		return err
 	}
-	gateway := []string{d.gateway.Address}
-	out.Printf("gateway         %s", d.gateway.Address)
+	gateway := []string{scenario.gateway.Address}
+	out.Printf("gateway         %s", scenario.gateway.Address)
 	member := append(groupOptions(kgo.NewOffset().AtStart()), kgo.ClientID(failoverGroup), kgo.HeartbeatInterval(500*time.Millisecond))
-	jobs.Go(func() { fail(d.produce(ctx, gateway, d.producer.acknowledged)) })
-	jobs.Go(func() { fail(readValues(ctx, gateway, d.group.read, member...)) })
-	jobs.Go(func() { fail(readValues(ctx, source, d.stored[east].read)) })
-	jobs.Go(func() { fail(readValues(ctx, target, d.stored[west].read)) })
+	jobs.Go(func() { fail(scenario.produce(ctx, gateway, scenario.producer.acknowledged)) })
+	jobs.Go(func() { fail(readValues(ctx, gateway, scenario.group.read, member...)) })
+	jobs.Go(func() { fail(readValues(ctx, source, scenario.stored[east].read)) })
+	jobs.Go(func() { fail(readValues(ctx, target, scenario.stored[west].read)) })
 	out.Printf("1. A producer writes %s records/s through the gateway, and the consumer group %s reads them. Neither is restarted.",
 		human.Count(c.Rate), failoverGroup)
-	return d.runSwitches(ctx, apiURL)
+	return scenario.runSwitches(ctx, apiURL)
 }
 
 // runSwitches moves the clients to the target and back. It then reports the switches that the user starts.

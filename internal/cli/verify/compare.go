@@ -107,43 +107,43 @@ func (p *pair) alignments() []alignment {
 
 // compare compares a source partition with its target partition. If the source is compacted, it compares the latest
 // record of each key. Otherwise it compares record by record.
-func compare(ctx context.Context, source, target *side, p pair) (outcome, error) {
-	if p.sameOffsets && p.sourceFrom == p.sourceEnd && p.targetEnd < p.sourceEnd { // there is no record to compare
-		return outcome{shifted: p.describe("the next record gets source offset %d, but the target ends at offset %d", p.sourceEnd, p.targetEnd)}, nil
+func compare(ctx context.Context, source, target *side, partitions pair) (outcome, error) {
+	if partitions.sameOffsets && partitions.sourceFrom == partitions.sourceEnd && partitions.targetEnd < partitions.sourceEnd { // there is no record to compare
+		return outcome{shifted: partitions.describe("the next record gets source offset %d, but the target ends at offset %d", partitions.sourceEnd, partitions.targetEnd)}, nil
 	}
-	if p.retention.compacted {
-		return compareTables(ctx, source, target, p)
+	if partitions.retention.compacted {
+		return compareTables(ctx, source, target, partitions)
 	}
 	var best outcome
-	rest := p.fromStart()
+	rest := partitions.fromStart()
 	for i, align := range rest.alignments() {
-		l := &lockstep{
+		comparison := &lockstep{
 			pair:      rest,
 			align:     align,
-			from:      source.read(p.source, rest.sourceFrom, p.sourceGaps...),
-			to:        target.read(p.target, rest.targetFrom, p.targetGaps...),
+			from:      source.read(partitions.source, rest.sourceFrom, partitions.sourceGaps...),
+			to:        target.read(partitions.target, rest.targetFrom, partitions.targetGaps...),
 			seed:      maphash.MakeSeed(),
 			postponed: map[uint64]int{},
 		}
-		if err := l.run(ctx); err != nil || l.out.difference == "" {
-			return l.out, err
+		if err := comparison.run(ctx); err != nil || comparison.out.difference == "" {
+			return comparison.out, err
 		}
 		switch {
 		// Compare only the latest record of each key in two cases. Either the source log has been compacted in the
 		// past, or the target log has been compacted and the source topic's configs cannot be read.
-		case l.from.cleaned, l.to.cleaned && !p.retention.known:
-			return compareTables(ctx, source, target, p)
-		case l.to.cleaned:
-			l.out.difference += "; the target topic is compacted, but the source topic is not"
+		case comparison.from.cleaned, comparison.to.cleaned && !partitions.retention.known:
+			return compareTables(ctx, source, target, partitions)
+		case comparison.to.cleaned:
+			comparison.out.difference += "; the target topic is compacted, but the source topic is not"
 		}
-		if i == 0 || l.out.records > best.records {
-			best = l.out
+		if i == 0 || comparison.out.records > best.records {
+			best = comparison.out
 		}
-		if l.complete {
+		if comparison.complete {
 			break
 		}
 	}
-	if best.records == 0 && !p.located {
+	if best.records == 0 && !partitions.located {
 		best.difference += "; if the mirror started after the log start offset, use --from mirror-start"
 	}
 	return best, nil

@@ -128,7 +128,7 @@ func (r *partitionReader) poll(ctx context.Context, timeout time.Duration) error
 	start := time.Now()
 	from := r.next
 	for empty := 0; ; {
-		p, err := r.fetch(limited)
+		fetched, err := r.fetch(limited)
 		if err != nil {
 			if !retriableFetch(err) || limited.Err() != nil {
 				return r.explain(err)
@@ -139,7 +139,7 @@ func (r *partitionReader) poll(ctx context.Context, timeout time.Duration) error
 			}
 			continue
 		}
-		if err = r.decode(p); err != nil {
+		if err = r.decode(fetched); err != nil {
 			return r.explain(err)
 		}
 		waited := time.Since(start)
@@ -148,7 +148,7 @@ func (r *partitionReader) poll(ctx context.Context, timeout time.Duration) error
 			return nil
 		case r.end <= r.next && waited >= timeout, waited >= max(timeout, readTimeout):
 			return errIdle
-		case r.end > r.next && r.compacted && len(p.RecordBatches) == 0:
+		case r.end > r.next && r.compacted && len(fetched.RecordBatches) == 0:
 			// Old brokers do not keep an empty batch when the log cleaner removes all records of an offset range, even
 			// at the end of the log.
 			empty++
@@ -222,24 +222,24 @@ func (r *partitionReader) fetch(ctx context.Context) (*kmsg.FetchResponseTopicPa
 }
 
 // decode fills the buffer from a response and advances the position.
-func (r *partitionReader) decode(p *kmsg.FetchResponseTopicPartition) error {
+func (r *partitionReader) decode(fetched *kmsg.FetchResponseTopicPartition) error {
 	opts := kgo.ProcessFetchPartitionOpts{
 		Offset:         r.next,
 		Topic:          r.at.Topic,
 		Partition:      r.at.Partition,
 		IsolationLevel: kgo.ReadUncommitted(),
 	}
-	r.end = p.HighWatermark
-	if r.side.committed && p.LastStableOffset >= 0 { // Kafka 0.10 has no last stable offset
-		r.end = p.LastStableOffset
+	r.end = fetched.HighWatermark
+	if r.side.committed && fetched.LastStableOffset >= 0 { // Kafka 0.10 has no last stable offset
+		r.end = fetched.LastStableOffset
 		opts.IsolationLevel = kgo.ReadCommitted()
 	}
-	decoded, next := kgo.ProcessFetchPartition(opts, p, &fetchDecompressor{codecs: r.side.codecs}, nil)
+	decoded, next := kgo.ProcessFetchPartition(opts, fetched, &fetchDecompressor{codecs: r.side.codecs}, nil)
 	if decoded.Err != nil && !errors.Is(decoded.Err, errFetchFull) {
 		return decoded.Err
 	}
 	r.buffer = decoded.Records
-	r.inspect(p.RecordBatches, next)
+	r.inspect(fetched.RecordBatches, next)
 	r.next = next
 	return nil
 }
@@ -250,28 +250,28 @@ func (r *partitionReader) inspect(data []byte, end int64) {
 	records := r.buffer
 	from := r.next
 	for {
-		h, ok := readBatchHeader(data)
-		if !ok || h.last >= end {
+		header, ok := readBatchHeader(data)
+		if !ok || header.last >= end {
 			return
 		}
-		data = data[h.size:]
-		if h.last < from {
+		data = data[header.size:]
+		if header.last < from {
 			continue
 		}
 		n := 0
-		for ; n < len(records) && records[n].Offset <= h.last; n++ {
-			if h.overridesTime {
-				records[n].Timestamp = time.UnixMilli(h.timestamp)
+		for ; n < len(records) && records[n].Offset <= header.last; n++ {
+			if header.overridesTime {
+				records[n].Timestamp = time.UnixMilli(header.timestamp)
 			}
 		}
-		if h.legacy {
-			h.first = from
-			h.count = int64(n)
+		if header.legacy {
+			header.first = from
+			header.count = int64(n)
 		}
-		r.cleaned = r.cleaned || h.first > from || h.count <= h.last-h.first
-		r.bytes += int64(h.size)
+		r.cleaned = r.cleaned || header.first > from || header.count <= header.last-header.first
+		r.bytes += int64(header.size)
 		records = records[n:]
-		from = h.last + 1
+		from = header.last + 1
 	}
 }
 
@@ -287,25 +287,25 @@ type batchHeader struct {
 }
 
 // readBatchHeader returns false if data does not start with a complete batch.
-func readBatchHeader(data []byte) (h batchHeader, ok bool) {
+func readBatchHeader(data []byte) (header batchHeader, ok bool) {
 	const lengthAt, prefix, magicAt, logAppendTime = 8, 12, 16, 0x08
 	if len(data) <= magicAt {
-		return h, false
+		return header, false
 	}
-	h.size = prefix + int(binary.BigEndian.Uint32(data[lengthAt:]))
-	if h.size > len(data) {
-		return h, false
+	header.size = prefix + int(binary.BigEndian.Uint32(data[lengthAt:]))
+	if header.size > len(data) {
+		return header, false
 	}
 	switch data[magicAt] {
 	case 0:
 		var m kmsg.MessageV0
-		err := m.ReadFrom(data[:h.size])
-		return batchHeader{size: h.size, last: m.Offset, legacy: true, overridesTime: true, timestamp: -1}, err == nil
+		err := m.ReadFrom(data[:header.size])
+		return batchHeader{size: header.size, last: m.Offset, legacy: true, overridesTime: true, timestamp: -1}, err == nil
 	case 1:
 		var m kmsg.MessageV1
-		err := m.ReadFrom(data[:h.size])
+		err := m.ReadFrom(data[:header.size])
 		return batchHeader{
-			size:          h.size,
+			size:          header.size,
 			last:          m.Offset,
 			legacy:        true,
 			overridesTime: m.Attributes&logAppendTime != 0,
@@ -313,9 +313,9 @@ func readBatchHeader(data []byte) (h batchHeader, ok bool) {
 		}, err == nil
 	default:
 		var b kmsg.RecordBatch
-		err := b.ReadFrom(data[:h.size])
+		err := b.ReadFrom(data[:header.size])
 		return batchHeader{
-			size:  h.size,
+			size:  header.size,
 			first: b.FirstOffset,
 			last:  b.FirstOffset + int64(b.LastOffsetDelta),
 			count: int64(b.NumRecords),

@@ -46,24 +46,24 @@ func (v *verification) promotionOf(sourceTopic string) Promotion {
 }
 
 // applyHistory adds the known gaps and the cutover offset to a pair.
-func (v *verification) applyHistory(source, target *side, p *pair, found *Result) {
-	p.sourceGaps = source.gapsOf(v.Gaps, p.source, p.sourceEnd, found)
-	p.targetGaps = target.gapsOf(v.Gaps, p.target, p.targetEnd, found)
-	standby := p.target
-	from := p.targetFrom
-	end := &p.targetEnd
-	gaps := &p.targetGaps
-	latest := v.promotionOf(p.source.Topic)
+func (v *verification) applyHistory(source, target *side, partitions *pair, found *Result) {
+	partitions.sourceGaps = source.gapsOf(v.Gaps, partitions.source, partitions.sourceEnd, found)
+	partitions.targetGaps = target.gapsOf(v.Gaps, partitions.target, partitions.targetEnd, found)
+	standby := partitions.target
+	from := partitions.targetFrom
+	end := &partitions.targetEnd
+	gaps := &partitions.targetGaps
+	latest := v.promotionOf(partitions.source.Topic)
 	if latest.Reversed {
-		standby = p.source
-		from = p.sourceFrom
-		end = &p.sourceEnd
-		gaps = &p.sourceGaps
+		standby = partitions.source
+		from = partitions.sourceFrom
+		end = &partitions.sourceEnd
+		gaps = &partitions.sourceGaps
 	}
 	switch ends := latest.Offsets; {
 	case ends == nil:
-		p.sourceLags = latest.Reversed
-	case p.retention.compacted: // compaction deletes mirrored records that applications have replaced, so such a log cannot be cut
+		partitions.sourceLags = latest.Reversed
+	case partitions.retention.compacted: // compaction deletes mirrored records that applications have replaced, so such a log cannot be cut
 		cutover := int64(ends[standby.Partition])
 		*gaps = append(slices.DeleteFunc(*gaps, func(g gap) bool { return g.from > cutover }), gap{from: cutover, to: noEnd})
 	default:

@@ -43,22 +43,22 @@ func same(a, b []byte) bool { return (a == nil) == (b == nil) && bytes.Equal(a, 
 
 // digest returns a hash of a record's value and headers.
 func digest(seed maphash.Seed, rec *kgo.Record) uint64 {
-	var h maphash.Hash
-	h.SetSeed(seed)
+	var hash maphash.Hash
+	hash.SetSeed(seed)
 	field := func(b []byte) {
 		size := len(b) + 1
 		if b == nil {
 			size = 0
 		}
-		_, _ = h.Write(binary.AppendUvarint(nil, uint64(size)))
-		_, _ = h.Write(b)
+		_, _ = hash.Write(binary.AppendUvarint(nil, uint64(size)))
+		_, _ = hash.Write(b)
 	}
 	field(rec.Value)
 	for _, header := range rec.Headers {
 		field([]byte(header.Key))
 		field(header.Value)
 	}
-	return h.Sum64()
+	return hash.Sum64()
 }
 
 // show quotes a field for a message, truncated to 64 bytes.
@@ -78,23 +78,23 @@ func stamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z
 
 // applyFilter runs the route's filter and transform on a source record. It returns the record that the target must
 // have, or keep == false if the record is dropped.
-func applyFilter(r *kgo.Record, filter func(*batch.Record) (batch.Verdict, error)) (expected *kgo.Record, keep bool, err error) {
+func applyFilter(record *kgo.Record, filter func(*batch.Record) (batch.Verdict, error)) (expected *kgo.Record, keep bool, err error) {
 	if filter == nil {
-		return r, true, nil
+		return record, true, nil
 	}
-	in := &batch.Record{Offset: route.Offset(r.Offset), Timestamp: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value}
-	for _, h := range r.Headers {
+	in := &batch.Record{Offset: route.Offset(record.Offset), Timestamp: record.Timestamp.UnixMilli(), Key: record.Key, Value: record.Value}
+	for _, h := range record.Headers {
 		in.Headers = append(in.Headers, batch.Header{Key: h.Key, Value: h.Value})
 	}
 	decision, err := filter(in)
 	if err != nil || decision == batch.Drop {
 		return nil, false, err
 	}
-	out := *r
+	out := *record
 	out.Key = in.Key
 	out.Value = in.Value
 	out.Headers = nil
-	if in.Timestamp != r.Timestamp.UnixMilli() { // convert only a modified timestamp, because kgo cannot represent every timestamp exactly
+	if in.Timestamp != record.Timestamp.UnixMilli() { // convert only a modified timestamp, because kgo cannot represent every timestamp exactly
 		out.Timestamp = time.UnixMilli(in.Timestamp)
 	}
 	for _, h := range in.Headers {

@@ -109,11 +109,11 @@ func (t *tableComparison) addSource(rec *kgo.Record) error {
 	return nil
 }
 
-func (t *tableComparison) setTarget(r *row, rec *kgo.Record) error {
-	r.target = t.state(rec)
-	r.target.inGap, _ = t.to.inGap(rec.Offset)
-	r.unverifiable = rec.Key == nil
-	if r.source.present || r.unverifiable || t.filter == nil {
+func (t *tableComparison) setTarget(entry *row, rec *kgo.Record) error {
+	entry.target = t.state(rec)
+	entry.target.inGap, _ = t.to.inGap(rec.Offset)
+	entry.unverifiable = rec.Key == nil
+	if entry.source.present || entry.unverifiable || t.filter == nil {
 		// A record without a key is unverifiable, because the log cleaner removes all such records.
 		return nil
 	}
@@ -125,7 +125,7 @@ func (t *tableComparison) setTarget(r *row, rec *kgo.Record) error {
 		return err
 	}
 	_, keepsTombstone, err := applyFilter(&kgo.Record{Key: rec.Key}, t.filter)
-	r.unverifiable = passes && (r.filtered || !keepsTombstone)
+	entry.unverifiable = passes && (entry.filtered || !keepsTombstone)
 	return err
 }
 

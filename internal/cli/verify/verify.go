@@ -380,12 +380,12 @@ func (v *verification) selected(ctx context.Context, source, target *side) (map[
 	}
 }
 
-func (v *verification) pairs(t handler.Topic, n, m int32, sources, targets map[route.Partition]logOffsets) ([]pair, error) {
-	align, err := v.handler.Align(t.Source, n, m)
+func (v *verification) pairs(topic handler.Topic, n, m int32, sources, targets map[route.Partition]logOffsets) ([]pair, error) {
+	align, err := v.handler.Align(topic.Source, n, m)
 	// A partition that the mirror had not seen before a cutover exists only on the source. It is paired with an empty one.
-	if latest := v.promotionOf(t.Source); err != nil && (latest.Reversed || latest.Offsets != nil) {
+	if latest := v.promotionOf(topic.Source); err != nil && (latest.Reversed || latest.Offsets != nil) {
 		m = n
-		align, err = v.handler.Align(t.Source, n, m)
+		align, err = v.handler.Align(topic.Source, n, m)
 	}
 	if err != nil {
 		return nil, err
@@ -394,14 +394,14 @@ func (v *verification) pairs(t handler.Topic, n, m int32, sources, targets map[r
 	for p := range n {
 		q, shared := align.Target(p)
 		if shared && n > m {
-			return nil, fmt.Errorf("cannot compare topic %s: several of its partitions are interleaved in one target partition", t.Source)
+			return nil, fmt.Errorf("cannot compare topic %s: several of its partitions are interleaved in one target partition", topic.Source)
 		}
-		s := route.Partition{Topic: t.Source, Partition: p}
-		d := route.Partition{Topic: t.Target, Partition: q}
+		s := route.Partition{Topic: topic.Source, Partition: p}
+		d := route.Partition{Topic: topic.Target, Partition: q}
 		all = append(all, pair{
 			source:        s,
 			target:        d,
-			filter:        t.Records,
+			filter:        topic.Records,
 			sameOffsets:   v.Route.PreserveOffsets,
 			sourceFrom:    sources[s].start,
 			sourceEnd:     sources[s].end,

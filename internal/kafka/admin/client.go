@@ -73,26 +73,26 @@ type result[T any] struct {
 
 // do runs a sarama call and returns early if ctx is canceled. sarama does not support contexts, so the call runs in its
 // own goroutine. Canceling ctx closes the session's connections, which makes the call return shortly afterwards.
-func do[T any](ctx context.Context, c *Client, operation string, call func(*session) (T, error)) (T, error) {
+func do[T any](ctx context.Context, client *Client, operation string, call func(*session) (T, error)) (T, error) {
 	var got result[T]
 	select {
-	case c.semaphore <- struct{}{}:
+	case client.semaphore <- struct{}{}:
 	case <-ctx.Done():
-		return got.value, fmt.Errorf("%s on %s: %w", operation, c.cfg.Label(), ctx.Err())
+		return got.value, fmt.Errorf("%s on %s: %w", operation, client.cfg.Label(), ctx.Err())
 	}
 	done := make(chan result[T], 1)
-	started := c.startCall(func() {
-		defer func() { <-c.semaphore }()
+	started := client.startCall(func() {
+		defer func() { <-client.semaphore }()
 		var r result[T]
-		r.err = c.attempt(ctx, func(s *session) (err error) {
+		r.err = client.attempt(ctx, func(s *session) (err error) {
 			r.value, err = call(s)
 			return err
 		})
 		done <- r
 	})
 	if !started {
-		<-c.semaphore
-		return got.value, fmt.Errorf("%s on %s: %w", operation, c.cfg.Label(), ErrClosed)
+		<-client.semaphore
+		return got.value, fmt.Errorf("%s on %s: %w", operation, client.cfg.Label(), ErrClosed)
 	}
 	select {
 	case got = <-done:
@@ -100,7 +100,7 @@ func do[T any](ctx context.Context, c *Client, operation string, call func(*sess
 		got.err = ctx.Err()
 	}
 	if got.err != nil {
-		return got.value, fmt.Errorf("%s on %s: %w", operation, c.cfg.Label(), withKafkaNames(explainUnsupported(got.err)))
+		return got.value, fmt.Errorf("%s on %s: %w", operation, client.cfg.Label(), withKafkaNames(explainUnsupported(got.err)))
 	}
 	return got.value, nil
 }
@@ -178,24 +178,24 @@ func (c *Client) open(ctx context.Context) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &session{dialer: dialer}
+	opened := &session{dialer: dialer}
 
 	c.mu.Lock()
 	if c.closed {
 		c.mu.Unlock()
-		s.dialer.Abort()
+		opened.dialer.Abort()
 		return nil, ErrClosed
 	}
-	c.current = s
+	c.current = opened
 	topic := c.topic
 	c.mu.Unlock()
-	stop := context.AfterFunc(ctx, s.dialer.Abort)
+	stop := context.AfterFunc(ctx, opened.dialer.Abort)
 	defer stop()
-	if err := s.connect(cfg, topic); err != nil {
-		c.drop(s)
+	if err := opened.connect(cfg, topic); err != nil {
+		c.drop(opened)
 		return nil, err
 	}
-	return s, nil
+	return opened, nil
 }
 
 // drop closes s if it is still the current session.

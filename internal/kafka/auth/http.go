@@ -80,26 +80,26 @@ func describeRejection(response *http.Response, secret string, now time.Time) *E
 		Codes []int  `json:"error_codes"` // Microsoft Entra ID only
 	}
 	_ = json.NewDecoder(io.LimitReader(response.Body, maxResponseBytes)).Decode(&body) // the body is optional
-	e := &Error{Problem: Denied, Reason: fmt.Sprintf("status %d", response.StatusCode)}
+	failure := &Error{Problem: Denied, Reason: fmt.Sprintf("status %d", response.StatusCode)}
 	if oauthErrorCode.MatchString(body.Error) && body.Error != secret {
-		e.Reason += " " + body.Error
+		failure.Reason += " " + body.Error
 	}
 	if len(body.Codes) > 0 {
-		e.Reason += fmt.Sprintf(" AADSTS%d", body.Codes[0])
+		failure.Reason += fmt.Sprintf(" AADSTS%d", body.Codes[0])
 	}
 	date, err := http.ParseTime(response.Header.Get("Date"))
 	switch skew := now.Sub(date).Abs(); {
 	case response.StatusCode/100 == 3:
-		e.Fix = "redirects are not followed; configure the final URL as the token endpoint"
+		failure.Fix = "redirects are not followed; configure the final URL as the token endpoint"
 	case response.StatusCode >= http.StatusInternalServerError, response.StatusCode == http.StatusTooManyRequests:
-		e.Problem = IssuerUnavailable
-		e.Fix = "check the status of the issuer"
+		failure.Problem = IssuerUnavailable
+		failure.Fix = "check the status of the issuer"
 	case err == nil && skew > maxClockSkew:
-		e.Problem = ClockSkew
-		e.Fix = fixClock
-		e.Reason += fmt.Sprintf("; the clocks of this host and of the issuer differ by %s", skew.Round(time.Second))
+		failure.Problem = ClockSkew
+		failure.Fix = fixClock
+		failure.Reason += fmt.Sprintf("; the clocks of this host and of the issuer differ by %s", skew.Round(time.Second))
 	}
-	return e
+	return failure
 }
 
 // failure converts the error of a renewal. fix is the advice for a request that the issuer denied.

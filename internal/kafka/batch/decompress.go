@@ -203,24 +203,24 @@ type lz4Frame struct {
 }
 
 // lz4Header parses the frame header and returns the bytes after it.
-func lz4Header(src []byte) (f lz4Frame, rest []byte, err error) {
+func lz4Header(src []byte) (frame lz4Frame, rest []byte, err error) {
 	if len(src) < 7 || binary.LittleEndian.Uint32(src) != lz4Magic {
-		return f, nil, errLz4
+		return frame, nil, errLz4
 	}
-	f.flags = src[4]
+	frame.flags = src[4]
 	size := 7
-	if f.flags&lz4ContentSize != 0 {
+	if frame.flags&lz4ContentSize != 0 {
 		size += 8
 	}
-	if f.flags&lz4DictionaryID != 0 {
+	if frame.flags&lz4DictionaryID != 0 {
 		size += 4
 	}
 	code := src[5] >> 4 & 7
 	if code < 4 || len(src) < size {
-		return f, nil, errLz4
+		return frame, nil, errLz4
 	}
-	f.blockMax = 1 << (8 + 2*code)
-	return f, src[size:], nil
+	frame.blockMax = 1 << (8 + 2*code)
+	return frame, src[size:], nil
 }
 
 // lz4Block describes how to decode a block. A stored block is uncompressed. A linked block may refer to earlier output.

@@ -83,8 +83,8 @@ func (r *Reader) forget() {
 
 // Reset starts reading a batch. It validates the header, but not the CRC, and starts decompression. Records from the
 // previous batch become invalid. The batch must not be modified while it is being read.
-func (r *Reader) Reset(b Batch) error {
-	r.batch = b
+func (r *Reader) Reset(batch Batch) error {
+	r.batch = batch
 	r.rest = nil
 	r.left = 0
 	r.body = nil
@@ -95,18 +95,18 @@ func (r *Reader) Reset(b Batch) error {
 		r.scratch = nil
 	}
 	r.headers = slices.Grow(r.headers[:0], spareHeaders)
-	if err := b.Check(); err != nil {
+	if err := batch.Check(); err != nil {
 		return err
 	}
-	if b.legacy() {
+	if batch.legacy() {
 		return r.resetLegacy()
 	}
-	r.left = b.Records()
-	r.last = b.BaseOffset() - 1
+	r.left = batch.Records()
+	r.last = batch.BaseOffset() - 1
 	if r.left == 0 {
 		return nil // ignore the payload, which may be an empty compressed stream
 	}
-	return r.open(b[HeaderSize:])
+	return r.open(batch[HeaderSize:])
 }
 
 // open prepares to read the records in a payload. It decompresses the payload at once if the result fits the buffer, and otherwise as a stream.

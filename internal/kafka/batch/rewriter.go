@@ -116,7 +116,7 @@ func (rw *Rewriter) Rewrite(in []Batch, o Options) ([]Piece, error) {
 }
 
 // rewrite returns the output batches and the source offset after them.
-func (w *workspace) rewrite(in []Batch, o *Options) (pieces []Piece, next route.Offset, err error) {
+func (w *workspace) rewrite(in []Batch, options *Options) (pieces []Piece, next route.Offset, err error) {
 	w.codec = None
 	for _, b := range in {
 		if err = b.Check(); err != nil {
@@ -126,8 +126,8 @@ func (w *workspace) rewrite(in []Batch, o *Options) (pieces []Piece, next route.
 			w.codec = b.Codec()
 		}
 	}
-	if o.Codec == nil {
-		o.Codec = &w.codec
+	if options.Codec == nil {
+		options.Codec = &w.codec
 	}
 	output := 0
 	for _, b := range in {
@@ -135,15 +135,15 @@ func (w *workspace) rewrite(in []Batch, o *Options) (pieces []Piece, next route.
 		if b.Control() || b.Records() == 0 {
 			continue
 		}
-		err = w.read(b, o, func(offset route.Offset) (err error) {
+		err = w.read(b, options, func(offset route.Offset) (err error) {
 			before := len(pieces)
-			if pieces, err = w.flush(pieces, o); err != nil {
+			if pieces, err = w.flush(pieces, options); err != nil {
 				return err
 			}
 			for _, p := range pieces[before:] {
 				output += p.Size()
 			}
-			if o.MaxOutput > 0 && output >= o.MaxOutput {
+			if options.MaxOutput > 0 && output >= options.MaxOutput {
 				next = offset
 				return errOutputLimit
 			}
@@ -156,36 +156,36 @@ func (w *workspace) rewrite(in []Batch, o *Options) (pieces []Piece, next route.
 			return nil, 0, err
 		}
 	}
-	pieces, err = w.flush(pieces, o)
+	pieces, err = w.flush(pieces, options)
 	return pieces, next, err
 }
 
 // read adds the records of a batch to the output. It calls flush before a record that needs a new output batch.
-func (w *workspace) read(b Batch, o *Options, flush func(next route.Offset) error) error {
-	r := &w.reader
-	return r.each(b, func(record *Record) error {
+func (w *workspace) read(batch Batch, options *Options, flush func(next route.Offset) error) error {
+	reader := &w.reader
+	return reader.each(batch, func(record *Record) error {
 		offset := record.Offset
-		verdict, err := o.apply(b, record)
+		verdict, err := options.apply(batch, record)
 		if err != nil || verdict == Drop {
 			return err
 		}
-		body := r.body
-		size := len(r.body)
+		body := reader.body
+		size := len(reader.body)
 		if verdict == Changed || body == nil {
 			body = nil
 			size = record.bodySize()
 		}
-		full := o.MaxBytes > 0 && w.buffered()+size > min(r.limits.buffer, maxSplit*min(o.MaxBytes, r.limits.buffer))
-		if n := len(w.marks); n > 0 && (full || o.SplitAtGaps && offset != w.marks[n-1].offset+1) {
+		full := options.MaxBytes > 0 && w.buffered()+size > min(reader.limits.buffer, maxSplit*min(options.MaxBytes, reader.limits.buffer))
+		if n := len(w.marks); n > 0 && (full || options.SplitAtGaps && offset != w.marks[n-1].offset+1) {
 			if err = flush(offset); err != nil {
 				return err
 			}
 		}
 		need := w.buffered() + size
-		if limit := 2 * r.limits.record; need > limit && b.Codec() != None { // the limit does not apply to uncompressed batches, whose records are already in memory
-			return r.tooLarge("the rewritten batch", need, limit)
+		if limit := 2 * reader.limits.record; need > limit && batch.Codec() != None { // the limit does not apply to uncompressed batches, whose records are already in memory
+			return reader.tooLarge("the rewritten batch", need, limit)
 		}
-		r.reserve(need)
+		reader.reserve(need)
 		w.add(offset, record, body, size)
 		return nil
 	})

@@ -51,9 +51,9 @@ func (r *Reader) openStream(payload []byte) error {
 	return nil
 }
 
-// fill decompresses until n unread bytes are available or the payload ends. It invalidates the previous record.
-func (r *Reader) fill(n int) error {
-	for r.stream != nil && len(r.rest) < n {
+// fill decompresses until length unread bytes are available or the payload ends. It invalidates the previous record.
+func (r *Reader) fill(length int) error {
+	for r.stream != nil && len(r.rest) < length {
 		size, err := r.stream.peek()
 		if errors.Is(err, io.EOF) {
 			r.stream = nil
@@ -67,7 +67,7 @@ func (r *Reader) fill(n int) error {
 		if err = r.reserveUpTo("a decompressed block", size, 2*r.limits.record); err != nil {
 			return err
 		}
-		r.grow(n, size)
+		r.grow(length, size)
 		out, err := r.stream.step(r.scratch)
 		if err != nil {
 			return r.failCodec(err)

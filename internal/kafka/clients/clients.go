@@ -87,27 +87,27 @@ func newSet(cfg cluster.Config, log hclog.Logger) (*Set, error) {
 	unbound.AnyCluster = true
 	unbound.RedialLimit = probeRetry
 
-	s := &Set{Config: cfg, DataAdmin: admin.New(cfg, log), Admin: admin.New(cfg, log)}
+	set := &Set{Config: cfg, DataAdmin: admin.New(cfg, log), Admin: admin.New(cfg, log)}
 	var err error
-	if s.Data, err = wire.New(cfg, data, log); err != nil {
+	if set.Data, err = wire.New(cfg, data, log); err != nil {
 		return nil, err
 	}
-	if s.Control, err = wire.NewClient(cfg, log); err != nil {
+	if set.Control, err = wire.NewClient(cfg, log); err != nil {
 		return nil, err
 	}
-	if s.probe, err = wire.New(cfg, probe, log); err != nil {
+	if set.probe, err = wire.New(cfg, probe, log); err != nil {
 		return nil, err
 	}
-	if s.Unbound, err = wire.New(cfg, unbound, log); err != nil {
+	if set.Unbound, err = wire.New(cfg, unbound, log); err != nil {
 		return nil, err
 	}
-	if s.Groups, err = groups.NewClient(cfg, DataTimeout, log); err != nil {
+	if set.Groups, err = groups.NewClient(cfg, DataTimeout, log); err != nil {
 		return nil, err
 	}
-	if s.GroupSync, err = groups.NewClient(cfg, groups.DefaultTimeout, log); err != nil {
+	if set.GroupSync, err = groups.NewClient(cfg, groups.DefaultTimeout, log); err != nil {
 		return nil, err
 	}
-	return s, nil
+	return set, nil
 }
 
 // Bind makes the clients treat every cluster with another ID as unreachable, so that no component mixes the offsets of two

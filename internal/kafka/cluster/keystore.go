@@ -55,26 +55,26 @@ func (o *loadedStore) configError(setting, reason, hint string, err error) *Conf
 }
 
 // loadStore reads a store and detects its format.
-func loadStore(s Store, key string) (*loadedStore, error) {
-	o := &loadedStore{store: s, key: key, kind: storePEM}
-	if s.Location == "" {
-		return o, nil // inline PEM
+func loadStore(store Store, key string) (*loadedStore, error) {
+	loaded := &loadedStore{store: store, key: key, kind: storePEM}
+	if store.Location == "" {
+		return loaded, nil // inline PEM
 	}
 	var err error
-	if o.password, err = s.Password.orFile(s.PasswordFile); err != nil {
-		return nil, unreadableSecret(key+".password_file", s.PasswordFile, err)
+	if loaded.password, err = store.Password.orFile(store.PasswordFile); err != nil {
+		return nil, unreadableSecret(key+".password_file", store.PasswordFile, err)
 	}
-	if o.data, err = os.ReadFile(s.Location); err != nil {
-		return nil, o.configError("location", "cannot be read", "", err)
+	if loaded.data, err = os.ReadFile(store.Location); err != nil {
+		return nil, loaded.configError("location", "cannot be read", "", err)
 	}
-	o.kind = detectFormat(o.data)
-	if o.kind == "" {
-		return nil, o.configError("location", "is neither JKS nor PKCS12 nor PEM", "convert it with keytool -importkeystore -deststoretype PKCS12", nil)
+	loaded.kind = detectFormat(loaded.data)
+	if loaded.kind == "" {
+		return nil, loaded.configError("location", "is neither JKS nor PKCS12 nor PEM", "convert it with keytool -importkeystore -deststoretype PKCS12", nil)
 	}
-	if declared := strings.ToUpper(s.Type); declared != "" && (declared == storePEM) != (o.kind == storePEM) {
-		return nil, o.configError("location", "contains "+o.kind+", but the configured type is "+declared, "set the type to "+o.kind, nil)
+	if declared := strings.ToUpper(store.Type); declared != "" && (declared == storePEM) != (loaded.kind == storePEM) {
+		return nil, loaded.configError("location", "contains "+loaded.kind+", but the configured type is "+declared, "set the type to "+loaded.kind, nil)
 	}
-	return o, nil
+	return loaded, nil
 }
 
 // detectFormat returns the store type of data, or an empty string if the format is not supported.
@@ -94,30 +94,30 @@ func detectFormat(data []byte) string {
 
 // readTrust returns the CA certificates of a truststore.
 func readTrust(s Store, key string) ([]*x509.Certificate, error) {
-	o, err := loadStore(s, key)
+	loaded, err := loadStore(s, key)
 	if err != nil {
 		return nil, err
 	}
 	var certificates []*x509.Certificate
-	switch o.kind {
+	switch loaded.kind {
 	case storeJKS:
-		certificates, err = o.trustJKS()
+		certificates, err = loaded.trustJKS()
 	case storePKCS12:
-		certificates, err = pkcs12.DecodeTrustStore(o.data, o.password)
+		certificates, err = pkcs12.DecodeTrustStore(loaded.data, loaded.password)
 		if err != nil {
-			err = o.pkcs12Error(err, "create it with keytool -importcert -storetype PKCS12, which marks the certificates as trusted")
+			err = loaded.pkcs12Error(err, "create it with keytool -importcert -storetype PKCS12, which marks the certificates as trusted")
 		}
 	default:
-		text, setting := o.pemText()
+		text, setting := loaded.pemText()
 		if certificates, err = parseCertificates(text); err != nil {
-			err = o.configError(setting, "contains a certificate that cannot be parsed", "", err)
+			err = loaded.configError(setting, "contains a certificate that cannot be parsed", "", err)
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
 	if len(certificates) == 0 {
-		return nil, o.configError(o.contentSetting(), "contains no trusted certificate",
+		return nil, loaded.configError(loaded.contentSetting(), "contains no trusted certificate",
 			"import the CA certificate that signed the brokers' certificates", nil)
 	}
 	return certificates, nil
@@ -348,28 +348,28 @@ func parseCertificates(text string) ([]*x509.Certificate, error) {
 
 // parseKey returns the first private key of a PEM text.
 func parseKey(text, password string) (any, error) {
-	for _, b := range blocks(text) {
-		if !strings.HasSuffix(b.label, "PRIVATE KEY") {
+	for _, pemBlock := range blocks(text) {
+		if !strings.HasSuffix(pemBlock.label, "PRIVATE KEY") {
 			continue
 		}
-		if b.bad {
+		if pemBlock.bad {
 			return nil, errors.New("the key uses legacy PEM encryption or is not base64; convert it with openssl pkcs8 -topk8")
 		}
-		switch b.label {
+		switch pemBlock.label {
 		case "PRIVATE KEY":
-			return x509.ParsePKCS8PrivateKey(b.der)
+			return x509.ParsePKCS8PrivateKey(pemBlock.der)
 		case "RSA PRIVATE KEY":
-			return x509.ParsePKCS1PrivateKey(b.der)
+			return x509.ParsePKCS1PrivateKey(pemBlock.der)
 		case "EC PRIVATE KEY":
-			return x509.ParseECPrivateKey(b.der)
+			return x509.ParseECPrivateKey(pemBlock.der)
 		case "ENCRYPTED PRIVATE KEY":
-			key, err := pkcs8.ParsePKCS8PrivateKey(b.der, []byte(password))
+			key, err := pkcs8.ParsePKCS8PrivateKey(pemBlock.der, []byte(password))
 			if err != nil || password == "" {
 				return nil, errKeyPassword
 			}
 			return key, nil
 		}
-		return nil, errors.New("the key type " + b.label + " is not supported")
+		return nil, errors.New("the key type " + pemBlock.label + " is not supported")
 	}
 	return nil, errors.New("no PEM private key block found")
 }

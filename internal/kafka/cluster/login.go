@@ -72,25 +72,25 @@ func (c Config) Mechanism() (Mechanism, error) {
 }
 
 func (c Config) newMechanism() (Mechanism, error) {
-	s := c.SASL
-	switch strings.ToUpper(s.Mechanism) {
+	login := c.SASL
+	switch strings.ToUpper(login.Mechanism) {
 	case "":
 		return nil, nil //nolint:nilnil // nil means no SASL, as documented
 	case MechanismPlain:
 		return uncached{plain.Plain(func(context.Context) (plain.Auth, error) {
-			password, err := s.Password.orFile(s.PasswordFile)
-			return plain.Auth{User: s.Username, Pass: password}, err
+			password, err := login.Password.orFile(login.PasswordFile)
+			return plain.Auth{User: login.Username, Pass: password}, err
 		})}, nil
 	case MechanismScram256:
-		return uncached{scram.Sha256(s.scram)}, nil
+		return uncached{scram.Sha256(login.scram)}, nil
 	case MechanismScram512:
-		return uncached{scram.Sha512(s.scram)}, nil
+		return uncached{scram.Sha512(login.scram)}, nil
 	case MechanismOAuth, MechanismMSK:
-		return bearer{TokenSource: c.tokenSource(), extensions: s.Extensions}, nil
+		return bearer{TokenSource: c.tokenSource(), extensions: login.Extensions}, nil
 	case MechanismKerberos:
-		return s.kerberos().Mechanism(), nil
+		return login.kerberos().Mechanism(), nil
 	default:
-		return nil, c.withUserKey(UnknownMechanism(s.Mechanism))
+		return nil, c.withUserKey(UnknownMechanism(login.Mechanism))
 	}
 }
 

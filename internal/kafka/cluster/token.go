@@ -37,37 +37,37 @@ type Unsecured struct {
 
 // tokenSource returns a new source of OAUTHBEARER tokens.
 func (c Config) tokenSource() auth.TokenSource {
-	s := c.SASL
+	login := c.SASL
 	switch {
-	case strings.EqualFold(s.Mechanism, MechanismMSK):
+	case strings.EqualFold(login.Mechanism, MechanismMSK):
 		return auth.AWS{
-			Region:      cmp.Or(s.Region, mskRegion(c.Bootstrap)),
-			Profile:     s.Profile,
-			STSRegion:   s.STSRegion,
-			RoleARN:     s.RoleARN,
-			SessionName: s.RoleSessionName,
-			ExternalID:  s.ExternalID.Reveal(),
+			Region:      cmp.Or(login.Region, mskRegion(c.Bootstrap)),
+			Profile:     login.Profile,
+			STSRegion:   login.STSRegion,
+			RoleARN:     login.RoleARN,
+			SessionName: login.RoleSessionName,
+			ExternalID:  login.ExternalID.Reveal(),
 		}.Source()
-	case s.Provider == ProviderGoogle:
-		return auth.Google{Principal: s.Principal}.Source()
-	case s.Provider == ProviderAzure:
-		scope := cmp.Or(s.Scope, eventHubsScope(c.Bootstrap))
-		return auth.Azure{ClientID: s.ClientID, TenantID: s.TenantID, Scope: scope, Roots: c.issuerRoots}.Source()
-	case s.Unsecured != nil:
-		return localToken(func() (string, error) { return s.Unsecured.token(time.Now()) })
-	case s.TokenEndpoint == "":
-		return localToken(func() (string, error) { return s.Token.orFile(s.TokenFile) })
+	case login.Provider == ProviderGoogle:
+		return auth.Google{Principal: login.Principal}.Source()
+	case login.Provider == ProviderAzure:
+		scope := cmp.Or(login.Scope, eventHubsScope(c.Bootstrap))
+		return auth.Azure{ClientID: login.ClientID, TenantID: login.TenantID, Scope: scope, Roots: c.issuerRoots}.Source()
+	case login.Unsecured != nil:
+		return localToken(func() (string, error) { return login.Unsecured.token(time.Now()) })
+	case login.TokenEndpoint == "":
+		return localToken(func() (string, error) { return login.Token.orFile(login.TokenFile) })
 	}
 	endpoint := auth.Endpoint{
-		URL:      s.TokenEndpoint,
-		ClientID: s.ClientID,
-		Scope:    s.Scope,
+		URL:      login.TokenEndpoint,
+		ClientID: login.ClientID,
+		Scope:    login.Scope,
 		Roots:    c.issuerRoots,
-		Secret:   func() (string, error) { return s.ClientSecret.orFile(s.ClientSecretFile) },
+		Secret:   func() (string, error) { return login.ClientSecret.orFile(login.ClientSecretFile) },
 	}
-	if s.Assertion != (Assertion{}) {
-		endpoint.Assertion = s.assertion
-		endpoint.BearerGrant = s.Assertion.BearerGrant
+	if login.Assertion != (Assertion{}) {
+		endpoint.Assertion = login.assertion
+		endpoint.BearerGrant = login.Assertion.BearerGrant
 	}
 	return endpoint.Source()
 }
@@ -144,19 +144,19 @@ const (
 
 // assertion returns the JWT for one token request. It reads the files each time. Errors are of type *ConfigError.
 func (s SASL) assertion() (string, error) {
-	a := s.Assertion
-	if a.File != "" {
-		text, err := Secret("").orFile(a.File)
+	settings := s.Assertion
+	if settings.File != "" {
+		text, err := Secret("").orFile(settings.File)
 		if err != nil {
-			return "", unreadableSecret("sasl.assertion.file", a.File, err)
+			return "", unreadableSecret("sasl.assertion.file", settings.File, err)
 		}
 		return strings.TrimSpace(text), nil
 	}
-	key, err := a.readKey()
+	key, err := settings.readKey()
 	if err != nil {
 		return "", err
 	}
-	header, claims, err := a.readTemplate()
+	header, claims, err := settings.readTemplate()
 	if err != nil {
 		return "", err
 	}
@@ -166,25 +166,25 @@ func (s SASL) assertion() (string, error) {
 			fields[name] = value
 		}
 	}
-	set(header, "kid", a.KeyID, "")
-	set(claims, "iss", a.Issuer, s.ClientID)
-	set(claims, "sub", a.Subject, s.ClientID)
-	set(claims, "aud", a.Audience, auth.DisplayURL(s.TokenEndpoint))
+	set(header, "kid", settings.KeyID, "")
+	set(claims, "iss", settings.Issuer, s.ClientID)
+	set(claims, "sub", settings.Subject, s.ClientID)
+	set(claims, "aud", settings.Audience, auth.DisplayURL(s.TokenEndpoint))
 	if claims["iss"] == nil {
 		return "", &ConfigError{Key: "sasl.assertion.issuer", Reason: "is missing", Hint: "set it or the client ID"}
 	}
 	signed, err := auth.Assertion{
 		Key:       key,
-		Algorithm: strings.ToUpper(a.Algorithm),
+		Algorithm: strings.ToUpper(settings.Algorithm),
 		Header:    header,
 		Claims:    claims,
-		Lifetime:  cmp.Or(a.Lifetime, defaultAssertionLifetime),
-		Backdate:  cmp.Or(a.Backdate, defaultAssertionBackdate),
+		Lifetime:  cmp.Or(settings.Lifetime, defaultAssertionLifetime),
+		Backdate:  cmp.Or(settings.Backdate, defaultAssertionBackdate),
 	}.Sign(time.Now())
 	if err != nil {
 		return "", &ConfigError{
 			Key:    "sasl.assertion.algorithm",
-			Value:  a.Algorithm,
+			Value:  settings.Algorithm,
 			Reason: "cannot sign the assertion",
 			Err:    err,
 			Hint:   "use RS256 or PS256 with an RSA key, or ES256 with a P-256 key",

@@ -117,115 +117,115 @@ func (v *validator) bootstrap(addresses []string) {
 
 // tlsErrors checks the TLS settings and reads their files.
 func (c Config) tlsErrors() []*ConfigError {
-	var v validator
+	var checks validator
 	t := c.TLS
-	v.store(t.TrustStore, "tls.truststore")
-	v.store(t.KeyStore, "tls.keystore")
-	v.exclusive(t.CAFile != "" && t.TrustStore != (Store{}), "tls.ca_file", "tls.truststore")
-	v.exclusive((t.CertFile != "" || t.KeyFile != "") && t.KeyStore != (Store{}), "tls.cert_file", "tls.keystore")
-	v.reject(t.CertFile != "" && t.KeyFile == "", "tls.key_file", "", "is missing, but cert_file is set",
+	checks.store(t.TrustStore, "tls.truststore")
+	checks.store(t.KeyStore, "tls.keystore")
+	checks.exclusive(t.CAFile != "" && t.TrustStore != (Store{}), "tls.ca_file", "tls.truststore")
+	checks.exclusive((t.CertFile != "" || t.KeyFile != "") && t.KeyStore != (Store{}), "tls.cert_file", "tls.keystore")
+	checks.reject(t.CertFile != "" && t.KeyFile == "", "tls.key_file", "", "is missing, but cert_file is set",
 		"set it to the private key file")
-	v.reject(t.KeyFile != "" && t.CertFile == "", "tls.cert_file", "", "is missing, but key_file is set",
+	checks.reject(t.KeyFile != "" && t.CertFile == "", "tls.cert_file", "", "is missing, but key_file is set",
 		"set it to the certificate file")
-	v.exclusive(t.KeyPassword != "" && t.KeyPasswordFile != "", "tls.key_password", "tls.key_password_file")
-	v.reject(t.MinVersion != 0 && t.MaxVersion != 0 && t.MinVersion > t.MaxVersion,
+	checks.exclusive(t.KeyPassword != "" && t.KeyPasswordFile != "", "tls.key_password", "tls.key_password_file")
+	checks.reject(t.MinVersion != 0 && t.MaxVersion != 0 && t.MinVersion > t.MaxVersion,
 		"ssl.enabled.protocols", "", "excludes the version that ssl.protocol selects", "remove ssl.protocol")
-	if len(v.errs) > 0 {
-		return v.errs // reading the files would report the same errors again
+	if len(checks.errs) > 0 {
+		return checks.errs // reading the files would report the same errors again
 	}
 	_, rootsErr := c.roots()
 	_, certificatesErr := c.clientCertificates()
 	for _, err := range []error{rootsErr, certificatesErr} {
 		if invalid, ok := errors.AsType[*ConfigError](err); ok {
-			v.errs = append(v.errs, invalid)
+			checks.errs = append(checks.errs, invalid)
 		} else if err != nil {
-			v.errs = append(v.errs, &ConfigError{Key: "tls", Reason: "cannot be used", Err: err})
+			checks.errs = append(checks.errs, &ConfigError{Key: "tls", Reason: "cannot be used", Err: err})
 		}
 	}
-	return v.errs
+	return checks.errs
 }
 
 // store checks the settings of a trust store or a key store.
-func (v *validator) store(s Store, key string) {
-	if s == (Store{}) {
+func (v *validator) store(settings Store, key string) {
+	if settings == (Store{}) {
 		return
 	}
-	kind := strings.ToUpper(s.Type)
-	inline := s.Certificates != "" || s.Key != ""
+	kind := strings.ToUpper(settings.Type)
+	inline := settings.Certificates != "" || settings.Key != ""
 	v.reject(!slices.Contains([]string{"", storeJKS, storePKCS12, storePEM}, kind),
-		key+".type", s.Type, "is not a known store type", "use JKS, PKCS12 or PEM")
+		key+".type", settings.Type, "is not a known store type", "use JKS, PKCS12 or PEM")
 	v.reject(inline && (kind == storeJKS || kind == storePKCS12),
-		key+".type", s.Type, "must be PEM for inline certificates", "set it to PEM")
-	v.reject(kind == storePEM && (s.Password != "" || s.PasswordFile != ""),
+		key+".type", settings.Type, "must be PEM for inline certificates", "set it to PEM")
+	v.reject(kind == storePEM && (settings.Password != "" || settings.PasswordFile != ""),
 		key+".password", "", "a PEM store has no password", "for an encrypted key, set the key password instead")
-	v.exclusive(inline && s.Location != "", key+".location", key+".certificates")
-	v.reject(!inline && s.Location == "", key+".location", "", "is missing, but other store settings are present",
+	v.exclusive(inline && settings.Location != "", key+".location", key+".certificates")
+	v.reject(!inline && settings.Location == "", key+".location", "", "is missing, but other store settings are present",
 		"set it to the store file")
-	v.reject(s.Key != "" && s.Certificates == "", key+".certificates", "", "is missing, but the key is set",
+	v.reject(settings.Key != "" && settings.Certificates == "", key+".certificates", "", "is missing, but the key is set",
 		"set the certificate chain")
-	v.reject(key == "tls.keystore" && s.Certificates != "" && s.Key == "",
+	v.reject(key == "tls.keystore" && settings.Certificates != "" && settings.Key == "",
 		key+".key", "", "is missing, but the certificate chain is set", "set the private key")
-	v.exclusive(s.Password != "" && s.PasswordFile != "", key+".password", key+".password_file")
+	v.exclusive(settings.Password != "" && settings.PasswordFile != "", key+".password", key+".password_file")
 }
 
 // sasl checks that all settings required by the SASL mechanism are present, and that no unused SASL setting is present.
-func (v *validator) sasl(s SASL, bootstrap []string) {
+func (v *validator) sasl(login SASL, bootstrap []string) {
 	tokenSources := 0
-	for _, set := range []bool{s.Token != "", s.TokenFile != "", s.TokenEndpoint != "", s.Unsecured != nil, s.Provider != ""} {
+	for _, set := range []bool{login.Token != "", login.TokenFile != "", login.TokenEndpoint != "", login.Unsecured != nil, login.Provider != ""} {
 		if set {
 			tokenSources++
 		}
 	}
-	switch strings.ToUpper(s.Mechanism) {
+	switch strings.ToUpper(login.Mechanism) {
 	case "":
-		v.reject(s.Username != "" || s.Password != "" || s.PasswordFile != "" || tokenSources > 0,
+		v.reject(login.Username != "" || login.Password != "" || login.PasswordFile != "" || tokenSources > 0,
 			"sasl.mechanism", "", "is missing, but credentials are set", MechanismHint)
 	case MechanismPlain, MechanismScram256, MechanismScram512:
-		v.reject(s.Username == "", "sasl.username", "", "is missing", s.Mechanism+" needs a user name")
-		v.secret("sasl.password", s.Password, s.PasswordFile, s.Mechanism+" needs a password or a password file")
+		v.reject(login.Username == "", "sasl.username", "", "is missing", login.Mechanism+" needs a user name")
+		v.secret("sasl.password", login.Password, login.PasswordFile, login.Mechanism+" needs a password or a password file")
 	case MechanismKerberos:
-		v.kerberos(s)
+		v.kerberos(login)
 	case MechanismMSK:
-		v.msk(s, bootstrap)
+		v.msk(login, bootstrap)
 	case MechanismOAuth:
 		v.reject(tokenSources != 1, "sasl.token", "", strconv.Itoa(tokenSources)+" token sources are configured, but exactly one is required",
 			"set either a token, a token file, a token endpoint or a provider")
-		v.provider(s)
-		v.oauth(s)
+		v.provider(login)
+		v.oauth(login)
 	default:
-		v.errs = append(v.errs, UnknownMechanism(s.Mechanism))
+		v.errs = append(v.errs, UnknownMechanism(login.Mechanism))
 		return
 	}
-	v.reject(tokenSources > 0 && s.Mechanism != "" && !strings.EqualFold(s.Mechanism, MechanismOAuth), "sasl.token", "",
-		"requires OAUTHBEARER, but the mechanism is "+s.Mechanism, "remove the token, token endpoint or provider, or change the mechanism")
-	v.unusedLoginKeys(s)
+	v.reject(tokenSources > 0 && login.Mechanism != "" && !strings.EqualFold(login.Mechanism, MechanismOAuth), "sasl.token", "",
+		"requires OAUTHBEARER, but the mechanism is "+login.Mechanism, "remove the token, token endpoint or provider, or change the mechanism")
+	v.unusedLoginKeys(login)
 }
 
 // letters holds the characters allowed in the name of a SASL extension.
 const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 
 // oauth checks the token file, the extensions, and the token endpoint with its credentials.
-func (v *validator) oauth(s SASL) {
-	v.secretFile("sasl.token_file", s.TokenFile)
-	for name := range s.Extensions {
+func (v *validator) oauth(login SASL) {
+	v.secretFile("sasl.token_file", login.TokenFile)
+	for name := range login.Extensions {
 		v.reject(name == "auth" || name == "" || strings.Trim(name, letters) != "",
 			"sasl.extensions", name, "must contain only letters and must not be \"auth\" (RFC 7628 §3.1)", "rename or remove it")
 	}
-	if s.TokenEndpoint == "" {
+	if login.TokenEndpoint == "" {
 		return
 	}
 	const key = "sasl.token_endpoint"
-	parsed, err := url.Parse(s.TokenEndpoint)
+	parsed, err := url.Parse(login.TokenEndpoint)
 	v.reject(err != nil || parsed.Host == "" || (parsed.Scheme != "https" && parsed.Scheme != "http"),
-		key, auth.DisplayURL(s.TokenEndpoint), "is not an http or https URL", "example: https://login.example.com/oauth2/token")
+		key, auth.DisplayURL(login.TokenEndpoint), "is not an http or https URL", "example: https://login.example.com/oauth2/token")
 	v.reject(err == nil && parsed.User != nil,
-		key, auth.DisplayURL(s.TokenEndpoint), "must not contain a user name or password", "set the client ID and client secret instead")
-	if s.Assertion != (Assertion{}) {
-		v.assertion(s)
+		key, auth.DisplayURL(login.TokenEndpoint), "must not contain a user name or password", "set the client ID and client secret instead")
+	if login.Assertion != (Assertion{}) {
+		v.assertion(login)
 		return
 	}
-	v.reject(s.ClientID == "", "sasl.client_id", "", "is missing", "the token endpoint needs a client ID")
-	v.secret("sasl.client_secret", s.ClientSecret, s.ClientSecretFile, "the token endpoint needs a client secret or an assertion")
+	v.reject(login.ClientID == "", "sasl.client_id", "", "is missing", "the token endpoint needs a client ID")
+	v.secret("sasl.client_secret", login.ClientSecret, login.ClientSecretFile, "the token endpoint needs a client secret or an assertion")
 }
 
 // secret checks a required secret. The secret is either set inline or stored in a file. The key for the file is the
@@ -254,8 +254,8 @@ var (
 
 // unusedLoginKeys rejects the keys that belong to another login. Ignoring such a key could make the mirror log in with
 // another identity than the operator intended.
-func (v *validator) unusedLoginKeys(s SASL) {
-	is := func(mechanism string) bool { return strings.EqualFold(s.Mechanism, mechanism) }
+func (v *validator) unusedLoginKeys(cfg SASL) {
+	is := func(mechanism string) bool { return strings.EqualFold(cfg.Mechanism, mechanism) }
 	type setting struct{ key, value string }
 	only := func(used bool, login string, settings ...setting) {
 		for _, one := range settings {
@@ -263,17 +263,17 @@ func (v *validator) unusedLoginKeys(s SASL) {
 		}
 	}
 	only(is(MechanismMSK), "the mechanism AWS_MSK_IAM",
-		setting{"region", s.Region}, setting{"profile", s.Profile}, setting{"role_arn", s.RoleARN},
-		setting{"role_session_name", s.RoleSessionName}, setting{"external_id", s.ExternalID.Reveal()}, setting{"sts_region", s.STSRegion})
+		setting{"region", cfg.Region}, setting{"profile", cfg.Profile}, setting{"role_arn", cfg.RoleARN},
+		setting{"role_session_name", cfg.RoleSessionName}, setting{"external_id", cfg.ExternalID.Reveal()}, setting{"sts_region", cfg.STSRegion})
 	only(is(MechanismKerberos), "the mechanism GSSAPI",
-		setting{"keytab_file", s.KeytabFile}, setting{"service_name", s.ServiceName}, setting{"krb5_config_file", s.Krb5ConfigFile})
-	only(is(MechanismKerberos) || s.Provider == ProviderGoogle, "the mechanism GSSAPI or the provider google", setting{"principal", s.Principal})
-	only(s.Provider == ProviderAzure, "the provider azure", setting{"tenant_id", s.TenantID})
-	only(!is(MechanismMSK) && !is(MechanismKerberos) && s.Provider == "", "PLAIN and SCRAM",
-		setting{"username", s.Username}, setting{"password", s.Password.Reveal()}, setting{"password_file", s.PasswordFile})
-	only(s.Provider == "", "a token endpoint",
-		setting{"client_secret", s.ClientSecret.Reveal()}, setting{"client_secret_file", s.ClientSecretFile})
-	v.reject(s.Assertion != (Assertion{}) && s.TokenEndpoint == "", "sasl.token_endpoint", "",
+		setting{"keytab_file", cfg.KeytabFile}, setting{"service_name", cfg.ServiceName}, setting{"krb5_config_file", cfg.Krb5ConfigFile})
+	only(is(MechanismKerberos) || cfg.Provider == ProviderGoogle, "the mechanism GSSAPI or the provider google", setting{"principal", cfg.Principal})
+	only(cfg.Provider == ProviderAzure, "the provider azure", setting{"tenant_id", cfg.TenantID})
+	only(!is(MechanismMSK) && !is(MechanismKerberos) && cfg.Provider == "", "PLAIN and SCRAM",
+		setting{"username", cfg.Username}, setting{"password", cfg.Password.Reveal()}, setting{"password_file", cfg.PasswordFile})
+	only(cfg.Provider == "", "a token endpoint",
+		setting{"client_secret", cfg.ClientSecret.Reveal()}, setting{"client_secret_file", cfg.ClientSecretFile})
+	v.reject(cfg.Assertion != (Assertion{}) && cfg.TokenEndpoint == "", "sasl.token_endpoint", "",
 		"is missing, but an assertion is configured", "set the URL to which the assertion is sent")
 }
 

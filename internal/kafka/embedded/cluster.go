@@ -32,24 +32,24 @@ const embeddedTimeout = 10 * time.Second
 // data. The cluster also honours the fence of a cutover.
 // ctx limits the handling of those requests only. The cluster runs until Close is called.
 func NewCluster(ctx context.Context, opts ...kfake.Opt) (*kfake.Cluster, error) {
-	c, err := kfake.NewCluster(opts...)
+	fake, err := kfake.NewCluster(opts...)
 	if err != nil {
 		return nil, err
 	}
-	logs := &scannedLogs{cluster: c, logs: map[route.Partition]*scannedLog{}}
-	c.ControlKey(int16(kmsg.DescribeProducers), func(req kmsg.Request) (kmsg.Response, error, bool) {
-		c.KeepControl()
+	logs := &scannedLogs{cluster: fake, logs: map[route.Partition]*scannedLog{}}
+	fake.ControlKey(int16(kmsg.DescribeProducers), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		fake.KeepControl()
 		request, ok := req.(*kmsg.DescribeProducersRequest)
 		if !ok {
 			return nil, nil, false
 		}
 		var resp *kmsg.DescribeProducersResponse
-		c.SleepControl(func() { resp = logs.describe(ctx, request) }) // lets the cluster serve the fetches of the log scan
+		fake.SleepControl(func() { resp = logs.describe(ctx, request) }) // lets the cluster serve the fetches of the log scan
 		return resp, nil, true
 	})
-	c.ControlKey(int16(kmsg.Fetch), limitByPartition)
+	fake.ControlKey(int16(kmsg.Fetch), limitByPartition)
 	logs.enforceMarkers(ctx)
-	return c, nil
+	return fake, nil
 }
 
 // limitByPartition moves the size limit of a Fetch request for one partition to that partition. If kfake reaches the limit of

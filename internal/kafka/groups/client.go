@@ -198,11 +198,11 @@ type Topic struct {
 
 // Topics returns an entry for each of the named topics. It sends no request to an unresponsive broker.
 func (c *Client) Topics(ctx context.Context, names []string) (map[string]Topic, error) {
-	m, err := c.metadata(ctx, names)
+	metadata, err := c.metadata(ctx, names)
 	if err != nil {
 		return nil, err
 	}
-	leaders := m.Leaders(names)
+	leaders := metadata.Leaders(names)
 	logs := map[route.Partition]wire.LogOffsets{}
 	for p, err := range c.removeUnresponsive(leaders) {
 		logs[p] = wire.LogOffsets{Err: err}
@@ -213,7 +213,7 @@ func (c *Client) Topics(ctx context.Context, names []string) (map[string]Topic, 
 	}
 	topics := make(map[string]Topic, len(names))
 	for _, name := range names {
-		described := m.Topics[name]
+		described := metadata.Topics[name]
 		topic := Topic{ID: described.ID, Logs: make([]wire.LogOffsets, len(described.Partitions)), Err: described.Err}
 		if topic.Err == nil && len(topic.Logs) == 0 {
 			topic.Err = kerr.UnknownTopicOrPartition

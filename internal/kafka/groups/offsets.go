@@ -257,8 +257,8 @@ func commitRequests(group string, offsets Offsets) (requests []*kmsg.OffsetCommi
 	const overhead = 100 // approximate bytes that the broker adds per offset
 	var req *kmsg.OffsetCommitRequest
 	remaining := 0
-	for _, p := range slices.SortedFunc(maps.Keys(offsets), route.Partition.Compare) {
-		size := len(group) + len(p.Topic) + len(offsets[p].Metadata) + overhead
+	for _, partition := range slices.SortedFunc(maps.Keys(offsets), route.Partition.Compare) {
+		size := len(group) + len(partition.Topic) + len(offsets[partition].Metadata) + overhead
 		if size > remaining {
 			req = kmsg.NewPtrOffsetCommitRequest()
 			remaining = maxCommitBytes
@@ -266,15 +266,15 @@ func commitRequests(group string, offsets Offsets) (requests []*kmsg.OffsetCommi
 			requests = append(requests, req)
 		}
 		remaining -= size
-		if len(req.Topics) == 0 || req.Topics[len(req.Topics)-1].Topic != p.Topic {
-			req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: p.Topic})
+		if len(req.Topics) == 0 || req.Topics[len(req.Topics)-1].Topic != partition.Topic {
+			req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: partition.Topic})
 		}
 		// The leader epoch keeps its default of -1. With an epoch of the source cluster, a consumer would report log
 		// truncation, or wait for metadata with that epoch (KIP-320).
 		one := kmsg.NewOffsetCommitRequestTopicPartition()
-		one.Partition = p.Partition
-		one.Offset = int64(offsets[p].Offset)
-		one.Metadata = new(offsets[p].Metadata)
+		one.Partition = partition.Partition
+		one.Offset = int64(offsets[partition].Offset)
+		one.Metadata = new(offsets[partition].Metadata)
 		topic := &req.Topics[len(req.Topics)-1]
 		topic.Partitions = append(topic.Partitions, one)
 	}

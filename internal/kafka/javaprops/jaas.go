@@ -101,11 +101,11 @@ func scanJAAS(text string) ([]jaasToken, error) {
 // unquoteJAAS reads up to the closing quote. A backslash escapes the next character; \n, \r and \t have their usual
 // meanings.
 func unquoteJAAS(text string, quote byte) (value, rest string, closed bool) {
-	var b strings.Builder
+	var unquoted strings.Builder
 	for i := 0; i < len(text); i++ {
 		switch text[i] {
 		case quote:
-			return b.String(), text[i+1:], true
+			return unquoted.String(), text[i+1:], true
 		case '\\':
 			i++
 			if i == len(text) {
@@ -113,59 +113,59 @@ func unquoteJAAS(text string, quote byte) (value, rest string, closed bool) {
 			}
 			switch text[i] {
 			case 'n':
-				b.WriteByte('\n')
+				unquoted.WriteByte('\n')
 			case 'r':
-				b.WriteByte('\r')
+				unquoted.WriteByte('\r')
 			case 't':
-				b.WriteByte('\t')
+				unquoted.WriteByte('\t')
 			default:
-				b.WriteByte(text[i])
+				unquoted.WriteByte(text[i])
 			}
 		default:
-			b.WriteByte(text[i])
+			unquoted.WriteByte(text[i])
 		}
 	}
 	return "", "", false
 }
 
-// apply copies the login module's options into s. The module must match the SASL mechanism.
-func (l *loginModule) apply(s *cluster.SASL) error {
+// apply copies the login module's options into login. The module must match the SASL mechanism.
+func (l *loginModule) apply(login *cluster.SASL) error {
 	class := SimpleName(l.module)
 	var matches bool
 	var read func(*cluster.SASL, option) bool
 	switch class {
 	case "PlainLoginModule":
-		matches = s.Mechanism == cluster.MechanismPlain
+		matches = login.Mechanism == cluster.MechanismPlain
 		read = readPlain
 	case "ScramLoginModule":
-		matches = s.Mechanism == cluster.MechanismScram256 || s.Mechanism == cluster.MechanismScram512
+		matches = login.Mechanism == cluster.MechanismScram256 || login.Mechanism == cluster.MechanismScram512
 		read = readScram
 	case "OAuthBearerLoginModule":
-		matches = s.Mechanism == cluster.MechanismOAuth
+		matches = login.Mechanism == cluster.MechanismOAuth
 		read = readOAuth
-		if s.Mechanism == cluster.MechanismMSK { // selected by the callback handler class
+		if login.Mechanism == cluster.MechanismMSK { // selected by the callback handler class
 			matches = true
 			read = readAWS
 		}
 	case "Krb5LoginModule":
-		matches = s.Mechanism == cluster.MechanismKerberos
+		matches = login.Mechanism == cluster.MechanismKerberos
 		read = readKerberos
 	case "IAMLoginModule":
-		matches = s.Mechanism == cluster.MechanismMSK
+		matches = login.Mechanism == cluster.MechanismMSK
 		read = readAWS
 	default:
 		return fmt.Errorf("the login module %s is not supported", class)
 	}
 	if !matches {
-		return fmt.Errorf("the login module %s does not match the mechanism %s", class, s.Mechanism)
+		return fmt.Errorf("the login module %s does not match the mechanism %s", class, login.Mechanism)
 	}
 	for i, o := range l.options {
-		if !read(s, o) {
+		if !read(login, o) {
 			return fmt.Errorf("option %d is not supported for %s, or its value is invalid", i+1, class)
 		}
 	}
-	if s.Unsecured != nil {
-		return checkPrincipal(s.Unsecured.Claims, l.options)
+	if login.Unsecured != nil {
+		return checkPrincipal(login.Unsecured.Claims, l.options)
 	}
 	return nil
 }
@@ -185,62 +185,62 @@ func readScram(s *cluster.SASL, o option) bool {
 }
 
 // readOAuth applies an OAUTHBEARER option. It returns false if the option is unsupported or invalid.
-func readOAuth(s *cluster.SASL, o option) bool {
+func readOAuth(login *cluster.SASL, o option) bool {
 	if name, ok := cutAny(o.name, "extension_", "unsecuredLoginExtension_"); ok {
-		if s.Extensions == nil {
-			s.Extensions = map[string]string{}
+		if login.Extensions == nil {
+			login.Extensions = map[string]string{}
 		}
-		s.Extensions[name] = o.value
+		login.Extensions[name] = o.value
 		return true
 	}
-	return readUnsecured(s, o) || o.assign(map[string]*string{
-		"token":        (*string)(&s.Token),
-		"clientId":     &s.ClientID,
-		"clientSecret": (*string)(&s.ClientSecret),
-		"scope":        &s.Scope,
-		"tenantId":     &s.TenantID,
+	return readUnsecured(login, o) || o.assign(map[string]*string{
+		"token":        (*string)(&login.Token),
+		"clientId":     &login.ClientID,
+		"clientSecret": (*string)(&login.ClientSecret),
+		"scope":        &login.Scope,
+		"tenantId":     &login.TenantID,
 
 		// The options of Strimzi's OAuth client.
-		"oauth.token.endpoint.uri":        &s.TokenEndpoint,
-		"oauth.client.id":                 &s.ClientID,
-		"oauth.client.secret":             (*string)(&s.ClientSecret),
-		"oauth.client.assertion.location": &s.Assertion.File,
-		"oauth.scope":                     &s.Scope,
-		"oauth.access.token":              (*string)(&s.Token),
-		"oauth.access.token.location":     &s.TokenFile,
+		"oauth.token.endpoint.uri":        &login.TokenEndpoint,
+		"oauth.client.id":                 &login.ClientID,
+		"oauth.client.secret":             (*string)(&login.ClientSecret),
+		"oauth.client.assertion.location": &login.Assertion.File,
+		"oauth.scope":                     &login.Scope,
+		"oauth.access.token":              (*string)(&login.Token),
+		"oauth.access.token.location":     &login.TokenFile,
 	})
 }
 
 // readUnsecured applies an option of Java's unsecured OAUTHBEARER login, which uses unsigned tokens.
-func readUnsecured(s *cluster.SASL, o option) bool {
-	if !strings.HasPrefix(o.name, "unsecuredLogin") {
+func readUnsecured(s *cluster.SASL, opt option) bool {
+	if !strings.HasPrefix(opt.name, "unsecuredLogin") {
 		return false
 	}
 	if s.Unsecured == nil {
 		s.Unsecured = &cluster.Unsecured{Claims: map[string]any{}}
 	}
-	u := s.Unsecured
-	if name, ok := cutAny(o.name, "unsecuredLoginStringClaim_"); ok {
-		u.Claims[name] = o.value
+	unsecured := s.Unsecured
+	if name, ok := cutAny(opt.name, "unsecuredLoginStringClaim_"); ok {
+		unsecured.Claims[name] = opt.value
 		return true
 	}
-	if name, ok := cutAny(o.name, "unsecuredLoginNumberClaim_"); ok {
-		number, err := strconv.ParseFloat(o.value, 64)
-		u.Claims[name] = number
+	if name, ok := cutAny(opt.name, "unsecuredLoginNumberClaim_"); ok {
+		number, err := strconv.ParseFloat(opt.value, 64)
+		unsecured.Claims[name] = number
 		return err == nil
 	}
-	if name, ok := cutAny(o.name, "unsecuredLoginListClaim_"); ok {
-		if o.value == "" {
-			u.Claims[name] = []string{}
+	if name, ok := cutAny(opt.name, "unsecuredLoginListClaim_"); ok {
+		if opt.value == "" {
+			unsecured.Claims[name] = []string{}
 			return true
 		}
-		u.Claims[name] = strings.Split(o.value[1:], o.value[:1]) // the first character is the delimiter
+		unsecured.Claims[name] = strings.Split(opt.value[1:], opt.value[:1]) // the first character is the delimiter
 		return true
 	}
-	switch o.name {
+	switch opt.name {
 	case "unsecuredLoginLifetimeSeconds":
-		seconds, err := strconv.ParseInt(o.value, 10, 32)
-		u.Lifetime = time.Duration(seconds) * time.Second
+		seconds, err := strconv.ParseInt(opt.value, 10, 32)
+		unsecured.Lifetime = time.Duration(seconds) * time.Second
 		return err == nil && seconds > 0
 	case "unsecuredLoginPrincipalClaimName", "unsecuredLoginScopeClaimName":
 		// Both options are accepted but not used here. checkPrincipal reads the principal claim name, and

@@ -107,23 +107,23 @@ func (r *reader) selectLogin() {
 
 // finishLogin applies the rules of the Java client that involve both the properties and the login module.
 func (r *reader) finishLogin() {
-	s := &r.cfg.SASL
-	if s.Mechanism == cluster.MechanismKerberos { // templates often set the service name for every mechanism
-		s.ServiceName = cmp.Or(s.ServiceName, r.serviceName)
+	login := &r.cfg.SASL
+	if login.Mechanism == cluster.MechanismKerberos { // templates often set the service name for every mechanism
+		login.ServiceName = cmp.Or(login.ServiceName, r.serviceName)
 	}
-	hasTokenSource := s.TokenEndpoint != "" || s.TokenFile != "" || s.Token != ""
-	if r.handler == handlerEndpoint && s.Mechanism != "" && !hasTokenSource {
+	hasTokenSource := login.TokenEndpoint != "" || login.TokenFile != "" || login.Token != ""
+	if r.handler == handlerEndpoint && login.Mechanism != "" && !hasTokenSource {
 		r.addError("sasl.oauthbearer.token.endpoint.url", "", "is missing, but the callback handler class requires it", "set the URL")
 	}
 	// An assertion file takes precedence over a private key, and both over a client secret (KIP-1258).
-	switch a := s.Assertion; {
+	switch a := login.Assertion; {
 	case a.File != "":
-		s.Assertion = cluster.Assertion{File: a.File, BearerGrant: a.BearerGrant}
-		s.ClientSecret = ""
+		login.Assertion = cluster.Assertion{File: a.File, BearerGrant: a.BearerGrant}
+		login.ClientSecret = ""
 	case a.KeyFile != "":
-		s.ClientSecret = ""
-	case s.ClientSecret != "" && !a.BearerGrant:
-		s.Assertion = cluster.Assertion{}
+		login.ClientSecret = ""
+	case login.ClientSecret != "" && !a.BearerGrant:
+		login.Assertion = cluster.Assertion{}
 	}
 }
 

@@ -36,39 +36,39 @@ func IsFence(b batch.Batch) bool { return b.Control() && b.ProducerEpoch() == wi
 
 // Open looks up the leader and the offsets of a partition. If committed is true, reads skip aborted and open
 // transactions.
-func Open(ctx context.Context, client *wire.Client, p route.Partition, committed bool) (Log, error) {
-	l := Log{client: client, partition: p, committed: committed}
-	m, err := client.Metadata(ctx, p.Topic)
+func Open(ctx context.Context, client *wire.Client, partition route.Partition, committed bool) (Log, error) {
+	log := Log{client: client, partition: partition, committed: committed}
+	m, err := client.Metadata(ctx, partition.Topic)
 	if err != nil {
-		return l, err
+		return log, err
 	}
-	l.TopicID = m.Topics[p.Topic].ID
-	if l.broker, err = m.Leader(p); err != nil {
-		return l, err
+	log.TopicID = m.Topics[partition.Topic].ID
+	if log.broker, err = m.Leader(partition); err != nil {
+		return log, err
 	}
-	for _, other := range m.Topics[p.Topic].Partitions {
-		if other.Partition == p.Partition {
-			l.isr = other.ISR
+	for _, other := range m.Topics[partition.Topic].Partitions {
+		if other.Partition == partition.Partition {
+			log.isr = other.ISR
 		}
 	}
 
 	listOffset := func(at int64) (route.Offset, error) {
-		found, err := client.ListOffsets(ctx, map[route.Partition]int32{p: l.broker}, at, committed)
+		found, err := client.ListOffsets(ctx, map[route.Partition]int32{partition: log.broker}, at, committed)
 		if err != nil {
 			return 0, err
 		}
-		if err = found[p].Err; err != nil {
+		if err = found[partition].Err; err != nil {
 			return 0, err
 		}
-		return found[p].Offset, nil
+		return found[partition].Offset, nil
 	}
-	if l.Start, err = listOffset(wire.AtStart); err != nil {
-		return l, fmt.Errorf("%s: cannot list the log offsets: %w", p, err)
+	if log.Start, err = listOffset(wire.AtStart); err != nil {
+		return log, fmt.Errorf("%s: cannot list the log offsets: %w", partition, err)
 	}
-	if l.End, err = listOffset(wire.AtEnd); err != nil {
-		return l, fmt.Errorf("%s: cannot list the log offsets: %w", p, err)
+	if log.End, err = listOffset(wire.AtEnd); err != nil {
+		return log, fmt.Errorf("%s: cannot list the log offsets: %w", partition, err)
 	}
-	return l, nil
+	return log, nil
 }
 
 // Leader returns the ID of the broker that led the partition at the time of Open.
@@ -109,7 +109,7 @@ func (l Log) walk(ctx context.Context, from, to route.Offset, visit func(batch.B
 		}
 	}
 	defer l.set.release(l.broker, conn)
-	r := &scanner{
+	reader := &scanner{
 		log:     l,
 		conn:    conn,
 		pool:    slab.NewPool(slab.NewBudget(fetchBytes), fetchBytes),
@@ -121,17 +121,17 @@ func (l Log) walk(ctx context.Context, from, to route.Offset, visit func(batch.B
 	if l.set != nil {
 		size = firstFetchBytes
 	}
-	for ; at < to && !r.stopped; size = min(16*size, fetchBytes) {
-		next, err := r.fetch(ctx, at, size)
+	for ; at < to && !reader.stopped; size = min(16*size, fetchBytes) {
+		next, err := reader.fetch(ctx, at, size)
 		if err != nil {
 			return false, fmt.Errorf("cannot read %s at offset %d: %w", l.partition, at, err)
 		}
-		if next == at && !r.stopped {
+		if next == at && !reader.stopped {
 			return false, fmt.Errorf("cannot read %s at offset %d: the broker returned no records although the log extends to offset %d", l.partition, at, to) //nolint:err113 // never matched
 		}
 		at = next
 	}
-	return !r.hasGaps, nil
+	return !reader.hasGaps, nil
 }
 
 // scanner holds the state of one scan of an offset range.
@@ -167,37 +167,37 @@ func (r *scanner) fetch(ctx context.Context, at route.Offset, size int32) (route
 // scan visits the batches of one response and returns the next offset.
 func (r *scanner) scan(records []byte, at route.Offset) (route.Offset, error) {
 	for at < r.to {
-		b, rest, err := batch.Next(records)
+		current, rest, err := batch.Next(records)
 		if errors.Is(err, io.EOF) || errors.Is(err, batch.ErrTruncated) {
 			break
 		}
 		if err != nil {
 			return at, err
 		}
-		if err = b.Check(); err != nil {
+		if err = current.Check(); err != nil {
 			return at, err
 		}
-		if err = b.CheckCRC(); err != nil {
+		if err = current.CheckCRC(); err != nil {
 			return at, err
 		}
 		records = rest
-		keep := r.aborted.Keeps(b)
-		if b.NextOffset() <= at {
+		keep := r.aborted.Keeps(current)
+		if current.NextOffset() <= at {
 			continue
 		}
-		r.hasGaps = r.hasGaps || b.BaseOffset() > at || !b.Control() && !b.Dense()
+		r.hasGaps = r.hasGaps || current.BaseOffset() > at || !current.Control() && !current.Dense()
 		switch {
-		case b.BaseOffset() >= r.to:
+		case current.BaseOffset() >= r.to:
 		case !keep && r.log.Skipped != nil:
-			r.log.Skipped(b)
-		case keep && b.Records() > 0:
-			more, err := r.visit(b)
+			r.log.Skipped(current)
+		case keep && current.Records() > 0:
+			more, err := r.visit(current)
 			r.stopped = !more
 			if err != nil || r.stopped {
 				return at, err
 			}
 		}
-		at = b.NextOffset()
+		at = current.NextOffset()
 	}
 	return at, nil
 }

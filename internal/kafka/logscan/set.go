@@ -38,26 +38,26 @@ func OpenAll(ctx context.Context, client *wire.Client, parts []route.Partition) 
 }
 
 // Log returns the log of a partition, as Open does.
-func (s *Set) Log(p route.Partition, committed bool) (Log, error) {
+func (s *Set) Log(partition route.Partition, committed bool) (Log, error) {
 	if s.err != nil {
 		return Log{}, s.err
 	}
-	listed, found := s.offsets[p]
+	listed, found := s.offsets[partition]
 	if !found {
-		_, err := s.metadata.Leader(p)
+		_, err := s.metadata.Leader(partition)
 		return Log{}, cmp.Or[error](err, kerr.LeaderNotAvailable)
 	} else if listed.Err != nil {
-		return Log{}, fmt.Errorf("%s: cannot list the log offsets: %w", p, listed.Err)
+		return Log{}, fmt.Errorf("%s: cannot list the log offsets: %w", partition, listed.Err)
 	}
 	l := Log{
 		client:    s.client,
 		set:       s,
-		partition: p,
-		broker:    s.leaders[p],
+		partition: partition,
+		broker:    s.leaders[partition],
 		committed: committed,
 		Start:     listed.Start,
 		End:       listed.End,
-		TopicID:   s.metadata.Topics[p.Topic].ID,
+		TopicID:   s.metadata.Topics[partition.Topic].ID,
 	}
 	if committed {
 		l.End = listed.LastStable

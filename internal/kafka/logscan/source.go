@@ -115,31 +115,31 @@ type Back struct {
 	Before uint64       // digest of the forwarded record before First; 0 if there is none
 }
 
-// Back finds the last n mirrored records before the given end offset. It returns the offset of the first of these
+// Back finds the last count mirrored records before the given end offset. It returns the offset of the first of these
 // records, or the log start offset if the log has no other record before them.
-func (s *Source) Back(ctx context.Context, end route.Offset, n int64) (Back, error) {
+func (s *Source) Back(ctx context.Context, end route.Offset, count int64) (Back, error) {
 	if s.End < end {
 		return Back{}, fmt.Errorf("%s ends at offset %d, before the expected offset %d", s.partition, s.End, end) //nolint:err113 // never matched
 	}
 	var have int64
 	from := end
-	for have <= n {
+	for have <= count {
 		if from <= s.Start {
 			return Back{First: s.Start}, nil
 		}
 		to := from
-		from = max(s.Start, end-max(route.Offset(n+1), 2*(end-to)))
+		from = max(s.Start, end-max(route.Offset(count+1), 2*(end-to)))
 		more, err := s.Count(ctx, from, to)
 		if err != nil {
 			return Back{}, err
 		}
 		have += more
 	}
-	b := Back{First: end}
-	skip := have - n - 1
+	back := Back{First: end}
+	skip := have - count - 1
 	err := s.forwarded(ctx, from, end, func(in batch.Batch, some int64) (more bool, err error) {
 		if skip >= 0 && skip < some {
-			if _, b.Before, err = s.nth(in, from, skip); err != nil {
+			if _, back.Before, err = s.nth(in, from, skip); err != nil {
 				return false, err
 			}
 		}
@@ -147,8 +147,8 @@ func (s *Source) Back(ctx context.Context, end route.Offset, n int64) (Back, err
 			skip -= some
 			return true, nil
 		}
-		b.First, _, err = s.nth(in, from, skip+1)
+		back.First, _, err = s.nth(in, from, skip+1)
 		return false, err
 	})
-	return b, err
+	return back, err
 }

@@ -64,10 +64,10 @@ func (l Log) Tail(ctx context.Context, accept func(producerID int64) bool, limit
 	return t, err
 }
 
-// add makes r the last record.
-func (t *Tail) add(b batch.Batch, r *batch.Record) {
-	timestamp := r.Timestamp
-	if b.AppendTime() {
+// add appends a record to the tail.
+func (t *Tail) add(current batch.Batch, record *batch.Record) {
+	timestamp := record.Timestamp
+	if current.AppendTime() {
 		timestamp = -1
 	}
 	if t.Found {
@@ -78,12 +78,12 @@ func (t *Tail) add(b batch.Batch, r *batch.Record) {
 		t.timestampsVary = t.timestampsVary || timestamp != t.Timestamp
 	}
 	t.Found = true
-	t.ProducerID = b.ProducerID()
-	t.ProducerEpoch = b.ProducerEpoch()
-	t.Sequence = offsets.Plus(b.BaseSequence(), int32(r.Offset-b.BaseOffset()))
-	t.Offset = r.Offset
+	t.ProducerID = current.ProducerID()
+	t.ProducerEpoch = current.ProducerEpoch()
+	t.Sequence = offsets.Plus(current.BaseSequence(), int32(record.Offset-current.BaseOffset()))
+	t.Offset = record.Offset
 	t.Timestamp = timestamp
-	t.digest = r.Digest()
+	t.digest = record.Digest()
 }
 
 // confirmedBy checks a source record that has the same contents as the target's last record. It reports whether the
@@ -116,16 +116,16 @@ type Match struct {
 
 // Locate searches the source for the target's last record. It applies the route's filter and transform to each source
 // record, and then compares the key, value, headers and timestamp. It reads at most about limit bytes.
-func (s *Source) Locate(ctx context.Context, t Tail, limit int64) (Match, error) {
-	var m Match
-	from, err := s.searchStart(ctx, t)
+func (s *Source) Locate(ctx context.Context, tail Tail, limit int64) (Match, error) {
+	var match Match
+	from, err := s.searchStart(ctx, tail)
 	if err != nil || from < 0 {
-		return m, err
+		return match, err
 	}
 	var previous uint64
 	err = s.Each(ctx, from, s.End, func(b batch.Batch) (bool, error) {
 		limit -= int64(b.Len())
-		if t.IdentifiedByTimestamp() && b.MaxTimestamp() < t.Timestamp {
+		if tail.IdentifiedByTimestamp() && b.MaxTimestamp() < tail.Timestamp {
 			return limit > 0, nil
 		}
 		err := s.decode(b, func(r *batch.Record) {
@@ -137,18 +137,18 @@ func (s *Source) Locate(ctx context.Context, t Tail, limit int64) (Match, error)
 			if r.Offset < s.Start {
 				return
 			}
-			if digest == t.digest && (t.Timestamp < 0 || timestamp == t.Timestamp) {
-				m.Count++
-				if m.Count == 1 {
-					m.After = r.Offset + 1
+			if digest == tail.digest && (tail.Timestamp < 0 || timestamp == tail.Timestamp) {
+				match.Count++
+				if match.Count == 1 {
+					match.After = r.Offset + 1
 				}
-				m.Confirmed = m.Confirmed || t.confirmedBy(previous)
+				match.Confirmed = match.Confirmed || tail.confirmedBy(previous)
 			}
 			previous = digest
 		})
-		return m.Count < 2 && limit > 0, err
+		return match.Count < 2 && limit > 0, err
 	})
-	return m, err
+	return match, err
 }
 
 // searchStart returns the source offset where the search for the target's last record starts. The offset is negative if

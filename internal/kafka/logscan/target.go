@@ -88,9 +88,9 @@ func (l Log) Find(ctx context.Context, s Sent, maxOffset route.Offset) (at route
 }
 
 // DigestsAfter returns the digests of the target records that follow a checkpoint, in log order. It includes only
-// records with the checkpoint's producer ID and epoch. The argument n is the number of such records that the caller
+// records with the checkpoint's producer ID and epoch. The argument count is the number of such records that the caller
 // knows were written. The boolean result is false if some of the records have been removed from the log.
-func (l Log) DigestsAfter(ctx context.Context, at offsets.Checkpoint, n int64) (digests []uint64, whole bool, err error) {
+func (l Log) DigestsAfter(ctx context.Context, at offsets.Checkpoint, count int64) (digests []uint64, whole bool, err error) {
 	whole = l.Start <= at.TargetOffset
 	all, err := l.walk(ctx, at.TargetOffset, l.End, func(b batch.Batch) (bool, error) {
 		if !producedBy(at.ProducerID, b) || b.ProducerEpoch() != at.ProducerEpoch {
@@ -107,7 +107,7 @@ func (l Log) DigestsAfter(ctx context.Context, at offsets.Checkpoint, n int64) (
 			return nil
 		})
 	})
-	return digests, whole && (all || int64(len(digests)) >= n), err // compaction may leave only a batch's header
+	return digests, whole && (all || int64(len(digests)) >= count), err // compaction may leave only a batch's header
 }
 
 // MatchDigests searches the log for records with the given digests, in the given order. It starts at a position and

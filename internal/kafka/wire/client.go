@@ -216,9 +216,9 @@ func (c *Client) tryCandidates(ctx context.Context, req kmsg.Request, accept fun
 // tryBroker sends req with a short timeout, because other brokers can serve it too. The timeout adapts: it doubles
 // after a timeout and is four times the response time after a success. On a slow network, a large Metadata response or
 // the roughly ten round trips of a TLS and SCRAM handshake can exceed any fixed short timeout.
-func (c *Client) tryBroker(ctx context.Context, b Broker, req kmsg.Request) (kmsg.Response, error) {
+func (c *Client) tryBroker(ctx context.Context, broker Broker, req kmsg.Request) (kmsg.Response, error) {
 	limit := time.Duration(c.probeTimeout.Load())
-	conn, err := c.control(ctx, b, min(limit, c.cfg.DialTimeout))
+	conn, err := c.control(ctx, broker, min(limit, c.cfg.DialTimeout))
 	if err != nil {
 		if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 			c.setProbeTimeout(2 * limit)
@@ -228,7 +228,7 @@ func (c *Client) tryBroker(ctx context.Context, b Broker, req kmsg.Request) (kms
 	short, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	started := time.Now()
-	r, err := conn.Call(short, req)
+	resp, err := conn.Call(short, req)
 	switch {
 	case err == nil:
 		limit = 4 * time.Since(started)
@@ -237,13 +237,13 @@ func (c *Client) tryBroker(ctx context.Context, b Broker, req kmsg.Request) (kms
 		err = &LinkError{
 			Op:      opNoResponse(req.Key()),
 			Cluster: c.cluster.Label(),
-			Broker:  b.ID,
-			Addr:    b.Addr,
+			Broker:  broker.ID,
+			Addr:    broker.Addr,
 			Err:     &timeoutError{err},
 		}
 	}
 	c.setProbeTimeout(limit)
-	return r, err
+	return resp, err
 }
 
 func (c *Client) setProbeTimeout(d time.Duration) {

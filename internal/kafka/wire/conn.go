@@ -120,7 +120,7 @@ type login struct {
 // newConn starts the reader goroutine. The caller must still negotiate API versions.
 func newConn(ctx context.Context, nc net.Conn, broker int32, addr string, client *Client) *Conn {
 	clientID := client.cluster.EffectiveClientID()
-	c := &Conn{
+	conn := &Conn{
 		client:  client,
 		broker:  broker,
 		addr:    addr,
@@ -133,14 +133,14 @@ func newConn(ctx context.Context, nc net.Conn, broker int32, addr string, client
 		sem:     make(chan struct{}, 1),
 		done:    make(chan struct{}),
 	}
-	c.life, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
-	c.failed = c.life.Done()
-	c.stage.Store(int32(cluster.StageAPIVersions))
-	c.cond = sync.NewCond(&c.mu)
-	c.out = newWriter(nc, clientID)
-	// Close waits for this goroutine through c.done.
-	go c.read() //nolint:contextcheck // the reader uses c.life, which is derived from ctx
-	return c
+	conn.life, conn.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	conn.failed = conn.life.Done()
+	conn.stage.Store(int32(cluster.StageAPIVersions))
+	conn.cond = sync.NewCond(&conn.mu)
+	conn.out = newWriter(nc, clientID)
+	// Close waits for this goroutine through conn.done.
+	go conn.read() //nolint:contextcheck // the reader uses conn.life, which is derived from ctx
+	return conn
 }
 
 // Addr returns the broker's host:port.
@@ -245,18 +245,18 @@ func (c *Conn) push(w *waiter) error {
 func (c *Conn) pop() *waiter {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	w := c.waiting.head
-	if w == nil {
+	pending := c.waiting.head
+	if pending == nil {
 		return nil
 	}
-	if !w.written && c.err == nil {
+	if !pending.written && c.err == nil {
 		// The response arrived before the write returned. If the broker has read the whole request, the write returns
 		// immediately. Otherwise the peer is violating the protocol, and the write could block forever. The read
 		// deadline does not help, because the reader goroutine is waiting here. A write deadline prevents that.
 		_ = c.nc.SetWriteDeadline(time.Now().Add(c.cfg.WriteGrace))
 	}
-	writePending := !w.written
-	for !w.written {
+	writePending := !pending.written
+	for !pending.written {
 		c.cond.Wait()
 	}
 	if writePending {
@@ -264,7 +264,7 @@ func (c *Conn) pop() *waiter {
 	}
 	c.waiting.pop()
 	c.cond.Broadcast()
-	return w
+	return pending
 }
 
 // setDeadlineLocked sets the read deadline for the oldest request. This deadline also ends a blocked write, because

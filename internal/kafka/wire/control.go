@@ -33,16 +33,16 @@ func newControl(cfg Config) *control {
 }
 
 // control returns the shared connection to a broker, and dials if necessary.
-func (c *Client) control(ctx context.Context, b Broker, timeout time.Duration) (*Conn, error) {
+func (c *Client) control(ctx context.Context, broker Broker, timeout time.Duration) (*Conn, error) {
 	c.mu.Lock()
 	if c.closed {
 		c.mu.Unlock()
-		return nil, &LinkError{Op: opConnect, Cluster: c.cluster.Label(), Broker: b.ID, Addr: b.Addr, Err: ErrClosed}
+		return nil, &LinkError{Op: opConnect, Cluster: c.cluster.Label(), Broker: broker.ID, Addr: broker.Addr, Err: ErrClosed}
 	}
-	ctl := c.controls[b.Addr]
+	ctl := c.controls[broker.Addr]
 	if ctl == nil {
 		ctl = newControl(c.cfg)
-		c.controls[b.Addr] = ctl
+		c.controls[broker.Addr] = ctl
 	}
 	c.mu.Unlock()
 	if conn := ctl.live(); conn != nil {
@@ -60,18 +60,18 @@ func (c *Client) control(ctx context.Context, b Broker, timeout time.Duration) (
 	if time.Now().Before(ctl.until) {
 		return nil, ctl.last
 	}
-	conn, err := ctl.open(ctx, func(ctx context.Context) (*Conn, error) { return c.dial(ctx, b.ID, b.Addr, timeout) })
+	conn, err := ctl.open(ctx, func(ctx context.Context) (*Conn, error) { return c.dial(ctx, broker.ID, broker.Addr, timeout) })
 	switch {
 	case err == nil:
 		ctl.wait.Reset()
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case errors.Is(err, ErrClosed):
-		return nil, &LinkError{Op: opConnect, Cluster: c.cluster.Label(), Broker: b.ID, Addr: b.Addr, Err: ErrClosed}
+		return nil, &LinkError{Op: opConnect, Cluster: c.cluster.Label(), Broker: broker.ID, Addr: broker.Addr, Err: ErrClosed}
 	case !errors.Is(err, network.ErrSilent):
 		ctl.last = err
 		ctl.until = time.Now().Add(ctl.wait.Next())
-		c.log.Debug("failed to connect to broker", "broker", b.ID, "addr", b.Addr, "error", err, "failures", ctl.wait.Failures())
+		c.log.Debug("failed to connect to broker", "broker", broker.ID, "addr", broker.Addr, "error", err, "failures", ctl.wait.Failures())
 	}
 	return conn, err
 }

@@ -33,15 +33,15 @@ func (c *Conn) Fetch(ctx context.Context, req *kmsg.FetchRequest, pool *slab.Poo
 		return nil, nil, fmt.Errorf("cannot send Fetch request: %w: %w", ErrUnsupported, ErrSourceTooOld)
 	}
 	req.Version = v
-	w := c.newWaiter(req)
-	w.pool = pool
-	w.reserved = reserved
-	w.delayable = delaysResponse(keyFetch, v)
-	if err := c.submit(ctx, w, req); err != nil {
+	pending := c.newWaiter(req)
+	pending.pool = pool
+	pending.reserved = reserved
+	pending.delayable = delaysResponse(keyFetch, v)
+	if err := c.submit(ctx, pending, req); err != nil {
 		pool.Budget().Return(reserved)
 		return nil, nil, err
 	}
-	r, err := c.wait(ctx, w)
+	r, err := c.wait(ctx, pending)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -52,7 +52,7 @@ func (c *Conn) Fetch(ctx context.Context, req *kmsg.FetchRequest, pool *slab.Poo
 	c.trackSession(req, resp)
 	nameTopics(req, resp)
 	fillLastStableOffsets(resp)
-	return resp, w.body, nil
+	return resp, pending.body, nil
 }
 
 // fillLastStableOffsets completes a response of Kafka 0.10. That release has no transactions, so the last stable offset

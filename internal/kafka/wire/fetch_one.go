@@ -28,35 +28,35 @@ type SingleFetch struct {
 
 // FetchOne fetches from one partition. The batches are slices of the returned buffer, which the caller must release. A
 // top-level or partition error code is returned as an error that matches the kerr value.
-func (c *Conn) FetchOne(ctx context.Context, o SingleFetch) (*kmsg.FetchResponseTopicPartition, *slab.Slab, error) {
+func (c *Conn) FetchOne(ctx context.Context, fetch SingleFetch) (*kmsg.FetchResponseTopicPartition, *slab.Slab, error) {
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxWaitMillis = singleFetchWaitMillis
 	req.MinBytes = 1
-	req.MaxBytes = o.Bytes
+	req.MaxBytes = fetch.Bytes
 	req.SessionEpoch = -1
-	if o.ReadCommitted {
+	if fetch.ReadCommitted {
 		req.IsolationLevel = 1
 	}
 	t := kmsg.NewFetchRequestTopic()
 	part := kmsg.NewFetchRequestTopicPartition()
-	t.Topic = o.Partition.Topic
-	part.Partition = o.Partition.Partition
-	part.FetchOffset = int64(o.At)
-	part.PartitionMaxBytes = o.Bytes
+	t.Topic = fetch.Partition.Topic
+	part.Partition = fetch.Partition.Partition
+	part.FetchOffset = int64(fetch.At)
+	part.PartitionMaxBytes = fetch.Bytes
 	part.CurrentLeaderEpoch = -1
-	if o.LeaderEpoch != nil {
-		part.CurrentLeaderEpoch = *o.LeaderEpoch
+	if fetch.LeaderEpoch != nil {
+		part.CurrentLeaderEpoch = *fetch.LeaderEpoch
 	}
 	t.Partitions = append(t.Partitions, part)
 	req.Topics = append(req.Topics, t)
-	if err := o.Pool.Budget().Reserve(ctx, int64(o.Bytes)); err != nil {
+	if err := fetch.Pool.Budget().Reserve(ctx, int64(fetch.Bytes)); err != nil {
 		return nil, nil, err
 	}
-	resp, s, err := c.Fetch(ctx, req, o.Pool, int64(o.Bytes))
+	resp, s, err := c.Fetch(ctx, req, fetch.Pool, int64(fetch.Bytes))
 	if err != nil {
 		return nil, nil, err
 	}
-	if err = c.singleFetchError(resp, o.Partition.Topic); err != nil {
+	if err = c.singleFetchError(resp, fetch.Partition.Topic); err != nil {
 		s.Release()
 		return nil, nil, err
 	}

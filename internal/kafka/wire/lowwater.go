@@ -24,12 +24,12 @@ func plainSocket(nc net.Conn) syscall.RawConn {
 	return socket
 }
 
-// fill reads exactly len(b) bytes, like io.ReadFull. A broker writes a Fetch response with two system calls per
+// fill reads exactly len(buf) bytes, like io.ReadFull. A broker writes a Fetch response with two system calls per
 // partition, and each write would wake the reader. For a small response, fill therefore asks the kernel to wake it only
 // when the missing bytes have arrived.
-func (c *Conn) fill(b []byte) error {
+func (c *Conn) fill(buf []byte) error {
 	raised := false
-	for missing := len(b) - c.in.Buffered(); c.socket != nil && missing >= minLowWater; missing = len(b) - c.in.Buffered() {
+	for missing := len(buf) - c.in.Buffered(); c.socket != nil && missing >= minLowWater; missing = len(buf) - c.in.Buffered() {
 		if missing > maxLowWater {
 			break
 		}
@@ -39,17 +39,17 @@ func (c *Conn) fill(b []byte) error {
 			}
 			raised = true
 		}
-		n, err := c.in.Read(b)
+		n, err := c.in.Read(buf)
 		if err != nil {
 			return err
 		}
-		b = b[n:]
+		buf = buf[n:]
 	}
 	if raised { // the next response may be shorter
 		if err := setLowWater(c.socket, 1); err != nil {
 			return err
 		}
 	}
-	_, err := io.ReadFull(c.in, b)
+	_, err := io.ReadFull(c.in, buf)
 	return err
 }

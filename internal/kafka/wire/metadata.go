@@ -128,33 +128,33 @@ func (c *Client) sendMetadata(ctx context.Context, req *kmsg.MetadataRequest, to
 	if err != nil {
 		return nil, withRequestName(req, err)
 	}
-	m := &Metadata{
+	metadata := &Metadata{
 		Brokers: make(map[int32]Broker, len(resp.Brokers)),
 		Topics:  make(map[string]TopicMetadata, len(resp.Topics)),
 	}
-	m.version = resp.Version
-	m.Operations = Operations(resp.AuthorizedOperations)
+	metadata.version = resp.Version
+	metadata.Operations = Operations(resp.AuthorizedOperations)
 	if resp.ClusterID != nil {
-		m.ClusterID = *resp.ClusterID
+		metadata.ClusterID = *resp.ClusterID
 	}
 	order := make([]int32, 0, len(resp.Brokers))
 	brokers := make(map[int32]Broker, len(resp.Brokers))
 	for _, b := range resp.Brokers {
 		known := Broker{ID: b.NodeID, Addr: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))}
-		m.Brokers[b.NodeID] = known
+		metadata.Brokers[b.NodeID] = known
 		brokers[b.NodeID] = known
 		order = append(order, b.NodeID)
 	}
 	c.setBrokers(order, brokers)
 	for i := range resp.Topics {
 		if t := &resp.Topics[i]; t.Topic != nil {
-			m.Topics[*t.Topic] = c.topicMetadata(t)
+			metadata.Topics[*t.Topic] = c.topicMetadata(t)
 		}
 	}
 	if resp.Version < metadataVersion011 && topics != nil {
-		m.Topics = requestedOnly(m.Topics, topics)
+		metadata.Topics = requestedOnly(metadata.Topics, topics)
 	}
-	return m, nil
+	return metadata, nil
 }
 
 // requestedOnly converts a list of all topics (see withoutAutoCreation) to the response for the named topics.

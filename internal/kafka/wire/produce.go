@@ -34,8 +34,8 @@ type ProduceBatch struct {
 // release the batches. done owns the response. It must not block, and it must not call Close, Call, Fetch or Produce on
 // this connection, because those methods wait for the reader goroutine.
 func (c *Conn) Produce(req *Produce, done func(*kmsg.ProduceResponse, error)) error {
-	v := c.MaxVersion(keyProduce)
-	if v < 0 {
+	version := c.MaxVersion(keyProduce)
+	if version < 0 {
 		return fmt.Errorf("cannot send Produce request: %w: %w", ErrUnsupported, ErrTargetTooOld)
 	}
 	if err := req.check(); err != nil {
@@ -47,7 +47,7 @@ func (c *Conn) Produce(req *Produce, done func(*kmsg.ProduceResponse, error)) er
 	defer c.unlock()
 	c.corr++
 	resp := kmsg.NewPtrProduceResponse()
-	resp.Version = v
+	resp.Version = version
 	timeout := time.Duration(clampMillis(req.Timeout))*time.Millisecond + c.cfg.ProduceMargin
 	w := &waiter{
 		corr:      c.corr,
@@ -55,10 +55,10 @@ func (c *Conn) Produce(req *Produce, done func(*kmsg.ProduceResponse, error)) er
 		timeout:   timeout,
 		resp:      resp,
 		produced:  done,
-		delayable: delaysResponse(keyProduce, v),
+		delayable: delaysResponse(keyProduce, version),
 	}
 	var err error
-	if w.size, err = c.out.produce(req, v, w.corr); err != nil {
+	if w.size, err = c.out.produce(req, version, w.corr); err != nil {
 		return err
 	}
 	return c.writeLocked(w)

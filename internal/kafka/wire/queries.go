@@ -171,8 +171,8 @@ func (c *Client) DescribeProducers(ctx context.Context, broker int32, parts []ro
 		return nil, err
 	}
 	out := make(map[route.Partition]Producers, len(parts))
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
+	for _, described := range resp.Topics {
+		for _, p := range described.Partitions {
 			active := make([]ActiveProducer, 0, len(p.ActiveProducers))
 			for _, a := range p.ActiveProducers {
 				active = append(active, ActiveProducer{
@@ -184,9 +184,9 @@ func (c *Client) DescribeProducers(ctx context.Context, broker int32, parts []ro
 					InTransaction:    a.CurrentTxnStartOffset >= 0,
 				})
 			}
-			out[route.Partition{Topic: t.Topic, Partition: p.Partition}] = Producers{
+			out[route.Partition{Topic: described.Topic, Partition: p.Partition}] = Producers{
 				Active: active,
-				Err:    c.topicError("Read", t.Topic, p.ErrorCode),
+				Err:    c.topicError("Read", described.Topic, p.ErrorCode),
 			}
 		}
 	}
@@ -244,31 +244,31 @@ var errPartitionMissing = errors.New("the partition is missing from the response
 // Write produces one batch with acks=all over the client's shared connection to the given leader. It is meant for
 // occasional writes; the data path uses [Conn.Produce] on dedicated connections. The error matches ErrTooLarge,
 // ErrRejected, a *LinkError or a retriable kerr value.
-func (c *Client) Write(ctx context.Context, broker int32, p route.Partition, records []byte) error {
+func (c *Client) Write(ctx context.Context, broker int32, partition route.Partition, records []byte) error {
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks = -1
 	req.TimeoutMillis = int32(c.cfg.RequestTimeout.Milliseconds())
 	req.Topics = []kmsg.ProduceRequestTopic{{
-		Topic:      p.Topic,
-		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.Partition, Records: records}},
+		Topic:      partition.Topic,
+		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition.Partition, Records: records}},
 	}}
 	resp, err := request[*kmsg.ProduceResponse](ctx, c, broker, req)
 	if err != nil {
 		return err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return fmt.Errorf("write to %s: %w", p, errPartitionMissing)
+		return fmt.Errorf("write to %s: %w", partition, errPartitionMissing)
 	}
-	err = c.ProduceError(p.Topic, resp.Topics[0].Partitions[0].ErrorCode)
+	err = c.ProduceError(partition.Topic, resp.Topics[0].Partitions[0].ErrorCode)
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, kerr.MessageTooLarge), errors.Is(err, kerr.RecordListTooLarge):
-		return fmt.Errorf("write to %s: %w: %w", p, ErrTooLarge, err)
+		return fmt.Errorf("write to %s: %w: %w", partition, ErrTooLarge, err)
 	case !kerr.IsRetriable(err):
-		return fmt.Errorf("write to %s: %w: %w", p, ErrRejected, err)
+		return fmt.Errorf("write to %s: %w: %w", partition, ErrRejected, err)
 	}
-	return fmt.Errorf("write to %s: %w", p, err)
+	return fmt.Errorf("write to %s: %w", partition, err)
 }
 
 // DeleteRecords deletes the records of partitions below the given offsets, which become the log start offsets

@@ -53,26 +53,26 @@ func (c *Conn) readResponse() (op string, err error) {
 	if _, err = c.in.Discard(8); err != nil {
 		return c.readFailureOp(), err
 	}
-	w := c.oldest()
+	pending := c.oldest()
 	switch {
 	case size < 4 || size > int64(c.cfg.MaxFrameBytes):
 		return "invalid response", &FrameError{"response size is out of bounds (check the port and the TLS settings)", size}
-	case w == nil:
+	case pending == nil:
 		return "invalid response", &FrameError{"no request is in flight for correlation ID", int64(corr)}
-	case w.corr != corr:
-		return "invalid response", &FrameError{fmt.Sprintf("response is out of order: expected correlation ID %d, got", w.corr), int64(corr)}
+	case pending.corr != corr:
+		return "invalid response", &FrameError{fmt.Sprintf("response is out of order: expected correlation ID %d, got", pending.corr), int64(corr)}
 	}
-	body, err := c.readBody(w, int(size-4))
+	body, err := c.readBody(pending, int(size-4))
 	if err != nil {
-		return "cannot read " + kmsg.NameForKey(w.key) + " response", explainReadError(err)
+		return "cannot read " + kmsg.NameForKey(pending.key) + " response", explainReadError(err)
 	}
 	if body != nil {
-		if err := decode(w, body); err != nil {
-			return "invalid " + kmsg.NameForKey(w.key) + " response", err
+		if err := decode(pending, body); err != nil {
+			return "invalid " + kmsg.NameForKey(pending.key) + " response", err
 		}
-		c.throttle(w.resp)
+		c.throttle(pending.resp)
 	}
-	if w.key == keyAPIVersions {
+	if pending.key == keyAPIVersions {
 		c.stage.CompareAndSwap(int32(cluster.StageAPIVersions), int32(cluster.StageFirstRequest))
 	} else {
 		c.stage.Store(int32(cluster.StageEstablished))
@@ -95,31 +95,31 @@ func (c *Conn) oldest() *waiter {
 	return c.waiting.head
 }
 
-// readBody reads the n bytes after the response header. A Fetch response goes into a pooled buffer. A Produce response
+// readBody reads the size bytes after the response header. A Fetch response goes into a pooled buffer. A Produce response
 // goes into a reused buffer, because the decoded response does not reference it. Other responses get new memory. If the
 // caller of a Fetch has stopped waiting, the body is discarded and the result is nil.
-func (c *Conn) readBody(w *waiter, n int) ([]byte, error) {
+func (c *Conn) readBody(pending *waiter, size int) ([]byte, error) {
 	switch {
-	case w.pool != nil:
+	case pending.pool != nil:
 		c.mu.Lock()
-		w.taken = !w.abandoned
+		pending.taken = !pending.abandoned
 		c.mu.Unlock()
-		if !w.taken {
-			return nil, c.skip(n, w.timeout)
+		if !pending.taken {
+			return nil, c.skip(size, pending.timeout)
 		}
-		w.body = w.pool.Get(n, w.reserved)
-		return w.body.Bytes(), c.readFull(w.body.Bytes(), w.timeout)
-	case n > readChunkBytes: // the size field is untrusted, so allocate only as data arrives
-		return c.readGrowing(n, w.timeout)
-	case w.key != keyProduce:
-		b := make([]byte, n)
-		return b, c.readFull(b, w.timeout)
+		pending.body = pending.pool.Get(size, pending.reserved)
+		return pending.body.Bytes(), c.readFull(pending.body.Bytes(), pending.timeout)
+	case size > readChunkBytes: // the size field is untrusted, so allocate only as data arrives
+		return c.readGrowing(size, pending.timeout)
+	case pending.key != keyProduce:
+		b := make([]byte, size)
+		return b, c.readFull(b, pending.timeout)
 	}
-	if n > cap(c.produceBuf) {
-		c.produceBuf = make([]byte, n+n/2)
+	if size > cap(c.produceBuf) {
+		c.produceBuf = make([]byte, size+size/2)
 	}
-	b := c.produceBuf[:n]
-	return b, c.readFull(b, w.timeout)
+	b := c.produceBuf[:size]
+	return b, c.readFull(b, pending.timeout)
 }
 
 func (c *Conn) readFull(b []byte, timeout time.Duration) error {
@@ -167,56 +167,56 @@ func (c *Conn) skip(n int, timeout time.Duration) error {
 	return nil
 }
 
-// decode parses a response body. Byte slices in the result alias b; strings are copied.
-func decode(w *waiter, b []byte) error {
-	if w.key == keyAPIVersions {
+// decode parses a response body. Byte slices in the result alias buf; strings are copied.
+func decode(pending *waiter, buf []byte) error {
+	if pending.key == keyAPIVersions {
 		// The ApiVersions response header is never flexible. A broker that does not support the request version
 		// responds with version 0 (KIP-511).
-		if len(b) >= 2 && int16(binary.BigEndian.Uint16(b)) == kerr.UnsupportedVersion.Code {
-			w.resp.SetVersion(0)
+		if len(buf) >= 2 && int16(binary.BigEndian.Uint16(buf)) == kerr.UnsupportedVersion.Code {
+			pending.resp.SetVersion(0)
 		}
-	} else if w.resp.IsFlexible() {
-		header := kbin.Reader{Src: b}
+	} else if pending.resp.IsFlexible() {
+		header := kbin.Reader{Src: buf}
 		kmsg.SkipTags(&header)
 		if !header.Ok() {
 			return errors.New("the response header is truncated")
 		}
-		b = header.Src
+		buf = header.Src
 	}
-	if err := w.resp.ReadFrom(b); err != nil {
-		return fmt.Errorf("cannot decode %d bytes as version %d: %w", len(b), w.resp.GetVersion(), err)
+	if err := pending.resp.ReadFrom(buf); err != nil {
+		return fmt.Errorf("cannot decode %d bytes as version %d: %w", len(buf), pending.resp.GetVersion(), err)
 	}
 	return nil
 }
 
 // finish delivers the result of a request that has been removed from the queue.
-func (c *Conn) finish(w *waiter, err error) {
-	if w.done != nil {
-		w.done(err)
+func (c *Conn) finish(pending *waiter, err error) {
+	if pending.done != nil {
+		pending.done(err)
 		return
 	}
-	if w.produced != nil {
-		if resp, ok := w.resp.(*kmsg.ProduceResponse); ok && err == nil {
-			w.produced(resp, nil)
+	if pending.produced != nil {
+		if resp, ok := pending.resp.(*kmsg.ProduceResponse); ok && err == nil {
+			pending.produced(resp, nil)
 			return
 		}
-		w.produced(nil, err)
+		pending.produced(nil, err)
 		return
 	}
 	c.mu.Lock()
-	w.err = err
-	w.finished = true
-	drop := w.body != nil && (w.abandoned || err != nil)
-	returnReservation := w.pool != nil && err != nil && !w.taken && !w.abandoned
+	pending.err = err
+	pending.finished = true
+	drop := pending.body != nil && (pending.abandoned || err != nil)
+	returnReservation := pending.pool != nil && err != nil && !pending.taken && !pending.abandoned
 	c.mu.Unlock()
 	if drop {
-		w.body.Release()
-		w.body = nil
+		pending.body.Release()
+		pending.body = nil
 	}
 	if returnReservation {
-		w.pool.Budget().Return(w.reserved)
+		pending.pool.Budget().Return(pending.reserved)
 	}
-	close(w.ready)
+	close(pending.ready)
 }
 
 // explainReadError gives timeouts and EOFs a clearer message.

@@ -37,75 +37,75 @@ func (w *writer) request(f *kmsg.RequestFormatter, req kmsg.Request, corr int32)
 
 // produce encodes a Produce request for the next flush and returns its size in bytes. The frame is identical to kmsg's
 // encoding, but the batches are not copied.
-func (w *writer) produce(p *Produce, version int16, corr int32) (int64, error) {
+func (w *writer) produce(req *Produce, version int16, corr int32) (int64, error) {
 	flexible := version >= 9
-	b := w.head[:0]
-	b = append(b, 0, 0, 0, 0, 0, keyProduce) // the size is filled in below
-	b = binary.BigEndian.AppendUint16(b, uint16(version))
-	b = binary.BigEndian.AppendUint32(b, uint32(corr))
-	b = appendString(b, w.clientID, false) // the client ID is never a compact string
+	buf := w.head[:0]
+	buf = append(buf, 0, 0, 0, 0, 0, keyProduce) // the size is filled in below
+	buf = binary.BigEndian.AppendUint16(buf, uint16(version))
+	buf = binary.BigEndian.AppendUint32(buf, uint32(corr))
+	buf = appendString(buf, w.clientID, false) // the client ID is never a compact string
 	if flexible {
-		b = append(b, 0, 0) // no tagged fields; null transactional ID
+		buf = append(buf, 0, 0) // no tagged fields; null transactional ID
 	} else {
-		b = append(b, 0xff, 0xff)
+		buf = append(buf, 0xff, 0xff)
 	}
-	b = binary.BigEndian.AppendUint16(b, acksAll)
-	b = binary.BigEndian.AppendUint32(b, uint32(clampMillis(p.Timeout)))
-	b, w.cuts = appendTopics(b, w.cuts[:0], p.Batches, flexible)
-	w.head = b
-	total := int64(len(b))
+	buf = binary.BigEndian.AppendUint16(buf, acksAll)
+	buf = binary.BigEndian.AppendUint32(buf, uint32(clampMillis(req.Timeout)))
+	buf, w.cuts = appendTopics(buf, w.cuts[:0], req.Batches, flexible)
+	w.head = buf
+	total := int64(len(buf))
 	w.pieces = w.pieces[:0]
 	from := 0
 	for i, cut := range w.cuts {
-		records := p.Batches[i].Records
+		records := req.Batches[i].Records
 		total += int64(len(records))
-		w.pieces = append(w.pieces, b[from:cut], records)
+		w.pieces = append(w.pieces, buf[from:cut], records)
 		from = cut
 	}
-	if from < len(b) {
-		w.pieces = append(w.pieces, b[from:])
+	if from < len(buf) {
+		w.pieces = append(w.pieces, buf[from:])
 	}
 	if total-4 > math.MaxInt32 {
 		w.reset()
 		return 0, fmt.Errorf("invalid Produce request: %d bytes exceed the maximum frame size", total)
 	}
-	binary.BigEndian.PutUint32(b, uint32(total-4))
+	binary.BigEndian.PutUint32(buf, uint32(total-4))
 	return total, nil
 }
 
 // appendTopics encodes the topics of a Produce request, except for the batches. It records in cuts the byte position
 // where each batch must be inserted.
-func appendTopics(b []byte, cuts []int, batches []ProduceBatch, flexible bool) ([]byte, []int) {
+func appendTopics(buf []byte, cuts []int, batches []ProduceBatch, flexible bool) ([]byte, []int) {
 	topics := 0
 	for i := range batches {
 		if i == 0 || batches[i].Topic != batches[i-1].Topic {
 			topics++
 		}
 	}
-	b = appendLength(b, topics, flexible)
+	buf = appendLength(buf, topics, flexible)
 	for i := 0; i < len(batches); {
 		end := i + 1
 		for end < len(batches) && batches[end].Topic == batches[i].Topic {
 			end++
 		}
-		b = appendString(b, batches[i].Topic, flexible)
-		b = appendLength(b, end-i, flexible)
+		buf = appendString(buf, batches[i].Topic, flexible)
+		buf = appendLength(buf, end-i, flexible)
 		for ; i < end; i++ {
-			b = binary.BigEndian.AppendUint32(b, uint32(batches[i].Partition))
-			b = appendLength(b, len(batches[i].Records), flexible)
-			cuts = append(cuts, len(b))
+			buf = binary.BigEndian.AppendUint32(buf, uint32(batches[i].Partition))
+			buf = appendLength(buf, len(batches[i].Records), flexible)
+			cuts = append(cuts, len(buf))
 			if flexible {
-				b = append(b, 0) // the partition's tags
+				buf = append(buf, 0) // the partition's tags
 			}
 		}
 		if flexible {
-			b = append(b, 0) // the topic's tags
+			buf = append(buf, 0) // the topic's tags
 		}
 	}
 	if flexible {
-		b = append(b, 0) // the request's tags
+		buf = append(buf, 0) // the request's tags
 	}
-	return b, cuts
+	return buf, cuts
 }
 
 // appendLength appends the length prefix of an array or a byte string.

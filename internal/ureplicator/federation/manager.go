@@ -57,22 +57,22 @@ type Manager struct {
 func NewManager(cfg Config) *Manager { return &Manager{cfg: cfg, importErr: errImporting} }
 
 // Open implements Process.
-func (m *Manager) Open(ctx context.Context, f *config.File, routes Routes, log hclog.Logger) error {
-	m.file = f
+func (m *Manager) Open(ctx context.Context, file *config.File, routes Routes, log hclog.Logger) error {
+	m.file = file
 	m.routes = routes
 	m.log = log.Named("manager")
 	names := slices.Concat(m.cfg.API.Sources, m.cfg.API.Targets)
-	err := m.cfg.Clusters.lookUpServers(ctx, names, f)
+	err := m.cfg.Clusters.lookUpServers(ctx, names, file)
 	if err != nil {
 		return err
 	}
-	if f.Clusters, err = m.cfg.Clusters.Configs(names, nil); err != nil {
+	if file.Clusters, err = m.cfg.Clusters.Configs(names, nil); err != nil {
 		return err
 	}
-	if err := errors.Join(f.ValidateRoute(), f.ValidateOffsets()); err != nil {
+	if err := errors.Join(file.ValidateRoute(), file.ValidateOffsets()); err != nil {
 		return err
 	}
-	session, err := connect(ctx, f, m.log)
+	session, err := connect(ctx, file, m.log)
 	if err != nil {
 		return err
 	}
@@ -147,13 +147,13 @@ func (m *Manager) check(ctx context.Context) error {
 
 // checkPipeline verifies that the clusters of a pipeline are configured, and that its offsets are where the workers
 // will look for them. Without the offsets, every topic would be copied again, or would skip its unread records.
-func (m *Manager) checkPipeline(ctx context.Context, p rest.Pipeline) error {
-	if !m.cfg.API.Allows(p) {
-		return fmt.Errorf("-srcClusters must include %s and -destClusters must include %s, and the clusters must differ", p.Source, p.Target)
+func (m *Manager) checkPipeline(ctx context.Context, pipeline rest.Pipeline) error {
+	if !m.cfg.API.Allows(pipeline) {
+		return fmt.Errorf("-srcClusters must include %s and -destClusters must include %s, and the clusters must differ", pipeline.Source, pipeline.Target)
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	address := m.file.Offsets.BySource[p.Source]
+	address := m.file.Offsets.BySource[pipeline.Source]
 	security, err := zookeeper.ResolveSecurity(m.file.Offsets.ZooKeeperSecurity, "offsets", address, m.file.Coordination)
 	if err != nil {
 		return err
@@ -163,13 +163,13 @@ func (m *Manager) checkPipeline(ctx context.Context, p rest.Pipeline) error {
 		return err
 	}
 	defer s.Close()
-	node := "/consumers/" + offsetsGroup(p) + "/offsets"
+	node := "/consumers/" + offsetsGroup(pipeline) + "/offsets"
 	switch exists, _, err := s.Exists(ctx, node, nil); {
 	case err != nil:
-		return fmt.Errorf("%s%s %q: read the committed offsets: %w", keyZooKeeper, p.Source, address, err)
+		return fmt.Errorf("%s%s %q: read the committed offsets: %w", keyZooKeeper, pipeline.Source, address, err)
 	case !exists:
 		return fmt.Errorf("%s%s %q: the committed offsets are missing; use the address that uReplicator's workers used, or create the znode %s "+
-			"if uReplicator has never copied a record in this pipeline", keyZooKeeper, p.Source, address, node)
+			"if uReplicator has never copied a record in this pipeline", keyZooKeeper, pipeline.Source, address, node)
 	}
 	return nil
 }

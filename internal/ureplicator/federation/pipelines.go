@@ -79,16 +79,16 @@ func (ps *pipelines) lock(p rest.Pipeline) (unlock func()) {
 
 // change calls the given function with the term of a pipeline. It adds the pipeline's route if necessary, and removes
 // that route again if the function adds no topic.
-func (ps *pipelines) change(ctx context.Context, p rest.Pipeline, do func(*controller.Term) error) error {
-	defer ps.lock(p)()
-	isNew := !slices.Contains(ps.Pipelines(), p)
+func (ps *pipelines) change(ctx context.Context, pipeline rest.Pipeline, do func(*controller.Term) error) error {
+	defer ps.lock(pipeline)()
+	isNew := !slices.Contains(ps.Pipelines(), pipeline)
 	if isNew {
-		spec := route.Spec{Name: routeName(p), Source: p.Source, Target: p.Target, OffsetsGroup: offsetsGroup(p)}
+		spec := route.Spec{Name: routeName(pipeline), Source: pipeline.Source, Target: pipeline.Target, OffsetsGroup: offsetsGroup(pipeline)}
 		err := ps.routes.Add(ctx, spec)
 		if errors.Is(err, route.ErrExists) { // not wrapped, because the topic does not exist
 			return &route.InvalidError{
 				Key:    "pipeline",
-				Value:  p,
+				Value:  pipeline,
 				Reason: "route " + spec.Name + " already exists, with other clusters or offsets",
 			}
 		}
@@ -96,7 +96,7 @@ func (ps *pipelines) change(ctx context.Context, p rest.Pipeline, do func(*contr
 			return fmt.Errorf("add route %s: %w", spec.Name, err)
 		}
 	}
-	term, err := ps.Term(ctx, p)
+	term, err := ps.Term(ctx, pipeline)
 	if err != nil {
 		return err
 	}
@@ -105,7 +105,7 @@ func (ps *pipelines) change(ctx context.Context, p rest.Pipeline, do func(*contr
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 		defer cancel()
 		// A new route without topics is removed again, above all if the change has failed.
-		removeErr := ps.routes.Remove(ctx, routeName(p))
+		removeErr := ps.routes.Remove(ctx, routeName(pipeline))
 		return errors.Join(err, removeErr)
 	}
 	return err

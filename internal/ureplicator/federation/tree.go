@@ -139,11 +139,11 @@ func (t tree) eachIdealState(ctx context.Context, cluster helix.Cluster, visit f
 
 // merge adds a topic with the partitions of its ideal state. A topic has two ideal states if uReplicator was stopped
 // while it moved the topic between two routes.
-func (s topicSet) merge(p rest.Pipeline, name string, ideal *helix.Record) {
-	if s[p] == nil {
-		s[p] = map[string]state.Topic{}
+func (s topicSet) merge(pipeline rest.Pipeline, name string, ideal *helix.Record) {
+	if s[pipeline] == nil {
+		s[pipeline] = map[string]state.Topic{}
 	}
-	topic, ok := s[p][name]
+	topic, ok := s[pipeline][name]
 	if !ok {
 		topic = state.Topic{Topic: name, Origin: coordination.OriginManual, Owners: map[int32]string{}}
 	}
@@ -158,37 +158,37 @@ func (s topicSet) merge(p rest.Pipeline, name string, ideal *helix.Record) {
 			}
 		}
 	}
-	s[p][name] = topic
+	s[pipeline][name] = topic
 }
 
 // settings returns the manager's switches. balancing is the default of AutoBalancing.
 func (t tree) settings(ctx context.Context, balancing bool) (rest.ManagerSettings, error) {
 	cluster := t.deployment.controllers()
-	s := rest.ManagerSettings{AutoScaling: true, AutoBalancing: balancing, WorkerNumbers: map[string]int{}}
-	r, err := record(ctx, t.session, cluster.Root(), "CONFIGS", "CLUSTER", string(cluster))
+	current := rest.ManagerSettings{AutoScaling: true, AutoBalancing: balancing, WorkerNumbers: map[string]int{}}
+	stored, err := record(ctx, t.session, cluster.Root(), "CONFIGS", "CLUSTER", string(cluster))
 	if err != nil {
-		return s, err
+		return current, err
 	}
-	if value, set := r.Simple["AutoScaling"]; set {
-		s.AutoScaling = value == "enable"
+	if value, set := stored.Simple["AutoScaling"]; set {
+		current.AutoScaling = value == "enable"
 	}
-	if value, set := r.Simple["AutoBalancing"]; set {
-		s.AutoBalancing = value == "enable"
+	if value, set := stored.Simple["AutoBalancing"]; set {
+		current.AutoBalancing = value == "enable"
 	}
 
 	routes, err := t.session.ChildrenIfExists(ctx, cluster.Property("pipeline"))
 	if err != nil {
-		return s, err
+		return current, err
 	}
 	for _, route := range routes {
-		if r, err = record(ctx, t.session, cluster.Property("pipeline", route)); err != nil {
-			return s, err
+		if stored, err = record(ctx, t.session, cluster.Property("pipeline", route)); err != nil {
+			return current, err
 		}
-		if n, err := strconv.Atoi(r.Simple["worker_number_override"]); err == nil {
-			s.WorkerNumbers[route] = n
+		if n, err := strconv.Atoi(stored.Simple["worker_number_override"]); err == nil {
+			current.WorkerNumbers[route] = n
 		}
 	}
-	return s, nil
+	return current, nil
 }
 
 // missingDeployment returns a warning if ZooKeeper has federated deployments, but none with the configured name. The

@@ -293,22 +293,22 @@ func (a *Admin) changeInstance(ctx context.Context, name string, change func(*Re
 // AddResource creates a resource with the given ideal state and an empty config. It returns ErrExists if the resource
 // already has an ideal state, and ErrNotFound if its state model is not defined.
 func (a *Admin) AddResource(ctx context.Context, is *IdealState) error {
-	r := is.Resource()
-	if err := checkName("resource", r); err != nil {
+	resource := is.Resource()
+	if err := checkName("resource", resource); err != nil {
 		return err
 	}
 	if _, _, err := a.session.Get(ctx, a.cluster.stateModel(is.Record.Simple[keyStateModelRef]), nil); err != nil {
-		return fmt.Errorf("add resource %s: %w", r, err)
+		return fmt.Errorf("add resource %s: %w", resource, err)
 	}
 	data, err := is.Record.Encode()
 	if err != nil {
 		return err
 	}
-	if err := a.ensure(ctx, a.cluster.configResource(r), NewRecord(r)); err != nil {
-		return fmt.Errorf("add resource %s: %w", r, err)
+	if err := a.ensure(ctx, a.cluster.configResource(resource), NewRecord(resource)); err != nil {
+		return fmt.Errorf("add resource %s: %w", resource, err)
 	}
-	if err := a.create(ctx, a.cluster.idealState(r), data); err != nil {
-		return fmt.Errorf("add resource %s: %w", r, err)
+	if err := a.create(ctx, a.cluster.idealState(resource), data); err != nil {
+		return fmt.Errorf("add resource %s: %w", resource, err)
 	}
 	return nil
 }
@@ -460,14 +460,14 @@ func (a *Admin) ResetPartitions(ctx context.Context, instance, resource string, 
 		host = "causeway"
 	}
 	var ops []Op
-	for _, p := range partitions {
+	for _, partitionName := range partitions {
 		switch {
-		case is.Record.Map[p] == nil:
-			return reject(p, "the partition is not listed in the Helix ideal state")
-		case states[p] != Error:
-			return reject(p, "the partition is not in state ERROR")
-		case pending[p]:
-			return reject(p, "a state transition message is pending")
+		case is.Record.Map[partitionName] == nil:
+			return reject(partitionName, "the partition is not listed in the Helix ideal state")
+		case states[partitionName] != Error:
+			return reject(partitionName, "the partition is not in state ERROR")
+		case pending[partitionName]:
+			return reject(partitionName, "a state transition message is pending")
 		}
 		m := newTransition(Message{
 			Source:        host + "-ADMIN",
@@ -477,7 +477,7 @@ func (a *Admin) ResetPartitions(ctx context.Context, instance, resource string, 
 			From:          Error,
 			To:            Offline,
 			Created:       time.Now(),
-		}, p)
+		}, partitionName)
 		data, err := m.record().Encode()
 		if err != nil {
 			return err

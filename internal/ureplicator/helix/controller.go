@@ -110,13 +110,13 @@ func (c *Controller) Run(ctx context.Context) error {
 
 // runSession opens a session and takes part in elections until the session ends, ctx is canceled or an error occurs.
 func (c *Controller) runSession(ctx context.Context, retry *backoff.Backoff) error {
-	s, err := Open(ctx, c.cfg.Config, c.deps.Log)
+	session, err := Open(ctx, c.cfg.Config, c.deps.Log)
 	if err != nil {
 		return err
 	}
-	defer s.Close()
+	defer session.Close()
 	c.mu.Lock()
-	c.open = s
+	c.open = session
 	c.mu.Unlock()
 	// Cancel pending requests when the session ends.
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -125,21 +125,21 @@ func (c *Controller) runSession(ctx context.Context, retry *backoff.Backoff) err
 	defer cancel(nil)
 	watching.Go(func() {
 		select {
-		case <-s.Done():
-			cancel(s.Err())
+		case <-session.Done():
+			cancel(session.Err())
 		case <-ctx.Done():
 		}
 	})
-	if err := NewAdmin(s, c.cfg.Cluster).CheckCluster(ctx); err != nil {
+	if err := NewAdmin(session, c.cfg.Cluster).CheckCluster(ctx); err != nil {
 		return err
 	}
 	for {
-		guard, err := c.elect(ctx, s)
+		guard, err := c.elect(ctx, session)
 		if err != nil {
 			return err
 		}
 		c.recordDenied(nil)
-		err = c.term(ctx, s, guard)
+		err = c.term(ctx, session, guard)
 		c.setLeader("") // the new leader is not known yet
 		if err != nil && !errors.Is(err, errSilent) && !errors.Is(err, errNotLeader) {
 			return err
@@ -163,16 +163,16 @@ func (c *Controller) term(ctx context.Context, s *Session, guard Guard) error {
 	defer cancel(nil)
 	children.Go(func() { cancel(watchSilence(ctx, s)) })
 	children.Go(func() { cancel(c.watchLeader(ctx, s)) })
-	t := newTerm(c, s, guard)
-	c.deps.Log.Info("became the leader", "epoch", t.Epoch(), "session", s.ID())
-	defer c.deps.Log.Info("no longer the leader", "epoch", t.Epoch(), "session", s.ID())
-	err := t.prepare(ctx)
+	elected := newTerm(c, s, guard)
+	c.deps.Log.Info("became the leader", "epoch", elected.Epoch(), "session", s.ID())
+	defer c.deps.Log.Info("no longer the leader", "epoch", elected.Epoch(), "session", s.ID())
+	err := elected.prepare(ctx)
 	if err == nil {
 		c.metrics.leader.Set(1)
 		defer c.metrics.leader.Set(0)
 		if c.deps.Lead != nil {
 			children.Go(func() {
-				err := c.deps.Lead(ctx, t)
+				err := c.deps.Lead(ctx, elected)
 				if ctx.Err() != nil {
 					return
 				}
@@ -182,7 +182,7 @@ func (c *Controller) term(ctx context.Context, s *Session, guard Guard) error {
 				cancel(fmt.Errorf("lead: %w", err))
 			})
 		}
-		err = t.run(ctx)
+		err = elected.run(ctx)
 	}
 	if ctx.Err() != nil {
 		err = context.Cause(ctx)
@@ -276,19 +276,19 @@ func (c *Controller) elect(ctx context.Context, s *Session) (Guard, error) {
 // campaign makes one attempt to become the leader and reports whether it succeeded. It writes the epoch znode and
 // creates LEADER in one transaction, which fences all later writes of earlier leaders. If another controller is the
 // leader, campaign returns no error, and notify is called when LEADER changes.
-func (c *Controller) campaign(ctx context.Context, s *Session, notify Notify) (Guard, bool, error) {
-	leader, stat, err := s.GetRecord(ctx, c.cfg.Cluster.leader(), notify)
+func (c *Controller) campaign(ctx context.Context, session *Session, notify Notify) (Guard, bool, error) {
+	leader, stat, err := session.GetRecord(ctx, c.cfg.Cluster.leader(), notify)
 	unreadable := errors.Is(err, ErrMalformed) || errors.Is(err, ErrEmpty)
 	switch {
 	// A persistent LEADER znode was copied from another ZooKeeper or created by hand. It would never expire.
 	case stat.Owner == "" && (err == nil || unreadable):
 		c.deps.Log.Warn("deleting LEADER znode that is not ephemeral", "path", c.cfg.Cluster.leader())
-		if err = s.DeleteTreeAtVersion(ctx, c.cfg.Cluster.leader(), stat.Version); err != nil {
+		if err = session.DeleteTreeAtVersion(ctx, c.cfg.Cluster.leader(), stat.Version); err != nil {
 			return Guard{}, false, err
 		}
 		return Guard{}, false, ErrBadVersion // make the caller read LEADER again
-	case err == nil && stat.Owner == s.ID() && leader.ID == c.cfg.Name:
-		return c.guard(ctx, s)
+	case err == nil && stat.Owner == session.ID() && leader.ID == c.cfg.Name:
+		return c.guard(ctx, session)
 	case err == nil:
 		c.setLeader(leader.ID)
 		return Guard{}, false, nil
@@ -299,15 +299,15 @@ func (c *Controller) campaign(ctx context.Context, s *Session, notify Notify) (G
 		return Guard{}, false, err
 	}
 	c.setLeader("")
-	epoch, version, err := c.readEpoch(ctx, s)
+	epoch, version, err := c.readEpoch(ctx, session)
 	if err != nil {
 		return Guard{}, false, err
 	}
-	set, create, err := c.electionRecords(s, epoch+1)
+	set, create, err := c.electionRecords(session, epoch+1)
 	if err != nil {
 		return Guard{}, false, err
 	}
-	err = s.Multi(ctx, zkconn.SetOp(c.cfg.Cluster.epochPath(), set, version), zkconn.CreateEphemeralOp(c.cfg.Cluster.leader(), create))
+	err = session.Multi(ctx, zkconn.SetOp(c.cfg.Cluster.epochPath(), set, version), zkconn.CreateEphemeralOp(c.cfg.Cluster.leader(), create))
 	if errors.Is(err, ErrExists) { // make the caller read LEADER again and watch it
 		return Guard{}, false, ErrBadVersion
 	}

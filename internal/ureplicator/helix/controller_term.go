@@ -32,7 +32,7 @@ type Term struct {
 }
 
 func newTerm(c *Controller, s *Session, guard Guard) *Term {
-	t := &Term{
+	term := &Term{
 		c:       c,
 		log:     c.deps.Log,
 		admin:   NewAdmin(s, c.cfg.Cluster).Guarded(guard),
@@ -42,13 +42,15 @@ func newTerm(c *Controller, s *Session, guard Guard) *Term {
 		watcher: newWatcher(s, c.deps.Log),
 		snap:    newSnapshot(),
 	}
-	t.watcher.unwatched = t.readOnce
-	t.watcher.awaited = func(p znodeRef) bool { return p.path == t.cluster().pause() || p.path == t.cluster().maintenance() }
-	t.watcher.malformed = c.metrics.malformed.Inc
-	t.watcher.reads = func(n int) { c.metrics.reads.Add(float64(n)) }
-	t.dispatch = dispatcher{t: t, deferred: map[string]map[string]bool{}, stale: map[string]time.Time{}}
-	t.views = viewWriter{t: t, written: map[string]*Record{}, due: map[string]struct{}{}}
-	return t
+	term.watcher.unwatched = term.readOnce
+	term.watcher.awaited = func(p znodeRef) bool {
+		return p.path == term.cluster().pause() || p.path == term.cluster().maintenance()
+	}
+	term.watcher.malformed = c.metrics.malformed.Inc
+	term.watcher.reads = func(n int) { c.metrics.reads.Add(float64(n)) }
+	term.dispatch = dispatcher{t: term, deferred: map[string]map[string]bool{}, stale: map[string]time.Time{}}
+	term.views = viewWriter{t: term, written: map[string]*Record{}, due: map[string]struct{}{}}
+	return term
 }
 
 // Epoch returns the version of the znode that fences the leader's writes. It increases with every election.
@@ -227,8 +229,8 @@ func (t *Term) apply(results []readResult) []znodeRef {
 }
 
 // applyResult passes a znode that was read to the handler for its path, which has the form /<cluster>/<directory>/….
-func (t *Term) applyResult(r readResult) []znodeRef {
-	parts := strings.Split(strings.TrimPrefix(r.path, t.cluster().Root()+"/"), "/")
+func (t *Term) applyResult(result readResult) []znodeRef {
+	parts := strings.Split(strings.TrimPrefix(result.path, t.cluster().Root()+"/"), "/")
 	at := func(i int) string {
 		if i < len(parts) {
 			return parts[i]
@@ -237,22 +239,22 @@ func (t *Term) applyResult(r readResult) []znodeRef {
 	}
 	switch at(0) {
 	case "LIVEINSTANCES":
-		return t.applyLiveInstance(r, at(1))
+		return t.applyLiveInstance(result, at(1))
 	case "CONFIGS":
-		return t.applyConfig(r, at(2))
+		return t.applyConfig(result, at(2))
 	case "IDEALSTATES":
-		return t.applyIdealState(r, at(1))
+		return t.applyIdealState(result, at(1))
 	case "EXTERNALVIEW":
-		return t.applyView(r, at(1))
+		return t.applyView(result, at(1))
 	case "CONTROLLER":
-		return t.applyController(r, at(1), at(2))
+		return t.applyController(result, at(1), at(2))
 	case "INSTANCES":
 		if at(2) == "MESSAGES" {
-			return t.applyMessage(r, at(1), at(3))
+			return t.applyMessage(result, at(1), at(3))
 		}
-		return t.applyCurrentState(r, at(1), at(3), at(4))
+		return t.applyCurrentState(result, at(1), at(3), at(4))
 	}
-	panic("BUG: no handler for znode " + r.path)
+	panic("BUG: no handler for znode " + result.path)
 }
 
 // children processes a directory listing. It calls gone for each deleted child and returns the new children, which must
@@ -284,26 +286,26 @@ func (t *Term) applyLiveInstance(r readResult, name string) []znodeRef {
 	return t.setLive(name, n)
 }
 
-// setLive records the session of an instance. A nil n means that the instance is not live. setLive stops tracking the
+// setLive records the session of an instance. A nil node means that the instance is not live. setLive stops tracking the
 // directories of the previous session and returns the directories of the new session, which must be read.
-func (t *Term) setLive(name string, n *liveNode) []znodeRef {
-	c := t.cluster()
+func (t *Term) setLive(name string, node *liveNode) []znodeRef {
+	cluster := t.cluster()
 	before := t.snap.live[name]
-	if before != nil && n != nil && before.session == n.session {
-		t.snap.setLive(name, n)
+	if before != nil && node != nil && before.session == node.session {
+		t.snap.setLive(name, node)
 		return nil
 	}
 	if before != nil {
-		t.watcher.forget(znodeRef{c.sessionStates(name, before.session), true})
-		t.watcher.forget(znodeRef{c.messages(name), true})
+		t.watcher.forget(znodeRef{cluster.sessionStates(name, before.session), true})
+		t.watcher.forget(znodeRef{cluster.messages(name), true})
 		t.log.Info("instance left the cluster", "instance", name, "session", before.session)
 	}
-	t.snap.setLive(name, n)
-	if n == nil {
+	t.snap.setLive(name, node)
+	if node == nil {
 		return nil
 	}
-	t.log.Info("instance is live", "instance", name, "session", n.session)
-	return []znodeRef{{c.sessionStates(name, n.session), true}, {c.messages(name), true}}
+	t.log.Info("instance is live", "instance", name, "session", node.session)
+	return []znodeRef{{cluster.sessionStates(name, node.session), true}, {cluster.messages(name), true}}
 }
 
 func (t *Term) applyConfig(r readResult, name string) []znodeRef {
@@ -318,22 +320,22 @@ func (t *Term) applyConfig(r readResult, name string) []znodeRef {
 	return nil
 }
 
-func (t *Term) applyIdealState(r readResult, name string) []znodeRef {
+func (t *Term) applyIdealState(result readResult, name string) []znodeRef {
 	switch {
-	case r.dir:
-		return t.children(r, func(name string) { t.snap.setIdeal(name, nil) })
-	case r.exists && r.record == nil:
+	case result.dir:
+		return t.children(result, func(name string) { t.snap.setIdeal(name, nil) })
+	case result.exists && result.record == nil:
 		// The ideal state is unreadable. Keep the last valid version, or an empty placeholder if there is none.
 		// Treating the resource as deleted would drop its partitions.
 		if t.snap.ideals[name] == nil {
-			t.snap.setIdeal(name, &idealNode{record: NewRecord(name), version: r.stat.Version})
+			t.snap.setIdeal(name, &idealNode{record: NewRecord(name), version: result.stat.Version})
 		}
 		return nil
-	case !r.exists:
+	case !result.exists:
 		t.snap.setIdeal(name, nil)
 		return nil
 	}
-	ideal := newIdeal(r.record, r.stat.Version)
+	ideal := newIdeal(result.record, result.stat.Version)
 	if !ideal.usable {
 		t.log.Warn("skipping ideal state that does not use CUSTOMIZED mode and the OnlineOffline state model", "resource", name)
 	}
@@ -357,10 +359,10 @@ func (t *Term) applyView(r readResult, name string) []znodeRef {
 	return nil
 }
 
-func (t *Term) applyController(r readResult, name, message string) []znodeRef {
+func (t *Term) applyController(result readResult, name, message string) []znodeRef {
 	switch {
 	case name == "PAUSE":
-		paused := r.record != nil // an empty PAUSE znode does not pause the cluster
+		paused := result.record != nil // an empty PAUSE znode does not pause the cluster
 		if t.snap.paused && !paused {
 			t.snap.markAllDirty()
 		}
@@ -369,11 +371,11 @@ func (t *Term) applyController(r readResult, name, message string) []znodeRef {
 		}
 		t.snap.paused = paused
 	case name == "MAINTENANCE":
-		t.snap.maintenance = r.exists
-	case r.dir:
-		return t.children(r, func(string) {})
-	case r.record != nil:
-		return t.applySync(r, message)
+		t.snap.maintenance = result.exists
+	case result.dir:
+		return t.children(result, func(string) {})
+	case result.record != nil:
+		return t.applySync(result, message)
 	}
 	return nil
 }

@@ -57,26 +57,26 @@ func (d *dispatcher) compose(transitions []transition) []*Message {
 	now := time.Now()
 	var messages []*Message
 	var last transition
-	for i, t := range transitions {
-		if n := len(messages); i > 0 && t.batch && t.canBatchWith(last) && len(messages[n-1].Partitions) < partitionsPerBatch {
-			messages[n-1].Partitions = append(messages[n-1].Partitions, t.partition)
+	for i, next := range transitions {
+		if n := len(messages); i > 0 && next.batch && next.canBatchWith(last) && len(messages[n-1].Partitions) < partitionsPerBatch {
+			messages[n-1].Partitions = append(messages[n-1].Partitions, next.partition)
 			continue
 		}
 		m := newTransition(Message{
 			Source:        d.t.c.cfg.Name,
-			Target:        t.instance,
-			TargetSession: t.session,
-			Resource:      t.resource,
-			From:          t.from,
-			To:            t.to,
+			Target:        next.instance,
+			TargetSession: next.session,
+			Resource:      next.resource,
+			From:          next.from,
+			To:            next.to,
 			Created:       now,
-		}, t.partition)
+		}, next.partition)
 		m.SourceSession = d.t.session.ID()
-		m.Factory = t.factory
-		m.Timeout = t.timeout
-		m.Batch = t.batch
+		m.Factory = next.factory
+		m.Timeout = next.timeout
+		m.Batch = next.batch
 		messages = append(messages, m)
-		last = t
+		last = next
 	}
 	return messages
 }

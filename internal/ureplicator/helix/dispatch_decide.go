@@ -257,27 +257,27 @@ func (s *snapshot) view(resource string, before *Record) *Record {
 	case ideal != nil && ideal.viewDisabled:
 		return nil
 	}
-	v := NewRecord(resource)
-	v.Simple[keyBucketSize] = "0"
+	record := NewRecord(resource)
+	record.Simple[keyBucketSize] = "0"
 	switch {
 	case ideal != nil:
-		maps.Copy(v.Simple, ideal.record.Simple)
+		maps.Copy(record.Simple, ideal.record.Simple)
 	case before != nil:
-		maps.Copy(v.Simple, before.Simple)
+		maps.Copy(record.Simple, before.Simple)
 	}
 	for instance, h := range holders {
 		if s.live[instance] == nil {
 			continue
 		}
 		for partition, state := range h.states {
-			if v.Map[partition] == nil {
-				v.Map[partition] = map[string]string{}
+			if record.Map[partition] == nil {
+				record.Map[partition] = map[string]string{}
 			}
-			v.Map[partition][instance] = string(state)
+			record.Map[partition][instance] = string(state)
 		}
 	}
-	if ideal == nil && len(v.Map) == 0 {
+	if ideal == nil && len(record.Map) == 0 {
 		return nil
 	}
-	return v
+	return record
 }

@@ -56,8 +56,8 @@ func newTransition(m Message, partitions ...string) *Message {
 // record converts the message to a record with every field that any Java Helix version requires. For example, a message
 // without MSG_STATE or TGT_SESSION_ID blocks the queue of a 0.6.8 participant.
 func (m *Message) record() *Record {
-	r := NewRecord(m.ID)
-	maps.Copy(r.Simple, map[string]string{
+	stored := NewRecord(m.ID)
+	maps.Copy(stored.Simple, map[string]string{
 		keyMsgID:         m.ID,
 		keyMsgType:       m.Type,
 		keyMsgState:      m.Status,
@@ -67,12 +67,12 @@ func (m *Message) record() *Record {
 		keyTargetSession: m.TargetSession,
 	})
 	if m.SourceSession != "" {
-		r.Simple[keySourceSession] = m.SourceSession
+		stored.Simple[keySourceSession] = m.SourceSession
 	}
 	if m.Type != msgTransition && m.Type != msgCancellation {
-		return r
+		return stored
 	}
-	maps.Copy(r.Simple, map[string]string{
+	maps.Copy(stored.Simple, map[string]string{
 		keyResource:   m.Resource,
 		keyPartition:  m.Partitions[0],
 		keyFrom:       string(m.From),
@@ -81,45 +81,45 @@ func (m *Message) record() *Record {
 		keyFactory:    m.Factory,
 	})
 	if m.Batch {
-		r.Simple[keyBatchMode] = configTrue
-		r.List[keyPartition] = slices.Clone(m.Partitions)
+		stored.Simple[keyBatchMode] = configTrue
+		stored.List[keyPartition] = slices.Clone(m.Partitions)
 	}
 	if m.Timeout > 0 {
-		r.Simple[keyTimeout] = strconv.FormatInt(m.Timeout.Milliseconds(), 10)
+		stored.Simple[keyTimeout] = strconv.FormatInt(m.Timeout.Milliseconds(), 10)
 	}
-	return r
+	return stored
 }
 
 // parseMessage converts a record to a Message and leaves missing fields empty. The message ID is the znode name, not
 // the record ID.
-func parseMessage(name string, r *Record) *Message {
-	m := &Message{
+func parseMessage(name string, record *Record) *Message {
+	message := &Message{
 		ID:            name,
-		Type:          strings.ToUpper(r.Simple[keyMsgType]),
-		Status:        strings.ToLower(r.Simple[keyMsgState]),
-		Source:        r.Simple[keySource],
-		SourceSession: r.Simple[keySourceSession],
-		Target:        r.Simple[keyTarget],
-		TargetSession: r.Simple[keyTargetSession],
-		Resource:      r.Simple[keyResource],
-		StateModel:    r.Simple[keyStateModel],
-		Factory:       factoryOf(r),
-		From:          State(strings.ToUpper(r.Simple[keyFrom])),
-		To:            State(strings.ToUpper(r.Simple[keyTo])),
-		Batch:         r.flag(keyBatchMode) && len(r.List[keyPartition]) > 0,
-		Timeout:       millis(r.Simple[keyTimeout]),
-		Expiry:        millis(r.Simple[keyExpiryPeriod]),
+		Type:          strings.ToUpper(record.Simple[keyMsgType]),
+		Status:        strings.ToLower(record.Simple[keyMsgState]),
+		Source:        record.Simple[keySource],
+		SourceSession: record.Simple[keySourceSession],
+		Target:        record.Simple[keyTarget],
+		TargetSession: record.Simple[keyTargetSession],
+		Resource:      record.Simple[keyResource],
+		StateModel:    record.Simple[keyStateModel],
+		Factory:       factoryOf(record),
+		From:          State(strings.ToUpper(record.Simple[keyFrom])),
+		To:            State(strings.ToUpper(record.Simple[keyTo])),
+		Batch:         record.flag(keyBatchMode) && len(record.List[keyPartition]) > 0,
+		Timeout:       millis(record.Simple[keyTimeout]),
+		Expiry:        millis(record.Simple[keyExpiryPeriod]),
 	}
-	if created, err := strconv.ParseInt(r.Simple[keyCreated], 10, 64); err == nil {
-		m.Created = time.UnixMilli(created)
+	if created, err := strconv.ParseInt(record.Simple[keyCreated], 10, 64); err == nil {
+		message.Created = time.UnixMilli(created)
 	}
-	switch p := r.Simple[keyPartition]; {
-	case m.Batch:
-		m.Partitions = r.List[keyPartition]
+	switch p := record.Simple[keyPartition]; {
+	case message.Batch:
+		message.Partitions = record.List[keyPartition]
 	case p != "":
-		m.Partitions = []string{p}
+		message.Partitions = []string{p}
 	}
-	return m
+	return message
 }
 
 // millis parses a duration in milliseconds. It returns 0 unless the text is a positive number of at most one year.

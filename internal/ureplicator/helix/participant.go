@@ -169,24 +169,24 @@ func (p *Participant) serve(ctx context.Context) (wasMember bool, err error) {
 		return false, err
 	}
 	defer session.Close()
-	t := newParticipantSession(p, session)
-	if err := p.join(ctx, t); err != nil {
+	joined := newParticipantSession(p, session)
+	if err := p.join(ctx, joined); err != nil {
 		return false, fmt.Errorf("join cluster %s: %w", p.cfg.Cluster, err)
 	}
 	p.metrics.joins.Inc()
-	p.log.Info("joined the cluster", "cluster", string(p.cfg.Cluster), "session", session.ID(), "partitions", len(t.states))
+	p.log.Info("joined the cluster", "cluster", string(p.cfg.Cluster), "session", session.ID(), "partitions", len(joined.states))
 	p.session.Store(session)
 	defer p.session.Store(nil)
 	if p.suspended {
 		p.resume()
 	}
-	err = t.run(ctx)
+	err = joined.run(ctx)
 	drain := context.WithoutCancel(ctx)
-	if toReset := t.partitionsToReset(); len(toReset) > 0 {
+	if toReset := joined.partitionsToReset(); len(toReset) > 0 {
 		p.deps.Handler.Reset(drain, toReset)
 	}
 	if ctx.Err() != nil {
-		t.leave(drain)
+		joined.leave(drain)
 	}
 	return true, err
 }

@@ -48,32 +48,32 @@ func isValidTransition(from, to State) bool { return to != "" && nextState(from,
 // from-state of a message does not match the partition's state, the participant deletes the message. It also writes its
 // current state again, in case the earlier write was lost. The controller then sends a new message if one is still
 // needed.
-func (b participantState) decide(m *Message) decision {
+func (b participantState) decide(message *Message) decision {
 	switch {
-	case m.Type == msgNoOp:
+	case message.Type == msgNoOp:
 		return decision{verdict: discard, reason: "no operation"}
-	case m.TargetSession != b.session && m.TargetSession != anySession:
+	case message.TargetSession != b.session && message.TargetSession != anySession:
 		return decision{verdict: stale, reason: "the message is addressed to another session"}
-	case m.Target != "" && m.Target != b.instance:
+	case message.Target != "" && message.Target != b.instance:
 		return decision{verdict: leave, reason: "the message is addressed to another instance"}
-	case m.Status != msgNew && m.Status != "":
-		return decision{verdict: leave, reason: "state " + m.Status}
-	case m.Expiry > 0 && b.now.After(m.Created.Add(m.Expiry)):
+	case message.Status != msgNew && message.Status != "":
+		return decision{verdict: leave, reason: "state " + message.Status}
+	case message.Expiry > 0 && b.now.After(message.Created.Add(message.Expiry)):
 		return decision{verdict: discard, reason: "expired"}
-	case m.Type == msgCancellation:
+	case message.Type == msgCancellation:
 		return decision{verdict: cancel, reason: "cancellation"}
-	case m.Type != msgTransition:
+	case message.Type != msgTransition:
 		return decision{verdict: discard, reason: "unknown type"}
-	case len(m.invalidFields()) > 0:
+	case len(message.invalidFields()) > 0:
 		return decision{verdict: discard, reason: "incomplete"}
-	case m.StateModel != OnlineOffline || m.Factory != DefaultFactory:
+	case message.StateModel != OnlineOffline || message.Factory != DefaultFactory:
 		return decision{verdict: leave, reason: "unknown state model"}
 	}
-	return b.decideTransition(m)
+	return b.decideTransition(message)
 }
 
 func (b participantState) decideTransition(m *Message) decision {
-	d := decision{verdict: discard, reason: "the message's FROM_STATE does not match the partition's current state"}
+	result := decision{verdict: discard, reason: "the message's FROM_STATE does not match the partition's current state"}
 	seen := make(map[string]bool, len(m.Partitions))
 	for _, name := range m.Partitions {
 		p := Partition{m.Resource, name}
@@ -81,22 +81,22 @@ func (b participantState) decideTransition(m *Message) decision {
 			continue
 		}
 		if b.state(p) != m.From {
-			d.resendStates = true
+			result.resendStates = true
 			continue
 		}
 		seen[name] = true
 		if isValidTransition(m.From, m.To) {
-			d.valid = append(d.valid, p)
+			result.valid = append(result.valid, p)
 		} else {
-			d.invalid = append(d.invalid, p)
+			result.invalid = append(result.invalid, p)
 		}
 	}
-	if len(d.valid)+len(d.invalid) > 0 { // the current states are written after the transition anyway
-		d.verdict = run
-		d.reason = ""
-		d.resendStates = false
+	if len(result.valid)+len(result.invalid) > 0 { // the current states are written after the transition anyway
+		result.verdict = run
+		result.reason = ""
+		result.resendStates = false
 	}
-	return d
+	return result
 }
 
 // expected reports whether this decision is part of normal operation. No warning is logged for such a decision.

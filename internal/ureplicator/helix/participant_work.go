@@ -59,33 +59,33 @@ func (t *participantSession) startJobsLocked(ctx context.Context, m *Message, d 
 
 // runJob runs the transition of one partition as soon as the concurrency limit allows. If ctx is canceled, the job
 // stays in t.jobs, so that its partition is later passed to Handler.Reset.
-func (t *participantSession) runJob(ctx context.Context, j *job) {
+func (t *participantSession) runJob(ctx context.Context, work *job) {
 	select {
 	case t.slots <- struct{}{}:
 	case <-ctx.Done():
 		return
 	}
 	defer func() { <-t.slots }()
-	if !t.start(j) {
-		t.finishJob(j, nil)
+	if !t.start(work) {
+		t.finishJob(work, nil)
 		return
 	}
-	c := stateChange{Transition: j.Transition, reached: j.To, startedAt: time.Now()}
-	err := t.call(ctx, j)
+	change := stateChange{Transition: work.Transition, reached: work.To, startedAt: time.Now()}
+	err := t.call(ctx, work)
 	if ctx.Err() != nil {
-		t.p.metrics.transitions.WithLabelValues(string(j.From), string(j.To), "forgotten").Inc()
+		t.p.metrics.transitions.WithLabelValues(string(work.From), string(work.To), "forgotten").Inc()
 		return
 	}
-	c.ended = time.Now()
+	change.ended = time.Now()
 	result := "ok"
 	if err != nil {
 		result = "error"
-		c.reached = Error
-		c.info = shorten(err.Error())
-		t.log.Error("state transition failed", "resource", j.Resource, "partition", j.Name, "from", string(j.From), "to", string(j.To), "error", err)
+		change.reached = Error
+		change.info = shorten(err.Error())
+		t.log.Error("state transition failed", "resource", work.Resource, "partition", work.Name, "from", string(work.From), "to", string(work.To), "error", err)
 	}
-	t.p.metrics.transitions.WithLabelValues(string(j.From), string(j.To), result).Inc()
-	t.finishJob(j, &c)
+	t.p.metrics.transitions.WithLabelValues(string(work.From), string(work.To), result).Inc()
+	t.finishJob(work, &change)
 }
 
 // maxInfoBytes limits the error text in a current state entry, because one znode can hold thousands of entries.
@@ -273,27 +273,27 @@ func (t *participantSession) reportOps(finished []messageResult) []Op {
 }
 
 // merge applies the result of a processed message to the in-memory current state of its resource.
-func (t *participantSession) merge(resource string, o messageResult) {
-	r := t.report(resource).record
-	if o.message.Batch {
-		r.Simple[keyBatchMode] = configTrue // lets a Java controller keep using batches after the ideal state is deleted
+func (t *participantSession) merge(resource string, result messageResult) {
+	record := t.report(resource).record
+	if result.message.Batch {
+		record.Simple[keyBatchMode] = configTrue // lets a Java controller keep using batches after the ideal state is deleted
 	}
-	for _, c := range o.changes {
-		if c.reached == Dropped {
-			delete(r.Map, c.Name)
+	for _, change := range result.changes {
+		if change.reached == Dropped {
+			delete(record.Map, change.Name)
 			continue
 		}
 		fields := map[string]string{
-			keyCurrentState:  string(c.reached),
-			keyInfo:          c.info,
-			keyPreviousState: string(c.From),
-			keyStartTime:     strconv.FormatInt(c.startedAt.UnixMilli(), 10),
-			keyEndTime:       strconv.FormatInt(c.ended.UnixMilli(), 10),
+			keyCurrentState:  string(change.reached),
+			keyInfo:          change.info,
+			keyPreviousState: string(change.From),
+			keyStartTime:     strconv.FormatInt(change.startedAt.UnixMilli(), 10),
+			keyEndTime:       strconv.FormatInt(change.ended.UnixMilli(), 10),
 		}
-		if o.message.Source != "" {
-			fields[keyTriggeredBy] = o.message.Source
+		if result.message.Source != "" {
+			fields[keyTriggeredBy] = result.message.Source
 		}
-		r.Map[c.Name] = fields
+		record.Map[change.Name] = fields
 	}
 }
 

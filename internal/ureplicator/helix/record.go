@@ -83,25 +83,25 @@ func (r *Record) Encode() ([]byte, error) {
 	if r.ID == "" {
 		return nil, fmt.Errorf("%w: no id", ErrMalformed)
 	}
-	w := wireRecord{
+	encoded := wireRecord{
 		ID:     r.ID,
 		Simple: orEmpty(r.Simple),
 		List:   maps.Clone(orEmpty(r.List)),
 		Map:    maps.Clone(orEmpty(r.Map)),
 		Raw:    r.Raw,
 	}
-	for key, list := range w.List { // a nil list would be encoded as null
+	for key, list := range encoded.List { // a nil list would be encoded as null
 		if list == nil {
-			w.List[key] = []string{}
+			encoded.List[key] = []string{}
 		}
 	}
-	for key, m := range w.Map {
-		w.Map[key] = orEmpty(m)
+	for key, m := range encoded.Map {
+		encoded.Map[key] = orEmpty(m)
 	}
 	var text bytes.Buffer
 	enc := json.NewEncoder(&text)
 	enc.SetEscapeHTML(false)
-	if err := enc.Encode(w); err != nil {
+	if err := enc.Encode(encoded); err != nil {
 		return nil, fmt.Errorf("encode record %s: %w", r.ID, err)
 	}
 	data := bytes.TrimSuffix(text.Bytes(), []byte("\n"))
@@ -196,7 +196,7 @@ func decodeID(data json.RawMessage, r *Record) error {
 	return nil
 }
 
-func decodeMaps(members map[string]json.RawMessage, r *Record) error {
+func decodeMaps(members map[string]json.RawMessage, record *Record) error {
 	var simple map[string]scalar
 	var list map[string][]scalar
 	var nested map[string]map[string]scalar
@@ -207,15 +207,15 @@ func decodeMaps(members map[string]json.RawMessage, r *Record) error {
 			}
 		}
 	}
-	r.Simple = stringMap(simple)
+	record.Simple = stringMap(simple)
 	for key, values := range list {
-		r.List[key] = make([]string, 0, len(values))
+		record.List[key] = make([]string, 0, len(values))
 		for _, v := range values {
-			r.List[key] = append(r.List[key], v.string)
+			record.List[key] = append(record.List[key], v.string)
 		}
 	}
 	for key, m := range nested {
-		r.Map[key] = stringMap(m)
+		record.Map[key] = stringMap(m)
 	}
 	return nil
 }

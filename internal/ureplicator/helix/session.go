@@ -77,19 +77,19 @@ type updateTarget struct {
 }
 
 // update works like Update, but sends the writes through the function that the caller provides.
-func (s *Session) update(ctx context.Context, u updateTarget, write func(context.Context, ...Op) error, change func(*Record) error) error {
+func (s *Session) update(ctx context.Context, target updateTarget, write func(context.Context, ...Op) error, change func(*Record) error) error {
 	for {
-		record, stat, err := s.GetRecord(ctx, u.path, nil)
-		absent := errors.Is(err, ErrNotFound) && !u.mustExist
+		record, stat, err := s.GetRecord(ctx, target.path, nil)
+		absent := errors.Is(err, ErrNotFound) && !target.mustExist
 		if absent || errors.Is(err, ErrEmpty) {
-			record = NewRecord(u.id)
+			record = NewRecord(target.id)
 			err = nil
 		}
 		if err != nil {
 			return err
 		}
 		if record.ID == "" {
-			record.ID = u.id
+			record.ID = target.id
 		}
 		before := record.Clone()
 		if err := change(record); err != nil {
@@ -100,17 +100,17 @@ func (s *Session) update(ctx context.Context, u updateTarget, write func(context
 		}
 		data, err := record.Encode()
 		if err != nil {
-			return &OpError{Op: "set", Path: u.path, Err: err}
+			return &OpError{Op: "set", Path: target.path, Err: err}
 		}
-		op := zkconn.SetOp(u.path, data, stat.Version)
+		op := zkconn.SetOp(target.path, data, stat.Version)
 		if absent {
-			op = zkconn.CreateOp(u.path, data)
+			op = zkconn.CreateOp(target.path, data)
 		}
 		switch err := write(ctx, op); {
 		case errors.Is(err, ErrDeposed):
 			return err
 		case errors.Is(err, ErrNotFound) && absent:
-			if err := s.CreateParents(ctx, u.path); err != nil {
+			if err := s.CreateParents(ctx, target.path); err != nil {
 				return err
 			}
 		case errors.Is(err, ErrBadVersion), errors.Is(err, ErrExists), errors.Is(err, ErrLost), errors.Is(err, ErrNotFound):

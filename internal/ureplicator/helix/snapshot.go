@@ -118,29 +118,29 @@ type idealNode struct {
 	factory      string
 }
 
-func newIdeal(r *Record, version int32) *idealNode {
-	n := &idealNode{
-		record:       r,
+func newIdeal(record *Record, version int32) *idealNode {
+	node := &idealNode{
+		record:       record,
 		version:      version,
-		usable:       (&IdealState{Record: r}).Usable(),
-		disabled:     !enabled(r),
-		batch:        r.flag(keyBatchMode),
-		viewDisabled: r.flag(keyExternalViewOff),
-		factory:      factoryOf(r),
+		usable:       (&IdealState{Record: record}).Usable(),
+		disabled:     !enabled(record),
+		batch:        record.flag(keyBatchMode),
+		viewDisabled: record.flag(keyExternalViewOff),
+		factory:      factoryOf(record),
 	}
-	replicas := r.Simple[keyReplicas]
-	n.anyLive = replicas == "ANY_LIVEINSTANCE"
-	if n.anyLive {
-		return n
+	replicas := record.Simple[keyReplicas]
+	node.anyLive = replicas == "ANY_LIVEINSTANCE"
+	if node.anyLive {
+		return node
 	}
 	var err error
-	if n.replicas, err = strconv.Atoi(replicas); err != nil {
-		n.replicas = 0
-		if len(r.Map) > 0 { // like Java Helix, use the replica count of the partition whose name sorts first
-			n.replicas = len(r.Map[slices.Min(slices.Collect(maps.Keys(r.Map)))])
+	if node.replicas, err = strconv.Atoi(replicas); err != nil {
+		node.replicas = 0
+		if len(record.Map) > 0 { // like Java Helix, use the replica count of the partition whose name sorts first
+			node.replicas = len(record.Map[slices.Min(slices.Collect(maps.Keys(record.Map)))])
 		}
 	}
-	return n
+	return node
 }
 
 // reportedStates is a parsed current state record.
@@ -263,9 +263,9 @@ func (s *snapshot) setConfig(instance string, p *instanceNode) {
 	s.markInstanceDirty(instance)
 }
 
-// setQueued stores a message in the queue of a live instance, or removes it if gone is true. m is nil for a message
+// setQueued stores a message in the queue of a live instance, or removes it if gone is true. message is nil for a message
 // that is not a transition. Such a message only counts toward the queue length.
-func (s *snapshot) setQueued(instance, id string, m *Message, gone bool) {
+func (s *snapshot) setQueued(instance, id string, message *Message, gone bool) {
 	if old := s.queues[instance][id]; old != nil {
 		ids := s.pending[old.Resource][instance]
 		delete(ids, id)
@@ -284,17 +284,17 @@ func (s *snapshot) setQueued(instance, id string, m *Message, gone bool) {
 	if s.queues[instance] == nil {
 		s.queues[instance] = map[string]*Message{}
 	}
-	s.queues[instance][id] = m
-	if m == nil {
+	s.queues[instance][id] = message
+	if message == nil {
 		return
 	}
-	if s.pending[m.Resource] == nil {
-		s.pending[m.Resource] = map[string]map[string]bool{}
+	if s.pending[message.Resource] == nil {
+		s.pending[message.Resource] = map[string]map[string]bool{}
 	}
-	if s.pending[m.Resource][instance] == nil {
-		s.pending[m.Resource][instance] = map[string]bool{}
+	if s.pending[message.Resource][instance] == nil {
+		s.pending[message.Resource][instance] = map[string]bool{}
 	}
-	s.pending[m.Resource][instance][id] = true
+	s.pending[message.Resource][instance][id] = true
 }
 
 // state returns the state that an instance reports for a partition, or OFFLINE and false if it reports none.

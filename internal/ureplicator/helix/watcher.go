@@ -115,10 +115,10 @@ func (f *watcher) refresh(ctx context.Context, apply func([]readResult) []znodeR
 }
 
 // diffChildren returns the children that were added and removed since the last listing, and stores the new listing.
-func (f *watcher) diffChildren(r readResult) (added, removed []string) {
-	known := f.known[r.znodeRef]
-	now := make(map[string]bool, len(r.names))
-	for _, name := range r.names {
+func (f *watcher) diffChildren(result readResult) (added, removed []string) {
+	known := f.known[result.znodeRef]
+	now := make(map[string]bool, len(result.names))
+	for _, name := range result.names {
 		now[name] = true
 		if !known[name] {
 			added = append(added, name)
@@ -130,7 +130,7 @@ func (f *watcher) diffChildren(r readResult) (added, removed []string) {
 		}
 	}
 	slices.Sort(removed)
-	f.known[r.znodeRef] = now
+	f.known[result.znodeRef] = now
 	return added, removed
 }
 
@@ -147,29 +147,29 @@ func (f *watcher) addKnown(p znodeRef) {
 }
 
 // read reads a znode and sets a watch on it if required.
-func (f *watcher) read(ctx context.Context, p znodeRef) (readResult, error) {
-	notify := Notify(func() { f.mark(p) })
-	if f.unwatched(p) {
+func (f *watcher) read(ctx context.Context, ref znodeRef) (readResult, error) {
+	notify := Notify(func() { f.mark(ref) })
+	if f.unwatched(ref) {
 		notify = nil
 	}
-	if p.dir {
-		return f.readDir(ctx, p, notify)
+	if ref.dir {
+		return f.readDir(ctx, ref, notify)
 	}
-	if f.awaited(p) {
-		if exists, _, err := f.session.Exists(ctx, p.path, notify); err != nil || !exists {
-			return readResult{znodeRef: p}, err
+	if f.awaited(ref) {
+		if exists, _, err := f.session.Exists(ctx, ref.path, notify); err != nil || !exists {
+			return readResult{znodeRef: ref}, err
 		}
 		notify = nil // Exists has already set a watch; a second watch would duplicate the event
 	}
-	r := readResult{znodeRef: p, exists: true}
+	r := readResult{znodeRef: ref, exists: true}
 	var err error
-	r.record, r.stat, err = f.session.GetRecord(ctx, p.path, notify)
+	r.record, r.stat, err = f.session.GetRecord(ctx, ref.path, notify)
 	switch {
 	case errors.Is(err, ErrNotFound):
-		return readResult{znodeRef: p}, nil
+		return readResult{znodeRef: ref}, nil
 	case isUnreadable(err):
 		f.malformed()
-		f.log.Warn("skipping znode that cannot be read as a Helix record", "path", p.path, "error", err)
+		f.log.Warn("skipping znode that cannot be read as a Helix record", "path", ref.path, "error", err)
 		return r, nil
 	case err != nil:
 		return readResult{}, err

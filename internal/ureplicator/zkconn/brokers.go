@@ -74,26 +74,26 @@ func readBrokers(ctx context.Context, session *Session) ([]string, error) {
 // In a registration, endpoints lists the listeners as NAME://host:port, and listener_security_protocol_map maps their
 // names to protocols. The host and port fields describe the plaintext listener, and port is -1 if there is none.
 func parseBroker(data []byte) string {
-	var r struct {
+	var registration struct {
 		Host      string            `json:"host"`
 		Port      int               `json:"port"`
 		Endpoints []string          `json:"endpoints"`
 		Protocols map[string]string `json:"listener_security_protocol_map"`
 	}
-	if json.Unmarshal(data, &r) != nil {
+	if json.Unmarshal(data, &registration) != nil {
 		return ""
 	}
-	for _, endpoint := range r.Endpoints {
+	for _, endpoint := range registration.Endpoints {
 		name, rest, ok := strings.Cut(endpoint, "://")
-		if protocol, mapped := r.Protocols[name]; mapped {
+		if protocol, mapped := registration.Protocols[name]; mapped {
 			name = protocol
 		}
 		if u, err := url.Parse("tcp://" + rest); ok && err == nil && name == "PLAINTEXT" && u.Hostname() != "" {
 			return u.Host
 		}
 	}
-	if r.Host != "" && r.Port > 0 {
-		return net.JoinHostPort(r.Host, strconv.Itoa(r.Port))
+	if registration.Host != "" && registration.Port > 0 {
+		return net.JoinHostPort(registration.Host, strconv.Itoa(registration.Port))
 	}
 	return ""
 }

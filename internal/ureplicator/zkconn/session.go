@@ -79,7 +79,7 @@ func Connect(ctx context.Context, cfg Config, log hclog.Logger) (*Session, error
 		return nil, err
 	}
 	ctx = context.WithoutCancel(ctx)
-	s := &Session{
+	session := &Session{
 		cfg:         cfg,
 		log:         log,
 		acl:         cfg.Security.ACL(),
@@ -90,24 +90,24 @@ func Connect(ctx context.Context, cfg Config, log hclog.Logger) (*Session, error
 	}
 	servers, chroot := SplitAddress(cfg.Address)
 	if !cfg.AbsolutePaths {
-		s.chroot = chroot
+		session.chroot = chroot
 	}
 	timeout := cmp.Or(cfg.SessionTimeout, DefaultSessionTimeout)
-	s.dialer = newDialer(ctx, cfg.Security, timeout, s.watchKeys)
-	conn, events, err := zk.Connect(servers, timeout, zk.WithDialer(s.dialer.dial), zk.WithHostProvider(&hosts{}),
-		zk.WithEventCallback(s.handleEvent), zk.WithLogger(debugLogger{log}), zk.WithLogInfo(false))
+	session.dialer = newDialer(ctx, cfg.Security, timeout, session.watchKeys)
+	conn, events, err := zk.Connect(servers, timeout, zk.WithDialer(session.dialer.dial), zk.WithHostProvider(&hosts{}),
+		zk.WithEventCallback(session.handleEvent), zk.WithLogger(debugLogger{log}), zk.WithLogInfo(false))
 	if err != nil {
-		s.dialer.stop()
+		session.dialer.stop()
 		return nil, fmt.Errorf("connect to ZooKeeper %s: %w", cfg.Address, err)
 	}
-	s.conn = conn
-	s.goroutines.Go(func() {
+	session.conn = conn
+	session.goroutines.Go(func() {
 		for open := true; open; { // The library closes the channel when its goroutines have ended.
 			_, open = <-events
 		}
 	})
-	s.goroutines.Go(func() { s.heartbeat(ctx) })
-	return s, nil
+	session.goroutines.Go(func() { session.heartbeat(ctx) })
+	return session, nil
 }
 
 // Wait blocks until the session is established or ctx is canceled. While it waits, it periodically calls report, if
@@ -203,12 +203,12 @@ func (s *Session) end(cause error) {
 }
 
 // handleEvent runs on the library's goroutine and must not block.
-func (s *Session) handleEvent(e zk.Event) {
-	if e.Type != zk.EventSession {
-		s.notify(e)
+func (s *Session) handleEvent(event zk.Event) {
+	if event.Type != zk.EventSession {
+		s.notify(event)
 		return
 	}
-	switch e.State { //nolint:exhaustive // The other states are intermediate.
+	switch event.State { //nolint:exhaustive // The other states are intermediate.
 	case zk.StateConnecting:
 		if err := s.ConnectionError(); err != nil && s.Err() == nil && time.Since(s.lastWarning) >= reportInterval {
 			s.lastWarning = time.Now()
@@ -218,7 +218,7 @@ func (s *Session) handleEvent(e zk.Event) {
 		s.handleGrant(s.dialer.lastGrant())
 	case zk.StateDisconnected:
 		if s.connected.Swap(false) {
-			s.log.Info("ZooKeeper connection lost", "session", s.ID(), "server", e.Server)
+			s.log.Info("ZooKeeper connection lost", "session", s.ID(), "server", event.Server)
 		}
 	case zk.StateExpired:
 		s.log.Warn("ZooKeeper session expired", "session", s.ID())
@@ -229,24 +229,24 @@ func (s *Session) handleEvent(e zk.Event) {
 }
 
 // handleGrant records that a server has accepted the session on a new connection.
-func (s *Session) handleGrant(g grant) {
+func (s *Session) handleGrant(granted grant) {
 	s.mu.Lock()
 	previous := s.grant.session
 	if previous == 0 || s.cfg.Renew {
-		s.grant = g
+		s.grant = granted
 	}
 	s.mu.Unlock()
-	if previous != 0 && previous != g.session && !s.cfg.Renew {
+	if previous != 0 && previous != granted.session && !s.cfg.Renew {
 		// The library has started a new session, although stopping the dialer should prevent that. Treat this Session
 		// as expired, because its writes must never be sent in a different ZooKeeper session.
 		s.end(ErrExpired)
 		return
 	}
-	s.recordResponse(g.requested)
+	s.recordResponse(granted.requested)
 	s.connections.Add(1)
 	s.connected.Store(true)
-	if previous != g.session {
-		s.log.Info("ZooKeeper session established", "session", s.ID(), "timeout", g.timeout.String())
+	if previous != granted.session {
+		s.log.Info("ZooKeeper session established", "session", s.ID(), "timeout", granted.timeout.String())
 	}
 	if previous == 0 {
 		close(s.established)

@@ -90,23 +90,23 @@ type topicRecord struct {
 
 // parseTopic parses a topic's znode. An empty znode, which was created only as a parent, is an empty record.
 func parseTopic(path string, text []byte) (topicRecord, error) {
-	var r topicRecord
+	var record topicRecord
 	if len(text) == 0 {
-		return r, nil
+		return record, nil
 	}
 	if _, err := offsets.CheckVersion(text); err != nil {
-		return r, corrupt(path, text, err)
+		return record, corrupt(path, text, err)
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
-	if err := d.Decode(&r); err != nil {
-		return r, corrupt(path, text, err)
+	if err := d.Decode(&record); err != nil {
+		return record, corrupt(path, text, err)
 	}
-	if r.Partitions == nil {
-		return r, corrupt(path, text, errors.New("missing field partitions"))
+	if record.Partitions == nil {
+		return record, corrupt(path, text, errors.New("missing field partitions"))
 	}
-	slices.Sort(r.Partitions)
-	return r, nil
+	slices.Sort(record.Partitions)
+	return record, nil
 }
 
 // with returns a copy of the record in which the topic ID is replaced and the given partitions are added.

@@ -126,43 +126,43 @@ func denied(path string, err error) (entry, error) {
 
 // parseEntry builds an entry from the offset znode and the checkpoint znode. If their offsets differ, another program
 // has written the offset znode. That offset then takes precedence, and Checkpoint.Foreign is set.
-func (s *Store) parseEntry(p route.Partition, offsetNode, checkpointNode node) entry {
-	e := entry{offsetVersion: offsetNode.version, checkpointVersion: checkpointNode.version}
+func (s *Store) parseEntry(partition route.Partition, offsetNode, checkpointNode node) entry {
+	loaded := entry{offsetVersion: offsetNode.version, checkpointVersion: checkpointNode.version}
 	if offsetNode.version == absent && checkpointNode.version == absent {
-		return e
+		return loaded
 	}
 	if offsetNode.version == absent {
-		e.err = &NodeError{
-			Path: s.paths.offsetPath(p),
+		loaded.err = &NodeError{
+			Path: s.paths.offsetPath(partition),
 			Err: fmt.Errorf(
-				"%w: %s exists, but the offset znode does not; create it with the source offset to resume from", offsets.ErrMissing, s.paths.checkpointPath(p)),
+				"%w: %s exists, but the offset znode does not; create it with the source offset to resume from", offsets.ErrMissing, s.paths.checkpointPath(partition)),
 		}
-		return e
+		return loaded
 	}
-	if e.offset, e.err = parseOffset(s.paths.offsetPath(p), offsetNode.data); e.err != nil {
-		return e
+	if loaded.offset, loaded.err = parseOffset(s.paths.offsetPath(partition), offsetNode.data); loaded.err != nil {
+		return loaded
 	}
-	stored := offsets.Checkpoint{Partition: p, SourceOffset: route.NoOffset, ProducerID: -1, ProducerEpoch: -1}
+	stored := offsets.Checkpoint{Partition: partition, SourceOffset: route.NoOffset, ProducerID: -1, ProducerEpoch: -1}
 	if checkpointNode.version != absent {
 		switch err := json.Unmarshal(checkpointNode.data, &stored); {
 		case err != nil:
-			e.err = corrupt(s.paths.checkpointPath(p), checkpointNode.data, err)
-			return e
-		case stored.Partition != p:
-			e.err = corrupt(s.paths.checkpointPath(p), checkpointNode.data, fmt.Errorf("the checkpoint belongs to %s", stored.Partition))
-			return e
-		case stored.SourceOffset == e.offset:
-			e.checkpoint = &stored
-			return e
+			loaded.err = corrupt(s.paths.checkpointPath(partition), checkpointNode.data, err)
+			return loaded
+		case stored.Partition != partition:
+			loaded.err = corrupt(s.paths.checkpointPath(partition), checkpointNode.data, fmt.Errorf("the checkpoint belongs to %s", stored.Partition))
+			return loaded
+		case stored.SourceOffset == loaded.offset:
+			loaded.checkpoint = &stored
+			return loaded
 		}
 	}
-	if e.offset < 0 {
-		e.err = corrupt(s.paths.offsetPath(p), offsetNode.data, errors.New("offset must not be negative"))
-		return e
+	if loaded.offset < 0 {
+		loaded.err = corrupt(s.paths.offsetPath(partition), offsetNode.data, errors.New("offset must not be negative"))
+		return loaded
 	}
-	e.checkpoint = &offsets.Checkpoint{
-		Partition:     p,
-		SourceOffset:  e.offset,
+	loaded.checkpoint = &offsets.Checkpoint{
+		Partition:     partition,
+		SourceOffset:  loaded.offset,
 		TargetOffset:  route.NoOffset,
 		LeaderEpoch:   -1,
 		Foreign:       true,
@@ -175,7 +175,7 @@ func (s *Store) parseEntry(p route.Partition, offsetNode, checkpointNode node) e
 		Owners:        stored.Owners,
 		Sealed:        stored.Sealed,
 	}
-	return e
+	return loaded
 }
 
 // markMissing detects deleted checkpoints. It sets ErrMissing for a partition that is listed in its topic's znode but
@@ -196,28 +196,28 @@ func (s *Store) markMissing(ctx context.Context, entries map[route.Partition]ent
 	if err != nil {
 		return err
 	}
-	for p, e := range entries {
-		if e.offsetVersion != absent || e.checkpointVersion != absent {
+	for partition, stored := range entries {
+		if stored.offsetVersion != absent || stored.checkpointVersion != absent {
 			continue
 		}
-		t := topics[p.Topic]
-		if t.err == nil && t.record.has(p.Partition) {
-			if e, err = s.readPartition(ctx, p); err != nil {
+		t := topics[partition.Topic]
+		if t.err == nil && t.record.has(partition.Partition) {
+			if stored, err = s.readPartition(ctx, partition); err != nil {
 				return err
 			}
 		}
 		switch {
-		case e.err != nil, e.offsetVersion != absent, e.checkpointVersion != absent:
+		case stored.err != nil, stored.offsetVersion != absent, stored.checkpointVersion != absent:
 		case t.err != nil:
-			e.err = t.err
-		case t.record.has(p.Partition):
-			e.err = &NodeError{
-				Path: s.paths.offsetPath(p),
+			stored.err = t.err
+		case t.record.has(partition.Partition):
+			stored.err = &NodeError{
+				Path: s.paths.offsetPath(partition),
 				Err: fmt.Errorf(
-					"%w: the partition is listed in %s; create the offset znode with the source offset to resume from", offsets.ErrMissing, s.paths.topic(p.Topic)),
+					"%w: the partition is listed in %s; create the offset znode with the source offset to resume from", offsets.ErrMissing, s.paths.topic(partition.Topic)),
 			}
 		}
-		entries[p] = e
+		entries[partition] = stored
 	}
 	return nil
 }

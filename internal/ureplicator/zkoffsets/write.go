@@ -90,29 +90,29 @@ func (s *Store) decide(ctx context.Context, todo []*change) ([]write, error) {
 		return nil, err
 	}
 	var writes []write
-	for _, c := range todo {
-		now := entries[c.next.Partition]
-		next := c.next
+	for _, pending := range todo {
+		now := entries[pending.next.Partition]
+		next := pending.next
 		err := now.err
-		if err == nil || c.replacesMissing && errors.Is(err, offsets.ErrMissing) {
-			next, err = c.decide(now.checkpoint)
+		if err == nil || pending.replacesMissing && errors.Is(err, offsets.ErrMissing) {
+			next, err = pending.decide(now.checkpoint)
 		}
 		switch {
 		case err != nil && now.cached:
-			s.cache.forget(c.next.Partition) // the next attempt reads this partition from ZooKeeper
+			s.cache.forget(pending.next.Partition) // the next attempt reads this partition from ZooKeeper
 		case err != nil:
-			c.done = true
-			c.err = err
+			pending.done = true
+			pending.err = err
 		// An unchanged checkpoint without a producer ID is written if it was compared only with the cache. Its commit
 		// renews a lease, and only the write shows that no other worker has replaced the checkpoint.
 		case now.checkpoint != nil && now.checkpoint.Equal(next) && (next.Idempotent() || !now.cached):
-			c.done = true
+			pending.done = true
 		default:
 			text, err := json.Marshal(next)
 			if err != nil {
 				return nil, err
 			}
-			writes = append(writes, write{change: c, now: now, next: next, text: text})
+			writes = append(writes, write{change: pending, now: now, next: next, text: text})
 		}
 	}
 	return writes, nil
@@ -190,14 +190,14 @@ func (s *Store) writeTopic(ctx context.Context, topic string, writes []write) er
 		return err
 	}
 	for _, batch := range chunks(writes) {
-		t, err := s.readTopic(ctx, topic)
+		stored, err := s.readTopic(ctx, topic)
 		if err != nil {
 			return err
 		}
-		if t.err != nil {
+		if stored.err != nil {
 			for _, w := range batch {
 				w.change.done = true
-				w.change.err = t.err
+				w.change.err = stored.err
 			}
 			continue
 		}
@@ -205,11 +205,11 @@ func (s *Store) writeTopic(ctx context.Context, topic string, writes []write) er
 		for i, w := range batch {
 			numbers[i] = w.next.Partition.Partition
 		}
-		text, err := json.Marshal(t.record.with(batch[0].next.SourceTopicID, numbers))
+		text, err := json.Marshal(stored.record.with(batch[0].next.SourceTopicID, numbers))
 		if err != nil {
 			return err
 		}
-		if err := s.transact(ctx, []zkconn.Op{replace(t.version, s.paths.topic(topic), text)}, batch); err != nil {
+		if err := s.transact(ctx, []zkconn.Op{replace(stored.version, s.paths.topic(topic), text)}, batch); err != nil {
 			return err
 		}
 	}

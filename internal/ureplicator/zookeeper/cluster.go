@@ -252,7 +252,7 @@ func (c *cluster) refresh() {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s := &coordination.State{
+	state := &coordination.State{
 		Topics:      make(map[string]coordination.Topic, len(resources)),
 		Unreadable:  map[string]bool{},
 		Workers:     make(map[string]coordination.Worker, len(instances)),
@@ -260,7 +260,7 @@ func (c *cluster) refresh() {
 		Maintenance: c.term.Maintenance(),
 	}
 	for _, i := range instances {
-		s.Workers[i.Name] = coordination.Worker{
+		state.Workers[i.Name] = coordination.Worker{
 			ID:       i.Name,
 			Live:     i.Live(),
 			Draining: slices.Contains(i.Tags, drainTag),
@@ -270,21 +270,21 @@ func (c *cluster) refresh() {
 	seen := make(map[string]seenTopic, len(resources))
 	for _, r := range resources {
 		if r.Ideal != nil {
-			c.classifyLocked(s, seen, r)
+			c.classifyLocked(state, seen, r)
 		}
-		s.Views[r.Name] = viewOf(r)
+		state.Views[r.Name] = viewOf(r)
 	}
-	maps.DeleteFunc(c.unreadable, func(name string, _ int32) bool { return !s.Unreadable[name] })
+	maps.DeleteFunc(c.unreadable, func(name string, _ int32) bool { return !state.Unreadable[name] })
 	c.seen = seen
 	now := time.Now()
 	for name, own := range c.wrote {
-		current, ok := s.Topics[name]
+		current, ok := state.Topics[name]
 		if own.gone != ok && (own.gone || current.Version >= own.topic.Version) || now.Sub(own.at) > ownWriteHoldTime {
 			delete(c.wrote, name)
 		}
 	}
 	maps.DeleteFunc(c.tagged, func(_ string, own ownTag) bool { return now.Sub(own.at) >= ownWriteHoldTime })
-	c.publishLocked(s)
+	c.publishLocked(state)
 }
 
 // publish calls the function change with c.mu held, and then publishes a new state snapshot. The maps c.excluded,
@@ -297,31 +297,31 @@ func (c *cluster) publish(change func()) {
 }
 
 // publishLocked adds this leader's own writes to a state snapshot, and makes that snapshot current.
-func (c *cluster) publishLocked(s *coordination.State) {
-	s.Balancing = c.balance
-	s.Excluded = c.excluded
-	s.Pins = c.pins
-	s.Settings = c.settings
+func (c *cluster) publishLocked(state *coordination.State) {
+	state.Balancing = c.balance
+	state.Excluded = c.excluded
+	state.Pins = c.pins
+	state.Settings = c.settings
 	if len(c.wrote) > 0 {
-		s.Topics = maps.Clone(s.Topics) // readers of an earlier state may share the map
+		state.Topics = maps.Clone(state.Topics) // readers of an earlier state may share the map
 	}
 	for name, own := range c.wrote {
 		if own.gone {
-			delete(s.Topics, name)
+			delete(state.Topics, name)
 		} else {
-			s.Topics[name] = own.topic
+			state.Topics[name] = own.topic
 		}
 	}
 	if len(c.tagged) > 0 {
-		s.Workers = maps.Clone(s.Workers)
+		state.Workers = maps.Clone(state.Workers)
 	}
 	for id, own := range c.tagged {
-		if w, ok := s.Workers[id]; ok {
+		if w, ok := state.Workers[id]; ok {
 			w.Draining = own.draining
-			s.Workers[id] = w
+			state.Workers[id] = w
 		}
 	}
-	c.state = s
+	c.state = state
 	close(c.changed)
 	c.changed = make(chan struct{})
 }
@@ -419,12 +419,12 @@ func (c *cluster) recordWrites(writes ...ownWrite) {
 }
 
 // idealState builds the new Helix ideal state of a topic. All other fields of the previous record are preserved.
-func (c *cluster) idealState(t coordination.Topic) *helix.IdealState {
-	ideal := helix.NewIdealState(t.Name, int(t.Partitions), replicas)
+func (c *cluster) idealState(topic coordination.Topic) *helix.IdealState {
+	ideal := helix.NewIdealState(topic.Name, int(topic.Partitions), replicas)
 	c.mu.Lock()
-	if was := c.recordLocked(t); was != nil {
+	if was := c.recordLocked(topic); was != nil {
 		ideal.Record = was.Clone()
-		ideal.SetPartitions(int(t.Partitions))
+		ideal.SetPartitions(int(topic.Partitions))
 		for name := range ideal.Record.Map {
 			if _, ours := parsePartition(name); ours {
 				delete(ideal.Record.Map, name)
@@ -432,11 +432,11 @@ func (c *cluster) idealState(t coordination.Topic) *helix.IdealState {
 		}
 	}
 	c.mu.Unlock()
-	ideal.Version = t.Version
-	if t.Origin != "" {
-		ideal.Record.Simple[keyOrigin] = t.Origin
+	ideal.Version = topic.Version
+	if topic.Origin != "" {
+		ideal.Record.Simple[keyOrigin] = topic.Origin
 	}
-	for p, workers := range t.Assigned {
+	for p, workers := range topic.Assigned {
 		ideal.Record.Map[partitionName(p)] = workers
 	}
 	return ideal

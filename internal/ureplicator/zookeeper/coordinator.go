@@ -158,22 +158,22 @@ func (h *Coordinator) auxSession(ctx context.Context) (*helix.Session, error) {
 	if s := h.liveSession(); s != nil {
 		return s, nil
 	}
-	s, err := helix.Open(ctx, h.cfg.Config, h.log.Named("lookup"))
+	session, err := helix.Open(ctx, h.cfg.Config, h.log.Named("lookup"))
 	if err != nil {
 		return nil, err
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {
-		s.Close()
+		session.Close()
 		return nil, helix.ErrClosed
 	}
 	if h.session != nil {
 		h.session.Close()
 	}
-	h.session = s
+	h.session = session
 	h.connErr = nil
-	return s, nil
+	return session, nil
 }
 
 // liveSession returns the auxiliary session, or nil if it is not open.

@@ -53,31 +53,31 @@ type Deployment struct {
 	closers []func()
 }
 
-// NewDeployment returns the deployment that f describes. It does no network I/O. The caller must call Close.
-func NewDeployment(f *config.File, p Process, log hclog.Logger) (*Deployment, error) {
-	trees, err := TreesOf(f.SectionRoute())
+// NewDeployment returns the deployment that file describes. It does no network I/O. The caller must call Close.
+func NewDeployment(file *config.File, p Process, log hclog.Logger) (*Deployment, error) {
+	trees, err := TreesOf(file.SectionRoute())
 	if err != nil {
 		return nil, err
 	}
-	d := &Deployment{main: helix.Cluster(f.Coordination.Cluster), process: p, log: log}
-	cfg := helixConfig(&f.Coordination, trees)
+	deployment := &Deployment{main: helix.Cluster(file.Coordination.Cluster), process: p, log: log}
+	cfg := helixConfig(&file.Coordination, trees)
 	if p.Controller {
-		d.Election = NewElection()
+		deployment.Election = NewElection()
 	}
-	if p.Controller && !f.HasRoute(route.DefaultName) {
-		coordinator, err := d.newCoordinator(cfg, prometheus.NewRegistry(), log)
+	if p.Controller && !file.HasRoute(route.DefaultName) {
+		coordinator, err := deployment.newCoordinator(cfg, prometheus.NewRegistry(), log)
 		if err != nil {
 			return nil, err
 		}
-		d.idle = d.Main(coordinator)
-		d.closers = append(d.closers, coordinator.Close)
+		deployment.idle = deployment.Main(coordinator)
+		deployment.closers = append(deployment.closers, coordinator.Close)
 	}
-	if !f.Compat.NoCatalog {
+	if !file.Compat.NoCatalog {
 		catalog := NewCatalog(cfg, log.Named("routes"))
-		d.Catalog = catalog
-		d.closers = append(d.closers, catalog.Close)
+		deployment.Catalog = catalog
+		deployment.closers = append(deployment.closers, catalog.Close)
 	}
-	return d, nil
+	return deployment, nil
 }
 
 func helixConfig(section *config.Coordination, trees Trees) helix.Config {
@@ -136,50 +136,50 @@ type Route struct {
 	log   hclog.Logger
 }
 
-// Route connects to the route that f describes. It succeeds even if ZooKeeper is down. The caller must call Close.
-func (d *Deployment) Route(ctx context.Context, f *config.Route, reg prometheus.Registerer, log hclog.Logger) (*Route, error) {
-	trees, err := TreesOf(f)
+// Route connects to the route that routeConfig describes. It succeeds even if ZooKeeper is down. The caller must call Close.
+func (d *Deployment) Route(ctx context.Context, routeConfig *config.Route, reg prometheus.Registerer, log hclog.Logger) (*Route, error) {
+	trees, err := TreesOf(routeConfig)
 	if err != nil {
 		return nil, err
 	}
-	r := &Route{trees: trees, log: log}
-	name := f.RouteName()
+	opened := &Route{trees: trees, log: log}
+	name := routeConfig.RouteName()
 	reg = prometheus.WrapRegistererWith(prometheus.Labels{"route": name.Key()}, reg)
 	common := shared{
 		main:    d.main,
 		catalog: d.Catalog,
 		open: func(ctx context.Context, group string) (offsets.Store, error) {
-			return openOffsets(ctx, f, trees, cmp.Or(group, f.Group()), log) // without a recorded group, there is nothing to inherit
+			return openOffsets(ctx, routeConfig, trees, cmp.Or(group, routeConfig.Group()), log) // without a recorded group, there is nothing to inherit
 		},
 	}
 	if d.process.Controller {
-		if r.Alone, err = d.newCoordinator(helixConfig(&f.Coordination, trees), reg, log); err != nil {
+		if opened.Alone, err = d.newCoordinator(helixConfig(&routeConfig.Coordination, trees), reg, log); err != nil {
 			return nil, err
 		}
-		r.Coordinator = d.Follow(r.Alone)
+		opened.Coordinator = d.Follow(opened.Alone)
 		if name.Key() == route.DefaultName {
-			r.Coordinator = d.Main(r.Alone)
+			opened.Coordinator = d.Main(opened.Alone)
 		}
-		common.session = r.Alone.withSession
+		common.session = opened.Alone.withSession
 	} else {
 		cfg := helix.DefaultParticipantConfig()
-		cfg.Config = helixConfig(&f.Coordination, trees)
+		cfg.Config = helixConfig(&routeConfig.Coordination, trees)
 		cfg.Instance = d.process.ID
 		if err = cfg.Validate(); err != nil {
 			return nil, config.PrefixEach(err, "coordination: ")
 		}
 		member := NewMember(cfg, d.process.Address, log, reg)
-		r.Member = member
+		opened.Member = member
 		common.session = member.withSession
 	}
-	r.Shared = common
+	opened.Shared = common
 	if trees.Offsets.Address == "" {
-		return r, nil
+		return opened, nil
 	}
-	if r.Store, err = openOffsets(ctx, f, trees, f.Group(), log); err != nil {
+	if opened.Store, err = openOffsets(ctx, routeConfig, trees, routeConfig.Group(), log); err != nil {
 		return nil, config.PrefixEach(err, "offsets.") // the coordinator and the member have not connected yet
 	}
-	return r, nil
+	return opened, nil
 }
 
 func openOffsets(ctx context.Context, f *config.Route, trees Trees, group string, log hclog.Logger) (*zkoffsets.Store, error) {
@@ -209,8 +209,8 @@ func (r *Route) Close() error {
 
 // Secure applies the configured ACL to the znodes that hold the coordination data and the offsets of all routes, and
 // calls secured for each tree. It fails if the ACL cannot be applied to one of those trees.
-func Secure(ctx context.Context, f *config.File, oldPassword string, secured func(zkconn.Tree, zkconn.Report)) error {
-	trees, err := TreesOf(f.SectionRoute())
+func Secure(ctx context.Context, file *config.File, oldPassword string, secured func(zkconn.Tree, zkconn.Report)) error {
+	trees, err := TreesOf(file.SectionRoute())
 	if err != nil {
 		return err
 	}
@@ -231,10 +231,10 @@ func Secure(ctx context.Context, f *config.File, oldPassword string, secured fun
 	}
 	// The deployment's own tree comes first. It holds the routes that were added at run time, and after a password change
 	// it is unreadable until it has the new ACL.
-	specs := f.RouteSpecs()
+	specs := file.RouteSpecs()
 	secure(trees.Coordination)
 	if len(errs) == 0 {
-		catalog := NewCatalog(helixConfig(&f.Coordination, trees), hclog.NewNullLogger())
+		catalog := NewCatalog(helixConfig(&file.Coordination, trees), hclog.NewNullLogger())
 		defer catalog.Close()
 		readCtx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
@@ -243,7 +243,7 @@ func Secure(ctx context.Context, f *config.File, oldPassword string, secured fun
 		errs = append(errs, err)
 	}
 	for i := range specs {
-		one, err := f.ForRoute(&specs[i])
+		one, err := file.ForRoute(&specs[i])
 		if err == nil {
 			trees, err = TreesOf(one)
 		}

@@ -108,7 +108,7 @@ func (m *Member) notSetUp(err error) {
 }
 
 // joined is called when the worker has joined the cluster, and runs until the ZooKeeper session ends.
-func (m *Member) joined(ctx context.Context, s *helix.Session) {
+func (m *Member) joined(ctx context.Context, session *helix.Session) {
 	m.setReason(fmt.Sprintf("left cluster %s; will rejoin when zookeeper is reachable", m.cfg.Cluster))
 	defer m.setConfigured(false) // nothing watches the settings between two sessions
 	var jobs sync.WaitGroup
@@ -117,14 +117,14 @@ func (m *Member) joined(ctx context.Context, s *helix.Session) {
 		jobs.Go(func() {
 			m.retry(ctx, "publish the API address", func() error {
 				at := m.cfg.Cluster.Property(propertyNode, workersNode, m.cfg.Instance)
-				return publishAddress(ctx, s, at, map[string]string{fieldAddress: m.address})
+				return publishAddress(ctx, session, at, map[string]string{fieldAddress: m.address})
 			})
 		})
 	}
 	jobs.Go(func() {
-		m.retry(ctx, "read admin commands", func() error { return m.handler.ServeCommands(ctx, newCommands(m, s)) })
+		m.retry(ctx, "read admin commands", func() error { return m.handler.ServeCommands(ctx, newCommands(m, session)) })
 	})
-	m.retry(ctx, "read topic settings", func() error { return m.watchSettings(ctx, s) })
+	m.retry(ctx, "read topic settings", func() error { return m.watchSettings(ctx, session) })
 }
 
 // retry calls the given function until the function succeeds or ctx ends.

@@ -110,11 +110,11 @@ func (c *cluster) Pending(ctx context.Context) ([]coordination.Command, error) {
 }
 
 // AwaitCommand implements coordination.Cluster.
-func (c *cluster) AwaitCommand(ctx context.Context, p route.Partition, command route.Command) (string, error) {
+func (c *cluster) AwaitCommand(ctx context.Context, partition route.Partition, command route.Command) (string, error) {
 	session := c.term.Session()
 	for {
 		changed := make(chan struct{})
-		_, _, err := session.Get(ctx, c.cluster.Property(partitionKey(commandsNode, p)...), func() { close(changed) })
+		_, _, err := session.Get(ctx, c.cluster.Property(partitionKey(commandsNode, partition)...), func() { close(changed) })
 		if errors.Is(err, helix.ErrNotFound) {
 			break
 		}
@@ -127,7 +127,7 @@ func (c *cluster) AwaitCommand(ctx context.Context, p route.Partition, command r
 			return "", ctx.Err()
 		}
 	}
-	record, _, err := session.GetRecord(ctx, c.cluster.Property(partitionKey(rejectionsNode, p)...), nil)
+	record, _, err := session.GetRecord(ctx, c.cluster.Property(partitionKey(rejectionsNode, partition)...), nil)
 	if errors.Is(err, helix.ErrNotFound) || err == nil && record.Simple[fieldRejected] != command.String() {
 		return "", nil
 	}
